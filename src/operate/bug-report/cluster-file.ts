@@ -7,7 +7,9 @@ import { wireSchema } from '../../config/v1alpha1.js'
 import { isMapping, schemaAt } from '../../config/walk.js'
 import { filterUrl, hidden, isQuantity } from '../../log-filter/tokens.js'
 
-/** Text fields with names, addresses, versions or URLs. A new one is hidden until it is listed. */
+/**
+ * Text fields with names, addresses, versions or URLs. A new field is hidden until it is listed.
+ */
 const publicFields = [
   /^metadata\.name$/,
   /^spec\.(?:kubernetesVersion|proxy\.url|backup\.folder|etcd\.external\.endpoints|loadBalancer\.addressPool)$/,
@@ -28,7 +30,7 @@ const publicMappings =
   /^spec\.(?:registries|network\.zoneSubnets|dns\.(?:stubDomains|resources\.\w+)|machines\.labels)$/
 
 const nameOrAddress = /^(?:[\w./-]+(?::\d{1,5})?|[\da-f]*:[\da-f]*:[\da-f:]*(?:\/\d+)?)$/
-const switches = /^(?:true|false|(?:\w+=(?:true|false),?)+)$/
+const booleanOrFeatureGates = /^(?:true|false|(?:\w+=(?:true|false),?)+)$/
 const numericSetting = /^v$|max|count|bytes|size|port$|qps|burst|interval|timeout|percent|seconds/i
 
 const formatPath = (path: FieldPath): string =>
@@ -39,7 +41,7 @@ const filterSetting = (name: string, value: unknown): unknown => {
 
   const text = String(value)
   const isLimit = numericSetting.test(name) && /^\d+$/.test(text)
-  return isLimit || switches.test(text) || isQuantity(text) ? value : hidden
+  return isLimit || booleanOrFeatureGates.test(text) || isQuantity(text) ? value : hidden
 }
 
 const filterMapping = (
@@ -82,11 +84,11 @@ const filterField = (file: unknown, value: unknown, path: FieldPath): unknown =>
   )
   if (schema && hasNoFreeText && z.safeParse(schema, value).success) return value
 
-  if (typeof value === 'object' || !publicFields.some((pattern) => pattern.test(field))) {
-    return hidden
-  }
+  const isPublic = publicFields.some((pattern) => pattern.test(field))
+  if (typeof value === 'object' || !isPublic) return hidden
+  if (nameOrAddress.test(String(value))) return value
 
-  return nameOrAddress.test(String(value)) ? value : (filterUrl(String(value)) ?? hidden)
+  return filterUrl(String(value)) ?? hidden
 }
 
 /** Keeps the indentation of each line, and its key if the schema has a field of that name. */

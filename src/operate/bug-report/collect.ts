@@ -2,7 +2,7 @@ import { createReadStream } from 'node:fs'
 import { readFile, stat } from 'node:fs/promises'
 import { release } from 'node:os'
 import { join } from 'node:path'
-import { text as textOf } from 'node:stream/consumers'
+import { text as readText } from 'node:stream/consumers'
 import { gzipSync } from 'node:zlib'
 import { replaceFile } from '../../base/atomic-file.js'
 import { discardError } from '../../base/trace.js'
@@ -31,28 +31,28 @@ export interface BugReport {
   missing: string[]
 }
 
-const journalBytes = 2 * 2 ** 20
-const logLines = 300
+const maxJournalBytes = 2 * 2 ** 20
+const maxLogLines = 300
 
-/** The whole lines at the end of the journal, each as a value. */
-const lastEvents = async (path: string): Promise<unknown[]> => {
-  const start = Math.max(0, (await stat(path)).size - journalBytes)
-  const lines = (await textOf(createReadStream(path, { start })))
-    .split('\n')
-    .slice(start > 0 ? 1 : 0, -1)
+/** Parses the complete lines at the end of the journal. */
+const readLastEvents = async (path: string): Promise<unknown[]> => {
+  const start = Math.max(0, (await stat(path)).size - maxJournalBytes)
+  const tail = await readText(createReadStream(path, { start }))
+  const firstCompleteLine = start > 0 ? 1 : 0
+  const lines = tail.split('\n').slice(firstCompleteLine, -1)
 
   return lines.map((line) => {
     try {
       return JSON.parse(line)
     } catch (error) {
       discardError(error)
-      // A line that a power failure has cut.
+      // A power failure can leave a truncated line.
       return line
     }
   })
 }
 
-const archiveOf = async (files: ReadonlyMap<string, string>): Promise<Buffer> => {
+const buildArchive = async (files: ReadonlyMap<string, string>): Promise<Buffer> => {
   const chunks: Buffer[] = []
   for (const [name, content] of files) {
     await tarText(async (chunk) => void chunks.push(chunk), `quorate-report/${name}`, content)
@@ -61,7 +61,7 @@ const archiveOf = async (files: ReadonlyMap<string, string>): Promise<Buffer> =>
 }
 
 /** A file of the archive. `read` returns filtered text, or undefined if there is no such file. */
-interface Part {
+interface ReportPart {
   name: string
   description: string
   read: () => Promise<string | undefined>
@@ -108,19 +108,19 @@ const listClusterParts = (
   file: string | undefined,
   { cluster, state, fleet }: Target,
   options: CommandOptions,
-): Part[] => {
+): ReportPart[] => {
   const names = listPublicNames(cluster)
 
   const readChecks = async (): Promise<string> =>
     formatJson(filterRecord(await check(file, options), names), 2)
 
   const readJournal = async (): Promise<string> => {
-    const events = await lastEvents(journalOf(cluster.name, state.place))
+    const events = await readLastEvents(journalOf(cluster.name, state.place))
     return events.map((event) => formatJson(filterRecord(event, names))).join('')
   }
 
   const readLogs = async (machine: string): Promise<string> => {
-    const script = guestScript('observe/logs.sh', { lines: logLines })
+    const script = guestScript('observe/logs.sh', { lines: maxLogLines })
     const { stdout } = await fleet
       .machine(machine)
       .sh(script, { timeoutMs: 60_000, signal: options.signal })
@@ -151,19 +151,19 @@ export const bugReport = async (
   options: CommandOptions,
 ): Promise<BugReport> => {
   const failures: { description: string; error: unknown }[] = []
-  const attempt = <T>(description: string, work: Promise<T>): Promise<T | undefined> =>
+  const tryCollect = <T>(description: string, work: Promise<T>): Promise<T | undefined> =>
     work.catch((error: unknown) => void failures.push({ description, error }))
 
-  const target = await attempt('the cluster', findRunning(file, options.emit))
+  const target = await tryCollect('the cluster', findRunning(file, options.emit))
   const cluster = target?.cluster
 
-  const parts: Part[] = [
+  const parts: ReportPart[] = [
     { name: 'cluster.yaml', description: 'the file', read: () => readClusterFile(file, cluster) },
     { name: 'debug.log', description: 'the trace', read: readTrace },
     ...(target ? listClusterParts(file, target, options) : []),
   ]
 
-  const contents = await Promise.all(parts.map((part) => attempt(part.description, part.read())))
+  const contents = await Promise.all(parts.map((part) => tryCollect(part.description, part.read())))
   await target?.fleet.close()
   options.signal.throwIfAborted()
 
@@ -181,6 +181,6 @@ export const bugReport = async (
   )
   if (missing.length > 0) files.set('missing.txt', `${missing.join('\n')}\n`)
 
-  await replaceFile(path, await archiveOf(files))
+  await replaceFile(path, await buildArchive(files))
   return { path, files: [...files.keys()], missing }
 }

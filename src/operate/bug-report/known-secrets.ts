@@ -3,19 +3,19 @@ import { readSecret } from '../../config/secret.js'
 import { hidden } from '../../log-filter/tokens.js'
 import type { SecretSource } from '../../model/settings/kinds.js'
 
-/** A shorter text also occurs by chance. */
-const minLength = 6
+/** A shorter string would also match unrelated text by chance. */
+const minSecretLength = 6
 
-const isSource = (value: object): value is SecretSource =>
+const isSecretSource = (value: object): value is SecretSource =>
   Object.keys(value).length === 1 &&
   Object.entries(value).every(
     ([key, text]) => ['env', 'file'].includes(key) && typeof text === 'string',
   )
 
-/** Reads the passwords from the variables and files to which a cluster refers. */
+/** Reads the passwords from the environment variables and files that a cluster refers to. */
 export const readKnownSecrets = (value: unknown): string[] => {
   if (typeof value !== 'object' || value === null) return []
-  if (!isSource(value)) return Object.values(value).flatMap(readKnownSecrets)
+  if (!isSecretSource(value)) return Object.values(value).flatMap(readKnownSecrets)
 
   try {
     return readSecret(value, '').split('\n')
@@ -26,10 +26,10 @@ export const readKnownSecrets = (value: unknown): string[] => {
   }
 }
 
-/** Runs after the filters, for a password that looks like a name or like words of a message. */
+/** Runs after the filters, to catch a password that looks like a name or like ordinary text. */
 export const hideKnownSecrets = (text: string, secrets: readonly string[]): string =>
   secrets
     .map((secret) => secret.trim())
-    .filter((secret) => secret.length >= minLength)
+    .filter((secret) => secret.length >= minSecretLength)
     .sort((a, b) => b.length - a.length)
-    .reduce((rest, secret) => rest.replaceAll(secret, hidden), text)
+    .reduce((filtered, secret) => filtered.replaceAll(secret, hidden), text)

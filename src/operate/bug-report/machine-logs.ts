@@ -1,8 +1,8 @@
 import { filterLog } from '../../log-filter/log.js'
 import type { PublicNames } from '../../log-filter/tokens.js'
 
-/** Commands that print only versions, sizes, addresses and names of units. */
-const hostFacts = new Set([
+/** Headings of the commands that print only versions, sizes, addresses and unit names. */
+const safeHeadings = new Set([
   '=== cat /etc/os-release',
   '=== uname -srm',
   '=== cat /usr/local/share/quorate/versions',
@@ -17,7 +17,7 @@ const logHeading = /^=== (?:journalctl [\w *-]+|tail -n \d+ \/var\/log\/pods\/[\
 export const filterMachineLogs = (output: string, names: PublicNames): string => {
   const sections = output.split(/(?<=\n)(?==== )/).map((section) => {
     const [heading = ''] = section.split('\n', 1)
-    if (hostFacts.has(heading)) return section
+    if (safeHeadings.has(heading)) return section
     if (logHeading.test(heading)) return heading + filterLog(section.slice(heading.length), names)
 
     return filterLog(section, names)

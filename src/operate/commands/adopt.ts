@@ -62,29 +62,29 @@ export interface Adopted {
  * Writes the manifest of the network plugin next to the cluster file, because the original file is
  * on the other operator's computer.
  */
-const withManifest = async (cluster: Cluster): Promise<Cluster> => {
+const saveNetworkManifest = async (cluster: Cluster): Promise<Cluster> => {
   const { plugin } = cluster.network
   if (plugin.kind !== 'manifest') return cluster
 
-  const path = freeFile(`${cluster.name}-network`)
+  const path = findUnusedPath(`${cluster.name}-network`)
   await replaceFile(path, plugin.text)
   return { ...cluster, network: { ...cluster.network, plugin: { ...plugin, path } } }
 }
 
 /** Adds a number if the name is taken, so that no existing file is replaced. */
-const freeFile = (name: string): string => {
-  for (let n = 1; ; n++) {
-    const path = resolve(n === 1 ? `${name}.yaml` : `${name}-${n}.yaml`)
+const findUnusedPath = (name: string): string => {
+  for (let suffix = 1; ; suffix++) {
+    const path = resolve(suffix === 1 ? `${name}.yaml` : `${name}-${suffix}.yaml`)
     if (!existsSync(path)) return path
   }
 }
 
 /**
- * Prepares this computer to operate a cluster: copies CAs, the applied file and its number from a
- * control plane. If a change was begun and not completed, its file is the one to apply. Changes
- * nothing on the cluster. Throws adopt-not-possible if the host does not have these files,
- * machine-of-another-cluster if this computer knows another cluster with this name. A cluster that
- * quorate has never changed is left to `takeOver`.
+ * Prepares this computer to operate a cluster: copies the CAs, the applied cluster file and its
+ * generation from a control plane. If a change was interrupted, its file is the one to apply.
+ * Changes nothing on the cluster. Throws adopt-not-possible if the host does not have these files,
+ * and machine-of-another-cluster if this computer knows another cluster with this name. A cluster
+ * that quorate has never managed is passed to `takeOver`.
  */
 export const adopt = async (request: AdoptRequest): Promise<Adopted> => {
   const { host, name } = request
@@ -96,12 +96,12 @@ export const adopt = async (request: AdoptRequest): Promise<Adopted> => {
 
   try {
     const owner = await ownerOf(machine)
-    const known = (owner.intended ?? owner.applied)?.cluster.name ?? owner.name
-    if (known === undefined) return await takeOver(request)
-    if ((name ?? known) !== known) {
+    const managedName = (owner.intended ?? owner.applied)?.cluster.name ?? owner.name
+    if (managedName === undefined) return await takeOver(request)
+    if ((name ?? managedName) !== managedName) {
       throw problemError('invalid-usage', {
         command: 'adopt',
-        what: `quorate manages this cluster as ${known}`,
+        what: `quorate manages this cluster as ${managedName}`,
         remedy: 'leave out --name',
       })
     }
@@ -112,7 +112,7 @@ export const adopt = async (request: AdoptRequest): Promise<Adopted> => {
   }
 }
 
-/** The same for an open connection, whose login `ssh` is used for all machines. */
+/** Like `adopt`, over an open connection. Its login, `ssh`, is then used for all machines. */
 export const adoptFrom = async (
   machine: Machine,
   ssh: SshAccess,
@@ -135,87 +135,106 @@ export const adoptFrom = async (
   }
 
   const state = stateOf(latest.cluster.name, 'hosts')
-  const here = (cluster: Cluster): Cluster =>
-    withEtcdFiles({ ...cluster, machines: withAccess(cluster.machines, ssh) }, state)
+  const withLocalAccess = (cluster: Cluster): Cluster =>
+    withEtcdFiles({ ...cluster, machines: withSshAccess(cluster.machines, ssh) }, state)
 
-  const cluster = here(latest.cluster)
+  const cluster = withLocalAccess(latest.cluster)
   // If a change has several parts, its file describes the last one.
-  const desired = here(latest.goal ?? latest.cluster)
+  const desired = withLocalAccess(latest.goal ?? latest.cluster)
 
-  const take = async (): Promise<Adopted> => {
-    const files = await casOf(machine, address, cluster)
-    if (
-      !(await adoptCAs(state.pki, {
-        ...files,
-        ...(cluster.etcd.external ? await makeCaFiles('etcd/ca') : {}),
-      }))
-    ) {
-      const known = (await readCertificate(state.pki)) ?? ''
-      if (!isSuccessor(files['ca.crt'] ?? '', files[crossSignedName] ?? '', known)) {
-        throw problemError(
-          'machine-of-another-cluster',
-          { other: `another cluster than the ${cluster.name} that this computer knows` },
-          { machine: address },
-        )
-      }
-
-      await replaceCAs(state.pki, files)
-      await endOutdatedRotation(state.pki)
-    }
-
-    await copySecretKeys(machine, state, [cluster, ...(applied ? [applied.cluster] : [])])
+  const importState = async (): Promise<Adopted> => {
+    await copyCAs(machine, state, cluster)
+    await copyEncryptionKeys(machine, state, applied ? [cluster, applied.cluster] : [cluster])
     if (cluster.etcd.external) await copyEtcdFiles(machine, state)
     await importLeaves(state.pki, (await machine.read(sharedLeavesPath)) ?? '{}')
+    await createOperatorCredentials(state, cluster)
 
-    // Creates credentials for this operator now, because read-only commands do not.
-    const pki = await openPki(state.pki)
-    await Promise.all([pki.adminTls(), pki.etcdTls(cluster)])
-    await replaceFile(
-      state.kubeconfig,
-      await pki.adminKubeconfig(cluster, userEndpointUrl(cluster)),
-    )
-    if (applied) await keepApplied(state, { ...applied, cluster: here(applied.cluster) })
-
+    if (applied) await keepApplied(state, { ...applied, cluster: withLocalAccess(applied.cluster) })
     if (intended) {
       await keepIntended(state, {
         ...intended,
         cluster,
-        ...(intended.earlier ? { earlier: withAccess(intended.earlier, ssh) } : {}),
+        ...(intended.earlier ? { earlier: withSshAccess(intended.earlier, ssh) } : {}),
       })
     }
 
-    // If the first build was interrupted before an API server answered, the etcd members still have
-    // to begin together.
-    const responses =
+    // If the first build was interrupted before an API server responded, the etcd members still
+    // have to bootstrap together.
+    const hasServed =
       applied ||
       (await withSession(targetOf(cluster, 'hosts'), options, ({ ctx }) => ctx.api(5000)))
-    if (responses) await replaceFile(state.served, `${latest.at}\n`)
+    if (hasServed) await replaceFile(state.served, `${latest.at}\n`)
 
-    const file = freeFile(cluster.name)
-    const adopted = await withManifest(desired)
-    await replaceFile(file, toYaml(adopted))
+    const file = findUnusedPath(cluster.name)
+    const adoptedCluster = await saveNetworkManifest(desired)
+    await replaceFile(file, toYaml(adoptedCluster))
+    await warnOfUnfinishedRotation(state, cluster, file, options)
 
-    const open = await namesInRotation(state.pki)
-    if (open.length > 0) {
-      const command = `quorate certs rotate-ca ${file}${open.includes('sa') ? ' --only service-accounts' : ''}`
-      options.emit({
-        type: 'note',
-        level: 'warning',
-        text: `the replacement of keys in ${cluster.name} has not ended. To complete it: ${command}`,
-      })
-    }
-
-    return { cluster: adopted, file, by: latest.by, at: latest.at, generation: latest.generation }
+    const { by, at, generation } = latest
+    return { cluster: adoptedCluster, file, by, at, generation }
   }
 
-  return changing('adopt', [{ cluster, state }], options, take, () => ({ ok: true, changed: 0 }))
+  return changing('adopt', [{ cluster, state }], options, importState, () => ({
+    ok: true,
+    changed: 0,
+  }))
+}
+
+/**
+ * Copies the CAs from the machine. Different local CAs are replaced only if the machine's CA is
+ * their successor from a rotation. Otherwise throws machine-of-another-cluster.
+ */
+const copyCAs = async (machine: Machine, state: StateDir, cluster: Cluster): Promise<void> => {
+  const caFiles = await readCaFiles(machine, cluster)
+  const generatedEtcdCa = cluster.etcd.external ? await makeCaFiles('etcd/ca') : {}
+  const isAdopted = await adoptCAs(state.pki, { ...caFiles, ...generatedEtcdCa })
+  if (isAdopted) return
+
+  const localCa = (await readCertificate(state.pki)) ?? ''
+  if (!isSuccessor(caFiles['ca.crt'] ?? '', caFiles[crossSignedName] ?? '', localCa)) {
+    throw problemError(
+      'machine-of-another-cluster',
+      { other: `another cluster than the ${cluster.name} that this computer knows` },
+      { machine: machine.address },
+    )
+  }
+
+  await replaceCAs(state.pki, caFiles)
+  await endOutdatedRotation(state.pki)
+}
+
+/** Read-only commands do not create credentials, so adoption has to. */
+const createOperatorCredentials = async (state: StateDir, cluster: Cluster): Promise<void> => {
+  const pki = await openPki(state.pki)
+  await Promise.all([pki.adminTls(), pki.etcdTls(cluster)])
+
+  const kubeconfig = await pki.adminKubeconfig(cluster, userEndpointUrl(cluster))
+  await replaceFile(state.kubeconfig, kubeconfig)
+}
+
+const warnOfUnfinishedRotation = async (
+  state: StateDir,
+  cluster: Cluster,
+  file: string,
+  options: ChangeOptions,
+): Promise<void> => {
+  const rotatingKeys = await namesInRotation(state.pki)
+  if (rotatingKeys.length === 0) return
+
+  const flags = rotatingKeys.includes('sa') ? ' --only service-accounts' : ''
+  const command = `quorate certs rotate-ca ${file}${flags}`
+  options.emit({
+    type: 'note',
+    level: 'warning',
+    text: `the replacement of keys in ${cluster.name} has not ended. To complete it: ${command}`,
+  })
 }
 
 /**
  * Key files in the applied file are paths on the other operator's computer. They are replaced with
  * the login that just worked, for all machines.
  */
-const withAccess = (machines: readonly MachineSpec[], ssh: SshAccess): MachineSpec[] =>
+const withSshAccess = (machines: readonly MachineSpec[], ssh: SshAccess): MachineSpec[] =>
   machines.map((machine) => ({
     ...machine,
     ssh: {
@@ -225,10 +244,7 @@ const withAccess = (machines: readonly MachineSpec[], ssh: SshAccess): MachineSp
     },
   }))
 
-/**
- * Credentials for the user's own etcd, by field of the cluster file. They are on each control
- * plane, with these names.
- */
+/** File names of the external etcd credentials on each control plane, by cluster file field. */
 const etcdFiles = {
   caFile: 'etcd/ca.crt',
   certFile: 'apiserver-etcd-client.crt',
@@ -237,7 +253,7 @@ const etcdFiles = {
 
 const etcdFilePath = (state: StateDir, name: string): string => join(state.dir, 'your-etcd', name)
 
-/** The files in the applied cluster file are on the other operator's computer. */
+/** Points to the local copies, because the applied paths are on the other operator's computer. */
 const withEtcdFiles = (cluster: Cluster, state: StateDir): Cluster => {
   const { external } = cluster.etcd
   if (!external) return cluster
@@ -249,18 +265,18 @@ const withEtcdFiles = (cluster: Cluster, state: StateDir): Cluster => {
 }
 
 /**
- * If the machine lacks keys that other control planes have, the next change is refused and names
- * one of those.
+ * Copies the keys that encrypt Secrets. If this machine is missing keys that other control planes
+ * have, the next change is refused and names such a control plane.
  */
-const copySecretKeys = async (
+const copyEncryptionKeys = async (
   machine: Machine,
   { pki }: StateDir,
-  files: readonly Cluster[],
+  clusters: readonly Cluster[],
 ): Promise<void> => {
   const text = await machine.read(sharedKeysPath)
   if (text) {
     await adoptEncryption(pki, parseEncryption(text, sharedKeysPath, machine.name))
-  } else if (files.some(encryptsSecrets) || (await readEncryption(pki))) {
+  } else if (clusters.some(encryptsSecrets) || (await readEncryption(pki))) {
     await adoptEncryption(pki, unencrypted)
   }
 }
@@ -268,18 +284,18 @@ const copySecretKeys = async (
 const copyEtcdFiles = async (machine: Machine, state: StateDir): Promise<void> => {
   await mkdir(dirname(etcdFilePath(state, etcdFiles.caFile)), { recursive: true, mode: 0o700 })
   for (const name of Object.values(etcdFiles)) {
-    await replaceFile(etcdFilePath(state, name), (await machine.read(`${pkiDir}/${name}`)) ?? '', {
-      mode: 0o600,
-    })
+    const content = (await machine.read(`${pkiDir}/${name}`)) ?? ''
+    await replaceFile(etcdFilePath(state, name), content, { mode: 0o600 })
   }
 }
 
-/** With the user's own etcd, machines have no CA for etcd. */
-const casOf = async (
+/** Reads the CA files of a control plane. With an external etcd, it has no etcd CA. */
+const readCaFiles = async (
   machine: Machine,
-  address: string,
   { etcd }: Cluster,
 ): Promise<Record<string, string>> => {
+  const { address } = machine
+
   const read = async (name: string): Promise<[string, string]> => {
     const text = await machine.read(`${pkiDir}/${name}`).catch((error: unknown) => {
       throw problemError(
@@ -299,5 +315,5 @@ const casOf = async (
   const names = caFileNames.filter((name) => !etcd.external || !name.startsWith('etcd/'))
   const files = Object.fromEntries(await Promise.all(names.map(read)))
   const crossSigned = await machine.read(`${pkiDir}/${crossSignedName}`)
-  return { ...files, ...(crossSigned === undefined ? {} : { [crossSignedName]: crossSigned }) }
+  return crossSigned === undefined ? files : { ...files, [crossSignedName]: crossSigned }
 }

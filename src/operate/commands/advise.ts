@@ -14,19 +14,20 @@ import { findRunning } from '../access/target.js'
 import { drillsOf } from '../state/state.js'
 
 /** The outage in the last drill that had such a fault. A drill that was killed has no report. */
-const lastDrilled = async (
+const findLastDrilledOutage = async (
   { cluster, state }: Target,
   faults: RegExp,
 ): Promise<KnownOutage | undefined> => {
   const directory = drillsOf(cluster.name, state.place)
   const runs = existsSync(directory) ? await readdir(directory) : []
-  for (const file of runs
-    .map((run) => join(directory, run, 'report.json'))
-    .sort()
-    .reverse()) {
-    const outage = existsSync(file)
-      ? drilledOutage(parseReport(await readFile(file, 'utf8'), file), faults)
-      : undefined
+  const reportFiles = runs.map((run) => join(directory, run, 'report.json'))
+  const newestFirst = reportFiles.sort().reverse()
+
+  for (const file of newestFirst) {
+    if (!existsSync(file)) continue
+
+    const report = parseReport(await readFile(file, 'utf8'), file)
+    const outage = drilledOutage(report, faults)
     if (outage) return outage
   }
 
@@ -34,28 +35,27 @@ const lastDrilled = async (
 }
 
 /**
- * Compares the shapes of a control plane by their expected downtime. With a cluster, the length of
+ * Compares control plane topologies by their expected downtime. With a cluster, the length of
  * a failover comes from its last drill, or else from its timing profile. Throws unknown-cluster,
  * record-damaged.
  */
 export const advise = async (
   fileOrName: string | undefined,
-  given: Machines & { allowedMs?: number },
+  assumptions: Machines & { allowedMs?: number },
 ): Promise<Advice> => {
   const target = fileOrName === undefined ? undefined : await findRunning(fileOrName, () => {})
   const model: Cluster = { ...smallCluster(), timing: target?.cluster.timing ?? 'standard' }
 
-  const outage = async (faults: RegExp, key: PredictionKey): Promise<KnownOutage> =>
-    (target && (await lastDrilled(target, faults))) ?? {
-      ms: predict(key, model).worstMs,
-      source: 'prediction',
-    }
+  const estimateOutage = async (faults: RegExp, key: PredictionKey): Promise<KnownOutage> => {
+    const measuredOutage = target && (await findLastDrilledOutage(target, faults))
+    return measuredOutage ?? { ms: predict(key, model).worstMs, source: 'prediction' }
+  }
 
   return adviceFor({
-    ...given,
+    ...assumptions,
     ...(target && { cluster: target.cluster.name }),
     timing: model.timing,
-    failure: await outage(lossOfMachine, 'control-plane-lost'),
-    reboot: await outage(rebootOfMachine, 'control-plane-stopped'),
+    failure: await estimateOutage(lossOfMachine, 'control-plane-lost'),
+    reboot: await estimateOutage(rebootOfMachine, 'control-plane-stopped'),
   })
 }

@@ -17,23 +17,16 @@ export const up = async (file: string | undefined, options: ApplyOptions): Promi
     ? fitBuiltIn(options.emit)
     : loadOrDefault(file, options.emit, 'lab'))
 
-  return change(
-    applying('up', { file, version: 'newer', leaving: 'any' }, { addons: 'all' }),
-    targetOf(cluster, 'lab'),
-    options,
-  )
+  const command = applying('up', { file, version: 'newer', leaving: 'any' }, { addons: 'all' })
+  return change(command, targetOf(cluster, 'lab'), options)
 }
 
-/** The same on existing hosts. */
+/** Builds or changes the cluster on existing hosts, so that it matches the cluster file. */
 export const apply = async (file: string, options: ApplyOptions): Promise<ApplyResult> => {
-  const target = targetOf(await loadOrDefault(file, options.emit, 'hosts'), 'hosts')
-  return change(
-    applying(
-      'apply',
-      { file, version: 'newer', leaving: options.removeMachines ? 'any' : [] },
-      { addons: 'all' },
-    ),
-    target,
-    options,
-  )
+  const cluster = await loadOrDefault(file, options.emit, 'hosts')
+  const target = targetOf(cluster, 'hosts')
+
+  const leaving = options.removeMachines ? 'any' : []
+  const command = applying('apply', { file, version: 'newer', leaving }, { addons: 'all' })
+  return change(command, target, options)
 }

@@ -13,7 +13,7 @@ import { meetingHosts } from '../state/applied.js'
 import { stateRoot } from '../state/state.js'
 
 export interface BackupRequest extends CommandOptions, BackupKeys {
-  /** Directory, or `user@host:folder`. */
+  /** Directory, or `user@host:directory`. */
   to: string
 }
 
@@ -34,17 +34,17 @@ export const createBackup = async (
   }
 
   return withSession(target, request, async (session) => {
-    if (!target.provider.isLocal && !target.cluster.observed) await requireCurrent(target)
+    if (!target.provider.isLocal && !target.cluster.observed) await requireCurrentState(target)
     return saveBackup(session, request.to, request)
   })
 }
 
 /**
- * The cluster file and the keys of this computer are saved, so they must be those of the running
- * cluster. Throws cluster-changed-elsewhere if another operator has changed it, and the connection
- * errors if no control plane responds.
+ * A backup contains the local cluster file and keys, so they must match the running cluster. Throws
+ * cluster-changed-elsewhere if another operator has changed it, and the connection errors if no
+ * control plane responds.
  */
-const requireCurrent = async (target: Target): Promise<void> => {
+const requireCurrentState = async (target: Target): Promise<void> => {
   await Promise.any(
     meetingHosts(target.cluster).map(({ name }) => ownerOf(target.fleet.machine(name))),
   )
@@ -65,15 +65,17 @@ export interface BackupRow {
  */
 export const listBackups = async (from: string): Promise<BackupRow[]> => {
   const files = await openPlace(from).list()
-  const proven = new Map(
-    files.flatMap(({ name }) => parseProofName(name) ?? []).map(({ backup, at }) => [backup, at]),
-  )
+  const restoreTests = files.flatMap(({ name }) => parseProofName(name) ?? [])
+  const testTimes = new Map(restoreTests.map(({ backup, at }) => [backup, at]))
 
-  const rows = files.flatMap(({ name, bytes }) => {
-    const known = parseBackupName(name)
-    const provenAt = proven.get(name)
-    return known ? [{ name, bytes, ...known, ...(provenAt ? { provenAt } : {}) }] : []
-  })
+  const rows: BackupRow[] = []
+  for (const { name, bytes } of files) {
+    const nameParts = parseBackupName(name)
+    if (!nameParts) continue
+
+    const provenAt = testTimes.get(name)
+    rows.push({ name, bytes, ...nameParts, ...(provenAt ? { provenAt } : {}) })
+  }
 
   return rows.sort((a, b) => b.at.localeCompare(a.at) || a.name.localeCompare(b.name))
 }
@@ -84,7 +86,10 @@ export const verifyBackup = async (backup: string, keys: BackupKeys): Promise<Ma
   const { isRaw, content } = await recognise(place.read(name))
   try {
     if (isRaw) throw problemError('snapshot-is-no-backup', { name: backup })
-    return (await unpack(content, await decrypterFor(keys, stateRoot()), { name })).manifest
+
+    const decrypter = await decrypterFor(keys, stateRoot())
+    const { manifest } = await unpack(content, decrypter, { name })
+    return manifest
   } finally {
     await content.return(undefined)
   }

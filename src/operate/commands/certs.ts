@@ -29,7 +29,7 @@ export interface CertificateRow {
 
 const dayMs = 86_400_000
 
-const rowOf = (machine: string, { path, pem }: CertificateFile): CertificateRow => {
+const toCertificateRow = (machine: string, { path, pem }: CertificateFile): CertificateRow => {
   const { subject, validTo, ca } = new X509Certificate(pem)
   const notAfterMs = Date.parse(validTo)
   return {
@@ -42,8 +42,8 @@ const rowOf = (machine: string, { path, pem }: CertificateFile): CertificateRow 
   }
 }
 
-const onMachine = async (machine: Machine): Promise<CertificateRow[]> =>
-  (await certificateFilesOn(machine)).map((file) => rowOf(machine.name, file))
+const listMachineCertificates = async (machine: Machine): Promise<CertificateRow[]> =>
+  (await certificateFilesOn(machine)).map((file) => toCertificateRow(machine.name, file))
 
 /**
  * Lists the certificates on all machines and on this computer, ordered by expiry. Emits a warning
@@ -56,8 +56,8 @@ export const listCertificates = (
   withReader(file, options, async ({ cluster, fleet, pki, credentials }) => {
     if (!credentials) throw problemError('cluster-not-built', { cluster: cluster.name })
 
-    const asked = cluster.machines.map(async ({ name, address }) =>
-      onMachine(fleet.machine(name)).catch((error: unknown) => {
+    const queries = cluster.machines.map(async ({ name, address }) =>
+      listMachineCertificates(fleet.machine(name)).catch((error: unknown) => {
         const data = { address, reason: describeError(error) }
         options.emit({
           type: 'warned',
@@ -68,12 +68,13 @@ export const listCertificates = (
       }),
     )
 
-    const own = ((await pki?.expiry()) ?? [])
-      .filter((one) => one.name.startsWith('operator/'))
-      .map((one) => ({ ...one, subject: 'credentials of this computer', isAuthority: false }))
-    return [...(await Promise.all(asked)).flat(), ...own].sort((a, b) =>
-      a.notAfter.localeCompare(b.notAfter),
-    )
+    const localCertificates = (await pki?.expiry()) ?? []
+    const operatorRows = localCertificates
+      .filter(({ name }) => name.startsWith('operator/'))
+      .map((row) => ({ ...row, subject: 'credentials of this computer', isAuthority: false }))
+    const machineRows = (await Promise.all(queries)).flat()
+
+    return [...machineRows, ...operatorRows].sort((a, b) => a.notAfter.localeCompare(b.notAfter))
   })
 
 /**
@@ -84,17 +85,16 @@ export const renewCertificates = async (
   file: string | undefined,
   options: ApplyOptions,
 ): Promise<ApplyResult> => {
-  const found = await findTarget(file, options.emit)
-  const target = (await isHalfApplied(found)) ? found : await withoutOtherEdits(found, options.emit)
+  const fileTarget = await findTarget(file, options.emit)
+  const target = (await isHalfApplied(fileTarget))
+    ? fileTarget
+    : await withoutOtherEdits(fileTarget, options.emit)
 
   const edit: KeyEdit = async (pki, emit) => {
     await renewOldCAs(lifetimes.warnAuthorityMs)(pki, emit)
     await renewLeaves(pki, Date.now())
   }
 
-  return change(
-    applying('certs renew', { file }, { inFile: target.cluster, edit }),
-    target,
-    options,
-  )
+  const command = applying('certs renew', { file }, { inFile: target.cluster, edit })
+  return change(command, target, options)
 }

@@ -16,14 +16,13 @@ export const checkCis = (file: string | undefined, options: CommandOptions): Pro
       throw problemError('cluster-not-built', { cluster: cluster.name })
     }
 
-    const { ca } = credentials.api
-    return evaluateCis(
-      await observeCis({
-        cluster,
-        ca,
-        machine: (name) => fleet.machine(name),
-        connections,
-        signal: options.signal,
-      }),
-    )
+    const facts = await observeCis({
+      cluster,
+      ca: credentials.api.ca,
+      machine: (name) => fleet.machine(name),
+      connections,
+      signal: options.signal,
+    })
+
+    return evaluateCis(facts)
   })

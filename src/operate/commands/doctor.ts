@@ -28,55 +28,58 @@ export interface DoctorRequest extends CommonLogin {
   apiBackends?: readonly string[]
   /** Adds a patch for the files in `paths` to the result. */
   diff?: boolean
-  /** For relative paths. Default: that of the process. */
+  /** Base of relative paths. Default: the working directory of the process. */
   cwd?: string
   signal?: AbortSignal
 }
 
-/** The code for live clusters is loaded only for them. */
-const discoverOf = async ({
+const discoverThroughApi = async (
+  kubeconfigPath: string,
+  context: string | undefined,
+  signal: AbortSignal | undefined,
+): Promise<Discovery> => {
+  const { discoverKubeconfig } = await import('../../discover/survey-kubeconfig.js')
+  return discoverKubeconfig(kubeconfigPath, { context, ...(signal ? { signal } : {}) })
+}
+
+/** Reads hosts, the API or local files. The code for live clusters is loaded on demand. */
+const discover = async ({
   paths,
   hosts = [],
   kubeconfig,
   context,
   cwd = process.cwd(),
-  ...rest
+  ...options
 }: DoctorRequest): Promise<Discovery> => {
-  const { signal } = rest
-  const ofApi =
+  const { signal } = options
+  const apiDiscovery =
     kubeconfig === undefined
       ? undefined
-      : await (await import('../../discover/survey-kubeconfig.js')).discoverKubeconfig(
-          resolve(cwd, kubeconfig),
-          {
-            context,
-            ...(signal ? { signal } : {}),
-          },
-        )
+      : await discoverThroughApi(resolve(cwd, kubeconfig), context, signal)
 
-  const unread = {
+  if (hosts.length > 0) {
+    const { discoverCluster } = await import('../../discover/survey-cluster.js')
+    return discoverCluster({ ...options, hosts, ...(apiDiscovery ? { ofApi: apiDiscovery } : {}) })
+  }
+
+  if (!apiDiscovery) return readPaths(paths, cwd, signal)
+
+  const skippedHosts = {
     what: 'the hosts',
     reason: 'load balancers, kubelets and keys need --ssh USER@HOST',
   }
-  if (hosts.length === 0) {
-    return ofApi
-      ? { ...ofApi, unexamined: [...ofApi.unexamined, unread] }
-      : readPaths(paths, cwd, signal)
-  }
-
-  return (await import('../../discover/survey-cluster.js')).discoverCluster({
-    ...rest,
-    hosts,
-    ...(ofApi ? { ofApi } : {}),
-  })
+  return { ...apiDiscovery, unexamined: [...apiDiscovery.unexamined, skippedHosts] }
 }
 
 /** Reads configuration and applies the rules. Needs no cluster file, state directory or bundle. */
 export const doctor = async (request: DoctorRequest): Promise<Diagnosis & { patch?: Patch }> => {
+  // Throws for an unknown rule before anything is read.
   for (const pattern of request.ignore ?? []) rulesNamed(pattern.split('@')[0] ?? '')
-  const examined = examination(await discoverOf(request), request.ignore, request.apiBackends)
-  if (!request.diff || request.hosts?.length) return examined.diagnosis
+
+  const discovery = await discover(request)
+  const result = examination(discovery, request.ignore, request.apiBackends)
+  if (!request.diff || request.hosts?.length) return result.diagnosis
 
   const { patchOf } = await import('../../doctor/patch/patch.js')
-  return { ...examined.diagnosis, patch: patchOf(examined, request.cwd ?? process.cwd()) }
+  return { ...result.diagnosis, patch: patchOf(result, request.cwd ?? process.cwd()) }
 }

@@ -13,7 +13,7 @@ import { stateRoot } from '../state/state.js'
 
 /**
  * Removes the lab of a cluster with everything that belongs to it, including keys. Accepts a file
- * or a name; the name is sufficient if the file is lost. Works only in the directory of the lab, so
+ * or a name; the name is sufficient if the file is lost. Works only in the lab directory, so
  * it cannot change hosts or the state of clusters on hosts.
  */
 export const down = async (
@@ -21,45 +21,44 @@ export const down = async (
   options: ChangeOptions,
 ): Promise<{ removed: string[]; ms: number }> => {
   const startedMs = performance.now()
-  const name = await nameOf(fileOrName, options.emit)
-  if (options.dryRun) {
-    const steps = (await machinesOfLab(labPaths(stateRoot(), name))).map(
-      (machine): ListedStep => ({
-        id: `lab/remove/${machine}`,
-        title: 'is deleted with its disk',
-        machine,
-        risk: 'destructive',
-      }),
-    )
-
-    throw new DryRun(planOfSteps(name, 'Machines on this computer', steps))
-  }
+  const name = await resolveLabName(fileOrName, options.emit)
+  if (options.dryRun)
+    throw new DryRun(planOfSteps(name, 'Machines on this computer', await listRemovalSteps(name)))
 
   const remove = async (): Promise<string[]> => {
     // The host cluster may contain objects of this cluster. They can be removed only while the lab
     // exists, which is removed last, so this also works after a kill.
-    if (existsSync(labPaths(stateRoot(), name).dir)) await removeHosted(name, options.emit)
+    if (labExists(name)) await removeHosted(name, options.emit)
     return removeLab(name, stateRoot())
   }
 
   const lab = { cluster: { name }, state: { place: 'lab' as const } }
-  const removed = await changing('down', [lab], options, remove, (gone) => ({
+  const removed = await changing('down', [lab], options, remove, (machines) => ({
     ok: true,
-    changed: gone.length,
+    changed: machines.length,
   }))
 
   return { removed, ms: performance.now() - startedMs }
 }
 
-const nameOf = async (fileOrName: string | undefined, emit: Emit): Promise<string> => {
-  const [, name] = /^(?:lab\/)?([a-z0-9-]+)$/.exec(fileOrName ?? '') ?? []
-  if (
-    name !== undefined &&
-    !isPath(fileOrName ?? '') &&
-    existsSync(labPaths(stateRoot(), name).dir)
-  ) {
-    return name
-  }
+const labExists = (name: string): boolean => existsSync(labPaths(stateRoot(), name).dir)
 
-  return (await loadOrDefault(fileOrName, emit)).name
+const listRemovalSteps = async (labName: string): Promise<ListedStep[]> => {
+  const machines = await machinesOfLab(labPaths(stateRoot(), labName))
+
+  return machines.map((machine) => ({
+    id: `lab/remove/${machine}`,
+    title: 'is deleted with its disk',
+    machine,
+    risk: 'destructive',
+  }))
+}
+
+const resolveLabName = async (fileOrName: string | undefined, emit: Emit): Promise<string> => {
+  const [, name] = /^(?:lab\/)?([a-z0-9-]+)$/.exec(fileOrName ?? '') ?? []
+  const isName = name !== undefined && !isPath(fileOrName ?? '')
+  if (isName && labExists(name)) return name
+
+  const cluster = await loadOrDefault(fileOrName, emit)
+  return cluster.name
 }

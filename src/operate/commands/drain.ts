@@ -27,9 +27,9 @@ export const drainMachine = async (
   const target = await findOperated(file, options.emit, [name])
   pick(target.cluster.machines, name)
 
-  let drained: Drained | undefined
+  let drainResult: Drained | undefined
   const work = drainOnRequest(options, (result) => {
-    drained = result
+    drainResult = result
   })
   const observe = async ({ session }: Context): Promise<StepStatus> =>
     work.observe((await session()).ctx, name)
@@ -44,20 +44,17 @@ export const drainMachine = async (
 
   const run = async ({ session }: Context): Promise<Drained> => {
     await work.run((await session()).ctx, name)
-    return drained as Drained
+    return drainResult as Drained
   }
 
-  const intent = { kind: 'maintenance', machines: [name] } as const
-  return change(
-    inOneStep(step, {
-      verb: 'machine drain',
-      intent,
-      run,
-      outcomeOf: ({ evicted }) => ({ changed: evicted.length }),
-    }),
-    target,
-    options,
-  )
+  const command = inOneStep(step, {
+    verb: 'machine drain',
+    intent: { kind: 'maintenance', machines: [name] },
+    run,
+    outcomeOf: ({ evicted }) => ({ changed: evicted.length }),
+  })
+
+  return change(command, target, options)
 }
 
 /**
@@ -74,22 +71,21 @@ export const uncordonMachine = async (
 
   const run = async ({ session }: Context): Promise<boolean> => {
     const { ctx } = await session()
-    const changed = [await unfence(ctx, name), await uncordon(ctx, name)].includes(true)
+    const wasFenced = await unfence(ctx, name)
+    const wasCordoned = await uncordon(ctx, name)
 
+    const changed = wasFenced || wasCordoned
     if (changed) await rebalanceAfterUncordon(ctx, name)
     return changed
   }
 
-  const intent = { kind: 'operation', machines: [name] } as const
   const step = { id: `nodes/uncordon/${name}`, title: 'node accepts new pods', machine: name }
-  return change(
-    inOneStep(step, {
-      verb: 'machine uncordon',
-      intent,
-      run,
-      outcomeOf: (changed) => ({ changed: Number(changed) }),
-    }),
-    target,
-    options,
-  )
+  const command = inOneStep(step, {
+    verb: 'machine uncordon',
+    intent: { kind: 'operation', machines: [name] },
+    run,
+    outcomeOf: (changed) => ({ changed: Number(changed) }),
+  })
+
+  return change(command, target, options)
 }

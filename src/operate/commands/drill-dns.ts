@@ -16,7 +16,8 @@ export interface DnsPlacement {
 }
 
 /**
- * A drill leaves CoreDNS on the workers if it found it there, although a shutdown moves a replica.
+ * Records where CoreDNS runs before a drill. A shutdown can move a replica to a control plane, so
+ * `restore` moves it back if all replicas started on workers.
  */
 export const trackDnsPlacement = async (
   ctx: RebalanceContext,
@@ -31,16 +32,13 @@ export const trackDnsPlacement = async (
     if (isOnControlPlane || !prefersDnsOnWorkers(cluster)) return
 
     try {
-      const moved = await rebalanceCoredns({ ...ctx, signal })
-      if (moved > 0) await waitForPods({ ...ctx, signal }, (pods) => !pods.some(isLeaving))
+      const movedCount = await rebalanceCoredns({ ...ctx, signal })
+      if (movedCount > 0) await waitForPods({ ...ctx, signal }, (pods) => !pods.some(isLeaving))
     } catch (error) {
-      if (!signal.aborted) {
-        emit({
-          type: 'note',
-          level: 'warning',
-          text: `CoreDNS was not moved back to the workers: ${describeError(error)}`,
-        })
-      }
+      if (signal.aborted) return
+
+      const text = `CoreDNS was not moved back to the workers: ${describeError(error)}`
+      emit({ type: 'note', level: 'warning', text })
     }
   }
 

@@ -30,56 +30,80 @@ import type { Provider } from '../provider/provider.js'
 import { trackDnsPlacement } from './drill-dns.js'
 
 /** A long interval, because checks take CPU time that the cluster needs to recover. */
-const checksEveryMs = 1000
+const checkIntervalMs = 1000
 
-const removalMs = 60_000
+const namespaceRemovalTimeoutMs = 60_000
 
-const computerFacts = async (lab: boolean): Promise<ComputerFacts> => {
-  const system = await readFile('/etc/os-release', 'utf8').catch(fallBackTo(''))
+const readComputerFacts = async (lab: boolean): Promise<ComputerFacts> => {
+  const osRelease = await readFile('/etc/os-release', 'utf8').catch(fallBackTo(''))
   return {
     lab,
     cpus: cpus().length,
     cpuModel: cpus()[0]?.model.trim() ?? 'unknown',
     memoryBytes: totalmem(),
     kernel: release(),
-    os: /^PRETTY_NAME="?([^"\n]*)/m.exec(system)?.[1] ?? 'unknown',
+    os: /^PRETTY_NAME="?([^"\n]*)/m.exec(osRelease)?.[1] ?? 'unknown',
     node: process.version,
   }
 }
 
 /**
- * The kernels of the machines, and the tools of faults that they lack. Without the machines that do
- * not respond.
+ * Reads each machine's kernel version, and which fault injection tools it is missing. Skips
+ * unreachable machines.
  */
-const inspect = async ({
+const inspectMachines = async ({
   cluster,
   fleet,
   lab,
 }: DrillScope): Promise<{ kernels: Kernels } & Pick<HostsNow, 'lacking'>> => {
   if (lab) return { kernels: { 'this computer': release() } }
 
-  const script = guestScript('faults/lacking-tools.sh', {
-    tools: [...new Set(faultTable.flatMap(({ tools = [] }) => tools))].join(' '),
-  })
-  const asked = withLogins(cluster).machines.map(async ({ name }) => {
-    const [kernel = '', ...tools] = (await fleet.machine(name).sh(script)).stdout.trim().split('\n')
+  const requiredTools = new Set(faultTable.flatMap(({ tools = [] }) => tools))
+  const script = guestScript('faults/lacking-tools.sh', { tools: [...requiredTools].join(' ') })
+
+  const queries = withLogins(cluster).machines.map(async ({ name }) => {
+    const { stdout } = await fleet.machine(name).sh(script)
+    const [kernel = '', ...tools] = stdout.trim().split('\n')
     return { name, kernel, tools }
   })
-  const seen = (await Promise.allSettled(asked)).flatMap((one) =>
-    one.status === 'fulfilled' ? [one.value] : [],
-  )
+  const results = await Promise.allSettled(queries)
+  const machines = results
+    .filter((result) => result.status === 'fulfilled')
+    .map(({ value }) => value)
 
   return {
-    kernels: Object.fromEntries(seen.map(({ name, kernel }) => [name, kernel])),
-    lacking: Object.fromEntries(seen.map(({ name, tools }) => [name, tools])),
+    kernels: Object.fromEntries(machines.map(({ name, kernel }) => [name, kernel])),
+    lacking: Object.fromEntries(machines.map(({ name, tools }) => [name, tools])),
   }
 }
 
-const registryOf = (cluster: Cluster): string => cluster.etcd.external?.prefix ?? '/registry'
+const getEtcdPrefix = (cluster: Cluster): string => cluster.etcd.external?.prefix ?? '/registry'
+
+const readEtcdHashes = async (
+  members: Parameters<typeof compareStores>[0],
+  signal: AbortSignal,
+): ReturnType<DrillEnvironment['hashes']> => {
+  const hashes = await compareStores(members, { withinMs: 10_000, deadlineMs: 5000, signal })
+  const singleMember = members.length === 1 ? { isOnlyMember: true as const } : {}
+
+  return hashes.map(({ machine, revision, hash }) => ({
+    member: machine,
+    revision,
+    hash,
+    ...singleMember,
+  }))
+}
+
+const revertOpenFaults = async (
+  scope: DrillScope,
+): ReturnType<DrillEnvironment['undoOpenFaults']> => {
+  const faults = await undoOpenFaults(scope)
+  return faults.map((fault) => ({ what: `${fault.machine}: ${fault.what}`, ok: fault.ok }))
+}
 
 /**
- * The environment of a drill for a running cluster. Throws cluster-not-built if this computer has
- * no keys for it.
+ * Connects the drill runner to a running cluster: its checks, fault injection, measurement and
+ * final consistency checks. Throws cluster-not-built if this computer has no keys for it.
  */
 export const drillEnvironment = async (
   session: Session,
@@ -88,36 +112,69 @@ export const drillEnvironment = async (
   probes?: readonly string[],
 ): Promise<DrillEnvironment> => {
   const { cluster, fleet, lab } = scope
-  const looking = await observing(session)
-  const measured = await measuredCluster({ ...session, cluster, fleet }, provider, probes)
-  const { connections } = measured
+  const checkOptions = await observing(session)
+  const measurementTarget = await measuredCluster({ ...session, cluster, fleet }, provider, probes)
+  const { connections } = measurementTarget
+
   const run = newRun()
   const namespace = namespaceOf(run)
-  const { kernels, ...tools } = await inspect(scope)
+  const { kernels, ...missingTools } = await inspectMachines(scope)
   const dns = await trackDnsPlacement(session.ctx, () => dnsNodes(connections.anyServer))
+
+  const readHostState = async (): Promise<HostsNow> => ({
+    ...missingTools,
+    dns: await dnsNodes(connections.anyServer).catch(fallBackTo([])),
+  })
+
+  const measure: DrillEnvironment['measure'] = async (sink, signal) => {
+    const measurement = await startMeasurement(measurementTarget, run, sink, signal)
+
+    const stop = async (): Promise<void> => {
+      await measurement.stop()
+      if (lab) return
+
+      const isRemoved = await waitForRemoval(
+        measurementTarget,
+        namespace,
+        namespaceRemovalTimeoutMs,
+        signal,
+      )
+      if (!isRemoved)
+        sink.problem(`Kubernetes has not finished deleting the namespace ${namespace}`)
+    }
+
+    return { ...measurement, stop }
+  }
+
+  const listFinalSources: DrillEnvironment['finalSources'] = (prefix) => {
+    const apiServers = [...connections.apiServers].map(([machine, client]) =>
+      apiServerSource(machine, client, namespace, prefix),
+    )
+    const etcdMembers = connections.etcd.map(({ machine, client }) =>
+      memberSource(machine, client, getEtcdPrefix(cluster), namespace, prefix),
+    )
+
+    return [...apiServers, ...etcdMembers]
+  }
 
   return {
     cluster,
     timing: session.ctx.timing,
-    computer: await computerFacts(lab !== undefined),
+    computer: await readComputerFacts(lab !== undefined),
     kernels,
-    ...(lab
-      ? {}
-      : {
-          hostsNow: async () => ({
-            ...tools,
-            dns: await dnsNodes(connections.anyServer).catch(fallBackTo([])),
-          }),
-        }),
+    ...(lab ? {} : { hostsNow: readHostState }),
     suspendedMs,
     mayHold: hasVirtualIp(cluster) ? balancers(cluster).map((balancer) => balancer.name) : [],
     predict: (spec) => predictFault(spec, cluster, { dnsOnControlPlane: dns.isOnControlPlane }),
     restoreDns: dns.restore,
-    check: (only) => (only ? checkCluster({ ...looking, only }) : checkWhenCalm(looking)),
-    waitForChecks: (deadlineMs, signal, excused) => {
+    check: (only) => (only ? checkCluster({ ...checkOptions, only }) : checkWhenCalm(checkOptions)),
+    waitForChecks: (deadlineMs, signal, toleratedChecks) => {
       const accepts = ({ id, verdict }: CheckResult): boolean =>
-        verdict === 'True' || excused?.has(id) === true
-      return waitForChecks({ ...looking, signal }, { deadlineMs, everyMs: checksEveryMs, accepts })
+        verdict === 'True' || toleratedChecks?.has(id) === true
+      return waitForChecks(
+        { ...checkOptions, signal },
+        { deadlineMs, everyMs: checkIntervalMs, accepts },
+      )
     },
     open: (spec, victims, options) => openFault(spec, victims, { ...scope, ...options }),
     ...(lab
@@ -126,44 +183,9 @@ export const drillEnvironment = async (
             watchFromOutside(lab, machine, cluster.endpoint.address),
         }
       : {}),
-    measure: async (sink, signal) => {
-      const measurement = await startMeasurement(measured, run, sink, signal)
-
-      const stop = async (): Promise<void> => {
-        await measurement.stop()
-        if (lab || (await waitForRemoval(measured, namespace, removalMs, signal))) return
-        sink.problem(`Kubernetes has not finished deleting the namespace ${namespace}`)
-      }
-
-      return { ...measurement, stop }
-    },
-    finalSources: (prefix) => [
-      ...[...connections.apiServers].map(([machine, client]) =>
-        apiServerSource(machine, client, namespace, prefix),
-      ),
-      ...connections.etcd.map(({ machine, client }) =>
-        memberSource(machine, client, registryOf(cluster), namespace, prefix),
-      ),
-    ],
-    hashes: async (signal) => {
-      const hashes = await compareStores(connections.etcd, {
-        withinMs: 10_000,
-        deadlineMs: 5000,
-        signal,
-      })
-
-      const alone = connections.etcd.length === 1 ? { isOnlyMember: true as const } : {}
-      return hashes.map(({ machine, revision, hash }) => ({
-        member: machine,
-        revision,
-        hash,
-        ...alone,
-      }))
-    },
-    undoOpenFaults: async () =>
-      (await undoOpenFaults(scope)).map(({ machine, what, ok }) => ({
-        what: `${machine}: ${what}`,
-        ok,
-      })),
+    measure,
+    finalSources: listFinalSources,
+    hashes: (signal) => readEtcdHashes(connections.etcd, signal),
+    undoOpenFaults: () => revertOpenFaults(scope),
   }
 }

@@ -9,7 +9,7 @@ import { observing } from '../change/claims-work.js'
 import type { CommandOptions } from '../options.js'
 import { rediscover } from './observe.js'
 
-/** A survey would take a machine or a program that is down for one that does not exist. */
+/** These must pass first: discovery treats a machine or component that is down as nonexistent. */
 const presenceChecks = [
   'machines/reachable',
   'etcd/members',
@@ -20,9 +20,9 @@ const presenceChecks = [
 ]
 
 /**
- * Surveys an observed cluster again, because its owner may have changed its configuration, and
- * stores the survey. A cluster with a failure keeps the stored one. Does not connect to any other
- * cluster.
+ * Rediscovers an observed cluster before a drill, because the user may have changed its
+ * configuration, and stores the result. An unhealthy cluster keeps its stored record. Does not
+ * connect to a cluster that quorate manages.
  */
 export const discoverForDrill = async (
   target: Target,
@@ -30,20 +30,18 @@ export const discoverForDrill = async (
 ): Promise<{ target: Target; now: HostsNow }> => {
   if (!target.cluster.observed) return { target, now: {} }
 
-  const now = await withSession(targetOf(target.cluster, 'hosts'), options, async (session) => {
+  const hosts = targetOf(target.cluster, 'hosts')
+  const { isHealthy, dns } = await withSession(hosts, options, async (session) => {
     await logIn(session, session.ctx.signal)
     const results = await confirmCluster({ ...(await observing(session)), only: presenceChecks })
     const dns = session.connections
       ? await dnsNodes(session.connections.anyServer).catch(fallBackTo([]))
       : []
 
-    return { failing: results.filter(({ verdict }) => verdict !== 'True'), dns }
+    return { isHealthy: results.every(({ verdict }) => verdict === 'True'), dns }
   })
 
-  // The failures are not part of the plan: one may be over when the drill starts, and the drill
-  // must not do more than it has shown.
-  return {
-    target: now.failing.length === 0 ? await rediscover(target, options) : target,
-    now: { dns: now.dns },
-  }
+  // Failed checks do not narrow the plan: a failure may be over when the drill starts, and the
+  // drill must not do more than the plan has shown.
+  return { target: isHealthy ? await rediscover(target, options) : target, now: { dns } }
 }

@@ -35,11 +35,11 @@ import { discoverForDrill } from './drill-survey.js'
 
 export interface DrillRequest extends ChangeOptions, ProbeOptions {
   select: DrillSelection
-  /** Run directory; default: a new one in `drillsOf`. */
+  /** Run directory. Default: a new one in the cluster's drills directory. */
   out?: string
   /** Default: derived from the current time. */
   seed?: number
-  /** The typed name of the cluster. Required for hosts. */
+  /** The cluster name, as the user typed it to confirm. Required for hosts. */
   confirm?: string
   force?: boolean
   /** Run directory of an earlier drill. */
@@ -51,10 +51,10 @@ export interface Drilled extends DrillResult {
 }
 
 /**
- * Reads the report of an earlier run, or creates it from the records. Throws no-recorded-run to
- * record-version-unsupported.
+ * Reads the report of an earlier run, or rebuilds it from the records. Throws if the records are
+ * missing, damaged or of an unsupported version.
  */
-const earlier = async (
+const readComparisonRun = async (
   directory: string,
   now: number,
 ): Promise<{ report: DrillReport; name: string }> => {
@@ -66,24 +66,24 @@ const earlier = async (
   return { report, name: `run of ${report.startedAt.slice(0, 16).replace('T', ' ')}` }
 }
 
-const freshDirectory = ({ cluster, state }: Target): string =>
-  join(
-    drillsOf(cluster.name, state.place),
-    new Date().toISOString().slice(0, 19).replace(/:/g, '-'),
-  )
+const getNewRunDirectory = ({ cluster, state }: Target): string => {
+  const timestamp = new Date().toISOString().slice(0, 19).replace(/:/g, '-')
+  return join(drillsOf(cluster.name, state.place), timestamp)
+}
 
 /**
- * The command for all faults of this cluster. A lab keeps its prefix if hosts have a cluster with
- * its name.
+ * The command line that drills all faults of this cluster. A lab gets the prefix `lab/` if a
+ * cluster on hosts has the same name.
  */
-const commandFor = ({ cluster: { name }, provider }: Target, { probes }: ProbeOptions): string => {
+const formatDrillCommand = (
+  { cluster: { name }, provider }: Target,
+  { probes }: ProbeOptions,
+): string => {
   const isAmbiguous = provider.isLocal && existsSync(stateOf(name, 'hosts').dir)
-  return [
-    'quorate',
-    'drill',
-    isAmbiguous ? `lab/${name}` : name,
-    ...parseProbes(probes).flatMap(({ url }) => ['--probe', shellQuote(url)]),
-  ].join(' ')
+  const clusterArgument = isAmbiguous ? `lab/${name}` : name
+  const probeFlags = parseProbes(probes).flatMap(({ url }) => ['--probe', shellQuote(url)])
+
+  return ['quorate', 'drill', clusterArgument, ...probeFlags].join(' ')
 }
 
 /**
@@ -98,15 +98,16 @@ export const drill = async (file: string | undefined, options: DrillRequest): Pr
   const now = Date.now()
   const target = await findRunning(file, emit)
   const { cluster, provider } = target
-  const scope = drillScope(target)
+  const scope = buildDrillScope(target)
 
   requireConfirmation(provider.isLocal, cluster.name, options.confirm)
-  const against = options.compare === undefined ? undefined : await earlier(options.compare, now)
-  const directory = resolve(options.out ?? freshDirectory(target))
+  const against =
+    options.compare === undefined ? undefined : await readComparisonRun(options.compare, now)
+  const directory = resolve(options.out ?? getNewRunDirectory(target))
   provider.prioritiseMeasurement()
 
   const run = async ({ options: { signal } }: Context): Promise<Drilled> => {
-    // Faults are reverted also after a stop was requested.
+    // The session has its own signal, because faults must be reverted even after an interrupt.
     const session = await openSession(target, {
       emit,
       signal: new AbortController().signal,
@@ -115,21 +116,20 @@ export const drill = async (file: string | undefined, options: DrillRequest): Pr
     })
 
     try {
-      await requireEmpty(directory)
-      const result = await runDrill(
-        await drillEnvironment(session, provider, scope, options.probes),
-        {
-          directory,
-          quorate: packageVersion,
-          select: options.select,
-          command: commandFor(target, options),
-          seed: options.seed ?? now % 1_000_000,
-          ...(options.force ? { force: true } : {}),
-          ...(against ? { against } : {}),
-          emit,
-          signal,
-        },
-      )
+      await requireUnusedDirectory(directory)
+
+      const environment = await drillEnvironment(session, provider, scope, options.probes)
+      const result = await runDrill(environment, {
+        directory,
+        quorate: packageVersion,
+        select: options.select,
+        command: formatDrillCommand(target, options),
+        seed: options.seed ?? now % 1_000_000,
+        ...(options.force ? { force: true } : {}),
+        ...(against ? { against } : {}),
+        emit,
+        signal,
+      })
 
       return { ...result, files: await writeReports(directory, result.report) }
     } finally {
@@ -143,11 +143,8 @@ export const drill = async (file: string | undefined, options: DrillRequest): Pr
     changed: 0,
   })
 
-  return change(
-    { verb: 'drill', intent: { kind: 'drill', force: options.force === true }, run, outcomeOf },
-    target,
-    options,
-  )
+  const intent = { kind: 'drill', force: options.force === true } as const
+  return change({ verb: 'drill', intent, run, outcomeOf }, target, options)
 }
 
 const toFaultAccess = ({ cluster, fleet, provider }: Target): ClusterAccess => ({
@@ -157,21 +154,23 @@ const toFaultAccess = ({ cluster, fleet, provider }: Target): ClusterAccess => (
 })
 
 /** A cluster and, if its control plane is hosted, the nodes of the host cluster. */
-const drillScope = (own: Target): DrillScope => {
-  const host = own.cluster.hosted?.host
-  return scopeOf(toFaultAccess(own), host && toFaultAccess(targetOf(host, own.state.place)))
+const buildDrillScope = (target: Target): DrillScope => {
+  const host = target.cluster.hosted?.host
+  return scopeOf(toFaultAccess(target), host && toFaultAccess(targetOf(host, target.state.place)))
 }
 
 /** Two runs in one directory would be evaluated as one. */
-const requireEmpty = async (directory: string): Promise<void> => {
+const requireUnusedDirectory = async (directory: string): Promise<void> => {
   await mkdir(directory, { recursive: true, mode: 0o700 })
-  const found = await readFile(join(directory, 'run.json'), 'utf8').catch(fallBackTo(undefined))
-  if (found !== undefined) throw problemError('run-directory-in-use', { directory })
+  const existingRun = await readFile(join(directory, 'run.json'), 'utf8').catch(
+    fallBackTo(undefined),
+  )
+  if (existingRun !== undefined) throw problemError('run-directory-in-use', { directory })
 }
 
 /**
- * The faults of a drill for this cluster, without running it. Surveys an observed cluster again,
- * and the next drill uses that survey.
+ * Lists the faults that a drill would inject. Rediscovers an observed cluster, and the next drill
+ * uses that result.
  */
 export const planFaults = async (
   file: string | undefined,
@@ -181,20 +180,23 @@ export const planFaults = async (
     signal = new AbortController().signal,
   }: Pick<CommandOptions, 'emit'> & Partial<CommandOptions>,
 ): Promise<{ cluster: Cluster; lab: boolean; plan: DrillPlan }> => {
-  const { target, now } = await discoverForDrill(await findRunning(file, emit), { emit, signal })
-  const { cluster } = drillScope(target)
+  const { target, now: hostState } = await discoverForDrill(await findRunning(file, emit), {
+    emit,
+    signal,
+  })
+  const { cluster } = buildDrillScope(target)
   const { isLocal } = target.provider
 
   return {
     cluster,
     lab: isLocal,
-    plan: planDrill(cluster, isLocal, select, (spec) => predictFault(spec, cluster), {}, now),
+    plan: planDrill(cluster, isLocal, select, (spec) => predictFault(spec, cluster), {}, hostState),
   }
 }
 
 /**
- * An API server may respond again only some seconds after its fault was reverted. If none does, the
- * next measurement removes the namespaces.
+ * Removes the namespaces of interrupted measurements. An API server may need some seconds to
+ * respond after its fault was reverted. If none responds, the next measurement removes them.
  */
 const removeNamespaces = async (
   { cluster, state }: Target,
@@ -220,19 +222,17 @@ const removeNamespaces = async (
 }
 
 /**
- * A killed drill leaves the file of its lock on the hosts. Taking the lock and releasing it removes
- * the file, unless its owner is alive.
+ * A killed drill leaves its lock file on the hosts. Acquiring and releasing the lock removes the
+ * file, unless its holder is still running.
  */
-const removeHostLock = (target: Target, options: CommandOptions): Promise<void> =>
-  onHosts('heal', target, options, async () => undefined, { mustUndo: true }).catch(
-    (error: unknown) => {
-      options.emit({
-        type: 'note',
-        level: 'warning',
-        text: `the lock in /run/quorate stays on the hosts: ${describeError(error)}`,
-      })
-    },
-  )
+const removeHostLock = async (target: Target, options: CommandOptions): Promise<void> => {
+  try {
+    await onHosts('heal', target, options, async () => undefined, { mustUndo: true })
+  } catch (error) {
+    const text = `the lock in /run/quorate stays on the hosts: ${describeError(error)}`
+    options.emit({ type: 'note', level: 'warning', text })
+  }
+}
 
 /**
  * Reverts all faults that drills left open on any machine, and removes the Kubernetes namespaces of
@@ -250,18 +250,18 @@ export const heal = async (
 
   if (options.dryRun) throw new DryRun(planOfSteps(target.cluster.name, 'quorate heal', [step]))
 
-  const scope = drillScope(target)
+  const scope = buildDrillScope(target)
 
-  const work = async (): Promise<UndoneFault[]> => {
-    const undone = await undoOpenFaults(scope).finally(() => scope.fleet.close())
+  const cleanUp = async (): Promise<UndoneFault[]> => {
+    const revertedFaults = await undoOpenFaults(scope).finally(() => scope.fleet.close())
     await removeNamespaces(target, options)
     if (target.cluster.observed) await removeHostLock(target, options)
-    return undone
+    return revertedFaults
   }
 
-  const healed = await changing('heal', withHostCluster(target), options, work, (found) => ({
+  const healed = await changing('heal', withHostCluster(target), options, cleanUp, (faults) => ({
     ok: true,
-    changed: found.length,
+    changed: faults.length,
   }))
 
   return { cluster: target.cluster, healed }
@@ -276,14 +276,12 @@ export const evaluate = async (
   { compare, write = false }: { compare?: string; write?: boolean } = {},
 ): Promise<EvaluatedRun & { directory: string; files?: ReportFiles }> => {
   const now = Date.now()
-  const evaluated = await evaluateRun(resolve(directory), {
-    now,
-    ...(compare === undefined ? {} : { against: await earlier(compare, now) }),
-  })
+  const runDirectory = resolve(directory)
+  const comparison = compare === undefined ? {} : { against: await readComparisonRun(compare, now) }
+  const evaluation = await evaluateRun(runDirectory, { now, ...comparison })
 
-  return {
-    ...evaluated,
-    directory: resolve(directory),
-    ...(write ? { files: await writeReports(resolve(directory), evaluated.report) } : {}),
-  }
+  const result = { ...evaluation, directory: runDirectory }
+  if (!write) return result
+
+  return { ...result, files: await writeReports(runDirectory, evaluation.report) }
 }

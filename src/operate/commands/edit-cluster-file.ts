@@ -12,11 +12,43 @@ export interface EditedFile {
   /** The cluster before the edit. */
   inFile: Cluster
   /**
-   * Writes the edited text atomically, once, and keeps mode and owner of the file, and a symbolic
-   * link to it. Does nothing if the text is unchanged. Throws file-edited-meanwhile if the file has
-   * another text than before.
+   * Writes the edited text atomically, once. Does nothing if the text is unchanged. Throws
+   * file-edited-meanwhile if the file has changed since it was read.
    */
   save(): Promise<void>
+}
+
+/** Turns validation errors into a more specific error, if there is one. */
+type ExplainErrors = (errors: readonly Problem[]) => ProblemError | undefined
+
+const readText = (file: string): Promise<string> =>
+  readFile(file, 'utf8').catch((error: NodeJS.ErrnoException) => {
+    throw problemError('file-access-failed', { file, reason: error.message }, { cause: error })
+  })
+
+const loadValidCluster = async (
+  file: string,
+  text: string,
+  explain?: ExplainErrors,
+): Promise<Cluster> => {
+  const { cluster, problems } = await loadLocated(text, file, findRecordedHost())
+  const errors = problems.filter((problem) => problem.severity === 'error')
+  if (cluster && errors.length === 0) return cluster
+
+  throw explain?.(errors) ?? new AggregateError(errors.map((error) => new ProblemError(error)))
+}
+
+/** Preserves the file's mode and owner, and a symbolic link to it. */
+const replaceContent = async (file: string, text: string): Promise<void> => {
+  const path = await realpath(file)
+  const { mode, uid, gid } = await stat(path)
+
+  await fillFile(path, async (handle) => {
+    await handle.writeFile(text)
+    // Under sudo, this keeps the file with its user. Without sudo, chown may be denied.
+    await handle.chown(uid, gid).catch(fallBackTo(undefined))
+    await handle.chmod(mode & 0o777)
+  })
 }
 
 /**
@@ -26,44 +58,24 @@ export interface EditedFile {
 export const editClusterFile = async (
   file: string,
   edit: (text: string, cluster: Cluster) => string,
-  explain: (errors: readonly Problem[]) => ProblemError | undefined = () => undefined,
+  explain: ExplainErrors = () => undefined,
 ): Promise<EditedFile> => {
-  const load = async (
-    text: string,
-    reason?: (errors: readonly Problem[]) => ProblemError | undefined,
-  ): Promise<Cluster> => {
-    const { cluster, problems } = await loadLocated(text, file, findRecordedHost())
-    const errors = problems.filter((problem) => problem.severity === 'error')
-    if (cluster && errors.length === 0) return cluster
-    throw reason?.(errors) ?? new AggregateError(errors.map((error) => new ProblemError(error)))
-  }
-
-  const read = (): Promise<string> =>
-    readFile(file, 'utf8').catch((error: NodeJS.ErrnoException) => {
-      throw problemError('file-access-failed', { file, reason: error.message }, { cause: error })
-    })
-
   await refuseObservedName(file)
-  const before = await read()
-  const inFile = await load(before)
-  const text = edit(before, inFile)
-  const cluster = await load(text, explain)
-  let isSaved = text === before
+  const originalText = await readText(file)
+  const inFile = await loadValidCluster(file, originalText)
+
+  const editedText = edit(originalText, inFile)
+  const cluster = await loadValidCluster(file, editedText, explain)
+  let isSaved = editedText === originalText
 
   const save = async (): Promise<void> => {
-    // Each part of a change saves the file.
+    // A change with several parts calls this once for each part.
     if (isSaved) return
-    if ((await read()) !== before) throw problemError('file-edited-meanwhile', { file })
 
-    const path = await realpath(file)
-    const { mode, uid, gid } = await stat(path)
-    await fillFile(path, async (written) => {
-      await written.writeFile(text)
-      // With sudo, the file still belongs to its user. Without it, the owner may not be changed.
-      await written.chown(uid, gid).catch(fallBackTo(undefined))
-      await written.chmod(mode & 0o777)
-    })
+    const currentText = await readText(file)
+    if (currentText !== originalText) throw problemError('file-edited-meanwhile', { file })
 
+    await replaceContent(file, editedText)
     isSaved = true
   }
 

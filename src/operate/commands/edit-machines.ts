@@ -33,7 +33,7 @@ export interface NewMachine {
   name: string
   /** Optional for machines in a lab. Default: a free address. */
   address?: string
-  /** With dual stack. The same default. */
+  /** For a dual-stack cluster. Default in a lab: a free address. */
   ipv6Address?: string
 }
 
@@ -48,7 +48,7 @@ export interface AddRequest {
   zone?: string
 }
 
-/** A change of the machines of a cluster. Nothing was changed yet, not even the file. */
+/** A prepared change to a cluster's machines. Nothing has changed yet, not even the file. */
 export interface MachineChange {
   verb: string
   intent: Pick<Intent, 'file' | 'machines' | 'leaving'>
@@ -62,22 +62,28 @@ export interface MachineChange {
   dataLost?: readonly string[]
 }
 
-const kindOf = (name: string): string => name.replace(/-?\d*(\..*)?$/, '')
+/** For example, `cp` for `cp-3.example.com`. */
+const getNamePrefix = (name: string): string => name.replace(/-?\d*(\..*)?$/, '')
 
-const rolesFor = ({ machines }: Cluster, name: string): Role[] =>
-  machines.findLast((machine) => machine.name !== name && kindOf(machine.name) === kindOf(name))
-    ?.roles ?? ['worker']
+const inferRoles = ({ machines }: Cluster, name: string): Role[] => {
+  const prefix = getNamePrefix(name)
+  const sibling = machines.findLast(
+    (machine) => machine.name !== name && getNamePrefix(machine.name) === prefix,
+  )
 
-const sameRoles = (machine: Pick<MachineSpec, 'roles'>, roles: readonly Role[]): boolean =>
+  return sibling?.roles ?? ['worker']
+}
+
+const hasSameRoles = (machine: Pick<MachineSpec, 'roles'>, roles: readonly Role[]): boolean =>
   [...machine.roles].sort().join() === [...roles].sort().join()
 
-const zoneFor = ({ machines }: Cluster, roles: readonly Role[]): string | undefined => {
+const findEmptiestZone = ({ machines }: Cluster, roles: readonly Role[]): string | undefined => {
   const zones = [...new Set(machines.flatMap((machine) => machine.zone ?? []))].sort()
-  const count = (zone: string): number =>
-    machines.filter((machine) => machine.zone === zone && sameRoles(machine, roles)).length
+  const countMachines = (zone: string): number =>
+    machines.filter((machine) => machine.zone === zone && hasSameRoles(machine, roles)).length
 
   return zones.reduce<string | undefined>(
-    (best, zone) => (best === undefined || count(zone) < count(best) ? zone : best),
+    (best, zone) => (best === undefined || countMachines(zone) < countMachines(best) ? zone : best),
     undefined,
   )
 }
@@ -86,58 +92,72 @@ const zoneFor = ({ machines }: Cluster, roles: readonly Role[]): string | undefi
  * Returns the first free address after the last machine with the same roles. Skips the last two
  * addresses of the subnet, which the lab uses.
  */
-const addressFor = ({ machines, endpoint, network }: Cluster, roles: readonly Role[]): string => {
-  const used = new Set([endpoint.address, ...machines.map((machine) => machine.address)])
-  const size = 2 ** (32 - prefixLength(network.machineSubnet))
-  const last = machines.findLast((machine) => sameRoles(machine, roles)) ?? machines.at(-1)
-  const start = parseAddress(last?.address ?? '') ?? 0
-  const first = start - (start % size)
-  const candidates = Array.from({ length: size - 4 }, (_, i) =>
-    formatAddress(first + 1 + ((start - first + i) % (size - 3))),
+const findFreeAddress = (
+  { machines, endpoint, network }: Cluster,
+  roles: readonly Role[],
+): string => {
+  const usedAddresses = new Set([endpoint.address, ...machines.map((machine) => machine.address)])
+  const subnetSize = 2 ** (32 - prefixLength(network.machineSubnet))
+  const lastMachine =
+    machines.findLast((machine) => hasSameRoles(machine, roles)) ?? machines.at(-1)
+  const lastAddress = parseAddress(lastMachine?.address ?? '') ?? 0
+  const subnetStart = lastAddress - (lastAddress % subnetSize)
+  const candidates = Array.from({ length: subnetSize - 4 }, (_, i) =>
+    formatAddress(subnetStart + 1 + ((lastAddress - subnetStart + i) % (subnetSize - 3))),
   )
 
-  return candidates.find((candidate) => !used.has(candidate)) ?? ''
+  return candidates.find((candidate) => !usedAddresses.has(candidate)) ?? ''
 }
 
-/** Adds machines. Throws invalid-usage if an existing host has no address. */
+const hasAddress = (machine: MachineSpec, address: string): boolean =>
+  address === machine.address || address === machine.hostName
+
+/** Fills in the defaults for a new machine. */
+const buildMachineRow = (
+  cluster: Cluster,
+  machine: NewMachine,
+  request: AddRequest,
+): MachineRow & MachineSpec => {
+  const { name, address } = machine
+  const roles = [...(request.roles ?? inferRoles(cluster, name))]
+  const zone = request.zone ?? findEmptiestZone(cluster, roles)
+
+  if (address === undefined && placeOf(cluster) === 'hosts') {
+    throw problemError('invalid-usage', {
+      command: 'machine add',
+      what: `${name} has no address`,
+      remedy: `write the address of the host behind the name: quorate machine add ${name}=ADDRESS`,
+    })
+  }
+
+  const ipv6Address =
+    machine.ipv6Address ?? (placeOf(cluster) === 'lab' ? freeIpv6Address(cluster) : undefined)
+
+  return {
+    name,
+    address: address ?? findFreeAddress(cluster, roles),
+    ...(ipv6Address ? { ipv6Address } : {}),
+    roles,
+    ...(zone === undefined ? {} : { zone }),
+  }
+}
+
+/** Prepares the addition of machines. Throws invalid-usage if a host has no address. */
 export const prepareAdd = async (file: string, request: AddRequest): Promise<MachineChange> => {
-  const edit = (text: string, before: Cluster): string => {
-    let cluster = before
+  const edit = (text: string, original: Cluster): string => {
+    let cluster = original
     const rows: MachineRow[] = []
-    for (const { name, address, ipv6Address } of request.machines) {
-      const known = before.machines.find((machine) => machine.name === name)
-      // The command was interrupted and runs again.
-      if (
-        known &&
-        (address === undefined || address === known.address || address === known.hostName)
-      ) {
-        continue
+
+    for (const newMachine of request.machines) {
+      const { name, address } = newMachine
+      const existing = original.machines.find((machine) => machine.name === name)
+      if (existing) {
+        // An interrupted run of this command has already added the machine.
+        if (address === undefined || hasAddress(existing, address)) continue
+        throw problemError('machine-exists', { name, address: existing.address }, { machine: name })
       }
 
-      if (known) {
-        throw problemError('machine-exists', { name, address: known.address }, { machine: name })
-      }
-
-      const roles = [...(request.roles ?? rolesFor(cluster, name))]
-      const zone = request.zone ?? zoneFor(cluster, roles)
-      if (address === undefined && placeOf(before) === 'hosts') {
-        throw problemError('invalid-usage', {
-          command: 'machine add',
-          what: `${name} has no address`,
-          remedy: `write the address of the host behind the name: quorate machine add ${name}=ADDRESS`,
-        })
-      }
-
-      const second =
-        ipv6Address ?? (placeOf(before) === 'lab' ? freeIpv6Address(cluster) : undefined)
-      const row = {
-        name,
-        address: address ?? addressFor(cluster, roles),
-        ...(second ? { ipv6Address: second } : {}),
-        roles,
-        ...(zone === undefined ? {} : { zone }),
-      }
-
+      const row = buildMachineRow(cluster, newMachine, request)
       rows.push(row)
       cluster = { ...cluster, machines: [...cluster.machines, row] }
     }
@@ -145,58 +165,60 @@ export const prepareAdd = async (file: string, request: AddRequest): Promise<Mac
     return rows.length === 0 ? text : addMachines(text, rows)
   }
 
-  return changeOf('machine add', file, [], await editClusterFile(file, edit))
+  return toMachineChange('machine add', file, [], await editClusterFile(file, edit))
 }
 
-const lastOfRole: readonly ProblemName[] = ['no-control-plane', 'no-etcd', 'no-balancer']
+const missingRoleProblems: readonly ProblemName[] = ['no-control-plane', 'no-etcd', 'no-balancer']
 
 /**
- * Removes machines. Throws unknown-machine, removal-leaves-even-members and
+ * Prepares the removal of machines. Throws unknown-machine, removal-leaves-even-members and
  * removal-of-last-machine.
  */
 export const prepareRemove = async (
   file: string,
   names: readonly string[],
 ): Promise<MachineChange> => {
-  const listed = names.join(' ')
-  const now = await loadOrDefault(file, () => {})
+  const nameList = names.join(' ')
+  const currentCluster = await loadOrDefault(file, () => {})
 
   // A previous command may have removed the machine from the file, but not yet from the cluster.
-  const previous = await previousMachines(targetOf(now, placeOf(now)))
-  for (const name of names) pick([...now.machines, ...(previous?.machines ?? [])], name)
+  const previous = await previousMachines(targetOf(currentCluster, placeOf(currentCluster)))
+  for (const name of names) pick([...currentCluster.machines, ...(previous?.machines ?? [])], name)
 
-  let members = 0
+  let remainingMembers = 0
 
   const edit = (text: string, cluster: Cluster): string => {
-    members = etcdMachines(cluster).filter((machine) => !names.includes(machine.name)).length
-    if (
-      workers(cluster).length > 0 &&
-      workers(cluster).every((worker) => names.includes(worker.name))
-    ) {
-      throw problemError('removal-of-last-machine', { names: listed, role: 'worker' })
+    remainingMembers = etcdMachines(cluster).filter(
+      (machine) => !names.includes(machine.name),
+    ).length
+
+    const workerMachines = workers(cluster)
+    const removesAllWorkers = workerMachines.every((worker) => names.includes(worker.name))
+    if (workerMachines.length > 0 && removesAllWorkers) {
+      throw problemError('removal-of-last-machine', { names: nameList, role: 'worker' })
     }
 
     return removeMachines(text, names)
   }
 
   const explain = (errors: readonly Problem[]): ProblemError | undefined => {
-    const isOne = (name: ProblemName): boolean =>
+    const hasError = (name: ProblemName): boolean =>
       errors.some((error) => error.code === problemCodes[name])
 
-    const role = lastOfRole.find(isOne)?.replace('no-', '').replace('-', ' ')
-    if (role) return problemError('removal-of-last-machine', { names: listed, role })
+    const role = missingRoleProblems.find(hasError)?.replace('no-', '').replace('-', ' ')
+    if (role) return problemError('removal-of-last-machine', { names: nameList, role })
 
-    return isOne('even-etcd-members')
-      ? problemError('removal-leaves-even-members', { names: listed, members })
+    return hasError('even-etcd-members')
+      ? problemError('removal-leaves-even-members', { names: nameList, members: remainingMembers })
       : undefined
   }
 
-  return changeOf('machine remove', file, names, await editClusterFile(file, edit, explain))
+  return toMachineChange('machine remove', file, names, await editClusterFile(file, edit, explain))
 }
 
 /**
- * Replaces the host of a machine. The new host has another address, but the same name and roles.
- * With dual stack, `addresses` is IPV4,IPV6.
+ * Prepares moving a machine to a new host. The new host has another address, but the same name and
+ * roles. With dual stack, `addresses` is IPV4,IPV6.
  */
 export const prepareMove = async (
   file: string,
@@ -206,9 +228,10 @@ export const prepareMove = async (
   const [address = '', ipv6Address] = addresses.split(',')
 
   const edit = (text: string, cluster: Cluster): string => {
-    const known = cluster.machines.find((machine) => machine.name === name)
-    const isMoved = known !== undefined && address !== known.address && address !== known.hostName
-    if (isMoved && known.ssh?.address !== undefined && placeOf(cluster) === 'hosts') {
+    const existing = cluster.machines.find((machine) => machine.name === name)
+    const isMoved = existing !== undefined && !hasAddress(existing, address)
+
+    if (isMoved && existing.ssh?.address !== undefined && placeOf(cluster) === 'hosts') {
       throw problemError('invalid-usage', {
         command: 'machine replace',
         what: `the ssh.address of ${name} would still lead to the previous host`,
@@ -217,7 +240,7 @@ export const prepareMove = async (
       })
     }
 
-    if (ipv6Address && known && !known.ipv6Address) {
+    if (ipv6Address && existing && !existing.ipv6Address) {
       throw problemError('invalid-usage', {
         command: 'machine replace',
         what: `${name} has no ipv6Address`,
@@ -225,7 +248,7 @@ export const prepareMove = async (
       })
     }
 
-    if (isMoved && known.ipv6Address && !ipv6Address && placeOf(cluster) === 'hosts') {
+    if (isMoved && existing.ipv6Address && !ipv6Address && placeOf(cluster) === 'hosts') {
       throw problemError('invalid-usage', {
         command: 'machine replace',
         what: `the new host of ${name} needs an IPv6 address, too`,
@@ -233,30 +256,31 @@ export const prepareMove = async (
       })
     }
 
-    // The new host has none of the programs that the previous one kept.
-    return moveMachine(
-      isMoved ? withoutMachineKeep(text, [name]) : text,
-      name,
-      address,
-      ipv6Address,
-    )
+    // The new host has none of the binaries that the previous host kept in a takeover.
+    const baseText = isMoved ? withoutMachineKeep(text, [name]) : text
+    return moveMachine(baseText, name, address, ipv6Address)
   }
 
-  return changeOf('machine replace', file, [name], await editClusterFile(file, edit))
+  return toMachineChange('machine replace', file, [name], await editClusterFile(file, edit))
 }
 
-/** A host that does not answer may have it. The change then reports why it cannot be reached. */
-const lacksFile = async ({ fleet }: Target, machine: string, path: string): Promise<boolean> => {
-  const asking = fleet
+/** False for an unreachable host. The change then reports why it cannot be reached. */
+const isFileMissing = async (
+  { fleet }: Target,
+  machine: string,
+  path: string,
+): Promise<boolean> => {
+  const test = fleet
     .machine(machine)
     .exec(['test', '-e', path], { timeoutMs: 30_000, allowFailure: true })
-  return (await asking.catch(fallBackTo(undefined)))?.exit === 1
+  return (await test.catch(fallBackTo(undefined)))?.exit === 1
 }
 
 /**
- * Restores a machine that lost its data or was reinstalled: its etcd member is removed and joins
- * again with a copy of the data. A member that serves is never replaced, even with a confirmation.
- * A host that has lost the kubelet that it kept gets quorate's. Throws unknown-machine.
+ * Prepares the rebuild of a machine that lost its data or was reinstalled: its etcd member is
+ * removed and rejoins with a copy of the data. A member that is serving is never replaced, even
+ * with a confirmation. If the host has lost the kubelet that it kept in a takeover, it gets
+ * quorate's kubelet. Throws unknown-machine.
  */
 export const prepareReplace = async (
   file: string | undefined,
@@ -264,10 +288,10 @@ export const prepareReplace = async (
 ): Promise<MachineChange> => {
   const target = await findTarget(file, () => {})
   const { keep } = pick(target.cluster.machines, name)
-  if (keep && file !== undefined && (await lacksFile(target, name, keep.kubelet))) {
-    const edited = await editClusterFile(file, (text) => withoutMachineKeep(text, [name]))
+  if (keep && file !== undefined && (await isFileMissing(target, name, keep.kubelet))) {
+    const editedFile = await editClusterFile(file, (text) => withoutMachineKeep(text, [name]))
     return {
-      ...changeOf('machine replace', file, [], edited),
+      ...toMachineChange('machine replace', file, [], editedFile),
       intent: { file, machines: [name] },
       dataLost: [name],
     }
@@ -282,7 +306,7 @@ export const prepareReplace = async (
   }
 }
 
-const changeOf = (
+const toMachineChange = (
   verb: string,
   file: string,
   leaving: readonly string[],

@@ -37,7 +37,7 @@ export interface MemberRow {
   alarms: string[]
 }
 
-const accessOf = ({ ctx, cluster }: Session): EtcdAccess => {
+const requireEtcdAccess = ({ ctx, cluster }: Session): EtcdAccess => {
   if (ctx.etcd.length === 0) throw problemError('cluster-not-built', { cluster: cluster.name })
   return ctx
 }
@@ -52,14 +52,14 @@ export interface MemberEntry {
   clientUrls: string[]
 }
 
-const listOf = async (access: EtcdAccess): Promise<MemberList> => {
+const requireMemberList = async (access: EtcdAccess): Promise<MemberList> => {
   const list = await agreedMembers(access)
   if (!list) throw problemError('etcd-quorum-missing', {})
   return list
 }
 
 /** A member that has never started has no name. */
-const nameOf = ({ name, peerUrls: [url], id }: EtcdMemberFacts): string => name || url || id
+const getMemberName = ({ name, peerUrls: [url], id }: EtcdMemberFacts): string => name || url || id
 
 /** etcd's own member list. Throws etcd-quorum-missing if no majority responds. */
 export const etcdMembers = (
@@ -67,14 +67,14 @@ export const etcdMembers = (
   options: CommandOptions,
 ): Promise<MemberEntry[]> =>
   withReader(file, options, async (session) => {
-    const access = accessOf(session)
-    const { members } = await listOf(access)
+    const access = requireEtcdAccess(session)
+    const { members } = await requireMemberList(access)
     const stale = staleMembers(access, members)
 
     return members.map((member) => {
       const { id, isLearner, peerUrls, clientUrls } = member
       return {
-        member: nameOf(member),
+        member: getMemberName(member),
         id,
         votes: !isLearner,
         inFile: !stale.includes(member),
@@ -88,9 +88,10 @@ export const etcdMembers = (
 export const etcdAlarms = (
   file: string | undefined,
   options: CommandOptions,
-): Promise<AlarmState[]> => withReader(file, options, (session) => examineAlarms(accessOf(session)))
+): Promise<AlarmState[]> =>
+  withReader(file, options, (session) => examineAlarms(requireEtcdAccess(session)))
 
-const rowOf = (member: string, role: MemberRow['role'], status?: EtcdStatus): MemberRow => {
+const toMemberRow = (member: string, role: MemberRow['role'], status?: EtcdStatus): MemberRow => {
   if (!status) return { member, role: 'unreachable', alarms: [] }
 
   const {
@@ -107,6 +108,11 @@ const rowOf = (member: string, role: MemberRow['role'], status?: EtcdStatus): Me
   return { member, role, version, sizeBytes, inUseBytes, quotaBytes, revision, alarms }
 }
 
+const getMemberRole = (member: EtcdMemberFacts, status?: EtcdStatus): MemberRow['role'] => {
+  if (member.isLearner) return 'learner'
+  return status?.leaderId === member.id ? 'leader' : 'follower'
+}
+
 /**
  * The members in etcd's own list, including those that are not in the file. Without a quorum, the
  * members in the file.
@@ -116,25 +122,27 @@ export const etcdStatus = (
   options: CommandOptions,
 ): Promise<MemberRow[]> =>
   withReader(file, options, async (session) => {
-    const access = accessOf(session)
-    const call = { deadlineMs: 3000 }
+    const access = requireEtcdAccess(session)
+    const callOptions = { deadlineMs: 3000 }
     const list = await agreedMembers(access)
     if (!list) {
       return Promise.all(
         access.etcd.map(async ({ machine, client }) =>
-          rowOf(machine, 'no leader', await client.status(call).catch(fallBackTo(undefined))),
+          toMemberRow(
+            machine,
+            'no leader',
+            await client.status(callOptions).catch(fallBackTo(undefined)),
+          ),
         ),
       )
     }
 
     return Promise.all(
       list.members.map(async (member) => {
-        const status = await queryMember(access, list, member, (client) => client.status(call))
-        return rowOf(
-          nameOf(member),
-          member.isLearner ? 'learner' : status?.leaderId === member.id ? 'leader' : 'follower',
-          status,
+        const status = await queryMember(access, list, member, (client) =>
+          client.status(callOptions),
         )
+        return toMemberRow(getMemberName(member), getMemberRole(member, status), status)
       }),
     )
   })
@@ -145,38 +153,34 @@ const changeMembers = async <T>(
   file: string | undefined,
   options: ChangeOptions,
   work: (access: EtcdAccess) => Promise<T>,
-  countOf: (result: T) => number,
+  countChanges: (result: T) => number,
 ): Promise<T> => {
   const target = await findOperated(file, options.emit)
-  const outcomeOf = (result: T): Outcome => ({ changed: countOf(result) })
-  return change(
-    inOneStep(step, {
-      verb,
-      intent: { kind: 'operation' },
-      run: async ({ session }) => work(accessOf(await session())),
-      outcomeOf,
-    }),
-    target,
-    options,
-  )
+  const command = inOneStep(step, {
+    verb,
+    intent: { kind: 'operation' },
+    run: async ({ session }) => work(requireEtcdAccess(await session())),
+    outcomeOf: (result: T): Outcome => ({ changed: countChanges(result) }),
+  })
+
+  return change(command, target, options)
 }
 
-/** Ends the alarms whose cause is gone. Returns all. */
+/** Disarms the alarms whose cause is gone. Returns all alarms, disarmed or not. */
 export const etcdDisarm = (
   file: string | undefined,
   options: ChangeOptions,
 ): Promise<AlarmState[]> =>
   changeMembers(
-    { verb: 'etcd alarms', id: 'etcd/disarm', title: 'alarms whose cause is gone are ended' },
+    { verb: 'etcd alarms', id: 'etcd/disarm', title: 'alarms whose cause is gone are disarmed' },
     file,
     options,
     (access) => examineAlarms(access, { disarm: true }),
-    (all) => all.filter(({ ended }) => ended).length,
+    (alarms) => alarms.filter(({ ended }) => ended).length,
   )
 
 /**
- * Defragments the stores, one member after another, the leader last. Ends the alarm NOSPACE if
- * there is one.
+ * Defragments one member after another, the leader last. Disarms an active NOSPACE alarm.
  */
 export const etcdDefrag = (
   file: string | undefined,
@@ -192,7 +196,7 @@ export const etcdDefrag = (
     file,
     options,
     (access) => reclaimSpace(access, { always: options.always ?? false }),
-    (done) => done.length,
+    (members) => members.length,
   )
 
 /** Moves the leader away from a machine, before work on that machine. */
@@ -213,14 +217,16 @@ export const etcdMoveLeader = (
     options,
     async (access) => {
       const spec = pick(access.cluster.machines, machine)
-      const member = memberAt((await agreedMembers(access))?.members ?? [], spec)
+      const list = await agreedMembers(access)
+      const member = memberAt(list?.members ?? [], spec)
       if (!member) throw problemError('etcd-quorum-missing', {})
+
       await handOverLeader(access, member)
     },
     () => 1,
   )
 
-/** Saves all data of etcd to a file on this computer, from a healthy follower. */
+/** Saves an etcd snapshot from a healthy follower to a local file. */
 export const etcdSnapshot = (
   file: string | undefined,
   path: string,
@@ -230,5 +236,5 @@ export const etcdSnapshot = (
     const step = 'etcd/snapshot'
     const onProgress = (done: number, total: number): void =>
       options.emit({ type: 'step.progress', step, done, total, unit: 'bytes' })
-    return saveSnapshot(accessOf(session), resolve(path), { onProgress })
+    return saveSnapshot(requireEtcdAccess(session), resolve(path), { onProgress })
   })

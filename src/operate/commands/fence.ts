@@ -19,23 +19,24 @@ export const canPowerOff = async (file: string | undefined, name: string): Promi
 }
 
 /**
- * Releases the pods and volumes of a dead machine. For a host, `typed` must be the name of the
+ * Releases the pods and volumes of a dead machine. For a host, `typedName` must be the name of the
  * cluster. Throws unknown-machine, name-not-confirmed and the errors of `fence`.
  */
 export const fenceMachine = async (
   file: string | undefined,
   name: string,
-  typed: string | undefined,
+  typedName: string | undefined,
   options: ChangeOptions,
 ): Promise<Released> => {
   const target = await findOperated(file, options.emit, [name])
   const { cluster, provider } = target
   pick(cluster.machines, name)
 
+  const checksTypedName = !provider.power || typedName !== undefined
   const intent = {
     kind: 'operation',
     machines: [name],
-    ...(!provider.power || typed !== undefined ? { confirmation: { typed } } : {}),
+    ...(checksTypedName ? { confirmation: { typed: typedName } } : {}),
   } as const
 
   const run = async ({ session }: Context): Promise<Released> =>
@@ -44,15 +45,13 @@ export const fenceMachine = async (
   const title = `${provider.power ? 'is powered off, and ' : ''}its pods and volumes are released`
   const step = { id: `fence/machine/${name}`, title, machine: name, risk: 'destructive' } as const
 
-  // That the machine is off is the purpose of the command, so the checks are not compared.
-  return change(
-    inOneStep(step, {
-      verb: 'machine fence',
-      intent,
-      run,
-      outcomeOf: () => ({ changed: 1, checks: [] }),
-    }),
-    target,
-    options,
-  )
+  // The machine is meant to be off afterwards, so the checks are not compared with the baseline.
+  const command = inOneStep(step, {
+    verb: 'machine fence',
+    intent,
+    run,
+    outcomeOf: () => ({ changed: 1, checks: [] }),
+  })
+
+  return change(command, target, options)
 }

@@ -10,7 +10,7 @@ import type { CommandOptions } from '../options.js'
 import { runningFile } from '../state/applied.js'
 
 export interface ImageRow extends Omit<LoadedImage, 'parts'> {
-  /** Nodes that have it, that lack it, and that did not answer. */
+  /** The nodes that have the image, that are missing it, and that did not respond. */
   present: string[]
   missing: string[]
   unknown: string[]
@@ -20,12 +20,30 @@ export const withoutParts = ({ parts: _, ...image }: LoadedImage): Omit<LoadedIm
   image
 
 /**
- * The cluster as it runs, without the machines that only its file has. Undefined before its first
- * build.
+ * The cluster as it is running, without machines that exist only in the cluster file. Undefined
+ * before the first build.
  */
 export const builtTarget = async ({ cluster, state }: Target): Promise<Target | undefined> => {
   const running = await runningFile(state)
   return running && targetOf(reachedAs(cluster, running), state.place)
+}
+
+interface NodeImages {
+  name: string
+  /** Undefined if the node is powered off or does not respond. */
+  missingImages: string[] | undefined
+}
+
+const toImageRow = (image: LoadedImage, nodeImages: readonly NodeImages[]): ImageRow => {
+  const row: ImageRow = { ...withoutParts(image), present: [], missing: [], unknown: [] }
+
+  for (const { name, missingImages } of nodeImages) {
+    if (!missingImages) row.unknown.push(name)
+    else if (missingImages.includes(image.name)) row.missing.push(name)
+    else row.present.push(name)
+  }
+
+  return row
 }
 
 /** The loaded images of a cluster, and which nodes have them. */
@@ -34,38 +52,23 @@ export const listImages = async (
   { emit }: CommandOptions,
 ): Promise<ImageRow[]> => {
   const target = await findRunning(file, emit)
-  const loaded = await readLoaded(target.state.images)
-  const built = loaded.images.length > 0 ? await builtTarget(target) : undefined
+  const imageList = await readLoaded(target.state.images)
+  const runningTarget = imageList.images.length > 0 ? await builtTarget(target) : undefined
+  if (!runningTarget) return imageList.images.map((image) => toImageRow(image, []))
 
-  const query = async (
-    { cluster, provider, fleet }: Target,
-    machine: string,
-  ): Promise<string[] | undefined> => {
-    if (await provider.isPoweredOff(machine)) return undefined
+  const { cluster, provider, fleet } = runningTarget
+  const queryNode = async (name: string): Promise<NodeImages> => {
+    if (await provider.isPoweredOff(name)) return { name, missingImages: undefined }
 
-    return (
-      await compareNode(nodeAccess({ cluster, fleet }, machine), loaded).catch(
-        fallBackTo(undefined),
-      )
-    )?.missing.map(({ name }) => name)
+    const access = nodeAccess({ cluster, fleet }, name)
+    const difference = await compareNode(access, imageList).catch(fallBackTo(undefined))
+    return { name, missingImages: difference?.missing.map((image) => image.name) }
   }
 
-  const seen = built
-    ? await Promise.all(
-        nodes(built.cluster).map(async ({ name }) => ({ name, lacks: await query(built, name) })),
-      )
-    : []
+  const nodeImages = await Promise.all(nodes(cluster).map(({ name }) => queryNode(name)))
+  await fleet.close()
 
-  await built?.fleet.close()
-  const where = (image: string, lacking: boolean | undefined): string[] =>
-    seen.filter(({ lacks }) => lacks?.includes(image) === lacking).map(({ name }) => name)
-
-  return loaded.images.map((image) => ({
-    ...withoutParts(image),
-    present: where(image.name, false),
-    missing: where(image.name, true),
-    unknown: where(image.name, undefined),
-  }))
+  return imageList.images.map((image) => toImageRow(image, nodeImages))
 }
 
 /**

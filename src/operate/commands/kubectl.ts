@@ -33,8 +33,8 @@ export const kubeconfig = (
   })
 
 /**
- * Opens a shell on a machine, or runs one command there. A single word is shell text, as with ssh;
- * of several words, each is one argument. Returns the exit status. Throws machine-unreachable.
+ * Opens a shell on a machine, or runs one command there. A single argument is shell text, as with
+ * ssh; several arguments are each quoted. Returns the exit status. Throws machine-unreachable.
  */
 export const ssh = async (
   file: string | undefined,
@@ -48,22 +48,21 @@ export const ssh = async (
   const machine = target.fleet.machine(name)
   if (!(machine instanceof SshMachine)) throw new Error('only machines over SSH have a shell')
 
-  const terminal = process.stdin.isTTY && process.stdout.isTTY
-  const argv = machine.argv(terminal ? ['-t'] : [])
-  const [text = ''] = command
-
-  const status = await handOver(
+  const hasTerminal = process.stdin.isTTY && process.stdout.isTTY
+  const argv = machine.argv(hasTerminal ? ['-t'] : [])
+  const remoteCommand = command.length > 1 ? [pasteable(command)] : command
+  const status = await runInteractive(
     `ssh ${machine.name} session`,
-    command.length === 0 ? argv : [...argv, command.length === 1 ? text : pasteable(command)],
+    [...argv, ...remoteCommand],
     signal,
   )
 
   // ssh exits with 255 if it has no connection. The command on the machine can do so, too.
-  if (status === 255 && !signal?.aborted) await requireAnswer(machine)
+  if (status === 255 && !signal?.aborted) await requireReachable(machine)
   return status
 }
 
-const requireAnswer = async (machine: SshMachine): Promise<void> => {
+const requireReachable = async (machine: SshMachine): Promise<void> => {
   try {
     await machine.exec(['true'], { timeoutMs: 5000 })
   } catch (cause) {
@@ -85,40 +84,43 @@ export const kubectl = async (
 ): Promise<number> => {
   const { path } = await kubeconfig(file, options)
   const { cluster, fleet } = await findRunning(file, () => {})
-  const program = await kubectlFor(cluster, options)
-  const needsRelay =
-    (await fleet.isBehindProxy?.()) || (!fleet.isLab && cluster.endpoint.name !== undefined)
-  if (!needsRelay) {
-    return handOver('local kubectl', [program, ...args], options.signal, { KUBECONFIG: path })
-  }
+  const binary = await kubectlFor(cluster, options)
 
-  return withApiRelay({ cluster, fleet }, path, (KUBECONFIG) =>
-    handOver('local kubectl', [program, ...args], options.signal, { KUBECONFIG }),
-  )
+  const runKubectl = (kubeconfigPath: string): Promise<number> =>
+    runInteractive('local kubectl', [binary, ...args], options.signal, {
+      KUBECONFIG: kubeconfigPath,
+    })
+
+  const isBehindProxy = await fleet.isBehindProxy?.()
+  const usesEndpointName = !fleet.isLab && cluster.endpoint.name !== undefined
+  if (isBehindProxy || usesEndpointName) return withApiRelay({ cluster, fleet }, path, runKubectl)
+
+  return runKubectl(path)
 }
 
 /**
- * Runs a program with the terminal until it ends. Signals from the keyboard reach it directly,
- * because it is in the same process group. `kill` reaches only quorate, so `stop` passes it on:
- * `kubectl port-forward` would never end.
+ * Runs a command attached to the terminal until it exits. Keyboard signals reach it directly,
+ * because it is in the same process group. `kill` reaches only quorate, so an abort is forwarded as
+ * SIGTERM. Otherwise `kubectl port-forward` would never exit.
  */
-const handOver = async (
+const runInteractive = async (
   nameInTrace: string,
   argv: readonly string[],
-  stop: AbortSignal | undefined,
+  abortSignal: AbortSignal | undefined,
   env: Readonly<Record<string, string>> = {},
 ): Promise<number> => {
-  const [program = '', ...rest] = argv
-  const child = spawn(program, rest, { stdio: 'inherit', env: { ...process.env, ...env } })
+  const [binary = '', ...args] = argv
+  const child = spawn(binary, args, { stdio: 'inherit', env: { ...process.env, ...env } })
   traceChild(child, nameInTrace, { interactive: true })
-  const end = (): void => void child.kill('SIGTERM')
-  if (stop?.aborted) end()
-  stop?.addEventListener('abort', end)
+
+  const terminate = (): void => void child.kill('SIGTERM')
+  if (abortSignal?.aborted) terminate()
+  abortSignal?.addEventListener('abort', terminate)
 
   try {
     const [code, signal] = (await once(child, 'exit')) as [number | null, NodeJS.Signals | null]
     return code ?? 128 + (signal ? constants.signals[signal] : 0)
   } finally {
-    stop?.removeEventListener('abort', end)
+    abortSignal?.removeEventListener('abort', terminate)
   }
 }

@@ -9,6 +9,7 @@ import type { Plan } from '../../model/plan.js'
 import { type ProblemError, problem, problemError } from '../../model/problem.js'
 import { problemCodes } from '../../model/problem-codes.js'
 import { removalStages } from '../../plan/cluster-removal-phases.js'
+import type { StepStatus } from '../../steps/step.js'
 import { ownCAs, ownerIfReached, ownerOf } from '../access/ownership.js'
 import { type Target, targetOf } from '../access/place.js'
 import type { Session } from '../access/session.js'
@@ -26,7 +27,7 @@ export interface LeavePlan {
     machine: string
     address: string
     status: 'member' | 'not a member' | 'of another cluster' | 'unreachable'
-    /** Number of Docker's containers that have to restart. */
+    /** Number of Docker containers that have to restart. */
     restarts: number
   }[]
 }
@@ -43,38 +44,42 @@ export interface LeaveResult {
  * are in the cluster, but not in the file: when the keys are deleted, nothing could remove them any
  * more.
  */
-const hostsOf = async (file: string, { emit }: Pick<CommandOptions, 'emit'>): Promise<Target> => {
+const findRemovalTarget = async (
+  file: string,
+  { emit }: Pick<CommandOptions, 'emit'>,
+): Promise<Target> => {
   const target = await findTarget(file, emit, 'hosts')
   const { cluster } = target
   const previous = await previousMachines(target)
   await previous?.target.fleet.close()
 
-  const others =
-    previous?.machines.filter(
-      (machine) => !cluster.machines.some(({ address }) => address === machine.address),
-    ) ?? []
+  const addressesInFile = new Set(cluster.machines.map(({ address }) => address))
+  const unlistedHosts =
+    previous?.machines.filter(({ address }) => !addressesInFile.has(address)) ?? []
+  if (unlistedHosts.length === 0) return target
 
-  return others.length === 0
-    ? target
-    : targetOf({ ...cluster, machines: distinctHosts([...cluster.machines, ...others]) }, 'hosts')
+  const machines = distinctHosts([...cluster.machines, ...unlistedHosts])
+  return targetOf({ ...cluster, machines }, 'hosts')
 }
 
 /** Returns the hosts that `leave` would change. Changes nothing. */
 export const planLeave = async (file: string, options: CommandOptions): Promise<LeavePlan> => {
-  const target = await hostsOf(file, options)
+  const target = await findRemovalTarget(file, options)
   const { cluster, fleet } = target
   try {
-    const own = await ownCAs(target)
+    const caDigests = await ownCAs(target)
 
-    const statusOf = async (name: string): Promise<LeavePlan['hosts'][number]['status']> => {
+    const getHostStatus = async (name: string): Promise<LeavePlan['hosts'][number]['status']> => {
       const owner = await ownerIfReached(fleet.machine(name))
       if (!owner) return 'unreachable'
       if (!owner.authority) return 'not a member'
-      return own.length === 0 || own.includes(owner.authority) ? 'member' : 'of another cluster'
+      return caDigests.length === 0 || caDigests.includes(owner.authority)
+        ? 'member'
+        : 'of another cluster'
     }
 
     const hosts = cluster.machines.map(async ({ name, address }) => {
-      const status = await statusOf(name)
+      const status = await getHostStatus(name)
       return {
         machine: name,
         address,
@@ -93,7 +98,7 @@ export const planLeave = async (file: string, options: CommandOptions): Promise<
  * Throws if the cluster runs control planes of other clusters. Skips this check if the cluster does
  * not respond.
  */
-const refuseGuests = async ({ cluster, ctx }: Session): Promise<void> => {
+const requireNoHostedClusters = async ({ cluster, ctx }: Session): Promise<void> => {
   const client = await ctx.api(3000)
   const guests = client ? await guestsOf(client) : []
   if (guests.length > 0) {
@@ -110,8 +115,8 @@ const refuseGuests = async ({ cluster, ctx }: Session): Promise<void> => {
  */
 const requireCAs = async (target: Target): Promise<string[]> => {
   const { cluster, fleet } = target
-  const cas = await ownCAs(target)
-  if (cas.length > 0) return cas
+  const caDigests = await ownCAs(target)
+  if (caDigests.length > 0) return caDigests
 
   const owners = await Promise.all(
     cluster.machines.map(({ name }) => ownerIfReached(fleet.machine(name))),
@@ -126,16 +131,45 @@ const requireCAs = async (target: Target): Promise<string[]> => {
 }
 
 /**
- * Only these exist on every host of a cluster. The directory of the second one can also contain the
- * state of an operator.
+ * The only paths that exist on every host of a cluster. /var/lib/quorate itself is no marker,
+ * because it can also contain an operator's state.
  */
-const records = ['/etc/quorate', '/var/lib/quorate/before']
+const markerPaths = ['/etc/quorate', '/var/lib/quorate/before']
+
+/** Whether the cluster still has to be removed from a host. */
+const observeHost = async (
+  fleet: Target['fleet'],
+  name: string,
+  caDigests: readonly string[],
+  goneHosts: readonly string[],
+): Promise<StepStatus> => {
+  const machine = fleet.machine(name)
+  const owner = await ownerOf(machine).catch((error: unknown) => {
+    if (!goneHosts.includes(name)) throw error
+    discardError(error)
+  })
+  if (!owner) return { state: 'done' }
+
+  if (owner.authority && !caDigests.includes(owner.authority)) {
+    const other = owner.name ?? 'another cluster'
+    return {
+      state: 'blocked',
+      problem: problem('machine-of-another-cluster', { other }, { machine: name }),
+    }
+  }
+
+  const testNoMarkers = markerPaths.map((path) => `[ ! -e ${path} ]`).join(' && ')
+  const { exit } = await machine.sh(testNoMarkers, { allowFailure: true })
+  if (exit === 0) return { state: 'done' }
+
+  return { state: 'todo', reason: 'the host belongs to the cluster' }
+}
 
 /** The work for the phases in plan/cluster-removal-phases.ts. */
-const treeOf = (
+const buildRemovalTree = (
   { cluster, fleet, state }: Target,
-  cas: readonly string[],
-  gone: readonly string[],
+  caDigests: readonly string[],
+  goneHosts: readonly string[],
 ): Tree => ({
   stages: removalStages,
   work: {
@@ -151,32 +185,8 @@ const treeOf = (
         }),
     },
     'removal/host': {
-      observe: async (_, name) => {
-        const machine = fleet.machine(name)
-        const owner = await ownerOf(machine).catch((error: unknown) => {
-          if (!gone.includes(name)) throw error
-          discardError(error)
-        })
-        if (!owner) return { state: 'done' }
-        if (owner.authority && !cas.includes(owner.authority)) {
-          return {
-            state: 'blocked',
-            problem: problem(
-              'machine-of-another-cluster',
-              { other: owner.name ?? 'another cluster' },
-              { machine: name },
-            ),
-          }
-        }
-
-        const { exit } = await machine.sh(records.map((path) => `[ ! -e ${path} ]`).join(' && '), {
-          allowFailure: true,
-        })
-        return exit === 0
-          ? { state: 'done' }
-          : { state: 'todo', reason: 'the host belongs to the cluster' }
-      },
-      run: async (_, name) => removeCluster(fleet.machine(name), cas),
+      observe: (_, name) => observeHost(fleet, name, caDigests, goneHosts),
+      run: async (_, name) => removeCluster(fleet.machine(name), caDigests),
     },
     'removal/keys': {
       observe: async () =>
@@ -187,11 +197,11 @@ const treeOf = (
 })
 
 /** Replaces the number of failed steps by the names of their hosts. */
-const withHosts = (error: unknown, cluster: string): unknown => {
+const withFailedHosts = (error: unknown, cluster: string): unknown => {
   if (!(error instanceof AggregateError)) return error
 
   const causes = (error.errors as ProblemError[]).filter(
-    (one) => one.problem.code !== problemCodes['steps-failed'],
+    (cause) => cause.problem.code !== problemCodes['steps-failed'],
   )
   const hosts = [...new Set(causes.flatMap((cause) => cause.problem.machine ?? []))]
   if (hosts.length === 0) return error
@@ -216,45 +226,42 @@ export interface LeaveOptions extends ChangeOptions {
  */
 export const leave = async (
   file: string,
-  { confirm, gone = [], ...options }: LeaveOptions,
+  { confirm, gone: goneHosts = [], ...options }: LeaveOptions,
 ): Promise<LeaveResult> => {
   const startedMs = performance.now()
-  const target = await hostsOf(file, options)
+  const target = await findRemovalTarget(file, options)
   const { cluster } = target
-  for (const name of gone) pick(cluster.machines, name)
+  for (const name of goneHosts) pick(cluster.machines, name)
 
-  const examined = async (context: Context): Promise<Tree> => {
-    const cas = await requireCAs(target)
-    await refuseGuests(await context.session())
-    return treeOf(target, cas, gone)
+  const validateAndBuildTree = async (context: Context): Promise<Tree> => {
+    const caDigests = await requireCAs(target)
+    await requireNoHostedClusters(await context.session())
+    return buildRemovalTree(target, caDigests, goneHosts)
   }
 
   let tree: Promise<Tree> | undefined
 
-  const treeIn = (context: Context): Promise<Tree> => {
-    tree ??= examined(context)
+  const getTree = (context: Context): Promise<Tree> => {
+    tree ??= validateAndBuildTree(context)
     return tree
   }
 
   const plan = async (context: Context): Promise<Plan> =>
-    planTree(await context.session(), await treeIn(context))
+    planTree(await context.session(), await getTree(context))
 
-  const run = async (context: Context, planned: Plan | undefined): Promise<string[]> => {
-    const { results } = await runTree(
-      await context.session(),
-      await treeIn(context),
-      planned,
-    ).catch((error: unknown) => {
-      throw withHosts(error, cluster.name)
-    })
+  const run = async (context: Context, acceptedPlan: Plan | undefined): Promise<string[]> => {
+    const session = await context.session()
+    const removalTree = await getTree(context)
+    const { results } = await runTree(session, removalTree, acceptedPlan).catch(
+      (error: unknown) => {
+        throw withFailedHosts(error, cluster.name)
+      },
+    )
 
-    return cluster.machines
-      .map(({ name }) => name)
-      .filter((name) =>
-        results.some(
-          (result) => result.step === `removal/host/${name}` && result.outcome === 'changed',
-        ),
-      )
+    const wasRemoved = (name: string): boolean =>
+      results.some(({ step, outcome }) => step === `removal/host/${name}` && outcome === 'changed')
+
+    return cluster.machines.map(({ name }) => name).filter(wasRemoved)
   }
 
   const intent = { kind: 'removal', confirmation: { typed: confirm } } as const

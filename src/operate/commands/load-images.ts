@@ -17,7 +17,7 @@ import { reconcileNode } from '../../image/on-node.js'
 import { nameByDigest, normalName } from '../../image/reference.js'
 import { readForPlatforms } from '../../image/sources.js'
 import { queryProcessor } from '../../machine/processor.js'
-import { nodes } from '../../model/cluster.js'
+import { type MachineSpec, nodes } from '../../model/cluster.js'
 import type { Emit } from '../../model/event.js'
 import { type Problem, ProblemError, problem, problemError } from '../../model/problem.js'
 import { asProblem } from '../../run/runner.js'
@@ -44,7 +44,7 @@ export interface ImageChange {
 }
 
 export interface LoadOptions extends ChangeOptions {
-  /** The name that the image gets instead of its own. */
+  /** Loads the image under this name instead of its original name. */
   name?: string | undefined
 }
 
@@ -53,8 +53,8 @@ export interface RemoveOptions extends ChangeOptions {
   force?: boolean | undefined
 }
 
-/** Shows work as a step. It returns whether it changed anything. */
-const asStep = async (
+/** Runs `work` and emits step events for it. `work` returns whether it changed anything. */
+const runAsStep = async (
   emit: Emit,
   label: { step: string; title: string; machine?: string },
   work: () => Promise<boolean>,
@@ -77,72 +77,67 @@ const asStep = async (
   }
 }
 
+type NodeResult = ImageChange['machines'][number]
+
+/** Imports and removes images on one node. A failure is returned as the node's problem. */
+const syncNode = async (
+  target: Target,
+  { name: machine, address }: MachineSpec,
+  imageList: Awaited<ReturnType<typeof readLoaded>>,
+  namesToRemove: readonly string[],
+  { emit, signal }: ChangeOptions,
+): Promise<NodeResult> => {
+  const step = `images/load/${machine}`
+  const title = namesToRemove.length > 0 ? 'images are removed' : 'has the loaded images'
+
+  const work = async (): Promise<boolean> => {
+    if (await target.provider.isPoweredOff(machine)) {
+      throw problemError('machine-unreachable', { address, reason: 'it does not run' }, { machine })
+    }
+
+    const access = nodeAccess(target, machine)
+    const { missing, stale } = await reconcileNode(access, target.state.images, imageList, {
+      signal,
+      removing: namesToRemove,
+      onProgress: ({ name, sizeBytes: total }, bytes) => {
+        const done = Math.min(bytes, total)
+        emit({ type: 'step.progress', step, machine, done, total, unit: 'bytes', note: name })
+      },
+    })
+
+    return missing.length + stale.length > 0
+  }
+
+  try {
+    signal.throwIfAborted()
+    return { name: machine, changed: await runAsStep(emit, { step, title, machine }, work) }
+  } catch (error) {
+    return { name: machine, changed: false, problem: asProblem(error, machine) }
+  }
+}
+
 /**
- * Works on all nodes at once, except those with an etcd member: unpacking keeps a disk busy, and a
- * quorum must write in time. A node that fails does not stop the others.
+ * Syncs all nodes in parallel, except that etcd nodes take turns: unpacking keeps a disk busy, and
+ * a quorum must still write in time. A node that fails does not stop the others.
  */
 const reconcileNodes = async (
   target: Target,
-  { emit, signal }: ChangeOptions,
-  removing: readonly string[],
-): Promise<ImageChange['machines']> => {
-  const { cluster, provider, state } = target
-  const loaded = await readLoaded(state.images)
-  let lastMember: Promise<unknown> = Promise.resolve()
+  options: ChangeOptions,
+  namesToRemove: readonly string[],
+): Promise<NodeResult[]> => {
+  const { signal } = options
+  const imageList = await readLoaded(target.state.images)
 
-  const results = await Promise.all(
-    nodes(cluster).map(({ name: machine, address, roles }) => {
-      const step = `images/load/${machine}`
+  let previousEtcdNode: Promise<unknown> = Promise.resolve()
+  const syncs = nodes(target.cluster).map((node) => {
+    const runsEtcd = node.roles.includes('etcd')
+    const turn = runsEtcd ? previousEtcdNode : Promise.resolve()
+    const sync = turn.then(() => syncNode(target, node, imageList, namesToRemove, options))
 
-      const work = async (): Promise<boolean> => {
-        if (await provider.isPoweredOff(machine)) {
-          throw problemError(
-            'machine-unreachable',
-            { address, reason: 'it does not run' },
-            { machine },
-          )
-        }
-
-        const { missing, stale } = await reconcileNode(
-          nodeAccess(target, machine),
-          state.images,
-          loaded,
-          {
-            signal,
-            removing,
-            onProgress: ({ name, sizeBytes: total }, bytes) =>
-              emit({
-                type: 'step.progress',
-                step,
-                machine,
-                done: Math.min(bytes, total),
-                total,
-                unit: 'bytes',
-                note: name,
-              }),
-          },
-        )
-
-        return missing.length + stale.length > 0
-      }
-
-      const title = removing.length > 0 ? 'images are removed' : 'has the loaded images'
-      const result = (roles.includes('etcd') ? lastMember : Promise.resolve())
-        .then(() => signal.throwIfAborted())
-        .then(() => asStep(emit, { step, title, machine }, work))
-        .then(
-          (changed) => ({ name: machine, changed }),
-          (error: unknown) => ({
-            name: machine,
-            changed: false,
-            problem: asProblem(error, machine),
-          }),
-        )
-
-      if (roles.includes('etcd')) lastMember = result
-      return result
-    }),
-  )
+    if (runsEtcd) previousEtcdNode = sync
+    return sync
+  })
+  const results = await Promise.all(syncs)
 
   if (signal.reason instanceof ProblemError) throw signal.reason
   if (signal.aborted) {
@@ -155,19 +150,25 @@ const reconcileNodes = async (
   return results
 }
 
-/** Changes the list of images with the lock of the cluster, then its nodes. */
+/** Changes the local image list and then the nodes, under the cluster lock. */
 const changeImages = async (
   verb: string,
   target: Target,
   options: ChangeOptions,
-  changeList: (built: Target | undefined, options: ChangeOptions) => Promise<LoadedImage[]>,
+  changeList: (runningTarget: Target | undefined, options: ChangeOptions) => Promise<LoadedImage[]>,
 ): Promise<ImageChange> => {
-  const built = await builtTarget(target)
+  const runningTarget = await builtTarget(target)
+  const isRemoval = verb === 'image remove'
 
-  const work = async (locked: ChangeOptions): Promise<ImageChange> => {
-    const images = (await changeList(built, locked)).map(withoutParts)
-    const removing = verb === 'image remove' ? images.map(({ name }) => name) : []
-    return { images, machines: built ? await reconcileNodes(built, locked, removing) : [] }
+  const work = async (lockedOptions: ChangeOptions): Promise<ImageChange> => {
+    const images = (await changeList(runningTarget, lockedOptions)).map(withoutParts)
+    const namesToRemove = isRemoval ? images.map(({ name }) => name) : []
+    return {
+      images,
+      machines: runningTarget
+        ? await reconcileNodes(runningTarget, lockedOptions, namesToRemove)
+        : [],
+    }
   }
 
   const outcomeOf = ({ machines }: ImageChange): Outcome => ({
@@ -175,8 +176,8 @@ const changeImages = async (
     changed: machines.filter((machine) => machine.changed).length,
   })
 
-  const title = verb === 'image remove' ? 'images are removed' : 'has the loaded images'
-  const onNodes = (built ? nodes(built.cluster) : []).map(({ name }) => ({
+  const title = isRemoval ? 'images are removed' : 'has the loaded images'
+  const nodeSteps = (runningTarget ? nodes(runningTarget.cluster) : []).map(({ name }) => ({
     id: `images/load/${name}`,
     title,
     machine: name,
@@ -184,10 +185,10 @@ const changeImages = async (
 
   const plan = planOfSteps(target.cluster.name, 'Loaded images', [
     { id: 'images/list', title: 'the list on this computer changes' },
-    ...onNodes,
+    ...nodeSteps,
   ])
 
-  if (built) {
+  if (runningTarget) {
     return change(
       {
         verb,
@@ -196,7 +197,7 @@ const changeImages = async (
         run: (context) => work(context.options),
         outcomeOf,
       },
-      built,
+      runningTarget,
       options,
     )
   }
@@ -208,59 +209,95 @@ const changeImages = async (
 }
 
 /** The names of the cluster's own images, in every pinned version. */
-const systemImages = async (): Promise<Set<string>> =>
-  new Set(
-    (await Promise.all(knownVersions.map((version) => readPins(version)))).flatMap(({ images }) =>
-      images.map((image) => image.reference),
-    ),
-  )
+const listSystemImages = async (): Promise<Set<string>> => {
+  const pins = await Promise.all(knownVersions.map((version) => readPins(version)))
+  return new Set(pins.flatMap(({ images }) => images).map((image) => image.reference))
+}
 
 /**
  * Leaves out images that would replace those of the cluster itself. Throws image-of-system if there
  * are no others.
  */
 const withoutSystemImages = async (
-  found: readonly NamedImage[],
+  images: readonly NamedImage[],
   emit: Emit,
 ): Promise<NamedImage[]> => {
-  const system = await systemImages()
-  for (const { name } of found) {
+  const systemNames = await listSystemImages()
+  for (const { name } of images) {
     const [, image, tag = ''] = /^(.*):([^:]+)$/.exec(name) ?? []
-    if (isSupported(tag) && system.has(`${image}:${knownVersions[0]}`)) system.add(name)
+    if (isSupported(tag) && systemNames.has(`${image}:${knownVersions[0]}`)) systemNames.add(name)
   }
 
-  const names = found.flatMap(({ name }) => (system.has(name) ? [name] : []))
+  const names = images.map(({ name }) => name).filter((name) => systemNames.has(name))
   const data = { names: [...new Set(names)].join(', ') }
-  if (names.length === found.length) throw problemError('image-of-system', data)
+  if (names.length === images.length) throw problemError('image-of-system', data)
 
   if (names.length > 0) {
     emit({ type: 'warned', problem: problem('image-of-system', data, { severity: 'warning' }) })
   }
-  return found.filter(({ name }) => !system.has(name))
+  return images.filter(({ name }) => !systemNames.has(name))
 }
 
-/** Those of the nodes that respond. */
-const platformsOf = async ({ cluster, provider, state }: Target): Promise<string[]> => {
+/** The platforms of the reachable nodes. Falls back to the local platform. */
+const listNodePlatforms = async ({ cluster, provider, state }: Target): Promise<string[]> => {
   if (provider.isLocal) return [ownPlatform()]
 
   const { fleet } = targetOf(cluster, state.place)
-  const asked = nodes(cluster).map(({ name }) =>
-    queryProcessor(fleet.machine(name)).then((one) => [`linux/${one}`], fallBackTo([])),
+  const queries = nodes(cluster).map(({ name }) =>
+    queryProcessor(fleet.machine(name)).then(
+      (architecture) => [`linux/${architecture}`],
+      fallBackTo([]),
+    ),
   )
-  const platforms = (await Promise.all(asked).finally(() => fleet.close())).flat()
+  const platforms = (await Promise.all(queries).finally(() => fleet.close())).flat()
 
   return platforms.length > 0 ? [...new Set(platforms)].sort() : [ownPlatform()]
 }
 
-const requireName = (given: string, command: string): string => {
-  const name = normalName(given)
+const parseImageName = (reference: string, command: string): string => {
+  const name = normalName(reference)
   if (name) return name
 
   throw problemError('invalid-usage', {
     command,
-    what: `"${given}" is not the name of an image`,
+    what: `"${reference}" is not the name of an image`,
     remedy: 'use a name like example.com/web:1.0',
   })
+}
+
+/**
+ * Reads all sources into `scratch`. If two contain an image of the same name, the later one wins.
+ */
+const readSources = async (
+  sources: readonly string[],
+  scratch: string,
+  platforms: string[],
+  { name, emit, signal }: Pick<LoadOptions, 'name' | 'emit' | 'signal'>,
+): Promise<NamedImage[]> => {
+  const onLacking = ({ problem }: ProblemError): void =>
+    emit({ type: 'warned', problem: { ...problem, severity: 'warning' } })
+
+  const variantsByName = new Map<string, NamedImage[]>()
+  for (const source of sources) {
+    const step = `images/read/${source}`
+    const title = `reading ${source}`
+    const onProgress = (done: number, total: number): void =>
+      emit({ type: 'step.progress', step, done, total, unit: 'bytes' })
+
+    // There is no step.failed event: a failure aborts the command, which already reports it.
+    const startedMs = performance.now()
+    emit({ type: 'step.started', step, title })
+
+    const readOptions = { name, emit, signal, onProgress, onLacking }
+    const images = await readForPlatforms(source, scratch, platforms, readOptions)
+    for (const [imageName, variants] of groupBy(images, (image) => image.name)) {
+      variantsByName.set(imageName, variants)
+    }
+
+    emit({ type: 'step.done', step, title, ms: performance.now() - startedMs, changed: false })
+  }
+
+  return [...variantsByName.values()].flat()
 }
 
 /**
@@ -273,7 +310,7 @@ export const loadImages = async (
   sources: readonly string[],
   options: LoadOptions,
 ): Promise<ImageChange> => {
-  const name = options.name === undefined ? undefined : requireName(options.name, 'image load')
+  const name = options.name === undefined ? undefined : parseImageName(options.name, 'image load')
   if (name && (sources.length > 1 || name.includes('@'))) {
     throw problemError('invalid-usage', {
       command: 'image load',
@@ -290,39 +327,13 @@ export const loadImages = async (
 
   const directory = target.state.images
   return changeImages('image load', target, options, (_, { emit, signal }) =>
-    // Not in the directory of the cluster, which a source that cannot be read must not create.
+    // The scratch directory is outside the cluster's state directory, so that an unreadable source
+    // does not create the latter.
     withScratch(join(stateRoot(), 'loading'), async (scratch) => {
-      const platforms = await platformsOf(target)
-      const onLacking = ({ problem }: ProblemError): void =>
-        emit({ type: 'warned', problem: { ...problem, severity: 'warning' } })
+      const platforms = await listNodePlatforms(target)
+      const images = await readSources(sources, scratch, platforms, { name, emit, signal })
 
-      const found = new Map<string, NamedImage[]>()
-      for (const source of sources) {
-        const step = `images/read/${source}`
-        const onProgress = (done: number, total: number): void =>
-          emit({ type: 'step.progress', step, done, total, unit: 'bytes' })
-
-        const [title, startedMs] = [`reading ${source}`, performance.now()]
-        // A failure ends the command, which reports it. An event would repeat that message.
-        emit({ type: 'step.started', step, title })
-
-        const images = await readForPlatforms(source, scratch, platforms, {
-          name,
-          emit,
-          signal,
-          onProgress,
-          onLacking,
-        })
-
-        for (const [full, forms] of groupBy(images, (one) => one.name)) found.set(full, forms)
-        emit({ type: 'step.done', step, title, ms: performance.now() - startedMs, changed: false })
-      }
-
-      return addLoaded(
-        directory,
-        scratch,
-        await withoutSystemImages([...found.values()].flat(), emit),
-      )
+      return addLoaded(directory, scratch, await withoutSystemImages(images, emit))
     }),
   )
 }
@@ -331,44 +342,45 @@ interface PodWithImages extends Pod {
   spec?: Pod['spec'] & Partial<Record<'containers' | 'initContainers', { image: string }[]>>
 }
 
-/** Throws image-in-use: without a registry, these pods could not start again. */
+const usesImage = (pod: PodWithImages, { name, digest }: LoadedImage): boolean => {
+  const references = [name, nameByDigest(name, digest)]
+  const containers = [...(pod.spec?.initContainers ?? []), ...(pod.spec?.containers ?? [])]
+
+  return containers.some(({ image }) => references.includes(normalName(image) ?? ''))
+}
+
+/** Throws image-in-use if pods use an image: without a registry, they could not restart. */
 const requireUnused = (
-  built: Target,
+  runningTarget: Target,
   images: readonly LoadedImage[],
   options: ChangeOptions,
 ): Promise<void> =>
-  withSession(targetOf(built.cluster, built.state.place), options, async ({ ctx }) => {
-    const api = await ctx.api(5000)
-    if (!api) {
-      throw problemError('image-in-use', {
-        name: images.map(({ name }) => name).join(', '),
-        users: 'unknown, because no API server answers',
-      })
-    }
-
-    const { items } = await api.list<PodWithImages>('/api/v1/pods', {
-      fieldSelector: 'status.phase!=Succeeded,status.phase!=Failed',
-    })
-
-    for (const { name, digest } of images) {
-      const isOwn = ({ image }: { image: string }): boolean =>
-        [name, nameByDigest(name, digest)].includes(normalName(image) ?? '')
-
-      const pods = items.filter(
-        (pod) =>
-          !isLeaving(pod) &&
-          [...(pod.spec?.initContainers ?? []), ...(pod.spec?.containers ?? [])].some(isOwn),
-      )
-
-      const more = pods.length > 3 ? ` and ${pods.length - 3} more` : ''
-      if (pods.length > 0) {
+  withSession(
+    targetOf(runningTarget.cluster, runningTarget.state.place),
+    options,
+    async ({ ctx }) => {
+      const api = await ctx.api(5000)
+      if (!api) {
         throw problemError('image-in-use', {
-          name,
-          users: `${pods.slice(0, 3).map(podName).join(', ')}${more}`,
+          name: images.map(({ name }) => name).join(', '),
+          users: 'unknown, because no API server responds',
         })
       }
-    }
-  })
+
+      const { items } = await api.list<PodWithImages>('/api/v1/pods', {
+        fieldSelector: 'status.phase!=Succeeded,status.phase!=Failed',
+      })
+
+      for (const image of images) {
+        const pods = items.filter((pod) => !isLeaving(pod) && usesImage(pod, image))
+        if (pods.length === 0) continue
+
+        const firstPods = pods.slice(0, 3).map(podName).join(', ')
+        const suffix = pods.length > 3 ? ` and ${pods.length - 3} more` : ''
+        throw problemError('image-in-use', { name: image.name, users: `${firstPods}${suffix}` })
+      }
+    },
+  )
 
 /**
  * Deletes loaded images from the nodes and from this computer. Throws image-not-loaded,
@@ -376,28 +388,29 @@ const requireUnused = (
  */
 export const removeImages = async (
   file: string | undefined,
-  given: readonly string[],
+  references: readonly string[],
   options: RemoveOptions,
 ): Promise<ImageChange> => {
-  const names = given.map((one) => requireName(one, 'image remove'))
+  const names = references.map((reference) => parseImageName(reference, 'image remove'))
   const target = await findRunning(file, options.emit)
   if (file === undefined || (await builtTarget(target))) {
     await requireRunning(target, 'image remove --file NAME IMAGE')
   }
 
   const directory = target.state.images
-  return changeImages('image remove', target, options, async (built, locked) => {
+  return changeImages('image remove', target, options, async (runningTarget, lockedOptions) => {
     const { images, removed } = await readLoaded(directory)
-    const unknown = names.find(
+    const unknownName = names.find(
       (name) => !removed.includes(name) && !images.some((image) => image.name === name),
     )
-    if (unknown) {
-      throw problemError('image-not-loaded', { name: unknown, cluster: target.cluster.name })
+    if (unknownName) {
+      throw problemError('image-not-loaded', { name: unknownName, cluster: target.cluster.name })
     }
 
-    const leaving = images.filter(({ name }) => names.includes(name))
-    if (built && leaving.length > 0 && !options.force) await requireUnused(built, leaving, locked)
+    const imagesToRemove = images.filter(({ name }) => names.includes(name))
+    if (runningTarget && imagesToRemove.length > 0 && !options.force)
+      await requireUnused(runningTarget, imagesToRemove, lockedOptions)
     await removeLoaded(directory, names)
-    return leaving
+    return imagesToRemove
   })
 }

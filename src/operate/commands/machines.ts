@@ -13,14 +13,14 @@ export interface MachineRow extends MachineState {
   where: 'lab' | 'host'
 }
 
-/** Every machine in the file with its state. */
+/** Lists the machines in the cluster file with their current state. */
 export const machines = async (
   file: string | undefined,
   { emit }: CommandOptions,
 ): Promise<MachineRow[]> => {
   const target = await findRunning(file, emit)
 
-  const row = async (machine: MachineSpec): Promise<MachineRow> => ({
+  const readMachineRow = async (machine: MachineSpec): Promise<MachineRow> => ({
     name: machine.name,
     cluster: target.cluster.name,
     roles: [...machine.roles],
@@ -31,7 +31,7 @@ export const machines = async (
   })
 
   try {
-    return await Promise.all(target.cluster.machines.map(row))
+    return await Promise.all(target.cluster.machines.map(readMachineRow))
   } finally {
     await target.fleet.close()
   }

@@ -36,9 +36,7 @@ import { type StateDir, stateOf, stateRoot } from '../state/state.js'
 export interface ObserveRequest extends ChangeOptions, CommonLogin {
   /** Any machines of the cluster: USER@HOST, HOST, or either with :PORT. */
   hosts: readonly string[]
-  /**
-   * The name on this computer. Default: the one that it has here, otherwise kubeadm's clusterName.
-   */
+  /** The local name of the cluster. Default: its existing local name, or kubeadm's clusterName. */
   name?: string
 }
 
@@ -48,77 +46,84 @@ export interface ObservedCluster extends Pick<Discovery, 'unexamined'> {
   kubeconfig: string
 }
 
-const oldestVersion = 'v1.27.0'
+const minKubernetesVersion = 'v1.27.0'
 
-/** Throws cluster-not-observable and cluster-built-by-quorate. */
-const credentialsOf = async (
+const otherDistributions = ['k3s', 'rke2', 'k0s'] as const
+
+const getAdminCertExpiry = ({ live }: Reach['hosts'][number]): number =>
+  live.certificates.find(({ path }) => path === adminKubeconfig)?.notAfterMs ?? 0
+
+/**
+ * Verifies that this is a supported kubeadm cluster, and reads the credentials from the control
+ * plane whose admin.conf expires last. Throws cluster-not-observable and cluster-built-by-quorate.
+ */
+const readAdminCredentials = async (
   discovery: Discovery,
   { hosts, machineOf }: Reach,
   host: string,
 ): Promise<Credentials> => {
   const refusal = (reason: string) => problemError('cluster-not-observable', { host, reason })
-  const reasonAbout = (what: string): string =>
-    discovery.unexamined.find((one) => one.what.includes(what))?.reason ?? 'unknown'
+  const findSkipReason = (subject: string): string =>
+    discovery.unexamined.find((entry) => entry.what.includes(subject))?.reason ?? 'unknown'
 
-  const managed = hosts.find(({ live }) => live.managed)
-  if (managed) {
+  const managedHost = hosts.find(({ live }) => live.managed)
+  if (managedHost) {
     throw problemError('cluster-built-by-quorate', {
       host,
-      cluster: (await ownerOf(machineOf(managed))).name ?? 'a cluster',
+      cluster: (await ownerOf(machineOf(managedHost))).name ?? 'a cluster',
     })
   }
 
-  const other = hosts.flatMap((one) =>
-    (['k3s', 'rke2', 'k0s'] as const).filter((name) => programOf(one, name)),
-  )[0]
-  if (other) throw refusal(`it runs ${other}, not kubeadm`)
-
-  const controlPlanes = hosts.filter((candidate) => programOf(candidate, 'kube-apiserver'))
-  const [unreached] = discovery.unreached ?? []
-  if (controlPlanes.length === 0) {
-    throw refusal(
-      `quorate could read no control plane${unreached ? ` (${unreached.name}: ${unreached.reason})` : ''}`,
-    )
+  for (const candidate of hosts) {
+    const distribution = otherDistributions.find((name) => programOf(candidate, name))
+    if (distribution) throw refusal(`it runs ${distribution}, not kubeadm`)
   }
 
-  const endOf = ({ live }: (typeof hosts)[number]): number =>
-    live.certificates.find(({ path }) => path === adminKubeconfig)?.notAfterMs ?? 0
+  const controlPlanes = hosts.filter((candidate) => programOf(candidate, 'kube-apiserver'))
+  if (controlPlanes.length === 0) {
+    const [unreachableHost] = discovery.unreached ?? []
+    const detail = unreachableHost ? ` (${unreachableHost.name}: ${unreachableHost.reason})` : ''
+    throw refusal(`quorate could read no control plane${detail}`)
+  }
 
-  const [first] = controlPlanes
+  const [controlPlane] = controlPlanes
     .filter((machine) => textOf(machine, adminKubeconfig))
-    .sort((a, b) => endOf(b) - endOf(a))
-  if (!first) throw refusal(`no control plane has ${adminKubeconfig}, so kubeadm has not built it`)
+    .sort((a, b) => getAdminCertExpiry(b) - getAdminCertExpiry(a))
+  if (!controlPlane)
+    throw refusal(`no control plane has ${adminKubeconfig}, so kubeadm has not built it`)
 
-  const { tls } = await readApiLogin(machineOf(first), adminKubeconfig)
-  if (!tls.key || endOf(first) < Date.now()) {
+  const { tls } = await readApiLogin(machineOf(controlPlane), adminKubeconfig)
+  if (!tls.key || getAdminCertExpiry(controlPlane) < Date.now()) {
     throw refusal(
       `${adminKubeconfig} has no valid client certificate; kubeadm certs renew admin.conf`,
     )
   }
 
   if (!discovery.api?.nodes) {
-    throw refusal(`its nodes cannot be listed: ${reasonAbout(discovery.api ? 'nodes' : 'the API')}`)
+    throw refusal(
+      `its nodes cannot be listed: ${findSkipReason(discovery.api ? 'nodes' : 'the API')}`,
+    )
   }
-  if (!discovery.etcd) throw refusal(`its etcd does not respond: ${reasonAbout('etcd')}`)
+  if (!discovery.etcd) throw refusal(`its etcd does not respond: ${findSkipReason('etcd')}`)
 
   const version = discovery.api.version?.replace(/[-+].*/, '') ?? ''
-  if (compareVersions(version, oldestVersion) < 0) {
+  if (compareVersions(version, minKubernetesVersion) < 0) {
     throw refusal(`it runs Kubernetes ${version}, and quorate needs 1.27 or later`)
   }
 
-  const etcd = await readEtcdLogin(machineOf(first), first)
+  const etcd = await readEtcdLogin(machineOf(controlPlane), controlPlane)
   return { api: tls, ...(etcd ? { etcd } : {}) }
 }
 
 /** A CA that was issued again, or is being replaced, still identifies its cluster. */
-const isSameCluster = (...both: [Credentials, Credentials]): boolean => {
-  const [a = [], b = []] = both.map(({ api }) => pemBlocks(api.ca, 'CERTIFICATE'))
+const isSameCluster = (...pair: [Credentials, Credentials]): boolean => {
+  const [a = [], b = []] = pair.map(({ api }) => pemBlocks(api.ca, 'CERTIFICATE'))
   return a.some((key) => b.some((other) => sameKey(key, other)))
 }
 
 export const observedHere = async (): Promise<ObservedRecord[]> => {
   const names = await readdir(join(stateRoot(), 'clusters')).catch(fallBackTo([]))
-  // A record that cannot be read is replaced by the next survey with its name.
+  // An unreadable record is skipped. The next discovery under its name replaces it.
   const records = await Promise.all(
     names.map((name) => readObserved(stateOf(name, 'hosts')).catch(fallBackTo(undefined))),
   )
@@ -126,7 +131,7 @@ export const observedHere = async (): Promise<ObservedRecord[]> => {
   return records.flatMap((record) => record ?? [])
 }
 
-const keep = async (state: StateDir, record: ObservedRecord): Promise<void> => {
+const saveObservedCluster = async (state: StateDir, record: ObservedRecord): Promise<void> => {
   const { cluster, credentials } = record
   const { ca, cert = '', key = '' } = credentials.api
   await keepObserved(state, record)
@@ -144,17 +149,17 @@ const keep = async (state: StateDir, record: ObservedRecord): Promise<void> => {
   await replaceFile(state.served, `${cluster.observed.at}\n`)
 }
 
-const read = (
+const discoverWithCredentials = (
   request: DiscoveryRequest,
   { signal }: CommandOptions,
   host: string,
 ): Promise<{ discovery: Discovery; credentials: Credentials }> =>
   withDiscovery({ ...request, signal, command: 'adopt' }, async (discovery, reach) => ({
     discovery,
-    credentials: await credentialsOf(discovery, reach, host),
+    credentials: await readAdminCredentials(discovery, reach, host),
   }))
 
-const warnOfUnreached = ({ unreached = [] }: Discovery, { emit }: CommandOptions): void => {
+const warnOfUnreachableHosts = ({ unreached = [] }: Discovery, { emit }: CommandOptions): void => {
   for (const { name, address, roles, reason } of unreached) {
     const data = { address, reason, roles: roles.join(', ') || 'no known role' }
     emit({
@@ -164,19 +169,29 @@ const warnOfUnreached = ({ unreached = [] }: Discovery, { emit }: CommandOptions
   }
 }
 
-const requireName = (name: string): void => {
+const requireValidName = (name: string): void => {
   if (!/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(name)) {
     throw problemError('invalid-usage', {
       command: 'adopt',
-      what: `"${name}" is no name for a cluster`,
+      what: `"${name}" is not a valid cluster name`,
       remedy: 'use lower case letters, digits and hyphens',
     })
   }
 }
 
-/** Only load balancers can be missed by a survey. The others are in the API or in etcd. */
+/** Discovery can miss only load balancers. All other machines are listed in the API or in etcd. */
 export const balancersIn = (record: ObservedRecord | undefined): Cluster['machines'] =>
   record?.cluster.machines.filter(({ roles }) => roles.includes('balancer')) ?? []
+
+const findMissedBalancers = (
+  record: ObservedRecord | undefined,
+  discovery: Discovery,
+): Cluster['machines'] => {
+  const discoveredHosts = [...discovery.hosts, ...(discovery.unreached ?? [])]
+  return balancersIn(record).filter(
+    ({ name }) => !discoveredHosts.some((host) => host.name === name),
+  )
+}
 
 /**
  * Finds a kubeadm cluster from any of its machines, and stores it with an administrator's
@@ -185,46 +200,45 @@ export const balancersIn = (record: ObservedRecord | undefined): Cluster['machin
  * observed-name-taken.
  */
 export const observe = async (request: ObserveRequest): Promise<ObservedCluster> => {
-  const { hosts, name: given } = request
+  const { hosts, name: requestedName } = request
   const [host = ''] = hosts
-  if (given !== undefined) requireName(given)
+  if (requestedName !== undefined) requireValidName(requestedName)
   request.emit({ type: 'note', level: 'info', text: `reading the cluster of ${host}` })
 
-  let { discovery, credentials } = await read(request, request, host)
-  const here = await observedHere()
-  const before = here.find(
-    (one) =>
-      isSameCluster(one.credentials, credentials) &&
-      (given ?? one.cluster.name) === one.cluster.name,
-  )
+  const firstPass = await discoverWithCredentials(request, request, host)
+  const records = await observedHere()
+  const previous = records.find((record) => {
+    const matchesName = requestedName === undefined || requestedName === record.cluster.name
+    return isSameCluster(record.credentials, firstPass.credentials) && matchesName
+  })
 
-  const missed = balancersIn(before).filter(
-    ({ name }) =>
-      ![...discovery.hosts, ...(discovery.unreached ?? [])].some((one) => one.name === name),
-  )
-  if (missed.length > 0) {
-    ;({ discovery, credentials } = await read({ ...request, known: missed }, request, host))
-  }
+  const missedBalancers = findMissedBalancers(previous, firstPass.discovery)
+  const { discovery, credentials } =
+    missedBalancers.length > 0
+      ? await discoverWithCredentials({ ...request, known: missedBalancers }, request, host)
+      : firstPass
 
-  const name = given ?? before?.cluster.name ?? nameOf(discovery)
+  const name = requestedName ?? previous?.cluster.name ?? nameOf(discovery)
   const state = stateOf(name, 'hosts')
   const cluster = observedCluster(discovery, name, hosts)
 
   const store = async (): Promise<ObservedCluster> => {
-    const isOwn = isManaged(state) || existsSync(state.pki) || existsSync(stateOf(name, 'lab').dir)
-    if (isOwn || (!before && here.some((one) => one.cluster.name === name))) {
+    const isManagedName =
+      isManaged(state) || existsSync(state.pki) || existsSync(stateOf(name, 'lab').dir)
+    const isOtherObservedName = !previous && records.some((record) => record.cluster.name === name)
+    if (isManagedName || isOtherObservedName) {
       throw problemError('observed-name-taken', {
         cluster: name,
         host,
-        other: isOwn ? 'a cluster that quorate manages' : 'another cluster',
+        other: isManagedName ? 'a cluster that quorate manages' : 'another cluster',
       })
     }
 
-    warnOfUnreached(discovery, request)
-    await keep(state, { cluster, credentials })
+    warnOfUnreachableHosts(discovery, request)
+    await saveObservedCluster(state, { cluster, credentials })
 
     const unexamined = discovery.unexamined.filter(
-      ({ what }) => !discovery.unreached?.some((one) => one.name === what),
+      (entry) => !discovery.unreached?.some((machine) => machine.name === entry.what),
     )
     return { cluster, kubeconfig: state.kubeconfig, unexamined }
   }
@@ -233,24 +247,28 @@ export const observe = async (request: ObserveRequest): Promise<ObservedCluster>
 }
 
 /**
- * Surveys an observed cluster again, with the logins that have worked, and stores it. Returns any
+ * Discovers an observed cluster again, with the logins that have worked, and stores it. Returns any
  * other target as it is. Takes no lock. Throws the problems of `observe`.
  */
 export const rediscover = async (target: Target, options: CommandOptions): Promise<Target> => {
   const { state } = target
-  const before = target.cluster.observed && (await readObserved(state))
-  if (!before) return target
+  const previous = target.cluster.observed && (await readObserved(state))
+  if (!previous) return target
 
-  const { name, machines, observed } = before.cluster
+  const { name, machines, observed } = previous.cluster
   const [host = ''] = observed.named
-  const { discovery, credentials } = await read({ hosts: [], known: machines }, options, host)
-  if (!isSameCluster(before.credentials, credentials)) {
+  const { discovery, credentials } = await discoverWithCredentials(
+    { hosts: [], known: machines },
+    options,
+    host,
+  )
+  if (!isSameCluster(previous.credentials, credentials)) {
     throw problemError('observed-name-taken', { cluster: name, host, other: 'another cluster' })
   }
 
-  warnOfUnreached(discovery, options)
+  warnOfUnreachableHosts(discovery, options)
   const cluster = observedCluster(discovery, name, observed.named)
-  await keep(state, { cluster, credentials })
+  await saveObservedCluster(state, { cluster, credentials })
   await target.fleet.close()
 
   return targetOf(cluster, state.place)
@@ -264,7 +282,7 @@ export const forget = async (
   name: string,
   options: ChangeOptions,
 ): Promise<{ forgotten: string }> => {
-  requireName(name)
+  requireValidName(name)
   const state = stateOf(name, 'hosts')
   if (!isObserved(state)) {
     const names = (await observedHere()).map(({ cluster }) => cluster.name)
@@ -279,7 +297,7 @@ export const forget = async (
     for (const path of [state.kubeconfig, state.served]) await rm(path, { force: true })
     await forgetObserved(state)
 
-    // The key for its backups, for example, stays.
+    // The directory stays if it has other files, such as the backup key.
     await rmdir(state.dir).catch(fallBackTo(undefined))
     return { forgotten: name }
   }

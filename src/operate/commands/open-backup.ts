@@ -49,7 +49,7 @@ export interface OpenBackup {
 }
 
 /**
- * Reads and verifies a backup or a raw snapshot of etcd, and determines the cluster to restore:
+ * Reads and verifies a backup or a raw etcd snapshot, and determines the cluster to restore:
  * from the given file, or a cluster with the same name that this computer manages, or the
  * description in the backup. Changes nothing. Throws backup-of-another-cluster,
  * backup-version-unsupported, machines-not-in-file and the errors of `unpack`, `unpackSnapshot` and
@@ -60,57 +60,60 @@ export const openBackup = async (
   file: string | undefined,
   { gone, ...options }: SnapshotOptions & BackupKeys & Pick<ApplyOptions, 'gone'>,
 ): Promise<OpenBackup> => {
-  const usable = async (found: Promise<Target>): Promise<Target> => {
-    await requireOthersGone(await found, gone)
-    return found
+  const validateTarget = async (target: Target): Promise<Target> => {
+    await requireOthersGone(target, gone)
+    return target
   }
 
-  const opened = await openFor(backup, options, {
-    ofBackup: (contents) => usable(targetFor(contents, file, options.emit)),
-    ofSnapshot: () => usable(targetOfSnapshot(backup, file, options.emit)),
+  const openedBackup = await openFor(backup, options, {
+    forBackup: async (contents) =>
+      validateTarget(await findBackupTarget(contents, file, options.emit)),
+    forSnapshot: async () => validateTarget(await targetOfSnapshot(backup, file, options.emit)),
   })
 
-  return withinQuota(opened, options).catch(async (error: unknown) => {
-    await opened.discard()
+  return withinQuota(openedBackup, options).catch(async (error: unknown) => {
+    await openedBackup.discard()
     throw error
   })
 }
 
 /** Functions that return the cluster to restore. */
-interface ChooseTarget {
-  ofBackup(contents: Unpacked): Promise<Target>
-  ofSnapshot(): Promise<Target>
+interface TargetResolver {
+  forBackup(contents: Unpacked): Promise<Target>
+  forSnapshot(): Promise<Target>
 }
 
-/** Like `openBackup`, but leaves the snapshot as it was saved. */
+/** Like `openBackup`, but the caller chooses the target, and the snapshot is not shrunk. */
 export const openFor = async (
   backup: string,
   options: SnapshotOptions & BackupKeys,
-  choose: ChooseTarget,
+  resolver: TargetResolver,
 ): Promise<OpenBackup> => {
   const { emit, signal } = options
   const { place, name } = splitBackup(backup)
+
   const snapshotPath = besideOf(join(stateRoot(), 'restore'))
   await mkdir(stateRoot(), { recursive: true, mode: 0o700 })
   await removeAbandoned(join(stateRoot(), 'restore'))
+
   const discard = (): Promise<void> => rm(snapshotPath, { force: true })
   const { isRaw, content } = await recognise(stoppable(place.read(name), signal))
 
   try {
-    const ofSnapshot = isRaw ? await choose.ofSnapshot() : undefined
-    const contents = ofSnapshot
-      ? await unpackSnapshot(content, { from: backup, name, snapshotPath }, ofSnapshot, options)
+    const snapshotTarget = isRaw ? await resolver.forSnapshot() : undefined
+    const contents = snapshotTarget
+      ? await unpackSnapshot(content, { from: backup, name, snapshotPath }, snapshotTarget, options)
       : await unpack(content, await decrypterFor(options, stateRoot()), { name, snapshotPath })
     const { manifest } = contents
     if (manifest.observed) throw problemError('backup-of-observed-cluster', { name })
 
-    const target = ofSnapshot ?? (await choose.ofBackup(contents))
+    const target = snapshotTarget ?? (await resolver.forBackup(contents))
     const { cluster, state } = target
     if (cluster.etcd.external) throw problemError('etcd-is-external', { cluster: cluster.name })
 
-    const own = await casHere(state)
-    const saved = casIn(contents)
-    if (own && !succeeds(own, saved) && !succeeds(saved, own)) {
+    const localCAs = await casHere(state)
+    const backupCAs = casIn(contents)
+    if (localCAs && !succeeds(localCAs, backupCAs) && !succeeds(backupCAs, localCAs)) {
       throw problemError('backup-of-another-cluster', {
         name,
         backup: manifest.cluster,
@@ -119,9 +122,9 @@ export const openFor = async (
     }
 
     const kubernetes = isRaw ? manifest.versions.kubernetes : versionIn(contents)
-    requireVersions(name, { ...manifest.versions, kubernetes }, cluster)
+    requireCompatibleVersions(name, { ...manifest.versions, kubernetes }, cluster)
 
-    const present = own && (await presentData(target, { emit, signal }))
+    const currentData = localCAs && (await readCurrentData(target, { emit, signal }))
     return {
       name,
       from: backup,
@@ -131,7 +134,7 @@ export const openFor = async (
       contents,
       snapshotPath,
       discard,
-      ...(present ? { present } : {}),
+      ...(currentData ? { present: currentData } : {}),
     }
   } catch (error) {
     await content.return(undefined)
@@ -146,15 +149,15 @@ export const openFor = async (
  * serves.
  */
 export const withinQuota = async (
-  opened: OpenBackup,
+  backup: OpenBackup,
   options: SnapshotOptions,
 ): Promise<OpenBackup> => {
-  const { manifest, name } = opened
-  const quotaBytes = quotaBytesOf(opened.target.cluster)
-  const isLarge = (bytes = 0): boolean => bytes > fullShare * quotaBytes
-  if (!isLarge(manifest.files[snapshotName]?.bytes)) return opened
+  const { manifest, name } = backup
+  const quotaBytes = quotaBytesOf(backup.target.cluster)
+  const isNearlyFull = (bytes = 0): boolean => bytes > fullShare * quotaBytes
+  if (!isNearlyFull(manifest.files[snapshotName]?.bytes)) return backup
 
-  const snapshot = localSnapshot(opened, opened.target, options)
+  const snapshot = localSnapshot(backup, backup.target, options)
   options.emit({
     type: 'note',
     level: 'info',
@@ -162,7 +165,7 @@ export const withinQuota = async (
   })
 
   const { bytes, fileSha256: sha256 } = await shrinkSnapshot(snapshot, quotaBytes)
-  if (isLarge(bytes)) {
+  if (isNearlyFull(bytes)) {
     const data = { name, size: Math.round(bytes / 1024 ** 2), quota: quotaBytes / 1024 ** 2 }
     options.emit({
       type: 'warned',
@@ -171,28 +174,26 @@ export const withinQuota = async (
   }
 
   return {
-    ...opened,
+    ...backup,
     manifest: { ...manifest, files: { ...manifest.files, [snapshotName]: { bytes, sha256 } } },
   }
 }
 
-type Files = Record<string, string>
+type CaFiles = Record<string, string>
 
-export const casHere = async ({ pki }: StateDir): Promise<Files | undefined> =>
+export const casHere = async ({ pki }: StateDir): Promise<CaFiles | undefined> =>
   (await casExist(pki)) ? exportCAs(pki) : undefined
 
-export const casIn = ({ texts }: Unpacked): Files =>
-  Object.fromEntries(
-    Object.entries(texts).flatMap(([name, text]) =>
-      name.startsWith(casDir) ? [[name.slice(casDir.length), text]] : [],
-    ),
-  )
+export const casIn = ({ texts }: Unpacked): CaFiles => {
+  const caEntries = Object.entries(texts).filter(([path]) => path.startsWith(casDir))
+  return Object.fromEntries(caEntries.map(([path, text]) => [path.slice(casDir.length), text]))
+}
 
-/** Whether they are the same, or replaced the others. */
-export const succeeds = (files: Files, previous: Files): boolean =>
+/** Whether the CA in `files` is the one in `previous`, or has replaced it in a rotation. */
+export const succeeds = (files: CaFiles, previous: CaFiles): boolean =>
   isSuccessor(files['ca.crt'] ?? '', files[crossSignedName] ?? '', previous['ca.crt'] ?? '')
 
-const targetFor = async (
+const findBackupTarget = async (
   contents: Unpacked,
   file: string | undefined,
   emit: CommandOptions['emit'],
@@ -209,46 +210,52 @@ const targetFor = async (
     })
   }
 
-  const here = placeOfName(cluster)
-  const state = here && stateOf(cluster, here)
+  const localPlace = placeOfName(cluster)
+  const state = localPlace && stateOf(cluster, localPlace)
 
   // An interrupted restore may have begun on other machines than those of the last completed
   // change.
-  const known = state && ((await readIntended(state)) ?? (await readApplied(state)))
-  if (known) return targetOf(known.cluster, here)
+  const lastChange = state && ((await readIntended(state)) ?? (await readApplied(state)))
+  if (lastChange) return targetOf(lastChange.cluster, localPlace)
 
-  const begun = begunIn(contents)
-  if (begun) {
-    const text = `when this backup was made, ${describeChange(begun)} was not completed. The cluster will be as before that change. To restore it with the change, add the cluster file`
+  const unfinishedChange = begunIn(contents)
+  if (unfinishedChange) {
+    const text = `when this backup was made, ${describeChange(unfinishedChange)} was not completed. The cluster will be as before that change. To restore it with the change, add the cluster file`
     emit({ type: 'note', level: 'warning', text })
   }
 
-  return targetOf(clusterIn(contents), here ?? place)
+  return targetOf(clusterIn(contents), localPlace ?? place)
 }
 
 /** etcd and Kubernetes can read data of their own minor version and the previous one. */
-const requireVersions = (name: string, versions: Manifest['versions'], cluster: Cluster): void => {
+const requireCompatibleVersions = (
+  name: string,
+  versions: Manifest['versions'],
+  cluster: Cluster,
+): void => {
   const pairs = [
     ['etcd', versions.etcd, versionOfProgram('etcd', etcdPartOf(etcdMinorOf(cluster))) ?? ''],
     ['Kubernetes', versions.kubernetes, cluster.kubernetesVersion],
   ] as const
 
-  for (const [program, have, want] of pairs) {
-    if (![0, 1].includes(minorNumberOf(want) - minorNumberOf(have))) {
+  for (const [component, backupVersion, clusterVersion] of pairs) {
+    const minorsAhead = minorNumberOf(clusterVersion) - minorNumberOf(backupVersion)
+    if (minorsAhead !== 0 && minorsAhead !== 1) {
       throw problemError('backup-version-unsupported', {
         name,
-        program,
-        have,
-        want,
+        program: component,
+        have: backupVersion,
+        want: clusterVersion,
         quorate: versions.quorate,
       })
     }
   }
 }
 
-const presentData = (target: Target, options: CommandOptions): Promise<OpenBackup['present']> =>
+/** Reports the data of the etcd member with the highest revision. Needs no quorum. */
+const readCurrentData = (target: Target, options: CommandOptions): Promise<OpenBackup['present']> =>
   withSession(target, options, async ({ ctx }) => {
-    const asked = ctx.etcd.map(async ({ machine, client }) => {
+    const queries = ctx.etcd.map(async ({ machine, client }) => {
       const { revision, count } = await client.range('/registry/', {
         prefix: true,
         countOnly: true,
@@ -259,8 +266,10 @@ const presentData = (target: Target, options: CommandOptions): Promise<OpenBacku
       return { revision, objects: count, machine }
     })
 
-    const responses = (await Promise.allSettled(asked)).flatMap((one) =>
-      one.status === 'fulfilled' ? [one.value] : [],
-    )
+    const results = await Promise.allSettled(queries)
+    const responses = results
+      .filter((result) => result.status === 'fulfilled')
+      .map(({ value }) => value)
+
     return responses.sort((a, b) => b.revision - a.revision)[0]
   }).catch(fallBackTo(undefined))

@@ -28,19 +28,22 @@ import { stateOf } from '../state/state.js'
 
 export type SnapshotOptions = CommandOptions & Partial<Pick<ApplyOptions, 'source'>>
 
-/** A snapshot on this computer, with the etcd that the cluster will run. */
+/** Pairs a local snapshot with a way to open it in the etcd version that the cluster will run. */
 export const localSnapshot = (
   { name, snapshotPath }: { name: string; snapshotPath: string },
   target: Target,
   { emit, signal, source = 'auto' }: SnapshotOptions,
 ): LocalSnapshot => {
   const withWorkplace: WithWorkplace = async (work) => {
-    // It has its own connections, because the command may not have opened its session yet.
-    const own = target.provider.isLocal ? target : targetOf(target.cluster, target.state.place)
+    // Uses separate connections, because the command may not have opened its session yet.
+    const scratchTarget = target.provider.isLocal
+      ? target
+      : targetOf(target.cluster, target.state.place)
     try {
-      return await (await bundlesOf(own, { emit, signal, source }).workplace())(work)
+      const runInScratchDir = await bundlesOf(scratchTarget, { emit, signal, source }).workplace()
+      return await runInScratchDir(work)
     } finally {
-      if (own !== target) await own.fleet.close()
+      if (scratchTarget !== target) await scratchTarget.fleet.close()
     }
   }
 
@@ -48,8 +51,8 @@ export const localSnapshot = (
 }
 
 /**
- * The cluster of the file, or that in whose state directory the snapshot is. Throws
- * snapshot-needs-cluster.
+ * Finds the cluster for a raw snapshot: from the cluster file, or else from the state directory
+ * that contains the snapshot. Throws snapshot-needs-cluster.
  */
 export const targetOfSnapshot = async (
   from: string,
@@ -58,40 +61,49 @@ export const targetOfSnapshot = async (
 ): Promise<Target> => {
   if (file !== undefined) return findTarget(file, emit)
 
-  const dir = dirname(dirname(resolve(from)))
-  const places = [
-    [basename(dir), 'hosts'],
-    [basename(dirname(dir)), 'lab'],
+  const stateDir = dirname(dirname(resolve(from)))
+  const candidates = [
+    [basename(stateDir), 'hosts'],
+    [basename(dirname(stateDir)), 'lab'],
   ] as const
-  const [name, place] =
-    places.find(
-      ([name, place]) => /^[a-z0-9-]+$/.test(name) && resolve(stateOf(name, place).dir) === dir,
-    ) ?? []
-  if (name === undefined) throw problemError('snapshot-needs-cluster', { name: from })
 
-  return findTarget(name, emit, place)
+  for (const [name, place] of candidates) {
+    const isValidName = /^[a-z0-9-]+$/.test(name)
+    if (isValidName && resolve(stateOf(name, place).dir) === stateDir)
+      return findTarget(name, emit, place)
+  }
+
+  throw problemError('snapshot-needs-cluster', { name: from })
 }
 
-/** The file of a backup with the keys of these Secrets. Throws snapshot-key-unknown. */
-const secretKeysFor = async (
+/**
+ * Builds the backup entry with the keys that encrypt the snapshot's Secrets. `forms` names those
+ * keys. Throws snapshot-key-unknown.
+ */
+const exportEncryptionKeys = async (
   forms: string[],
-  dir: string,
+  pkiDir: string,
   name: string,
 ): Promise<Record<string, string>> => {
-  const keys = knownKeys((await readEncryption(dir)) ?? unencrypted).filter((key) =>
-    forms.includes(key.name),
-  )
-  const unknown = forms.find((form) => form !== plain && !keys.some((key) => key.name === form))
-  if (unknown) throw problemError('snapshot-key-unknown', { name, key: unknown })
+  const encryption = (await readEncryption(pkiDir)) ?? unencrypted
+  const keys = knownKeys(encryption).filter((key) => forms.includes(key.name))
+
+  const unknownKey = forms.find((form) => form !== plain && !keys.some((key) => key.name === form))
+  if (unknownKey) throw problemError('snapshot-key-unknown', { name, key: unknownKey })
 
   const text = sharedText({ serial: 0, forms, keys })
   return text ? { [encryptionName]: text } : {}
 }
 
+/** ISO 8601. Falls back to the Unix epoch. */
+const readModificationTime = async (path: string): Promise<string> => {
+  const stats = await stat(path).catch(discardError)
+  return (stats ? stats.mtime : new Date(0)).toISOString()
+}
+
 /**
- * Copies a raw snapshot of etcd, and completes it with the keys of this computer to what a backup
- * contains. Throws snapshot-needs-keys, snapshot-of-another-cluster, snapshot-unreadable and
- * backup-damaged.
+ * Copies a raw etcd snapshot and adds the local keys, so that it can be restored like a backup.
+ * Throws snapshot-needs-keys, snapshot-of-another-cluster, snapshot-unreadable and backup-damaged.
  */
 export const unpackSnapshot = async (
   content: AsyncIterable<Uint8Array>,
@@ -106,38 +118,35 @@ export const unpackSnapshot = async (
     throw problemError('snapshot-needs-keys', { name, cluster: cluster.name })
   }
 
-  const cas = await exportCAs(state.pki)
-  const own = cas['ca.crt'] ?? ''
-  const copied = await copyRawSnapshot(content, name, file.snapshotPath)
-  const { revision, objects, etcd, at, kubernetes, authority, forms } = await examineSnapshot(
-    localSnapshot(file, target, options),
-  )
-  const names = { name, cluster: cluster.name }
+  const caFiles = await exportCAs(state.pki)
+  const localCa = caFiles['ca.crt'] ?? ''
+  const snapshotFile = await copyRawSnapshot(content, name, file.snapshotPath)
+  const {
+    revision,
+    objects,
+    etcd,
+    at,
+    kubernetes,
+    authority: snapshotCa,
+    forms,
+  } = await examineSnapshot(localSnapshot(file, target, options))
+  const problemData = { name, cluster: cluster.name }
 
-  if (authority === undefined) {
+  if (snapshotCa === undefined) {
     options.emit({
       type: 'warned',
-      problem: problem('snapshot-not-identified', names, { severity: 'warning' }),
+      problem: problem('snapshot-not-identified', problemData, { severity: 'warning' }),
     })
-  } else if (!isSuccessor(own, cas[crossSignedName] ?? '', authority)) {
-    throw problemError('snapshot-of-another-cluster', names)
+  } else if (!isSuccessor(localCa, caFiles[crossSignedName] ?? '', snapshotCa)) {
+    throw problemError('snapshot-of-another-cluster', problemData)
   }
-
-  const writtenAt = (): Promise<string> =>
-    stat(file.from).then(
-      ({ mtime }) => mtime.toISOString(),
-      (error: unknown) => {
-        discardError(error)
-        return new Date(0).toISOString()
-      },
-    )
 
   return {
     manifest: {
       v: 1,
       cluster: cluster.name,
-      authority: caDigest(own),
-      at: at ?? (await writtenAt()),
+      authority: caDigest(localCa),
+      at: at ?? (await readModificationTime(file.from)),
       place: state.place,
       versions: {
         quorate: packageVersion,
@@ -145,12 +154,12 @@ export const unpackSnapshot = async (
         etcd,
       },
       etcd: { revision, objects, hash: '', compactRevision: 0, machine: '' },
-      files: { [snapshotName]: copied },
+      files: { [snapshotName]: snapshotFile },
     },
     texts: {
       [appliedName]: JSON.stringify(applied),
-      ...(await secretKeysFor(forms, state.pki, name)),
-      ...Object.fromEntries(Object.entries(cas).map(([path, text]) => [casDir + path, text])),
+      ...(await exportEncryptionKeys(forms, state.pki, name)),
+      ...Object.fromEntries(Object.entries(caFiles).map(([path, text]) => [casDir + path, text])),
     },
   }
 }

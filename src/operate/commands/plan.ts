@@ -13,10 +13,8 @@ export const plan = async (
   options: PlanOptions,
 ): Promise<{ cluster: Cluster; plan: Plan }> => {
   const target = await findTarget(file, options.emit)
-  const proposal = proposalToApply(
-    { file, version: 'newer', leaving: target.provider.provisioner ? 'any' : [] },
-    { addons: 'all' },
-  )
+  const leaving = target.provider.provisioner ? 'any' : []
+  const proposal = proposalToApply({ file, version: 'newer', leaving }, { addons: 'all' })
 
   return { cluster: target.cluster, plan: await preview(proposal, target, options) }
 }

@@ -15,9 +15,9 @@ export interface PreflightResult {
   ms: number
 }
 
-const problemsIn = (error: unknown): Problem[] => {
+const extractProblems = (error: unknown): Problem[] => {
   if (error instanceof ProblemError) return [error.problem]
-  if (error instanceof AggregateError) return error.errors.flatMap(problemsIn)
+  if (error instanceof AggregateError) return error.errors.flatMap(extractProblems)
   throw error
 }
 
@@ -28,29 +28,31 @@ export const preflight = async (file: string, options: PlanOptions): Promise<Pre
   const { cluster, fleet } = target
 
   try {
-    let foreign: Problem[] = []
+    let ownershipProblems: Problem[] = []
     const members = await requireOwnership(target).catch((error: unknown) => {
-      foreign = problemsIn(error)
+      ownershipProblems = extractProblems(error)
       return new Set<string>()
     })
-    const others = new Set(foreign.flatMap((one) => one.machine ?? []))
-    const seen = await asStage(options.emit, 'preflight', 'Hosts', () =>
-      inspectHosts(target, new Set([...members, ...others]), options),
+    const foreignHosts = new Set(ownershipProblems.flatMap((problem) => problem.machine ?? []))
+
+    const inspection = await asStage(options.emit, 'preflight', 'Hosts', () =>
+      inspectHosts(target, new Set([...members, ...foreignHosts]), options),
     )
 
-    const silent = seen.hosts.flatMap(({ machine, status }) =>
-      status === 'unreachable' ? [machine] : [],
-    )
-    const queues = await inspectQueues(target, [...others, ...silent])
-    const refused = new Set([...others, ...queues.map(({ machine }) => machine)])
-    const hosts = seen.hosts.map((host) =>
-      refused.has(host.machine) ? { ...host, status: 'not-ready' as const } : host,
+    const unreachableHosts = inspection.hosts
+      .filter(({ status }) => status === 'unreachable')
+      .map(({ machine }) => machine)
+    const queueProblems = await inspectQueues(target, [...foreignHosts, ...unreachableHosts])
+
+    const refusedHosts = new Set([...foreignHosts, ...queueProblems.map(({ machine }) => machine)])
+    const hosts = inspection.hosts.map((host) =>
+      refusedHosts.has(host.machine) ? { ...host, status: 'not-ready' as const } : host,
     )
 
     return {
       cluster,
       hosts,
-      problems: [...foreign, ...seen.problems, ...queues],
+      problems: [...ownershipProblems, ...inspection.problems, ...queueProblems],
       ms: performance.now() - startedMs,
     }
   } finally {

@@ -29,19 +29,21 @@ export interface Proof {
 }
 
 /**
- * Records the proof beside the backup. If that is not possible, for example because the directory
- * is read-only, the proof is still valid.
+ * Writes a marker file beside the backup. If that fails, for example because the directory is
+ * read-only, the test still counts as passed.
  */
-const recordProof = async (
+const recordSuccessfulTest = async (
   backup: string,
   at: string,
   emit: ApplyOptions['emit'],
 ): Promise<void> => {
   const { place, name } = splitBackup(backup)
   try {
-    const previous = (await place.list()).filter((one) => parseProofName(one.name)?.backup === name)
+    const files = await place.list()
+    const oldMarkers = files.filter((file) => parseProofName(file.name)?.backup === name)
+
     await place.write(proofName(name, at), Readable.from([Buffer.from(`${at}\n`)]))
-    for (const one of previous) await place.remove(one.name)
+    for (const marker of oldMarkers) await place.remove(marker.name)
   } catch (error) {
     const text = `the successful test is not recorded beside the backup: ${describeError(error)}`
     emit({ type: 'note', level: 'warning', text })
@@ -50,25 +52,30 @@ const recordProof = async (
 
 /**
  * The same cluster in a separate lab. It does not share anything with the real cluster, which can
- * also be a lab on this computer. It pulls nothing, so it needs no password of a registry or proxy.
+ * also be a lab on this computer. It pulls nothing, so it needs no registry or proxy password.
  */
-const asLab = ({ registries: _registries, proxy: _proxy, keep, ...cluster }: Cluster): Cluster => ({
+const toTestLab = ({
+  registries: _registries,
+  proxy: _proxy,
+  keep,
+  ...cluster
+}: Cluster): Cluster => ({
   ...cluster,
   ...(keep?.corefile ? { keep: { corefile: true } } : {}),
   name: `${cluster.name.slice(0, 57)}-proof`,
   machines: cluster.machines.map(({ ssh: _, keep: _keep, ...machine }) => machine),
 })
 
-/** Otherwise this computer would download and run every application of the backup. */
+/** Disables image pulls, so that the lab does not download and run the backup's applications. */
 const withoutPulls = (target: Target): Target => {
   const { provisioner } = target.provider
   if (!provisioner) return target
 
-  const offline: Provisioner = {
+  const offlineProvisioner: Provisioner = {
     ...provisioner,
     prepare: (emit) => provisioner.prepare(emit, { pulls: false }),
   }
-  return { ...target, provider: { ...target.provider, provisioner: offline } }
+  return { ...target, provider: { ...target.provider, provisioner: offlineProvisioner } }
 }
 
 /**
@@ -82,30 +89,31 @@ export const proveBackup = async (
 ): Promise<Proof> => {
   if (!isLinux()) throw problemError('linux-required', { what: 'a test restore in a lab' })
 
-  const opened = await openFor(backup, options, {
-    ofBackup: async (contents) => withoutPulls(targetOf(asLab(clusterIn(contents)), 'lab')),
-    ofSnapshot: () => Promise.reject(problemError('snapshot-is-no-backup', { name: backup })),
+  const openedBackup = await openFor(backup, options, {
+    forBackup: async (contents) => withoutPulls(targetOf(toTestLab(clusterIn(contents)), 'lab')),
+    forSnapshot: () => Promise.reject(problemError('snapshot-is-no-backup', { name: backup })),
   })
-  const { manifest, name, cluster } = opened
+  const { manifest, name, cluster } = openedBackup
 
   try {
-    await compareContent(manifest, localSnapshot(opened, opened.target, options))
-    const { checks, ms } = await restore(await withinQuota(opened, options), cluster, options, {
-      isTrial: true,
-    })
-    const failed = checks.find((check) => check.verdict !== 'True')
-    if (failed) {
+    await compareContent(manifest, localSnapshot(openedBackup, openedBackup.target, options))
+
+    const restorableBackup = await withinQuota(openedBackup, options)
+    const { checks, ms } = await restore(restorableBackup, cluster, options, { isTrial: true })
+
+    const failedCheck = checks.find((check) => check.verdict !== 'True')
+    if (failedCheck) {
       throw problemError('backup-not-proven', {
         name,
-        reason: `${failed.claim} (${failed.evidence})`,
+        reason: `${failedCheck.claim} (${failedCheck.evidence})`,
       })
     }
 
     const at = new Date().toISOString()
-    await recordProof(backup, at, options.emit)
+    await recordSuccessfulTest(backup, at, options.emit)
     return { manifest, checks: checks.length, ms, at }
   } finally {
-    await opened.discard()
+    await openedBackup.discard()
     if (existsSync(labPaths(stateRoot(), cluster).dir)) {
       await down(cluster, { ...options, signal: new AbortController().signal })
     }

@@ -22,17 +22,20 @@ interface RequestedReboot {
 }
 
 const schema = z.record(z.string(), record<RequestedReboot>({ bootId: z.string(), at: z.string() }))
-const recordOf = ({ dir }: StateDir): string => join(dir, 'reboots.json')
+const getRecordPath = ({ dir }: StateDir): string => join(dir, 'reboots.json')
+
 /**
  * An older interrupted reboot is not continued, because the machine may have rebooted for another
  * reason since then.
  */
-const continuedMs = 2 * 3600_000
+const maxResumeAgeMs = 2 * 3600_000
 
 export const readReboots = async (state: StateDir): Promise<RequestedReboots> => {
-  const text = await readFile(recordOf(state), 'utf8').catch(fallBackTo('{}'))
-  const all = Object.entries(parseRecord(schema, text, recordOf(state)))
-  return Object.fromEntries(all.filter(([, { at }]) => Date.now() - Date.parse(at) < continuedMs))
+  const text = await readFile(getRecordPath(state), 'utf8').catch(fallBackTo('{}'))
+  const entries = Object.entries(parseRecord(schema, text, getRecordPath(state)))
+  return Object.fromEntries(
+    entries.filter(([, { at }]) => Date.now() - Date.parse(at) < maxResumeAgeMs),
+  )
 }
 
 /**
@@ -44,11 +47,11 @@ export const bootIdsBefore = async (
   provider: Provider,
   names: readonly string[],
 ): Promise<RequestedReboots> => {
-  const known = await readReboots(state)
+  const recordedReboots = await readReboots(state)
   const at = new Date().toISOString()
-  const entries = names.map(async (name): Promise<[string, RequestedReboots[string]]> => {
-    const before = known[name]
-    if (before) return [name, before]
+  const entries = names.map(async (name): Promise<[string, RequestedReboot]> => {
+    const recordedReboot = recordedReboots[name]
+    if (recordedReboot) return [name, recordedReboot]
 
     const machine = fleet.machine(name)
     const bootId = await bootIdOf(machine, 10_000)
@@ -71,11 +74,15 @@ export const bootIdsBefore = async (
 export const idsOf = (reboots: RequestedReboots): Record<string, string> =>
   Object.fromEntries(Object.entries(reboots).map(([name, { bootId }]) => [name, bootId]))
 
-export const recordReboots = async (state: StateDir, reboots: RequestedReboots): Promise<void> =>
-  replaceFile(recordOf(state), JSON.stringify({ ...(await readReboots(state)), ...reboots }))
+export const recordReboots = async (state: StateDir, reboots: RequestedReboots): Promise<void> => {
+  const recordedReboots = await readReboots(state)
+  await replaceFile(getRecordPath(state), JSON.stringify({ ...recordedReboots, ...reboots }))
+}
 
-/** After these machines have rebooted and all checks passed. */
+/** Removes machines from the record, after they have rebooted and all checks have passed. */
 export const forgetReboots = async (state: StateDir, names: readonly string[]): Promise<void> => {
-  const left = Object.entries(await readReboots(state)).filter(([name]) => !names.includes(name))
-  await replaceFile(recordOf(state), JSON.stringify(Object.fromEntries(left)))
+  const remainingEntries = Object.entries(await readReboots(state)).filter(
+    ([name]) => !names.includes(name),
+  )
+  await replaceFile(getRecordPath(state), JSON.stringify(Object.fromEntries(remainingEntries)))
 }

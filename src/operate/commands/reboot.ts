@@ -14,6 +14,7 @@ import { type Reboots, rebootWork } from '../../steps/reboot.js'
 import type { StepWork } from '../../steps/step.js'
 import type { Target } from '../access/place.js'
 import { requireRunning } from '../access/running.js'
+import type { Session } from '../access/session.js'
 import { findOperated } from '../access/target.js'
 import { isOnlyWorker } from '../change/baseline.js'
 import { checksAfterMaintenance, observing } from '../change/claims-work.js'
@@ -34,7 +35,7 @@ import {
 } from './reboot-record.js'
 
 export interface RebootRequest extends ProbeOptions {
-  /** Names of the machines. Empty = all machines. */
+  /** Names of the machines. An empty list means all machines. */
   machines: readonly string[]
   /** Reboot even if the cluster loses a service that no other machine provides. */
   force?: boolean
@@ -48,22 +49,22 @@ export interface Rebooted {
   checks: CheckResult[]
 }
 
-/** `away` receives the interval in which each machine is out of service. */
-const treeOf = (
+/** `downtimes` receives the interval in which each machine is out of service. */
+const buildRebootTree = (
   names: readonly string[],
   reboots: Reboots,
   checks: Tree['work'],
-  away: Interval[] = [],
-  locked?: HostsLocked,
+  downtimes: Interval[] = [],
+  hostLock?: HostsLocked,
 ): Tree => {
   const work = rebootWork(reboots)
 
   const run: StepWork['run'] = async (ctx, machine) => {
-    const time = { label: machine, fromMs: monotonicMs(), toMs: Number.POSITIVE_INFINITY }
-    away.push(time)
+    const downtime = { label: machine, fromMs: monotonicMs(), toMs: Number.POSITIVE_INFINITY }
+    downtimes.push(downtime)
     const reboot = (): Promise<void> => work.run(ctx, machine)
-    await (locked?.whileRebooting?.(machine, reboot) ?? reboot())
-    time.toMs = monotonicMs()
+    await (hostLock?.whileRebooting?.(machine, reboot) ?? reboot())
+    downtime.toMs = monotonicMs()
   }
 
   return {
@@ -72,93 +73,123 @@ const treeOf = (
   }
 }
 
-/** What runs now, but would not start again. */
+/** Finds components that are running now, but would not start again after a reboot. */
 const validateStartup = async (
-  { session: open, baseline }: Context,
+  { session: getSession, baseline }: Context,
   names: readonly string[],
 ): Promise<Problem[]> => {
-  const session = await open()
+  const session = await getSession()
   const hasNode = nodes(session.cluster).some(({ name }) => names.includes(name))
-  const only = ['machines/startup', ...(hasNode ? ['cluster/objects'] : [])]
+  const checkIds = ['machines/startup', ...(hasNode ? ['cluster/objects'] : [])]
   const cluster = withoutMachines(session.cluster, session.excused?.workers ?? [])
 
   const results = await checkCluster({
     ...(await observing(session)),
     cluster,
     fleet: failingFast(session.fleet, baseline),
-    only,
+    only: checkIds,
   })
 
-  return results.flatMap(({ verdict, claim, evidence, machines }) =>
-    verdict === 'False' && (machines?.some((name) => names.includes(name)) ?? true)
-      ? [problem('reboot-not-survived', { claim, evidence })]
-      : [],
-  )
+  const affectsRebootedMachine = ({ machines }: CheckResult): boolean =>
+    machines?.some((name) => names.includes(name)) ?? true
+
+  return results
+    .filter((result) => result.verdict === 'False' && affectsRebootedMachine(result))
+    .map(({ claim, evidence }) => problem('reboot-not-survived', { claim, evidence }))
 }
 
-interface Reboot extends Proposal {
+interface RebootProposal extends Proposal {
   target: Target
   /** The machines, and their boot IDs before the reboot. */
-  requested: (context: Context) => Promise<RequestedReboots>
+  getReboots: (context: Context) => Promise<RequestedReboots>
 }
 
-const proposalToReboot = async (
+const buildRebootProposal = async (
   file: string | undefined,
   { machines, force = false }: RebootRequest,
   { emit }: CommandOptions,
-): Promise<Reboot> => {
+): Promise<RebootProposal> => {
   const target = await findOperated(file, emit, machines)
   const { cluster, provider, state } = target
-  const all =
+  const selectedMachines =
     machines.length === 0
       ? cluster.machines.map(({ name }) => name)
       : machines.map((name) => pick(cluster.machines, name).name)
 
-  await requireRunning(target, `machine reboot ${all.join(' ')}`)
-  // Of all machines, a worker that is down is left out, unless an interrupted command was rebooting
-  // it.
-  const begun = Object.keys(await readReboots(state))
-  const named =
-    machines.length > 0
-      ? all
-      : all.filter(
-          (name) =>
-            begun.includes(name) || provider.power || !isOnlyWorker(pick(cluster.machines, name)),
-        )
+  await requireRunning(target, `machine reboot ${selectedMachines.join(' ')}`)
 
-  let requesting: Promise<RequestedReboots> | undefined
+  // When all machines are rebooted, a worker that is down is skipped, unless an interrupted command
+  // was rebooting it or the provider can power it on.
+  const interruptedReboots = Object.keys(await readReboots(state))
+  const isRequired = (name: string): boolean =>
+    interruptedReboots.includes(name) ||
+    provider.power !== undefined ||
+    !isOnlyWorker(pick(cluster.machines, name))
+  const requiredMachines =
+    machines.length > 0 ? selectedMachines : selectedMachines.filter(isRequired)
 
-  const requested: Reboot['requested'] = ({ session, baseline }) => {
-    const names = all.filter((name) => !baseline.absent.includes(name))
-    requesting ??= session().then((opened) => bootIdsBefore(opened, provider, names))
-    return requesting
+  let cachedReboots: Promise<RequestedReboots> | undefined
+
+  const getReboots: RebootProposal['getReboots'] = ({ session, baseline }) => {
+    const names = selectedMachines.filter((name) => !baseline.absent.includes(name))
+    cachedReboots ??= session().then((openSession) => bootIdsBefore(openSession, provider, names))
+    return cachedReboots
   }
 
   return {
     target,
-    requested,
-    intent: { kind: 'maintenance', machines: named, stops: all, repairs: true, force },
+    getReboots,
+    intent: {
+      kind: 'maintenance',
+      machines: requiredMachines,
+      stops: selectedMachines,
+      repairs: true,
+      force,
+    },
     validate: async (context) =>
-      force || context.baseline.checks.length === 0 ? [] : validateStartup(context, all),
+      force || context.baseline.checks.length === 0
+        ? []
+        : validateStartup(context, selectedMachines),
     plan: async (context) => {
-      const [session, before] = await Promise.all([
+      const [session, oldBootIds] = await Promise.all([
         context.session(),
-        requested(context).then(idsOf),
+        getReboots(context).then(idsOf),
       ])
 
-      return planTree(
-        session,
-        treeOf(Object.keys(before), { before }, checksAfterMaintenance(session)),
+      const tree = buildRebootTree(
+        Object.keys(oldBootIds),
+        { before: oldBootIds },
+        checksAfterMaintenance(session),
       )
+      return planTree(session, tree)
     },
   }
 }
 
-/** --force has accepted the loss of pods since the first release. */
-const permitted = <Options extends Permissions>(
+/** For compatibility, --force also accepts the loss of pods. */
+const withForcePermissions = <Options extends Permissions>(
   options: Options,
   { force }: RebootRequest,
 ): Options => (force ? { ...options, acceptLoss: true } : options)
+
+/** Tells the user how many machines an interrupted command has already rebooted. */
+const reportEarlierProgress = async (
+  { fleet }: Session,
+  oldBootIds: Record<string, string>,
+  options: CommandOptions,
+): Promise<void> => {
+  const hasRebooted = async (name: string): Promise<boolean> => {
+    const bootId = await bootIdOf(fleet.machine(name), 3000)
+    return bootId !== undefined && bootId !== oldBootIds[name]
+  }
+
+  const results = await Promise.all(Object.keys(oldBootIds).map(hasRebooted))
+  const rebootedCount = results.filter(Boolean).length
+  if (rebootedCount === 0) return
+
+  const text = `continues: ${rebootedCount} of ${results.length} machines were rebooted`
+  options.emit({ type: 'note', level: 'info', text })
+}
 
 /**
  * Reboots machines of a running cluster in batches (plan/maintenance-phases.ts). Before each
@@ -174,25 +205,17 @@ export const rebootMachines = async (
   const startedMs = performance.now()
   parseProbes(request.probes)
 
-  const proposal = await proposalToReboot(file, request, options)
+  const proposal = await buildRebootProposal(file, request, options)
   const { cluster, provider, state } = proposal.target
 
   const run = async (context: Context, plan: Plan | undefined): Promise<Omit<Rebooted, 'ms'>> => {
-    const [session, requested] = await Promise.all([context.session(), proposal.requested(context)])
-    const before = idsOf(requested)
-    const names = Object.keys(before)
-    const now = await Promise.all(names.map((name) => bootIdOf(session.fleet.machine(name), 3000)))
-    const done = names.filter((name, i) => ![undefined, before[name]].includes(now[i])).length
-    if (done > 0) {
-      options.emit({
-        type: 'note',
-        level: 'info',
-        text: `continues: ${done} of ${names.length} machines were rebooted`,
-      })
-    }
+    const [session, reboots] = await Promise.all([context.session(), proposal.getReboots(context)])
+    const oldBootIds = idsOf(reboots)
+    const names = Object.keys(oldBootIds)
+    await reportEarlierProgress(session, oldBootIds, options)
 
     let checks: CheckResult[] = []
-    const claims = checksAfterMaintenance(session, (results) => {
+    const checkWork = checksAfterMaintenance(session, (results) => {
       checks = results
     })
 
@@ -201,22 +224,22 @@ export const rebootMachines = async (
       if (await provider.isPoweredOff(name)) await power?.powerOn(name)
     }
 
-    const away: Interval[] = []
-    const tree = treeOf(
+    const downtimes: Interval[] = []
+    const tree = buildRebootTree(
       names,
-      { before, ...(power ? { powerOn } : {}) },
-      claims,
-      away,
+      { before: oldBootIds, ...(power ? { powerOn } : {}) },
+      checkWork,
+      downtimes,
       context.options,
     )
 
     const reboot = async (): Promise<void> => {
-      await recordReboots(state, requested)
+      await recordReboots(state, reboots)
       await runTree(session, tree, plan)
     }
 
     const { clients } = await whileMeasuring(session, provider, reboot, {
-      away,
+      away: downtimes,
       probes: request.probes,
     })
     await forgetReboots(state, names)
@@ -231,7 +254,7 @@ export const rebootMachines = async (
   const result = await change(
     { ...proposal, verb: 'machine reboot', run, outcomeOf },
     proposal.target,
-    permitted(options, request),
+    withForcePermissions(options, request),
   )
 
   return { ...result, ms: performance.now() - startedMs }

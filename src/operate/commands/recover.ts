@@ -41,7 +41,7 @@ export interface Remains {
   /** Data with which etcd can start, the best copy first. Recovery uses the first one. */
   copies: DataCopy[]
   damaged: DamagedCopy[]
-  /** Data that may be intact, but could not be examined. Nothing is recovered before it is. */
+  /** Data that may be intact, but could not be inspected. It blocks the recovery. */
   unexamined: DamagedCopy[]
   /** Machines that respond, but have no data. */
   empty: string[]
@@ -49,43 +49,48 @@ export interface Remains {
   silent: string[]
 }
 
-/** Directory in the data directory of each member for its previous data. */
+/** What a machine has of etcd's data. Undefined if it has none. */
+type MemberInspection = DataCopy | DamagedCopy | undefined | 'unreachable'
+
+/** Subdirectory of each member's data directory, where its previous data is set aside. */
 export const asideDirectory = 'before-recovery'
-/** Port on the loopback interface of the machine, for an etcd with the copied data. */
-const copyPort = 23790
+
+/** Loopback port of the temporary etcd that opens a copy of the data. */
+const scratchEtcdPort = 23790
+
 /**
- * Reads of the whole data until the new cluster runs, each with at least 20 MiB/s: copy, starts,
- * hash, compaction, search.
+ * Allows for eight full reads of the data at 20 MiB/s. Until the new cluster runs, it is read for
+ * the copy, the etcd starts, the hash, the compaction and the search.
  */
-const timeFor = (mib: number): number => 180_000 + 8 * mib * 50
+const getRecoveryTimeoutMs = (sizeMiB: number): number => 180_000 + 8 * sizeMiB * 50
 
 /**
  * guest/etcd/recover.sh with the functions that it requires, followed by `command`. `revision` is
- * the one to examine, 0 for the latest.
+ * the revision to inspect, 0 for the latest.
  */
 export const recoverScript = (
   command: string,
   dataDir = etcdDataDir,
-  port = copyPort,
+  port = scratchEtcdPort,
   revision = 0,
 ): string => {
-  const programs = {
+  const perlScripts = {
     commit_log: guestFile('etcd/commit-log.pl'),
     raise_revision: guestFile('etcd/raise-revision.pl'),
   }
-  const parameters = { data_dir: dataDir, port, revision, aside: asideDirectory, ...programs }
+  const parameters = { data_dir: dataDir, port, revision, aside: asideDirectory, ...perlScripts }
   const functions = [guestScript('faults/functions.sh'), guestScript('steps/stop-control-plane.sh')]
 
   return [...functions, guestScript('etcd/recover.sh', parameters), command, ''].join('\n')
 }
 
 /** Time for an election, or for members that have just started. */
-const timeoutMs = 3000
+const electionTimeoutMs = 3000
 /** Time for the member of a machine that has just booted. */
-const startMs = 30_000
+const bootTimeoutMs = 30_000
 
 /**
- * Examines the remaining data of all members. Starts the etcd machines of a lab, unless it is a dry
+ * Inspects the remaining data of all members. Starts the etcd machines of a lab, unless it is a dry
  * run, creates copies on the machines and changes nothing else. Throws etcd-has-quorum if nothing
  * has to be recovered, etcd-members-stopped if enough members still have their data,
  * etcd-data-not-examined if the newest data may be missing, and etcd-data-gone if no member has
@@ -104,17 +109,20 @@ export const validateRemains = async (
 
   const run = async ({ target, options }: Context<ChangeOptions>): Promise<Remains> => {
     await requirePossible(target, undefined)
-    const started = !dryRun && (await startLabMembers(target, options))
+    const hasStartedMachines = !dryRun && (await startLabMembers(target, options))
     return withSession(target, options, async ({ ctx, cluster }) => {
       if (ctx.etcd.length === 0) throw problemError('cluster-not-built', { cluster: cluster.name })
 
-      const agreed = await agreedWithin(ctx, started ? startMs : timeoutMs)
+      const memberList = await agreedWithin(
+        ctx,
+        hasStartedMachines ? bootTimeoutMs : electionTimeoutMs,
+      )
       ctx.signal?.throwIfAborted()
-      if (agreed) throw problemError('etcd-has-quorum', { cluster: cluster.name })
+      if (memberList) throw problemError('etcd-has-quorum', { cluster: cluster.name })
 
-      const remains = await remainsOf(ctx)
-      requireLoss(remains)
-      return remains
+      const survivingData = await inspectMembers(ctx)
+      requireLoss(survivingData)
+      return survivingData
     })
   }
 
@@ -130,55 +138,46 @@ export const validateRemains = async (
   )
 }
 
-const remainsOf = async ({ cluster, fleet, emit }: StepContext): Promise<Remains> => {
+const inspectMembers = async ({ cluster, fleet, emit }: StepContext): Promise<Remains> => {
   const machines = etcdMachines(cluster)
-  const remains: Remains = {
-    cluster: cluster.name,
-    members: machines.length,
-    copies: [],
-    damaged: [],
-    unexamined: [],
-    empty: [],
-    silent: [],
-  }
+  const unreachable: string[] = []
+  const empty: string[] = []
+  const copies: (DataCopy | DamagedCopy)[] = []
 
-  const found: (DataCopy | DamagedCopy)[] = []
   await Promise.all(
     machines.map(async ({ name }) => {
-      const copy = await validate(fleet.machine(name))
-      if (copy === 'silent') remains.silent.push(name)
-      else if (copy === undefined) remains.empty.push(name)
-      else found.push(copy)
+      const inspection = await inspectMember(fleet.machine(name))
+      if (inspection === 'unreachable') unreachable.push(name)
+      else if (inspection === undefined) empty.push(name)
+      else copies.push(inspection)
 
-      emit({ type: 'note', level: 'info', text: wordsOf(copy), machine: name })
+      emit({ type: 'note', level: 'info', text: describeInspection(inspection), machine: name })
     }),
   )
 
-  const unusable = found.flatMap((one) => (isUsable(one) ? [] : [one]))
-  const [unexamined, damaged] = [true, undefined].map((state) =>
-    unusable.filter((one) => one.unexamined === state),
-  )
-
+  const unusableCopies = copies.filter((copy): copy is DamagedCopy => !isUsable(copy))
   return {
-    ...remains,
-    copies: rankCopies(found),
-    damaged: damaged ?? [],
-    unexamined: unexamined ?? [],
+    cluster: cluster.name,
+    members: machines.length,
+    copies: rankCopies(copies),
+    damaged: unusableCopies.filter((copy) => copy.unexamined === undefined),
+    unexamined: unusableCopies.filter((copy) => copy.unexamined),
+    empty,
+    silent: unreachable,
   }
 }
 
-const wordsOf = (copy: DataCopy | DamagedCopy | undefined | 'silent'): string => {
-  if (copy === 'silent') return 'does not respond'
-  if (copy === undefined) return 'has no etcd data'
+const describeInspection = (inspection: MemberInspection): string => {
+  if (inspection === 'unreachable') return 'does not respond'
+  if (inspection === undefined) return 'has no etcd data'
+  if (isUsable(inspection)) return `has etcd data up to revision ${inspection.revision}`
 
-  return isUsable(copy)
-    ? `has etcd data up to revision ${copy.revision}`
-    : `has etcd data that cannot be used: ${copy.reason}`
+  return `has etcd data that cannot be used: ${inspection.reason}`
 }
 
 /**
- * Undefined if the machine does not respond. A machine that refuses the login may have the newest
- * data, and may still run etcd.
+ * The size of a machine's etcd data in MiB, or undefined if it is unreachable. Throws if it refuses
+ * the login, because it may have the newest data, and may still run etcd.
  */
 export const dataSize = async (machine: Machine): Promise<number | undefined> => {
   const result = await machine
@@ -191,17 +190,15 @@ export const dataSize = async (machine: Machine): Promise<number | undefined> =>
   return result && Number(result.stdout)
 }
 
-const validate = async (
-  machine: Machine,
-): Promise<DataCopy | DamagedCopy | undefined | 'silent'> => {
+const inspectMember = async (machine: Machine): Promise<MemberInspection> => {
   try {
-    const mib = await dataSize(machine)
-    if (mib === undefined) return 'silent'
+    const sizeMiB = await dataSize(machine)
+    if (sizeMiB === undefined) return 'unreachable'
 
-    return parseCopy(
-      machine.name,
-      (await machine.sh(recoverScript('examine'), { timeoutMs: timeFor(mib) })).stdout,
-    )
+    const { stdout } = await machine.sh(recoverScript('examine'), {
+      timeoutMs: getRecoveryTimeoutMs(sizeMiB),
+    })
+    return parseCopy(machine.name, stdout)
   } catch (error) {
     if (!(error instanceof ProblemError)) throw error
     return { machine: machine.name, reason: describeError(error), unexamined: true }
@@ -209,78 +206,80 @@ const validate = async (
 }
 
 /**
- * Data that is so many revisions older is from before a recovery, which adds at least twice as
- * many. A member with this data was removed and does not count for the quorum.
+ * Data that is this many revisions behind predates an earlier recovery, which raises the revision
+ * by at least twice as much. Its member was removed and does not count towards the quorum.
  */
-const previousRevisions = 500_000_000
+const staleRevisionGap = 500_000_000
 
 /**
  * Throws if starting the members is enough, or if there is no data. A recovery can lose data, so it
  * must be necessary.
  */
 export const requireLoss = ({ cluster, members, copies, damaged, unexamined }: Remains): void => {
-  const newest = copies[0]?.revision ?? 0
-  const names = copies
-    .filter(({ revision }) => newest - revision < previousRevisions)
+  const newestRevision = copies[0]?.revision ?? 0
+  const currentMembers = copies
+    .filter(({ revision }) => newestRevision - revision < staleRevisionGap)
     .map((copy) => copy.machine)
   const quorum = quorumSize(members)
-  if (names.length >= quorum) {
+  if (currentMembers.length >= quorum) {
     throw problemError('etcd-members-stopped', {
       cluster,
-      names: names.join(', '),
-      first: names[0] ?? '',
+      names: currentMembers.join(', '),
+      first: currentMembers[0] ?? '',
       members,
       quorum,
     })
   }
 
-  const [unknown] = unexamined
-  if (unknown) {
+  const [uninspectedCopy] = unexamined
+  if (uninspectedCopy) {
     throw problemError(
       'etcd-data-not-examined',
-      { reason: unknown.reason },
-      { machine: unknown.machine },
+      { reason: uninspectedCopy.reason },
+      { machine: uninspectedCopy.machine },
     )
   }
 
   if (copies.length > 0) return
 
-  const [first] = damaged
+  const [damagedCopy] = damaged
   throw problemError('etcd-data-gone', {
     cluster,
-    reason: first ? `${first.machine}: ${first.reason}` : 'no machine that responds has any',
+    reason: damagedCopy
+      ? `${damagedCopy.machine}: ${damagedCopy.reason}`
+      : 'no machine that responds has any',
   })
 }
 
 /**
  * Creates a new etcd cluster from the data of one member. Then all other machines join it.
- * `confirmed` is the name that the user typed. After an interruption, run it again if the new
- * cluster does not serve yet, or `apply` otherwise.
+ * `typedName` is the cluster name that the user typed. After an interruption, run it again if the
+ * new cluster does not serve yet, or `apply` otherwise.
  */
 export const recover = async (
   file: string | undefined,
-  remains: Remains,
-  confirmed: string | undefined,
+  survivingData: Remains,
+  typedName: string | undefined,
   options: ApplyOptions,
 ): Promise<ApplyResult> => {
   const target = await findTarget(file, options.emit)
-  const [best] = remains.copies
-  const dataLost = etcdMachines(target.cluster).flatMap(({ name }) =>
-    name === best?.machine ? [] : [name],
-  )
+  const [bestCopy] = survivingData.copies
+  const dataLost = etcdMachines(target.cluster)
+    .map(({ name }) => name)
+    .filter((name) => name !== bestCopy?.machine)
 
   // Machines that quorate provisions are started again.
-  const absent = target.provider.provisioner ? [] : remains.silent
+  const absent = target.provider.provisioner ? [] : survivingData.silent
 
   const recovery: Preparation = () => {
-    if (!best) {
+    if (!bestCopy) {
       throw problemError('etcd-data-gone', {
-        cluster: remains.cluster,
+        cluster: survivingData.cluster,
         reason: 'no copy was found',
       })
     }
 
-    return recoveryOf(target.state, best.machine, remains.silent)
+    return buildRecovery(target.state, bestCopy.machine, survivingData.silent)
   }
 
   const scope: Scope = {
@@ -291,7 +290,7 @@ export const recover = async (
     inFile: target.cluster,
   }
 
-  const command = applying('recover', { file, confirmation: { typed: confirmed } }, scope)
+  const command = applying('recover', { file, confirmation: { typed: typedName } }, scope)
 
   const run: typeof command.run = async (context, plan) => {
     const result = await command.run(context, plan)
@@ -306,29 +305,42 @@ export const recover = async (
   return change({ ...command, run }, target, options)
 }
 
-const recoveryOf = (state: StateDir, best: string, absent: readonly string[]): Contribution => ({
-  stages: recoveryStages(best, absent),
-  work: { 'recovery/begin': beginWork(state), 'recovery/leave': leave },
+const buildRecovery = (
+  state: StateDir,
+  seedMachine: string,
+  absent: readonly string[],
+): Contribution => ({
+  stages: recoveryStages(seedMachine, absent),
+  work: { 'recovery/begin': beginWork(state), 'recovery/leave': leaveOldCluster },
 })
 
+/**
+ * A machine may have started while the user was confirming. If that restored the quorum, the writes
+ * acknowledged since then must not be lost.
+ */
+const requireNoLeader = async (ctx: StepContext): Promise<void> => {
+  const queries = ctx.etcd.map(({ client }) =>
+    client.status({ deadlineMs: 2000 }).catch(fallBackTo(undefined)),
+  )
+  const statuses = await Promise.all(queries)
+
+  const hasLeader = statuses.some((status) => status && status.leaderId !== '0')
+  if (hasLeader) throw problemError('etcd-has-quorum', { cluster: ctx.cluster.name })
+}
+
+/** The step that starts a new single-member etcd cluster from a machine's data. */
 export const beginWork = (state: StateDir): StepWork => ({
   observe: async () => ({ state: 'todo', reason: 'etcd has no quorum' }),
   run: async (ctx, machine) => {
-    // A machine may have been started while the user was asked. What it has acknowledged since then
-    // must not be lost.
-    const asked = ctx.etcd.map(({ client }) =>
-      client.status({ deadlineMs: 2000 }).catch(fallBackTo(undefined)),
-    )
-    if ((await Promise.all(asked)).some((one) => one && one.leaderId !== '0')) {
-      throw problemError('etcd-has-quorum', { cluster: ctx.cluster.name })
-    }
+    await requireNoLeader(ctx)
 
-    // From now on, the data of this member counts. An unfinished restore would begin a second
-    // cluster.
+    // From now on, this member's data is authoritative. Resuming an unfinished restore would start
+    // a second cluster, so it is marked as done.
     await recordRestore({ cluster: ctx.cluster, fleet: ctx.fleet, state }, '', 'done')
-    const target = ctx.fleet.machine(machine)
-    const timeoutMs = timeFor((await dataSize(target)) ?? 0)
-    await target.sh(recoverScript('begin_again'), { timeoutMs })
+
+    const host = ctx.fleet.machine(machine)
+    const timeoutMs = getRecoveryTimeoutMs((await dataSize(host)) ?? 0)
+    await host.sh(recoverScript('begin_again'), { timeoutMs })
 
     const { client } = await retry(
       ctx,
@@ -339,15 +351,15 @@ export const beginWork = (state: StateDir): StepWork => ({
     )
 
     const status = await client.status().catch(fallBackTo(undefined))
-    const share = status ? status.dbSizeBytes / status.dbQuotaBytes : 0
-    if (share < fullShare) return
+    const quotaUsage = status ? status.dbSizeBytes / status.dbQuotaBytes : 0
+    if (quotaUsage < fullShare) return
 
-    const text = `the etcd database uses ${Math.round(100 * share)} % of its quota. If etcd rejects writes, run quorate etcd defrag`
+    const text = `the etcd database uses ${Math.round(100 * quotaUsage)} % of its quota. If etcd rejects writes, run quorate etcd defrag`
     ctx.emit({ type: 'note', level: 'warning', text, machine })
   },
 })
 
-const leave: StepWork = {
+const leaveOldCluster: StepWork = {
   observe: async () => ({ state: 'todo', reason: 'has data of the previous etcd cluster' }),
   run: async (ctx, machine) => {
     await ctx.fleet

@@ -27,58 +27,72 @@ import { runValidations } from '../reconcile/validation/validations.js'
 import { keepApplied } from '../state/applied.js'
 import { appliedIn } from '../state/saved-cluster.js'
 import type { StateDir } from '../state/state.js'
-
 import { casHere, casIn, type OpenBackup, succeeds } from './open-backup.js'
 
 /**
- * By how much the restored revision must increase to be higher than all revisions that clients have
- * seen, also if no member can tell them: no cluster writes once in every microsecond. Recoveries
- * use the same numbers (guest/etcd/recover.sh).
+ * How far to bump the restored revision so that it exceeds every revision that clients have seen.
+ * The time in microseconds is an upper bound even if no member responds, because no cluster writes
+ * once per microsecond. Recovery uses the same numbers (guest/etcd/recover.sh).
  */
 export const raiseFor = (
   { manifest: { etcd }, present }: Pick<OpenBackup, 'manifest' | 'present'>,
   nowMs = Date.now(),
-): number =>
-  Math.max(nowMs * 1000, present?.revision ?? 0, etcd.revision) + 1_000_000_000 - etcd.revision
+): number => {
+  const highestRevision = Math.max(nowMs * 1000, present?.revision ?? 0, etcd.revision)
+  return highestRevision + 1_000_000_000 - etcd.revision
+}
+
+interface FlagFile {
+  path: string
+  content: string
+  replaces: boolean
+}
+
+/** The files in the backup that the user's own component flags refer to. */
+const listFlagFiles = ({ target, contents }: OpenBackup): FlagFile[] => {
+  const files: FlagFile[] = []
+
+  for (const [flag, path] of Object.entries(ownersFlagFiles(target.cluster))) {
+    const content = contents.texts[flagsDir + flag]
+    if (content === undefined) continue
+
+    // The restored data is encrypted with the keys from the time of the backup.
+    files.push({ path, content, replaces: flag === 'encryption-provider-config' })
+  }
+
+  return files
+}
 
 /**
- * Creates the cluster with the data of the backup, on empty machines or in place of the running
- * cluster. `confirmed` is the name that the user typed. Nothing stops before all machines have the
- * data. After an interruption, run it again. If all machines had stopped, `apply` continues too.
- * The add-ons stay as in the backup. `isTrial`: the cluster is deleted afterwards, so they are not
- * compared with the files.
+ * Restores a cluster from a backup, on empty machines or in place of the running cluster.
+ * `typedName` is the cluster name that the user typed. Nothing is stopped before all machines have
+ * the data. After an interruption, run it again; if all machines had already stopped, `apply` also
+ * resumes it. The add-ons stay as in the backup. A test restore is deleted afterwards, so its
+ * add-ons are not compared with the files.
  */
 export const restore = async (
   backup: OpenBackup,
-  confirmed: string | undefined,
+  typedName: string | undefined,
   options: ApplyOptions,
-  { isTrial = false }: { isTrial?: boolean } = {},
+  { isTrial: isTestRestore = false }: { isTrial?: boolean } = {},
 ): Promise<ApplyResult> => {
   const { target, manifest, contents } = backup
   const id = new Date().toISOString().slice(0, 19).replace(/[-:]/g, '')
-  let silent: Promise<string[]> | undefined
+  let unreachableHosts: Promise<string[]> | undefined
 
-  const scopeIn = async (context: Context): Promise<Scope & { absent: string[] }> => {
-    const files = Object.entries(ownersFlagFiles(target.cluster)).flatMap(([flag, path]) => {
-      const content = contents.texts[flagsDir + flag]
-      // The restored data is encrypted with the keys of that time.
-      return content === undefined
-        ? []
-        : [{ path, content, replaces: flag === 'encryption-provider-config' }]
-    })
-
-    const data = {
+  const buildScope = async (context: Context): Promise<Scope & { absent: string[] }> => {
+    const snapshot = {
       path: backup.snapshotPath,
       sha256: manifest.files[snapshotName]?.sha256 ?? '',
       id,
       raise: raiseFor(backup),
-      files,
+      files: listFlagFiles(backup),
     }
 
-    const reached: OnRestoreStage = (stage) => recordRestore(target, backup.from, stage)
-    silent ??= silentHosts(target)
+    const recordStage: OnRestoreStage = (stage) => recordRestore(target, backup.from, stage)
+    unreachableHosts ??= silentHosts(target)
 
-    const absent = await silent
+    const absent = await unreachableHosts
     return {
       repair: [],
       edit: (pki) => takeSavedKeys(context, contents, pki),
@@ -87,13 +101,13 @@ export const restore = async (
       absent,
       restore: {
         stages: [...restoreStages, ...followStages],
-        work: { ...restoreWork(data, reached), ...followWork(reached, absent) },
+        work: { ...restoreWork(snapshot, recordStage), ...followWork(recordStage, absent) },
       },
     }
   }
 
   const run: Command<ApplyResult, ApplyOptions>['run'] = async (context, plan) => {
-    const scope = await scopeIn(context)
+    const scope = await buildScope(context)
     const result = await runRounds(context, scope, plan)
     for (const name of scope.absent) {
       const text =
@@ -106,16 +120,16 @@ export const restore = async (
 
   const command: Command<ApplyResult, ApplyOptions> = {
     verb: 'restore',
-    intent: { kind: 'restore', confirmation: { typed: confirmed } },
-    takeKeys: (state) => takeKeys(state, contents),
+    intent: { kind: 'restore', confirmation: { typed: typedName } },
+    takeKeys: (state) => importBackupKeys(state, contents),
     validate: async (context) => [
       ...(await runValidations(['etcdVersion', 'newHosts', 'queues', 'addresses'], context)),
       ...(await validateSavedEncryption(context, contents)),
       ...(await takeSecretFiles(context.target, contents.texts)),
     ],
-    plan: async (context) => planRounds(context, await scopeIn(context)),
+    plan: async (context) => planRounds(context, await buildScope(context)),
     run,
-    warnOfRest: isTrial ? undefined : warnOfOtherAddons,
+    warnOfRest: isTestRestore ? undefined : warnOfOtherAddons,
     outcomeOf: outcomeOfApply,
   }
 
@@ -128,15 +142,18 @@ export const restore = async (
 }
 
 /**
- * If this computer has no keys of the cluster, or those from before a replacement of its CAs,
- * imports those of the backup, as `adopt` does from a control plane. The data of an older backup is
- * restored with the current CAs.
+ * Imports the backup's keys if this computer has none for the cluster, or only keys from before a
+ * CA rotation, as `adopt` does from a control plane. An older backup is restored with the current
+ * CAs.
  */
-const takeKeys = async (state: StateDir, contents: Unpacked): Promise<void> => {
-  const saved = casIn(contents)
-  if (!(await adoptCAs(state.pki, saved))) {
-    if (succeeds((await casHere(state)) ?? {}, saved)) return
-    await replaceCAs(state.pki, saved)
+const importBackupKeys = async (state: StateDir, contents: Unpacked): Promise<void> => {
+  const backupCAs = casIn(contents)
+  const isAdopted = await adoptCAs(state.pki, backupCAs)
+  if (!isAdopted) {
+    const localCAs = (await casHere(state)) ?? {}
+    if (succeeds(localCAs, backupCAs)) return
+
+    await replaceCAs(state.pki, backupCAs)
     await endOutdatedRotation(state.pki)
   }
 

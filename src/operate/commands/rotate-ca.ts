@@ -39,15 +39,15 @@ import { withoutOtherEdits } from '../reconcile/validation/other-edits.js'
 import { runValidations } from '../reconcile/validation/validations.js'
 import { type TokensInUse, tokensSignedBy } from './service-account-tokens.js'
 
-/** CAs as users name them. */
-const names = {
+/** Maps the CA names that users type to their names in the PKI directory. */
+const pkiNames = {
   kubernetes: 'ca',
   etcd: 'etcd/ca',
   'front-proxy': 'front-proxy-ca',
   'service-accounts': 'sa',
 } as const satisfies Record<string, RotationName>
 
-export type Replaceable = keyof typeof names
+export type Replaceable = keyof typeof pkiNames
 
 export interface RotationPlan {
   cluster: string
@@ -90,40 +90,41 @@ export const planRotation = async (
     throw problemError('etcd-is-external', { cluster: cluster.name })
   }
 
-  const open = await unfinishedRotation(state.pki)
-  if (open) {
-    const authorities = (Object.keys(names) as Replaceable[]).filter((name) => open[names[name]])
-    if (only && authorities.join() !== only) {
-      throw problemError('rotation-unfinished', { names: authorities.join(', ') })
+  const rotation = await unfinishedRotation(state.pki)
+  if (rotation) {
+    const cas = (Object.keys(pkiNames) as Replaceable[]).filter((name) => rotation[pkiNames[name]])
+    if (only && cas.join() !== only) {
+      throw problemError('rotation-unfinished', { names: cas.join(', ') })
     }
-    return { cluster: cluster.name, authorities, continues: true }
+    return { cluster: cluster.name, authorities: cas, continues: true }
   }
 
-  const current =
-    (only ?? 'kubernetes') === 'kubernetes' ? await readCertificate(state.pki) : undefined
-  if (current && (await limitsOf(current)).authorities) {
+  const includesKubernetesCa = only === undefined || only === 'kubernetes'
+  const currentCa = includesKubernetesCa ? await readCertificate(state.pki) : undefined
+  if (currentCa && (await limitsOf(currentCa)).authorities) {
     const reason =
       'its CA may not sign a successor (pathlen:0), so running pods would no longer accept the API servers'
     throw problemError('authorities-not-replaceable', { cluster: cluster.name, reason })
   }
 
-  // Pods need some time to get tokens of a new key, so that is a change of its own.
-  const all: Replaceable[] = cluster.etcd.external
+  // The service account key is rotated separately, because pods need time to get new tokens.
+  const defaultCAs: Replaceable[] = cluster.etcd.external
     ? ['kubernetes', 'front-proxy']
     : ['kubernetes', 'etcd', 'front-proxy']
-  return { cluster: cluster.name, authorities: only ? [only] : all, continues: false }
+  return { cluster: cluster.name, authorities: only ? [only] : defaultCAs, continues: false }
 }
 
 /** Nodes that quorate does not manage would keep the previous CA and lose access. */
-const unknownNodes = async ({ cluster, connections }: Session): Promise<Problem[]> => {
+const validateNoUnmanagedNodes = async ({ cluster, connections }: Session): Promise<Problem[]> => {
   const nodes = await connections?.anyServer.ask((client) => client.list('/api/v1/nodes'))
-  const unknown =
-    nodes?.items
-      .map((item) => item.metadata.name)
-      .filter((name) => !cluster.machines.some((machine) => machine.name === name)) ?? []
-  if (unknown.length === 0) return []
+  const nodeNames = nodes?.items.map((node) => node.metadata.name) ?? []
+  const unmanagedNodes = nodeNames.filter(
+    (name) => !cluster.machines.some((machine) => machine.name === name),
+  )
+  if (unmanagedNodes.length === 0) return []
 
-  const reason = `${unknown.join(', ')} would lose access, because the cluster file does not contain ${unknown.length === 1 ? 'this node' : 'these nodes'}`
+  const subject = unmanagedNodes.length === 1 ? 'this node' : 'these nodes'
+  const reason = `${unmanagedNodes.join(', ')} would lose access, because the cluster file does not contain ${subject}`
   return [problem('authorities-not-replaceable', { cluster: cluster.name, reason })]
 }
 
@@ -131,85 +132,91 @@ const unknownNodes = async ({ cluster, connections }: Session): Promise<Problem[
  * quorate does not issue kubeadm's super-admin.conf again, so a static pod that uses it would lose
  * the API. That is often kube-vip.
  */
-const usersOfSuperAdmin = async ({ cluster, fleet }: Session): Promise<Problem[]> => {
-  const found = controlPlanes(cluster).map(async ({ name }) => {
+const validateSuperAdminUnused = async ({ cluster, fleet }: Session): Promise<Problem[]> => {
+  const queries = controlPlanes(cluster).map(async ({ name }) => {
     const { stdout } = await fleet.machine(name).sh(guestScript('observe/super-admin.sh'))
     const manifests = stdout.trim().split('\n').join(', ')
+    if (!manifests) return []
+
     const reason = `${manifests} on ${name} uses super-admin.conf, which would stop working. Change it to admin.conf first`
-    return manifests
-      ? [problem('authorities-not-replaceable', { cluster: cluster.name, reason })]
-      : []
+    return [problem('authorities-not-replaceable', { cluster: cluster.name, reason })]
   })
 
-  return (await Promise.all(found)).flat()
+  return (await Promise.all(queries)).flat()
 }
 
 /**
- * Paths of the certificates that one of the previous CAs signed. Its own certificate may be the
- * first of those that a machine trusts.
+ * Paths of the leaf certificates that an old CA has signed. CA certificates are ignored, because
+ * the old CA may still come first in a machine's trust bundle.
  */
 export const signedByPrevious = (
   files: readonly CertificateFile[],
   rotation: Rotation,
 ): string[] => {
-  const keys = Object.values(rotation).flatMap((previous) =>
-    previous.map((one) => createPublicKey(one)),
-  )
-  return files.flatMap(({ path, pem }) => {
+  const oldKeys = Object.values(rotation)
+    .flat()
+    .map((pem) => createPublicKey(pem))
+
+  const isOldLeaf = ({ pem }: CertificateFile): boolean => {
     const certificate = new X509Certificate(pem)
-    return !certificate.ca && keys.some((key) => certificate.verify(key)) ? [path] : []
-  })
+    return !certificate.ca && oldKeys.some((key) => certificate.verify(key))
+  }
+
+  return files.filter(isOldLeaf).map(({ path }) => path)
 }
 
 /**
- * Throws former-authority-in-use if a program on a machine still has a certificate that one of the
- * previous CAs signed.
+ * Throws former-authority-in-use if a component on a machine still has a certificate that one of
+ * the previous CAs signed.
  */
 const requireNewCertificates = async (
   { cluster, fleet }: Session,
   rotation: Rotation,
 ): Promise<void> => {
-  const found = cluster.machines.map(async ({ name }) => {
-    const previous = signedByPrevious(await certificateFilesOn(fleet.machine(name)), rotation)
-    return previous.length === 0
-      ? []
-      : [problemError('former-authority-in-use', { files: previous.join(', ') }, { machine: name })]
+  const queries = cluster.machines.map(async ({ name }) => {
+    const certificates = await certificateFilesOn(fleet.machine(name))
+    const oldPaths = signedByPrevious(certificates, rotation)
+    if (oldPaths.length === 0) return []
+
+    return [
+      problemError('former-authority-in-use', { files: oldPaths.join(', ') }, { machine: name }),
+    ]
   })
 
-  const problems = (await Promise.all(found)).flat()
+  const problems = (await Promise.all(queries)).flat()
   if (problems.length > 0) throw new AggregateError(problems)
 }
 
-/** Programs read their token again every minute (client-go). */
-const tokenReadMs = 120_000
+/** client-go reloads its token every minute. */
+const tokenReloadMs = 120_000
 
 /**
  * Checks that nothing needs the previous CAs any more. Returns the tokens that a previous key
  * signed, if there are any: some expire later, others the user must replace. Throws
  * former-authority-in-use.
  */
-const requireUnused = async (
+const checkOldKeyUsage = async (
   session: Session,
   rotation: Rotation,
 ): Promise<TokensInUse | undefined> => {
   await requireNewCertificates(session, rotation)
   if (!rotation.sa) return undefined
 
-  const found = await tokensSignedBy(session, rotation.sa)
-  if (found.pods.length + found.secrets.length > 0) return found
+  const tokens = await tokensSignedBy(session, rotation.sa)
+  if (tokens.pods.length + tokens.secrets.length > 0) return tokens
 
   session.ctx.emit({
     type: 'note',
     level: 'info',
-    text: 'waits two minutes, until all programs have read their new tokens',
+    text: 'waits two minutes, until all clients have read their new tokens',
   })
 
-  await pause(tokenReadMs, session.ctx.signal)
+  await pause(tokenReloadMs, session.ctx.signal)
   session.ctx.signal?.throwIfAborted()
   return undefined
 }
 
-const titles: Record<RotationPhase, string> = {
+const phaseTitles: Record<RotationPhase, string> = {
   trust: 'all machines accept the previous and the new keys',
   issue: 'the new keys sign everything',
   forget: 'the previous keys are no longer accepted',
@@ -218,53 +225,53 @@ const titles: Record<RotationPhase, string> = {
 /**
  * Replaces certificate authorities of a running cluster in the phases of pki/rotation.ts. Each
  * phase changes one machine after another and ends when all checks pass. After an interruption,
- * another call continues. `confirmed` is the name that the user typed. Throws name-not-confirmed
- * and cluster-unhealthy before any change, and the errors of `apply`.
+ * another call continues. `typedName` is the cluster name that the user typed. Throws
+ * name-not-confirmed and cluster-unhealthy before any change, and the errors of `apply`.
  */
 export const rotateCAs = async (
   file: string | undefined,
   only: Replaceable | undefined,
-  confirmed: string | undefined,
+  typedName: string | undefined,
   options: ApplyOptions,
 ): Promise<Rotated> => {
   const startedMs = performance.now()
-  const { authorities, continues } = await planRotation(file, only, options)
+  const { authorities: cas, continues: isResuming } = await planRotation(file, only, options)
   const target = await withoutOtherEdits(await findTarget(file, options.emit), options.emit)
   const { cluster, state } = target
   await requireRunning(target, 'certs rotate-ca NAME')
 
-  const validate = async ({ baseline, session }: Context): Promise<Problem[]> => {
-    if (continues) {
+  const validate = async ({ baseline, session: getSession }: Context): Promise<Problem[]> => {
+    if (isResuming) {
       return baseline.absent.map((name) => asProblem(baseline.unanswered.get(name), name))
     }
     if (baseline.checks.length === 0 || failuresOf(baseline).length > 0) return []
 
-    const open = await session()
-    return [
-      ...(await unknownNodes(open)),
-      ...(authorities.includes('kubernetes') ? await usersOfSuperAdmin(open) : []),
-    ]
+    const session = await getSession()
+    const nodeProblems = await validateNoUnmanagedNodes(session)
+    if (!cas.includes('kubernetes')) return nodeProblems
+
+    return [...nodeProblems, ...(await validateSuperAdminUnused(session))]
   }
 
   let tokensInUse: TokensInUse | undefined
 
-  const isUnused = async ({ options: locked }: Context): Promise<boolean> => {
+  const areOldKeysUnused = async ({ options: lockedOptions }: Context): Promise<boolean> => {
     const rotation = (await unfinishedRotation(state.pki)) ?? {}
-    tokensInUse = await withSession(targetOf(cluster, state.place), locked, (session) =>
-      requireUnused(session, rotation),
+    tokensInUse = await withSession(targetOf(cluster, state.place), lockedOptions, (session) =>
+      checkOldKeyUsage(session, rotation),
     )
 
     return tokensInUse === undefined
   }
 
-  const scopeIn = (context: Context): Promise<Scope> =>
-    scopeOfRotation(target, authorities, () => isUnused(context))
+  const buildScope = (context: Context): Promise<Scope> =>
+    buildRotationScope(target, cas, () => areOldKeysUnused(context))
 
   const intent = {
     file,
     onlyKeys: true,
-    needsHealth: !continues,
-    confirmation: { typed: confirmed },
+    needsHealth: !isResuming,
+    confirmation: { typed: typedName },
   }
 
   const command: Command<ApplyResult, ApplyOptions> = {
@@ -273,9 +280,9 @@ export const rotateCAs = async (
       ...(await validate(context)),
       ...(await runValidations(['encryption'], context)),
     ],
-    plan: async (context) => planRounds(context, await scopeIn(context)),
+    plan: async (context) => planRounds(context, await buildScope(context)),
     run: async (context, plan) => {
-      const result = await runRounds(context, await scopeIn(context), plan)
+      const result = await runRounds(context, await buildScope(context), plan)
       if (!tokensInUse) await endRotation(state.pki)
       return result
     },
@@ -285,7 +292,7 @@ export const rotateCAs = async (
   const ms = performance.now() - startedMs
   return {
     cluster: cluster.name,
-    authorities,
+    authorities: cas,
     ms,
     clients,
     checks,
@@ -294,50 +301,53 @@ export const rotateCAs = async (
 }
 
 /**
- * A round for each phase that is left. The phase that an interrupted rotation has reached may not
- * be complete on all machines, so it comes first.
+ * Plans one round for each remaining phase. The phase that an interrupted rotation has reached may
+ * be incomplete on some machines, so it comes first.
  */
-const scopeOfRotation = async (
+const buildRotationScope = async (
   { cluster, state }: Target,
   cas: readonly Replaceable[],
-  isUnused: () => Promise<boolean>,
+  areOldKeysUnused: () => Promise<boolean>,
 ): Promise<Scope> => {
-  const begun = await unfinishedRotation(state.pki)
-  const left = begun ? await phasesLeft(state.pki, begun) : rotationPhases
-  const later = left.filter((phase) => phase !== 'trust')
-  const aimOf = (phase: RotationPhase): string =>
-    `phase ${rotationPhases.indexOf(phase) + 1} of ${rotationPhases.length}: ${titles[phase]}`
+  const interruptedRotation = await unfinishedRotation(state.pki)
+  const remainingPhases = interruptedRotation
+    ? await phasesLeft(state.pki, interruptedRotation)
+    : rotationPhases
+  const laterPhases = remainingPhases.filter((phase) => phase !== 'trust')
+  const describePhase = (phase: RotationPhase): string =>
+    `phase ${rotationPhases.indexOf(phase) + 1} of ${rotationPhases.length}: ${phaseTitles[phase]}`
 
-  const entering =
+  const buildKeyEdit =
     (phases: readonly RotationPhase[]): KeyEdit =>
     async (pki) => {
-      const rotation =
-        (await unfinishedRotation(pki)) ??
-        (await beginRotation(
-          pki,
-          cas.map((name) => names[name]),
-        ))
+      const keyNames = cas.map((name) => pkiNames[name])
+      const rotation = (await unfinishedRotation(pki)) ?? (await beginRotation(pki, keyNames))
 
       for (const phase of phases) await enterPhase(pki, rotation, phase, Date.now())
     }
 
-  const getsKeys = cas.includes('kubernetes') ? cluster.machines : serving(cluster)
-  const further = later.map((phase): Round => {
+  const keyRecipients = cas.includes('kubernetes') ? cluster.machines : serving(cluster)
+  const laterRounds = laterPhases.map((phase): Round => {
     const round = {
       cluster,
-      aim: aimOf(phase),
+      aim: describePhase(phase),
       measure: true,
-      keyEdits: [entering([phase])],
-      getsKeys,
+      keyEdits: [buildKeyEdit([phase])],
+      getsKeys: keyRecipients,
     }
 
-    return phase === 'forget' ? { ...round, isDue: isUnused } : round
+    return phase === 'forget' ? { ...round, isDue: areOldKeysUnused } : round
   })
 
+  const firstRoundPhases = rotationPhases.filter(
+    (phase) => !laterPhases.some((other) => other === phase),
+  )
   return {
-    edit: entering(rotationPhases.filter((phase) => phase === 'trust' || !left.includes(phase))),
-    aim: left.includes('trust') ? aimOf('trust') : 'completes the phase that was interrupted',
+    edit: buildKeyEdit(firstRoundPhases),
+    aim: remainingPhases.includes('trust')
+      ? describePhase('trust')
+      : 'completes the phase that was interrupted',
     measure: true,
-    further,
+    further: laterRounds,
   }
 }

@@ -2,6 +2,7 @@ import { createHash, createPublicKey } from 'node:crypto'
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
 import { type Pod, podName } from '../../drain/pods.js'
 import { guestScript } from '../../machine/guest-script.js'
+import type { Machine } from '../../machine/machine.js'
 import { nodes } from '../../model/cluster.js'
 import { problemError } from '../../model/problem.js'
 import type { Session } from '../access/session.js'
@@ -22,8 +23,8 @@ export interface TokensInUse {
 
 type TokenSecret = KubernetesObject & { data?: { token?: string } }
 
-/** Name of a key in the header of a token (Kubernetes: keyIDFromPublicKey). */
-const keyIdOf = (publicKey: string): string =>
+/** The key ID in a token's JWT header (Kubernetes: keyIDFromPublicKey). */
+const getKeyId = (publicKey: string): string =>
   createHash('sha256')
     .update(createPublicKey(publicKey).export({ type: 'spki', format: 'der' }))
     .digest('base64url')
@@ -31,7 +32,23 @@ const keyIdOf = (publicKey: string): string =>
 /** `header` is the first part of a token. Users can store any text as the token of a Secret. */
 export const isSignedBy = (keys: readonly string[], header: string): boolean => {
   const kid = /"kid"\s*:\s*"([\w-]+)"/.exec(Buffer.from(header, 'base64url').toString())?.[1]
-  return keys.some((key) => keyIdOf(key) === kid)
+  return keys.some((key) => getKeyId(key) === kid)
+}
+
+const getJwtHeader = (base64Token: string): string =>
+  Buffer.from(base64Token, 'base64').toString().split('.')[0] ?? ''
+
+/** UIDs of the pods on a node that have a token signed by one of the keys. */
+const findPodUids = async (node: Machine, keys: readonly string[]): Promise<string[]> => {
+  const { stdout } = await node.sh(guestScript('observe/pod-tokens.sh'), { timeoutMs: 30_000 })
+
+  const podUids: string[] = []
+  for (const line of stdout.split('\n')) {
+    const [uid = '', header = ''] = line.split(' ')
+    if (header !== '' && isSignedBy(keys, header)) podUids.push(uid)
+  }
+
+  return podUids
 }
 
 /**
@@ -44,38 +61,27 @@ export const tokensSignedBy = async (
 ): Promise<TokensInUse> => {
   if (!connections) throw problemError('cluster-not-built', { cluster: cluster.name })
 
-  // The API server may read all Secrets before it has a page of this type. It ends a request itself
-  // after a minute.
-  const call = { deadlineMs: 60_000 }
-  const type = { fieldSelector: 'type=kubernetes.io/service-account-token' }
-  const onNodes = nodes(cluster).map(async ({ name }) => {
-    const { stdout } = await fleet
-      .machine(name)
-      .sh(guestScript('observe/pod-tokens.sh'), { timeoutMs: 30_000 })
-    return stdout.split('\n').flatMap((line) => {
-      const [uid = '', header = ''] = line.split(' ')
-      return header !== '' && isSignedBy(keys, header) ? [uid] : []
-    })
-  })
+  const queries = nodes(cluster).map(async ({ name }) => findPodUids(fleet.machine(name), keys))
+  const podUids = new Set((await Promise.all(queries)).flat())
 
-  const uids = new Set((await Promise.all(onNodes)).flat())
+  // The API server may have to read all Secrets to fill one page of this type. Its own request
+  // timeout is one minute.
+  const callOptions = { deadlineMs: 60_000 }
+  const tokenSelector = { fieldSelector: 'type=kubernetes.io/service-account-token' }
   const { anyServer } = connections
   const [pods, secrets] = await Promise.all([
     anyServer.ask((client, signal) =>
-      client.list<Pod>('/api/v1/pods', { ...call, signal, metadataOnly: true }),
+      client.list<Pod>('/api/v1/pods', { ...callOptions, signal, metadataOnly: true }),
     ),
     anyServer.ask((client, signal) =>
-      client.list<TokenSecret>('/api/v1/secrets', { ...call, ...type, signal }),
+      client.list<TokenSecret>('/api/v1/secrets', { ...callOptions, ...tokenSelector, signal }),
     ),
   ])
 
-  const headerOf = (token = ''): string =>
-    Buffer.from(token, 'base64').toString().split('.')[0] ?? ''
-
   return {
-    pods: pods.items.filter(({ metadata }) => uids.has(metadata.uid ?? '')).map(podName),
+    pods: pods.items.filter(({ metadata }) => podUids.has(metadata.uid ?? '')).map(podName),
     secrets: secrets.items
-      .filter(({ data }) => data?.token && isSignedBy(keys, headerOf(data.token)))
+      .filter(({ data }) => data?.token && isSignedBy(keys, getJwtHeader(data.token)))
       .map(podName),
   }
 }

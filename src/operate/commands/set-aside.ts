@@ -1,4 +1,5 @@
 import { describeError } from '../../base/reason.js'
+import type { Machine } from '../../machine/machine.js'
 import { type SetAside, setAsideOn } from '../../observe/set-aside.js'
 import type { StepStatus } from '../../steps/step.js'
 import { findOperated, findRunning } from '../access/target.js'
@@ -10,7 +11,7 @@ import type { ChangeOptions, CommandOptions } from '../options.js'
 export interface SetAsideList {
   cluster: string
   items: SetAside[]
-  /** Machines that could not be asked. */
+  /** Machines that could not be queried. */
   unknown: { machine: string; reason: string }[]
 }
 
@@ -20,55 +21,58 @@ export const listSetAside = async (
   { emit }: CommandOptions,
 ): Promise<SetAsideList> => {
   const { cluster, fleet } = await findRunning(file, emit)
-  const unknown: SetAsideList['unknown'] = []
-  const found = cluster.machines.map(({ name }) =>
+  const failures: SetAsideList['unknown'] = []
+  const queries = cluster.machines.map(({ name }) =>
     setAsideOn(fleet.machine(name)).catch((error: unknown) => {
-      unknown.push({ machine: name, reason: describeError(error) })
+      failures.push({ machine: name, reason: describeError(error) })
       return []
     }),
   )
 
-  const items = (await Promise.all(found)).flat()
+  const items = (await Promise.all(queries)).flat()
   await fleet.close()
-  return { cluster: cluster.name, items, unknown }
+  return { cluster: cluster.name, items, unknown: failures }
+}
+
+const pruneMachine = async (
+  machine: Machine,
+  requestedPaths: readonly string[],
+): Promise<SetAside[]> => {
+  const currentItems = await setAsideOn(machine)
+  const items = currentItems.filter(
+    ({ kind, path }) => kind !== 'original' && requestedPaths.includes(path),
+  )
+  if (items.length === 0) return []
+
+  const paths = items.map(({ path }) => path)
+  await machine.exec(['rm', '-rf', '--one-file-system', '--', ...paths], { timeoutMs: 300_000 })
+  return items
 }
 
 /**
- * Deletes those of these items that are still set aside, and returns them. The originals of a host
- * stay, because `leave` puts them back. `confirmed` is the name that the user typed. Throws
- * name-not-confirmed.
+ * Deletes the given items if they are still set aside, and returns what it deleted. A host's
+ * original files stay, because `leave` restores them. `typedName` is the cluster name that the user
+ * typed. Throws name-not-confirmed.
  */
 export const pruneSetAside = async (
   file: string | undefined,
   items: readonly Pick<SetAside, 'machine' | 'path'>[],
-  confirmed: string | undefined,
+  typedName: string | undefined,
   options: ChangeOptions,
 ): Promise<SetAside[]> => {
   const target = await findOperated(file, options.emit)
 
   const run = async ({ target: { fleet } }: Context): Promise<SetAside[]> => {
-    const deleted: SetAside[] = []
+    const deletedItems: SetAside[] = []
     for (const name of new Set(items.map(({ machine }) => machine))) {
-      const isChosen = (found: SetAside): boolean =>
-        items.some(({ machine, path }) => machine === name && path === found.path)
-
-      const chosen = (await setAsideOn(fleet.machine(name))).filter(
-        (found) => found.kind !== 'original' && isChosen(found),
-      )
-      const paths = chosen.map(({ path }) => path)
-      if (paths.length > 0) {
-        await fleet
-          .machine(name)
-          .exec(['rm', '-rf', '--one-file-system', '--', ...paths], { timeoutMs: 300_000 })
-      }
-
-      deleted.push(...chosen)
+      const paths = items.filter(({ machine }) => machine === name).map(({ path }) => path)
+      deletedItems.push(...(await pruneMachine(fleet.machine(name), paths)))
     }
 
-    return deleted
+    return deletedItems
   }
 
-  const intent = { kind: 'operation', confirmation: { typed: confirmed } } as const
+  const intent = { kind: 'operation', confirmation: { typed: typedName } } as const
   const differences = items.map(({ machine, path }) => ({
     of: `${machine}:${path}`,
     action: 'delete' as const,
@@ -83,14 +87,12 @@ export const pruneSetAside = async (
     observe,
   } as const
 
-  return change(
-    inOneStep(step, {
-      verb: 'set-aside prune',
-      intent,
-      run,
-      outcomeOf: ({ length }) => ({ changed: length }),
-    }),
-    target,
-    options,
-  )
+  const command = inOneStep(step, {
+    verb: 'set-aside prune',
+    intent,
+    run,
+    outcomeOf: (deletedItems) => ({ changed: deletedItems.length }),
+  })
+
+  return change(command, target, options)
 }

@@ -13,14 +13,14 @@ export const startLabMembers = async (
   const { provisioner, power } = provider
   if (!provisioner || !power) return false
 
-  const off: string[] = []
+  const stoppedMachines: string[] = []
   for (const { name } of etcdMachines(cluster)) {
-    if (provisioner.exists(name) && (await provider.isPoweredOff(name))) off.push(name)
+    if (provisioner.exists(name) && (await provider.isPoweredOff(name))) stoppedMachines.push(name)
   }
-  if (off.length === 0) return false
+  if (stoppedMachines.length === 0) return false
 
   await provisioner.prepare(emit)
-  for (const machine of off) {
+  for (const machine of stoppedMachines) {
     emit({
       type: 'note',
       level: 'info',
@@ -29,6 +29,6 @@ export const startLabMembers = async (
     })
   }
 
-  await Promise.all(off.map((name) => power.powerOn(name, signal)))
+  await Promise.all(stoppedMachines.map((name) => power.powerOn(name, signal)))
   return true
 }

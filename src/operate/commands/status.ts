@@ -13,44 +13,47 @@ import { observing } from '../change/claims-work.js'
 import type { CommandOptions } from '../options.js'
 import type { SetAsideList } from './set-aside.js'
 
-const setAsideMs = 3000
+const setAsideTimeoutMs = 3000
 
 /**
- * Asks only the machines that have just responded, and briefly, because status is most needed when
- * machines or disks fail.
+ * Lists what is set aside. Queries only the machines that have just responded, with a short
+ * timeout, because `status` is needed most when machines or disks fail.
  */
 export const lookForSetAside = async (
-  machineOf: (name: string) => Pick<Machine, 'sh'>,
+  getMachine: (name: string) => Pick<Machine, 'sh'>,
   observed: Observed,
   signal: AbortSignal,
 ): Promise<Omit<SetAsideList, 'cluster'>> => {
-  const unknown: SetAsideList['unknown'] = []
+  const failures: SetAsideList['unknown'] = []
 
   const query = (name: string) =>
     setAsideOn({
       name,
-      sh: (script) => machineOf(name).sh(script, { timeoutMs: setAsideMs, signal }),
+      sh: (script) => getMachine(name).sh(script, { timeoutMs: setAsideTimeoutMs, signal }),
     }).catch((error: unknown) => {
       if (signal.aborted) throw error
-      unknown.push({ machine: name, reason: describeError(error) })
+      failures.push({ machine: name, reason: describeError(error) })
       return []
     })
 
-  const found = await Promise.all(
-    observed.machines.filter(({ reachable }) => reachable).map(({ machine }) => query(machine)),
-  )
-  return { items: found.flat(), unknown }
+  const reachableMachines = observed.machines.filter(({ reachable }) => reachable)
+  const itemsByMachine = await Promise.all(reachableMachines.map(({ machine }) => query(machine)))
+
+  return { items: itemsByMachine.flat(), unknown: failures }
 }
 
-const advice =
+const observedClusterHint =
   'quorate only observes this cluster, so repair it with your own tools. If you have changed its machines on purpose, run quorate adopt --observe again'
 
-/** The remedies of problems name commands that an observed cluster refuses. */
-const withAdvice = (results: readonly CheckResult[]): CheckResult[] =>
-  results.map((result) => (result.verdict === 'False' ? { ...result, notes: [advice] } : result))
+/** Replaces the usual hints, which name commands that are refused for an observed cluster. */
+const withObservedClusterHint = (results: readonly CheckResult[]): CheckResult[] =>
+  results.map((result) =>
+    result.verdict === 'False' ? { ...result, notes: [observedClusterHint] } : result,
+  )
 
 /**
- * Observes everything once, each machine at its own address. What could not be observed is absent.
+ * Reads the cluster's state once, from each machine at its own address, and evaluates the checks.
+ * Whatever could not be read is absent from the result.
  */
 export const status = (
   file: string | undefined,
@@ -66,34 +69,27 @@ export const status = (
     await logIn(session, options.signal)
     const { observed, results } = await examineCluster(await observing(session))
     const { cluster } = session
-    const seen = { cluster, observed, checks: [...(await checkRestore(session.state)), ...results] }
+    const restoreChecks = await checkRestore(session.state)
 
     // quorate has set nothing aside on machines that it only observes.
     if (cluster.observed) {
       return {
         cluster,
         observed,
-        checks: withAdvice(results),
+        checks: withObservedClusterHint(results),
         notApplicable: notApplicableTo(cluster),
       }
     }
 
-    if (withoutSetAside) return seen
+    const checks = [...restoreChecks, ...results]
+    if (withoutSetAside) return { cluster, observed, checks }
 
-    return {
-      ...seen,
-      setAside: await lookForSetAside(
-        (name) => session.fleet.machine(name),
-        observed,
-        options.signal,
-      ),
-    }
+    const getMachine = (name: string): Machine => session.fleet.machine(name)
+    const setAside = await lookForSetAside(getMachine, observed, options.signal)
+    return { cluster, observed, checks, setAside }
   })
 
-/**
- * Evaluates every check about the cluster. Checks that do not hold are checked again before they
- * are reported.
- */
+/** Runs all health checks. A check that fails is repeated before it is reported. */
 export const check = (
   file: string | undefined,
   options: CommandOptions,
@@ -102,7 +98,8 @@ export const check = (
     await logIn(session, options.signal)
     const { cluster, state } = session
     const results = await confirmCluster(await observing(session))
-    return cluster.observed
-      ? [...withAdvice(results), ...notApplicableTo(cluster)]
-      : [...(await checkRestore(state)), ...results]
+    if (cluster.observed) return [...withObservedClusterHint(results), ...notApplicableTo(cluster)]
+
+    const restoreChecks = await checkRestore(state)
+    return [...restoreChecks, ...results]
   })

@@ -42,71 +42,73 @@ export interface UpgradeResult extends ApplyResult {
 }
 
 /** A request with all defaults filled in. Nothing was changed yet. */
-interface Upgrade {
+interface PreparedUpgrade {
   versions: VersionChange
   /** The cluster in the file, with the new version. */
-  after: Target
+  target: Target
   inFile: Cluster
   /** Writes the new version into the cluster file. */
   save: () => Promise<void>
 }
 
-const resolve = async (file: string, request: UpgradeRequest): Promise<Upgrade> => {
-  const { to, back = false, probes, emit } = request
+const prepareUpgrade = async (file: string, request: UpgradeRequest): Promise<PreparedUpgrade> => {
+  const { to, back: isRollback = false, probes, emit } = request
   parseProbes(probes)
 
   const cluster = await loadOrDefault(file, emit)
   const target = targetOf(cluster, placeOf(cluster))
   await requireRunning(target, 'upgrade NAME')
 
-  const [last, applied] = await Promise.all([
+  const [lastUpgrade, applied] = await Promise.all([
     readVersionRecord(target.state),
     readApplied(target.state),
   ])
   if (!applied) throw problemError('cluster-not-built', { cluster: target.cluster.name })
 
-  const running = applied.cluster.kubernetesVersion
-  // An adopted cluster gets the programs of quorate even if no newer version is pinned, or an
-  // interrupted upgrade has already changed it.
-  const isBegun = last?.ended === false
-  const staysAt =
-    keepsPrograms(applied.cluster) &&
-    !back &&
-    !isBegun &&
-    (!nextVersion(running) || !keepsPrograms(cluster))
-      ? cluster.kubernetesVersion
-      : undefined
+  const runningVersion = applied.cluster.kubernetesVersion
+  const isResuming = lastUpgrade?.ended === false
 
-  const versions = chooseVersion(running, last, { to: to ?? staysAt, back })
-  // An interrupted upgrade has decided that already, and its API may be down.
-  const proxyVersion =
-    isBegun || back || (await keepsProxyMode(target, request)) ? versions.to : undefined
+  // An adopted cluster switches to quorate's binaries at the version in its file if no newer
+  // version is pinned, or if an interrupted upgrade has already edited the file.
+  const replacesKeptBinaries = keepsPrograms(applied.cluster) && !isRollback && !isResuming
+  const usesFileVersion =
+    replacesKeptBinaries && (!nextVersion(runningVersion) || !keepsPrograms(cluster))
+  const defaultVersion = usesFileVersion ? cluster.kubernetesVersion : undefined
+  const versions = chooseVersion(runningVersion, lastUpgrade, {
+    to: to ?? defaultVersion,
+    back: isRollback,
+  })
 
-  // etcd 3.5 ends with the version with which kubeadm ends it.
-  const endsOldEtcd =
-    !back && cluster.etcd.version === '3.5' && parseVersion(versions.to).minor >= firstCurrentMinor
-  const edited = await editClusterFile(file, (text) =>
-    withoutKeptPrograms(
-      withKubernetesVersion(endsOldEtcd ? withoutEtcdVersion(text) : text, versions.to),
-      proxyVersion,
-    ),
-  )
+  // An interrupted upgrade has already decided on the kube-proxy mode, and its API may be down.
+  const keepsProxy = isResuming || isRollback || (await keepsProxyMode(target, request))
+  const proxyVersion = keepsProxy ? versions.to : undefined
+
+  // The cluster moves off etcd 3.5 at the same Kubernetes version as it would with kubeadm.
+  const dropsOldEtcd =
+    !isRollback &&
+    cluster.etcd.version === '3.5' &&
+    parseVersion(versions.to).minor >= firstCurrentMinor
+
+  const editedFile = await editClusterFile(file, (text) => {
+    const baseText = dropsOldEtcd ? withoutEtcdVersion(text) : text
+    const upgradedText = withKubernetesVersion(baseText, versions.to)
+    return withoutKeptPrograms(upgradedText, proxyVersion)
+  })
 
   return {
     versions,
-    after: targetOf(edited.cluster, target.state.place),
+    target: targetOf(editedFile.cluster, target.state.place),
     inFile: cluster,
-    save: edited.save,
+    save: editedFile.save,
   }
 }
 
 /** Runs the checks of an upgrade and returns its plan. */
 export const planUpgrade = async (file: string, request: UpgradeRequest): Promise<UpgradePlan> => {
-  const { versions, after, inFile } = await resolve(file, request)
-  return {
-    ...versions,
-    plan: await preview(proposalToApply({ file, version: 'any' }, { inFile }), after, request),
-  }
+  const { versions, target, inFile } = await prepareUpgrade(file, request)
+  const proposal = proposalToApply({ file, version: 'any' }, { inFile })
+
+  return { ...versions, plan: await preview(proposal, target, request) }
 }
 
 /**
@@ -115,19 +117,18 @@ export const planUpgrade = async (file: string, request: UpgradeRequest): Promis
  * Throws the reason if the cluster cannot change to this version, and the errors of `apply`.
  */
 export const upgrade = async (file: string, request: UpgradeRequest): Promise<UpgradeResult> => {
-  const { versions, after, inFile, save } = await resolve(file, request)
+  const { versions, target, inFile, save } = await prepareUpgrade(file, request)
   const { from, to } = versions
-  const result = await change(
-    applying('upgrade', { file, version: 'any' }, { inFile, measure: true, onAccepted: save }),
-    after,
-    request,
-  )
+
+  const scope = { inFile, measure: true, onAccepted: save }
+  const command = applying('upgrade', { file, version: 'any' }, scope)
+  const result = await change(command, target, request)
 
   return {
     ...result,
     from,
     to,
-    snapshot: backupBefore(after.state, to),
+    snapshot: backupBefore(target.state, to),
     clients: result.clients ?? [],
   }
 }

@@ -19,8 +19,8 @@ export interface IssuedKubeconfig extends UserKubeconfig {
 }
 
 /**
- * Signs a client certificate on this computer. Throws invalid-usage, cluster-not-built,
- * authority-expired.
+ * Issues a kubeconfig for a user, with a locally signed client certificate. Throws invalid-usage,
+ * cluster-not-built, authority-expired.
  */
 export const userKubeconfig = async (
   file: string | undefined,
@@ -28,30 +28,21 @@ export const userKubeconfig = async (
   options: CommandOptions,
 ): Promise<IssuedKubeconfig> => {
   const user = userOf(request)
-  const admin = await kubeconfig(file, options)
+  const adminConfig = await kubeconfig(file, options)
   const { state } = await findRunning(file, () => {})
   await requireNotObserved(state)
 
   const { certificates } = await readCAs(state.pki)
-  const issued = await issueKubeconfig(user, admin.text, certificates.ca, Date.now())
-  if (Date.parse(issued.expires) <= Date.now()) {
-    throw problemError('authority-expired', { name: commonNames.ca, date: issued.expires })
+  const userConfig = await issueKubeconfig(user, adminConfig.text, certificates.ca, Date.now())
+  if (Date.parse(userConfig.expires) <= Date.now()) {
+    throw problemError('authority-expired', { name: commonNames.ca, date: userConfig.expires })
   }
-  if (user.groups.includes(adminGroup)) return issued
+  if (user.groups.includes(adminGroup)) return userConfig
 
   const [group] = user.groups
   const subject = group === undefined ? `--user=${user.name}` : `--group=${group}`
   const name = `${group ?? user.name}-view`.replace(/[/%]/g, '-')
 
-  return {
-    ...issued,
-    binding: pasteable([
-      'create',
-      'rolebinding',
-      name,
-      '--clusterrole=view',
-      subject,
-      '--namespace=default',
-    ]),
-  }
+  const args = ['create', 'rolebinding', name, '--clusterrole=view', subject, '--namespace=default']
+  return { ...userConfig, binding: pasteable(args) }
 }

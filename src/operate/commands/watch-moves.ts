@@ -22,29 +22,29 @@ export interface Moves {
  * Counts successive intervals with different holders. The same holder after a gap does not count.
  */
 export const movesOf = (intervals: readonly { fromMs: number; label: string }[]): number => {
-  const order = [...intervals].sort((a, b) => a.fromMs - b.fromMs)
-  return order.filter((one, i) => i > 0 && one.label !== order[i - 1]?.label).length
+  const holders = [...intervals].sort((a, b) => a.fromMs - b.fromMs).map(({ label }) => label)
+  return holders.filter((holder, i) => i > 0 && holder !== holders[i - 1]).length
 }
 
-/** Observes a running cluster for a time and counts the changes. */
+/** Watches a running cluster, and counts how often its virtual IP and its leaders move. */
 export const watchMoves = (
   file: string | undefined,
-  forMs: number,
+  durationMs: number,
   options: CommandOptions,
 ): Promise<Moves> =>
   withReader(file, options, async ({ cluster, fleet, connections }) => {
     if (!connections) throw problemError('cluster-not-built', { cluster: cluster.name })
 
-    const over = new AbortController()
-    const samplers = startSamplers({ cluster, fleet, connections, signal: over.signal })
+    const sampling = new AbortController()
+    const samplers = startSamplers({ cluster, fleet, connections, signal: sampling.signal })
     await samplers.ready(20_000)
 
     const fromMs = monotonicMs()
-    await pause(forMs, options.signal)
+    await pause(durationMs, options.signal)
 
     const toMs = monotonicMs()
     const { owners, etcdLeader, controllerManager, scheduler } = samplers.intervals()
-    over.abort()
+    sampling.abort()
 
     return {
       watchedMs: toMs - fromMs,

@@ -7,7 +7,7 @@ import type { ApplyOptions, CommandOptions } from '../../options.js'
 export interface MachineUpdate {
   machine?: string
   versions: NewerVersion[]
-  /** The same as text, and what an interrupted update has left. */
+  /** Describes the new versions, and any work left by an interrupted update. */
   reason: string
 }
 
@@ -16,7 +16,7 @@ export interface ComponentUpdate {
   /** Where an older version runs. */
   machines: MachineUpdate[]
   /**
-   * An interrupted update has stopped a program. The cluster need not be healthy, because this
+   * An interrupted update has stopped a component. The cluster need not be healthy, because this
    * update repairs it.
    */
   continues?: boolean

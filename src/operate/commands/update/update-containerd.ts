@@ -12,13 +12,13 @@ import { programsOf } from '../../reconcile/install/prepare-bundle.js'
 import { uploadPrograms } from '../../reconcile/install/upload.js'
 import type { ComponentUpdate, FindUpdate } from './component-update.js'
 
-/** Programs that run containers. containerd is tested with this version of runc. */
-const programs = ['containerd', 'containerd-shim-runc-v2', 'ctr', 'runc'] as const
+/** The container runtime binaries. containerd is tested with this version of runc. */
+const binaries = ['containerd', 'containerd-shim-runc-v2', 'ctr', 'runc'] as const
 const unit = 'containerd.service'
 
 /**
- * A newer containerd in this release of quorate. Its configuration stays as it is. Running
- * containers continue with their previous shim.
+ * Finds nodes whose containerd is older than this quorate release's. Its configuration stays as it
+ * is. Running containers continue with their previous shim.
  */
 export const findContainerdUpdate: FindUpdate = async (
   { cluster, ctx },
@@ -26,15 +26,15 @@ export const findContainerdUpdate: FindUpdate = async (
 ): Promise<ComponentUpdate> => {
   const { bundleVersions } = await programsOf(cluster)
 
-  const see = (facts: MachineFacts) => {
-    const { versions, unfinished } = programUpdate(programs, facts, bundleVersions)
+  const findPendingUpdate = (facts: MachineFacts) => {
+    const { versions, unfinished } = programUpdate(binaries, facts, bundleVersions)
     return { versions, reason: updateText(versions, unfinished) }
   }
 
   const machines = await Promise.all(
     nodes(cluster).map(async ({ name }) => {
       const facts = await ctx.facts(name)
-      const { versions, reason } = see(facts)
+      const { versions, reason } = findPendingUpdate(facts)
       return {
         machine: name,
         versions,
@@ -45,27 +45,32 @@ export const findContainerdUpdate: FindUpdate = async (
 
   const work: StepWork = {
     observe: async (_, machine) => {
-      const { reason } = see(await ctx.facts(machine))
+      const { reason } = findPendingUpdate(await ctx.facts(machine))
       return reason === '' ? { state: 'done' } : { state: 'todo', reason, interrupts: ['kubelet'] }
     },
     run: async (_, machine) => {
-      if (see(await ctx.facts(machine)).versions.length > 0) await installPrograms.run(ctx, machine)
+      const { versions } = findPendingUpdate(await ctx.facts(machine))
+      if (versions.length > 0) await installPrograms.run(ctx, machine)
+
       await notifyUnit(ctx, machine, unit, 'restart')
       ctx.forget(machine)
     },
   }
 
+  const prepare = async (): Promise<void> => {
+    const bundles = bundlesOf({ cluster, fleet: ctx.fleet }, options)
+    const outdatedNodes = machines
+      .filter(({ versions }) => versions.length > 0)
+      .map(({ machine }) => ctx.fleet.machine(machine))
+
+    await Promise.all(
+      outdatedNodes.map(async (node) => uploadPrograms(node, await bundles.for(node), binaries)),
+    )
+  }
+
   return {
     machines: machines.filter(({ reason }) => reason !== ''),
-    prepare: async () => {
-      const bundles = bundlesOf({ cluster, fleet: ctx.fleet }, options)
-      const old = machines.filter(({ versions }) => versions.length > 0)
-      await Promise.all(
-        old
-          .map(({ machine }) => ctx.fleet.machine(machine))
-          .map(async (node) => uploadPrograms(node, await bundles.for(node), programs)),
-      )
-    },
+    prepare,
     work: endsTrial(beginsTrial(work)),
   }
 }

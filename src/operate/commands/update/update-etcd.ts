@@ -12,69 +12,68 @@ import { programsOf } from '../../reconcile/install/prepare-bundle.js'
 import { uploadImages, uploadPrograms } from '../../reconcile/install/upload.js'
 import type { FindUpdate } from './component-update.js'
 
-const programs = ['etcd', 'etcdctl', 'etcdutl'] as const
+const binaries = ['etcd', 'etcdctl', 'etcdutl'] as const
 const unit = 'etcd.service'
 
 /**
- * A newer etcd in this release of quorate. Before the first member changes, saves a backup on this
- * computer.
+ * Finds members whose etcd is older than this quorate release's. The update saves a local backup
+ * before it changes the first member.
  */
 export const findEtcdUpdate: FindUpdate = async (session, options) => {
   const { cluster, ctx } = session
   const { bundleVersions } = await programsOf(cluster)
 
-  const see = (facts: MachineFacts) => {
-    const { versions, unfinished } = programUpdate(programs, facts, bundleVersions)
+  const findPendingUpdate = (facts: MachineFacts) => {
+    const { versions, unfinished } = programUpdate(binaries, facts, bundleVersions)
     return { versions, reason: updateText(versions.slice(0, 1), unfinished) }
   }
 
-  const all = await Promise.all(etcdMachines(cluster).map(({ name }) => ctx.facts(name)))
-  const machines = all
-    .map((facts) => ({ machine: facts.machine, ...see(facts) }))
+  const memberFacts = await Promise.all(etcdMachines(cluster).map(({ name }) => ctx.facts(name)))
+  const machines = memberFacts
+    .map((facts) => ({ machine: facts.machine, ...findPendingUpdate(facts) }))
     .filter(({ reason }) => reason !== '')
-  const hasPod = (machine: string): boolean => hasEtcdPod(pick(cluster.machines, machine))
+  const runsAsPod = (machine: string): boolean => hasEtcdPod(pick(cluster.machines, machine))
 
   const work: StepWork = {
     observe: async (_, machine) => {
-      const { reason } = see(await ctx.facts(machine))
-      return reason === ''
-        ? { state: 'done' }
-        : { state: 'todo', reason, interrupts: hasPod(machine) ? ['etcd', 'api-server'] : ['etcd'] }
+      const { reason } = findPendingUpdate(await ctx.facts(machine))
+      if (reason === '') return { state: 'done' }
+
+      return {
+        state: 'todo',
+        reason,
+        interrupts: runsAsPod(machine) ? ['etcd', 'api-server'] : ['etcd'],
+      }
     },
     run: async (_, machine) => {
-      const { versions } = see(await ctx.facts(machine))
-      // The version of the programs shows that the update is complete, so those of a pod, which
-      // runs an image, change last.
-      if (hasPod(machine)) await restartEtcdPod(ctx, machine)
+      const { versions } = findPendingUpdate(await ctx.facts(machine))
+
+      // The version of the installed binaries marks the update as complete. A static pod runs from
+      // an image, so there the binaries are replaced last.
+      if (runsAsPod(machine)) await restartEtcdPod(ctx, machine)
       if (versions.length > 0) await installPrograms.run(ctx, machine)
-      if (!hasPod(machine)) await notifyUnit(ctx, machine, unit, 'restart')
+      if (!runsAsPod(machine)) await notifyUnit(ctx, machine, unit, 'restart')
       ctx.forget(machine)
     },
   }
 
-  return {
-    machines,
-    continues: all.some(isRestartUnfinished),
-    prepare: async () => {
-      const bundles = bundlesOf({ cluster, fleet: ctx.fleet }, options)
-      await bundles.main()
+  const prepare = async (): Promise<void> => {
+    const bundles = bundlesOf({ cluster, fleet: ctx.fleet }, options)
+    await bundles.main()
 
-      const path = await backupBeforeChange(session, `before-etcd-${bundleVersions.etcd}`)
-      ctx.emit({ type: 'note', level: 'info', text: `backup from before the update: ${path}` })
+    const path = await backupBeforeChange(session, `before-etcd-${bundleVersions.etcd}`)
+    ctx.emit({ type: 'note', level: 'info', text: `backup from before the update: ${path}` })
 
-      const upload = async (machine: string): Promise<void> => {
-        const target = ctx.fleet.machine(machine)
-        const bundle = await bundles.for(target)
-        if (hasPod(machine)) await uploadImages(target, bundle, ['etcd'])
-        await uploadPrograms(target, bundle, programs)
-      }
+    const upload = async (name: string): Promise<void> => {
+      const machine = ctx.fleet.machine(name)
+      const bundle = await bundles.for(machine)
+      if (runsAsPod(name)) await uploadImages(machine, bundle, ['etcd'])
+      await uploadPrograms(machine, bundle, binaries)
+    }
 
-      await Promise.all(
-        machines
-          .filter(({ versions }) => versions.length > 0)
-          .map(({ machine }) => upload(machine)),
-      )
-    },
-    work,
+    const outdatedMembers = machines.filter(({ versions }) => versions.length > 0)
+    await Promise.all(outdatedMembers.map(({ machine }) => upload(machine)))
   }
+
+  return { machines, continues: memberFacts.some(isRestartUnfinished), prepare, work }
 }

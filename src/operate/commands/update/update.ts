@@ -25,7 +25,7 @@ import { updates } from './updates.js'
 export interface UpdatePlan {
   cluster: string
   component: Component
-  /** Machines with an older version. Empty = there is nothing to do. */
+  /** Machines with an older version. Empty if there is nothing to do. */
   updates: MachineUpdate[]
   plan: Plan
 }
@@ -36,8 +36,8 @@ export interface Updated extends Omit<UpdatePlan, 'plan'> {
   checks: CheckResult[]
 }
 
-/** The cluster as it runs: an update of one component applies nothing else from the file. */
-const findCluster = async (
+/** Uses the last applied cluster, because a component update applies no edits from the file. */
+const findAppliedTarget = async (
   file: string | undefined,
   component: Component,
   { emit }: CommandOptions,
@@ -51,35 +51,35 @@ const findCluster = async (
   return targetOf(reachedAs(target.cluster, applied.cluster), target.state.place)
 }
 
-const treeOf = (
+const buildUpdateTree = (
   component: Component,
   { machines, work }: ComponentUpdate,
   checks: Tree['work'],
 ): Tree => {
-  const isOfCluster = machines.some(({ machine }) => machine === undefined)
-  const on: On = isOfCluster
+  const names = machines.map(({ machine }) => machine)
+  const isClusterWide = names.includes(undefined)
+  const on: On = isClusterWide
     ? 'cluster'
-    : (cluster) =>
-        cluster.machines.filter(({ name }) => machines.some((machine) => machine.machine === name))
+    : (cluster) => cluster.machines.filter(({ name }) => names.includes(name))
   const stages = maintenanceStages('update', updates[component].title, 'is updated', on)
 
   return { stages, work: { 'update/machine': work, ...checks } }
 }
 
 /**
- * Finds out once what to do, which waits for an interrupted command. Requires a healthy cluster,
- * unless the update continues.
+ * Looks for the update only once; that lookup waits for an interrupted command. Requires a healthy
+ * cluster, unless an interrupted update is being resumed.
  */
-const proposalToUpdate = (
+const buildUpdateProposal = (
   component: Component,
 ): Proposal<UpdateOptions> & {
   find: (context: Context<UpdateOptions>) => Promise<ComponentUpdate>
 } => {
-  let finding: Promise<ComponentUpdate> | undefined
+  let cachedUpdate: Promise<ComponentUpdate> | undefined
 
   const find = ({ session, options }: Context<UpdateOptions>): Promise<ComponentUpdate> => {
-    finding ??= session().then((opened) => updates[component].find(opened, options))
-    return finding
+    cachedUpdate ??= session().then((openSession) => updates[component].find(openSession, options))
+    return cachedUpdate
   }
 
   return {
@@ -87,16 +87,14 @@ const proposalToUpdate = (
     find,
     validate: async (context) => {
       const { machines, continues } = await find(context)
-      return machines.length > 0 && !continues
-        ? failedChecks(context.baseline, { exceptVersions: true })
-        : []
+      if (machines.length === 0 || continues) return []
+
+      return failedChecks(context.baseline, { exceptVersions: true })
     },
     plan: async (context) => {
       const session = await context.session()
-      return planTree(
-        session,
-        treeOf(component, await find(context), checksAfterMaintenance(session)),
-      )
+      const tree = buildUpdateTree(component, await find(context), checksAfterMaintenance(session))
+      return planTree(session, tree)
     },
   }
 }
@@ -110,17 +108,17 @@ export const planUpdate = async (
   component: Component,
   options: UpdateOptions & Permissions,
 ): Promise<UpdatePlan> => {
-  const target = await findCluster(file, component, options)
-  const proposal = proposalToUpdate(component)
-  let found: MachineUpdate[] = []
+  const target = await findAppliedTarget(file, component, options)
+  const proposal = buildUpdateProposal(component)
+  let machineUpdates: MachineUpdate[] = []
 
   const validate: typeof proposal.validate = async (context) => {
-    found = (await proposal.find(context)).machines
+    machineUpdates = (await proposal.find(context)).machines
     return (await proposal.validate?.(context)) ?? []
   }
 
   const plan = await preview({ ...proposal, validate }, target, options)
-  return { cluster: target.cluster.name, component, updates: found, plan }
+  return { cluster: target.cluster.name, component, updates: machineUpdates, plan }
 }
 
 /**
@@ -136,31 +134,32 @@ export const update = async (
   const startedMs = performance.now()
   parseProbes(options.probes)
 
-  const target = await findCluster(file, component, options)
-  const proposal = proposalToUpdate(component)
+  const target = await findAppliedTarget(file, component, options)
+  const proposal = buildUpdateProposal(component)
 
   const run = async (
     context: Context<UpdateOptions>,
     plan: Plan | undefined,
   ): Promise<Omit<Updated, 'ms'>> => {
-    const [session, found] = await Promise.all([context.session(), proposal.find(context)])
-    const result = { cluster: session.cluster.name, component, updates: found.machines }
-    if (found.machines.length === 0) return { ...result, clients: [], checks: [] }
+    const [session, componentUpdate] = await Promise.all([
+      context.session(),
+      proposal.find(context),
+    ])
+    const result = { cluster: session.cluster.name, component, updates: componentUpdate.machines }
+    if (componentUpdate.machines.length === 0) return { ...result, clients: [], checks: [] }
 
     let checks: CheckResult[] = []
-    const claims = checksAfterMaintenance(session, (results) => {
+    const checkWork = checksAfterMaintenance(session, (results) => {
       checks = results
     })
-    if (found.prepare) await asStage(options.emit, 'prepare', 'Preparation', found.prepare)
+    if (componentUpdate.prepare)
+      await asStage(options.emit, 'prepare', 'Preparation', componentUpdate.prepare)
 
-    const { clients } = await whileMeasuring(
-      session,
-      target.provider,
-      () => runTree(session, treeOf(component, found, claims), plan),
-      {
-        probes: options.probes,
-      },
-    )
+    const runUpdate = () =>
+      runTree(session, buildUpdateTree(component, componentUpdate, checkWork), plan)
+    const { clients } = await whileMeasuring(session, target.provider, runUpdate, {
+      probes: options.probes,
+    })
 
     return { ...result, clients, checks }
   }

@@ -5,7 +5,7 @@ import { findContainerdUpdate } from './update-containerd.js'
 import { findCorednsUpdate } from './update-coredns.js'
 import { findEtcdUpdate } from './update-etcd.js'
 
-/** How each component is updated alone. */
+/** The components that `quorate upgrade --only` can update, and how to find each update. */
 export const updates: Readonly<Record<Component, { title: string; find: FindUpdate }>> = {
   balancers: { title: 'Load balancers', find: findBalancerUpdate },
   containerd: { title: 'containerd', find: findContainerdUpdate },
