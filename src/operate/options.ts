@@ -12,15 +12,15 @@ export interface CommandOptions {
 
 /** What a change may do only if the operator says so. */
 export interface Permissions {
-  /** Replace files and objects that a person changed. Their versions are set aside. */
+  /** Replace files and objects that were edited by hand. The edited versions are set aside. */
   overwrite?: boolean | undefined
-  /** Go on although an application loses its last replica, a volume or an address. */
+  /** Continue even if an application loses its last replica, a volume or an address. */
   acceptLoss?: boolean | undefined
 }
 
 /**
- * Commands that change something also get the run, so that its events reach the journal of the
- * cluster.
+ * Options of commands that change a cluster. They use `listen` to copy the events of the run to the
+ * cluster's journal.
  */
 export interface ChangeOptions extends CommandOptions, Permissions, Pick<Run, 'listen'> {
   /** Change nothing, and throw the plan as DryRun. */

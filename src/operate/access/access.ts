@@ -7,14 +7,14 @@ import type { StateDir } from '../state/state.js'
 import type { Target } from './place.js'
 
 /**
- * What it takes to read a cluster, whoever built it: its machines, its API servers and its etcd
- * members. Always close it.
+ * The clients needed to read a cluster, whoever built it: SSH to its machines, and connections to
+ * its API servers and etcd members. The caller must close them.
  */
 export interface Access {
   cluster: Cluster
   state: StateDir
   fleet: Fleet
-  /** Undefined if this computer has none for the cluster. */
+  /** Undefined if this computer has no credentials for the cluster. */
   credentials: Credentials | undefined
   /** Clients for every API server and etcd member. Undefined without credentials. */
   connections: Connections | undefined
@@ -30,16 +30,20 @@ export const issueCredentials = async (
 })
 
 /**
- * Does not connect yet. The credentials are issued by `pki`, or are those of an observed cluster.
- * `host`: the connections to the host cluster of a hosted control plane.
+ * Creates the clients without connecting. The credentials are issued by `pki`, or read from the
+ * record of an observed cluster. For a hosted control plane, `host` has the connections to its host
+ * cluster.
  */
 export const openAccess = async (
   { cluster, fleet, state }: Omit<Target, 'provider'>,
   pki: Pki | KeptPki | undefined,
   host?: Connections,
 ): Promise<Access> => {
-  const issued = pki && (await issueCredentials(pki, cluster))
-  const credentials = cluster.observed ? (await readObserved(state))?.credentials : issued
+  const issuedCredentials = pki && (await issueCredentials(pki, cluster))
+  const credentials = cluster.observed
+    ? (await readObserved(state))?.credentials
+    : issuedCredentials
+
   const connections =
     credentials &&
     openConnections({

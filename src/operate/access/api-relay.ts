@@ -8,9 +8,10 @@ import { dialEndpoint } from '../../observe/connections.js'
 import type { Target } from './place.js'
 
 /**
- * Gives `work` a copy of a kubeconfig whose server is a local port. That port leads to the API as
- * quorate's own connections do: without DNS, and through SSH if necessary. The flag --server would
- * not do, because kubectl accepts no flag before a plugin. Closes the fleet.
+ * Runs `work` with a copy of a kubeconfig that points at a local port. The port forwards to the API
+ * by the same route as quorate's own connections: without DNS, and through SSH if necessary. The
+ * --server flag cannot be used instead, because kubectl accepts no flag before a plugin name.
+ * Closes the fleet.
  */
 export const withApiRelay = async <T>(
   { cluster, fleet }: Pick<Target, 'cluster' | 'fleet'>,
@@ -21,7 +22,7 @@ export const withApiRelay = async <T>(
   const server = createServer((client) => {
     client.on('error', fallBackTo(undefined))
     dial(cluster.endpoint.address, cluster.endpoint.port, { timeoutMs: 10_000 }).then(
-      (there) => pipeline(client, there, client, () => undefined),
+      (upstream) => pipeline(client, upstream, client, () => undefined),
       (error: unknown) => {
         discardError(error)
         client.destroy()
@@ -32,16 +33,14 @@ export const withApiRelay = async <T>(
   const directory = await mkdtemp(join(dirname(kubeconfig), 'relay-'))
   try {
     await once(server.listen(0, '127.0.0.1'), 'listening')
-    const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`
-    const copy = join(directory, 'kubeconfig')
+    const { port } = server.address() as AddressInfo
 
-    await writeFile(
-      copy,
-      (await readFile(kubeconfig, 'utf8')).replace(/^( *server: ).*$/m, `$1${url}`),
-      { mode: 0o600 },
-    )
+    const original = await readFile(kubeconfig, 'utf8')
+    const redirected = original.replace(/^( *server: ).*$/m, `$1https://127.0.0.1:${port}`)
+    const copyPath = join(directory, 'kubeconfig')
+    await writeFile(copyPath, redirected, { mode: 0o600 })
 
-    return await work(copy)
+    return await work(copyPath)
   } finally {
     server.close()
     await Promise.all([rm(directory, { recursive: true, force: true }), fleet.close()])

@@ -9,46 +9,48 @@ import { readApplied, readIntended } from '../state/applied.js'
 import { stateOf } from '../state/state.js'
 
 /**
- * One reference core carries the profile fast through a drill. With clearly less, a restarting API
- * server makes leases expire.
+ * In reference cores. One is enough to run a drill with the `fast` timing profile. With much less,
+ * leases expire while an API server restarts.
  */
-const leastPowerForFast = 0.7
+const minCpuPowerForFastProfile = 0.7
 
 /**
  * The built-in cluster with the timing profile of its lab. Undefined if there is no such lab yet.
  */
-const existing = async (cluster: Cluster): Promise<Cluster | undefined> => {
+const findExistingLab = async (cluster: Cluster): Promise<Cluster | undefined> => {
   const state = stateOf(cluster.name, 'lab')
-  const known = (await readIntended(state)) ?? (await readApplied(state))
-  return known && { ...cluster, timing: known.cluster.timing }
+  const record = (await readIntended(state)) ?? (await readApplied(state))
+  return record && { ...cluster, timing: record.cluster.timing }
 }
 
-/** The cluster of commands without a file. */
+/** Loads the cluster that commands use when they are given no cluster file. */
 export const loadBuiltIn = async (): Promise<Cluster> => {
   const cluster = builtInCluster()
-  return (await existing(cluster)) ?? cluster
+  return (await findExistingLab(cluster)) ?? cluster
 }
 
 /**
- * The same for `up`, which fits a new lab to this computer and says how. `power` measures its CPUs.
+ * Loads the built-in cluster for `up`. A new lab is sized for the memory and CPUs of this computer,
+ * and each adjustment is reported.
  */
 export const fitBuiltIn = async (
   emit: Emit,
-  power: () => number = processorPower,
+  measureCpuPower: () => number = processorPower,
 ): Promise<Cluster> => {
   const cluster = builtInCluster()
   if (!isRoomy()) {
-    const text = `this computer has ${Math.round(totalmem() / 2 ** 20)} MiB of memory: the built-in cluster has ${cluster.machines.length} machines here, each with every role. From ${roomyBytes / 2 ** 30} GiB on it has seven`
+    const memoryMiB = Math.round(totalmem() / 2 ** 20)
+    const text = `this computer has ${memoryMiB} MiB of memory: the built-in cluster has ${cluster.machines.length} machines here, each with every role. From ${roomyBytes / 2 ** 30} GiB on it has seven`
     emit({ type: 'note', level: 'info', text })
   }
 
-  const known = await existing(cluster)
-  if (known) return known
+  const existingLab = await findExistingLab(cluster)
+  if (existingLab) return existingLab
 
-  const found = power()
-  if (found >= leastPowerForFast) return cluster
+  const cpuPower = measureCpuPower()
+  if (cpuPower >= minCpuPowerForFastProfile) return cluster
 
-  const data = { percent: Math.floor((100 * found) / leastPowerForFast) }
+  const data = { percent: Math.floor((100 * cpuPower) / minCpuPowerForFastProfile) }
   emit({ type: 'warned', problem: problem('computer-slow', data, { severity: 'warning' }) })
   return { ...cluster, timing: 'standard' }
 }

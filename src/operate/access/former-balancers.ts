@@ -8,37 +8,42 @@ import {
   sameMachine,
 } from '../../model/cluster.js'
 
+const isBalancerIn = (cluster: Cluster, machine: MachineSpec): boolean =>
+  balancers(cluster).some((other) => sameMachine(machine, other))
+
 /**
- * Machines that lose the role `balancer` but stay in the cluster, while others continue with the
- * same virtual IP. `running`: the cluster before the change, and as unfinished changes may have
- * left it.
+ * Finds the machines that lose the `balancer` role but stay in the cluster, while other machines
+ * keep serving the same virtual IP. `running` has the cluster before the change, and the specs of
+ * unfinished changes.
  */
 export const previousBalancers = (running: readonly Cluster[], desired: Cluster): MachineSpec[] => {
-  const shares = (one: Cluster): boolean =>
-    hasVirtualIp(one) && entriesOf(one).some((entry) => sameEntry(entry, desired.endpoint))
+  if (!hasVirtualIp(desired)) return []
 
-  const serving = hasVirtualIp(desired) ? running.filter(shares).flatMap(balancers) : []
-  return desired.machines.filter(
-    (machine) =>
-      !machine.roles.includes('balancer') && serving.some((other) => sameMachine(machine, other)),
-  )
+  const clustersWithSameIp = running
+    .filter((cluster) => hasVirtualIp(cluster))
+    .filter((cluster) => entriesOf(cluster).some((entry) => sameEntry(entry, desired.endpoint)))
+
+  return desired.machines
+    .filter((machine) => !machine.roles.includes('balancer'))
+    .filter((machine) => clustersWithSameIp.some((cluster) => isBalancerIn(cluster, machine)))
 }
 
 /**
- * Load balancers that do not run yet, or not any more, also if their machines are in the cluster.
+ * Finds the load balancers that are not running yet, or no longer, even if their machines are
+ * already in the cluster.
  */
 export const newBalancers = (running: readonly Cluster[], desired: Cluster): MachineSpec[] =>
   balancers(desired).filter(
-    (balancer) =>
-      !running.every((before) => balancers(before).some((other) => sameMachine(balancer, other))),
+    (balancer) => !running.every((cluster) => isBalancerIn(cluster, balancer)),
   )
 
-/** The same cluster while these machines are still load balancers. */
+/** Returns a copy of the cluster in which the `previous` machines are still load balancers. */
 export const withBalancers = (cluster: Cluster, previous: readonly MachineSpec[]): Cluster => ({
   ...cluster,
-  machines: cluster.machines.map((machine) =>
-    previous.some((other) => sameMachine(machine, other)) && !machine.roles.includes('balancer')
-      ? { ...machine, roles: [...machine.roles, 'balancer'] }
-      : machine,
-  ),
+  machines: cluster.machines.map((machine) => {
+    const wasBalancer = previous.some((other) => sameMachine(machine, other))
+    if (!wasBalancer || machine.roles.includes('balancer')) return machine
+
+    return { ...machine, roles: [...machine.roles, 'balancer'] }
+  }),
 })

@@ -17,24 +17,24 @@ export interface OpenHost {
 }
 
 export const openHost = async (
-  host: Cluster,
-  place: Place,
+  hostCluster: Cluster,
+  providerName: Place,
   signal?: AbortSignal,
 ): Promise<OpenHost> => {
-  const { fleet, state } = targetOf(host, place)
+  const { fleet, state } = targetOf(hostCluster, providerName)
   const pki = await findPki(state.pki)
   const connections =
     pki &&
     openConnections({
-      cluster: host,
+      cluster: hostCluster,
       fleet,
       adminTls: await pki.adminTls(),
-      etcdTls: await pki.etcdTls(host),
+      etcdTls: await pki.etcdTls(hostCluster),
     })
 
   return {
     access: {
-      cluster: host,
+      cluster: hostCluster,
       fleet,
       known: connections !== undefined,
       api: async (deadlineMs) => connections?.anyServer.ready(deadlineMs, { signal }),

@@ -3,23 +3,23 @@ import type { MachineFacts } from '../../model/observed.js'
 import { problemError } from '../../model/problem.js'
 
 /**
- * The interface with the host's address from the file, to which the virtual IP must be added. The
- * first interface may be another one, such as a NAT interface or a bridge. Throws
- * address-on-no-interface if the machine needs a virtual IP and there is none. Other machines do
- * not use it, and it may be ''.
+ * Finds the network interface that has the machine's address from the cluster file. The virtual IP
+ * belongs there, and not on the first interface, which may be a NAT interface or a bridge. If there
+ * is none, throws address-on-no-interface for a machine that needs the virtual IP, and returns ''
+ * for any other.
  */
 export const interfaceOf = (
   facts: MachineFacts,
   cluster: Cluster,
   { name, address, roles }: MachineSpec,
 ): string => {
-  const [found] =
-    Object.entries(facts.addresses).find(([, list]) =>
-      list.some((one) => one.split('/')[0] === address),
-    ) ?? []
-  if (found === undefined && hasVirtualIp(cluster) && roles.includes('balancer')) {
+  for (const [interfaceName, cidrs] of Object.entries(facts.addresses)) {
+    if (cidrs.some((cidr) => cidr.split('/')[0] === address)) return interfaceName
+  }
+
+  if (hasVirtualIp(cluster) && roles.includes('balancer')) {
     throw problemError('address-on-no-interface', { address }, { machine: name })
   }
 
-  return found ?? ''
+  return ''
 }

@@ -8,7 +8,7 @@ import { findRecordedHost } from '../state/recorded-hosts.js'
 import { type Place, stateOf } from '../state/state.js'
 import { loadBuiltIn } from './built-in.js'
 
-/** Throws cluster-only-observed if the word is no file, but the name of an observed cluster. */
+/** Throws cluster-only-observed if the argument names an observed cluster instead of a file. */
 export const refuseObservedName = async (file: string): Promise<void> => {
   if (/^[a-z0-9-]+$/.test(file) && !existsSync(file)) {
     await requireNotObserved(stateOf(file, 'hosts'))
@@ -16,18 +16,19 @@ export const refuseObservedName = async (file: string): Promise<void> => {
 }
 
 /**
- * Loads the cluster of a file, or the built-in one. Reports warnings. Throws all errors together,
- * before any change.
+ * Loads a cluster file, or the built-in cluster if there is none. Emits the warnings, and throws
+ * all errors together, before anything is changed.
  */
 export const loadOrDefault = async (
   file: string | undefined,
   emit: Emit,
-  only?: Place,
+  onlyProvider?: Place,
 ): Promise<Cluster> => {
   if (file === undefined) return loadBuiltIn()
 
   await refuseObservedName(file)
-  const { cluster, problems } = await loadClusterFile(file, findRecordedHost(only))
+
+  const { cluster, problems } = await loadClusterFile(file, findRecordedHost(onlyProvider))
   const errors = problems.filter((problem) => problem.severity === 'error')
   if (errors.length > 0 || !cluster) {
     throw new AggregateError(errors.map((error) => new ProblemError(error)))

@@ -2,8 +2,8 @@ import { withLogins } from '../../model/condition.js'
 import type { Target } from './place.js'
 
 /**
- * Logs in to all hosts. This can take seconds, for example through a jump host, and must not count
- * as a late response of a machine. Never throws.
+ * Opens the SSH connections to all hosts in advance. A login can take seconds, for example through
+ * a jump host, and must not be mistaken for a slow machine. Never throws.
  */
 export const logIn = async (
   { cluster, fleet }: Pick<Target, 'cluster' | 'fleet'>,

@@ -11,14 +11,19 @@ import { type Applied, parseChange } from '../state/change-record.js'
 import { readObserved } from '../state/observed.js'
 import type { Target } from './place.js'
 
-/** The cluster that owns a machine. Absent fields: none, or not created by quorate. */
+/**
+ * The cluster to which a machine belongs, according to the machine. Fields are absent if it belongs
+ * to none, or to one that quorate did not create.
+ */
 export interface Owner {
+  /** Digest of the cluster's CA. */
   authority?: string
+  /** The cluster name. */
   name?: string
   applied?: Applied
-  /** A change that was begun after it and not completed. */
+  /** A change that was started after `applied` and not completed. */
   intended?: Applied
-  /** The name under which its kubelet registers. */
+  /** The name under which the machine's kubelet registers. */
   node?: string
   kubeletRuns?: boolean
 }
@@ -26,21 +31,21 @@ export interface Owner {
 const queryOwner = async (machine: Machine): Promise<string> =>
   (await machine.sh(guestScript('observe/owner.sh'), { timeoutMs: 20_000 })).stdout
 
-const ownerIn = (response: string, machine: string): Owner => {
-  const value = (key: string): string | undefined =>
-    new RegExp(`^${key} (.*)$`, 'm').exec(response)?.[1]
+const parseOwnerOutput = (output: string, machine: string): Owner => {
+  const getField = (key: string): string | undefined =>
+    new RegExp(`^${key} (.*)$`, 'm').exec(output)?.[1]
 
-  const change = (key: string, path: string): Applied | undefined => {
-    const text = value(key)
+  const getRecord = (key: string, path: string): Applied | undefined => {
+    const text = getField(key)
     return text === undefined ? undefined : parseChange(text, path, machine)
   }
 
-  const [authority, name, node, kubelet] = ['authority', 'name', 'node', 'kubelet'].map(value)
-  const applied = change('applied', appliedPath)
-  const intended = openChange(applied, change('intended', intendedPath))
+  const [caDigest, name, node, kubelet] = ['authority', 'name', 'node', 'kubelet'].map(getField)
+  const applied = getRecord('applied', appliedPath)
+  const intended = openChange(applied, getRecord('intended', intendedPath))
 
   return {
-    ...(authority ? { authority } : {}),
+    ...(caDigest ? { authority: caDigest } : {}),
     ...(name ? { name } : {}),
     ...(applied ? { applied } : {}),
     ...(intended ? { intended } : {}),
@@ -50,28 +55,29 @@ const ownerIn = (response: string, machine: string): Owner => {
 }
 
 export const ownerOf = async (machine: Machine): Promise<Owner> =>
-  ownerIn(await queryOwner(machine), machine.name)
+  parseOwnerOutput(await queryOwner(machine), machine.name)
 
 /**
  * Undefined if the machine does not respond. Throws if it responds and its record cannot be read.
  */
 export const ownerIfReached = async (machine: Machine): Promise<Owner | undefined> => {
-  const response = await queryOwner(machine).catch(fallBackTo(undefined))
-  return response === undefined ? undefined : ownerIn(response, machine.name)
+  const output = await queryOwner(machine).catch(fallBackTo(undefined))
+  return output === undefined ? undefined : parseOwnerOutput(output, machine.name)
 }
 
 /**
  * Digests of the cluster's CA, which identify its machines. Empty without keys on this computer.
  */
-export const ownCAs = async ({ state }: Pick<Target, 'state'>): Promise<string[]> =>
-  caDigests(
-    (await readObserved(state))?.credentials.api.ca ?? (await readCertificate(state.pki)) ?? '',
-  )
+export const ownCAs = async ({ state }: Pick<Target, 'state'>): Promise<string[]> => {
+  const observed = await readObserved(state)
+  const certificate = observed?.credentials.api.ca ?? (await readCertificate(state.pki))
+  return caDigests(certificate ?? '')
+}
 
 export interface Owners {
-  /** The machines that have responded. */
+  /** The owner of each machine that responded. */
   owners: ReadonlyMap<string, Owner>
-  /** The others, each with its error. */
+  /** The error of each machine that did not respond. */
   unanswered: ReadonlyMap<string, unknown>
 }
 
@@ -83,7 +89,7 @@ export const queryOwners = async (fleet: Fleet, names: readonly string[]): Promi
 
   for (const [i, response] of responses.entries()) {
     const name = names[i] ?? ''
-    if (response.status === 'fulfilled') owners.set(name, ownerIn(response.value, name))
+    if (response.status === 'fulfilled') owners.set(name, parseOwnerOutput(response.value, name))
     else unanswered.set(name, response.reason)
   }
 
@@ -91,41 +97,47 @@ export const queryOwners = async (fleet: Fleet, names: readonly string[]): Promi
 }
 
 /** The hosts that belong to any cluster. */
-export const membersOf = ({ owners }: Pick<Owners, 'owners'>): Set<string> =>
-  new Set([...owners].flatMap(([name, { authority }]) => (authority === undefined ? [] : [name])))
+export const membersOf = ({ owners }: Pick<Owners, 'owners'>): Set<string> => {
+  const ownedHosts = [...owners].filter(([, owner]) => owner.authority !== undefined)
+  return new Set(ownedHosts.map(([name]) => name))
+}
 
-interface Asked extends Pick<Owners, 'owners'> {
+interface OwnershipFacts extends Pick<Owners, 'owners'> {
   cluster: Cluster
   authorities: readonly string[]
   applied: Applied | undefined
   intended: Applied | undefined
 }
 
-const addressOf = ({ machines }: Cluster, name: string): string =>
+const getAddress = ({ machines }: Cluster, name: string): string =>
   machines.find((machine) => machine.name === name)?.address ?? name
 
 /**
  * Every host must belong to this cluster or to none. Hosts that do not respond are checked later
  * (steps/machines.ts).
  */
-export const foreignMachines = ({ cluster, owners, authorities }: Asked): Problem[] => {
-  const members = [...owners].flatMap(([name, owner]) =>
-    owner.authority === undefined ? [] : [{ name, owner }],
-  )
-  const foreign = members.filter(({ owner }) => !authorities.includes(owner.authority ?? ''))
+export const foreignMachines = ({
+  cluster,
+  owners,
+  authorities: clusterCADigests,
+}: OwnershipFacts): Problem[] => {
+  const members = [...owners]
+    .map(([name, owner]) => ({ name, owner }))
+    .filter(({ owner }) => owner.authority !== undefined)
+  const foreign = members.filter(({ owner }) => !clusterCADigests.includes(owner.authority ?? ''))
   const [first] = foreign
   if (!first) return []
 
-  // All hosts that responded belong together: they are the cluster in this file, created from
-  // another computer, or with CAs that another operator replaced.
-  const isWhole = members.every(
+  // If all hosts agree on the name and the CA, they are the cluster in this file. It was created
+  // from another computer, or another operator has replaced its CAs.
+  const isOneCluster = members.every(
     ({ owner }) => owner.name === cluster.name && owner.authority === first.owner.authority,
   )
-  if (isWhole) {
+  if (isOneCluster) {
     return [
       problem('cluster-not-known-here', {
         cluster: cluster.name,
-        address: addressOf(cluster, first.name),
+        address: getAddress(cluster, first.name),
       }),
     ]
   }
@@ -139,18 +151,22 @@ export const foreignMachines = ({ cluster, owners, authorities }: Asked): Proble
   )
 }
 
-/** No other operator may have applied a newer file. */
-export const newerChange = ({ cluster, owners, applied, intended }: Asked): Problem[] => {
-  const known = intended ?? applied
-  // Without a CA, the host has no other part of the cluster yet.
-  const records = [...owners].flatMap(([name, owner]) => {
-    const record = owner.authority ? (owner.intended ?? owner.applied) : undefined
+/** Refuses if the hosts record a newer change than this computer does, made by another operator. */
+export const newerChange = ({ cluster, owners, applied, intended }: OwnershipFacts): Problem[] => {
+  const hostRecords = [...owners].flatMap(([name, owner]) => {
+    // A host without a CA has no other part of the cluster yet.
+    if (!owner.authority) return []
+
+    const record = owner.intended ?? owner.applied
     return record ? [{ name, ...record }] : []
   })
-  const [newest] = records.sort((a, b) => b.generation - a.generation)
 
-  // If a change was killed before its record reached the hosts, this computer has a higher number.
-  if (!newest || newest.at === known?.at || newest.generation < (known?.generation ?? 0)) return []
+  const [newest] = hostRecords.sort((a, b) => b.generation - a.generation)
+  const localRecord = intended ?? applied
+  if (!newest || newest.at === localRecord?.at) return []
+
+  // The local generation is higher if a change was killed before its record reached the hosts.
+  if (newest.generation < (localRecord?.generation ?? 0)) return []
 
   const at = newest.at.slice(0, 16).replace('T', ' ')
   return [
@@ -158,14 +174,14 @@ export const newerChange = ({ cluster, owners, applied, intended }: Asked): Prob
       cluster: cluster.name,
       by: newest.by,
       at,
-      address: addressOf(cluster, newest.name),
+      address: getAddress(cluster, newest.name),
     }),
   ]
 }
 
 /**
- * For commands that change no cluster: throws the problems of `foreignMachines` and `newerChange`.
- * Returns the hosts of this cluster.
+ * Runs the two ownership guards above for a command that does not change the cluster, and throws
+ * their problems. Returns the hosts that belong to the cluster.
  */
 export const requireOwnership = async ({
   cluster,
@@ -173,15 +189,16 @@ export const requireOwnership = async ({
   state,
 }: Omit<Target, 'provider'>): Promise<ReadonlySet<string>> => {
   const names = cluster.machines.map(({ name }) => name)
-  const [authorities, applied, intended, { owners }] = await Promise.all([
+  const [clusterCADigests, applied, intended, { owners }] = await Promise.all([
     ownCAs({ state }),
     readApplied(state),
     readIntended(state),
     queryOwners(fleet, names),
   ])
 
-  const asked = { cluster, authorities, applied, intended, owners }
-  const foreign = foreignMachines(asked)
-  requireNone(foreign.length > 0 ? foreign : newerChange(asked))
-  return membersOf(asked)
+  const facts = { cluster, authorities: clusterCADigests, applied, intended, owners }
+  requireNone(foreignMachines(facts))
+  requireNone(newerChange(facts))
+
+  return membersOf(facts)
 }

@@ -14,7 +14,10 @@ import { parseChange } from '../state/change-record.js'
 import { withRecordedLogin } from '../state/recorded-login.js'
 import { type Place, placeOfName, type StateDir, stateOf, stateRoot } from '../state/state.js'
 
-/** A cluster, the provider of its machines, the access to them, and its local state. */
+/**
+ * What a command works on: a cluster, the provider of its machines, SSH access to them, and its
+ * local state.
+ */
 export interface Target {
   cluster: Cluster
   provider: Provider
@@ -23,19 +26,20 @@ export interface Target {
 }
 
 /**
- * The place where the cluster was created counts, independent of the current file. Before that, SSH
- * settings in the file mean existing hosts. Throws cluster-in-two-places.
+ * An existing cluster keeps the provider that it was created with, whatever the file says now. A
+ * new cluster uses existing hosts if its file has SSH settings. Throws cluster-in-two-places.
  */
-export const placeOf = (cluster: Cluster): Place =>
-  placeOfName(cluster.name) ??
-  (cluster.machines.every((machine) => machine.ssh === undefined) ? 'lab' : 'hosts')
+export const placeOf = (cluster: Cluster): Place => {
+  const hasSshSettings = cluster.machines.some((machine) => machine.ssh !== undefined)
+  return placeOfName(cluster.name) ?? (hasSshSettings ? 'hosts' : 'lab')
+}
 
 /**
  * Kubernetes version of the last change of this cluster. Undefined if there was none from this
  * computer.
  */
-const runningVersion = ({ cluster, intended }: StateDir): string | undefined => {
-  const path = [cluster, intended].find((one) => existsSync(one))
+const readRunningVersion = ({ cluster, intended }: StateDir): string | undefined => {
+  const path = [cluster, intended].find((candidate) => existsSync(candidate))
   return path && parseChange(readFileSync(path, 'utf8'), path).cluster.kubernetesVersion
 }
 
@@ -47,19 +51,21 @@ const withRunningVersion = (
   { versionByDefault, ...cluster }: Cluster,
   state: StateDir,
 ): Cluster => {
-  const found = versionByDefault ? runningVersion(state) : undefined
-  if (found === undefined) return cluster
-  if (!isSupported(found)) throw problemError('unknown-kubernetes-version', unknownVersion(found))
-  return { ...cluster, kubernetesVersion: found }
+  const version = versionByDefault ? readRunningVersion(state) : undefined
+  if (version === undefined) return cluster
+  if (!isSupported(version))
+    throw problemError('unknown-kubernetes-version', unknownVersion(version))
+
+  return { ...cluster, kubernetesVersion: version }
 }
 
-/** Opens no connections yet. */
-export const targetOf = (given: Cluster, place: Place): Target => {
-  subject.place = place
-  const state = stateOf(given.name, place)
-  const cluster = withRecordedLogin(withRunningVersion(given, state), state)
+/** Combines a cluster spec with its provider and local state. Opens no connections yet. */
+export const targetOf = (spec: Cluster, providerName: Place): Target => {
+  subject.place = providerName
+  const state = stateOf(spec.name, providerName)
+  const cluster = withRecordedLogin(withRunningVersion(spec, state), state)
 
-  if (place === 'lab') {
+  if (providerName === 'lab') {
     const lab = openLab(cluster, stateRoot())
     return { cluster, provider: createLabProvider(cluster, lab), fleet: lab.fleet, state }
   }
@@ -71,39 +77,41 @@ export const targetOf = (given: Cluster, place: Place): Target => {
 const loginFields = ['user', 'port', 'identityFile', 'knownHostsFile', 'jump'] as const
 
 /**
- * A cluster as it runs. Its machines are reached as the current file says. Most settings are common
- * to all machines. So if one changes for all others that had the same value, it also changes for a
- * machine that is not in the file any more. The host cluster of a hosted control plane may have
- * changed since the last change of this one.
+ * Returns the running cluster with the SSH settings of the current cluster file. A hosted control
+ * plane also gets the current spec of its host cluster, which may have changed since.
  */
 export const reachedAs = (
   { machines, hosted }: Pick<Cluster, 'machines' | 'hosted'>,
   running: Cluster,
 ): Cluster => {
-  const now = (machine: MachineSpec): MachineSpec | undefined =>
+  const findInFile = (machine: MachineSpec): MachineSpec | undefined =>
     machines.find((other) => sameMachine(machine, other))
 
-  const likeOthers = (left: MachineSpec): SshAccess => {
+  // Most settings are common to all machines. So a machine that is no longer in the file follows
+  // its peers, if all those that shared its value now agree on another.
+  const inferSshAccess = (removed: MachineSpec): SshAccess => {
     const settings = loginFields.map((field) => {
-      const others = running.machines
-        .filter((machine) => machine.ssh?.[field] === left.ssh?.[field])
-        .flatMap((machine) => now(machine) ?? [])
-      const values = new Set(others.map((other) => other.ssh?.[field]))
+      const oldValue = removed.ssh?.[field]
+      const peers = running.machines
+        .filter((machine) => machine.ssh?.[field] === oldValue)
+        .flatMap((machine) => findInFile(machine) ?? [])
+      const newValues = [...new Set(peers.map((peer) => peer.ssh?.[field]))]
 
-      return [field, values.size === 1 ? [...values][0] : left.ssh?.[field]]
+      return [field, newValues.length === 1 ? newValues[0] : oldValue]
     })
 
-    return Object.fromEntries(
-      [['address', left.ssh?.address], ...settings].filter(([, value]) => value !== undefined),
-    )
+    const entries = [['address', removed.ssh?.address], ...settings]
+    return Object.fromEntries(entries.filter(([, value]) => value !== undefined))
+  }
+
+  const withCurrentSsh = (machine: MachineSpec): MachineSpec => {
+    const ssh = findInFile(machine)?.ssh ?? (machine.ssh && inferSshAccess(machine))
+    return ssh ? { ...machine, ssh } : machine
   }
 
   return {
     ...running,
     ...(hosted && running.hosted ? { hosted: { ...running.hosted, host: hosted.host } } : {}),
-    machines: running.machines.map((machine) => {
-      const ssh = now(machine)?.ssh ?? (machine.ssh && likeOthers(machine))
-      return ssh ? { ...machine, ssh } : machine
-    }),
+    machines: running.machines.map(withCurrentSsh),
   }
 }

@@ -10,47 +10,54 @@ import { stateOf, stateRoot } from '../state/state.js'
 import type { Target } from './place.js'
 
 /**
- * Without its network namespace, no machine of a lab runs, for example after a restart of the
- * computer.
+ * No machine of a lab can run without its network namespace, which is lost in a reboot of this
+ * computer, for example.
  */
-const labRuns = async (cluster: string): Promise<boolean> =>
-  existsSync(
-    `/run/netns/${labPaths(stateRoot(), cluster, await hostLabOf(cluster, stateRoot())).namespace}`,
-  )
+const isLabRunning = async (cluster: string): Promise<boolean> => {
+  const hostLab = await hostLabOf(cluster, stateRoot())
+  const { namespace } = labPaths(stateRoot(), cluster, hostLab)
+  return existsSync(`/run/netns/${namespace}`)
+}
 
-/**
- * Other clusters that the command could use: created from this computer, in a running lab or on
- * hosts.
- */
-const others = async (): Promise<string[]> => {
-  const labs = (await listLabs(stateRoot())).filter((name) =>
-    existsSync(stateOf(name, 'lab').cluster),
-  )
-  const running = await Promise.all(labs.map(labRuns))
-  const onHosts = (await readdir(join(stateRoot(), 'clusters')).catch(fallBackTo([]))).filter(
-    (name) => existsSync(stateOf(name, 'hosts').cluster) || isObserved(stateOf(name, 'hosts')),
-  )
+const listRunningLabs = async (): Promise<string[]> => {
+  const labs = await listLabs(stateRoot())
+  const builtLabs = labs.filter((name) => existsSync(stateOf(name, 'lab').cluster))
+  const isRunning = await Promise.all(builtLabs.map(isLabRunning))
 
-  return [...new Set([...labs.filter((_, i) => running[i]), ...onHosts.sort()])]
+  return builtLabs.filter((_, i) => isRunning[i])
+}
+
+const listClustersOnHosts = async (): Promise<string[]> => {
+  const isUsable = (name: string): boolean => {
+    const state = stateOf(name, 'hosts')
+    return existsSync(state.cluster) || isObserved(state)
+  }
+
+  const names = await readdir(join(stateRoot(), 'clusters')).catch(fallBackTo([]))
+  return names.filter(isUsable).sort()
 }
 
 /**
- * Throws lab-not-running if a cluster's lab does not run, or other-lab-running with the clusters
- * that do. `command` is the command line after `quorate`, with --file NAME at the right position.
+ * Throws if the target is a lab that is not running: other-lab-running if there are other clusters
+ * that the user may have meant, otherwise lab-not-running. `command` is the command line to
+ * suggest, without `quorate` and with the placeholder --file NAME.
  */
 export const requireRunning = async (
   { cluster, provider }: Target,
   command: string,
 ): Promise<void> => {
-  if (!provider.isLocal || (await labRuns(cluster.name))) return
+  if (!provider.isLocal || (await isLabRunning(cluster.name))) return
 
-  const [first, ...more] = await others()
-  if (first === undefined) throw problemError('lab-not-running', { cluster: cluster.name })
+  const labs = await listRunningLabs()
+  const clustersOnHosts = await listClustersOnHosts()
+  const alternatives = [...new Set([...labs, ...clustersOnHosts])]
 
-  const running = [first, ...more].join(', ')
+  const [suggestion] = alternatives
+  if (suggestion === undefined) throw problemError('lab-not-running', { cluster: cluster.name })
+
   throw problemError('other-lab-running', {
     cluster: cluster.name,
-    running,
-    command: command.replace('NAME', first),
+    running: alternatives.join(', '),
+    command: command.replace('NAME', suggestion),
   })
 }

@@ -13,107 +13,123 @@ import { openSession, type Session, type SessionOptions } from './session.js'
 
 /** `lab/prod` selects the lab, even if a cluster with the same name exists on hosts. */
 const parseName = (
-  word: string,
-  only: Place | undefined,
-): { name: string; place: Place } | undefined => {
-  const [, lab, name = ''] = /^(lab\/)?([a-z0-9-]+)$/.exec(word) ?? []
-  const place = only ?? (lab ? 'lab' : placeOfName(name))
-  return place && { name, place }
-}
-
-/** Whether a word is a path. A directory can have the name of a cluster. */
-export const isPath = (word: string): boolean =>
-  statSync(word, { throwIfNoEntry: false })?.isDirectory() === false
-
-type Known = (state: StateDir) => Promise<Applied | undefined>
-
-const lastApplied: Known = async (state) =>
-  (await readApplied(state)) ?? (await readIntended(state))
-
-const lastBegun: Known = async (state) => (await readIntended(state)) ?? (await readApplied(state))
-
-const find = async (
-  fileOrName: string | undefined,
-  emit: Emit,
-  only: Place | undefined,
-  choose: Known,
-): Promise<Target> => {
-  const named =
-    fileOrName === undefined || isPath(fileOrName) ? undefined : parseName(fileOrName, only)
-  const known =
-    named &&
-    ((await choose(stateOf(named.name, named.place))) ??
-      (await readObserved(stateOf(named.name, named.place))))
-  if (known) return targetOf(known.cluster, named.place)
-  if (fileOrName !== undefined && /^[a-z0-9-]+$/.test(fileOrName) && !existsSync(fileOrName)) {
-    throw problemError('unknown-cluster', { name: fileOrName })
-  }
-
-  const cluster = await loadOrDefault(fileOrName, emit, only)
-  return targetOf(cluster, only ?? placeOf(cluster))
+  argument: string,
+  onlyProvider: Place | undefined,
+): { name: string; providerName: Place } | undefined => {
+  const [, labPrefix, name = ''] = /^(lab\/)?([a-z0-9-]+)$/.exec(argument) ?? []
+  const providerName = onlyProvider ?? (labPrefix ? 'lab' : placeOfName(name))
+  return providerName && { name, providerName }
 }
 
 /**
- * Finds the cluster of a file or a name, for commands that build it. Without either, the built-in
- * cluster. A name means the last change that was begun. If it was not completed, the command
- * continues it instead of reverting it. Throws cluster-in-two-places, unless the command works
- * `only` in one of them, and cluster-only-observed.
+ * Whether an argument is the path of a file. A directory does not count, because it may be named
+ * after a cluster.
+ */
+export const isPath = (argument: string): boolean =>
+  statSync(argument, { throwIfNoEntry: false })?.isDirectory() === false
+
+type RecordReader = (state: StateDir) => Promise<Applied | undefined>
+
+const readLastApplied: RecordReader = async (state) =>
+  (await readApplied(state)) ?? (await readIntended(state))
+
+const readLastStarted: RecordReader = async (state) =>
+  (await readIntended(state)) ?? (await readApplied(state))
+
+const findByName = async (
+  argument: string,
+  onlyProvider: Place | undefined,
+  readRecord: RecordReader,
+): Promise<Target | undefined> => {
+  const reference = parseName(argument, onlyProvider)
+  if (!reference) return undefined
+
+  const state = stateOf(reference.name, reference.providerName)
+  const record = (await readRecord(state)) ?? (await readObserved(state))
+  return record && targetOf(record.cluster, reference.providerName)
+}
+
+const resolveTarget = async (
+  fileOrName: string | undefined,
+  emit: Emit,
+  onlyProvider: Place | undefined,
+  readRecord: RecordReader,
+): Promise<Target> => {
+  if (fileOrName !== undefined && !isPath(fileOrName)) {
+    const target = await findByName(fileOrName, onlyProvider, readRecord)
+    if (target) return target
+
+    const isClusterName = /^[a-z0-9-]+$/.test(fileOrName) && !existsSync(fileOrName)
+    if (isClusterName) throw problemError('unknown-cluster', { name: fileOrName })
+  }
+
+  const cluster = await loadOrDefault(fileOrName, emit, onlyProvider)
+  return targetOf(cluster, onlyProvider ?? placeOf(cluster))
+}
+
+/**
+ * Resolves a cluster file or a cluster name, for commands that build the cluster. The default is
+ * the built-in cluster. A name selects the spec of the last change that was started, so that an
+ * interrupted change is resumed and not rolled back.
+ *
+ * Throws cluster-only-observed, and cluster-in-two-places unless `onlyProvider` is set.
  */
 export const findTarget = async (
   fileOrName: string | undefined,
   emit: Emit,
-  only?: Place,
+  onlyProvider?: Place,
 ): Promise<Target> => {
-  const target = await find(fileOrName, emit, only, lastBegun)
+  const target = await resolveTarget(fileOrName, emit, onlyProvider, readLastStarted)
   await requireNotObserved(target.state)
   return target
 }
 
-/** The same for backups, which are also made of an observed cluster. */
+/** Like `findTarget`, but accepts an observed cluster, which can be backed up too. */
 export const findBackedUp = (fileOrName: string | undefined, emit: Emit): Promise<Target> =>
-  find(fileOrName, emit, undefined, lastBegun)
+  resolveTarget(fileOrName, emit, undefined, readLastStarted)
 
 /**
- * The same for commands that observe or operate a cluster as it runs. A name means the last
- * completed change.
+ * Like `findTarget`, for commands that work on the cluster as it runs. A name selects the spec of
+ * the last completed change.
  */
 export const findRunning = (fileOrName: string | undefined, emit: Emit): Promise<Target> =>
-  find(fileOrName, emit, undefined, lastApplied)
+  resolveTarget(fileOrName, emit, undefined, readLastApplied)
 
-const hasMachinesOf = (one: Cluster, other: Cluster): boolean =>
-  one.machines.length === other.machines.length &&
-  one.machines.every((machine) =>
-    other.machines.some(
-      (known) => sameMachine(machine, known) && machine.roles.join() === known.roles.join(),
+const haveSameMachines = (first: Cluster, second: Cluster): boolean =>
+  first.machines.length === second.machines.length &&
+  first.machines.every((machine) =>
+    second.machines.some(
+      (other) => sameMachine(machine, other) && machine.roles.join() === other.roles.join(),
     ),
   )
 
 /**
- * For commands that change a running cluster and leave its file alone. If the file has other
- * machines than were applied, the applied ones count. Only if one of the `named` machines differs,
- * the file stays as it is, so that a guard refuses the command.
+ * Resolves the target of a command that changes a running cluster without applying its file. If the
+ * file lists other machines than were applied, the applied spec is used. But if one of the
+ * `namedMachines` differs, the file is used as it is, so that a guard refuses the command.
  */
 export const findOperated = async (
   fileOrName: string | undefined,
   emit: Emit,
-  named: readonly string[] = [],
+  namedMachines: readonly string[] = [],
 ): Promise<Target> => {
   const target = await findRunning(fileOrName, emit)
   const { cluster, state } = target
-  const files = await possibleFiles(state)
-  const [running] = files
-  if (!running || files.some((file) => hasMachinesOf(cluster, file))) return target
 
-  const differs = cluster.machines.some(
+  const recordedSpecs = await possibleFiles(state)
+  const [running] = recordedSpecs
+  if (!running || recordedSpecs.some((spec) => haveSameMachines(cluster, spec))) return target
+
+  const namedMachineDiffers = cluster.machines.some(
     (machine) =>
-      named.includes(machine.name) &&
-      !running.machines.some((known) => sameMachine(machine, known)),
+      namedMachines.includes(machine.name) &&
+      !running.machines.some((other) => sameMachine(machine, other)),
   )
 
-  return differs ? target : targetOf(reachedAs(cluster, running), state.place)
+  return namedMachineDiffers ? target : targetOf(reachedAs(cluster, running), state.place)
 }
 
-type ReaderOptions = CommandOptions &
+type ReadOnlySessionOptions = CommandOptions &
   Permissions &
   Partial<
     Pick<
@@ -128,19 +144,20 @@ type ReaderOptions = CommandOptions &
     >
   >
 
-/** Opens a read-only session, and always closes it. */
+/** Runs `work` in a read-only session of the running cluster, and always closes the session. */
 export const withReader = async <T>(
   fileOrName: string | undefined,
-  options: ReaderOptions,
+  options: ReadOnlySessionOptions,
   work: (session: Session, target: Target) => Promise<T>,
 ): Promise<T> => {
-  return withSession(await findRunning(fileOrName, options.emit), options, work)
+  const target = await findRunning(fileOrName, options.emit)
+  return withSession(target, options, work)
 }
 
-/** The same for a known target. */
+/** Like `withReadOnlySession`, for a target that is already resolved. */
 export const withSession = async <T>(
   target: Target,
-  options: ReaderOptions,
+  options: ReadOnlySessionOptions,
   work: (session: Session, target: Target) => Promise<T>,
 ): Promise<T> => {
   const session = await openReader(target, options)
@@ -152,7 +169,10 @@ export const withSession = async <T>(
 }
 
 /** Opens a read-only session, which the caller closes. Warns of CAs that have expired. */
-export const openReader = async (target: Target, options: ReaderOptions): Promise<Session> => {
+export const openReader = async (
+  target: Target,
+  options: ReadOnlySessionOptions,
+): Promise<Session> => {
   const session = await openSession(target, { bundleDigest: '', ...options, readOnly: true })
   for (const expired of session.pki?.expired() ?? []) {
     options.emit({

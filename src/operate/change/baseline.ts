@@ -20,15 +20,15 @@ import { type Identified, unreachableOf } from './identify.js'
 
 /** The state of a cluster before a change. The change must not leave it worse. */
 export interface Baseline extends Identified {
-  /** Workers of the running cluster that do not respond. The change leaves them out. */
+  /** Workers of the running cluster that do not respond. The change skips them. */
   absent: readonly string[]
   /**
-   * The necessary checks of the running cluster, without absent workers. Empty if it does not run.
+   * Results of the required checks, ignoring absent workers. Empty if the cluster is not running.
    */
   checks: readonly CheckResult[]
   /**
-   * For a command that stops machines: the nodes that an interrupted one keeps free of pods. Their
-   * failures are quorate's own.
+   * Nodes that an interrupted command still keeps free of pods, so that their failures are caused
+   * by quorate itself. Set only for commands that stop machines.
    */
   emptied?: readonly string[]
 }
@@ -37,10 +37,10 @@ export const isOnlyWorker = ({ roles }: MachineSpec): boolean =>
   roles.every((role) => role === 'worker')
 
 /**
- * A host that refuses the login may still serve. A lab machine that is off is started by the
- * commands that apply the file.
+ * A host that refuses the login is not absent, because it may still serve. Neither is a powered-off
+ * lab machine if the command applies the file, because that starts it.
  */
-const absentWorkers = ({
+const findAbsentWorkers = ({
   cluster,
   files: [running],
   unanswered,
@@ -48,81 +48,88 @@ const absentWorkers = ({
   intent,
 }: Identified): string[] => {
   const startsMachines = intent.kind === 'apply' || intent.kind === 'restore'
-  const isGone = (name: string): boolean =>
+  const isDown = (name: string): boolean =>
     isSilence(unanswered.get(name)) || (off.includes(name) && !startsMachines)
 
   const isMember = (machine: MachineSpec): boolean =>
-    running?.machines.some((known) => sameMachine(known, machine)) === true
+    running?.machines.some((other) => sameMachine(other, machine)) === true
 
-  return cluster.machines.flatMap((machine) =>
-    isOnlyWorker(machine) &&
-    isMember(machine) &&
-    isGone(machine.name) &&
-    !intent.machines?.includes(machine.name)
-      ? [machine.name]
-      : [],
-  )
+  return cluster.machines
+    .filter((machine) => isOnlyWorker(machine) && isMember(machine))
+    .map(({ name }) => name)
+    .filter((name) => isDown(name) && !intent.machines?.includes(name))
 }
 
 /** A drill has its own baseline. After a restore or a removal, nothing is left to compare with. */
-const isCompared = ({ intent: { kind } }: Identified): boolean =>
+const needsBaselineChecks = ({ intent: { kind } }: Identified): boolean =>
   kind === 'apply' || kind === 'maintenance' || kind === 'operation'
 
 const mayServe = (running: Cluster, unreachable: readonly string[]): boolean =>
   running.hosted !== undefined ||
   controlPlanes(running).some(({ name }) => !unreachable.includes(name))
 
-/** The necessary checks of a session's cluster. Empty if this computer has no keys for it. */
+/**
+ * Runs the required checks as if the `absent` machines were not in the cluster. Returns no results
+ * if this computer has no keys for it.
+ */
 export const checksWithout = async (
   session: Session,
   absent: readonly string[],
   only?: readonly string[],
-): Promise<CheckResult[]> =>
-  session.connections
-    ? confirmCluster({
-        ...(await observing(session)),
-        cluster: withoutMachines(session.cluster, absent),
-        withAdvice: false,
-        ...(only ? { only } : {}),
-      })
-    : []
+): Promise<CheckResult[]> => {
+  if (!session.connections) return []
 
-/** The checks that hold without anything that quorate installs. */
-const ofAnyCluster = ['machines', 'etcd', 'control-plane', 'endpoint/answers', 'nodes/ready']
+  return confirmCluster({
+    ...(await observing(session)),
+    cluster: withoutMachines(session.cluster, absent),
+    withAdvice: false,
+    ...(only ? { only } : {}),
+  })
+}
 
-const emptiedNodes = async ({ ctx }: Session): Promise<string[]> => {
-  // Without an API server, the checks have failed for that reason.
+/** The checks that can pass without anything that quorate installs. */
+const installerIndependentChecks = [
+  'machines',
+  'etcd',
+  'control-plane',
+  'endpoint/answers',
+  'nodes/ready',
+]
+
+const listDrainedNodes = async ({ ctx }: Session): Promise<string[]> => {
+  // If no API server responds, that already explains the failed checks.
   if (!(await ctx.api(1500))) return []
+
   const { items } = await queryApiServer(ctx, (client) => client.list<Node>('/api/v1/nodes'))
   return items.filter(keepsDaemonPodsAway).map(({ metadata }) => metadata.name)
 }
 
-/** `session` opens the running cluster. */
+/**
+ * Records the health of the cluster before a change. `getSession` opens the running cluster, and is
+ * called only if there is something to check.
+ */
 export const observeBaseline = async (
   identified: Identified,
-  session: () => Promise<Session>,
+  getSession: () => Promise<Session>,
 ): Promise<Baseline> => {
   const [running] = identified.files
-  const absent = absentWorkers(identified)
-  const isObserved =
-    running !== undefined && isCompared(identified) && mayServe(running, unreachableOf(identified))
-  if (!isObserved) return { ...identified, absent, checks: [] }
+  const absent = findAbsentWorkers(identified)
+  const shouldCheck =
+    running !== undefined &&
+    needsBaselineChecks(identified) &&
+    mayServe(running, unreachableOf(identified))
+  if (!shouldCheck) return { ...identified, absent, checks: [] }
 
-  const opened = await session()
-  const only = isUnfinished(identified.takeover) ? ofAnyCluster : undefined
-  const checks = await checksWithout(
-    { ...opened, fleet: failingFast(opened.fleet, identified) },
-    absent,
-    only,
-  )
+  const session = await getSession()
+  const checkIds = isUnfinished(identified.takeover) ? installerIndependentChecks : undefined
+  const fleet = failingFast(session.fleet, identified)
+  const checks = await checksWithout({ ...session, fleet }, absent, checkIds)
+  const baseline = { ...identified, absent, checks }
 
-  const mayContinue = identified.intent.stops !== undefined && failuresOf({ checks }).length > 0
-  return {
-    ...identified,
-    absent,
-    checks,
-    ...(mayContinue ? { emptied: await emptiedNodes(opened) } : {}),
-  }
+  const mayBeResuming = identified.intent.stops !== undefined && failuresOf(baseline).length > 0
+  if (!mayBeResuming) return baseline
+
+  return { ...baseline, emptied: await listDrainedNodes(session) }
 }
 
 export const failuresOf = ({ checks }: Pick<Baseline, 'checks'>): CheckResult[] =>
@@ -136,12 +143,13 @@ export const hasPassed = (baseline: Baseline, cluster: Cluster): boolean =>
   !isUnfinished(baseline.takeover) &&
   isDeepStrictEqual(baseline.files, [cluster])
 
-/** Machines that do not respond, or that one of these checks blames. Default: any check. */
-export const impairedOf = (baseline: Baseline, checks?: readonly string[]): string[] => [
-  ...new Set([
-    ...unreachableOf(baseline),
-    ...failuresOf(baseline).flatMap(({ id, machines = [] }) =>
-      !checks || checks.includes(id) ? machines : [],
-    ),
-  ]),
-]
+/**
+ * Lists the machines that are unreachable, or fail one of the given checks (default: any check).
+ */
+export const impairedOf = (baseline: Baseline, checkIds?: readonly string[]): string[] => {
+  const failingMachines = failuresOf(baseline)
+    .filter(({ id }) => !checkIds || checkIds.includes(id))
+    .flatMap(({ machines = [] }) => machines)
+
+  return [...new Set([...unreachableOf(baseline), ...failingMachines])]
+}

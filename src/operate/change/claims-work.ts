@@ -15,10 +15,10 @@ import { currentAccess, type Session } from '../access/session.js'
 import { finalChecks } from './dns-placement.js'
 
 const deadlineMs = 240_000
-/**
- * On loaded machines, a wait goes on while the cluster makes progress, but not longer than this.
- */
+
+/** On loaded machines, a wait is extended while the cluster makes progress, up to this limit. */
 const longestMs = 600_000
+
 /**
  * Checks use the same CPUs as the starting pods. Measured: with five checks per second, pods start
  * later than with two.
@@ -43,17 +43,20 @@ export const observing = async (session: Session): Promise<ObserveOptions> => {
 }
 
 /**
- * What must hold before and after a change that keeps the version of Kubernetes: the file may
- * already contain the next one, or an upgrade may have stopped.
+ * The checks that must pass before and after a change that keeps the Kubernetes version. Version
+ * checks are excluded, because the file may already name the next version, or an upgrade may have
+ * been interrupted.
  */
 export const checksWithoutVersions = (cluster: Cluster): string[] =>
-  listRequiredChecks(cluster).flatMap(({ id }) => (id.endsWith('/versions') ? [] : [id]))
+  listRequiredChecks(cluster)
+    .map(({ id }) => id)
+    .filter((id) => !id.endsWith('/versions'))
 
 /**
- * Observes a cluster without its excused workers, and accepts the failures that existed before the
- * change.
+ * Options for checks that ignore the workers that are down, and tolerate the failures that existed
+ * before the change.
  */
-const judging = async (
+const getCheckOptions = async (
   session: Session,
   cluster: Cluster,
 ): Promise<ObserveOptions & { accepts: (result: CheckResult) => boolean }> => {
@@ -73,90 +76,94 @@ export interface ChecksWorkOptions {
   changed: () => boolean
   /** Receives the last results. */
   hold: (results: CheckResult[]) => void
-  /** Ids of the checks. Default: all that must hold. */
+  /** Ids of the checks to run. Default: all required checks. */
   only?: readonly string[]
   /** Results from a moment ago, which `observe` reports instead of checking again. */
   before?: readonly CheckResult[]
 }
 
+const maxReportedCauses = 5
+
+const buildChecksError = (failures: CheckResult[], total: number, ms: number): AggregateError => {
+  const causes = causesOf(failures)
+    .flatMap(({ result }) => result.problem ?? [])
+    .map((problem) => new ProblemError(problem))
+  const summary = problemError('checks-failed', {
+    failed: failures.length,
+    total,
+    seconds: Math.round(ms / 1000),
+  })
+
+  return new AggregateError([...causes.slice(0, maxReportedCauses), summary])
+}
+
 /**
- * The last step of building: a cluster is up when its checks pass, not when all commands have
- * returned.
+ * The last step of a build waits for the checks: a cluster is up when they pass, not when all
+ * commands have returned.
  */
 export const checksWork = (
   session: Session,
-  { changed, hold, only, before = [] }: ChecksWorkOptions,
+  { changed, hold: onResults, only, before = [] }: ChecksWorkOptions,
 ): StepWork => ({
   observe: async () => {
     if (changed()) return { state: 'todo', reason: 'something changed' }
     if (!session.connections) return { state: 'todo', reason: 'nothing is built yet' }
 
-    const results =
-      before.length > 0
-        ? [...before]
-        : await confirmCluster({
-            ...(await judging(session, session.cluster)),
-            withAdvice: false,
-            ...(only ? { only } : {}),
-          })
+    let results = [...before]
+    if (results.length === 0) {
+      results = await confirmCluster({
+        ...(await getCheckOptions(session, session.cluster)),
+        withAdvice: false,
+        ...(only ? { only } : {}),
+      })
+    }
+    onResults(results)
 
-    hold(results)
-    const open = results.filter((result) => result.verdict !== 'True')
-    const first = open[0]
+    const failures = results.filter((result) => result.verdict !== 'True')
+    const [first] = failures
+    if (!first) return { state: 'done' }
 
-    return first
-      ? {
-          state: 'todo',
-          reason: `${open.length} of ${results.length} checks fail: ${first.claim} (${first.evidence})`,
-        }
-      : { state: 'done' }
+    return {
+      state: 'todo',
+      reason: `${failures.length} of ${results.length} checks fail: ${first.claim} (${first.evidence})`,
+    }
   },
+
   run: async () => {
     const { emit } = session.ctx
-    const { accepts, ...looking } = await judging(session, session.cluster)
+    const { accepts, ...observeOptions } = await getCheckOptions(session, session.cluster)
     const onChange = (result: CheckResult): void => emit({ type: 'check.changed', result })
     const { ok, results, ms } = await waitForChecks(
-      { ...looking, ...(only ? { only } : {}) },
+      { ...observeOptions, ...(only ? { only } : {}) },
       { deadlineMs, longestMs, everyMs, onChange, accepts },
     )
 
-    hold(results)
+    onResults(results)
     if (ok) return
 
-    const failed = results.filter((result) => !accepts(result))
-    const problems = causesOf(failed).flatMap(({ result: { problem } }) =>
-      problem ? [new ProblemError(problem)] : [],
-    )
-
-    throw new AggregateError([
-      ...problems.slice(0, 5),
-      problemError('checks-failed', {
-        failed: failed.length,
-        total: results.length,
-        seconds: Math.round(ms / 1000),
-      }),
-    ])
+    const failures = results.filter((result) => !accepts(result))
+    throw buildChecksError(failures, results.length, ms)
   },
 })
 
-/** The last stage of maintenance: a reboot, or the update of one component. */
+/** The work of the last stage of maintenance, such as a reboot or the update of one component. */
 export const checksAfterMaintenance = (
   session: Session,
-  hold: ChecksWorkOptions['hold'] = () => {},
+  onResults: ChecksWorkOptions['hold'] = () => {},
 ): Record<string, StepWork> =>
   finalChecks(
     session,
     checksWork(session, {
       changed: () => true,
-      hold,
+      hold: onResults,
       only: checksWithoutVersions(session.cluster),
     }),
   )
 
 /** How long a gate waits without progress: the time that an API server needs to start. */
-const gateMs = 120_000
+const gateTimeoutMs = 120_000
 
-/** Waits until these checks pass. Steps that depend on the gate do not start before. */
+/** A gate waits until the given checks pass, and holds back the steps that depend on it. */
 export const gateWork = (
   session: Session,
   checks: readonly string[],
@@ -164,32 +171,35 @@ export const gateWork = (
 ): StepWork => ({
   observe: async () => ({ state: 'todo', reason: checks.join(', ') }),
   run: async () => {
-    const { accepts, ...looking } = await judging(session, cluster)
+    const { accepts, ...observeOptions } = await getCheckOptions(session, cluster)
     const { ok, results, ms } = await waitForChecks(
-      { ...looking, only: checks },
-      { deadlineMs: gateMs, longestMs, everyMs, accepts },
+      { ...observeOptions, only: checks },
+      { deadlineMs: gateTimeoutMs, longestMs, everyMs, accepts },
     )
-    const open = results.find((result) => !accepts(result))
-    if (ok || !open) return
+
+    const failure = results.find((result) => !accepts(result))
+    if (ok || !failure) return
 
     throw problemError(
       'rollout-gate-not-met',
-      { claim: open.claim, evidence: open.evidence, seconds: Math.round(ms / 1000) },
-      open.machine ? { machine: open.machine } : {},
+      { claim: failure.claim, evidence: failure.evidence, seconds: Math.round(ms / 1000) },
+      failure.machine ? { machine: failure.machine } : {},
     )
   },
 })
 
 /**
- * Waits for an API server, and records the first answer: from then on, users may depend on the
+ * Waits for an API server, and records the first response: from then on, users may depend on the
  * cluster, even if a later step of its first build fails.
  */
 export const firstAnswer = ({ state }: Session): StepWork => ({
   observe: async (ctx, machine) => {
-    const seen = await waitForApi.observe(ctx, machine)
-    return seen.state === 'done' && !existsSync(state.served)
-      ? { state: 'todo', reason: 'the cluster begins to serve' }
-      : seen
+    const status = await waitForApi.observe(ctx, machine)
+    if (status.state === 'done' && !existsSync(state.served)) {
+      return { state: 'todo', reason: 'the cluster begins to serve' }
+    }
+
+    return status
   },
   run: async (ctx, machine) => {
     await waitForApi.run(ctx, machine)

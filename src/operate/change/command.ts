@@ -8,12 +8,17 @@ import type { Context } from './context.js'
 /** What the operator asks for. It decides which guards apply. */
 export interface Intent {
   /**
-   * `apply` makes the cluster match its file, `restore` does so with other data. The others leave
-   * the file alone: `maintenance` takes machines out of service, `operation` interrupts nothing,
-   * `drill` injects faults, `removal` ends the cluster.
+   * - `apply` makes the cluster match its file.
+   * - `restore` does the same, with other data.
+   * - `maintenance` takes machines out of service.
+   * - `operation` interrupts nothing.
+   * - `drill` injects faults.
+   * - `removal` deletes the cluster.
+   *
+   * Only the first two apply the cluster file.
    */
   kind: 'apply' | 'restore' | 'maintenance' | 'operation' | 'drill' | 'removal'
-  /** The cluster file as the operator named it, for remedies. */
+  /** The cluster file as the operator named it, for hints. */
   file?: string | undefined
   /** The machines that the operator named. */
   machines?: readonly string[]
@@ -21,35 +26,37 @@ export interface Intent {
   stops?: readonly string[]
   /** The command can repair the machines that it changes, so it waits until they serve. */
   repairs?: boolean
-  /** The operator accepts that the cluster loses a function meanwhile. */
+  /** The operator accepts a temporary outage of a cluster function, such as etcd. */
   force?: boolean
   /** Machines that may leave the cluster. Default: none. */
   leaving?: readonly string[] | 'any'
-  /** How the version of Kubernetes may change. Default: not at all. */
+  /** How the Kubernetes version may change. Default: not at all. */
   version?: 'newer' | 'any'
-  /** The command changes only keys, so it must neither complete nor revert another change. */
+  /** The command changes only keys, so it must neither complete nor roll back another change. */
   onlyKeys?: boolean
-  /** All checks must pass before, on all machines. */
+  /** All checks must pass beforehand, on all machines. */
   needsHealth?: boolean
   /** The command deletes data, so the operator must have typed the name of the cluster. */
   confirmation?: { typed: string | undefined }
 }
 
-/** What a command would do. No function changes anything. */
+/**
+ * The part of a command that is enough for a preview. None of its functions changes the cluster.
+ */
 export interface Proposal<Options extends CommandOptions = CommandOptions> {
   intent: Intent
   /**
-   * Gives this computer the keys by which the machines are identified. A preview gives them to a
-   * copy of the state.
+   * Stores the keys that identify the machines in the local state. A preview passes a copy of the
+   * state.
    */
   takeKeys?: (state: StateDir) => Promise<void>
-  /** The steps, with their differences and losses. */
+  /** Plans the steps, with their differences and losses. */
   plan?: (context: Context<Options>) => Promise<Plan>
-  /** Reasons against the command that only it can find. */
+  /** Finds reasons to refuse that are specific to this command. */
   validate?: (context: Context<Options>) => Promise<Problem[]>
   /**
-   * After the work: warns of differences between the files and the cluster that the command has
-   * left alone.
+   * Runs after the work, and warns of differences between the files and the cluster that the
+   * command did not apply.
    */
   warnOfRest?: ((context: Context<Options>) => Promise<void>) | undefined
 }
@@ -59,15 +66,17 @@ export interface Outcome {
   changed: number
   /** Default: true. */
   ok?: boolean
-  /** The checks with which the command ended, if it has any. */
+  /** Results of the command's final checks, if it ran any. */
   checks?: readonly CheckResult[]
 }
 
+/** A command that changes a cluster. `runChange` in path.ts takes it through locks and guards. */
 export interface Command<Result, Options extends CommandOptions> extends Proposal<Options> {
+  /** The command name, as it appears in events and locks. */
   verb: string
   /**
-   * `plan` is the one that the guards have seen. Nobody depends on a cluster that never served, so
-   * that has none.
+   * Does the work. `plan` is the plan that the guards accepted. A cluster that never served has
+   * none, because nobody depends on it.
    */
   run: (context: Context<Options>, plan: Plan | undefined) => Promise<Result>
   outcomeOf: (result: Result) => Outcome

@@ -41,8 +41,8 @@ export const warnOfBaseline = (
 }
 
 /**
- * Warns of each check that is worse than at the baseline. `checks`: those with which the command
- * ended. Without them, checks now.
+ * Warns of each check that is worse than at the baseline. Uses the command's final `checks` if it
+ * has any, and otherwise runs the checks now.
  */
 export const compareWithBaseline = async (
   { baseline, options, session }: Context,
@@ -52,7 +52,9 @@ export const compareWithBaseline = async (
 
   const before = { ...failedBefore(baseline), workers: options.excused.workers }
   const after = checks ?? (await checksWithout(await session(), before.workers))
-  for (const { result } of causesOf(after.filter((result) => !isNoWorse(before, result)))) {
+  const regressions = after.filter((result) => !isNoWorse(before, result))
+
+  for (const { result } of causesOf(regressions)) {
     const { claim, evidence } = result
     options.emit({
       type: 'warned',

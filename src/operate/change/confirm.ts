@@ -4,11 +4,11 @@ import { problemError } from '../../model/problem.js'
  * Commands that delete data require the name of the cluster as confirmation. Throws
  * name-not-confirmed.
  */
-export const requireName = (cluster: string, typed: string | undefined): void => {
-  if (typed !== cluster) {
+export const requireName = (clusterName: string, typedName: string | undefined): void => {
+  if (typedName !== clusterName) {
     throw problemError('name-not-confirmed', {
-      cluster,
-      given: typed === undefined ? 'nothing' : `"${typed}"`,
+      cluster: clusterName,
+      given: typedName === undefined ? 'nothing' : `"${typedName}"`,
     })
   }
 }

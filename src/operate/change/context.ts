@@ -10,7 +10,7 @@ import { type Baseline, observeBaseline } from './baseline.js'
 import { excusesOf } from './excuses.js'
 import { type Identified, unreachableOf } from './identify.js'
 
-/** Proof that the work holds the lock on the hosts. */
+/** Options that work receives only while the lock on the hosts is held. */
 export interface HostsLocked {
   /** Throws host-lock-lost. Every fleet that changes the hosts calls it before each command. */
   requireLock: () => void
@@ -18,74 +18,77 @@ export interface HostsLocked {
   whileRebooting?: HostLock['whileRebooting']
 }
 
-/** What a command gets from the path. */
+/** What `runChange` passes to a command. */
 export interface Context<Options extends CommandOptions = CommandOptions> {
-  /** Its connections stay open until the command ends. */
+  /** The target's connections stay open until the command ends. */
   target: Target
-  /** Their signal also aborts if the lock on the hosts is lost. */
+  /** The signal in these options also aborts if the lock on the hosts is lost. */
   options: Options & HostsLocked & { excused: Excused }
   baseline: Baseline
-  /** A read-only session of the cluster as it runs, the same for each call. */
+  /** Returns a read-only session of the running cluster. All calls share one session. */
   session: () => Promise<Session>
 }
 
 /** Several stages can find the same problem. */
-const warningOnce = (emit: Emit): Emit => {
-  const warned = new Set<string>()
+const deduplicateWarnings = (emit: Emit): Emit => {
+  const emittedWarnings = new Set<string>()
+
   return (event) => {
-    const key = event.type === 'warned' ? JSON.stringify(event.problem) : undefined
-    if (key !== undefined && warned.has(key)) return
-    if (key !== undefined) warned.add(key)
+    if (event.type === 'warned') {
+      const key = JSON.stringify(event.problem)
+      if (emittedWarnings.has(key)) return
+      emittedWarnings.add(key)
+    }
+
     emit(event)
   }
 }
 
-const addressesOf = ({ cluster }: Pick<Target, 'cluster'>): string =>
+const formatAddresses = ({ cluster }: Pick<Target, 'cluster'>): string =>
   cluster.machines.map(({ name, address }) => `${name} ${address}`).join()
 
 /**
- * The target of a command that applies the file is the cluster that is wanted. That of the others
- * is the running one already.
+ * A command that applies the file targets the desired cluster, so the running one is taken from the
+ * records. All other commands already target the running cluster.
  */
-const runningOf = ({ intent, files: [running] }: Identified, target: Target): Target => {
+const getRunningTarget = ({ intent, files: [running] }: Identified, target: Target): Target => {
   if (intent.kind !== 'apply' || !running) return target
 
   const cluster = reachedAs(target.cluster, running)
-  return addressesOf({ cluster }) === addressesOf(target)
-    ? { ...target, cluster }
-    : targetOf(cluster, target.state.place)
+  const canReuseFleet = formatAddresses({ cluster }) === formatAddresses(target)
+  return canReuseFleet ? { ...target, cluster } : targetOf(cluster, target.state.place)
 }
 
-/** Observes the baseline, and closes its session after `work`. */
+/** Observes the baseline, runs `work` with the resulting context, and closes the session. */
 export const withBaseline = async <Result, Options extends CommandOptions>(
   identified: Identified,
-  given: Target,
-  locked: Options & HostsLocked,
+  commandTarget: Target,
+  lockedOptions: Options & HostsLocked,
   work: (context: Context<Options>) => Promise<Result>,
 ): Promise<Result> => {
-  const target = { ...given, fleet: { ...given.fleet, close: async () => {} } }
-  const options = { ...locked, emit: warningOnce(locked.emit) }
+  const target = { ...commandTarget, fleet: { ...commandTarget.fleet, close: async () => {} } }
+  const options = { ...lockedOptions, emit: deduplicateWarnings(lockedOptions.emit) }
 
-  // The running cluster can have another machine with the same name.
+  // When the file is applied, a name may refer to a different machine in the running cluster.
   const unreachable = identified.intent.kind === 'apply' ? [] : unreachableOf(identified)
-  let opening: Promise<Session> | undefined
+  let sessionPromise: Promise<Session> | undefined
 
-  const open = (): Promise<Session> => {
-    opening ??= openReader(runningOf(identified, target), { ...options, unreachable })
-    return opening
+  const getSession = (): Promise<Session> => {
+    sessionPromise ??= openReader(getRunningTarget(identified, target), { ...options, unreachable })
+    return sessionPromise
   }
 
   try {
-    const baseline = await observeBaseline(identified, open)
+    const baseline = await observeBaseline(identified, getSession)
     const excused = excusesOf(baseline)
     return await work({
       target,
       options: { ...options, excused },
       baseline,
-      session: async () => ({ ...(await open()), excused }),
+      session: async () => ({ ...(await getSession()), excused }),
     })
   } finally {
-    // The caller of `open` has got its error.
-    await opening?.then((session) => session.close(), fallBackTo(undefined))
+    // If the session failed to open, the caller of `getSession` has already received the error.
+    await sessionPromise?.then((session) => session.close(), fallBackTo(undefined))
   }
 }

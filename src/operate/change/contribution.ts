@@ -4,14 +4,17 @@ import type { StepWork } from '../../steps/step.js'
 import { stepWork } from '../../steps/work.js'
 import type { Tree } from './engine.js'
 
-/** What a feature adds to a change. It does not see what the others add. */
+/** What one feature adds to a change, independently of the other features. */
 export interface Contribution
   extends Partial<Pick<Tree, 'stages' | 'work' | 'isRunning' | 'mayFail'>> {
-  /** Work before and after that of another phase, within its step. */
+  /** Wraps the work of another phase, to do something before or after it within the same step. */
   around?: Partial<Record<PhaseId, (work: StepWork) => StepWork>>
 }
 
-/** One tree of stages and contributions. If several have work for a phase, the last one counts. */
+/**
+ * Merges stages and contributions into one tree. If several have work for a phase, the last one
+ * wins.
+ */
 export const treeOf = (entries: readonly (Stage | Contribution)[]): Tree => {
   const contributions = entries.map(
     (entry): Contribution => ('phases' in entry ? { stages: [entry] } : entry),
@@ -19,7 +22,9 @@ export const treeOf = (entries: readonly (Stage | Contribution)[]): Tree => {
 
   const work = { ...stepWork }
   for (const contribution of contributions) Object.assign(work, contribution.work)
-  for (const [phase, wrap] of contributions.flatMap(({ around = {} }) => Object.entries(around))) {
+
+  const wrappers = contributions.flatMap(({ around = {} }) => Object.entries(around))
+  for (const [phase, wrap] of wrappers) {
     const inner = work[phase]
     if (!inner) throw new Error(`phase ${phase} has no work`)
     if (wrap) work[phase] = wrap(inner)
@@ -29,9 +34,9 @@ export const treeOf = (entries: readonly (Stage | Contribution)[]): Tree => {
     stages: contributions.flatMap(({ stages = [] }) => stages),
     work,
     mayFail: contributions.flatMap(({ mayFail = [] }) => mayFail),
-    isRunning: async (machine) =>
-      !(await Promise.all(contributions.map(({ isRunning }) => isRunning?.(machine)))).includes(
-        false,
-      ),
+    isRunning: async (machine) => {
+      const results = await Promise.all(contributions.map(({ isRunning }) => isRunning?.(machine)))
+      return !results.includes(false)
+    },
   }
 }

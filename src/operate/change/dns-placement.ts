@@ -10,18 +10,18 @@ import { findReplicaToMove, rebalanceCoredns } from '../../steps/coredns/rebalan
 import type { StepWork } from '../../steps/step.js'
 import type { Session } from '../access/session.js'
 
-/** If these checks fail, a new replica may not work where the present one does. */
+/** If these checks fail, a new replica may not work where the current one does. */
 const requiredChecks = /^(dns|nodes|workload)\//
 
 /**
- * Completes a rollout of CoreDNS, and moves its replicas back to the workers. `checks` has passed
- * before, and runs again after each of the two.
+ * Completes a CoreDNS rollout, and moves the replicas back to the workers. The checks have already
+ * passed, and run again after each of these two actions.
  */
-const dnsPlacementWork = ({ excused }: Session, checks: StepWork): StepWork => ({
+const createDnsPlacementWork = ({ excused }: Session, checks: StepWork): StepWork => ({
   observe: async (ctx) => {
-    const isDegraded =
-      Boolean(excused?.workers.length) ||
-      Object.keys(excused?.claims ?? {}).some((id) => requiredChecks.test(id))
+    const hasAbsentWorkers = Boolean(excused?.workers.length)
+    const failedCheckIds = Object.keys(excused?.claims ?? {})
+    const isDegraded = hasAbsentWorkers || failedCheckIds.some((id) => requiredChecks.test(id))
     if (isDegraded) return { state: 'done' }
 
     return queryApi(ctx, async (client) => {
@@ -33,12 +33,12 @@ const dnsPlacementWork = ({ excused }: Session, checks: StepWork): StepWork => (
         return { state: 'todo', reason: 'its pods are being replaced' }
       }
 
-      return replica
-        ? {
-            state: 'todo',
-            reason: `a replica moves from ${replica.spec?.nodeName} to a free worker`,
-          }
-        : { state: 'done' }
+      if (!replica) return { state: 'done' }
+
+      return {
+        state: 'todo',
+        reason: `a replica moves from ${replica.spec?.nodeName} to a free worker`,
+      }
     })
   },
 
@@ -50,13 +50,13 @@ const dnsPlacementWork = ({ excused }: Session, checks: StepWork): StepWork => (
       await checks.run(ctx, machine)
     }
 
-    const moved = await rebalanceCoredns(ctx)
-    if (moved > 0) await checks.run(ctx, machine)
+    const movedReplicas = await rebalanceCoredns(ctx)
+    if (movedReplicas > 0) await checks.run(ctx, machine)
   },
 })
 
 /** The work of the last stage of a change, by phase. */
 export const finalChecks = (session: Session, checks: StepWork): Record<string, StepWork> => ({
   'claims/hold': checks,
-  'dns/placement': dnsPlacementWork(session, checks),
+  'dns/placement': createDnsPlacementWork(session, checks),
 })

@@ -1,8 +1,8 @@
 import type { Plan } from '../../model/plan.js'
 
 /**
- * Ends a command with the option `dryRun` where it would begin to change something. So no command
- * can mistake the plan for its result.
+ * Carries the plan of a dry run. It is thrown at the point where the command would start to change
+ * something, so that no caller can mistake the plan for a result.
  */
 export class DryRun extends Error {
   override readonly name = 'DryRun'

@@ -19,197 +19,290 @@ import { withStages } from './stages.js'
 import { withoutGuesses } from './without-guesses.js'
 
 /**
- * Phases and their work. Building a cluster is one tree; replacing a machine or restoring data are
- * others.
+ * The stages and phases of a change, with the work that each phase does. Building a cluster is one
+ * tree; replacing a machine and restoring data are others.
  */
 export interface Tree extends Circumstances {
   stages: readonly Stage[]
   /** Work by phase id. Phases that are not listed use steps/work.ts. */
   work: Readonly<Record<string, StepWork>>
   /**
-   * Whether a machine runs, where that is known without asking it. A machine that does not run has
+   * Whether a machine is running, if that is known without contacting it. A stopped machine has
    * nothing to interrupt.
    */
   isRunning?: (machine: string) => Promise<boolean>
-  /** Steps whose failure does not stop the command. It is in the outcome instead. */
+  /** Steps whose failure is reported in the outcome instead of stopping the command. */
   mayFail?: readonly string[]
   /**
-   * Its plan has just found nothing to do, so the steps are reported as done without another look.
+   * The plan has just found nothing to do, so the steps are reported as done without being observed
+   * again.
    */
   isSettled?: boolean
 }
 
-interface Prepared {
+/** A tree that is expanded into runnable steps for one cluster. */
+interface PreparedTree {
   stages: readonly Pick<Stage, 'id' | 'title'>[]
   slots: readonly Slot[]
   steps: Step[]
+  /** The order of a rolling change. Empty if all machines change at once. */
   batches: Batch[]
+}
+
+/** A pending step, and the components that it would take out of service. */
+interface Interruption {
+  step: Step
+  components: Readonly<ReturnType<typeof providedBy>>
+}
+
+/** What a change would do to a cluster in service. */
+interface Impact {
+  interruptions: Interruption[]
+  /** Machines on which a step could not be observed. */
+  unobservedMachines: ReadonlySet<string>
 }
 
 const rolloutStage = { id: 'rollout', title: 'Order of the change' }
 
-/** `judged`: the cluster whose checks must hold at the gates. */
-const bind = (
+/** Gives each slot its work. The gates wait for the checks of `gateCluster`. */
+const createSteps = (
   session: Session,
   { work }: Tree,
   slots: readonly Slot[],
-  evaluated = session.cluster,
+  gateCluster = session.cluster,
 ): Step[] =>
   bindSteps(slots, session.ctx, (slot) =>
-    slot.gate ? gateWork(session, slot.gate, evaluated) : work[slot.phase],
+    slot.gate ? gateWork(session, slot.gate, gateCluster) : work[slot.phase],
   )
 
-/** Gates do not wait for members that later batches add. */
-const withoutMembersOn = (machines: readonly string[], cluster: Cluster): Cluster => ({
+const markAsDone = (step: Step): Step => ({ ...step, observe: async () => ({ state: 'done' }) })
+
+const withoutEtcdRole = (cluster: Cluster, machines: readonly string[]): Cluster => ({
   ...cluster,
-  machines: cluster.machines.map((machine) =>
-    machines.includes(machine.name)
-      ? { ...machine, roles: machine.roles.filter((role) => role !== 'etcd') }
-      : machine,
-  ),
+  machines: cluster.machines.map((machine) => {
+    if (!machines.includes(machine.name)) return machine
+    return { ...machine, roles: machine.roles.filter((role) => role !== 'etcd') }
+  }),
 })
 
-/** Those of the machines whose kubelet runs, and that a step can depend on. */
-const runningNodes = async (
+const findStoppedMachines = async (cluster: Cluster, tree: Tree): Promise<Set<string>> => {
+  const stoppedMachines = new Set<string>()
+  if (!tree.isRunning) return stoppedMachines
+
+  for (const { name } of cluster.machines) {
+    if (!(await tree.isRunning(name))) stoppedMachines.add(name)
+  }
+
+  return stoppedMachines
+}
+
+/** Finds the machines with a running kubelet, among those that another step may depend on. */
+const findRunningNodes = async (
   { ctx }: Session,
   slots: readonly Slot[],
   machines: readonly string[],
 ): Promise<string[]> => {
-  const needed = slots.flatMap((slot) => slot.needsIfRunning ?? [])
-  const asked = machines.filter((name) =>
-    slots.some(({ phase, machine }) => machine === name && needed.includes(phase)),
+  const neededPhases = slots.flatMap((slot) => slot.needsIfRunning ?? [])
+  const candidates = machines.filter((name) =>
+    slots.some(({ phase, machine }) => machine === name && neededPhases.includes(phase)),
   )
 
-  // The steps of a machine report it if it does not respond.
-  const facts = await Promise.all(asked.map((name) => ctx.facts(name).catch(fallBackTo(undefined))))
-  return asked.filter((_, i) => facts[i]?.units['kubelet.service'] === 'active')
+  // An unreachable machine is reported later, by its own steps.
+  const facts = await Promise.all(
+    candidates.map((name) => ctx.facts(name).catch(fallBackTo(undefined))),
+  )
+  return candidates.filter((_, i) => facts[i]?.units['kubelet.service'] === 'active')
 }
 
-/**
- * First finds out what the change would interrupt. Only a cluster in service needs an order;
- * otherwise all machines change at once.
- */
-const prepare = async (session: Session, tree: Tree): Promise<Prepared> => {
-  const { cluster, ctx } = session
-  const slots = expand(cluster, tree.stages, tree)
-  const steps = bind(session, tree, slots)
-  const atOnce = { stages: tree.stages, slots, steps, batches: [] }
+/** Observes the steps that take part in a rollout, to find out what they would interrupt. */
+const observeImpact = async (
+  { cluster, ctx }: Session,
+  { slots, steps }: PreparedTree,
+  stoppedMachines: ReadonlySet<string>,
+): Promise<Impact> => {
+  const unobservedMachines = new Set<string>()
 
-  if (tree.isSettled) {
-    return {
-      ...atOnce,
-      steps: steps.map((step) => ({ ...step, observe: async () => ({ state: 'done' }) })),
-    }
+  // Without an observation, the step may interrupt everything that its machine provides.
+  const assumeWorstCase = (step: Step): Interruption => {
+    // The operator has confirmed that a machine with lost data does not serve, so its state is
+    // known. Changing it repairs the cluster.
+    const machineName = step.machine ?? ''
+    if (!ctx.dataLost?.has(machineName)) unobservedMachines.add(machineName)
+
+    const machine = cluster.machines.find(({ name }) => name === step.machine)
+    return { step, components: machine ? providedBy(machine) : [] }
   }
 
-  if (!(await ctx.inService())) return atOnce
+  const findInterruption = async (step: Step): Promise<Interruption | undefined> => {
+    const status = await step.observe().catch(fallBackTo(undefined))
+    if (!status) return assumeWorstCase(step)
+    if (status.state !== 'todo' || !status.interrupts?.length) return undefined
 
-  const rolling = new Set(slots.filter((slot) => slot.rollout).map((slot) => slot.id))
-  const unseen = new Set<string>()
-  const stopped = new Set<string>()
-  if (tree.isRunning) {
-    for (const { name } of cluster.machines) if (!(await tree.isRunning(name))) stopped.add(name)
+    return { step, components: status.interrupts }
   }
 
-  const interrupting = await Promise.all(
-    steps.map(async (step) => {
-      if (!rolling.has(step.id) || stopped.has(step.machine ?? '')) return []
+  const rolloutIds = new Set(slots.filter((slot) => slot.rollout).map((slot) => slot.id))
+  const rolloutSteps = steps
+    .filter((step) => rolloutIds.has(step.id))
+    .filter((step) => !stoppedMachines.has(step.machine ?? ''))
 
-      const seen = await step.observe().catch(fallBackTo(undefined))
-      if (seen) {
-        return seen.state === 'todo' && seen.interrupts?.length
-          ? [{ step, parts: seen.interrupts }]
-          : []
-      }
+  const results = await Promise.all(rolloutSteps.map(findInterruption))
+  return { interruptions: results.filter((result) => result !== undefined), unobservedMachines }
+}
 
-      // The operator has confirmed that a machine with lost data does not serve. Its change repairs
-      // the cluster.
-      if (!ctx.dataLost?.has(step.machine ?? '')) unseen.add(step.machine ?? '')
-      // Without an observation, the change may interrupt everything that the machine provides.
-      return [
-        {
-          step,
-          parts: cluster.machines.filter(({ name }) => name === step.machine).flatMap(providedBy),
-        },
-      ]
-    }),
-  ).then((found) => found.flat())
+/** Adds the outage that clients should expect while a batch is changed. */
+const describeBatch = (
+  cluster: Cluster,
+  { machines, gate }: RolloutBatch,
+  interruptions: readonly Interruption[],
+): Batch => {
+  const components = interruptions
+    .filter(({ step }) => machines.includes(step.machine ?? ''))
+    .flatMap((interruption) => interruption.components)
+  const { lowMs, highMs, because } = plannedOutage(cluster, new Set(components))
 
-  const responding = cluster.machines
-    .map(({ name }) => name)
-    .filter((name) => !stopped.has(name) && !unseen.has(name))
-  const all = withRunningNodes(
-    sparingQuorum(cluster, slots),
-    await runningNodes(session, slots, responding),
-  )
-
-  if (interrupting.length === 0) return { ...atOnce, steps: bind(session, tree, all) }
-
-  const machines = new Set(
-    interrupting.flatMap(({ step }) => step.machine ?? []).filter((name) => !unseen.has(name)),
-  )
-
-  const serving = {
-    ...(await servingOf(session, machines)),
-    interrupts: new Set(interrupting.map(({ step }) => step.id)),
-    unseen: [...unseen],
+  return {
+    machines,
+    gate,
+    outage: { lowMs, highMs: Number.isFinite(highMs) ? highMs : null, because },
   }
+}
 
-  const ordered = rollOut(cluster, all, serving)
+/** Orders the interrupted machines into batches, with health gates between them. */
+const prepareRollout = async (
+  session: Session,
+  tree: Tree,
+  slots: readonly Slot[],
+  { interruptions, unobservedMachines }: Impact,
+): Promise<Omit<PreparedTree, 'slots'>> => {
+  const { cluster } = session
+  const interruptedMachines = interruptions
+    .flatMap(({ step }) => step.machine ?? [])
+    .filter((name) => !unobservedMachines.has(name))
 
-  const described = ({ machines, gate }: RolloutBatch): Batch => {
-    const parts = interrupting
-      .filter(({ step }) => machines.includes(step.machine ?? ''))
-      .flatMap((one) => one.parts)
-    const { lowMs, highMs, because } = plannedOutage(cluster, new Set(parts))
+  const servingState = await servingOf(session, new Set(interruptedMachines))
+  const rollout = rollOut(cluster, slots, {
+    ...servingState,
+    interrupts: new Set(interruptions.map(({ step }) => step.id)),
+    unseen: [...unobservedMachines],
+  })
 
-    return {
-      machines,
-      gate,
-      outage: { lowMs, highMs: Number.isFinite(highMs) ? highMs : null, because },
-    }
-  }
+  // A gate must not wait for etcd members that a later batch adds.
+  const gateCluster = withoutEtcdRole(cluster, servingState.movedMembers)
 
-  const evaluated = withoutMembersOn(serving.movedMembers, cluster)
   return {
     stages: [rolloutStage, ...tree.stages],
-    slots,
-    steps: bind(session, tree, ordered.slots, evaluated),
-    batches: ordered.batches.map(described),
+    steps: createSteps(session, tree, rollout.slots, gateCluster),
+    batches: rollout.batches.map((batch) => describeBatch(cluster, batch, interruptions)),
   }
 }
 
 /**
- * Returns the missing steps as data, without running them. `earlier`: steps of another tree that
- * come first.
+ * Expands a tree into steps. All machines change at once, unless that would interrupt a cluster in
+ * service: then the change is rolled out in batches.
+ */
+const prepareTree = async (session: Session, tree: Tree): Promise<PreparedTree> => {
+  const { cluster, ctx } = session
+  const slots = expand(cluster, tree.stages, tree)
+  const steps = createSteps(session, tree, slots)
+  const allAtOnce: PreparedTree = { stages: tree.stages, slots, steps, batches: [] }
+
+  if (tree.isSettled) return { ...allAtOnce, steps: steps.map(markAsDone) }
+  if (!(await ctx.inService())) return allAtOnce
+
+  const stoppedMachines = await findStoppedMachines(cluster, tree)
+  const impact = await observeImpact(session, allAtOnce, stoppedMachines)
+  const reachableMachines = cluster.machines
+    .map(({ name }) => name)
+    .filter((name) => !stoppedMachines.has(name) && !impact.unobservedMachines.has(name))
+
+  // In a cluster in service, steps have extra dependencies even if nothing is interrupted.
+  const quorumSafeSlots = sparingQuorum(cluster, slots)
+  const runningNodes = await findRunningNodes(session, slots, reachableMachines)
+  const inServiceSlots = withRunningNodes(quorumSafeSlots, runningNodes)
+
+  if (impact.interruptions.length === 0) {
+    return { ...allAtOnce, steps: createSteps(session, tree, inServiceSlots) }
+  }
+
+  const rollout = await prepareRollout(session, tree, inServiceSlots, impact)
+  return { ...rollout, slots }
+}
+
+/**
+ * Observes the steps of a tree and returns them as a plan, without running them. `earlierSteps`
+ * belong to another tree that runs first.
  */
 export const planTree = async (
   session: Session,
   tree: Tree,
-  earlier: readonly PlannedStep[] = [],
+  earlierSteps: readonly PlannedStep[] = [],
 ): Promise<Plan> => {
-  const { stages, slots, steps, batches } = await prepare(session, tree)
-  const observed = await planSteps(steps)
+  const { stages, slots, steps, batches } = await prepareTree(session, tree)
+
+  const observedSteps = await planSteps(steps)
   const usesFacts = slots.some(({ rollout }) => rollout)
+  const plannedSteps = usesFacts ? await withoutGuesses(session, observedSteps) : observedSteps
 
   return {
     v: 1,
     cluster: session.cluster.name,
     stages: stages.map(({ id, title }) => ({ id, title })),
-    steps: withConsequences(
-      usesFacts ? await withoutGuesses(session, observed) : observed,
-      slots,
-      earlier,
-    ),
+    steps: withConsequences(plannedSteps, slots, earlierSteps),
     batches,
   }
 }
 
+/** Machines that a failed rollout did not reach. They keep their previous configuration. */
+const findUntouchedMachines = (
+  { steps, batches }: PreparedTree,
+  { results }: RunOutcome,
+): string[] => {
+  const attempts = results.filter(({ outcome }) => outcome === 'changed' || outcome === 'failed')
+  const attemptedIds = new Set(attempts.map(({ step }) => step))
+  const isTouched = (machine: string): boolean =>
+    steps.some((step) => step.machine === machine && attemptedIds.has(step.id))
+
+  const rolloutMachines = new Set(batches.flatMap((batch) => batch.machines))
+  return [...rolloutMachines].filter((machine) => !isTouched(machine))
+}
+
+/** Collects the problems of all failed steps, followed by a summary. */
+const buildRunError = (preparedTree: PreparedTree, outcome: RunOutcome): AggregateError => {
+  const { results } = outcome
+  const failures = results.filter((result) => result.problem)
+  const errors = failures
+    .flatMap((failure) => [
+      failure.problem ?? problem('unexpected-step-error', { reason: failure.step }),
+      ...(failure.more ?? []),
+    ])
+    .map((stepProblem) => new ProblemError(stepProblem))
+
+  const untouchedMachines = findUntouchedMachines(preparedTree, outcome)
+  if (untouchedMachines.length > 0) {
+    errors.push(problemError('rollout-stopped', { machines: untouchedMachines.join(', ') }))
+  }
+
+  const notRun = results.filter((result) => result.outcome === 'not-run').length
+  errors.push(
+    problemError('steps-failed', { failed: failures.length, total: results.length, notRun }),
+  )
+
+  return new AggregateError(errors)
+}
+
+const hasOnlyAllowedFailures = ({ mayFail = [] }: Tree, { results }: RunOutcome): boolean =>
+  results
+    .filter(({ outcome }) => outcome !== 'done' && outcome !== 'changed')
+    .every(({ step }) => mayFail.includes(step))
+
 /**
- * Runs the steps that `plan` names. Only the order of the machines is chosen again, because the
- * etcd leader and the virtual IP may have moved. A cluster that never served has no plan. Throws
- * the problems of all failed steps together (AggregateError), or interrupted after a requested
- * stop.
+ * Runs the steps that `plan` lists, or all steps for a cluster that never served and so has no
+ * plan. Only the order of the machines is chosen again, because the etcd leader and the virtual IP
+ * may have moved.
+ *
+ * Throws an AggregateError with the problems of all failed steps, or the problem `interrupted`
+ * after a requested stop.
  */
 export const runTree = async (
   session: Session,
@@ -217,16 +310,17 @@ export const runTree = async (
   plan: Pick<Plan, 'steps'> | undefined,
 ): Promise<RunOutcome> => {
   const { emit, signal } = session.ctx
-  const prepared = await prepare(session, tree)
-  const steps = plan ? onlyPlanned(prepared.steps, plan) : prepared.steps
+  const preparedTree = await prepareTree(session, tree)
+  const steps = plan ? onlyPlanned(preparedTree.steps, plan) : preparedTree.steps
   emit({ type: 'steps.planned', steps: steps.length })
 
   const outcome = await runSteps(steps, {
-    emit: withStages(prepared, emit),
+    emit: withStages(preparedTree, emit),
     nowMs: () => performance.now(),
     ...(signal ? { signal } : {}),
   })
   if (outcome.ok) return outcome
+
   if (signal?.reason instanceof ProblemError) throw signal.reason
   if (outcome.interrupted) {
     throw problemError('interrupted', {
@@ -235,46 +329,6 @@ export const runTree = async (
     })
   }
 
-  if (
-    outcome.results.every(
-      (result) =>
-        result.outcome === 'done' ||
-        result.outcome === 'changed' ||
-        tree.mayFail?.includes(result.step),
-    )
-  ) {
-    return outcome
-  }
-
-  const failed = outcome.results.filter((result) => result.problem)
-  const notRun = outcome.results.filter((result) => result.outcome === 'not-run').length
-  const faults = failed
-    .flatMap((r) => [
-      r.problem ?? problem('unexpected-step-error', { reason: r.step }),
-      ...(r.more ?? []),
-    ])
-    .map((one) => new ProblemError(one))
-
-  throw new AggregateError([
-    ...faults,
-    ...unchanged(prepared, outcome),
-    problemError('steps-failed', { failed: failed.length, total: outcome.results.length, notRun }),
-  ])
-}
-
-/** Machines that a stopped change did not reach. They keep their previous configuration. */
-const unchanged = ({ steps, batches }: Prepared, { results }: RunOutcome): ProblemError[] => {
-  const reached = new Set(
-    results.flatMap(({ step, outcome }) =>
-      outcome === 'changed' || outcome === 'failed' ? [step] : [],
-    ),
-  )
-
-  const isReached = (machine: string): boolean =>
-    steps.some((step) => step.machine === machine && reached.has(step.id))
-
-  const left = [...new Set(batches.flatMap((batch) => batch.machines))].filter(
-    (machine) => !isReached(machine),
-  )
-  return left.length === 0 ? [] : [problemError('rollout-stopped', { machines: left.join(', ') })]
+  if (hasOnlyAllowedFailures(tree, outcome)) return outcome
+  throw buildRunError(preparedTree, outcome)
 }

@@ -4,76 +4,94 @@ import type { Excused } from '../../model/excused.js'
 import { type Baseline, failuresOf, impairedOf, isOnlyWorker } from './baseline.js'
 import { functions, lostWithout } from './functions.js'
 
-const byCheck = (
+const groupMachinesByCheck = (
   failures: readonly CheckResult[],
-  except: readonly string[] = [],
+  excludedMachines: readonly string[] = [],
 ): Excused['claims'] =>
   Object.fromEntries(
     failures.map(({ id, machines = [] }) => [
       id,
-      machines.filter((machine) => !except.includes(machine)),
+      machines.filter((machine) => !excludedMachines.includes(machine)),
     ]),
   )
 
 /** Everything that failed at the baseline. */
 export const failedBefore = (baseline: Baseline): Excused => ({
   workers: baseline.absent,
-  claims: byCheck(failuresOf(baseline)),
+  claims: groupMachinesByCheck(failuresOf(baseline)),
 })
 
-/** A change that applies the file repairs what it can, so it waits for that. */
-const forApply = (baseline: Baseline): Excused => {
+/**
+ * Applying the file repairs what it can, so it tolerates only failures that the user must repair.
+ */
+const findToleratedByApply = (baseline: Baseline): Excused => {
   const { cluster, absent } = baseline
-  const ofUser = listRequiredChecks(cluster).flatMap((check) =>
-    check.userRepairs(cluster) ? [check.id] : [],
+  const userRepairedIds = listRequiredChecks(cluster)
+    .filter((check) => check.userRepairs(cluster))
+    .map(({ id }) => id)
+  const failures = failuresOf(baseline).filter(({ id }) => userRepairedIds.includes(id))
+
+  return { workers: absent, claims: groupMachinesByCheck(failures) }
+}
+
+const listDownMachines = (baseline: Baseline): string[] => {
+  const { cluster, owners, emptied: drainedNodes = [] } = baseline
+  const checkIds = [
+    'nodes/ready',
+    ...functions.flatMap((clusterFunction) => clusterFunction.claims),
+  ]
+
+  // Kubernetes takes some time to report a node whose kubelet has stopped.
+  const workersWithoutKubelet = cluster.machines
+    .filter(isOnlyWorker)
+    .map(({ name }) => name)
+    .filter((name) => owners.get(name)?.kubeletRuns === false)
+
+  return [...impairedOf(baseline, checkIds), ...workersWithoutKubelet, ...drainedNodes]
+}
+
+/**
+ * Maintenance repairs only the machines that it changes, so it tolerates failures on the others.
+ * The exception is a check that must pass for the cluster to survive without one of the changed
+ * machines.
+ */
+const findToleratedByMaintenance = (baseline: Baseline): Excused => {
+  const { cluster, intent, absent } = baseline
+  const changedMachines =
+    intent.stops ?? intent.machines ?? cluster.machines.map(({ name }) => name)
+  const repairableMachines = intent.repairs ? changedMachines : []
+
+  const downMachines = listDownMachines(baseline)
+  const machinesToRepair = downMachines.filter(
+    (name) => !absent.includes(name) && repairableMachines.includes(name),
   )
+  const essentialCheckIds = repairableMachines
+    .flatMap((name) => lostWithout(baseline, name))
+    .flatMap((clusterFunction) => clusterFunction.claims)
+
+  const isTolerated = ({ id, machines = [] }: CheckResult): boolean => {
+    if (essentialCheckIds.includes(id)) return false
+    if (machinesToRepair.length === 0) return true
+
+    return machines.some((machine) => !machinesToRepair.includes(machine))
+  }
+
+  const ignoredWorkers = cluster.machines
+    .filter(isOnlyWorker)
+    .map(({ name }) => name)
+    .filter((name) => downMachines.includes(name) && !machinesToRepair.includes(name))
 
   return {
-    workers: absent,
-    claims: byCheck(failuresOf(baseline).filter(({ id }) => ofUser.includes(id))),
+    workers: [...new Set([...absent, ...ignoredWorkers])],
+    claims: groupMachinesByCheck(failuresOf(baseline).filter(isTolerated), machinesToRepair),
   }
 }
 
 /**
- * Maintenance repairs only the machines that it changes. What the cluster needs in order to do
- * without one of them is never excused.
+ * Selects the baseline failures that the gates of a change tolerate. A change must leave the
+ * cluster no worse than before, but does not have to repair everything.
  */
-const forMaintenance = (baseline: Baseline): Excused => {
-  const { cluster, intent, owners, absent, emptied = [] } = baseline
-  const named = intent.stops ?? intent.machines ?? cluster.machines.map(({ name }) => name)
-
-  // Kubernetes reports a node whose kubelet has stopped only after some time.
-  const idle = cluster.machines.filter(
-    (machine) => isOnlyWorker(machine) && owners.get(machine.name)?.kubeletRuns === false,
-  )
-  const impaired = impairedOf(baseline, [
-    'nodes/ready',
-    ...functions.flatMap(({ claims }) => claims),
-  ])
-  const down = [...impaired, ...idle.map(({ name }) => name), ...emptied]
-  const repaired = intent.repairs
-    ? down.filter((name) => !absent.includes(name)).filter((name) => named.includes(name))
-    : []
-
-  const needed = (intent.repairs ? named : [])
-    .flatMap((name) => lostWithout(baseline, name))
-    .flatMap(({ claims }) => claims)
-
-  const isExcused = ({ id, machines = [] }: CheckResult): boolean =>
-    !needed.includes(id) &&
-    (repaired.length === 0 || machines.some((machine) => !repaired.includes(machine)))
-
-  const workers = cluster.machines.filter(
-    (machine) =>
-      isOnlyWorker(machine) && down.includes(machine.name) && !repaired.includes(machine.name),
-  )
-
-  return {
-    workers: [...new Set([...absent, ...workers.map(({ name }) => name)])],
-    claims: byCheck(failuresOf(baseline).filter(isExcused), repaired),
-  }
-}
-
-/** No worse than before: the failures of the baseline that the gates of a change accept. */
 export const excusesOf = (baseline: Baseline): Excused =>
-  (baseline.intent.kind === 'maintenance' ? forMaintenance : forApply)(baseline)
+  baseline.intent.kind === 'maintenance'
+    ? findToleratedByMaintenance(baseline)
+    : findToleratedByApply(baseline)

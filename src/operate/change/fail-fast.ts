@@ -6,17 +6,20 @@ import { sameMachine } from '../../model/cluster.js'
 import { problemError } from '../../model/problem.js'
 import type { Identified } from './identify.js'
 
-/** Undefined if the machine has answered in any way, or is another one with the same name. */
-const silenceOf = ({ cluster, files, off, unanswered }: Identified, machine: Machine): unknown => {
+/** Undefined if the machine responded in any way, or is a different machine with the same name. */
+const findConnectionError = (
+  { cluster, files: recordedSpecs, off, unanswered }: Identified,
+  machine: Machine,
+): unknown => {
   const { name, address } = machine
-  if (!cluster.machines.some((known) => sameMachine(known, machine))) return undefined
-  if (isSilence(unanswered.get(name))) return unanswered.get(name)
-  if (
-    !off.includes(name) ||
-    !files.some(({ machines }) => machines.some((known) => sameMachine(known, machine)))
-  ) {
-    return undefined
-  }
+  if (!cluster.machines.some((other) => sameMachine(other, machine))) return undefined
+
+  const error = unanswered.get(name)
+  if (isSilence(error)) return error
+  if (!off.includes(name)) return undefined
+
+  const recordedMachines = recordedSpecs.flatMap(({ machines }) => machines)
+  if (!recordedMachines.some((other) => sameMachine(other, machine))) return undefined
 
   return problemError(
     'ssh-connection-failed',
@@ -27,15 +30,15 @@ const silenceOf = ({ cluster, files, off, unanswered }: Identified, machine: Mac
 
 /**
  * Returns a fleet for the checks and the plan before a change. Commands for a machine that was
- * silent or off at its identification fail at once, because each would wait for its own timeout.
- * Other ports are still dialed: etcd can serve while SSH does not. Do not use this fleet to decide
- * that a machine is gone.
+ * unreachable or off when it was identified fail at once, because each would wait for its own
+ * timeout. Other ports are still dialed: etcd can serve while SSH does not. Do not use this fleet
+ * to decide that a machine is gone.
  */
 export const failingFast = (fleet: Fleet, identified: Identified): Fleet => ({
   ...fleet,
   machine: (name) => {
     const machine = fleet.machine(name)
-    const error = silenceOf(identified, machine)
+    const error = findConnectionError(identified, machine)
     if (error === undefined) return machine
 
     const fail = (): Promise<never> => Promise.reject(error)

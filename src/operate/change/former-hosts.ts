@@ -8,31 +8,28 @@ export const isIn = (cluster: Cluster, machine: MachineSpec): boolean =>
   cluster.machines.some((other) => sameMachine(other, machine))
 
 /**
- * Hosts that are in the cluster by its records, but not in the file, or have another address there.
- * Several can be hosts of one machine.
+ * Finds the hosts that the records list, but that are missing from the cluster file or have another
+ * address there. One machine can have several previous hosts.
  */
 export const previousHosts = (
   cluster: Cluster,
   applied: Applied | undefined,
   intended: Applied | undefined,
 ): MachineSpec[] => {
-  const before = (applied ?? intended)?.cluster
-  if (!before) return []
+  const recordedCluster = (applied ?? intended)?.cluster
+  if (!recordedCluster) return []
 
-  const begun = begunMachines(intended)
-  // Only a restore gives hosts other names. If it was interrupted, they are not the previous
-  // machines any more.
+  const pendingHosts = begunMachines(intended)
+  // Only a restore renames hosts. Even if it was interrupted, they no longer count under their old
+  // names.
   const isRenamed = ({ name, address }: MachineSpec): boolean =>
-    begun.some((host) => host.address === address && host.name !== name)
+    pendingHosts.some((host) => host.address === address && host.name !== name)
 
   const hosts = [
-    ...before.machines.filter((host) => !isRenamed(host)),
-    ...begun.filter((host) => !isIn(before, host)),
+    ...recordedCluster.machines.filter((host) => !isRenamed(host)),
+    ...pendingHosts.filter((host) => !isIn(recordedCluster, host)),
   ]
 
-  return distinctHosts(
-    reachedAs(cluster, { ...before, machines: hosts }).machines.filter(
-      (host) => !isIn(cluster, host),
-    ),
-  )
+  const { machines } = reachedAs(cluster, { ...recordedCluster, machines: hosts })
+  return distinctHosts(machines.filter((host) => !isIn(cluster, host)))
 }

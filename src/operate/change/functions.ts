@@ -11,23 +11,29 @@ import {
 import { decidesByMajority, neededBalancers } from '../../virtual-ip/managers.js'
 import { type Baseline, impairedOf } from './baseline.js'
 
-/** Something that several machines provide together. */
+/** A service that several machines provide together, such as etcd or the API. */
 export interface ClusterFunction {
-  /** What one of these machines is, for messages. */
+  /** What messages call one of its machines. */
   name: string
   providers: (cluster: Cluster) => MachineSpec[]
-  /** How many of them must serve. */
-  least: (providers: number, cluster: Cluster) => number
-  /** The checks that blame a provider which does not serve. */
+  /** How many of the machines must serve. */
+  least: (total: number, cluster: Cluster) => number
+  /** The checks that fail for a machine that does not serve. */
   claims: readonly string[]
   /**
-   * Those of them whose blame means that the others do not need the provider either. Default: all.
+   * The checks whose failure shows that a machine contributes nothing, not even a vote, so that it
+   * is safe to stop. Default: all of `checkIds`.
    */
   idleBy?: (cluster: Cluster) => readonly string[] | undefined
 }
 
 export const functions: readonly ClusterFunction[] = [
-  { name: 'API server', providers: controlPlanes, least: () => 1, claims: ['control-plane/ready'] },
+  {
+    name: 'API server',
+    providers: controlPlanes,
+    least: () => 1,
+    claims: ['control-plane/ready'],
+  },
   {
     name: 'etcd member',
     providers: etcdMachines,
@@ -37,7 +43,7 @@ export const functions: readonly ClusterFunction[] = [
   {
     name: 'balancer',
     providers: (cluster) => (hasVirtualIp(cluster) ? balancers(cluster) : []),
-    least: (providers, cluster) => neededBalancers(cluster, providers),
+    least: (total, cluster) => neededBalancers(cluster, total),
     claims: ['balancer/running', 'virtual-ip/standby', 'virtual-ip/quorum', 'virtual-ip/members'],
     // A balancer that cannot take over still votes.
     idleBy: (cluster) => (decidesByMajority(cluster) ? ['virtual-ip/quorum'] : undefined),
@@ -46,34 +52,43 @@ export const functions: readonly ClusterFunction[] = [
 ]
 
 export interface Lost extends ClusterFunction {
-  /** Other providers that do not serve. Empty if the cluster has too few anyway. */
+  /** The other machines that do not serve. Empty if there are too few even when all of them do. */
   down: string[]
 }
 
-/** What the cluster loses while a machine is stopped. `back`: machines that serve again by then. */
+/**
+ * Finds the functions that the cluster loses while `machine` is stopped. `recoveredMachines` are
+ * expected to serve again by then.
+ */
 export const lostWithout = (
   baseline: Baseline,
   machine: string,
-  back: readonly string[] = [],
-): Lost[] =>
-  functions.flatMap((provided) => {
-    const providers = provided.providers(baseline.cluster).map(({ name }) => name)
-    if (!providers.includes(machine)) return []
+  recoveredMachines: readonly string[] = [],
+): Lost[] => {
+  const { cluster } = baseline
 
-    const impaired = impairedOf(baseline, provided.claims)
-    const others = providers.filter((name) => name !== machine)
-    const least = provided.least(providers.length, baseline.cluster)
-    if (others.length < least) return [{ ...provided, down: [] }]
-    // A machine that does not serve has nothing to lose.
-    if (
-      impairedOf(baseline, provided.idleBy?.(baseline.cluster) ?? provided.claims).includes(machine)
-    ) {
-      return []
-    }
+  const findLoss = (clusterFunction: ClusterFunction): Lost | undefined => {
+    const members = clusterFunction.providers(cluster).map(({ name }) => name)
+    if (!members.includes(machine)) return undefined
 
-    // An impaired machine may be stopped before any other is back.
-    const down = others.filter(
-      (name) => impaired.includes(name) && (impaired.includes(machine) || !back.includes(name)),
+    const peers = members.filter((name) => name !== machine)
+    const minAvailable = clusterFunction.least(members.length, cluster)
+    if (peers.length < minAvailable) return { ...clusterFunction, down: [] }
+
+    // Nothing is lost by stopping a machine that contributes nothing.
+    const idleCheckIds = clusterFunction.idleBy?.(cluster) ?? clusterFunction.claims
+    if (impairedOf(baseline, idleCheckIds).includes(machine)) return undefined
+
+    // An impaired machine may be stopped before any other has recovered.
+    const impairedMachines = impairedOf(baseline, clusterFunction.claims)
+    const recoveredInTime = impairedMachines.includes(machine) ? [] : recoveredMachines
+    const down = peers.filter(
+      (name) => impairedMachines.includes(name) && !recoveredInTime.includes(name),
     )
-    return others.length - down.length < least ? [{ ...provided, down }] : []
-  })
+
+    const available = peers.length - down.length
+    return available < minAvailable ? { ...clusterFunction, down } : undefined
+  }
+
+  return functions.map(findLoss).filter((loss) => loss !== undefined)
+}

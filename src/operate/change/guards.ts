@@ -21,17 +21,20 @@ import {
 } from './guards/records.js'
 import type { Identified } from './identify.js'
 
-/** A guard is a pure function that returns its reasons against a change. */
-type Guards<Guard> = readonly (readonly [guard: Guard, kinds: readonly Intent['kind'][]])[]
+/**
+ * A guard is a pure function that returns reasons to refuse a change. Each row pairs one with the
+ * kinds of change that it applies to.
+ */
+type GuardTable<Guard> = readonly (readonly [guard: Guard, kinds: readonly Intent['kind'][]])[]
 
 /**
- * Without these, a plan would be about other machines or another cluster. Only the first that
- * refuses counts: it explains the others.
+ * These run before the baseline. If one of them refuses, a plan would describe the wrong machines
+ * or the wrong cluster.
  */
-const beforeBaseline: Guards<(identified: Identified) => Problem[]> = [
+const identityGuards: GuardTable<(identified: Identified) => Problem[]> = [
   [foreignMachines, ['apply', 'restore', 'maintenance', 'operation', 'drill']],
   [
-    ({ place, ...asked }) => (place === 'hosts' ? newerChange(asked) : []),
+    ({ place, ...ownership }) => (place === 'hosts' ? newerChange(ownership) : []),
     ['apply', 'restore', 'maintenance', 'drill'],
   ],
   [keptByOwner, ['removal']],
@@ -44,7 +47,9 @@ const beforeBaseline: Guards<(identified: Identified) => Problem[]> = [
   [silentNewHosts, ['apply']],
 ]
 
-const afterPlan: Guards<(baseline: Baseline, plan: Plan, permissions: Permissions) => Problem[]> = [
+const planGuards: GuardTable<
+  (baseline: Baseline, plan: Plan, permissions: Permissions) => Problem[]
+> = [
   [missingMachines, ['apply']],
   [keysDuringChange, ['apply']],
   [unhealthy, ['apply', 'maintenance']],
@@ -54,23 +59,24 @@ const afterPlan: Guards<(baseline: Baseline, plan: Plan, permissions: Permission
   [unacceptedLosses, ['apply', 'maintenance']],
 ]
 
-const guardsFor = <Guard>(table: Guards<Guard>, { kind }: Intent): Guard[] =>
-  table.flatMap(([guard, kinds]) => (kinds.includes(kind) ? [guard] : []))
+const selectGuards = <Guard>(table: GuardTable<Guard>, { kind }: Intent): Guard[] =>
+  table.filter(([, kinds]) => kinds.includes(kind)).map(([guard]) => guard)
 
-export const firstRefusals = (identified: Identified): Problem[] =>
-  guardsFor(beforeBaseline, identified.intent)
-    .map((guard) => guard(identified))
-    .find((problems) => problems.length > 0) ?? []
+/**
+ * Returns only the problems of the first guard that refuses, because they explain the later ones.
+ */
+export const firstRefusals = (identified: Identified): Problem[] => {
+  const guards = selectGuards(identityGuards, identified.intent)
+  const results = guards.map((guard) => guard(identified))
+  return results.find((problems) => problems.length > 0) ?? []
+}
 
-/** The reasons of all guards, and those that the command has found itself, each once. */
+/** Returns the problems of all guards and of the command's own validation, without duplicates. */
 export const refusalsOf = (baseline: Baseline, plan: Plan, permissions: Permissions): Problem[] => {
-  const found = guardsFor(afterPlan, baseline.intent).flatMap((guard) =>
-    guard(baseline, plan, permissions),
-  )
+  const guards = selectGuards(planGuards, baseline.intent)
+  const guardProblems = guards.flatMap((guard) => guard(baseline, plan, permissions))
+  const problems = [...guardProblems, ...(plan.refusals ?? [])]
 
-  return [
-    ...new Map(
-      [...found, ...(plan.refusals ?? [])].map((one) => [JSON.stringify(one), one]),
-    ).values(),
-  ]
+  const uniqueProblems = new Map(problems.map((problem) => [JSON.stringify(problem), problem]))
+  return [...uniqueProblems.values()]
 }

@@ -9,10 +9,10 @@ import type { Applied } from '../state/change-record.js'
 import type { Place } from '../state/state.js'
 import type { Intent } from './command.js'
 
-/** What this computer has recorded about a cluster, and what its machines say about themselves. */
+/** The local records of a cluster, and what its machines report about themselves. */
 export interface Identified extends Owners {
   intent: Intent
-  /** The cluster of the command. */
+  /** The cluster spec that the command was given. */
   cluster: Cluster
   place: Place
   /** Digests of the cluster's CA. Empty without keys on this computer. */
@@ -20,23 +20,26 @@ export interface Identified extends Owners {
   applied: Applied | undefined
   intended: Applied | undefined
   /**
-   * The running cluster, followed by those of unfinished changes. Empty if the cluster never
-   * served.
+   * The spec of the running cluster, followed by the specs of unfinished changes. Empty if the
+   * cluster never served.
    */
   files: readonly Cluster[]
   served: boolean
-  /** Exists while machines of a cluster that kubeadm built are not taken over. */
+  /** Present until all machines of an adopted kubeadm cluster are taken over. */
   takeover?: Takeover | undefined
   /** Lab machines that do not run, or do not exist yet. */
   off: readonly string[]
 }
 
-/** Asks each machine once. Later stages do not wait again for one that has not responded. */
+/**
+ * Reads the local records, and queries each machine once for the cluster that it belongs to. Later
+ * stages do not wait again for a machine that did not respond.
+ */
 export const identifyMachines = async (
   { cluster, provider, fleet, state }: Target,
   intent: Intent,
 ): Promise<Identified> => {
-  const [authorities, applied, intended, files, takeover] = await Promise.all([
+  const [caDigests, applied, intended, recordedSpecs, takeover] = await Promise.all([
     ownCAs({ state }),
     readApplied(state),
     readIntended(state),
@@ -44,55 +47,54 @@ export const identifyMachines = async (
     readTakeover(state),
   ])
 
-  const recorded = [...files, ...(intended ? [intended.cluster] : [])].flatMap(
-    ({ machines }) => machines,
-  )
+  const recordedMachines = [
+    ...recordedSpecs.flatMap(({ machines }) => machines),
+    ...(intended?.cluster.machines ?? []),
+  ]
 
   // A lab machine with another address is a new machine with the same name.
   const mayRun = async (machine: MachineSpec): Promise<boolean> => {
-    const isRecorded = recorded.some((other) => sameMachine(other, machine))
+    const isRecorded = recordedMachines.some((other) => sameMachine(other, machine))
     if (provider.provisioner && !isRecorded) return false
 
     return !(await provider.isPoweredOff(machine.name))
   }
-  const runs = await Promise.all(cluster.machines.map(mayRun))
 
   const names = cluster.machines.map(({ name }) => name)
-  const off = names.filter((_, i) => !runs[i])
-  const asked = await queryOwners(
-    fleet,
-    names.filter((name) => !off.includes(name)),
-  )
+  const mayBeRunning = await Promise.all(cluster.machines.map(mayRun))
+  const off = names.filter((_, i) => !mayBeRunning[i])
+  const poweredOn = names.filter((name) => !off.includes(name))
+  const responses = await queryOwners(fleet, poweredOn)
 
-  // The load balancers of an adopted cluster have no certificate that shows to whom they belong.
   const isAdopted = (name: string): boolean =>
-    takeover?.machines.some((found) => sameMachine(found, pick(cluster.machines, name))) === true
+    takeover?.machines.some((machine) => sameMachine(machine, pick(cluster.machines, name))) ===
+    true
 
-  const [authority] = authorities
-  const owners = new Map(
-    [...asked.owners].map(([name, owner]) => [
-      name,
-      authority && isAdopted(name) ? { authority, ...owner } : owner,
-    ]),
-  )
+  // The load balancers of an adopted cluster have no certificate that shows which cluster they
+  // belong to.
+  const [caDigest] = caDigests
+  const owners = new Map(responses.owners)
+  for (const [name, owner] of responses.owners) {
+    if (caDigest && isAdopted(name)) owners.set(name, { authority: caDigest, ...owner })
+  }
 
   return {
-    ...asked,
+    ...responses,
     owners,
     takeover,
     intent,
     cluster,
     place: state.place,
-    authorities,
+    authorities: caDigests,
     applied,
     intended,
-    files,
+    files: recordedSpecs,
     served: existsSync(state.served),
     off,
   }
 }
 
-/** The machines that cannot be asked now. */
+/** Lists the machines that are off or did not respond. */
 export const unreachableOf = ({ off, unanswered }: Identified): string[] => [
   ...off,
   ...unanswered.keys(),

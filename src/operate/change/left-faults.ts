@@ -9,9 +9,10 @@ import { observing } from './claims-work.js'
 import { type Identified, unreachableOf } from './identify.js'
 
 /**
- * Reverts what a killed drill left on the machines, and waits until the cluster has recovered. To
- * be called before a change, with the lock of the cluster. Otherwise the change could interrupt a
- * second machine, or the timer of the fault could repair a machine while it is changed.
+ * Reverts the faults that a killed drill left on the machines, and waits until the cluster has
+ * recovered. Call it before a change, while holding the cluster lock. Otherwise the change could
+ * interrupt a second machine, or a fault's timer could repair a machine in the middle of its
+ * change.
  */
 export const revertLeftFaults = async (
   identified: Identified,
@@ -30,28 +31,27 @@ export const revertLeftFaults = async (
   )
   if (machines.length === 0) return
 
-  // The change itself reports machines that do not respond.
-  const found = (
-    await undoOpenFaults({ cluster: { ...cluster, machines }, fleet, ...provider.faultAccess })
-  ).filter(({ id }) => id !== '?')
+  const results = await undoOpenFaults({
+    cluster: { ...cluster, machines },
+    fleet,
+    ...provider.faultAccess,
+  })
 
-  for (const { machine, what, ok } of found) {
+  // The id '?' stands for a machine that did not respond, which the change itself reports.
+  const faults = results.filter(({ id }) => id !== '?')
+  for (const { machine, what: description, ok } of faults) {
     options.emit({
       type: 'note',
       level: 'warning',
-      text: `left by a drill, ${ok ? 'reverted' : 'not reverted'}: ${machine}: ${what}`,
+      text: `left by a drill, ${ok ? 'reverted' : 'not reverted'}: ${machine}: ${description}`,
     })
   }
 
-  if (!found.some(({ ok }) => ok)) return
+  if (!faults.some(({ ok }) => ok)) return
 
-  await withSession(
-    targetOf(reachedAs(cluster, running), state.place),
-    options,
-    async (session) => {
-      if (session.connections) {
-        await waitForChecks(await observing(session), { deadlineMs: repairedWithinMs })
-      }
-    },
-  )
+  const runningTarget = targetOf(reachedAs(cluster, running), state.place)
+  await withSession(runningTarget, options, async (session) => {
+    if (!session.connections) return
+    await waitForChecks(await observing(session), { deadlineMs: repairedWithinMs })
+  })
 }

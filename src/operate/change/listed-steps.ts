@@ -15,37 +15,38 @@ export interface ListedStep {
 
 export const requested: StepStatus = { state: 'todo', reason: 'requested' }
 
-/** The plan of steps that do not depend on each other, under one `title`. */
+/** Builds a plan from independent steps. All of their stages get the same `title`. */
 export const planOfSteps = (
   cluster: string,
   title: string,
   steps: readonly ListedStep[],
-  seen: StepStatus = requested,
+  status: StepStatus = requested,
 ): Plan => {
-  const planned = steps.map((step) =>
-    plannedStep(
-      { stage: step.id.split('/')[0] ?? '', needs: [], lane: 'any', risk: 'none', ...step },
-      seen,
-    ),
-  )
+  const plannedSteps = steps.map((step) => {
+    const [stage = ''] = step.id.split('/')
+    return plannedStep({ stage, needs: [], lane: 'any', risk: 'none', ...step }, status)
+  })
 
-  const stages = [...new Set(planned.map(({ stage }) => stage))].map((id) => ({ id, title }))
-  return { v: 1, cluster, stages, steps: planned, batches: [] }
+  const stageIds = new Set(plannedSteps.map(({ stage }) => stage))
+  const stages = [...stageIds].map((id) => ({ id, title }))
+  return { v: 1, cluster, stages, steps: plannedSteps, batches: [] }
 }
 
-/** A command whose whole work is one step. The command itself reports a failure. */
+/**
+ * Adds a plan and step events to a command whose whole work is one step. The command reports its
+ * own failures.
+ */
 export const inOneStep = <Result, Options extends CommandOptions>(
   step: ListedStep & { observe?: (context: Context<Options>) => Promise<StepStatus> },
   command: Omit<Command<Result, Options>, 'plan'>,
 ): Command<Result, Options> => ({
   ...command,
-  plan: async (context) =>
-    planOfSteps(
-      context.target.cluster.name,
-      `quorate ${command.verb}`,
-      [step],
-      await step.observe?.(context),
-    ),
+
+  plan: async (context) => {
+    const status = await step.observe?.(context)
+    return planOfSteps(context.target.cluster.name, `quorate ${command.verb}`, [step], status)
+  },
+
   run: async (context, plan) => {
     const { emit } = context.options
     const label = {

@@ -12,66 +12,79 @@ import { journalOf, lockOf, type Place, stateOf } from '../state/state.js'
 import type { Command, Outcome } from './command.js'
 import type { HostsLocked } from './context.js'
 
-/** A cluster that is locked for this command. */
+/** Identifies a cluster for its lock and its journal. */
 export interface Changed {
   cluster: { name: string; machines?: readonly { name: string }[] }
   state: { place: Place }
 }
 
-/** The commands that leave a cluster as it was, or take it over. */
-const forObserved = /^(adopt|backup|drill|heal)\b/
+/**
+ * These commands may run on an observed cluster, because they leave it as it was or take it over.
+ */
+const commandsAllowedOnObserved = /^(adopt|backup|drill|heal)\b/
 
 /**
- * Takes the lock of each cluster on this computer, writes events to the journal of the first one,
- * begins with `run.started` and always ends with `run.finished`. Throws cluster-locked if another
- * quorate process is changing one of them, and cluster-only-observed.
+ * Runs `work` while holding the local lock of each cluster, and writes its events to the journal of
+ * the first cluster. Emits `run.started` before the work, and always `run.finished`. Throws
+ * cluster-locked if another quorate process is changing one of the clusters, and
+ * cluster-only-observed.
  */
 export const changing = async <T>(
-  verb: string,
+  commandName: string,
   clusters: readonly [Changed, ...Changed[]],
   { emit, listen, dryRun }: Pick<ChangeOptions, 'emit' | 'listen' | 'dryRun'>,
   work: () => Promise<T>,
-  outcomeOf: (result: T) => Outcome,
+  getOutcome: (result: T) => Outcome,
 ): Promise<T> => {
-  if (dryRun) throw new Error(`${verb} has no dry run`)
+  if (dryRun) throw new Error(`${commandName} has no dry run`)
 
   const startedMs = performance.now()
-  const held: { release(): Promise<void> }[] = []
+  const resources: { release(): Promise<void> }[] = []
   let outcome = { ok: false, changed: 0 }
 
   try {
     for (const { cluster, state } of clusters) {
-      held.unshift(await takeLock(lockOf(cluster.name, state.place), verb, () => new Date()))
+      const lock = await takeLock(lockOf(cluster.name, state.place), commandName, () => new Date())
+      resources.unshift(lock)
     }
 
     const [{ cluster, state }] = clusters
-    if (!forObserved.test(verb)) await requireNotObserved(stateOf(cluster.name, state.place))
-    held.unshift({
-      release: (await openJournal(journalOf(cluster.name, state.place), { listen, emit })).close,
-    })
+    if (!commandsAllowedOnObserved.test(commandName))
+      await requireNotObserved(stateOf(cluster.name, state.place))
+
+    const journal = await openJournal(journalOf(cluster.name, state.place), { listen, emit })
+    resources.unshift({ release: journal.close })
 
     const machines = cluster.machines?.map((machine) => machine.name) ?? []
-    emit({ type: 'run.started', verb, cluster: cluster.name, place: state.place, machines })
+    emit({
+      type: 'run.started',
+      verb: commandName,
+      cluster: cluster.name,
+      place: state.place,
+      machines,
+    })
 
     const result = await work()
-    const { ok = true, changed } = outcomeOf(result)
+    const { ok = true, changed } = getOutcome(result)
     outcome = { ok, changed }
     return result
   } finally {
-    emit({ type: 'run.finished', verb, ...outcome, ms: performance.now() - startedMs })
-    for (const one of held) await one.release()
+    emit({ type: 'run.finished', verb: commandName, ...outcome, ms: performance.now() - startedMs })
+    for (const resource of resources) await resource.release()
   }
 }
 
 /**
- * Holds the lock on the hosts while `work` runs, because operators on different computers share
- * only the hosts. Requires the lock on this computer (`changing`). Lab machines are accessible only
- * from this computer. If the lock is lost, the signal of the work is aborted with the problem as
- * its reason, and the fleet of the target sends no further command, except with `mustUndo`: then
- * the work reverts its own changes.
+ * Runs `work` while holding the lock on the hosts, which are all that operators on different
+ * computers share. The caller must hold the local lock (`withLocalLocks`). A lab needs no such
+ * lock, because only this computer can reach it.
+ *
+ * If the lock is lost, the work's signal is aborted with the problem as its reason, and the
+ * target's fleet sends no more commands. With `mustUndo` the fleet stays usable, so that the work
+ * can revert its own changes.
  */
 export const onHosts = async <T, O extends CommandOptions>(
-  verb: string,
+  commandName: string,
   { cluster, provider, fleet, state }: Target,
   options: O,
   work: (options: O & HostsLocked) => Promise<T>,
@@ -79,22 +92,24 @@ export const onHosts = async <T, O extends CommandOptions>(
 ): Promise<T> => {
   if (provider.isLocal) return work({ ...options, requireLock: () => {} })
 
-  const stop = new AbortController()
+  const lockLost = new AbortController()
+
   // The lock has its own connections, because it is released after the work has closed its
   // connections.
-  const meeting = targetOf(cluster, state.place).fleet
+  const lockFleet = targetOf(cluster, state.place).fleet
+
   try {
-    const hosts = meetingHosts(cluster).map((host) => meeting.machine(host.name))
+    const hosts = meetingHosts(cluster).map((host) => lockFleet.machine(host.name))
     const computer = await processLockId(resolve(lockOf(cluster.name, state.place)))
     const lock = await takeHostLock(hosts, {
-      verb,
+      verb: commandName,
       computer,
-      onLost: (reason) => stop.abort(reason),
+      onLost: (reason) => lockLost.abort(reason),
     })
 
     if (!mustUndo) fleet.guard?.(lock.check)
     try {
-      const signal = AbortSignal.any([options.signal, stop.signal])
+      const signal = AbortSignal.any([options.signal, lockLost.signal])
       return await work({
         ...options,
         signal,
@@ -106,7 +121,7 @@ export const onHosts = async <T, O extends CommandOptions>(
       await lock.release()
     }
   } finally {
-    await meeting.close()
+    await lockFleet.close()
   }
 }
 
@@ -116,36 +131,48 @@ export const withHostCluster = ({ cluster, state }: Target): [Changed, ...Change
   return [{ cluster, state }, ...(host ? [{ cluster: host, state }] : [])]
 }
 
-/** A host may wait for its name server or directory. */
+/** During a login, a host may have to wait for DNS or for its user directory. */
 const slowLoginMs = 30_000
 
 /**
- * Holds both locks for the whole command, so no other operator can change the cluster between two
- * of its parts.
+ * Holds the local lock and the lock on the hosts for a whole command, so that no other operator can
+ * change the cluster between two of its parts.
  */
 export const withLocks = <Result, Options extends ChangeOptions>(
-  { verb, intent, outcomeOf }: Command<Result, Options>,
+  { verb: commandName, intent, outcomeOf: getOutcome }: Command<Result, Options>,
   target: Target,
   options: Options,
   work: (options: Options & HostsLocked) => Promise<Result>,
 ): Promise<Result> => {
   const isDrill = intent.kind === 'drill'
-  const closing = (locked: Options & HostsLocked): Promise<Result> =>
-    work(locked).finally(() => target.fleet.close())
+  const runAndClose = (lockedOptions: Options & HostsLocked): Promise<Result> =>
+    work(lockedOptions).finally(() => target.fleet.close())
 
-  const locked = async (): Promise<Result> => {
-    // A login takes about eight round trips, so those for the work run while the lock is taken.
-    const over = new AbortController()
-    const logins = logIn(target, AbortSignal.any([options.signal, over.signal]), slowLoginMs)
+  const lockHostsAndRun = async (): Promise<Result> => {
+    // A login takes about eight round trips, so the work's connections are opened while the lock is
+    // being acquired.
+    const loginController = new AbortController()
+    const logins = logIn(
+      target,
+      AbortSignal.any([options.signal, loginController.signal]),
+      slowLoginMs,
+    )
+
     try {
-      return await onHosts(verb, target, options, closing, { mustUndo: isDrill })
+      return await onHosts(commandName, target, options, runAndClose, { mustUndo: isDrill })
     } finally {
-      over.abort(new Error('the command has ended'))
+      loginController.abort(new Error('the command has ended'))
       await logins
-      // The work has not run if the lock was refused.
+      // If the lock was refused, `runAndClose` has not closed the fleet.
       await target.fleet.close()
     }
   }
 
-  return changing(verb, isDrill ? withHostCluster(target) : [target], options, locked, outcomeOf)
+  return changing(
+    commandName,
+    isDrill ? withHostCluster(target) : [target],
+    options,
+    lockHostsAndRun,
+    getOutcome,
+  )
 }

@@ -12,19 +12,19 @@ import { measuredCluster } from './measured-cluster.js'
 
 type MeasureOptions = Pick<MeasureDuringOptions, 'away'> & ProbeOptions
 
-const figuresOf = (
+const toClientFigures = (
   { probe, total, failed, longestMs }: ProbeResult,
   applications: readonly ApplicationFacts[],
 ): ClientFigures => {
   const facts = failed > 0 ? applications.find(({ url }) => url === probe) : undefined
-  const causes = facts ? { causes: weaknessesOf(facts).map(({ says }) => says) } : {}
+  const causes = facts ? { causes: weaknessesOf(facts).map((weakness) => weakness.says) } : {}
   return { name: probe, requests: total, failed, longestMs: Math.round(longestMs), ...causes }
 }
 
 /**
- * Changes a cluster that serves users while clients measure the effect, and emits the result as an
- * event, even if the change fails. The journal stores it. Throws the errors of `work`, and before
- * it starts those of `measureDuring`.
+ * Runs a change while probe clients measure its effect on users. The measurement is emitted as an
+ * event, and so reaches the journal, even if the change fails. Throws the errors of `work`, or
+ * those of `measureDuring` before the work starts.
  */
 export const whileMeasuring = async <T>(
   session: Session,
@@ -34,33 +34,36 @@ export const whileMeasuring = async <T>(
 ): Promise<{ result: T; clients: ClientFigures[] }> => {
   provider.prioritiseMeasurement()
   const { emit, signal } = session.ctx
-  const settled = (): Promise<PromiseSettledResult<T>[]> => Promise.allSettled([work()])
+  const settleWork = (): Promise<PromiseSettledResult<T>[]> => Promise.allSettled([work()])
 
-  const measured = await measureDuring(await measuredCluster(session, provider, probes), settled, {
+  const cluster = await measuredCluster(session, provider, probes)
+  const measurement = await measureDuring(cluster, settleWork, {
     ...options,
     emit,
     ...(signal ? { signal } : {}),
   })
 
-  const clients = measured.felt.map((result) => figuresOf(result, measured.applications))
-  emit({ type: 'note', level: 'info', text: `measured with ${loadInWords(measured.load)}` })
+  const clients = measurement.felt.map((result) =>
+    toClientFigures(result, measurement.applications),
+  )
+  emit({ type: 'note', level: 'info', text: `measured with ${loadInWords(measurement.load)}` })
   emit({
     type: 'clients.measured',
     clients,
-    load: measured.load,
-    ...(measured.incomplete === undefined ? {} : { incomplete: measured.incomplete }),
+    load: measurement.load,
+    ...(measurement.incomplete === undefined ? {} : { incomplete: measurement.incomplete }),
   })
 
-  const [outcome] = measured.result
+  const [outcome] = measurement.result
   if (outcome?.status !== 'fulfilled') throw outcome?.reason
 
   return { result: outcome.value, clients }
 }
 
 /**
- * Like `whileMeasuring`, but if clients cannot reach the cluster at the start, the work runs
- * without a measurement. The change may be a repair. A user who names an application wants its
- * measurement, so that is never left out.
+ * Like `runMeasured`, but if the clients cannot reach the cluster at the start, the work runs
+ * unmeasured, because it may be the repair. The measurement is never skipped if the user named an
+ * application to probe.
  */
 export const whileMeasuringIfServing = async <T>(
   session: Session,
@@ -68,37 +71,40 @@ export const whileMeasuringIfServing = async <T>(
   work: () => Promise<T>,
   options: MeasureOptions = {},
 ): Promise<{ result: T; clients: ClientFigures[] }> => {
-  let begun = false
+  let hasStarted = false
 
-  const begin = (): Promise<T> => {
-    begun = true
+  const startWork = (): Promise<T> => {
+    hasStarted = true
     return work()
   }
 
   try {
-    return await whileMeasuring(session, provider, begin, options)
+    return await whileMeasuring(session, provider, startWork, options)
   } catch (error) {
-    if (begun || options.probes?.length) throw error
-    const text = `what clients feel is not measured: ${describeError(error)}`
+    if (hasStarted || options.probes?.length) throw error
+
+    const text = `the impact on clients is not measured: ${describeError(error)}`
     session.ctx.emit({ type: 'note', level: 'warning', text })
     return { result: await work(), clients: [] }
   }
 }
 
-/** Adds the figures of several changes, one row for each kind of client. */
-export const sumOfClients = (all: readonly ClientFigures[]): ClientFigures[] =>
-  [...new Set(all.map(({ name }) => name))].map((name) => {
-    const same = all.filter((one) => one.name === name)
-    const sum = (of: (one: ClientFigures) => number): number =>
-      same.reduce((total, one) => total + of(one), 0)
+const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0)
 
-    const longestMs = Math.max(...same.map((one) => one.longestMs))
-    const causes = [...new Set(same.flatMap((one) => one.causes ?? []))]
+/** Adds up the figures of several changes, into one row for each kind of client. */
+export const sumOfClients = (figures: readonly ClientFigures[]): ClientFigures[] => {
+  const clientNames = new Set(figures.map(({ name }) => name))
+
+  return [...clientNames].map((name) => {
+    const rows = figures.filter((row) => row.name === name)
+    const causes = [...new Set(rows.flatMap((row) => row.causes ?? []))]
+
     return {
       name,
-      requests: sum((one) => one.requests),
-      failed: sum((one) => one.failed),
-      longestMs,
+      requests: sum(rows.map((row) => row.requests)),
+      failed: sum(rows.map((row) => row.failed)),
+      longestMs: Math.max(...rows.map((row) => row.longestMs)),
       ...(causes.length > 0 ? { causes } : {}),
     }
   })
+}

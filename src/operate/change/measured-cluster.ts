@@ -15,6 +15,7 @@ export const measuredCluster = async (
 ): Promise<MeasuredCluster> => {
   const { cluster, fleet, excused } = session
   const { api, connections } = await currentAccess(session)
+
   return {
     cluster: withoutMachines(cluster, excused?.workers ?? []),
     fleet,

@@ -4,38 +4,41 @@ import { problem } from '../../model/problem.js'
 import { mayRun } from '../../plan/consequences.js'
 import type { Step, StepStatus } from '../../steps/step.js'
 
-/** A server that is late for a moment makes a step look open. */
-const moment: RetryOptions = { everyMs: 1000, withinMs: 3000 }
+/** A server that is briefly slow can make a completed step look pending. */
+const defaultRetryOptions: RetryOptions = { everyMs: 1000, withinMs: 3000 }
 
 /**
- * Blocks the steps that have become necessary, although the plan does not name them: no guard has
- * seen them. Waiting needs no permission.
+ * Blocks steps that have become necessary since the plan was made, because no guard has seen them.
+ * Steps that only wait are always allowed.
  */
 export const onlyPlanned = (
   steps: readonly Step[],
   plan: Pick<Plan, 'steps'>,
-  patience = moment,
+  retryOptions = defaultRetryOptions,
 ): Step[] => {
-  const named = new Set(plan.steps.filter(mayRun).map(({ id }) => id))
+  const plannedIds = new Set(plan.steps.filter(mayRun).map(({ id }) => id))
 
-  const observe = (step: Step): Promise<StepStatus> => {
+  const observeUnplanned = (step: Step): Promise<StepStatus> => {
     let reason = ''
 
-    const unlessOpen = async (): Promise<StepStatus | undefined> => {
-      const seen = await step.observe()
-      if (seen.state !== 'todo') return seen
-      reason = seen.reason
+    const pollStatus = async (): Promise<StepStatus | undefined> => {
+      const status = await step.observe()
+      if (status.state !== 'todo') return status
+
+      reason = status.reason
       return undefined
     }
 
-    const where = step.machine === undefined ? {} : { machine: step.machine }
-    return until(patience, unlessOpen, () => ({
+    const location = step.machine === undefined ? {} : { machine: step.machine }
+    return until(retryOptions, pollStatus, () => ({
       state: 'blocked',
-      problem: problem('plan-outdated', { step: step.id, reason }, where),
+      problem: problem('plan-outdated', { step: step.id, reason }, location),
     }))
   }
 
   return steps.map((step) =>
-    step.awaits || named.has(step.id) ? step : { ...step, observe: () => observe(step) },
+    step.awaits || plannedIds.has(step.id)
+      ? step
+      : { ...step, observe: () => observeUnplanned(step) },
   )
 }

@@ -16,10 +16,12 @@ import { withLocks } from './locks.js'
 import { planOf } from './propose.js'
 
 /**
- * The one path of every command that changes a cluster. The command supplies an intent, a plan and
- * its work, and cannot skip a stage. Throws all refusals together, before any machine has changed.
- * `withLocks` records the events and the outcome in the journal. With `dryRun`, throws the preview
- * as DryRun.
+ * Runs a command that changes a cluster. Every such command takes the same path, and cannot skip a
+ * stage: lock, identify the machines, observe a baseline, plan, run the guards, do the work, and
+ * compare with the baseline. The command supplies only its intent, its plan and its work.
+ *
+ * Throws all refusals together, before any machine has changed. `withLocks` records the events and
+ * the outcome in the journal. With `dryRun`, throws the preview as DryRun.
  */
 export const change = async <Result, Options extends ChangeOptions>(
   command: Command<Result, Options>,
@@ -30,13 +32,14 @@ export const change = async <Result, Options extends ChangeOptions>(
   if (options.dryRun) throw new DryRun(await preview(command, target, options))
 
   if (intent.confirmation) requireName(target.cluster.name, intent.confirmation.typed)
-  return withLocks(command, target, options, async (locked) => {
+
+  return withLocks(command, target, options, async (lockedOptions) => {
     await command.takeKeys?.(target.state)
     const identified = await identifyMachines(target, intent)
     requireNone(firstRefusals(identified))
-    await revertLeftFaults(identified, target, locked)
+    await revertLeftFaults(identified, target, lockedOptions)
 
-    return withBaseline(identified, target, locked, async (context) => {
+    return withBaseline(identified, target, lockedOptions, async (context) => {
       const plan = await planOf(command, context, { isPreview: false })
       requireNone(refusalsOf(context.baseline, plan, options))
       warnOfBaseline(context, plan)
@@ -50,33 +53,30 @@ export const change = async <Result, Options extends ChangeOptions>(
 }
 
 /**
- * The same path up to the guards, for `plan` and --dry-run. Takes no lock and changes nothing. The
- * plan lists what `change` would refuse.
+ * Follows the same path as far as the guards, for `plan` and --dry-run. Takes no lock and changes
+ * nothing. The plan lists what `runChange` would refuse.
  */
 export const preview = async <Options extends CommandOptions & Permissions>(
   command: Proposal<Options>,
   target: Target,
   options: Options,
 ): Promise<Plan> => {
-  const previewOn = async (drafted: Target): Promise<Plan> => {
-    const identified = await identifyMachines(drafted, command.intent)
+  const previewTarget = async (draftTarget: Target): Promise<Plan> => {
+    const identified = await identifyMachines(draftTarget, command.intent)
     requireNone(firstRefusals(identified))
-    return withBaseline(
-      identified,
-      drafted,
-      { ...options, requireLock: () => {} },
-      async (context) => {
-        const plan = await planOf(command, context, { isPreview: true })
-        return { ...plan, refusals: refusalsOf(context.baseline, plan, options) }
-      },
-    )
+
+    const unlockedOptions = { ...options, requireLock: () => {} }
+    return withBaseline(identified, draftTarget, unlockedOptions, async (context) => {
+      const plan = await planOf(command, context, { isPreview: true })
+      return { ...plan, refusals: refusalsOf(context.baseline, plan, options) }
+    })
   }
 
   try {
     if (command.intent.kind !== 'drill') await requireNotObserved(target.state)
     return await withDraft(target.state, async (draft) => {
       if (command.takeKeys) await draft.edit(command.takeKeys)
-      return previewOn({ ...target, state: draft.state })
+      return previewTarget({ ...target, state: draft.state })
     })
   } finally {
     await target.fleet.close()

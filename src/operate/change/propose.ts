@@ -4,8 +4,8 @@ import type { Proposal } from './command.js'
 import type { Context } from './context.js'
 
 /**
- * The plan of a command, with its own findings as refusals. Nobody depends on a cluster that never
- * served, so only a preview plans its steps.
+ * Validates and plans a command. Validation problems become the plan's refusals. Nobody depends on
+ * a cluster that never served, so its steps are planned only for a preview.
  */
 export const planOf = async <Options extends CommandOptions>(
   { plan, validate }: Proposal<Options>,
@@ -13,9 +13,10 @@ export const planOf = async <Options extends CommandOptions>(
   { isPreview }: { isPreview: boolean },
 ): Promise<Plan> => {
   const { cluster, served } = context.baseline
-  const empty: Plan = { v: 1, cluster: cluster.name, stages: [], steps: [], batches: [] }
   const refusals = (await validate?.(context)) ?? []
-  const hasSteps = plan !== undefined && (isPreview || (served && refusals.length === 0))
 
-  return { ...(hasSteps ? await plan(context) : empty), refusals }
+  const needsSteps = isPreview || (served && refusals.length === 0)
+  if (plan && needsSteps) return { ...(await plan(context)), refusals }
+
+  return { v: 1, cluster: cluster.name, stages: [], steps: [], batches: [], refusals }
 }

@@ -24,8 +24,11 @@ import { versionsIn } from './versions.js'
 
 const queryTimeoutMs = 3000
 
-/** Which checks about pods hold now. None if this computer has no keys for the cluster. */
-const podChecks = async (session: Session): Promise<string[]> => {
+/**
+ * Returns the ids of the pod checks that pass now, or none if this computer has no keys for the
+ * cluster.
+ */
+const listPassingPodChecks = async (session: Session): Promise<string[]> => {
   if (!session.connections) return []
 
   const cluster = withoutMachines(session.cluster, session.excused?.workers ?? [])
@@ -35,39 +38,42 @@ const podChecks = async (session: Session): Promise<string[]> => {
     only: oneByOne.podGate,
   })
 
-  return results.flatMap((result) => (result.verdict === 'True' ? [result.id] : []))
+  return results.filter(({ verdict }) => verdict === 'True').map(({ id }) => id)
 }
 
 /**
  * The endpoint is unchanged if clients already reach the API at the same address through the same
  * machines.
  */
-const isServed = (applied: Cluster, desired: Cluster): boolean => {
-  const shape = (c: Cluster): string =>
-    JSON.stringify([c.balancer, balancers(c).map((balancer) => balancer.address)])
+const isEndpointUnchanged = (applied: Cluster, desired: Cluster): boolean => {
+  const serialiseBalancers = (cluster: Cluster): string =>
+    JSON.stringify([cluster.balancer, balancers(cluster).map((balancer) => balancer.address)])
 
   return (
-    shape(applied) === shape(desired) &&
+    serialiseBalancers(applied) === serialiseBalancers(desired) &&
     entriesOf(applied).some((entry) => sameEntry(entry, desired.endpoint))
   )
 }
 
-/** Machines of the running cluster that get or lose their etcd member. */
-const movedMembers = (applied: Cluster | undefined, desired: Cluster): string[] =>
-  desired.machines.flatMap((machine) => {
-    const before = applied?.machines.find((candidate) => sameMachine(candidate, machine))
-    return before && before.roles.includes('etcd') !== machine.roles.includes('etcd')
-      ? [machine.name]
-      : []
-  })
+/** Finds the machines of the running cluster that gain or lose an etcd member. */
+const findMovedMembers = (applied: Cluster | undefined, desired: Cluster): string[] => {
+  const changesEtcdRole = (machine: MachineSpec): boolean => {
+    const previous = applied?.machines.find((candidate) => sameMachine(candidate, machine))
+    if (!previous) return false
 
-const removesEntry = (applied: Cluster | undefined, desired: Cluster): boolean =>
+    return previous.roles.includes('etcd') !== machine.roles.includes('etcd')
+  }
+
+  return desired.machines.filter(changesEtcdRole).map(({ name }) => name)
+}
+
+const removesEndpoint = (applied: Cluster | undefined, desired: Cluster): boolean =>
   applied !== undefined &&
   entriesOf(applied).some((entry) => !entriesOf(desired).some((other) => sameEntry(entry, other)))
 
 /** Number of minor versions by which a change raises a kubelet. */
-const minorSteps = (kubelet: string, desired: string): number =>
-  parseVersion(desired).minor - parseVersion(kubelet || desired).minor
+const countMinorSteps = (kubeletVersion: string, desired: string): number =>
+  parseVersion(desired).minor - parseVersion(kubeletVersion || desired).minor
 
 /**
  * Whether nodes change before the machines that provide the API. A kubelet must not be newer than
@@ -75,31 +81,37 @@ const minorSteps = (kubelet: string, desired: string): number =>
  * it.
  */
 export const nodesFirst = (
-  kubelets: readonly string[],
+  kubeletVersions: readonly string[],
   desired: string,
   removesAddress: boolean,
 ): boolean => {
-  const steps = kubelets.map((version) => minorSteps(version, desired))
-  return steps.some((step) => step < 0) || (removesAddress && !steps.some((step) => step > 0))
+  const steps = kubeletVersions.map((version) => countMinorSteps(version, desired))
+  const isDowngrade = steps.some((step) => step < 0)
+  if (isDowngrade) return true
+
+  const isUpgrade = steps.some((step) => step > 0)
+  return removesAddress && !isUpgrade
 }
 
 /**
- * Whether the change of a machine whose node does not serve may be its repair, and comes first. A
- * machine without an API server that gets a newer kubelet waits for the API servers like the
- * others.
+ * Whether a machine whose node is down may be changed first, as a possible repair. If it gets a
+ * newer kubelet and runs no API server, it must wait for the API servers like all other nodes.
  */
-export const mayRepair = ({ roles }: MachineSpec, kubelet: string, desired: string): boolean =>
-  roles.includes('control-plane') || minorSteps(kubelet, desired) <= 0
+export const mayRepair = (
+  { roles }: MachineSpec,
+  kubeletVersion: string,
+  desired: string,
+): boolean => roles.includes('control-plane') || countMinorSteps(kubeletVersion, desired) <= 0
 
 /**
- * Longer than an election. A machine that misses one question, or has no leader for a moment, needs
- * no repair.
+ * Lasts longer than an etcd election. A machine that misses one request, or briefly has no leader,
+ * needs no repair.
  */
-const patience = { everyMs: 1000, withinMs: 5000, passing: () => true }
+const retryOptions = { everyMs: 1000, withinMs: 5000, passing: () => true }
 
 /**
- * Those of the given machines whose API server or etcd member does not serve, and the one with the
- * etcd leader.
+ * Finds out which of the machines have an API server or etcd member that does not serve
+ * (`impaired`), and which has the etcd leader (`leads`).
  */
 export const observeApi = async (
   { apiServers, etcd }: Pick<Connections, 'apiServers' | 'etcd'>,
@@ -107,107 +119,153 @@ export const observeApi = async (
   clock?: Clock,
 ): Promise<{ impaired: Set<string>; leads: Set<string> }> => {
   const impaired = new Set<string>()
-  const leads = new Set<string>()
-  const call = { deadlineMs: queryTimeoutMs }
-  const eventually = <T>(look: () => Promise<T | undefined>): Promise<T | undefined> =>
-    until<T | undefined>({ ...patience, clock }, look, () => undefined)
+  const leaders = new Set<string>()
+  const callOptions = { deadlineMs: queryTimeoutMs }
+  const retry = <T>(poll: () => Promise<T | undefined>): Promise<T | undefined> =>
+    until<T | undefined>({ ...retryOptions, clock }, poll, () => undefined)
 
-  await Promise.all([
-    ...[...apiServers].map(async ([machine, client]) => {
-      if (!machines.has(machine)) return
-      if (!(await eventually(async () => (await client.readyz(call)).ready || undefined))) {
-        impaired.add(machine)
-      }
+  const apiServerQueries = [...apiServers].map(async ([machine, client]) => {
+    if (!machines.has(machine)) return
+
+    const isReady = await retry(async () => (await client.readyz(callOptions)).ready || undefined)
+    if (!isReady) impaired.add(machine)
+  })
+
+  const etcdQueries = etcd.map(async ({ machine, client }) => {
+    if (!machines.has(machine)) return
+
+    const status = await retry(async () => {
+      const response = await client.status(callOptions)
+      const hasLeader = response.leaderId !== '0'
+      return hasLeader ? response : undefined
+    })
+
+    if (!status) impaired.add(machine)
+    else if (status.leaderId === status.memberId) leaders.add(machine)
+  })
+
+  await Promise.all([...apiServerQueries, ...etcdQueries])
+
+  return { impaired, leads: leaders }
+}
+
+const findVirtualIpHolders = async (
+  { cluster, ctx }: Session,
+  machines: ReadonlySet<string>,
+): Promise<string[]> => {
+  const candidates = balancers(cluster).filter(({ name }) => machines.has(name))
+  const holders: string[] = []
+
+  await Promise.all(
+    candidates.map(async ({ name }) => {
+      const facts = await ctx.facts(name).catch(fallBackTo(undefined))
+      if (facts && holdsEntry(cluster, facts)) holders.push(name)
     }),
-    ...etcd.map(async ({ machine, client }) => {
-      if (!machines.has(machine)) return
+  )
 
-      const status = await eventually(async () => {
-        const seen = await client.status(call)
-        return seen.leaderId === '0' ? undefined : seen
-      })
-      if (!status) impaired.add(machine)
-      else if (status.leaderId === status.memberId) leads.add(machine)
-    }),
-  ])
+  return holders
+}
 
-  return { impaired, leads }
+const listNotReadyNodes = async ({ connections }: Session): Promise<string[]> => {
+  if (!connections) return []
+
+  return connections.anyServer
+    .ask((client) => client.list('/api/v1/nodes', { deadlineMs: queryTimeoutMs }))
+    .then(({ items }) =>
+      items
+        .map(nodeFactsOf)
+        .filter((node) => !node.ready)
+        .map((node) => node.name),
+    )
+    .catch(fallBackTo<string[]>([]))
+}
+
+interface NodeState {
+  name: string
+  /** The machine is unreachable, or its node is not ready. */
+  isDown: boolean
+  /** Empty if unknown. */
+  kubeletVersion: string
+}
+
+const observeNodes = async (session: Session, names: readonly string[]): Promise<NodeState[]> => {
+  const facts = await Promise.all(
+    names.map((name) => session.ctx.facts(name).catch(fallBackTo(undefined))),
+  )
+  const notReadyNodes = await listNotReadyNodes(session)
+
+  return names.map((name, i) => ({
+    name,
+    isDown: !facts[i]?.reachable || notReadyNodes.includes(name),
+    kubeletVersion: facts[i]?.versions.kubelet ?? '',
+  }))
+}
+
+const movesMachineToNewHost = (applied: Cluster | undefined, desired: Cluster): boolean =>
+  desired.machines.some((machine) =>
+    applied?.machines.some((old) => old.name === machine.name && !sameMachine(old, machine)),
+  )
+
+/** Whether the API endpoint of the desired cluster may not be serving yet. */
+const isEndpointNew = (
+  { cluster, ctx }: Session,
+  applied: Cluster | undefined,
+  unfinishedSpecs: readonly Cluster[],
+): boolean => {
+  if (!applied) return true
+
+  // An adopted node gets its local proxy only when its turn comes.
+  if (cluster.balancer === 'node-local' && ctx.adopted?.machines.size) return true
+  if (!isEndpointUnchanged(applied, cluster)) return true
+
+  return unfinishedSpecs.some(({ balancer }) => balancer !== cluster.balancer)
 }
 
 /**
- * Observes the machines that a change interrupts: which of them serve, and which have the etcd
- * leader or the virtual IP.
+ * Collects what decides the order of a rollout: which of the interrupted machines serve, which have
+ * the etcd leader or the virtual IP, and how the version and the endpoint change.
  */
 export const servingOf = async (
   session: Session,
   interrupted: ReadonlySet<string>,
 ): Promise<Omit<Serving, 'interrupts'>> => {
-  const { cluster, connections, ctx } = session
-  const call = { deadlineMs: queryTimeoutMs }
-  const { impaired, leads } = await observeApi(
-    connections ?? { apiServers: new Map(), etcd: [] },
-    interrupted,
-  )
+  const { cluster, connections } = session
+  const api = await observeApi(connections ?? { apiServers: new Map(), etcd: [] }, interrupted)
+  const virtualIpHolders = await findVirtualIpHolders(session, interrupted)
+  const nodes = await observeNodes(session, [...interrupted])
 
-  await Promise.all(
-    balancers(cluster).map(async ({ name }) => {
-      if (!interrupted.has(name)) return
-      const seen = await ctx.facts(name).catch(fallBackTo(undefined))
-      if (seen && holdsEntry(cluster, seen)) leads.add(name)
-    }),
-  )
+  const shouldRepairFirst = (machine: MachineSpec): boolean => {
+    if (api.impaired.has(machine.name)) return true
 
-  const seen = await Promise.all(
-    [...interrupted].map((name) => ctx.facts(name).catch(fallBackTo(undefined))),
-  )
-  const notReady = await connections?.anyServer
-    .ask((client) => client.list('/api/v1/nodes', call))
-    .then(({ items }) => items.map(nodeFactsOf).flatMap((one) => (one.ready ? [] : [one.name])))
-    .catch(fallBackTo<string[]>([]))
-  const idle = new Set(
-    [...interrupted].filter((name, i) => !seen[i]?.reachable || notReady?.includes(name)),
-  )
+    const node = nodes.find(({ name }) => name === machine.name)
+    if (!node?.isDown) return false
 
-  const kubelets = new Map(
-    [...interrupted].map((name, i) => [name, seen[i]?.versions.kubelet ?? '']),
-  )
+    return mayRepair(machine, node.kubeletVersion, cluster.kubernetesVersion)
+  }
 
-  const isRepaired = (machine: MachineSpec): boolean =>
-    impaired.has(machine.name) ||
-    (idle.has(machine.name) &&
-      mayRepair(machine, kubelets.get(machine.name) ?? '', cluster.kubernetesVersion))
-
-  const [applied, intended, holds] = await Promise.all([
+  const [applied, intended, passingPodChecks] = await Promise.all([
     readApplied(session.state),
     readIntended(session.state),
-    podChecks(session),
+    listPassingPodChecks(session),
   ])
 
-  const version = versionsIn({ cluster, applied, intended })
-  // The node of a machine with a new host serves now, but returns only after the API servers have
-  // their new version.
-  const hasMoved = cluster.machines.some((machine) =>
-    applied?.cluster.machines.some(
-      (old) => old.name === machine.name && !sameMachine(old, machine),
-    ),
-  )
+  // The node of a machine that moves to a new host serves now, but comes back only after the API
+  // servers have their new version.
+  const versionChange = versionsIn({ cluster, applied, intended })
+  const skipsPodChecks = versionChange && movesMachineToNewHost(applied?.cluster, cluster)
+  const direction = versionChange?.back ? 'downgrade' : 'upgrade'
 
   return {
-    holds: version && hasMoved ? [] : holds,
-    impaired: cluster.machines.filter(isRepaired).map((machine) => machine.name),
-    leads: [...leads],
+    holds: skipsPodChecks ? [] : passingPodChecks,
+    impaired: cluster.machines.filter(shouldRepairFirst).map((machine) => machine.name),
+    leads: [...new Set([...api.leads, ...virtualIpHolders])],
     nodesFirst: nodesFirst(
-      [...kubelets.values()],
+      nodes.map((node) => node.kubeletVersion),
       cluster.kubernetesVersion,
-      removesEntry(applied?.cluster, cluster),
+      removesEndpoint(applied?.cluster, cluster),
     ),
-    ...(version ? { versionChange: version.back ? 'downgrade' : 'upgrade' } : {}),
-    // An adopted node gets its own proxy only in its turn.
-    newEntry:
-      applied === undefined ||
-      (cluster.balancer === 'node-local' && Boolean(ctx.adopted?.machines.size)) ||
-      !isServed(applied.cluster, cluster) ||
-      begunClusters(intended).some(({ balancer }) => balancer !== cluster.balancer),
-    movedMembers: movedMembers(applied?.cluster, cluster),
+    ...(versionChange ? { versionChange: direction } : {}),
+    newEntry: isEndpointNew(session, applied?.cluster, begunClusters(intended)),
+    movedMembers: findMovedMembers(applied?.cluster, cluster),
   }
 }

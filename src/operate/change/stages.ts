@@ -9,8 +9,10 @@ export interface StageTime {
 type Period = readonly [fromMs: number, toMs: number]
 
 /** The time that at least one of the periods covers. */
-const coveredMs = (periods: readonly Period[]): number => {
-  let [sumMs, endMs] = [0, Number.NEGATIVE_INFINITY]
+const sumCoveredMs = (periods: readonly Period[]): number => {
+  let sumMs = 0
+  let endMs = Number.NEGATIVE_INFINITY
+
   for (const [fromMs, toMs] of periods.toSorted((a, b) => a[0] - b[0])) {
     sumMs += Math.max(0, toMs - Math.max(fromMs, endMs))
     endMs = Math.max(endMs, toMs)
@@ -19,32 +21,32 @@ const coveredMs = (periods: readonly Period[]): number => {
   return sumMs
 }
 
+interface StagedSteps {
+  stages: readonly { id: string; title: string }[]
+  steps: readonly { id: string; stage: string }[]
+}
+
 /**
- * Emits events for stages. A stage starts with its first step and ends with its last. Stages
- * overlap, which makes building fast. The duration of a stage does not include the time in which it
- * only waits for others.
+ * Wraps `emit` to derive stage events from step events. A stage starts with its first step and ends
+ * with its last. Stages overlap, which makes a build fast, so a stage's duration excludes the time
+ * in which it only waits for others.
  */
 export const withStages = (
-  {
-    stages,
-    steps,
-  }: {
-    stages: readonly { id: string; title: string }[]
-    steps: readonly { id: string; stage: string }[]
-  },
+  { stages, steps }: StagedSteps,
   emit: Emit,
   nowMs = (): number => performance.now(),
 ): Emit => {
-  const stageOf = new Map(steps.map((step) => [step.id, step.stage]))
-  const sizes = new Map<string, number>()
-  for (const { stage } of steps) sizes.set(stage, (sizes.get(stage) ?? 0) + 1)
+  const stageByStep = new Map(steps.map((step) => [step.id, step.stage]))
+  const stepCounts = new Map<string, number>()
+  for (const { stage } of steps) stepCounts.set(stage, (stepCounts.get(stage) ?? 0) + 1)
 
-  const ended = new Map<string, Period[]>()
-  return (body) => {
-    const stage = 'step' in body ? stageOf.get(body.step) : undefined
-    if (stage === undefined) return emit(body)
+  const periodsByStage = new Map<string, Period[]>()
 
-    if (!ended.has(stage)) {
+  return (event) => {
+    const stage = 'step' in event ? stageByStep.get(event.step) : undefined
+    if (stage === undefined) return emit(event)
+
+    if (!periodsByStage.has(stage)) {
       emit({
         type: 'stage.started',
         stage,
@@ -52,15 +54,15 @@ export const withStages = (
       })
     }
 
-    const periods = ended.get(stage) ?? []
-    ended.set(stage, periods)
-    emit(body)
-    if (body.type !== 'step.done' && body.type !== 'step.failed') return
+    const periods = periodsByStage.get(stage) ?? []
+    periodsByStage.set(stage, periods)
+    emit(event)
+    if (event.type !== 'step.done' && event.type !== 'step.failed') return
 
     const endMs = nowMs()
-    periods.push([endMs - body.ms, endMs])
-    if (periods.length === sizes.get(stage)) {
-      emit({ type: 'stage.done', stage, ms: coveredMs(periods) })
+    periods.push([endMs - event.ms, endMs])
+    if (periods.length === stepCounts.get(stage)) {
+      emit({ type: 'stage.done', stage, ms: sumCoveredMs(periods) })
     }
   }
 }
@@ -69,31 +71,35 @@ export const withStages = (
 export const collectStages = (emit: Emit): { emit: Emit; stages: StageTime[] } => {
   const titles = new Map<string, string>()
   const stages: StageTime[] = []
+
   return {
     stages,
-    emit: (body: EventBody) => {
-      if (body.type === 'stage.started') titles.set(body.stage, body.title)
-      if (body.type === 'stage.done') {
-        stages.push({ id: body.stage, title: titles.get(body.stage) ?? body.stage, ms: body.ms })
+    emit: (event: EventBody) => {
+      if (event.type === 'stage.started') titles.set(event.stage, event.title)
+      if (event.type === 'stage.done') {
+        stages.push({
+          id: event.stage,
+          title: titles.get(event.stage) ?? event.stage,
+          ms: event.ms,
+        })
       }
-      emit(body)
+      emit(event)
     },
   }
 }
 
-/** The stages of two parts of a change, which run one after the other. */
+/** Adds up the stage durations of two consecutive parts of a change. */
 export const sumOfStages = (
   first: readonly StageTime[],
   second: readonly StageTime[],
 ): StageTime[] => {
-  const added = second.filter(({ id }) => !first.some((one) => one.id === id))
-  return [
-    ...first.map((one) => ({
-      ...one,
-      ms: one.ms + (second.find(({ id }) => id === one.id)?.ms ?? 0),
-    })),
-    ...added,
-  ]
+  const totals = first.map((stage) => {
+    const extraMs = second.find(({ id }) => id === stage.id)?.ms ?? 0
+    return { ...stage, ms: stage.ms + extraMs }
+  })
+  const newStages = second.filter(({ id }) => !first.some((stage) => stage.id === id))
+
+  return [...totals, ...newStages]
 }
 
 /** Shows work outside of the step graph as a separate stage. */

@@ -8,37 +8,39 @@ import {
   versionBefore,
 } from '../state/version-record.js'
 
-interface Recorded {
+interface ClusterWithRecords {
   cluster: Cluster
   applied: Applied | undefined
   intended: Applied | undefined
 }
 
-/** The version in the file and the one before it, if they differ. */
+/**
+ * Compares the Kubernetes version in the file with the previous one. Undefined if they are the
+ * same. `back` marks a downgrade.
+ */
 export const versionsIn = ({
   cluster,
   applied,
   intended,
-}: Recorded): (VersionChange & { back: boolean }) | undefined => {
-  const last = (intended ?? applied)?.versionChange
+}: ClusterWithRecords): (VersionChange & { back: boolean }) | undefined => {
+  const lastChange = (intended ?? applied)?.versionChange
   const to = cluster.kubernetesVersion
-  const from = applied && versionBefore(applied.cluster.kubernetesVersion, last, to)
+  const from = applied && versionBefore(applied.cluster.kubernetesVersion, lastChange, to)
   if (!from || from === to) return undefined
 
-  const back = isOlder(to, from)
-  return { from, to, back, continues: isContinued(last, to, back) }
+  const isDowngrade = isOlder(to, from)
+  return { from, to, back: isDowngrade, continues: isContinued(lastChange, to, isDowngrade) }
 }
 
 /**
- * The change of the version that applying the file makes, if any. Throws the reason if the cluster
- * cannot change to this version.
+ * Returns the version change that applying the file would make, if any. Throws if the cluster
+ * cannot change to that version.
  */
-export const versionChangeIn = (recorded: Recorded): VersionChange | undefined => {
-  const { applied, intended } = recorded
-  const found = versionsIn(recorded)
-  return (
-    found &&
-    applied &&
-    chooseVersion(applied.cluster.kubernetesVersion, (intended ?? applied).versionChange, found)
-  )
+export const versionChangeIn = (records: ClusterWithRecords): VersionChange | undefined => {
+  const { applied, intended } = records
+  const request = versionsIn(records)
+  if (!request || !applied) return undefined
+
+  const lastChange = (intended ?? applied).versionChange
+  return chooseVersion(applied.cluster.kubernetesVersion, lastChange, request)
 }

@@ -7,30 +7,34 @@ import { runningFile } from '../state/applied.js'
 const reason = 'not known until the machine responds'
 
 /**
- * Removes guesses about machines of the running cluster that do not respond. Their files, programs
+ * Removes guesses about machines of the running cluster that do not respond. Their files, binaries
  * and data are probably still there, so a plan must not report them as missing.
  */
 export const withoutGuesses = async (
   { cluster, state, ctx }: Session,
   steps: readonly PlannedStep[],
 ): Promise<PlannedStep[]> => {
-  const running = (await runningFile(state))?.machines ?? []
-  const known = cluster.machines.filter((machine) =>
-    running.some((other) => sameMachine(machine, other)),
+  const runningMachines = (await runningFile(state))?.machines ?? []
+  const members = cluster.machines.filter((machine) =>
+    runningMachines.some((other) => sameMachine(machine, other)),
   )
-  const reached = await Promise.all(
-    known.map(({ name }) => ctx.facts(name).then((facts) => facts.reachable, fallBackTo(false))),
+
+  const isReachable = await Promise.all(
+    members.map(({ name }) => ctx.facts(name).then((facts) => facts.reachable, fallBackTo(false))),
   )
-  const silent = new Set(known.flatMap(({ name }, i) => (reached[i] ? [] : [name])))
+  const unreachableNames = new Set(
+    members.filter((_, i) => !isReachable[i]).map(({ name }) => name),
+  )
 
   const isGuess = ({ id, stage, machine, state }: PlannedStep): boolean =>
-    silent.has(machine ?? '') &&
+    unreachableNames.has(machine ?? '') &&
     state !== 'done' &&
     stage !== 'lab' &&
     !id.startsWith('machines/reach/')
 
   return steps.map((step) => {
     if (!isGuess(step)) return step
+
     const { problem: _, ...rest } = step
     return { ...rest, state: 'todo', reason }
   })

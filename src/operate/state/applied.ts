@@ -24,7 +24,7 @@ import { type Applied, parseChange, type UnfinishedRestore } from './change-reco
 import type { StateDir } from './state.js'
 import { isOlder, type VersionRecord, versionBefore } from './version-record.js'
 
-const read = async (path: string): Promise<Applied | undefined> => {
+const readChangeRecord = async (path: string): Promise<Applied | undefined> => {
   const text = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return discardError(error)
     throw error
@@ -33,11 +33,11 @@ const read = async (path: string): Promise<Applied | undefined> => {
   return text === undefined ? undefined : parseChange(text, path)
 }
 
-/** Undefined if no change from this computer was completed. */
+/** Reads the record of the last completed change. Undefined if this computer has none. */
 export const readApplied = ({ cluster }: Pick<StateDir, 'cluster'>): Promise<Applied | undefined> =>
-  read(cluster)
+  readChangeRecord(cluster)
 
-/** Returns the begun change if it was not completed. */
+/** Returns `intended` if that change was not completed. */
 export const openChange = (
   applied: Applied | undefined,
   intended: Applied | undefined,
@@ -45,40 +45,45 @@ export const openChange = (
   intended && intended.generation > (applied?.generation ?? 0) ? intended : undefined
 
 /**
- * The change that was begun and not completed. Its machines may have some parts of the cluster, or
- * all of them.
+ * Reads the record of a change that was started and not completed. Its machines may have some parts
+ * of the cluster, or all of them.
  */
 export const readIntended = async (
   state: Pick<StateDir, 'cluster' | 'intended'>,
-): Promise<Applied | undefined> => openChange(await readApplied(state), await read(state.intended))
+): Promise<Applied | undefined> =>
+  openChange(await readApplied(state), await readChangeRecord(state.intended))
 
-/** For messages. */
+/** Identifies a change in messages, by its author and time. */
 export const describeChange = ({ by, at }: Applied): string =>
   `the change by ${by} from ${at.slice(0, 16).replace('T', ' ')} UTC`
 
-/** The newest version of Kubernetes that may have written the data of the cluster. */
-export const newestVersion = (applied: Applied, begun: Applied = applied): string => {
-  const [one, other] = [applied.cluster.kubernetesVersion, begun.cluster.kubernetesVersion]
-  return compareVersions(one, other) < 0 ? other : one
+/** The newest Kubernetes version that may have written the cluster's data. */
+export const newestVersion = (applied: Applied, unfinished: Applied = applied): string => {
+  const appliedVersion = applied.cluster.kubernetesVersion
+  const unfinishedVersion = unfinished.cluster.kubernetesVersion
+  return compareVersions(appliedVersion, unfinishedVersion) < 0 ? unfinishedVersion : appliedVersion
 }
 
 /** The machines of all unfinished changes. */
-export const begunMachines = (open: Applied | undefined): MachineSpec[] => [
-  ...(open?.earlier ?? []),
-  ...(open?.cluster.machines ?? []),
+export const begunMachines = (unfinished: Applied | undefined): MachineSpec[] => [
+  ...(unfinished?.earlier ?? []),
+  ...(unfinished?.cluster.machines ?? []),
 ]
 
 /**
- * The clusters of all unfinished changes. Machines may already use their etcd members, load
+ * The cluster specs of all unfinished changes. Machines may already use their etcd members, load
  * balancers and endpoints.
  */
-export const begunClusters = (open: Applied | undefined): Cluster[] => [
-  ...(open?.abandoned ?? []),
-  ...(open ? [open.cluster] : []),
+export const begunClusters = (unfinished: Applied | undefined): Cluster[] => [
+  ...(unfinished?.abandoned ?? []),
+  ...(unfinished ? [unfinished.cluster] : []),
 ]
 
-/** What machines of a cluster use of each other. */
-const usesOf = (cluster: Cluster): string =>
+/**
+ * Equal for specs with the same etcd topology, load balancers and API endpoints: the things through
+ * which machines depend on each other.
+ */
+const getTopologyKey = (cluster: Cluster): string =>
   JSON.stringify([
     getTopology(cluster),
     cluster.balancer,
@@ -86,16 +91,21 @@ const usesOf = (cluster: Cluster): string =>
     entriesOf(cluster),
   ])
 
-/** The cluster as it runs. Users may depend on a cluster whose first build was not completed. */
+/** Reads the spec of the cluster as it runs. */
 export const runningFile = async (
   state: Pick<StateDir, 'cluster' | 'intended' | 'served'>,
-): Promise<Cluster | undefined> =>
-  ((await readApplied(state)) ?? (existsSync(state.served) ? await readIntended(state) : undefined))
-    ?.cluster
+): Promise<Cluster | undefined> => {
+  const applied = await readApplied(state)
+  if (applied) return applied.cluster
+  if (!existsSync(state.served)) return undefined
+
+  // The first build was not completed, but users may already depend on the cluster.
+  return (await readIntended(state))?.cluster
+}
 
 /**
- * The same, followed by the clusters of unfinished changes: each machine may be as in any of them.
- * Empty if the cluster never served.
+ * Reads the running spec, followed by the specs of unfinished changes. Each machine may match any
+ * of them. Empty if the cluster never served.
  */
 export const possibleFiles = async (
   state: Pick<StateDir, 'cluster' | 'intended' | 'served'>,
@@ -104,21 +114,23 @@ export const possibleFiles = async (
   return running ? [running, ...begunClusters(await readIntended(state))] : []
 }
 
+const readLatestChange = async (
+  state: Pick<StateDir, 'cluster' | 'intended'>,
+): Promise<Applied | undefined> => (await readIntended(state)) ?? (await readApplied(state))
+
 /** The last change of the Kubernetes version, completed or not. Undefined if there was none. */
 export const readVersionRecord = async (
   state: Pick<StateDir, 'cluster' | 'intended'>,
-): Promise<VersionRecord | undefined> =>
-  ((await readIntended(state)) ?? (await readApplied(state)))?.versionChange
+): Promise<VersionRecord | undefined> => (await readLatestChange(state))?.versionChange
 
 /**
- * The digest that the programs of this version of Kubernetes have on the machines, or had before
- * the last upgrade.
+ * The digest of the binaries of a Kubernetes version that the machines run, or ran before the last
+ * upgrade.
  */
 export const recordedDigest = async (
   state: Pick<StateDir, 'cluster' | 'intended'>,
   version: string,
-): Promise<string | undefined> =>
-  ((await readIntended(state)) ?? (await readApplied(state)))?.kubernetesDigests?.[version]
+): Promise<string | undefined> => (await readLatestChange(state))?.kubernetesDigests?.[version]
 
 export const keepApplied = (
   { cluster }: Pick<StateDir, 'cluster'>,
@@ -136,34 +148,34 @@ const withoutLocalPaths = (machine: MachineSpec): MachineSpec => {
   return machine.ssh ? { ...machine, ssh } : machine
 }
 
-const forOthers = (cluster: Cluster): Cluster => ({
+const toShareableSpec = (cluster: Cluster): Cluster => ({
   ...cluster,
   machines: cluster.machines.map(withoutLocalPaths),
 })
 
-/** A cluster whose changes are recorded. */
+/** What is needed to record a change, locally and on the hosts. */
 export interface Recorded extends Pick<Applied, 'cluster' | 'goal'> {
   fleet: Fleet
   state: StateDir
-  /** Of the programs that the change installs, if their version is not pinned. */
+  /** Digest of the Kubernetes binaries that the change installs, if their version is not pinned. */
   kubernetesDigest?: string | undefined
 }
 
 /** Hosts that store the records shared by operators on different computers. */
 export const meetingHosts = (cluster: Cluster): MachineSpec[] => {
-  const found = controlPlanes(cluster)
-  return found.length > 0 ? found : cluster.machines
+  const controlPlaneMachines = controlPlanes(cluster)
+  return controlPlaneMachines.length > 0 ? controlPlaneMachines : cluster.machines
 }
 
 /** What distinguishes one change from another. */
-type Content = Pick<Applied, 'cluster' | 'goal' | 'authorities' | 'kubernetesDigests'>
+type ChangeContent = Pick<Applied, 'cluster' | 'goal' | 'authorities' | 'kubernetesDigests'>
 
-const contentOf = async ({
+const readChangeContent = async ({
   cluster,
   goal,
   state,
   kubernetesDigest,
-}: Recorded): Promise<Content> => ({
+}: Recorded): Promise<ChangeContent> => ({
   cluster,
   ...(goal ? { goal } : {}),
   authorities: await casDigest(state.pki, cluster.etcd),
@@ -172,57 +184,81 @@ const contentOf = async ({
     : {}),
 })
 
-const isOf = (
-  change: Applied | undefined,
-  { cluster, goal, authorities, kubernetesDigests = {} }: Content,
-): change is Applied =>
-  change !== undefined &&
-  Object.entries(kubernetesDigests).every(
-    ([version, digest]) => change.kubernetesDigests?.[version] === digest,
-  ) &&
-  (change.authorities ?? authorities) === authorities &&
-  isDeepStrictEqual([change.cluster, change.goal], [cluster, goal])
+const matchesContent = (change: Applied | undefined, content: ChangeContent): change is Applied => {
+  if (!change) return false
 
-const digestsOf = (
-  versions: readonly (string | undefined)[],
-  all: Applied['kubernetesDigests'] = {},
-): Pick<Applied, 'kubernetesDigests'> => {
-  const kept = Object.entries(all).filter(([version]) => versions.includes(version))
-  return kept.length > 0 ? { kubernetesDigests: Object.fromEntries(kept) } : {}
+  const hasSameBinaries = Object.entries(content.kubernetesDigests ?? {}).every(
+    ([version, digest]) => change.kubernetesDigests?.[version] === digest,
+  )
+  const hasSameCAs = change.authorities === undefined || change.authorities === content.authorities
+  if (!hasSameBinaries || !hasSameCAs) return false
+
+  return isDeepStrictEqual([change.cluster, change.goal], [content.cluster, content.goal])
 }
 
-/** The change that follows the last completed one, and the one that was begun after it. */
-const nextChange = (
-  content: Content,
-  last: Applied | undefined,
-  open: Applied | undefined,
+const pickDigests = (
+  versions: readonly (string | undefined)[],
+  digests: Applied['kubernetesDigests'] = {},
+): Pick<Applied, 'kubernetesDigests'> => {
+  const entries = Object.entries(digests).filter(([version]) => versions.includes(version))
+  return entries.length > 0 ? { kubernetesDigests: Object.fromEntries(entries) } : {}
+}
+
+/** Starts a new version record if the version changes, and otherwise keeps the previous one. */
+const getNextVersionRecord = (
+  to: string,
+  lastApplied: Applied | undefined,
+  unfinished: Applied | undefined,
+): VersionRecord | undefined => {
+  const previousRecord = (unfinished ?? lastApplied)?.versionChange
+  const appliedVersion = (lastApplied ?? unfinished)?.cluster.kubernetesVersion ?? to
+  const from = versionBefore(appliedVersion, previousRecord, to)
+
+  return from === to ? previousRecord : { from, to, ended: false }
+}
+
+/** The specs of unfinished changes whose topology differs from `cluster`, one for each topology. */
+const listAbandonedSpecs = (cluster: Cluster, unfinished: Applied | undefined): Cluster[] => {
+  const specs = begunClusters(unfinished).filter(
+    (spec) => getTopologyKey(spec) !== getTopologyKey(cluster),
+  )
+  const specByTopology = new Map(specs.map((spec) => [getTopologyKey(spec), spec]))
+  return [...specByTopology.values()]
+}
+
+/**
+ * Builds the record of a new change. It carries over what an unfinished change may have left
+ * behind.
+ */
+const buildNextChange = (
+  content: ChangeContent,
+  lastApplied: Applied | undefined,
+  unfinished: Applied | undefined,
 ): Applied => {
-  const { cluster, goal, authorities } = content
-  const to = cluster.kubernetesVersion
-  const known = (open ?? last)?.versionChange
-  const from = versionBefore((last ?? open)?.cluster.kubernetesVersion ?? to, known, to)
-  const versionChange = from === to ? known : { from, to, ended: false }
-  const earlier = begunMachines(open).filter(
+  const { cluster, goal, authorities: caDigest } = content
+  const versionChange = getNextVersionRecord(cluster.kubernetesVersion, lastApplied, unfinished)
+  const digests = {
+    ...(unfinished ?? lastApplied)?.kubernetesDigests,
+    ...content.kubernetesDigests,
+  }
+
+  const earlier = begunMachines(unfinished).filter(
     (machine) => !cluster.machines.some(({ address }) => address === machine.address),
   )
-  const others = begunClusters(open).filter((candidate) => usesOf(candidate) !== usesOf(cluster))
+  const abandoned = listAbandonedSpecs(cluster, unfinished)
 
-  const abandoned = [...new Map(others.map((other) => [usesOf(other), other])).values()]
   return {
     v: 1,
-    generation: Math.max(last?.generation ?? 0, open?.generation ?? 0) + 1,
+    generation: Math.max(lastApplied?.generation ?? 0, unfinished?.generation ?? 0) + 1,
     at: new Date().toISOString(),
     by: `${userInfo().username}@${hostname()}`,
     certificates: '',
-    ...(authorities ? { authorities } : {}),
+    ...(caDigest ? { authorities: caDigest } : {}),
     cluster,
     ...(goal ? { goal } : {}),
-    ...digestsOf([to, versionChange?.from], {
-      ...(open ?? last)?.kubernetesDigests,
-      ...content.kubernetesDigests,
-    }),
+    ...pickDigests([cluster.kubernetesVersion, versionChange?.from], digests),
     ...(versionChange ? { versionChange } : {}),
-    ...(open?.restore ? { restore: open.restore } : {}),
+    ...(unfinished?.restore ? { restore: unfinished.restore } : {}),
     ...(earlier.length > 0 ? { earlier } : {}),
     ...(abandoned.length > 0 ? { abandoned } : {}),
   }
@@ -230,31 +266,31 @@ const nextChange = (
 
 /**
  * Writes to all hosts that store records, and returns when one has them, which is sufficient for
- * other operators. With `all`, waits for each host. Hosts that do not respond get the records with
- * the next change.
+ * other operators. With `waitForAll`, waits for each host. Hosts that do not respond get the
+ * records with the next change.
  */
-const share = async (
-  { cluster, fleet, state: { place } }: Recorded,
+const writeToHosts = async (
+  { cluster, fleet, state: { place: providerName } }: Recorded,
   files: readonly FileSpec[],
-  { all = false }: { all?: boolean } = {},
+  { waitForAll = false }: { waitForAll?: boolean } = {},
 ): Promise<void> => {
-  if (place === 'lab' && !cluster.backup) return
+  if (providerName === 'lab' && !cluster.backup) return
 
-  const writing = meetingHosts(cluster).map(({ name }) => fleet.machine(name).write(files))
-  if (all) await Promise.allSettled(writing)
-  await Promise.any(writing).catch((error: AggregateError) => {
+  const writes = meetingHosts(cluster).map(({ name }) => fleet.machine(name).write(files))
+  if (waitForAll) await Promise.allSettled(writes)
+  await Promise.any(writes).catch((error: AggregateError) => {
     throw error.errors[0] ?? error
   })
 }
 
-const fileOf = (path: string, change: Applied): FileSpec => ({
+const renderRecordFile = (path: string, change: Applied): FileSpec => ({
   path,
   content: JSON.stringify({
     ...change,
-    cluster: forOthers(change.cluster),
-    ...(change.goal ? { goal: forOthers(change.goal) } : {}),
+    cluster: toShareableSpec(change.cluster),
+    ...(change.goal ? { goal: toShareableSpec(change.goal) } : {}),
     ...(change.earlier ? { earlier: change.earlier.map(withoutLocalPaths) } : {}),
-    ...(change.abandoned ? { abandoned: change.abandoned.map(forOthers) } : {}),
+    ...(change.abandoned ? { abandoned: change.abandoned.map(toShareableSpec) } : {}),
   }),
   mode: 0o600,
 })
@@ -265,40 +301,66 @@ const fileOf = (path: string, change: Applied): FileSpec => ({
  */
 export const recordIntended = async (session: Recorded): Promise<void> => {
   const { state } = session
-  const [last, open, content] = await Promise.all([
+  const [lastApplied, unfinished, content] = await Promise.all([
     readApplied(state),
     readIntended(state),
-    contentOf(session),
+    readChangeContent(session),
   ])
 
   // An earlier version of quorate did not record the keys from before the rotation.
-  const isUnknown =
-    last?.authorities === undefined && (await unfinishedRotation(state.pki)) !== undefined
-  if (!open && !isUnknown && isOf(last, content)) return
+  const hasUnrecordedRotation =
+    lastApplied?.authorities === undefined && (await unfinishedRotation(state.pki)) !== undefined
+  if (!unfinished && !hasUnrecordedRotation && matchesContent(lastApplied, content)) return
 
-  const change = isOf(open, content) ? open : nextChange(content, last, open)
-  if (change !== open) await keepIntended(state, change)
+  const change = matchesContent(unfinished, content)
+    ? unfinished
+    : buildNextChange(content, lastApplied, unfinished)
+  if (change !== unfinished) await keepIntended(state, change)
 
   // Only this computer changes a lab, and its machines may not run yet.
-  if (state.place === 'hosts') await share(session, [fileOf(intendedPath, change)])
+  if (state.place === 'hosts') await writeToHosts(session, [renderRecordFile(intendedPath, change)])
 }
 
 /**
- * Records how far a restore has come; undefined = it has ended. Other operators notice each record,
- * because it is a change.
+ * Records the stage that a restore has reached, or undefined when it has finished. Each record
+ * counts as a change, so that other operators notice it.
  */
 export const recordRestoreStage = async (
   session: Recorded,
   restore: UnfinishedRestore | undefined,
 ): Promise<void> => {
   const { state } = session
-  const [last, open] = await Promise.all([readApplied(state), readIntended(state)])
-  if (!restore && !open?.restore) return
+  const [lastApplied, unfinished] = await Promise.all([readApplied(state), readIntended(state)])
+  if (!restore && !unfinished?.restore) return
 
-  const { restore: _, ...change } = nextChange(open ?? (await contentOf(session)), last, open)
-  const now = { ...change, ...(restore ? { restore } : {}) }
-  await keepIntended(state, now)
-  if (state.place === 'hosts') await share(session, [fileOf(intendedPath, now)], { all: true })
+  const content = unfinished ?? (await readChangeContent(session))
+  const { restore: _, ...change } = buildNextChange(content, lastApplied, unfinished)
+  const record = { ...change, ...(restore ? { restore } : {}) }
+
+  await keepIntended(state, record)
+  if (state.place === 'hosts') {
+    await writeToHosts(session, [renderRecordFile(intendedPath, record)], { waitForAll: true })
+  }
+}
+
+/** Marks a change as completed, and drops the fields that only an unfinished change has. */
+const toCompletedChange = (change: Applied, certificates: string): Applied => {
+  const { versionChange, restore: _, earlier: _machines, abandoned: _clusters, ...rest } = change
+
+  return {
+    ...rest,
+    certificates,
+    ...(versionChange ? { versionChange: { ...versionChange, ended: true } } : {}),
+  }
+}
+
+/**
+ * The versions whose digests stay on record. The previous version is forgotten after a downgrade,
+ * so that another build of it can be tried.
+ */
+const listRetainedVersions = (version: string, { versionChange }: Applied): string[] => {
+  const wasUpgrade = versionChange !== undefined && isOlder(versionChange.from, version)
+  return wasUpgrade ? [version, versionChange.from] : [version]
 }
 
 /**
@@ -307,40 +369,30 @@ export const recordRestoreStage = async (
  */
 export const recordApplied = async (session: Recorded): Promise<void> => {
   const { state } = session
-  const [last, open, leaves, content] = await Promise.all([
+  const [lastApplied, unfinished, leaves, content] = await Promise.all([
     readApplied(state),
     readIntended(state),
     exportLeaves(state.pki),
-    contentOf(session),
+    readChangeContent(session),
   ])
 
   const certificates = sha256(leaves)
-  const isSame = !open && last?.certificates === certificates && isOf(last, content)
-  const change = isOf(open, content) ? open : nextChange(content, last, open)
-  const { versionChange, restore: _, earlier: _machines, abandoned: _clusters, ...rest } = change
+  const isUnchanged =
+    !unfinished &&
+    lastApplied?.certificates === certificates &&
+    matchesContent(lastApplied, content)
+  const change = matchesContent(unfinished, content)
+    ? unfinished
+    : buildNextChange(content, lastApplied, unfinished)
+  const completedChange = isUnchanged ? lastApplied : toCompletedChange(change, certificates)
 
-  const ended = {
-    ...rest,
-    certificates,
-    ...(versionChange ? { versionChange: { ...versionChange, ended: true } } : {}),
-  }
-
-  const { kubernetesDigests, ...whole } = {
-    ...(isSame ? last : ended),
-    ...content,
-    kubernetesDigests: (isSame ? last : change).kubernetesDigests,
-  }
-
-  // After a return from a version, another build of it can be tried.
-  const { kubernetesVersion } = content.cluster
-  const before =
-    versionChange && isOlder(versionChange.from, kubernetesVersion) ? versionChange.from : undefined
-  const applied = { ...whole, ...digestsOf([kubernetesVersion, before], kubernetesDigests) }
+  const { kubernetesDigests: _, ...fields } = { ...completedChange, ...content }
+  const versions = listRetainedVersions(content.cluster.kubernetesVersion, change)
+  const applied = { ...fields, ...pickDigests(versions, completedChange.kubernetesDigests) }
   await keepApplied(state, applied)
 
-  await share(
-    session,
-    [{ path: sharedLeavesPath, content: leaves, mode: 0o600 }, fileOf(appliedPath, applied)],
-    { all: true },
-  )
+  const leavesFile = { path: sharedLeavesPath, content: leaves, mode: 0o600 }
+  await writeToHosts(session, [leavesFile, renderRecordFile(appliedPath, applied)], {
+    waitForAll: true,
+  })
 }

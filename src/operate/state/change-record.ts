@@ -4,7 +4,7 @@ import type { Cluster, MachineSpec } from '../../model/cluster.js'
 import { migrateRecord } from './migrations/records.js'
 import type { VersionRecord } from './version-record.js'
 
-/** A restore that has stopped machines and has not ended. */
+/** A restore that has stopped machines and has not finished. */
 export interface UnfinishedRestore {
   /** The backup, as the user named it. */
   backup: string
@@ -17,12 +17,13 @@ export interface UnfinishedRestore {
 }
 
 /**
- * A change of a cluster: the last completed one (`cluster.json`), and one that was begun
- * (`intended.json`). Stored on this computer, and on the hosts for other operators.
+ * The record of a change to a cluster. There are two: the last completed change (`cluster.json`),
+ * and the last one that was started (`intended.json`). They are stored on this computer, and on the
+ * hosts for other operators.
  */
 export interface Applied {
   v: 1
-  /** Number of changes. An operator with a lower number has an older file. */
+  /** Counts the changes. An operator with a lower generation has an outdated file. */
   generation: number
   at: string
   /** user@host */
@@ -32,25 +33,25 @@ export interface Applied {
   /** Digest of the CAs and shared keys. Absent in records of earlier versions, which match any. */
   authorities?: string
   cluster: Cluster
-  /** The cluster in the file, if this is not the last part of its change. */
+  /** The spec in the cluster file, if `cluster` is only an intermediate state on the way to it. */
   goal?: Cluster
   /**
-   * By version of Kubernetes, the digest of its programs. Only for versions that are not pinned:
-   * the present one and the one before.
+   * Digests of the Kubernetes binaries, for the current and the previous version. Pinned versions
+   * are not listed.
    */
   kubernetesDigests?: Record<string, string>
   /** Absent if the version never changed. */
   versionChange?: VersionRecord
-  /** Only of a change that was begun. */
+  /** Only in an unfinished change. */
   restore?: UnfinishedRestore
   /**
-   * Machines of earlier unfinished changes that this one does not have. Only of a change that was
-   * begun.
+   * Machines of earlier unfinished changes that this one does not have. Only in an unfinished
+   * change.
    */
   earlier?: MachineSpec[]
   /**
-   * Clusters of earlier unfinished changes with another place of etcd, other load balancers or
-   * endpoints. Only of a change that was begun.
+   * Specs of earlier unfinished changes with a different etcd topology, load balancers or
+   * endpoints. Only in an unfinished change.
    */
   abandoned?: Cluster[]
 }
@@ -79,8 +80,7 @@ const schema = record<Applied>({
 })
 
 /**
- * All records of changes are read here: those on this computer, on hosts and in backups. See
- * `parseRecord`.
+ * Parses a change record from this computer, a host or a backup. See `parseRecord` for the errors.
  */
 export const parseChange = (text: string, file: string, machine?: string): Applied =>
   parseRecord(schema, text, file, machine, migrateRecord)

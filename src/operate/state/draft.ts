@@ -4,40 +4,41 @@ import { join } from 'node:path'
 import { besideOf, removeAbandoned } from '../../base/atomic-file.js'
 import { type StateDir, stateRoot } from './state.js'
 
-/** The state of a cluster, as a plan sees it. */
+/** A copy-on-write view of a cluster's local state, for plans. */
 export interface Draft {
-  /** The real one until the first `edit`, then the copy. */
+  /** The real state until the first `edit`, then the copy. */
   state: StateDir
   /** Runs `change` on a copy of the keys and of the last applied file. */
   edit(change: (state: StateDir) => Promise<void>): Promise<void>
 }
 
 /**
- * Lets `work` see what an edit would lead to. The copy contains private keys, so it is in the state
- * directory, and only while `work` runs.
+ * Lets `work` try out edits without touching the real state. The copy contains private keys, so it
+ * is kept in the state directory, and removed when `work` ends.
  */
 export const withDraft = async <T>(
-  real: StateDir,
+  realState: StateDir,
   work: (draft: Draft) => Promise<T>,
 ): Promise<T> => {
-  const place = join(stateRoot(), 'draft')
-  const directory = besideOf(place)
+  const basePath = join(stateRoot(), 'draft')
+  const directory = besideOf(basePath)
 
-  const copy = async (): Promise<StateDir> => {
-    await removeAbandoned(place)
+  const copyState = async (): Promise<StateDir> => {
+    await removeAbandoned(basePath)
     await mkdir(directory, { recursive: true, mode: 0o700 })
 
     const paths = { pki: join(directory, 'pki'), cluster: join(directory, 'cluster.json') }
     for (const name of ['pki', 'cluster'] as const) {
-      if (existsSync(real[name])) await cp(real[name], paths[name], { recursive: true })
+      if (existsSync(realState[name])) await cp(realState[name], paths[name], { recursive: true })
     }
-    return { ...real, ...paths }
+
+    return { ...realState, ...paths }
   }
 
   const draft: Draft = {
-    state: real,
+    state: realState,
     edit: async (change) => {
-      if (draft.state === real) draft.state = await copy()
+      if (draft.state === realState) draft.state = await copyState()
       await change(draft.state)
     },
   }

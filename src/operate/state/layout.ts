@@ -4,6 +4,7 @@ import { labPaths } from '../../lab/paths.js'
 /** Lab machines or existing hosts. The same file can be used for both, but they share no state. */
 export type Place = 'lab' | 'hosts'
 
+/** The paths of one cluster's local state. */
 export interface StateDir {
   place: Place
   dir: string
@@ -11,11 +12,11 @@ export interface StateDir {
   kubeconfig: string
   /** The last applied cluster, so that `down` and `status` work with its name. */
   cluster: string
-  /** The file of a change that was begun and not completed. */
+  /** The record of a change that was started and not completed. */
   intended: string
   /** A cluster that quorate did not build, with credentials for it. */
   observed: string
-  /** Exists when an API server has answered once. From then on, users may depend on the cluster. */
+  /** Exists once an API server has responded. From then on, users may depend on the cluster. */
   served: string
   /** The images of `quorate image load`. */
   images: string
@@ -24,14 +25,17 @@ export interface StateDir {
 }
 
 /**
- * The state of one cluster in a state directory. That of a lab is in the directory of the lab and
- * is removed with it.
+ * Lays out one cluster's state under `root`. A lab's state is inside the lab directory, and is
+ * removed with it.
  */
-export const stateIn = (root: string, cluster: string, place: Place): StateDir => {
+export const stateIn = (root: string, cluster: string, providerName: Place): StateDir => {
   const dir =
-    place === 'lab' ? join(labPaths(root, cluster).dir, 'cluster') : join(root, 'clusters', cluster)
+    providerName === 'lab'
+      ? join(labPaths(root, cluster).dir, 'cluster')
+      : join(root, 'clusters', cluster)
+
   return {
-    place,
+    place: providerName,
     dir,
     pki: join(dir, 'pki'),
     kubeconfig: join(dir, 'kubeconfig'),
@@ -39,13 +43,13 @@ export const stateIn = (root: string, cluster: string, place: Place): StateDir =
     intended: join(dir, 'intended.json'),
     observed: join(dir, 'observed.json'),
     served: join(dir, 'served'),
-    images: place === 'lab' ? labPaths(root, cluster).images : join(dir, 'images'),
+    images: providerName === 'lab' ? labPaths(root, cluster).images : join(dir, 'images'),
     rootLogin: join(dir, 'root-login'),
   }
 }
 
-export const journalIn = (root: string, cluster: string, place: Place): string =>
-  join(root, 'journal', `${place}-${cluster}.ndjson`)
+export const journalIn = (root: string, cluster: string, providerName: Place): string =>
+  join(root, 'journal', `${providerName}-${cluster}.ndjson`)
 
-export const drillsIn = (root: string, cluster: string, place: Place): string =>
-  join(root, 'drills', `${place}-${cluster}`)
+export const drillsIn = (root: string, cluster: string, providerName: Place): string =>
+  join(root, 'drills', `${providerName}-${cluster}`)

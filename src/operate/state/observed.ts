@@ -9,26 +9,27 @@ import type { Observation } from '../../model/observation.js'
 import { problemError } from '../../model/problem.js'
 import type { StateDir } from './layout.js'
 
-/** What quorate logs in with. `etcd` is absent if etcd has no TLS. */
+/** The TLS client credentials of a cluster. `etcd` is absent if etcd does not use TLS. */
 export interface Credentials {
   api: TlsIdentity
   etcd?: TlsIdentity
 }
 
+/** What is stored about an observed cluster: one that quorate did not build and does not manage. */
 export interface ObservedRecord {
   cluster: Cluster & { observed: Observation }
   credentials: Credentials
 }
 
-const identity = z.object({
+const identitySchema = z.object({
   ca: z.string(),
   cert: z.string().optional(),
   key: z.string().optional(),
 })
 
 /**
- * Members that this version does not know are kept: nothing is applied from this record, so none
- * can be reverted.
+ * Fields that this version does not know are accepted. Nothing is applied from this record, so
+ * ignoring a field cannot revert a setting.
  */
 const schema = z.object({
   v: z.literal(1),
@@ -40,7 +41,7 @@ const schema = z.object({
     machines: z.record(z.string(), z.looseObject({})),
     findings: z.array(z.looseObject({})),
   }),
-  credentials: z.object({ api: identity, etcd: identity.optional() }),
+  credentials: z.object({ api: identitySchema, etcd: identitySchema.optional() }),
 })
 
 /** Whether quorate has applied, or begun to apply, a file to the cluster. */
@@ -54,11 +55,8 @@ export const isObserved = (state: StateDir): boolean =>
 export const readObserved = async (state: StateDir): Promise<ObservedRecord | undefined> => {
   if (!isObserved(state)) return undefined
 
-  const { cluster, observed, credentials } = parseRecord(
-    schema,
-    await readFile(state.observed, 'utf8'),
-    state.observed,
-  )
+  const text = await readFile(state.observed, 'utf8')
+  const { cluster, observed, credentials } = parseRecord(schema, text, state.observed)
 
   return {
     cluster: { ...cluster, observed: observed as unknown as Observation },
@@ -66,7 +64,9 @@ export const readObserved = async (state: StateDir): Promise<ObservedRecord | un
   }
 }
 
-/** One file, so that a cluster never has the credentials of another survey. */
+/**
+ * Writes a single file, so that the spec and the credentials always come from the same discovery.
+ */
 export const keepObserved = async (
   state: StateDir,
   { cluster: { observed, ...cluster }, credentials }: ObservedRecord,
@@ -82,8 +82,8 @@ export const forgetObserved = (state: StateDir): Promise<void> =>
   rm(state.observed, { force: true })
 
 /**
- * Throws cluster-only-observed. It asks the state, so that it also refuses a cluster file with the
- * name of an observed cluster.
+ * Throws cluster-only-observed. It goes by the local state, so that it also refuses a cluster file
+ * that has the name of an observed cluster.
  */
 export const requireNotObserved = async (state: StateDir): Promise<void> => {
   const cluster = (await readObserved(state))?.cluster

@@ -9,13 +9,12 @@ import type { StateDir } from './layout.js'
 export const withRecordedLogin = (
   cluster: Cluster,
   { rootLogin }: Pick<StateDir, 'rootLogin'>,
-): Cluster =>
-  existsSync(rootLogin)
-    ? {
-        ...cluster,
-        machines: cluster.machines.map((machine) => ({
-          ...machine,
-          ssh: { user: 'root', port: 22, ...machine.ssh },
-        })),
-      }
-    : cluster
+): Cluster => {
+  if (!existsSync(rootLogin)) return cluster
+
+  const machines = cluster.machines.map((machine) => ({
+    ...machine,
+    ssh: { user: 'root', port: 22, ...machine.ssh },
+  }))
+  return { ...cluster, machines }
+}

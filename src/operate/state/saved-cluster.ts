@@ -8,59 +8,65 @@ import { newestVersion, openChange } from './applied.js'
 import { type Applied, parseChange } from './change-record.js'
 
 /**
- * The key files named there are those of the computer that made the backup. With a missing one, ssh
+ * A backup names the SSH key files of the computer that created it. If one is missing here, ssh
  * would not try any other key.
  */
-const withFilesHere = (machine: MachineSpec): MachineSpec => {
-  const isHere = ([field, value]: [string, unknown]): boolean =>
+const withoutMissingSshFiles = (machine: MachineSpec): MachineSpec => {
+  if (!machine.ssh) return machine
+
+  const isUsable = ([field, value]: [string, unknown]): boolean =>
     !field.endsWith('File') || existsSync(String(value))
 
-  return machine.ssh
-    ? { ...machine, ssh: Object.fromEntries(Object.entries(machine.ssh).filter(isHere)) }
-    : machine
+  return { ...machine, ssh: Object.fromEntries(Object.entries(machine.ssh).filter(isUsable)) }
 }
 
-/** The last completed change. */
+/** The last change that was completed before the backup. */
 export const appliedIn = ({ texts }: Unpacked): Applied => {
   const applied = parseChange(texts[appliedName] ?? '', `${appliedName} in the backup`)
   return {
     ...applied,
-    cluster: { ...applied.cluster, machines: applied.cluster.machines.map(withFilesHere) },
+    cluster: { ...applied.cluster, machines: applied.cluster.machines.map(withoutMissingSshFiles) },
   }
 }
 
-/** A change that had begun when the backup was made, and was not completed. */
-export const begunIn = (contents: Unpacked): Applied | undefined => {
-  const begun = contents.texts[intendedName]
-  return openChange(
-    appliedIn(contents),
-    begun === undefined ? undefined : parseChange(begun, `${intendedName} in the backup`),
-  )
+/** The change that was unfinished when the backup was created, if any. */
+export const begunIn = (backup: Unpacked): Applied | undefined => {
+  const applied = appliedIn(backup)
+  const text = backup.texts[intendedName]
+  if (text === undefined) return undefined
+
+  return openChange(applied, parseChange(text, `${intendedName} in the backup`))
 }
 
 /**
- * The version of Kubernetes that wrote the data. Parts of the cluster may have had a newer one than
+ * The Kubernetes version that wrote the data. Parts of the cluster may have had a newer one than
  * the last completed change.
  */
-export const versionIn = (contents: Unpacked): string => {
-  const [last, saved] = [
-    newestVersion(appliedIn(contents), begunIn(contents)),
-    contents.manifest.versions.kubernetes,
-  ]
+export const versionIn = (backup: Unpacked): string => {
+  const recordedVersion = newestVersion(appliedIn(backup), begunIn(backup))
+  const manifestVersion = backup.manifest.versions.kubernetes
 
-  return compareVersions(last, saved) < 0 ? saved : last
+  return compareVersions(recordedVersion, manifestVersion) < 0 ? manifestVersion : recordedVersion
 }
 
 /**
- * The cluster to build from a backup alone: that of the last completed change, because it has
- * worked, with the version of Kubernetes that wrote the data. If that is not supported, with the
- * first pinned one that can read it.
+ * The version that wrote the data if it is supported, otherwise the first pinned version that can
+ * read the data.
  */
-export const clusterIn = (contents: Unpacked): Cluster => {
-  const written = versionIn(contents)
-  const pinned =
-    knownVersions.find((version) => compareVersions(version, written) >= 0) ?? knownVersions.at(-1)
-  const kubernetesVersion = isSupported(written) ? written : (pinned ?? written)
+const chooseRestoreVersion = (dataVersion: string): string => {
+  if (isSupported(dataVersion)) return dataVersion
 
-  return { ...appliedIn(contents).cluster, kubernetesVersion }
+  const firstCompatible = knownVersions.find(
+    (version) => compareVersions(version, dataVersion) >= 0,
+  )
+  return firstCompatible ?? knownVersions.at(-1) ?? dataVersion
+}
+
+/**
+ * The cluster to build from a backup when there is no cluster file. It has the spec of the last
+ * completed change, which is known to have worked.
+ */
+export const clusterIn = (backup: Unpacked): Cluster => {
+  const kubernetesVersion = chooseRestoreVersion(versionIn(backup))
+  return { ...appliedIn(backup).cluster, kubernetesVersion }
 }

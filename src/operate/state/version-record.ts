@@ -9,71 +9,93 @@ export interface VersionRecord {
   ended: boolean
 }
 
-export const isOlder = (one: string, other: string): boolean => compareVersions(one, other) < 0
+export const isOlder = (version: string, other: string): boolean =>
+  compareVersions(version, other) < 0
 
 /**
- * The version that machines may run before a change to `to`. `applied` is that of the last
- * completed change. After an interrupted change, it is the other one of its two versions, so that a
- * return from it counts as a downgrade.
+ * The version that machines may run before a change to `to`. Normally that is the version of the
+ * last completed change. After an interrupted change it is the other of that change's two versions,
+ * so that a rollback counts as a downgrade.
  */
 export const versionBefore = (
-  applied: string,
-  last: VersionRecord | undefined,
+  appliedVersion: string,
+  lastChange: VersionRecord | undefined,
   to: string,
 ): string => {
-  if (!last || last.ended) return applied
-  return last.to === to ? last.from : last.to
+  if (!lastChange || lastChange.ended) return appliedVersion
+  return lastChange.to === to ? lastChange.from : lastChange.to
 }
 
 /**
- * Whether a change to `to` continues an interrupted one, or returns from it. Then the checks before
- * the change have already passed.
+ * Whether a change to `to` resumes an interrupted change, or rolls it back. In both cases, the
+ * checks before the change have already passed.
  */
 export const isContinued = (
-  last: VersionRecord | undefined,
+  lastChange: VersionRecord | undefined,
   to: string,
-  back: boolean,
+  isDowngrade: boolean,
 ): boolean => {
-  if (!last || last.ended) return false
-  const isReturn = back && !isOlder(last.to, last.from)
-  return last.to === to || (isReturn && last.from === to)
+  if (!lastChange || lastChange.ended) return false
+
+  const isRollback = isDowngrade && !isOlder(lastChange.to, lastChange.from)
+  return lastChange.to === to || (isRollback && lastChange.from === to)
 }
 
 /** The newest minor version that an upgrade reaches, such as v1.35. */
-const nextMinor = (from: string): string =>
+const getNextMinor = (from: string): string =>
   `v1.${supportedMinors.findLast((minor) => minor <= parseVersion(from).minor + 1)}`
 
 export interface VersionChange {
   from: string
   to: string
-  /** See `isContinued`. */
+  /** See `resumesVersionChange`. */
   continues: boolean
 }
 
 /**
- * Chooses the version for a request. Without `to`, an interrupted change in the same direction
- * continues. Otherwise, `back` means the version before the last upgrade, and an upgrade means the
- * newest possible pinned version. Throws the reason if the cluster cannot change to it.
+ * Resumes an interrupted change in the same direction. Otherwise, a downgrade returns to the
+ * version before the last upgrade, and an upgrade goes to the newest possible pinned version.
+ */
+const findDefaultVersion = (
+  currentVersion: string,
+  lastChange: VersionRecord | undefined,
+  isDowngrade: boolean,
+): string | undefined => {
+  const isInterrupted = lastChange !== undefined && !lastChange.ended
+  if (isInterrupted && isOlder(lastChange.to, lastChange.from) === isDowngrade) return lastChange.to
+
+  return isDowngrade ? lastChange?.from : nextVersion(currentVersion)
+}
+
+/**
+ * Chooses the version for an upgrade, or with `back` a downgrade. Throws if the cluster cannot
+ * change to it.
  */
 export const chooseVersion = (
-  applied: string,
-  last: VersionRecord | undefined,
-  { to, back }: { to?: string | undefined; back: boolean },
+  appliedVersion: string,
+  lastChange: VersionRecord | undefined,
+  { to, back: isDowngrade }: { to?: string | undefined; back: boolean },
 ): VersionChange => {
-  const open = last && !last.ended ? last : undefined
-  const goesOn = open !== undefined && isOlder(open.to, open.from) === back
-  const runs = open?.to ?? applied
-  const chosen = to ?? (goesOn ? open.to : back ? last?.from : nextVersion(runs))
-  if (chosen === undefined) {
-    throw problemError('upgrade-nothing-newer', { from: runs, next: nextMinor(runs) })
+  const unfinished = lastChange?.ended ? undefined : lastChange
+  const currentVersion = unfinished?.to ?? appliedVersion
+  const targetVersion = to ?? findDefaultVersion(currentVersion, lastChange, isDowngrade)
+  if (targetVersion === undefined) {
+    throw problemError('upgrade-nothing-newer', {
+      from: currentVersion,
+      next: getNextMinor(currentVersion),
+    })
   }
 
-  const continues = isContinued(last, chosen, back)
-  const running = open ? [open.to, open.from] : [applied]
-  const problem = running
-    .map((from) => versionChangeProblem(from, chosen, back))
-    .find((one) => one !== undefined)
+  const continues = isContinued(lastChange, targetVersion, isDowngrade)
+  const runningVersions = unfinished ? [unfinished.to, unfinished.from] : [appliedVersion]
+  const problem = runningVersions
+    .map((from) => versionChangeProblem(from, targetVersion, isDowngrade))
+    .find((result) => result !== undefined)
   if (problem && !continues) throw new ProblemError(problem)
 
-  return { from: versionBefore(applied, last, chosen), to: chosen, continues }
+  return {
+    from: versionBefore(appliedVersion, lastChange, targetVersion),
+    to: targetVersion,
+    continues,
+  }
 }

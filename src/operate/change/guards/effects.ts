@@ -8,8 +8,9 @@ import { lostWithout } from '../functions.js'
 import { versionsIn } from '../versions.js'
 
 /**
- * For changes that restart everything. `exceptVersions`: the file may already contain the next
- * version. An absent worker counts only if the change cannot reach it later.
+ * Requires a healthy cluster, for changes that restart everything. Set `exceptVersions` if the file
+ * may already name the next version, and `withAbsent` if an absent worker could not catch up with
+ * the change later.
  */
 export const failedChecks = (
   baseline: Baseline,
@@ -17,87 +18,122 @@ export const failedChecks = (
 ): Problem[] => {
   const checks = baseline.checks.filter(({ id }) => !exceptVersions || !id.endsWith('/versions'))
   const failures = failuresOf({ checks })
-  const [absent] = withAbsent ? baseline.absent : []
-  const cause = causesOf(failures)[0]?.result
-  const silent =
-    checks.length === 0 ? 'no control plane responds' : absent && `${absent} does not respond`
-  const first = cause ? `${cause.claim} (${cause.evidence})` : silent
+  const refuse = (first: string): Problem[] => [
+    problem('cluster-unhealthy', {
+      failed: failures.length || 1,
+      total: checks.length || 1,
+      first,
+    }),
+  ]
 
-  return first
-    ? [
-        problem('cluster-unhealthy', {
-          failed: failures.length || 1,
-          total: checks.length || 1,
-          first,
-        }),
-      ]
-    : []
+  const cause = causesOf(failures)[0]?.result
+  if (cause) return refuse(`${cause.claim} (${cause.evidence})`)
+  if (checks.length === 0) return refuse('no control plane responds')
+
+  const [absentWorker] = baseline.absent
+  if (withAbsent && absentWorker) return refuse(`${absentWorker} does not respond`)
+
+  return []
 }
 
-/** A return to an older version is often a repair, and so is the rest of an interrupted upgrade. */
+/** Requires a healthy cluster for an upgrade, and for commands that ask for one. */
 export const unhealthy = (baseline: Baseline): Problem[] => {
   if (baseline.intent.needsHealth) return failedChecks(baseline, { withAbsent: true })
-  const version = baseline.intent.kind === 'apply' ? versionsIn(baseline) : undefined
-  return version && !version.back && !version.continues ? failedChecks(baseline) : []
+  if (baseline.intent.kind !== 'apply') return []
+
+  // A downgrade is often a repair, and so is resuming an interrupted upgrade.
+  const versionChange = versionsIn(baseline)
+  if (!versionChange || versionChange.back || versionChange.continues) return []
+
+  return failedChecks(baseline)
 }
 
-/** The machines that do not serve are stopped first, and the next one waits until they are back. */
+/**
+ * Refuses to stop a machine that the cluster cannot do without. Impaired machines are stopped
+ * first, and the next machine waits until they have recovered.
+ */
 export const lostFunctions = (baseline: Baseline): Problem[] => {
   const { stops = [], force } = baseline.intent
-  const machines = force ? [] : stops.filter((name) => !baseline.absent.includes(name))
+  if (force) return []
+
+  const machines = stops.filter((name) => !baseline.absent.includes(name))
   return machines.flatMap((machine) => {
-    const lost = lostWithout(baseline, machine, machines)
-    const sole = lost.filter(({ down }) => down.length === 0).map(({ name }) => name)
-    if (sole.length > 0) {
-      return [problem('reboot-stops-service', { parts: sole.join(' and the only ') }, { machine })]
+    const losses = lostWithout(baseline, machine, machines)
+    const withoutRedundancy = losses.filter(({ down }) => down.length === 0).map(({ name }) => name)
+    if (withoutRedundancy.length > 0) {
+      return [
+        problem(
+          'reboot-stops-service',
+          { parts: withoutRedundancy.join(' and the only ') },
+          { machine },
+        ),
+      ]
     }
 
-    return lost.map(({ name, down }) =>
+    return losses.map(({ name, down }) =>
       problem('replacement-is-down', { part: name, down: down.join(', ') }, { machine }),
     )
   })
 }
 
 /**
- * The steps before such a blocked step would already do harm: they replace the copies of the keys
- * that backups need.
+ * Whether the steps before the blocked one would already do harm, by replacing the key copies that
+ * backups need.
  */
 const isHarmful = ({ code }: Problem): boolean => code === problemCodes['encryption-change-unsafe']
 
 /**
- * A step that cannot run would stop the change in the middle. If the file is applied to a cluster
- * or a machine that does not serve, the change may be its repair: then only the step itself stops,
- * unless the file is harmful.
+ * Refuses a plan with a step that cannot run, because the change would stop halfway. But applying
+ * the file to a cluster or machine that does not serve may repair it. In that case only the step
+ * itself fails, unless the change is harmful.
  */
 export const blockedSteps = (baseline: Baseline, plan: Plan): Problem[] => {
-  const repairs = baseline.intent.kind === 'apply'
-  const serves = baseline.checks.some(
+  const isServing = baseline.checks.some(
     ({ id, verdict }) => id === 'endpoint/answers' && verdict === 'True',
   )
 
-  const impaired = repairs
-    ? impairedOf(baseline).filter((name) =>
-        baseline.cluster.machines.some((machine) => machine.name === name),
-      )
-    : []
+  const mayRepair = (machine: string): boolean => {
+    if (baseline.intent.kind !== 'apply') return false
+    if (!isServing) return true
 
-  const mayRepair = (machine: string): boolean => (repairs && !serves) || impaired.includes(machine)
-  return allSteps(plan).flatMap(({ problem, machine = '', unobserved }) =>
-    problem && !unobserved && (isHarmful(problem) || !mayRepair(machine)) ? [problem] : [],
-  )
+    const isInFile = baseline.cluster.machines.some(({ name }) => name === machine)
+    return isInFile && impairedOf(baseline).includes(machine)
+  }
+
+  const refusals: Problem[] = []
+  for (const { problem, machine = '', unobserved } of allSteps(plan)) {
+    if (!problem || unobserved) continue
+    if (isHarmful(problem) || !mayRepair(machine)) refusals.push(problem)
+  }
+
+  return refusals
 }
 
-export const overwrittenEdits = (_: Baseline, plan: Plan, { overwrite }: Permissions): Problem[] =>
-  allSteps(plan).flatMap(({ edits = [], machine }) => {
-    const lost = overwrite ? [] : edits.filter(({ kept }) => !kept).map(({ of }) => of)
-    return lost.length > 0
-      ? [problem('edit-in-the-way', { of: lost.join(', ') }, machine ? { machine } : {})]
-      : []
-  })
+/** Refuses to overwrite manual edits without the operator's permission. */
+export const overwrittenEdits = (
+  _: Baseline,
+  plan: Plan,
+  { overwrite }: Permissions,
+): Problem[] => {
+  if (overwrite) return []
 
+  return allSteps(plan).flatMap(({ edits = [], machine }) => {
+    const lostEdits = edits.filter((edit) => !edit.kept).map((edit) => edit.of)
+    if (lostEdits.length === 0) return []
+
+    return [problem('edit-in-the-way', { of: lostEdits.join(', ') }, machine ? { machine } : {})]
+  })
+}
+
+/**
+ * Refuses to take a last replica, a volume or an address from an application without permission.
+ */
 export const unacceptedLosses = (
   _: Baseline,
   plan: Plan,
   { acceptLoss }: Permissions,
-): Problem[] =>
-  acceptLoss ? [] : allSteps(plan).flatMap(({ losses = [] }) => losses.map((loss) => loss.problem))
+): Problem[] => {
+  if (acceptLoss) return []
+
+  return allSteps(plan).flatMap(({ losses = [] }) => losses.map((loss) => loss.problem))
+}

@@ -5,12 +5,12 @@ import { asProblem } from '../../../run/runner.js'
 import { previousHosts } from '../former-hosts.js'
 import type { Identified } from '../identify.js'
 
-const isRecorded = ({ files }: Identified, machine: MachineSpec): boolean =>
-  files.some(({ machines }) => machines.some((known) => sameMachine(known, machine)))
+const isRecorded = ({ files: recordedSpecs }: Identified, machine: MachineSpec): boolean =>
+  recordedSpecs.some(({ machines }) => machines.some((other) => sameMachine(other, machine)))
 
 /**
- * Such a host would leave and join in one change, and after an interruption it would leave again
- * while it serves.
+ * Refuses to rename a host. It would leave and join in one change, and after an interruption it
+ * would be removed again while it serves.
  */
 export const renamedHosts = ({
   cluster,
@@ -18,63 +18,63 @@ export const renamedHosts = ({
   intended,
 }: Pick<Identified, 'cluster' | 'applied' | 'intended'>): Problem[] => {
   const previous = previousHosts(cluster, applied, intended)
+
   return cluster.machines.flatMap(({ name, address }) => {
-    const known = previous.find((host) => host.address === address)
-    return known
-      ? [
-          problem(
-            'host-has-another-name',
-            { address, name, known: machineOfHost(known.name) },
-            { machine: name },
-          ),
-        ]
-      : []
+    const previousHost = previous.find((host) => host.address === address)
+    if (!previousHost) return []
+
+    const data = { address, name, known: machineOfHost(previousHost.name) }
+    return [problem('host-has-another-name', data, { machine: name })]
   })
 }
 
 /**
- * The host at an address must be the machine that the operator means: by its own word, and by the
- * records if the file is not applied.
+ * The host at each address must be the machine that the operator means. This is verified by the
+ * node name that the host reports, and also by the records if the command does not apply the file.
  */
 export const wrongAddresses = (identified: Identified): Problem[] => {
-  const { cluster, intent, owners, files } = identified
-  const refusal = ({ name, address }: MachineSpec, found: string): Problem =>
-    problem('machine-at-other-address', { address, name, found }, { machine: name })
+  const { cluster, intent, owners, files: recordedSpecs } = identified
+  const buildRefusal = ({ name, address }: MachineSpec, description: string): Problem =>
+    problem('machine-at-other-address', { address, name, found: description }, { machine: name })
 
   return cluster.machines.flatMap((machine) => {
-    const node = owners.get(machine.name)?.node
-    // A restore can give hosts other names, and a host that has left may join under another one.
-    const isOther =
-      node !== machine.name &&
-      cluster.machines.some(({ name }) => name === node) &&
-      !identified.intended?.restore
-    if (isOther) return [refusal(machine, `says that it is ${node}`)]
-    if (intent.kind === 'apply' || files.length === 0 || isRecorded(identified, machine)) return []
+    // A restore can rename hosts, and a host that has left may rejoin under another name.
+    const nodeName = owners.get(machine.name)?.node
+    const isOtherMachine =
+      nodeName !== machine.name && cluster.machines.some(({ name }) => name === nodeName)
+    if (isOtherMachine && !identified.intended?.restore) {
+      return [buildRefusal(machine, `says that it is ${nodeName}`)]
+    }
 
-    const known = files
+    if (intent.kind === 'apply' || recordedSpecs.length === 0 || isRecorded(identified, machine))
+      return []
+
+    const recordedMachine = recordedSpecs
       .flatMap(({ machines }) => machines)
       .find(({ address }) => address === machine.address)
-    return [
-      refusal(machine, known ? `is ${known.name} in the cluster` : 'is not part of the cluster'),
-    ]
+    if (!recordedMachine) return [buildRefusal(machine, 'is not part of the cluster')]
+
+    return [buildRefusal(machine, `is ${recordedMachine.name} in the cluster`)]
   })
 }
 
 /**
- * Prepare, then destroy: a new host must respond before the one that it replaces is touched.
- * Preflight reports those of a new cluster.
+ * A new host must respond before the host that it replaces is touched. For a new cluster, preflight
+ * reports unreachable hosts instead.
  */
 export const silentNewHosts = (identified: Identified): Problem[] => {
   const { cluster, served, unanswered } = identified
-  const added = served ? cluster.machines.filter((machine) => !isRecorded(identified, machine)) : []
-  return added.flatMap(({ name }) =>
-    unanswered.has(name) ? [asProblem(unanswered.get(name), name)] : [],
-  )
+  if (!served) return []
+
+  return cluster.machines
+    .filter((machine) => !isRecorded(identified, machine) && unanswered.has(machine.name))
+    .map(({ name }) => asProblem(unanswered.get(name), name))
 }
 
 /**
- * A file can lose lines in a merge. While these machines run, the others would remove their routes,
- * names and votes. Before a cluster serves, its file may still be corrected.
+ * Refuses a file from which machines have disappeared, as can happen in a merge. The other machines
+ * would remove their routes, names and votes while they are still running. Until a cluster serves,
+ * its file may be corrected freely.
  */
 export const missingMachines = ({
   cluster,
@@ -85,11 +85,8 @@ export const missingMachines = ({
 }: Identified): Problem[] => {
   if (!served || leaving === 'any') return []
 
-  return notInFile(
-    previousHosts(cluster, applied, intended).filter(
-      ({ name }) => !leaving.includes(machineOfHost(name)),
-    ),
-  )
+  const missingHosts = previousHosts(cluster, applied, intended)
+  return notInFile(missingHosts.filter(({ name }) => !leaving.includes(machineOfHost(name))))
 }
 
 export const notInFile = (hosts: readonly MachineSpec[]): Problem[] => {

@@ -5,57 +5,63 @@ import type { Identified } from '../identify.js'
 import { versionsIn } from '../versions.js'
 
 /**
- * Some machines may have the data of the backup, and others the previous data. With these, a
- * command could create two etcd clusters.
+ * After an interrupted restore, some machines may have the data of the backup and others the
+ * previous data. Another command could turn them into two etcd clusters.
  */
-export const unfinishedRestore = ({ intended }: Pick<Identified, 'intended'>): Problem[] =>
-  intended?.restore?.stage === 'stop'
-    ? [problem('restore-unfinished', { backup: intended.restore.backup })]
-    : []
+export const unfinishedRestore = ({ intended }: Pick<Identified, 'intended'>): Problem[] => {
+  if (intended?.restore?.stage !== 'stop') return []
 
-/** The next steps of an interrupted change may be necessary for the cluster to survive a fault. */
-export const unfinishedChange = ({ intended, intent }: Identified): Problem[] =>
-  intended && !intent.force
-    ? [problem('drill-during-change', { change: describeChange(intended) })]
-    : []
+  return [problem('restore-unfinished', { backup: intended.restore.backup })]
+}
+
+/**
+ * Refuses a drill after an interrupted change, because the cluster may need the remaining steps to
+ * survive a fault.
+ */
+export const unfinishedChange = ({ intended, intent }: Identified): Problem[] => {
+  if (!intended || intent.force) return []
+
+  return [problem('drill-during-change', { change: describeChange(intended) })]
+}
 
 /**
  * Whether a change of the settings or machines has not been completed. Then only the file says
- * whether it continues or is reverted.
+ * whether it is resumed or rolled back.
  */
 export const hasOpenSettings = ({
   applied,
   intended,
-}: Pick<Identified, 'applied' | 'intended'>): boolean =>
-  intended !== undefined &&
-  (!applied || changedFields(applied.cluster, intended.cluster).length > 0)
+}: Pick<Identified, 'applied' | 'intended'>): boolean => {
+  if (!intended) return false
+  if (!applied) return true
 
-/** Such a change may have stopped because of a setting that breaks machines. */
-export const keysDuringChange = (identified: Identified): Problem[] => {
-  const { intent, intended } = identified
-  return intent.onlyKeys && intended && hasOpenSettings(identified)
-    ? [problem('keys-during-change', { change: describeChange(intended) })]
-    : []
+  return changedFields(applied.cluster, intended.cluster).length > 0
 }
 
 /**
- * An old copy of the file must not change the version of Kubernetes. An interrupted change
- * continues.
+ * Refuses to change keys during an unfinished change, which may have stopped because one of its
+ * settings breaks machines.
+ */
+export const keysDuringChange = (identified: Identified): Problem[] => {
+  const { intent, intended } = identified
+  if (!intent.onlyKeys || !intended || !hasOpenSettings(identified)) return []
+
+  return [problem('keys-during-change', { change: describeChange(intended) })]
+}
+
+/**
+ * An outdated copy of the file must not change the Kubernetes version. An interrupted version
+ * change may be resumed.
  */
 export const otherVersion = (identified: Identified): Problem[] => {
-  const found = versionsIn(identified)
-  const { version, file = identified.cluster.name } = identified.intent
-  if (!found || found.continues || version === 'any' || (version === 'newer' && !found.back)) {
-    return []
-  }
+  const versionChange = versionsIn(identified)
+  if (!versionChange || versionChange.continues) return []
 
-  const { from, to, back } = found
-  return [
-    problem('version-in-file-differs', {
-      from,
-      to,
-      file,
-      flags: back ? `--back --to ${to}` : `--to ${to}`,
-    }),
-  ]
+  const { from, to, back: isDowngrade } = versionChange
+  const { version: allowedChange, file = identified.cluster.name } = identified.intent
+  if (allowedChange === 'any') return []
+  if (allowedChange === 'newer' && !isDowngrade) return []
+
+  const flags = isDowngrade ? `--back --to ${to}` : `--to ${to}`
+  return [problem('version-in-file-differs', { from, to, file, flags })]
 }

@@ -19,16 +19,18 @@ import { drillsIn, journalIn, type Place, stateIn } from '../layout.js'
 import { copy, move } from './move.js'
 import { hasNoVersion } from './records.js'
 
-/**
- * The first layout had one directory for each cluster, `clusters/NAME`, with these entries beside
- * keys and record. `lab` marked a lab.
- */
-const [labMark, journal, drills, lock] = ['lab', 'journal.ndjson', 'drills', 'lock']
+// The first layout had one directory for each cluster, `clusters/NAME`, with these entries next to
+// the keys and the change record.
+const labMarker = 'lab'
+const journalFile = 'journal.ndjson'
+const drillsDir = 'drills'
+const lockFile = 'lock'
 
-const textOf = (path: string): string => (existsSync(path) ? readFileSync(path, 'utf8') : '')
+const readTextIfExists = (path: string): string =>
+  existsSync(path) ? readFileSync(path, 'utf8') : ''
 
-/** Empty also without permission: then the command reports the file that it cannot read. */
-const namesIn = (dir: string): string[] => {
+/** Also empty if permission is denied. The command then reports the file that it cannot read. */
+const listDirectory = (dir: string): string[] => {
   try {
     return readdirSync(dir).filter((name) => !name.startsWith('.'))
   } catch (error) {
@@ -38,10 +40,10 @@ const namesIn = (dir: string): string[] => {
 }
 
 const isFirstLayout = (dir: string): boolean => {
-  if ([labMark, journal, drills].some((name) => existsSync(join(dir, name)))) return true
+  if ([labMarker, journalFile, drillsDir].some((name) => existsSync(join(dir, name)))) return true
 
   try {
-    return hasNoVersion(JSON.parse(textOf(join(dir, 'cluster.json'))))
+    return hasNoVersion(JSON.parse(readTextIfExists(join(dir, 'cluster.json'))))
   } catch (error) {
     // A damaged record is reported by the commands that need it.
     discardError(error)
@@ -50,58 +52,59 @@ const isFirstLayout = (dir: string): boolean => {
 }
 
 /**
- * An earlier version may still work in the directory. Its lock is a socket with an abstract name.
- * Throws cluster-locked.
+ * Throws cluster-locked if an earlier version of quorate is still using the directory. Its lock is
+ * an abstract Unix socket.
  */
 const requireUnused = (dir: string): void => {
-  const path = resolve(dir, lock)
-  if (
-    existsSync(path) &&
-    textOf('/proc/net/unix').includes(`@quorate-lock-${sha256(path).slice(0, 40)}`)
-  ) {
-    throw lockedBy(parseOwner(textOf(path)), new Date())
+  const path = resolve(dir, lockFile)
+  if (!existsSync(path)) return
+
+  const socketName = `@quorate-lock-${sha256(path).slice(0, 40)}`
+  if (readTextIfExists('/proc/net/unix').includes(socketName)) {
+    throw lockedBy(parseOwner(readTextIfExists(path)), new Date())
   }
 }
 
 /**
- * All users had the state directory of root. Copies each cluster of this user from there, once. The
- * original stays, because root may use it.
+ * In earlier versions, all users shared root's state directory. Copies this user's clusters from
+ * there, once each. The originals stay, because root may use them.
  */
-const copyFromShared = (root: string, shared: string): void => {
-  for (const name of namesIn(join(shared, 'clusters'))) {
-    const [from, to] = [stateIn(shared, name, 'hosts').dir, stateIn(root, name, 'hosts').dir]
-    const copied = join(root, 'copied', name)
-    if (existsSync(copied) || !isFirstLayout(from) || statSync(from).uid !== process.getuid?.()) {
-      continue
-    }
+const copyFromShared = (root: string, sharedRoot: string): void => {
+  for (const name of listDirectory(join(sharedRoot, 'clusters'))) {
+    const from = stateIn(sharedRoot, name, 'hosts').dir
+    const to = stateIn(root, name, 'hosts').dir
+    const copiedMarker = join(root, 'copied', name)
+    if (existsSync(copiedMarker) || !isFirstLayout(from)) continue
+    if (statSync(from).uid !== process.getuid?.()) continue
 
     requireUnused(from)
     if (!existsSync(to)) copy(root, from, to)
-    mkdirSync(copied, { recursive: true, mode: 0o700 })
+    mkdirSync(copiedMarker, { recursive: true, mode: 0o700 })
   }
 }
 
 /**
- * Moves the state of a lab to the directory of the lab. After a rehearsal, a lab and hosts shared
- * their keys, so both get them.
+ * Moves a lab's state into the lab directory. If a cluster was rehearsed in a lab and then applied
+ * to hosts, both used the same keys, so both get them.
  */
 const separateLab = (root: string, name: string): void => {
-  const [hosts, lab] = [stateIn(root, name, 'hosts'), stateIn(root, name, 'lab')]
-  const events = textOf(join(hosts.dir, journal))
+  const hosts = stateIn(root, name, 'hosts')
+  const lab = stateIn(root, name, 'lab')
+  const events = readTextIfExists(join(hosts.dir, journalFile))
   const isOnHosts = events.includes('"verb":"apply"')
 
-  // `up` wrote the mark when it had the bundle.
+  // `up` wrote the marker only once it had the bundle, so a lab may be missing it.
   const isLab =
-    existsSync(join(hosts.dir, labMark)) ||
+    existsSync(join(hosts.dir, labMarker)) ||
     (events.includes('"verb":"up"') && !isOnHosts && !existsSync(hosts.pki))
   if (!isLab) return
 
-  // Otherwise the lab was removed since, and perhaps created again with other keys.
-  const isAwaited = existsSync(labPaths(root, name).dir) && !existsSync(lab.dir)
+  // The lab may have been removed since, and perhaps recreated with other keys.
+  const labNeedsState = existsSync(labPaths(root, name).dir) && !existsSync(lab.dir)
   if (isOnHosts) {
-    if (isAwaited) copy(root, hosts.dir, lab.dir, [labMark, journal, drills, lock])
-    rmSync(join(hosts.dir, labMark))
-  } else if (isAwaited) {
+    if (labNeedsState) copy(root, hosts.dir, lab.dir, [labMarker, journalFile, drillsDir, lockFile])
+    rmSync(join(hosts.dir, labMarker))
+  } else if (labNeedsState) {
     move(hosts.dir, lab.dir)
   } else {
     move(hosts.dir, join(root, 'set-aside', name))
@@ -109,73 +112,74 @@ const separateLab = (root: string, name: string): void => {
 }
 
 /** See `withRecordedLogin`. */
-const keepLogin = (root: string, name: string): void => {
+const recordRootLogin = (root: string, name: string): void => {
   const { dir, rootLogin } = stateIn(root, name, 'hosts')
   if (isFirstLayout(dir) && !existsSync(rootLogin)) writeFileSync(rootLogin, '', { mode: 0o600 })
 }
 
-/** Journals and drills are outside of the directory of their cluster, so that they outlast it. */
-const moveHistory = (root: string, name: string, place: Place): void => {
-  const { dir } = stateIn(root, name, place)
-  for (const run of namesIn(join(dir, drills))) {
-    move(join(dir, drills, run), join(drillsIn(root, name, place), run))
+/**
+ * Moves the journal and the drill results out of the cluster directory, so that they outlive it.
+ */
+const moveHistory = (root: string, name: string, providerName: Place): void => {
+  const { dir } = stateIn(root, name, providerName)
+
+  const oldDrills = join(dir, drillsDir)
+  for (const run of listDirectory(oldDrills)) {
+    move(join(oldDrills, run), join(drillsIn(root, name, providerName), run))
   }
-  if (existsSync(join(dir, drills)) && readdirSync(join(dir, drills)).length === 0) {
-    rmdirSync(join(dir, drills))
-  }
-  if (existsSync(join(dir, journal))) move(join(dir, journal), journalIn(root, name, place))
-  if (existsSync(join(dir, labMark))) rmSync(join(dir, labMark))
+  if (existsSync(oldDrills) && readdirSync(oldDrills).length === 0) rmdirSync(oldDrills)
+
+  if (existsSync(join(dir, journalFile)))
+    move(join(dir, journalFile), journalIn(root, name, providerName))
+  if (existsSync(join(dir, labMarker))) rmSync(join(dir, labMarker))
 }
 
 /**
- * Oldest first. Each finds its work in the files, and changes them by atomic steps, so that the
- * next command continues after a kill.
+ * Oldest first. Each migration inspects the files to see what remains to be done, and changes them
+ * in atomic steps, so that the next command can resume if the process is killed.
  */
 const migrations: readonly ((root: string, name: string) => void)[] = [
   (root, name) => requireUnused(stateIn(root, name, 'hosts').dir),
   separateLab,
-  keepLogin,
+  recordRootLogin,
   (root, name) => moveHistory(root, name, 'hosts'),
   (root, name) => moveHistory(root, name, 'lab'),
 ]
 
-const migrate = (root: string, shared: string | undefined): void => {
-  if (shared !== undefined) copyFromShared(root, shared)
-  for (const name of new Set([
-    ...namesIn(join(root, 'clusters')),
-    ...namesIn(join(root, 'labs')),
-  ])) {
-    if (
-      !(['hosts', 'lab'] as const).some((place) => isFirstLayout(stateIn(root, name, place).dir))
-    ) {
-      continue
-    }
+const needsMigration = (root: string, name: string): boolean =>
+  isFirstLayout(stateIn(root, name, 'hosts').dir) || isFirstLayout(stateIn(root, name, 'lab').dir)
+
+const migrate = (root: string, sharedRoot: string | undefined): void => {
+  if (sharedRoot !== undefined) copyFromShared(root, sharedRoot)
+
+  const clusters = listDirectory(join(root, 'clusters'))
+  const labs = listDirectory(join(root, 'labs'))
+  for (const name of new Set([...clusters, ...labs])) {
+    if (!needsMigration(root, name)) continue
     for (const migration of migrations) migration(root, name)
   }
 }
 
 /**
- * Converts a state directory of any earlier version to the present layout. Deletes no data: what
- * has no place goes to `set-aside`. `shared` is the directory that an earlier version used in place
- * of this one. Throws state-not-migrated, and cluster-locked while that version is at work.
+ * Converts a state directory of any earlier version to the current layout. Deletes no data:
+ * anything that does not fit is moved to `set-aside`. `sharedRoot` is the directory that an earlier
+ * version used instead of `root`. Throws state-not-migrated, or cluster-locked while that version
+ * is running.
  */
-export const migrateState = (root: string, shared?: string, attempts = 10): void => {
+export const migrateState = (root: string, sharedRoot?: string, attempts = 10): void => {
   try {
-    migrate(root, shared)
+    migrate(root, sharedRoot)
   } catch (cause) {
     if (cause instanceof ProblemError) throw cause
 
-    // Another command migrates at the same time, and was first to move a file.
-    if ((cause as NodeJS.ErrnoException).code === 'ENOENT' && attempts > 1) {
-      migrateState(root, shared, attempts - 1)
-    } else {
-      throw problemError(
-        'state-not-migrated',
-        { path: root, reason: describeError(cause) },
-        { cause },
-      )
+    // A file disappears if another command is migrating at the same time and moves it first.
+    const lostRace = (cause as NodeJS.ErrnoException).code === 'ENOENT'
+    if (!lostRace || attempts <= 1) {
+      const data = { path: root, reason: describeError(cause) }
+      throw problemError('state-not-migrated', data, { cause })
     }
 
+    migrateState(root, sharedRoot, attempts - 1)
     discardError(cause)
   }
 }

@@ -13,11 +13,11 @@ import {
 import { dirname, join, parse } from 'node:path'
 
 /** The path itself, or the first free one of `NAME.1.EXT`, `NAME.2.EXT`, ... */
-const freePath = (path: string): string => {
+const findFreePath = (path: string): string => {
   const { dir, name, ext } = parse(path)
-  let free = path
-  for (let n = 1; existsSync(free); n++) free = join(dir, `${name}.${n}${ext}`)
-  return free
+  let candidate = path
+  for (let i = 1; existsSync(candidate); i++) candidate = join(dir, `${name}.${i}${ext}`)
+  return candidate
 }
 
 /**
@@ -26,7 +26,7 @@ const freePath = (path: string): string => {
  */
 export const move = (from: string, to: string): void => {
   mkdirSync(dirname(to), { recursive: true, mode: 0o700 })
-  renameSync(from, freePath(to))
+  renameSync(from, findFreePath(to))
 }
 
 const flush = (path: string): void => {
@@ -39,8 +39,8 @@ const flush = (path: string): void => {
 }
 
 /**
- * Copies a directory into the state directory `root`, also from another disk. The copy appears when
- * it is complete and on the disk. `except`: names in the directory to leave out.
+ * Copies a directory into the state directory `root`, even from another disk. The copy appears at
+ * `to` only when it is complete and flushed. Entries named in `except` are skipped.
  */
 export const copy = (
   root: string,
@@ -49,20 +49,22 @@ export const copy = (
   except: readonly string[] = [],
 ): void => {
   mkdirSync(dirname(to), { recursive: true, mode: 0o700 })
-  const part = mkdtempSync(join(root, '.copy-'))
+  const stagingDir = mkdtempSync(join(root, '.copy-'))
+
   try {
-    cpSync(from, part, {
+    cpSync(from, stagingDir, {
       recursive: true,
       preserveTimestamps: true,
       filter: (path) => !except.some((name) => path === join(from, name)),
     })
 
-    for (const path of ['', ...readdirSync(part, { recursive: true, encoding: 'utf8' })]) {
-      flush(join(part, path))
+    for (const path of ['', ...readdirSync(stagingDir, { recursive: true, encoding: 'utf8' })]) {
+      flush(join(stagingDir, path))
     }
-    if (!existsSync(to)) renameSync(part, to)
+
+    if (!existsSync(to)) renameSync(stagingDir, to)
     flush(dirname(to))
   } finally {
-    rmSync(part, { recursive: true, force: true })
+    rmSync(stagingDir, { recursive: true, force: true })
   }
 }

@@ -3,18 +3,19 @@ import { previousTimings } from '../../../config/former-values.js'
 import { readOrEmpty } from '../../../config/local-files.js'
 import type { Cluster } from '../../../model/cluster.js'
 
-/** Its schema is checked after the last migration. */
-type Content = Record<string, unknown>
+/** A record before validation, which follows the last migration. */
+type RawRecord = Record<string, unknown>
 
-/** Whether it is the cluster itself, as records were before they had a version. */
+/** Before records had a version, they consisted of the bare cluster spec. */
 export const hasNoVersion = (content: unknown): boolean => {
-  const { v, network, machines } = (content ?? {}) as Content
+  const { v, network, machines } = (content ?? {}) as RawRecord
   return v === undefined && network !== undefined && Array.isArray(machines)
 }
 
-const clusterOfVersion1 = (cluster: Cluster): Cluster => {
+const toVersion1Cluster = (cluster: Cluster): Cluster => {
   const { network, hosted } = cluster
   const { plugin } = network
+
   return {
     ...cluster,
     timing: previousTimings.get(cluster.timing) ?? cluster.timing,
@@ -23,7 +24,7 @@ const clusterOfVersion1 = (cluster: Cluster): Cluster => {
       plugin: plugin.kind === 'manifest' ? { ...plugin, text: readOrEmpty(plugin.path) } : plugin,
     },
     machines: withEtcdServices(cluster.machines),
-    ...(hosted ? { hosted: { ...hosted, host: clusterOfVersion1(hosted.host) } } : {}),
+    ...(hosted ? { hosted: { ...hosted, host: toVersion1Cluster(hosted.host) } } : {}),
   }
 }
 
@@ -31,27 +32,32 @@ const clusterOfVersion1 = (cluster: Cluster): Cluster => {
  * Time and author were not recorded. Without a digest of the certificates, the next change writes a
  * new record and shares it with the hosts.
  */
-const toVersion1 = (cluster: unknown): Content => ({
+const toVersion1 = (cluster: unknown): RawRecord => ({
   v: 1,
   generation: 1,
   at: new Date(0).toISOString(),
   by: 'an earlier version of quorate',
   certificates: '',
-  cluster: clusterOfVersion1(cluster as Cluster),
+  cluster: toVersion1Cluster(cluster as Cluster),
 })
 
-/** Oldest first. Each converts a record to the next version. */
-const migrations: readonly {
+interface RecordMigration {
   applies(content: unknown): boolean
-  convert(content: unknown): Content
-}[] = [{ applies: hasNoVersion, convert: toVersion1 }]
+  convert(content: unknown): RawRecord
+}
+
+/** Oldest first. Each converts a record to the next version. */
+const migrations: readonly RecordMigration[] = [{ applies: hasNoVersion, convert: toVersion1 }]
 
 /**
  * Converts the record of a change from any earlier version, in memory. Returns all other content
  * unchanged.
  */
-export const migrateRecord = (content: unknown): unknown =>
-  migrations.reduce(
-    (record, { applies, convert }) => (applies(record) ? convert(record) : record),
-    content,
-  )
+export const migrateRecord = (content: unknown): unknown => {
+  let record = content
+  for (const { applies, convert } of migrations) {
+    if (applies(record)) record = convert(record)
+  }
+
+  return record
+}
