@@ -9,7 +9,7 @@ import type { ObservedMachine } from '../../model/observation.js'
 import { problemError } from '../../model/problem.js'
 import type { Session } from '../access/session.js'
 
-const pathsOf = ({ proxy, keepalived, etcd }: ObservedMachine = {}): string[] => [
+const listConfigPaths = ({ proxy, keepalived, etcd }: ObservedMachine = {}): string[] => [
   '/etc/kubernetes',
   '/var/lib/kubelet/config.yaml',
   '/var/lib/kubelet/kubeadm-flags.env',
@@ -18,10 +18,14 @@ const pathsOf = ({ proxy, keepalived, etcd }: ObservedMachine = {}): string[] =>
   ...(keepalived ? ['/etc/keepalived', keepalived.config] : []),
 ]
 
+/** A name in a tar archive has at most 100 bytes, so the address replaces a long machine name. */
+const getArchiveName = ({ name, address }: MachineSpec): string =>
+  `${machinesDir}${name.length > 80 ? address : name}.tar.gz`
+
 /**
- * The keys and the configuration of an observed cluster, as one archive for each machine that is
- * more than a worker. Warns of machines that are missing. Throws backup-without-keys if no control
- * plane was read.
+ * Reads the keys and the configuration of an observed cluster, as one archive for each machine that
+ * has a role other than worker. Warns of machines that cannot be read. Throws backup-without-keys
+ * if no control plane was read.
  */
 export const readObservedFiles = async ({
   cluster,
@@ -29,11 +33,11 @@ export const readObservedFiles = async ({
 }: Pick<Session, 'cluster' | 'ctx'>): Promise<Record<string, Buffer>> => {
   const { fleet, signal, emit } = ctx
 
-  const read = async ({ name }: MachineSpec): Promise<Buffer> => {
+  const readArchive = async ({ name }: MachineSpec): Promise<Buffer> => {
     if (!hasLogin(cluster, name)) throw new Error('quorate cannot log in')
 
     const script = guestScript('observe/cluster-files.sh', {
-      paths: pathsOf(cluster.observed?.machines[name]).join('\n'),
+      paths: listConfigPaths(cluster.observed?.machines[name]).join('\n'),
     })
     const { stdout, stderr } = await fleet
       .machine(name)
@@ -47,34 +51,34 @@ export const readObservedFiles = async ({
   }
 
   const machines = cluster.machines.filter(({ roles }) => roles.some((role) => role !== 'worker'))
-  const responses = await Promise.all(
-    machines.map(async (machine) => ({
-      machine,
-      answer: await read(machine).catch((error: unknown) => describeError(error)),
-    })),
+  const results = await Promise.all(
+    machines.map(async (machine) => {
+      try {
+        return { machine, archive: await readArchive(machine) }
+      } catch (error) {
+        return { machine, failure: describeError(error) }
+      }
+    }),
   )
-
   signal?.throwIfAborted()
-  const planes = responses.filter(({ machine }) => machine.roles.includes('control-plane'))
-  if (planes.every(({ answer }) => typeof answer === 'string')) {
-    throw problemError('backup-without-keys', {
-      reason: planes.map(({ machine, answer }) => `${machine.name}: ${answer}`).join('; '),
-    })
+
+  const controlPlaneResults = results.filter(({ machine }) =>
+    machine.roles.includes('control-plane'),
+  )
+  if (controlPlaneResults.every(({ archive }) => !archive)) {
+    const failures = controlPlaneResults.map(
+      ({ machine, failure }) => `${machine.name}: ${failure}`,
+    )
+    throw problemError('backup-without-keys', { reason: failures.join('; ') })
   }
 
   const files: Record<string, Buffer> = {}
-  for (const { machine, answer } of responses) {
-    if (typeof answer === 'string') {
-      emit({
-        type: 'note',
-        level: 'warning',
-        text: `the backup lacks the files of ${machine.name}: ${answer}`,
-      })
-    }
-    // A name in a tar archive has at most 100 bytes.
-    else {
-      files[`${machinesDir}${machine.name.length > 80 ? machine.address : machine.name}.tar.gz`] =
-        answer
+  for (const { machine, archive, failure } of results) {
+    if (archive) {
+      files[getArchiveName(machine)] = archive
+    } else {
+      const text = `the backup lacks the files of ${machine.name}: ${failure}`
+      emit({ type: 'note', level: 'warning', text })
     }
   }
 

@@ -8,52 +8,61 @@ import { flagFiles } from '../../render/backup.js'
 import { copyPath, keepSecretFile } from '../../render/user-files.js'
 import type { Target } from '../access/place.js'
 
-const savedName = `${encryptionFlag}.of-backup`
+const backupConfigName = `${encryptionFlag}.of-backup`
+
+const readIfPresent = (path: string): Promise<string | undefined> =>
+  readFile(path, 'utf8').catch(fallBackTo(undefined))
 
 /**
- * Takes the secret files of `controlPlane.files` that this computer lacks from a backup. Returns a
- * refusal if the encryption configuration that the cluster will use cannot read all data of the
- * backup.
+ * Restores from a backup the secret files of `controlPlane.files` that are missing locally. Returns
+ * a refusal if the encryption configuration that the cluster will use cannot decrypt all data in
+ * the backup.
  */
 export const takeSecretFiles = async (
   { cluster, state }: Target,
   texts: Readonly<Record<string, string>>,
 ): Promise<Problem[]> => {
-  const savedKeys = texts[flagsDir + encryptionFlag]
+  const backupConfig = texts[flagsDir + encryptionFlag]
 
-  const refusalsFor = async (path: string, present: string | undefined): Promise<Problem[]> => {
-    const gaps = gapsBetween(parseEncryption(savedKeys), parseEncryption(present))
+  const validateEncryption = async (
+    path: string,
+    localText: string | undefined,
+  ): Promise<Problem[]> => {
+    const gaps = gapsBetween(parseEncryption(backupConfig), parseEncryption(localText))
     if (gaps.length === 0) return []
 
-    if (savedKeys !== undefined) await keepSecretFile(state.pki, savedName, savedKeys)
-    const where =
-      savedKeys === undefined
+    if (backupConfig !== undefined) await keepSecretFile(state.pki, backupConfigName, backupConfig)
+    const backupConfigHint =
+      backupConfig === undefined
         ? 'The backup has no configuration'
-        : `That of the backup is now in ${copyPath(state.pki, savedName)}`
+        : `That of the backup is now in ${copyPath(state.pki, backupConfigName)}`
 
     return [
       problem('backup-needs-keys', {
         keys: gaps.map(({ cipher, resource }) => `${cipher} for ${resource}`).join(', '),
         path,
-        where,
+        where: backupConfigHint,
       }),
     ]
   }
 
-  const isNamed =
+  const hasEncryptionConfig =
     encryptionFlag in flagFiles(cluster) ||
     encryptionFlag in { ...cluster.controlPlane?.files?.apiServer }
-  const refusals = isNamed ? [] : await refusalsFor('the cluster file', undefined)
+  const refusals = hasEncryptionConfig
+    ? []
+    : await validateEncryption('the cluster file', undefined)
 
   for (const { flag, name, path } of userFilesOf(cluster)) {
-    const saved = texts[flagsDir + name]
-    const read = (one: string): Promise<string | undefined> =>
-      readFile(one, 'utf8').catch(fallBackTo(undefined))
+    const backupText = texts[flagsDir + name]
+    const localText =
+      (await readIfPresent(path)) ?? (await readIfPresent(copyPath(state.pki, name)))
 
-    const present = (await read(path)) ?? (await read(copyPath(state.pki, name)))
-    if (present === undefined && saved !== undefined) await keepSecretFile(state.pki, name, saved)
-    if (flag === encryptionFlag && present !== undefined) {
-      refusals.push(...(await refusalsFor(path, present)))
+    if (localText === undefined && backupText !== undefined) {
+      await keepSecretFile(state.pki, name, backupText)
+    }
+    if (flag === encryptionFlag && localText !== undefined) {
+      refusals.push(...(await validateEncryption(path, localText)))
     }
   }
 

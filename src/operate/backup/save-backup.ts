@@ -43,41 +43,39 @@ export interface BackupMade {
   bytes: number
   manifest: Manifest
   ms: number
-  /** Path of the key of this computer, if only this key can decrypt the backup. */
+  /** Path of the local key, if no other key can decrypt the backup. */
   keyFile?: string
 }
 
 /**
- * Saves the cluster of a session to the directory `to`. Without `name`, the file has the usual name
- * of a backup.
+ * Saves an encrypted backup to a directory: an etcd snapshot, and the cluster's keys and
+ * configuration. `name` overrides the default file name.
  */
 export const saveBackup = async (
   session: Session,
-  to: string,
+  directory: string,
   keys: BackupKeys,
   name?: string,
 ): Promise<BackupMade> => {
   const startedMs = performance.now()
   const { encrypter, keyFile } = await encrypterFor(keys, stateRoot())
-  const place = openPlace(to)
-  await place.prepare()
+  const destination = openPlace(directory)
+  await destination.prepare()
 
   const snapshotPath = besideOf(join(session.state.dir, 'backup'))
   await removeAbandoned(join(session.state.dir, 'backup'))
+
   try {
-    const { manifest, texts } = await (session.cluster.observed ? collectObserved : collect)(
-      session,
-      snapshotPath,
-    )
+    const collectContents = session.cluster.observed ? collectObserved : collectManaged
+    const { manifest, texts } = await collectContents(session, snapshotPath)
+
     const file = name ?? backupName(manifest)
-    const bytes = await place.write(
-      file,
-      stoppable(await pack(manifest, texts, snapshotPath, encrypter), session.ctx.signal),
-    )
+    const archive = await pack(manifest, texts, snapshotPath, encrypter)
+    const bytes = await destination.write(file, stoppable(archive, session.ctx.signal))
 
     return {
       name: file,
-      place: place.name,
+      place: destination.name,
       bytes,
       manifest,
       ms: performance.now() - startedMs,
@@ -94,38 +92,39 @@ export const backupPathBefore = ({ dir }: StateDir, name: string): string =>
 
 /**
  * Saves a backup in the state directory, under a name such as `before-v1.37.3`, and returns its
- * path. It replaces one with the same name. The key of this computer opens it, and so do the keys
+ * path. It replaces a backup with the same name. The local key decrypts it, and so do the keys
  * of scheduled backups.
  */
 export const backupBeforeChange = async (session: Session, name: string): Promise<string> => {
   const path = backupPathBefore(session.state, name)
-  const recipients = [
-    (await ownKey(stateRoot())).recipient,
-    ...(session.cluster.backup?.recipients ?? []),
-  ]
+  const localKey = await ownKey(stateRoot())
+  const recipients = [localKey.recipient, ...(session.cluster.backup?.recipients ?? [])]
 
   await saveBackup(session, dirname(path), { recipients }, basename(path))
   return path
 }
 
-/** What a test restore compares its data with. */
+/** Reads etcd's revision, hash and object count, which a test restore is compared with. */
 const describeStore = async (client: EtcdClient, status: EtcdStatus, signal: AbortSignal) => {
   const { revision, version } = status
-  const hashOf = async (options: CallOptions) =>
+  const hashStore = async (options: CallOptions) =>
     isTooLargeToHash(status) ? { hash: '', compactRevision: 0 } : client.hashKv(revision, options)
 
-  const objects = { prefix: true, countOnly: true, serializable: true, revision }
+  const countOptions = { prefix: true, countOnly: true, serializable: true, revision }
   const [{ count }, { hash, compactRevision }] = await readWholeStore(
     client,
     (options) =>
-      Promise.all([client.range('/registry/', { ...objects, ...options }), hashOf(options)]),
+      Promise.all([
+        client.range('/registry/', { ...countOptions, ...options }),
+        hashStore(options),
+      ]),
     { signal, silentMs: 30_000 },
   )
 
   return { version, etcd: { revision, hash, compactRevision, objects: count } }
 }
 
-interface Collected {
+interface BackupContents {
   manifest: Manifest
   texts: Contents
 }
@@ -136,8 +135,8 @@ const takeSnapshot = (ctx: Session['ctx'], path: string) => {
   return saveAndDescribe(ctx, path, { onProgress, durable: false }, describeStore)
 }
 
-const manifestOf = (
-  head: Pick<Manifest, 'cluster' | 'authority' | 'at' | 'place' | 'observed'>,
+const buildManifest = (
+  header: Pick<Manifest, 'cluster' | 'authority' | 'at' | 'place' | 'observed'>,
   kubernetes: string,
   { saved, description }: Awaited<ReturnType<typeof takeSnapshot>>,
   texts: Contents,
@@ -149,7 +148,7 @@ const manifestOf = (
 
   return {
     v: 1,
-    ...head,
+    ...header,
     versions: { quorate: packageVersion, kubernetes, etcd: description.version },
     etcd: { ...description.etcd, machine: saved.machine },
     files: {
@@ -160,10 +159,10 @@ const manifestOf = (
 }
 
 /**
- * This computer has neither a cluster file nor the keys of an observed cluster, so its machines
- * supply them.
+ * Collects the backup of an observed cluster. Its configuration and keys are not stored locally, so
+ * they are read from its machines.
  */
-const collectObserved = async (session: Session, snapshotPath: string): Promise<Collected> => {
+const collectObserved = async (session: Session, snapshotPath: string): Promise<BackupContents> => {
   const { cluster, ctx, state, credentials } = session
   if (!credentials || ctx.etcd.length === 0) {
     throw problemError('etcd-is-external', { cluster: cluster.name })
@@ -172,10 +171,12 @@ const collectObserved = async (session: Session, snapshotPath: string): Promise<
   const at = new Date().toISOString()
   const snapshot = await takeSnapshot(ctx, snapshotPath)
 
-  // After the snapshot, so that they include a key of Secrets that was added meanwhile.
+  // Read the files after the snapshot, to include a Secret encryption key that was added meanwhile.
   const texts = await readObservedFiles(session)
-  const kubernetes = await (await ctx.api(2000))?.version().catch(fallBackTo(undefined))
-  const head = {
+
+  const client = await ctx.api(2000)
+  const kubernetes = await client?.version().catch(fallBackTo(undefined))
+  const header = {
     cluster: cluster.name,
     authority: caDigest(credentials.api.ca),
     at,
@@ -184,100 +185,101 @@ const collectObserved = async (session: Session, snapshotPath: string): Promise<
   }
 
   return {
-    manifest: manifestOf(head, kubernetes ?? cluster.kubernetesVersion, snapshot, texts),
+    manifest: buildManifest(header, kubernetes ?? cluster.kubernetesVersion, snapshot, texts),
     texts,
   }
 }
 
-const collect = async (
+/** Collects the backup of a cluster that quorate manages, mostly from the state directory. */
+const collectManaged = async (
   { cluster, ctx, state }: Session,
   snapshotPath: string,
-): Promise<Collected> => {
+): Promise<BackupContents> => {
   const { emit } = ctx
-  const begun = await readIntended(state)
+  const intended = await readIntended(state)
 
   // Users may depend on a cluster whose first build was not completed.
-  const applied = (await readApplied(state)) ?? begun
+  const applied = (await readApplied(state)) ?? intended
   if (!applied || ctx.etcd.length === 0) {
     throw problemError('cluster-not-built', { cluster: cluster.name })
   }
 
-  if (begun && begun !== applied) {
-    const text = `${describeChange(begun)} was not completed, so the backup has the cluster file from before it. Complete the change, then create another backup`
+  if (intended && intended !== applied) {
+    const text = `${describeChange(intended)} was not completed, so the backup has the cluster file from before it. Complete the change, then create another backup`
     emit({ type: 'note', level: 'warning', text })
   }
 
   const at = new Date().toISOString()
-  const secretKeys = sharedText(await readEncryption(state.pki))
+  const encryptionKeys = sharedText(await readEncryption(state.pki))
   const snapshot = await takeSnapshot(ctx, snapshotPath)
-  if (secretKeys !== sharedText(await readEncryption(state.pki))) {
+  if (encryptionKeys !== sharedText(await readEncryption(state.pki))) {
     throw problemError('keys-changed-during-backup')
   }
 
   const [cas, leaves, flags] = await Promise.all([
     exportCAs(state.pki),
     exportLeaves(state.pki),
-    readFlagFiles(ctx.fleet, applied.cluster, begun?.cluster),
+    readFlagFiles(ctx.fleet, applied.cluster, intended?.cluster),
   ])
 
   const texts: Record<string, string> = {
     [clusterFileName]: toYaml(applied.cluster),
     [appliedName]: JSON.stringify(applied),
-    ...(begun ? { [intendedName]: JSON.stringify(begun) } : {}),
+    ...(intended ? { [intendedName]: JSON.stringify(intended) } : {}),
     [leavesName]: leaves,
     ...Object.fromEntries(Object.entries(cas).map(([name, text]) => [casDir + name, text])),
-    ...(secretKeys ? { [encryptionName]: secretKeys } : {}),
+    ...(encryptionKeys ? { [encryptionName]: encryptionKeys } : {}),
     ...flags,
   }
 
-  const head = {
+  const header = {
     cluster: cluster.name,
     authority: caDigest(cas['ca.crt'] ?? ''),
     at,
     place: state.place,
   }
 
-  const manifest = manifestOf(head, newestVersion(applied, begun), snapshot, texts)
+  const manifest = buildManifest(header, newestVersion(applied, intended), snapshot, texts)
   return { manifest, texts }
 }
 
 /**
- * Files of the control planes that flags of the API server name, from the first one that responds.
- * Some API servers may already use those of a change that has begun, for example to encrypt
- * Secrets. Throws backup-file-missing.
+ * Reads the files that API server flags refer to, from the first control plane that responds. Files
+ * of an unfinished change take precedence, because some API servers may already use them, for
+ * example to encrypt Secrets. Throws backup-file-missing.
  */
 export const readFlagFiles = async (
   fleet: Fleet,
   applied: Cluster,
-  begun = applied,
+  intended = applied,
 ): Promise<Record<string, string>> => {
-  const [last, next] = [flagFiles(applied), flagFiles(begun)]
-  const flags = Object.keys({ ...last, ...next })
+  const appliedPaths = flagFiles(applied)
+  const intendedPaths = flagFiles(intended)
+  const flags = Object.keys({ ...appliedPaths, ...intendedPaths })
   if (flags.length === 0) return {}
 
-  const asked = controlPlanes(applied).map(async ({ name }) => {
-    const read = async (path: string | undefined): Promise<string | undefined> =>
+  const reads = controlPlanes(applied).map(async ({ name }) => {
+    const readPath = async (path: string | undefined): Promise<string | undefined> =>
       path ? fleet.machine(name).read(path) : undefined
 
-    return {
-      name,
-      texts: await Promise.all(
-        flags.map(async (flag) => ({
-          flag,
-          text: (await read(next[flag])) ?? (await read(last[flag])),
-        })),
-      ),
+    const readFlagFile = async (flag: string) => {
+      const text = (await readPath(intendedPaths[flag])) ?? (await readPath(appliedPaths[flag]))
+      return { flag, text }
     }
-  })
 
-  const { name: machine, texts } = await Promise.any(asked)
-  return Object.fromEntries(
-    texts.flatMap(({ flag, text }) => {
-      const path = last[flag]
-      if (text === undefined && path) {
-        throw problemError('backup-file-missing', { path, flag }, { machine })
-      }
-      return text === undefined ? [] : [[flagsDir + flag, text]]
-    }),
-  )
+    return { machine: name, texts: await Promise.all(flags.map(readFlagFile)) }
+  })
+  const { machine, texts } = await Promise.any(reads)
+
+  const files: Record<string, string> = {}
+  for (const { flag, text } of texts) {
+    const path = appliedPaths[flag]
+    if (text !== undefined) {
+      files[flagsDir + flag] = text
+    } else if (path) {
+      throw problemError('backup-file-missing', { path, flag }, { machine })
+    }
+  }
+
+  return files
 }

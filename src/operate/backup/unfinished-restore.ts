@@ -13,8 +13,8 @@ import type { UnfinishedRestore } from '../state/change-record.js'
 import type { StateDir } from '../state/state.js'
 
 /**
- * Records how far a restore has come, on the hosts too, because another operator must not begin a
- * second cluster meanwhile.
+ * Records the stage that a restore has reached. The hosts get the record too, so that another
+ * operator does not bootstrap a second cluster meanwhile.
  */
 export const recordRestore = async (
   target: Recorded,
@@ -28,32 +28,29 @@ export const recordRestore = async (
   }
 }
 
-const evidenceOf: Record<UnfinishedRestore['stage'], string> = {
+const evidenceByStage: Record<UnfinishedRestore['stage'], string> = {
   stop: 'some machines have stopped, others may have the previous data',
   begin: 'the control planes have the restored data and were being started',
   follow: 'the cluster serves, but its nodes may run pods that are not in the backup',
 }
 
-/** An unfinished restore as a failed check. The facts of the machines do not show it. */
+/** Reports an unfinished restore as a failed check, since the machines' facts do not show it. */
 export const checkRestore = async (state: StateDir): Promise<CheckResult[]> => {
   const unfinished = (await readIntended(state))?.restore
   if (!unfinished) return []
 
-  const [claim, evidence] = ['the last restore is complete', evidenceOf[unfinished.stage]]
-  const next =
-    unfinished.stage === 'stop'
-      ? `restore ${unfinished.backup}`
-      : state.place === 'lab'
-        ? 'up'
-        : 'apply'
+  const title = 'the last restore is complete'
+  const evidence = evidenceByStage[unfinished.stage]
+  const applyCommand = state.place === 'lab' ? 'up' : 'apply'
+  const nextCommand = unfinished.stage === 'stop' ? `restore ${unfinished.backup}` : applyCommand
 
   return [
     {
       id: 'restore/complete',
-      claim,
+      claim: title,
       verdict: 'False',
       evidence,
-      problem: problem('restore-incomplete', { claim, evidence, next }),
+      problem: problem('restore-incomplete', { claim: title, evidence, next: nextCommand }),
     },
   ]
 }
@@ -62,14 +59,11 @@ export const checkRestore = async (state: StateDir): Promise<CheckResult[]> => {
 export const hasQuorum = (target: Target, options: CommandOptions): Promise<boolean> =>
   withSession(target, options, async ({ ctx }) => (await agreedWithin(ctx, 10_000)) !== undefined)
 
-/**
- * Adds the missing part of an interrupted restore to another change. `serves`: whether etcd has a
- * quorum.
- */
+/** Adds the remaining stages of an interrupted restore to another change. */
 export const withUnfinishedRestore = async <Options extends BuildOptions>(
   target: Recorded,
   intent: Options,
-  serves: () => Promise<boolean>,
+  etcdHasQuorum: () => Promise<boolean>,
   { isPlan = false } = {},
 ): Promise<Options> => {
   if (intent.restore) return intent
@@ -77,19 +71,19 @@ export const withUnfinishedRestore = async <Options extends BuildOptions>(
   const unfinished = (await readIntended(target.state))?.restore
   if (!unfinished) return intent
 
-  const reached: OnRestoreStage = (stage) => recordRestore(target, unfinished.backup, stage)
+  const recordStage: OnRestoreStage = (stage) => recordRestore(target, unfinished.backup, stage)
   let { stage } = unfinished
 
   // All previous members had stopped, so the members that respond have the restored data. Users may
   // already depend on them.
-  if (stage === 'begin' && (await serves())) {
+  if (stage === 'begin' && (await etcdHasQuorum())) {
     stage = 'follow'
-    if (!isPlan) await reached(stage)
+    if (!isPlan) await recordStage(stage)
   }
 
   return {
     ...intent,
-    restore: { stages: followStages, work: followWork(reached) },
+    restore: { stages: followStages, work: followWork(recordStage) },
     beginsAgain: stage === 'begin',
   }
 }

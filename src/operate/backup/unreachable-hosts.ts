@@ -4,8 +4,8 @@ import { serving } from '../../plan/restore-phases.js'
 import type { Target } from '../access/place.js'
 
 /**
- * Workers and load balancers that do not respond. Nothing of the backup is stored there, so the
- * cluster can be restored without them.
+ * Finds the workers and load balancers that do not respond. They store no data from the backup, so
+ * the cluster can be restored without them.
  */
 export const silentHosts = async (
   { cluster, fleet, provider }: Omit<Target, 'state'>,
@@ -14,17 +14,13 @@ export const silentHosts = async (
   // Machines that quorate provisions are started again.
   if (provider.provisioner) return []
 
-  const needed = serving(cluster)
-  const asked = cluster.machines.map(async (machine) => {
-    if (
-      needed.includes(machine) ||
-      (await respondsEventually(fleet.machine(machine.name), goneAfterMs, clock))
-    ) {
-      return []
-    }
+  const requiredMachines = serving(cluster)
+  const optionalNames = cluster.machines
+    .filter((machine) => !requiredMachines.includes(machine))
+    .map(({ name }) => name)
 
-    return [machine.name]
-  })
-
-  return (await Promise.all(asked)).flat()
+  const isReachable = await Promise.all(
+    optionalNames.map((name) => respondsEventually(fleet.machine(name), goneAfterMs, clock)),
+  )
+  return optionalNames.filter((_, i) => !isReachable[i])
 }

@@ -11,29 +11,30 @@ import { stateRoot } from '../state/state.js'
 import { backupBeforeChange } from './save-backup.js'
 
 /**
- * Like `backupBeforeChange`. Then reads the backup again, and starts the bundle's etcd with it.
- * Throws backup-not-proven.
+ * Saves a backup like `backupBeforeChange`, then verifies it: unpacks it and starts the bundle's
+ * etcd on its snapshot. Throws backup-not-proven.
  */
 export const provenBackup = async (
   session: Session,
   backupName: string,
-  withWorkplace: WithWorkplace,
+  withRunner: WithWorkplace,
 ): Promise<string> => {
   const path = await backupBeforeChange(session, backupName)
-  const [name, proof] = [basename(path), join(session.state.dir, 'proof')]
-  await removeAbandoned(proof)
+  const name = basename(path)
 
-  const snapshotPath = besideOf(proof)
+  const scratchPath = join(session.state.dir, 'proof')
+  await removeAbandoned(scratchPath)
+
+  const snapshotPath = besideOf(scratchPath)
   try {
-    const { manifest } = await unpack(createReadStream(path), await decrypterFor({}, stateRoot()), {
-      name,
-      snapshotPath,
-    })
+    const archive = createReadStream(path)
+    const decrypter = await decrypterFor({}, stateRoot())
+    const { manifest } = await unpack(archive, decrypter, { name, snapshotPath })
 
     await compareContent(manifest, {
       name,
       path: snapshotPath,
-      withWorkplace,
+      withWorkplace: withRunner,
       signal: session.ctx.signal,
     })
 

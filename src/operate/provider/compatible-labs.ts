@@ -5,21 +5,25 @@ import { ProblemError } from '../../model/problem.js'
 import { readApplied } from '../state/applied.js'
 import { stateOf, stateRoot } from '../state/state.js'
 
-/** Other clusters on the network of the same lab: the host cluster and its hosted clusters. */
-const otherLabs = async (cluster: Cluster): Promise<Cluster[]> => {
-  const names = (await guestsOf(cluster.hosted?.host.name ?? cluster.name, stateRoot())).filter(
-    (name) => name !== cluster.name,
-  )
-  return (await Promise.all(names.map((name) => readApplied(stateOf(name, 'lab'))))).flatMap(
-    (one) => (one ? [one.cluster] : []),
-  )
+/** Lists the other clusters on the same lab network: the host cluster and its hosted clusters. */
+const listOtherLabs = async (cluster: Cluster): Promise<Cluster[]> => {
+  const hostName = cluster.hosted?.host.name ?? cluster.name
+  const names = await guestsOf(hostName, stateRoot())
+  const otherNames = names.filter((name) => name !== cluster.name)
+
+  const records = await Promise.all(otherNames.map((name) => readApplied(stateOf(name, 'lab'))))
+  return records.filter((record) => record !== undefined).map((record) => record.cluster)
 }
 
 /** Throws all conflicts between this cluster and the others on its network, before any change. */
 export const requireCompatibleLabs = async (cluster: Cluster): Promise<void> => {
-  const others = await otherLabs(cluster)
-  const found = validateTogether([...others, cluster]).filter(
-    (one) => one.cluster === others.length && one.problem.severity === 'error',
+  const otherLabs = await listOtherLabs(cluster)
+  const clusterIndex = otherLabs.length
+  const conflicts = validateTogether([...otherLabs, cluster]).filter(
+    (conflict) => conflict.cluster === clusterIndex && conflict.problem.severity === 'error',
   )
-  if (found.length > 0) throw new AggregateError(found.map((one) => new ProblemError(one.problem)))
+
+  if (conflicts.length > 0) {
+    throw new AggregateError(conflicts.map(({ problem }) => new ProblemError(problem)))
+  }
 }

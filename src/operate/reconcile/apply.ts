@@ -10,7 +10,7 @@ import { warnOfOtherEdits } from './validation/other-edits.js'
 import { allValidations, runValidations } from './validation/validations.js'
 import { noteVersionChange } from './versions/kubernetes.js'
 
-/** What applying the file would do. */
+/** The read-only part of an apply: it validates the cluster file and plans the change. */
 export const proposalToApply = (
   intent: Omit<Intent, 'kind'>,
   scope: Scope = {},
@@ -30,16 +30,17 @@ export const outcomeOfApply = ({
 }: ApplyResult): Pick<ApplyResult, 'changed' | 'checks'> => ({ changed, checks })
 
 /**
- * A command that applies a cluster. With `onAccepted`, it saves its edit of the file, so that
- * `apply` continues after an interruption.
+ * Builds a command that reconciles a cluster with its cluster file: it validates the file
+ * (validation/), plans one or more rounds (plan/) and runs them (run/). With `onAccepted`, the
+ * command saves its edit of the file, so that `apply` can continue after an interruption.
  */
 export const applying = (
-  verb: string,
+  commandName: string,
   intent: Omit<Intent, 'kind'>,
   scope: Scope = {},
 ): Command<ApplyResult, ApplyOptions> => ({
   ...proposalToApply(intent, scope),
-  verb,
+  verb: commandName,
   run: async (context, plan) => {
     noteVersionChange(context)
     const result = await runRounds(context, scope, plan)

@@ -10,89 +10,84 @@ import type { Facts, WatchedPart } from './facts.js'
 
 const isWatched = (part: Part): part is WatchedPart => part !== 'etcd-hash'
 
-export const watchedParts = (cluster: Cluster): WatchedPart[] =>
-  [
-    ...new Set<Part>([
-      'machines',
-      ...listChecks(cluster).flatMap(({ needs, uses }) => [...needs, ...uses]),
-    ]),
-  ].filter(isWatched)
+/** Lists the parts of the cluster that the watcher has to poll to evaluate the checks. */
+export const watchedParts = (cluster: Cluster): WatchedPart[] => {
+  const checkedParts = listChecks(cluster).flatMap(({ needs, uses }) => [...needs, ...uses])
+  return [...new Set<Part>(['machines', ...checkedParts])].filter(isWatched)
+}
 
-const sightOf = (facts: Facts, part: Part, nowMs: number): Sight => {
+const getCurrentObservation = (facts: Facts, part: Part, nowMs: number): Sight => {
   const { last, failure } = facts[part] ?? {}
   if (last && isCurrent(last.seen, nowMs)) return last.sight
 
-  return {
-    unseen: {
-      [part]:
-        failure ??
-        (last
-          ? `not checked for ${Math.round((nowMs - last.seen.atMs) / 1000)} s`
-          : 'not checked yet'),
-    },
-  }
+  const staleReason = last
+    ? `not checked for ${Math.round((nowMs - last.seen.atMs) / 1000)} s`
+    : 'not checked yet'
+  return { unseen: { [part]: failure ?? staleReason } }
 }
 
-/** The remedies of problems name commands that an observed cluster refuses. */
-const ownTools = 'quorate only observes this cluster, so repair it with your own tools'
+/** Replaces a problem's usual hint, which names commands that an observed cluster refuses. */
+const observedClusterHint = 'quorate only observes this cluster, so repair it with your own tools'
 
 export const asText = (
   { problem, machine: _, ...result }: CheckResult,
   cluster: Cluster,
-): WatchedCheck =>
-  problem
-    ? {
-        ...result,
-        code: problem.code,
-        severity: problem.severity,
-        remedy:
-          cluster.observed && result.verdict === 'False' ? ownTools : describe(problem).remedy,
-      }
-    : result
+): WatchedCheck => {
+  if (!problem) return result
+
+  const hint =
+    cluster.observed && result.verdict === 'False' ? observedClusterHint : describe(problem).remedy
+  return { ...result, code: problem.code, severity: problem.severity, remedy: hint }
+}
 
 /**
- * Evaluates every check with the facts that are current. `doubted` are the parts behind the checks
- * that do not hold.
+ * Evaluates every check against the facts that are not stale. Also returns the suspect parts: those
+ * needed by a check that does not pass.
  */
 export const evaluate = (
   cluster: Cluster,
   facts: Facts,
   nowMs: number,
 ): { checks: WatchedCheck[]; doubted: ReadonlySet<Part> } => {
-  const sights = watchedParts(cluster).map((part) => sightOf(facts, part, nowMs))
-  const { observed, live } = join(cluster, sights)
+  const observations = watchedParts(cluster).map((part) =>
+    getCurrentObservation(facts, part, nowMs),
+  )
+  const { observed, live } = join(cluster, observations)
   observed.at = new Date(nowMs).toISOString()
 
   if (hasVirtualIp(cluster)) {
-    // The facts of machines are older than those of balancers, and may still show the previous
-    // holder.
-    const others = observed.machines.filter(
+    // Machine facts are older than load balancer facts and may still show the previous holder, so
+    // they count only for machines that are not load balancers.
+    const nonBalancers = observed.machines.filter(
       ({ machine }) => !balancers(cluster).some(({ name }) => name === machine),
     )
-    const strays = others
+    const strayHolders = nonBalancers
       .filter(({ addresses }) => carries(addresses, cluster.endpoint.address))
       .map(({ machine }) => machine)
 
-    observed.virtualIpHolders = [...observed.virtualIpHolders, ...strays]
+    observed.virtualIpHolders = [...observed.virtualIpHolders, ...strayHolders]
   }
 
-  const doubted = new Set<Part>()
-  const checks = listChecks(cluster).map(({ id, claim, needs, evaluate }): WatchedCheck => {
+  const suspectParts = new Set<Part>()
+  const checks = listChecks(cluster).map((check): WatchedCheck => {
+    const { needs } = check
     if (!needs.every(isWatched)) {
       return {
-        id,
-        claim,
+        id: check.id,
+        claim: check.claim,
         verdict: 'NotApplicable',
         evidence: 'it reads all data, so only quorate check tests it',
       }
     }
 
-    const result = evaluate(cluster, observed, live)
-    if (result.verdict !== 'True') for (const part of needs) doubted.add(part)
+    const result = check.evaluate(cluster, observed, live)
+    if (result.verdict !== 'True') {
+      for (const part of needs) suspectParts.add(part)
+    }
 
     const atMs = Math.min(...needs.map((part) => facts[part]?.last?.seen.atMs ?? 0))
     return { ...asText(result, cluster), ...(atMs > 0 ? { atMs } : {}) }
   })
 
-  return { checks: [...checks, ...notApplicableTo(cluster)], doubted }
+  return { checks: [...checks, ...notApplicableTo(cluster)], doubted: suspectParts }
 }

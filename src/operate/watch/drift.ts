@@ -8,7 +8,7 @@ import { preview } from '../change/path.js'
 import { proposalToApply } from '../reconcile/apply.js'
 import { lockOf, type StateDir } from '../state/state.js'
 
-/** Whether a process of this computer changes or drills the cluster. Does not touch its lock. */
+/** Whether a local process is changing or drilling the cluster. Only reads the lock. */
 export const isChanging = async (cluster: string, { place }: StateDir): Promise<boolean> => {
   const owner = await readFile(lockOf(cluster, place), 'utf8').then(
     parseOwner,
@@ -24,24 +24,25 @@ export const isChanging = async (cluster: string, { place }: StateDir): Promise<
 }
 
 /**
- * Undefined if a part of the cluster could not be compared and the rest has no difference. A check
- * that fails is no drift.
+ * Summarises the pending steps of a plan as drift. A failed check is not drift. Returns undefined
+ * if part of the cluster could not be compared and the rest has no differences.
  */
 export const driftIn = (plan: Plan): Pick<Drift, 'steps' | 'edits' | 'first'> | undefined => {
-  const all = allSteps(plan)
-  const open = all.filter(
+  const steps = allSteps(plan)
+  const pendingSteps = steps.filter(
     ({ id, state, unobserved }) => state !== 'done' && !unobserved && id !== 'claims/hold',
   )
-  if (open.length === 0 && (plan.leftOut || all.some(({ unobserved }) => unobserved))) {
-    return undefined
-  }
+  const isIncomplete = plan.leftOut || steps.some(({ unobserved }) => unobserved)
+  if (pendingSteps.length === 0 && isIncomplete) return undefined
+
+  const editKeys = steps.flatMap(({ machine, edits = [] }) =>
+    edits.map((edit) => `${machine} ${edit.of}`),
+  )
 
   return {
-    steps: open.length,
-    edits: new Set(
-      all.flatMap(({ machine, edits = [] }) => edits.map(({ of }) => `${machine} ${of}`)),
-    ).size,
-    first: open.slice(0, 20).map(({ title, machine, reason }) => ({
+    steps: pendingSteps.length,
+    edits: new Set(editKeys).size,
+    first: pendingSteps.slice(0, 20).map(({ title, machine, reason }) => ({
       title,
       ...(machine ? { machine } : {}),
       ...(reason ? { reason } : {}),
@@ -50,7 +51,7 @@ export const driftIn = (plan: Plan): Pick<Drift, 'steps' | 'edits' | 'first'> | 
 }
 
 /**
- * Plans like `quorate plan`, but without its examinations, which start programs and listeners on
+ * Plans like `quorate plan`, but without its validations, which start processes and listeners on
  * hosts.
  */
 export const findDrift = async (

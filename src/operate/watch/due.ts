@@ -7,127 +7,127 @@ import type { Facts } from './facts.js'
 
 const hourMs = 3_600_000
 const dayMs = 24 * hourMs
-/** Time that the clock of a control plane may be ahead, as for the check backup/recent. */
-const toleranceMs = 600_000
+/** How far a control plane's clock may be ahead. The check backup/recent allows the same. */
+const clockSkewToleranceMs = 600_000
 
 export interface Records {
-  /** Undefined = not seen yet. */
+  /** Undefined until the drill reports have been read. */
   drill?: { lastMs: number | undefined }
   setAside?: readonly SetAside[]
 }
 
-const expiries = (
+/** Lists the leaf certificate and the CA that expire first. */
+const listExpiries = (
   cluster: Cluster,
-  files: readonly CertificateFileFacts[],
-  file: string,
-  nowMs: number,
-): Due[] =>
-  (['certificate', 'authority'] as const).flatMap((kind) => {
-    // With kubeadm's defaults, nobody verifies or renews the certificate of kubelet.
-    const own = files.filter(
-      (candidate) =>
-        candidate.isAuthority === (kind === 'authority') &&
-        !(cluster.observed && candidate.path.endsWith('/kubelet.crt')),
-    )
-
-    const [first] = own.sort((a, b) => a.notAfterMs - b.notAfterMs)
-    if (!first) return []
-
-    const soon =
-      first.notAfterMs - nowMs <
-      (kind === 'authority' ? lifetimes.warnAuthorityMs : lifetimes.renewMs)
-    const command = cluster.observed ? {} : { command: `quorate certs renew${file}` }
-
-    return [
-      {
-        kind,
-        what: `${first.path} on ${first.machine}`,
-        dueMs: first.notAfterMs,
-        soon,
-        ...command,
-      },
-    ]
-  })
-
-const backupsDue = (
-  { backup }: Cluster,
-  all: readonly BackupFacts[],
-  file: string,
+  certificates: readonly CertificateFileFacts[],
+  fileArgument: string,
   nowMs: number,
 ): Due[] => {
-  const seen = all.filter(({ sinceMs }) => sinceMs !== undefined)
-  if (!backup || seen.length === 0) return []
+  // With kubeadm's defaults, nobody verifies or renews the kubelet's serving certificate.
+  const byExpiry = certificates
+    .filter(({ path }) => !(cluster.observed && path.endsWith('/kubelet.crt')))
+    .sort((a, b) => a.notAfterMs - b.notAfterMs)
 
-  const latest = (field: 'sinceMs' | 'newestMs' | 'provenMs'): number =>
-    Math.max(0, ...seen.map((one) => one[field] ?? 0).filter((ms) => ms <= nowMs + toleranceMs))
+  const expiries: Due[] = []
+  for (const kind of ['certificate', 'authority'] as const) {
+    const isCA = kind === 'authority'
+    const earliest = byExpiry.find((certificate) => certificate.isAuthority === isCA)
+    if (!earliest) continue
 
-  const [newestMs, provenMs] = [latest('newestMs'), latest('provenMs')]
-  const dueMs = (newestMs || latest('sinceMs')) + backup.everyHours * hourMs
+    const warningPeriodMs = isCA ? lifetimes.warnAuthorityMs : lifetimes.renewMs
+    expiries.push({
+      kind,
+      what: `${earliest.path} on ${earliest.machine}`,
+      dueMs: earliest.notAfterMs,
+      soon: earliest.notAfterMs - nowMs < warningPeriodMs,
+      ...(cluster.observed ? {} : { command: `quorate certs renew${fileArgument}` }),
+    })
+  }
 
-  // The control planes look once an hour whether a backup is due.
-  const soon = nowMs > dueMs + hourMs || seen.some(({ outcome = 'ok' }) => outcome !== 'ok')
+  return expiries
+}
+
+const listBackupTasks = (
+  { backup }: Cluster,
+  backupFacts: readonly BackupFacts[],
+  fileArgument: string,
+  nowMs: number,
+): Due[] => {
+  const schedules = backupFacts.filter(({ sinceMs }) => sinceMs !== undefined)
+  if (!backup || schedules.length === 0) return []
+
+  const findLatest = (field: 'sinceMs' | 'newestMs' | 'provenMs'): number => {
+    const times = schedules.map((schedule) => schedule[field] ?? 0)
+    return Math.max(0, ...times.filter((ms) => ms <= nowMs + clockSkewToleranceMs))
+  }
+
+  const newestMs = findLatest('newestMs')
+  const verifiedMs = findLatest('provenMs')
+  const dueMs = (newestMs || findLatest('sinceMs')) + backup.everyHours * hourMs
+
+  // The control planes check once an hour whether a backup is due.
+  const isOverdue = nowMs > dueMs + hourMs
+  const hasFailed = schedules.some(({ outcome = 'ok' }) => outcome !== 'ok')
+
   return [
     {
       kind: 'backup',
       what: `backup to ${backup.folder}`,
       ...(newestMs ? { lastMs: newestMs } : {}),
       dueMs,
-      soon,
-      command: `quorate backup create${file}`,
+      soon: isOverdue || hasFailed,
+      command: `quorate backup create${fileArgument}`,
     },
     {
       kind: 'proof',
       what: 'test restore of a backup',
-      ...(provenMs ? { lastMs: provenMs } : {}),
-      soon: newestMs > 0 && provenMs === 0,
+      ...(verifiedMs ? { lastMs: verifiedMs } : {}),
+      soon: newestMs > 0 && verifiedMs === 0,
       command: 'quorate backup verify --restore BACKUP',
     },
   ]
 }
 
 /**
- * What expires or is expected. `file` is the argument for commands, with a space before it, or
- * empty.
+ * Lists upcoming maintenance: certificate expiries, backups, drills and data that was set aside.
+ * `fileArgument` is appended to the suggested commands, and is empty or starts with a space.
  */
 export const dueOf = (
   cluster: Cluster,
   facts: Facts,
   { drill, setAside = [] }: Records,
-  file: string,
+  fileArgument: string,
   nowMs: number,
 ): Due[] => {
+  const certificates = facts['certificate-files']?.last?.sight.certificateFiles ?? []
+  const backups = facts.backups?.last?.sight.backups ?? []
   const due = [
-    ...expiries(
-      cluster,
-      facts['certificate-files']?.last?.sight.certificateFiles ?? [],
-      file,
-      nowMs,
-    ),
-    ...backupsDue(cluster, facts.backups?.last?.sight.backups ?? [], file, nowMs),
+    ...listExpiries(cluster, certificates, fileArgument, nowMs),
+    ...listBackupTasks(cluster, backups, fileArgument, nowMs),
   ]
 
   if (drill) {
-    const last = drill.lastMs === undefined ? {} : { lastMs: drill.lastMs }
     due.push({
       kind: 'drill',
       what: 'drill from this computer',
-      ...last,
+      ...(drill.lastMs === undefined ? {} : { lastMs: drill.lastMs }),
       soon: false,
-      command: `quorate drill${file} --quick`,
+      command: `quorate drill${fileArgument} --quick`,
     })
   }
 
   // A host's own files stay until it leaves the cluster.
-  const kept = setAside.filter(({ kind }) => kind !== 'original')
-  if (kept.length > 0) {
-    const lastMs = Math.min(...kept.map(({ since }) => Date.parse(since)))
-    const what = `${Math.ceil(kept.reduce((sum, one) => sum + one.sizeBytes, 0) / 2 ** 20)} MiB of data and files set aside`
+  const removableItems = setAside.filter(({ kind }) => kind !== 'original')
+  if (removableItems.length > 0) {
+    const lastMs = Math.min(...removableItems.map(({ since }) => Date.parse(since)))
+    const totalBytes = removableItems.reduce((sum, item) => sum + item.sizeBytes, 0)
+
     due.push({
       kind: 'set-aside',
-      what,
+      what: `${Math.ceil(totalBytes / 2 ** 20)} MiB of data and files set aside`,
       lastMs,
       soon: nowMs - lastMs > 30 * dayMs,
-      command: `quorate set-aside list${file}`,
+      command: `quorate set-aside list${fileArgument}`,
     })
   }
 

@@ -1,9 +1,10 @@
 import type { Seen } from '../../model/snapshot.js'
 import { ofFeatureParts, type Part, type Sight } from '../../observe/parts.js'
 
-const [second, minute] = [1000, 60_000]
+const second = 1000
+const minute = 60 * second
 
-/** A hash reads all data of every member, so a watcher does not ask for it. */
+/** Hashing etcd reads all data on every member, so the watcher never requests it. */
 export type WatchedPart = Exclude<Part, 'etcd-hash'>
 
 /**
@@ -41,13 +42,13 @@ export const intervalsMs: Readonly<Record<WatchedPart, number>> = {
   ...ofFeatureParts('watchEveryMs'),
 }
 
-/** Stale when the next two looks are missing. A look may take some seconds itself. */
+/** An observation is stale after two missed polls, plus some seconds for the poll itself. */
 export const seenAt = (atMs: number, everyMs: number): Seen => ({
   atMs,
   staleAtMs: atMs + 2 * everyMs + 10 * second,
 })
 
-/** The last look at a part that succeeded, and why the latest one failed. */
+/** The last successful observation of a part, and the reason if the latest poll failed. */
 export interface Fact {
   last?: { sight: Sight; seen: Seen }
   failure?: string
@@ -55,20 +56,21 @@ export interface Fact {
 
 export type Facts = Partial<Record<Part, Fact>>
 
-/** A look that has failed leaves the earlier facts, but makes them stale. */
+/** Records the result of a poll. A failed poll keeps the last observation, but marks it stale. */
 export const learn = (
-  known: Fact | undefined,
+  previous: Fact | undefined,
   part: WatchedPart,
-  sight: Sight,
+  observation: Sight,
   nowMs: number,
 ): Fact => {
-  const failure = sight.unseen?.[part]
-  if (failure === undefined) return { last: { sight, seen: seenAt(nowMs, intervalsMs[part]) } }
-  if (!known?.last) return { failure }
+  const failure = observation.unseen?.[part]
+  if (failure === undefined)
+    return { last: { sight: observation, seen: seenAt(nowMs, intervalsMs[part]) } }
+  if (!previous?.last) return { failure }
 
-  const { seen } = known.last
+  const { seen } = previous.last
   return {
     failure,
-    last: { ...known.last, seen: { ...seen, staleAtMs: Math.min(seen.staleAtMs, nowMs) } },
+    last: { ...previous.last, seen: { ...seen, staleAtMs: Math.min(seen.staleAtMs, nowMs) } },
   }
 }

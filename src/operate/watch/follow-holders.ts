@@ -7,104 +7,106 @@ import { hasLogin } from '../../model/condition.js'
 import type { Target } from '../access/place.js'
 import { beatMs, type Holders, silentAfterMs } from './holders.js'
 
-const loginMs = 20_000
+const loginTimeoutMs = 20_000
 /**
- * A session keeps its output, and its program must end on a machine that this computer no longer
- * reaches.
+ * SSH sessions are limited in time, because they buffer their output, and because the remote
+ * process must exit even if the machine becomes unreachable.
  */
-const sessionMs = 2 * 3_600_000
+const maxSessionMs = 2 * 3_600_000
 /** sshd may ban an address that fails to log in too often. */
-const retryMs = { first: 1000, most: 15_000 }
+const retryMs = { initial: 1000, max: 15_000 }
 
 /**
- * Passes the reports of one balancer to `holders` until the signal aborts, and connects again when
- * they stop. Calls `heard` after each.
+ * Streams one load balancer's reports about the virtual IP to `holders` until the signal aborts,
+ * and reconnects when they stop. Calls `onUpdate` after each report or lost connection.
  */
 export const followBalancer = async (
   machine: Pick<Machine, 'name' | 'sh'>,
   holders: Holders,
-  heard: () => void,
+  onUpdate: () => void,
   signal: AbortSignal,
   sleep: Clock['sleep'] = pause,
 ): Promise<void> => {
-  let waitMs = retryMs.first
+  let backoffMs = retryMs.initial
   let session = new AbortController()
   let timer: NodeJS.Timeout | undefined
 
-  const end = (): void => {
+  const closeSession = (): void => {
     clearTimeout(timer)
     timer = undefined
     session.abort()
   }
 
-  const lose = (): void => {
-    end()
+  const markUnreachable = (): void => {
+    closeSession()
     holders.lose(machine.name)
-    heard()
+    onUpdate()
   }
 
-  const expectWithin = (ms: number): void => {
+  const expectReportWithin = (ms: number): void => {
     clearTimeout(timer)
-    // If this process was late itself, a report is waiting to be read.
+    // If this process was stalled, a report may be waiting. The second timer lets it be read first.
     timer = setTimeout(() => {
-      timer = setTimeout(lose, 1)
+      timer = setTimeout(markUnreachable, 1)
     }, ms - 1)
   }
 
-  signal.addEventListener('abort', end)
+  signal.addEventListener('abort', closeSession)
   while (!signal.aborted) {
     session = new AbortController()
-    const [own, beganMs] = [session.signal, performance.now()]
-    if (!timer) expectWithin(loginMs)
+    const sessionSignal = session.signal
+    const startedMs = performance.now()
+    if (!timer) expectReportWithin(loginTimeoutMs)
 
     const onLine = (line: string): void => {
       const report = /^(?:([+-]) [\d. ]+|\. [\d.]+ ([01]))$/.exec(line)
-      if (!report || own.aborted) return
+      if (!report || sessionSignal.aborted) return
 
-      const holds = report[1] === '+' || report[2] === '1'
-      waitMs = retryMs.first
-      expectWithin(silentAfterMs(holds))
+      const [, transition, heartbeatState] = report
+      const holdsVirtualIp = transition === '+' || heartbeatState === '1'
+      backoffMs = retryMs.initial
+      expectReportWithin(silentAfterMs(holdsVirtualIp))
 
-      holders.report(machine.name, holds, Date.now())
-      heard()
+      holders.report(machine.name, holdsVirtualIp, Date.now())
+      onUpdate()
     }
 
-    // The checks tell why a balancer does not respond.
+    // The error is dropped, because the checks report why a load balancer does not respond.
     await machine
       .sh(ownerScript(holders.address, beatMs.idle, beatMs.holding), {
         onLine,
-        timeoutMs: sessionMs,
-        signal: own,
+        timeoutMs: maxSessionMs,
+        signal: sessionSignal,
       })
       .catch(fallBackTo(undefined))
 
-    // The next session continues one whose time is over.
-    if (signal.aborted || performance.now() - beganMs >= sessionMs - 1000) continue
+    // A session that has reached its time limit is replaced without a pause.
+    if (signal.aborted || performance.now() - startedMs >= maxSessionMs - 1000) continue
 
-    if (!own.aborted) lose()
-    await sleep(waitMs, signal)
-    waitMs = Math.min(2 * waitMs, retryMs.most)
+    if (!sessionSignal.aborted) markUnreachable()
+    await sleep(backoffMs, signal)
+    backoffMs = Math.min(2 * backoffMs, retryMs.max)
   }
 }
 
-/** Follows all balancers. Returns the function that ends this and closes the fleet. */
+/** Follows all load balancers. Returns a function that stops following and closes the fleet. */
 export const followHolders = (
   { cluster, fleet }: Target,
   holders: Holders,
-  heard: () => void,
+  onUpdate: () => void,
 ): (() => Promise<void>) => {
-  const stop = new AbortController()
-  setMaxListeners(0, stop.signal)
+  const controller = new AbortController()
+  setMaxListeners(0, controller.signal)
 
-  const following = holders.balancers.map((name) =>
+  const followers = holders.balancers.map((name) =>
     hasLogin(cluster, name)
-      ? followBalancer(fleet.machine(name), holders, heard, stop.signal)
+      ? followBalancer(fleet.machine(name), holders, onUpdate, controller.signal)
       : holders.lose(name),
   )
 
   return async () => {
-    stop.abort()
-    await Promise.all(following)
+    controller.abort()
+    await Promise.all(followers)
     await fleet.close()
   }
 }

@@ -1,14 +1,14 @@
 import type { WatchedVirtualIp } from '../../model/snapshot.js'
 
-/** A balancer reports a change at once, and its state this often. */
+/** A load balancer reports a change immediately, and repeats its state at these intervals. */
 export const beatMs = { holding: 1000, idle: 2000 }
-/** A balancer is silent if its report is this late. */
-const lateMs = 2000
+/** A load balancer counts as unresponsive if its report is this late. */
+const gracePeriodMs = 2000
 
 export const silentAfterMs = (holds: boolean): number =>
-  (holds ? beatMs.holding : beatMs.idle) + lateMs
+  (holds ? beatMs.holding : beatMs.idle) + gracePeriodMs
 
-/** What the balancers report about the virtual IP. Times are milliseconds since the epoch. */
+/** Tracks which load balancers hold the virtual IP. Times are milliseconds since the epoch. */
 export class Holders {
   /**
    * `order` counts the reports of all balancers, because two of them can arrive in the same
@@ -16,8 +16,9 @@ export class Holders {
    */
   readonly #reports = new Map<string, { holds: boolean; atMs: number; order: number }>()
   readonly #lost = new Set<string>()
-  #count = 0
-  #gain: { machine: string; order: number } | undefined
+  #reportCount = 0
+  /** The load balancer that acquired the virtual IP most recently. */
+  #newestHolder: { machine: string; order: number } | undefined
   #movedAtMs: number | undefined
 
   constructor(
@@ -26,43 +27,51 @@ export class Holders {
   ) {}
 
   report(machine: string, holds: boolean, atMs: number): void {
-    const order = ++this.#count
-    if (holds && (this.#lost.has(machine) || !this.#reports.get(machine)?.holds)) {
-      if (this.#gain && this.#gain.machine !== machine) this.#movedAtMs = atMs
-      this.#gain = { machine, order }
+    const order = ++this.#reportCount
+    const wasHolder = !this.#lost.has(machine) && this.#reports.get(machine)?.holds
+
+    if (holds && !wasHolder) {
+      if (this.#newestHolder && this.#newestHolder.machine !== machine) this.#movedAtMs = atMs
+      this.#newestHolder = { machine, order }
     }
 
     this.#lost.delete(machine)
     this.#reports.set(machine, { holds, atMs, order })
   }
 
-  /** The balancer cannot be asked, or its session has ended. */
+  /** Records that a load balancer is unreachable, or that its session has closed. */
   lose(machine: string): void {
     this.#lost.add(machine)
   }
 
-  /** Undefined until each balancer has reported or is lost, and one has reported. */
+  /**
+   * Returns the state of the virtual IP. Undefined until every load balancer has reported or is
+   * lost, and at least one has reported.
+   */
   at(nowMs: number): WatchedVirtualIp | undefined {
     const isAwaited = (name: string): boolean => !this.#reports.has(name) && !this.#lost.has(name)
     if (this.#reports.size === 0 || this.balancers.some(isAwaited)) return undefined
 
-    const [holders, silent]: [string[], string[]] = [[], []]
+    const holders: string[] = []
+    const unresponsive: string[] = []
     for (const name of this.balancers) {
-      const last = this.#reports.get(name)
-      if (!last || this.#lost.has(name) || nowMs - last.atMs >= silentAfterMs(last.holds)) {
-        silent.push(name)
+      const report = this.#reports.get(name)
+      if (!report || this.#lost.has(name) || nowMs - report.atMs >= silentAfterMs(report.holds)) {
+        unresponsive.push(name)
+        continue
       }
-      // A dead holder does not report its loss. So after a takeover, an earlier holder counts only
-      // when it reports again.
-      else if (last.holds && last.order >= (this.#gain?.order ?? 0)) {
-        holders.push(name)
-      }
+
+      // A dead holder does not report its loss. So after a failover, an earlier holder counts only
+      // once it reports again.
+      const isSuperseded = report.order < (this.#newestHolder?.order ?? 0)
+      if (report.holds && !isSuperseded) holders.push(name)
     }
 
-    const atMs = Math.max(...[...this.#reports.values()].map((one) => one.atMs))
+    const atMs = Math.max(...[...this.#reports.values()].map((report) => report.atMs))
     // Long enough for a consumer that gets a snapshot every few seconds.
-    const staleAtMs = silent.length === this.balancers.length ? atMs : atMs + 15_000
-    const moved = this.#movedAtMs === undefined ? {} : { movedAtMs: this.#movedAtMs }
-    return { address: this.address, holders, silent, atMs, staleAtMs, ...moved }
+    const staleAtMs = unresponsive.length === this.balancers.length ? atMs : atMs + 15_000
+    const lastMove = this.#movedAtMs === undefined ? {} : { movedAtMs: this.#movedAtMs }
+
+    return { address: this.address, holders, silent: unresponsive, atMs, staleAtMs, ...lastMove }
   }
 }

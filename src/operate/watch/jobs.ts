@@ -20,154 +20,163 @@ import type { Job } from './schedule.js'
 
 const minuteMs = 60_000
 const hourMs = 60 * minuteMs
-/** All rare looks at once would make the frequent ones late on a small computer. */
-const rareAtOnce = 3
+/** Running all rare polls at once would delay the frequent ones on a small computer. */
+const maxConcurrentRarePolls = 3
 
 export interface JobContext {
   session: Session
-  knowledge: Knowledge
+  cache: Knowledge
   signal: AbortSignal
-  /** Whether a check that needs this part does not hold. */
-  isDoubted(part: Part): boolean
-  /** `isFirst`: nothing was known about it before, so what was seen is no change. */
-  learned(isFirst: boolean): void
+  /** Whether a check that needs this part does not pass. */
+  isSuspect(part: Part): boolean
+  /** Called after each poll. The first observation of a part does not count as a change. */
+  onPolled(isFirst: boolean): void
 }
 
-/** A job whose failure is shown as a trouble until it succeeds. */
-const guarded = (
-  { knowledge, signal, learned }: JobContext,
-  what: string,
+/** Creates a job whose error is shown in the snapshot's `troubles` until it succeeds. */
+const createReportingJob = (
+  { cache, signal, onPolled }: JobContext,
+  action: string,
   everyMs: () => number,
   work: () => Promise<unknown>,
 ): Job => ({
   everyMs,
   run: async () => {
-    const trouble = await work().then(() => undefined, errorText)
+    const errorMessage = await work().then(() => undefined, errorText)
     if (signal.aborted) return
 
-    if (trouble === undefined) knowledge.troubles.delete(what)
-    else knowledge.troubles.set(what, `cannot ${what}: ${trouble}`)
-    learned(false)
+    if (errorMessage === undefined) cache.troubles.delete(action)
+    else cache.troubles.set(action, `cannot ${action}: ${errorMessage}`)
+    onPolled(false)
   },
 })
 
 /**
- * One job for each part that a check needs. Throws cluster-not-built if this computer has no keys.
+ * Creates a polling job for each part that a check needs. Throws cluster-not-built if this computer
+ * has no keys.
  */
 export const partJobs = async ({
   session,
-  knowledge,
+  cache,
   signal,
-  isDoubted,
-  learned,
+  isSuspect,
+  onPolled,
 }: JobContext): Promise<Job[]> => {
   const { connections } = await currentAccess(session)
-  const quick = contextOf({ ...(await observing(session)), signal }, connections)
+  const normalContext = contextOf({ ...(await observing(session)), signal }, connections)
 
-  // A first look also opens connections. One late response would leave a rare check wrong for long.
-  const patient = { ...quick, deadlineMs: quick.deadlineMs + 3000 }
-  const loggedIn = logIn(session, session.ctx.signal)
-  const rare = new Slots(rareAtOnce)
+  // First and rare polls get more time. A first poll also opens connections, and one timeout would
+  // leave a rarely polled check wrong for a long time.
+  const longTimeoutContext = { ...normalContext, deadlineMs: normalContext.deadlineMs + 3000 }
+  const login = logIn(session, session.ctx.signal)
+  const rarePollSlots = new Slots(maxConcurrentRarePolls)
 
-  const look = async (part: WatchedPart, isFirst: boolean): Promise<Sight> => {
-    // After a failure, the state of the machines must not wait behind other looks.
+  const poll = async (part: WatchedPart, isFirst: boolean): Promise<Sight> => {
+    // After a failure, polling the machines must not queue behind other polls.
     const isRare = intervalsMs[part] > minuteMs && part !== 'machines'
-    if (isRare || part === 'machines' || part === 'balancers') await loggedIn
-    return isRare
-      ? rare.use(() => lookAt(part, patient), signal)
-      : lookAt(part, isFirst ? patient : quick)
+    if (isRare || part === 'machines' || part === 'balancers') await login
+
+    if (isRare) return rarePollSlots.use(() => lookAt(part, longTimeoutContext), signal)
+    return lookAt(part, isFirst ? longTimeoutContext : normalContext)
   }
 
   return watchedParts(session.cluster).map((part) => {
-    let looks = 0
+    let pollCount = 0
     return {
-      everyMs: () =>
-        isDoubted(part) && intervalsMs[part] > 2 * minuteMs
-          ? intervalsMs[part] / 5
-          : intervalsMs[part],
+      everyMs: () => {
+        const intervalMs = intervalsMs[part]
+        const shouldPollFaster = isSuspect(part) && intervalMs > 2 * minuteMs
+        return shouldPollFaster ? intervalMs / 5 : intervalMs
+      },
       run: async () => {
         // Throws only if the signal has aborted.
-        const sight = await look(part, looks++ === 0).catch(fallBackTo(undefined))
-        if (!sight || signal.aborted) return
+        const observation = await poll(part, pollCount++ === 0).catch(fallBackTo(undefined))
+        if (!observation || signal.aborted) return
 
-        const known = knowledge.facts[part]
-        knowledge.facts[part] = learn(known, part, sight, Date.now())
-        learned(known === undefined)
+        const previousFact = cache.facts[part]
+        cache.facts[part] = learn(previousFact, part, observation, Date.now())
+        onPolled(previousFact === undefined)
       },
     }
   })
 }
 
-/** The end of the last drill that has a report. */
-const lastDrillMs = async ({ cluster, state }: Session): Promise<number | undefined> => {
+/** Finds when the last drill that has a report finished. */
+const findLastDrillMs = async ({ cluster, state }: Session): Promise<number | undefined> => {
   const directory = drillsOf(cluster.name, state.place)
-  const reports = (existsSync(directory) ? await readdir(directory) : []).map((run) =>
-    join(directory, run, 'report.json'),
-  )
-  const last = reports.sort().findLast((path) => existsSync(path))
+  const runs = existsSync(directory) ? await readdir(directory) : []
+  const reports = runs.map((run) => join(directory, run, 'report.json'))
+  const lastReport = reports.sort().findLast((path) => existsSync(path))
+  if (lastReport === undefined) return undefined
 
-  return last === undefined ? undefined : Math.round((await stat(last)).mtimeMs)
+  const { mtimeMs } = await stat(lastReport)
+  return Math.round(mtimeMs)
 }
 
-export const recordsJob = (context: JobContext): Job =>
-  guarded(
-    context,
-    'read the state directory',
-    () => minuteMs,
-    async () => {
-      const { session, knowledge } = context
-      knowledge.restore = await checkRestore(session.state)
-      knowledge.drill = { lastMs: await lastDrillMs(session) }
-    },
-  )
+/** Creates the job that reads restore and drill records from the state directory. */
+export const recordsJob = (context: JobContext): Job => {
+  const readRecords = async (): Promise<void> => {
+    const { session, cache } = context
+    cache.restore = await checkRestore(session.state)
+    cache.drill = { lastMs: await findLastDrillMs(session) }
+  }
+
+  return createReportingJob(context, 'read the state directory', () => minuteMs, readRecords)
+}
 
 /**
- * Compares the cluster with its file, and looks for what is set aside. A plan costs as much as
- * minutes of watching, and hashes etcd. So it is made once an hour, or every ten minutes while
- * there is drift, and only while machines, etcd and API servers work and nothing changes them.
+ * Creates the job that compares the cluster with its file and lists what is set aside. A plan costs
+ * as much as minutes of watching, and hashes etcd. So it runs once an hour, or every ten minutes
+ * while there is drift, and only while machines, etcd and API servers are healthy and no change is
+ * running.
  */
 export const driftJob = (
   context: JobContext,
   file: string | undefined,
   withDrift: boolean,
 ): Job => {
-  const { session, knowledge, signal } = context
-  let nextMs = 0
+  const { session, cache, signal } = context
+  let nextRunMs = 0
 
-  /** Drift that made a check fail may have ended with the failure. */
-  let doubted: Part[] = []
-  const isRepaired = (): boolean => doubted.length > 0 && !doubted.some(context.isDoubted)
+  // When a failed check passes again, the drift that caused the failure may be gone too.
+  let suspectParts: Part[] = []
+  const isRepaired = (): boolean => suspectParts.length > 0 && !suspectParts.some(context.isSuspect)
 
   const compare = async (): Promise<void> => {
-    const machines = knowledge.facts.machines?.last?.sight.machines ?? []
-    const isQuiet = machines.length > 0 && machines.every(({ reachable }) => reachable)
-    const isWeak = context.isDoubted('etcd') || context.isDoubted('api-servers')
-    if (!isQuiet || isWeak || (await isChanging(session.cluster.name, session.state))) return
+    const machines = cache.facts.machines?.last?.sight.machines ?? []
+    const allReachable = machines.length > 0 && machines.every(({ reachable }) => reachable)
+    const isDegraded = context.isSuspect('etcd') || context.isSuspect('api-servers')
+    if (!allReachable || isDegraded) return
+    if (await isChanging(session.cluster.name, session.state)) return
 
-    nextMs = performance.now() + 10 * minuteMs
-    doubted = []
+    nextRunMs = performance.now() + 10 * minuteMs
+    suspectParts = []
 
     const observed = { ...emptyObserved(session.cluster.name), machines }
-    knowledge.setAside = (
-      await lookForSetAside((name) => session.fleet.machine(name), observed, signal)
-    ).items
+    const setAside = await lookForSetAside((name) => session.fleet.machine(name), observed, signal)
+    cache.setAside = setAside.items
 
-    const found =
-      withDrift && !knowledge.troubles.has('file')
-        ? await findDrift(file, session.state, signal)
-        : undefined
+    const shouldPlan = withDrift && !cache.troubles.has('file')
+    const drift = shouldPlan ? await findDrift(file, session.state, signal) : undefined
 
-    // A change that has begun meanwhile was seen half done.
+    // If a change has started meanwhile, the plan saw it half done.
     if (signal.aborted || (await isChanging(session.cluster.name, session.state))) return
 
-    knowledge.drift = found && { ...found, ...seenAt(Date.now(), hourMs) }
-    if (!withDrift || found?.steps === 0) nextMs = performance.now() + hourMs
-    else doubted = watchedParts(session.cluster).filter(context.isDoubted)
+    cache.drift = drift && { ...drift, ...seenAt(Date.now(), hourMs) }
+    if (!withDrift || drift?.steps === 0) nextRunMs = performance.now() + hourMs
+    else suspectParts = watchedParts(session.cluster).filter(context.isSuspect)
   }
 
-  const job = guarded(context, 'compare the cluster with its file', () => 10_000, compare)
+  const job = createReportingJob(
+    context,
+    'compare the cluster with its file',
+    () => 10_000,
+    compare,
+  )
   return {
     ...job,
-    run: async () => (performance.now() < nextMs && !isRepaired() ? undefined : job.run()),
+    run: async () => {
+      if (performance.now() >= nextRunMs || isRepaired()) await job.run()
+    },
   }
 }

@@ -9,45 +9,50 @@ import { Holders } from './holders.js'
 import { layersOf } from './layers.js'
 import { getTopology } from './machines.js'
 
-/** All that a watcher has seen. Its size does not grow with time. */
+/**
+ * The watcher's latest observations, from which snapshots are built. It does not grow over time.
+ */
 export interface Knowledge extends Records {
   cluster: Cluster
-  /** The argument for commands, with a space before it, or empty. */
+  /** The cluster file argument for suggested commands. It is empty or starts with a space. */
   file: string
   facts: Facts
   holders: Holders | undefined
   /** An unfinished restore. */
   restore: readonly CheckResult[]
   drift?: Drift | undefined
-  /** By the work that has failed. */
+  /** The watcher's own errors, keyed by the action that failed. */
   troubles: Map<string, string>
+}
+
+const createHolderTracker = (cluster: Cluster): Holders | undefined => {
+  if (!hasVirtualIp(cluster)) return undefined
+
+  const balancerNames = balancers(cluster).map(({ name }) => name)
+  return new Holders(cluster.endpoint.address, balancerNames)
 }
 
 export const knowNothing = (cluster: Cluster, file: string): Knowledge => ({
   cluster,
   file,
   facts: {},
-  holders: hasVirtualIp(cluster)
-    ? new Holders(
-        cluster.endpoint.address,
-        balancers(cluster).map(({ name }) => name),
-      )
-    : undefined,
+  holders: createHolderTracker(cluster),
   restore: [],
   troubles: new Map(),
 })
 
-/** The snapshot at a time, and the parts behind its checks that do not hold. */
+/** Builds the snapshot for a point in time. Also returns the parts whose checks do not pass. */
 export const reduce = (
-  knowledge: Knowledge,
+  cache: Knowledge,
   nowMs: number,
 ): { snapshot: Snapshot; doubted: ReadonlySet<Part> } => {
-  const { cluster, facts, drift } = knowledge
+  const { cluster, facts, drift } = cache
   const { checks, doubted } = evaluate(cluster, facts, nowMs)
-  const virtualIp = knowledge.holders?.at(nowMs)
-  const lookedMs = Math.max(0, ...Object.values(facts).map(({ last }) => last?.seen.atMs ?? 0))
-  const items = [...knowledge.restore.map((one) => asText(one, cluster)), ...checks]
-  const files = facts['certificate-files']?.last
+  const virtualIp = cache.holders?.at(nowMs)
+
+  const lastPollMs = Math.max(0, ...Object.values(facts).map(({ last }) => last?.seen.atMs ?? 0))
+  const items = [...cache.restore.map((check) => asText(check, cluster)), ...checks]
+  const certificateFiles = facts['certificate-files']?.last
 
   const snapshot: Snapshot = {
     v: 1,
@@ -58,41 +63,40 @@ export const reduce = (
       endpoint: `${cluster.endpoint.address}:${cluster.endpoint.port}`,
       balancer: cluster.balancer,
       observed: cluster.observed !== undefined,
-      ...(knowledge.file ? { argument: knowledge.file.trim() } : {}),
+      ...(cache.file ? { argument: cache.file.trim() } : {}),
       ...(cluster.hosted ? { hostedBy: cluster.hosted.host.name } : {}),
     },
     ...getTopology(cluster, facts),
     ...(virtualIp ? { virtualIp } : {}),
     layers: layersOf(cluster, facts, checks, virtualIp?.silent ?? [], nowMs),
-    ...(lookedMs > 0 ? { checks: { ...seenAt(lookedMs, 10_000), items } } : {}),
-    ...(files
-      ? { due: { ...files.seen, items: dueOf(cluster, facts, knowledge, knowledge.file, nowMs) } }
+    ...(lastPollMs > 0 ? { checks: { ...seenAt(lastPollMs, 10_000), items } } : {}),
+    ...(certificateFiles
+      ? {
+          due: { ...certificateFiles.seen, items: dueOf(cluster, facts, cache, cache.file, nowMs) },
+        }
       : {}),
     ...(drift ? { drift } : {}),
-    troubles: [...knowledge.troubles.values()],
+    troubles: [...cache.troubles.values()],
   }
 
   return { snapshot, doubted }
 }
 
 /**
- * Equal for two snapshots if the cluster has not changed between them: without times, latencies,
- * sizes and evidence.
+ * Returns a string that is equal for two snapshots if the cluster has not changed between them. It
+ * ignores times, latencies, sizes and evidence.
  */
-export const stateOf = ({ machines, virtualIp, endpoint, leases, checks }: Snapshot): string =>
-  JSON.stringify([
-    machines.map(({ ssh, apiServer, etcd, proxy, node }) => [
-      ssh?.reachable,
-      apiServer?.ready,
-      etcd?.state,
-      proxy?.backends,
-      node?.ready,
-    ]),
-    [
-      virtualIp?.holders,
-      virtualIp?.silent,
-      endpoint?.ready,
-      leases?.items.map(({ holder }) => holder),
-    ],
-    checks?.items.map(({ verdict, machines }) => [verdict, machines]),
+export const stateOf = ({ machines, virtualIp, endpoint, leases, checks }: Snapshot): string => {
+  const machineStates = machines.map(({ ssh, apiServer, etcd, proxy, node }) => [
+    ssh?.reachable,
+    apiServer?.ready,
+    etcd?.state,
+    proxy?.backends,
+    node?.ready,
   ])
+  const leaders = leases?.items.map(({ holder }) => holder)
+  const clusterState = [virtualIp?.holders, virtualIp?.silent, endpoint?.ready, leaders]
+  const verdicts = checks?.items.map((check) => [check.verdict, check.machines])
+
+  return JSON.stringify([machineStates, clusterState, verdicts])
+}

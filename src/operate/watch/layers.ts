@@ -11,15 +11,15 @@ import { functions } from '../change/functions.js'
 import type { Facts } from './facts.js'
 import { memberState } from './machines.js'
 
-const layerOf = (
+const buildLayer = (
   layer: LayerName,
-  seen: Seen,
+  freshness: Seen,
   total: number,
   serving: number,
   needed: number,
 ): WatchedLayer => ({
   layer,
-  ...seen,
+  ...freshness,
   total,
   serving,
   needed,
@@ -29,97 +29,97 @@ const layerOf = (
 /**
  * The quorum follows from etcd's own list of voters, which differs from the file during a change.
  */
-const etcdLayer = ({ etcd }: Facts): WatchedLayer[] => {
+const buildEtcdLayer = ({ etcd }: Facts): WatchedLayer[] => {
   const { etcd: members = [], otherMembers = [] } = etcd?.last?.sight ?? {}
   if (!etcd?.last || members.length === 0) return []
 
-  const voting = members.filter((member) => ['leader', 'follower'].includes(memberState(member)))
-  const leader = voting.find((one) => memberState(one) === 'leader')
-  const voters = (leader ?? members.find((member) => member.members))?.members?.filter(
-    ({ isLearner }) => !isLearner,
+  const activeMembers = members.filter((member) =>
+    ['leader', 'follower'].includes(memberState(member)),
   )
-  const serving = voters?.filter(
-    ({ id }) =>
-      voting.some(({ memberId }) => memberId === id) || (leader && otherMembers.includes(id)),
-  )
+  const leader = activeMembers.find((member) => memberState(member) === 'leader')
+  const memberListSource = leader ?? members.find((member) => member.members)
+  const voters = memberListSource?.members?.filter(({ isLearner }) => !isLearner)
+
+  const servingVoters = (voters ?? []).filter(({ id }) => {
+    const isActive = activeMembers.some(({ memberId }) => memberId === id)
+    return isActive || (leader !== undefined && otherMembers.includes(id))
+  })
 
   const total = voters?.length ?? members.length
-  return [layerOf('etcd', etcd.last.seen, total, serving?.length ?? 0, quorumSize(total))]
+  return [buildLayer('etcd', etcd.last.seen, total, servingVoters.length, quorumSize(total))]
 }
 
-const apiLayer = (cluster: Cluster, facts: Facts): WatchedLayer[] => {
-  const last = facts['api-servers']?.last
-  if (!last) return []
+const buildApiServerLayer = (cluster: Cluster, facts: Facts): WatchedLayer[] => {
+  const lastPoll = facts['api-servers']?.last
+  if (!lastPoll) return []
 
   const total = apiServerCount(cluster)
-  const ready = last.sight.apiServers?.filter((server) => server.ready).length ?? 0
-  if (cluster.hosted?.service.type !== 'LoadBalancer' || ready === 0) {
-    return [layerOf('api-server', last.seen, total, Math.min(ready, total), 1)]
+  const readyCount = lastPoll.sight.apiServers?.filter((server) => server.ready).length ?? 0
+  if (cluster.hosted?.service.type !== 'LoadBalancer' || readyCount === 0) {
+    return [buildLayer('api-server', lastPoll.seen, total, Math.min(readyCount, total), 1)]
   }
 
-  // All pods are behind one address.
-  const { seen, sight: { hosted } = {} } = facts.hosted?.last ?? {}
-  const pods = hosted && podsOf(hosted, 'kube-apiserver').filter((pod) => pod.ready)
-  return seen && pods ? [layerOf('api-server', seen, total, Math.min(pods.length, total), 1)] : []
+  // All hosted API servers are behind one address, so count their ready pods instead.
+  const hostedPoll = facts.hosted?.last
+  if (!hostedPoll?.sight.hosted) return []
+
+  const readyPods = podsOf(hostedPoll.sight.hosted, 'kube-apiserver').filter((pod) => pod.ready)
+  return [buildLayer('api-server', hostedPoll.seen, total, Math.min(readyPods.length, total), 1)]
 }
 
-/** A balancer serves unless a check blames it, as for the guards. */
-const balancerLayer = (
+/** A load balancer counts as serving unless a check reports it as failed, as in the guards. */
+const buildBalancerLayer = (
   cluster: Cluster,
   facts: Facts,
   checks: readonly WatchedCheck[],
-  silent: readonly string[],
+  unresponsiveBalancers: readonly string[],
   nowMs: number,
 ) => {
-  const provided = functions.find(({ name }) => name === 'balancer')
-  const names = provided?.providers(cluster).map(({ name }) => name) ?? []
-  const last = facts.balancers?.last
+  const balancerFunction = functions.find(({ name }) => name === 'balancer')
+  const names = balancerFunction?.providers(cluster).map(({ name }) => name) ?? []
+  const lastPoll = facts.balancers?.last
   const isEvaluated = checks.some(
     ({ id, verdict }) => id === 'virtual-ip/standby' && verdict !== 'NotApplicable',
   )
 
-  // Checks without current facts blame nobody.
-  if (!provided || !last || !isEvaluated || !isCurrent(last.seen, nowMs)) return []
+  // Without current facts, the checks report no machine as failed.
+  if (!balancerFunction || !lastPoll || !isEvaluated || !isCurrent(lastPoll.seen, nowMs)) return []
 
-  const responding =
-    last.sight.balancers?.flatMap(({ machine, reachable }) =>
-      reachable === false ? [] : [machine],
-    ) ?? []
+  const reachableNames = (lastPoll.sight.balancers ?? [])
+    .filter(({ reachable }) => reachable !== false)
+    .map(({ machine }) => machine)
 
-  const without = (claims: readonly string[]): number => {
-    const blamed = [
-      ...silent,
-      ...checks.flatMap(({ id, machines = [] }) => (claims.includes(id) ? machines : [])),
+  const countPassing = (checkIds: readonly string[]): number => {
+    const relevantChecks = checks.filter(({ id }) => checkIds.includes(id))
+    const failedNames = [
+      ...unresponsiveBalancers,
+      ...relevantChecks.flatMap(({ machines = [] }) => machines),
     ]
-
-    return names.filter((name) => responding.includes(name) && !blamed.includes(name)).length
+    return names.filter((name) => reachableNames.includes(name) && !failedNames.includes(name))
+      .length
   }
 
-  const layer = layerOf(
-    'balancer',
-    last.seen,
-    names.length,
-    without(provided.claims),
-    provided.least(names.length, cluster),
-  )
+  const servingCount = countPassing(balancerFunction.claims)
+  const neededCount = balancerFunction.least(names.length, cluster)
+  const layer = buildLayer('balancer', lastPoll.seen, names.length, servingCount, neededCount)
 
-  // Where balancers vote, one that cannot take over still counts for the majority.
-  const voting = without(provided.idleBy?.(cluster) ?? provided.claims)
-  return [{ ...layer, survives: Math.min(voting - layer.needed, layer.serving - 1) }]
+  // Where load balancers vote, one that cannot take over still counts towards the majority.
+  const voterCount = countPassing(balancerFunction.idleBy?.(cluster) ?? balancerFunction.claims)
+  return [{ ...layer, survives: Math.min(voterCount - neededCount, servingCount - 1) }]
 }
 
 /**
- * How many more failures each layer survives. What was not seen to serve does not count. `silent`:
- * balancers whose reports have stopped.
+ * Computes how many more failures etcd, the API servers and the load balancers can each survive.
+ * Only instances that were observed serving count.
  */
 export const layersOf = (
   cluster: Cluster,
   facts: Facts,
   checks: readonly WatchedCheck[],
-  silent: readonly string[],
+  unresponsiveBalancers: readonly string[],
   nowMs: number,
 ): WatchedLayer[] => [
-  ...etcdLayer(facts),
-  ...apiLayer(cluster, facts),
-  ...balancerLayer(cluster, facts, checks, silent, nowMs),
+  ...buildEtcdLayer(facts),
+  ...buildApiServerLayer(cluster, facts),
+  ...buildBalancerLayer(cluster, facts, checks, unresponsiveBalancers, nowMs),
 ]

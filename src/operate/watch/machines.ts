@@ -22,116 +22,141 @@ export const memberState = ({
   return leaderId === memberId ? 'leader' : 'follower'
 }
 
-/** Leaves out what is undefined. */
-const known = <T extends object>(values: T): { [Key in keyof T]?: Exclude<T[Key], undefined> } =>
+const omitUndefined = <T extends object>(
+  values: T,
+): { [Key in keyof T]?: Exclude<T[Key], undefined> } =>
   Object.fromEntries(Object.entries(values).filter(([, value]) => value !== undefined)) as never
 
-const proxyOf = ({ running, backends, standby }: BalancerFacts, seen: Seen): WatchedProxy => {
-  // A server can be in several backends. Those without a check tell nothing about it.
+const toWatchedProxy = (
+  { running, backends, standby }: BalancerFacts,
+  freshness: Seen,
+): WatchedProxy => {
+  // A server can be in several backends. Rows without a health check say nothing about its state.
   const rows = backends.filter(({ status }) => status !== 'no check')
   const isUp = (name: string): boolean =>
     rows.every(({ server, status }) => server !== name || status.startsWith('UP'))
 
   const names = [...new Set(rows.map(({ server }) => server))]
   return {
-    ...seen,
+    ...freshness,
     running,
     backends: names.map((machine) => ({ machine, up: isUp(machine) })),
-    ...known({ standby }),
+    ...omitUndefined({ standby }),
   }
 }
 
-const machineOf = ({ name, address, zone, roles }: MachineSpec, facts: Facts): WatchedMachine => {
-  const [machines, servers, members, proxies, nodes] = (
-    ['machines', 'api-servers', 'etcd', 'balancers', 'nodes'] as const
-  ).map((part) => facts[part]?.last)
-  const isOwn = ({ machine }: { machine: string }): boolean => machine === name
-  const host = machines?.sight.machines?.find(isOwn)
-  const server = roles.includes('control-plane')
-    ? servers?.sight.apiServers?.find(isOwn)
-    : undefined
-  const member = members?.sight.etcd?.find(isOwn)
+const getSshStatus = (name: string, facts: Facts): WatchedMachine['ssh'] => {
+  const poll = facts.machines?.last
+  const host = poll?.sight.machines?.find(({ machine }) => machine === name)
+  if (!poll || !host) return undefined
 
-  const proxy = proxies?.sight.balancers?.find(isOwn)
-  const node = nodes?.sight.nodes?.find((candidate) => candidate.name === name)
+  return { ...poll.seen, reachable: host.reachable, ...omitUndefined({ reason: host.error }) }
+}
+
+const getApiServerStatus = (name: string, facts: Facts): WatchedMachine['apiServer'] => {
+  const poll = facts['api-servers']?.last
+  const server = poll?.sight.apiServers?.find(({ machine }) => machine === name)
+  if (!poll || !server) return undefined
+
+  const reason = server.ready ? undefined : reasonNotReady(server.failed)
   return {
-    name,
-    address,
-    roles,
-    ...known({
-      zone: zone ?? node?.zone,
-      ssh: machines &&
-        host && { ...machines.seen, reachable: host.reachable, ...known({ reason: host.error }) },
-      apiServer: servers &&
-        server && {
-          ...servers.seen,
-          ready: server.ready,
-          ...known({
-            version: server.version,
-            reason: server.ready ? undefined : reasonNotReady(server.failed),
-          }),
-        },
-      etcd: members &&
-        member && {
-          ...members.seen,
-          state: memberState(member),
-          ...known({
-            version: member.version,
-            sizeBytes: member.dbSizeBytes,
-            reason: member.error,
-          }),
-        },
-      // Nothing is known about the proxy of a machine that does not respond.
-      proxy:
-        proxies && proxy && proxy.reachable !== false ? proxyOf(proxy, proxies.seen) : undefined,
-      node: nodes &&
-        node && {
-          ...nodes.seen,
-          ready: node.ready,
-          version: node.kubeletVersion,
-          cordoned: node.unschedulable,
-        },
+    ...poll.seen,
+    ready: server.ready,
+    ...omitUndefined({ version: server.version, reason }),
+  }
+}
+
+const getEtcdStatus = (name: string, facts: Facts): WatchedMachine['etcd'] => {
+  const poll = facts.etcd?.last
+  const member = poll?.sight.etcd?.find(({ machine }) => machine === name)
+  if (!poll || !member) return undefined
+
+  return {
+    ...poll.seen,
+    state: memberState(member),
+    ...omitUndefined({
+      version: member.version,
+      sizeBytes: member.dbSizeBytes,
+      reason: member.error,
     }),
   }
 }
 
-const leadersOf = ({ leases, machines }: Facts): Snapshot['leases'] => {
+const getProxyStatus = (name: string, facts: Facts): WatchedMachine['proxy'] => {
+  const poll = facts.balancers?.last
+  const proxy = poll?.sight.balancers?.find(({ machine }) => machine === name)
+
+  // Nothing is known about the proxy of an unreachable machine.
+  if (!poll || !proxy || proxy.reachable === false) return undefined
+  return toWatchedProxy(proxy, poll.seen)
+}
+
+const findNode = (name: string, facts: Facts) =>
+  facts.nodes?.last?.sight.nodes?.find((node) => node.name === name)
+
+const getNodeStatus = (name: string, facts: Facts): WatchedMachine['node'] => {
+  const poll = facts.nodes?.last
+  const node = findNode(name, facts)
+  if (!poll || !node) return undefined
+
+  return {
+    ...poll.seen,
+    ready: node.ready,
+    version: node.kubeletVersion,
+    cordoned: node.unschedulable,
+  }
+}
+
+const toWatchedMachine = (
+  { name, address, zone, roles }: MachineSpec,
+  facts: Facts,
+): WatchedMachine => ({
+  name,
+  address,
+  roles,
+  ...omitUndefined({
+    zone: zone ?? findNode(name, facts)?.zone,
+    ssh: getSshStatus(name, facts),
+    apiServer: roles.includes('control-plane') ? getApiServerStatus(name, facts) : undefined,
+    etcd: getEtcdStatus(name, facts),
+    proxy: getProxyStatus(name, facts),
+    node: getNodeStatus(name, facts),
+  }),
+})
+
+const getLeaders = ({ leases, machines }: Facts): Snapshot['leases'] => {
   if (!leases?.last) return undefined
 
+  const machineFacts = machines?.last?.sight.machines ?? []
   const items = (leases.last.sight.leases ?? [])
     .filter(({ name }) => name === 'kube-controller-manager' || name === 'kube-scheduler')
     .map(({ name, holder, renewAgeMs, durationMs, transitions }) => {
-      // The holder is `<host name>_<uuid>`, and writes the time of its own clock.
+      // The holder identity is `<host name>_<uuid>`.
       const [host = ''] = holder.split('_')
-      const named =
-        machines?.last?.sight.machines?.filter(({ hostname }) => hostname === host) ?? []
-      const [machine] = named.length === 1 ? named : []
-      const leads = host !== '' && renewAgeMs + (machine?.clockSkewMs ?? 0) < durationMs
+      const matches = machineFacts.filter(({ hostname }) => hostname === host)
+      const machine = matches.length === 1 ? matches[0] : undefined
 
-      return { name, transitions, ...(leads ? { holder: machine?.machine ?? host } : {}) }
+      // The renewal time comes from the holder's own clock.
+      const isHeld = host !== '' && renewAgeMs + (machine?.clockSkewMs ?? 0) < durationMs
+      return { name, transitions, ...(isHeld ? { holder: machine?.machine ?? host } : {}) }
     })
 
   return { ...leases.last.seen, items }
 }
 
-/**
- * The machines, the endpoint and the leaders as they were last seen, whether that is stale or not.
- */
+const getEndpointStatus = (facts: Facts): Snapshot['endpoint'] => {
+  const poll = facts.endpoint?.last
+  if (!poll?.sight.endpoint) return undefined
+
+  const { ready, latencyMs, error } = poll.sight.endpoint
+  return { ...poll.seen, ready, ...omitUndefined({ latencyMs, reason: error }) }
+}
+
+/** Describes the machines, the API endpoint and the leaders as last observed, even if stale. */
 export const getTopology = (
   cluster: Cluster,
   facts: Facts,
-): Pick<Snapshot, 'machines' | 'endpoint' | 'leases'> => {
-  const { seen, sight: { endpoint } = {} } = facts.endpoint?.last ?? {}
-  return {
-    machines: cluster.machines.map((machine) => machineOf(machine, facts)),
-    ...known({
-      endpoint: seen &&
-        endpoint && {
-          ...seen,
-          ready: endpoint.ready,
-          ...known({ latencyMs: endpoint.latencyMs, reason: endpoint.error }),
-        },
-      leases: leadersOf(facts),
-    }),
-  }
-}
+): Pick<Snapshot, 'machines' | 'endpoint' | 'leases'> => ({
+  machines: cluster.machines.map((machine) => toWatchedMachine(machine, facts)),
+  ...omitUndefined({ endpoint: getEndpointStatus(facts), leases: getLeaders(facts) }),
+})

@@ -9,9 +9,9 @@ import { readObserved } from '../state/observed.js'
 import type { StateDir } from '../state/state.js'
 
 /**
- * The cluster as it was last applied, so that a machine which is only in the file does not count as
- * lost. `desired` says how its machines are reached. Throws cluster-not-built if this computer has
- * no record of it.
+ * Reads the cluster as it was last applied, so that a machine which is only in the file does not
+ * count as lost. `desired` says how its machines are reached. Throws cluster-not-built if this
+ * computer has no record of it.
  */
 export const runningTarget = async (desired: Cluster, state: StateDir): Promise<Target> => {
   const applied = (await readApplied(state)) ?? (await readIntended(state))
@@ -23,28 +23,22 @@ export const runningTarget = async (desired: Cluster, state: StateDir): Promise<
   return targetOf(cluster, state.place)
 }
 
-const writtenMs = (path: string): number | undefined => {
+const getModifiedMs = (path: string): number | undefined => {
   try {
     return statSync(path).mtimeMs
   } catch (error) {
-    // Whoever reads the file reports why it cannot.
+    // The code that reads the file reports the error.
     discardError(error)
     return undefined
   }
 }
 
-/** Changes when the file, the records or the CAs of a cluster are written. */
+/** Returns a string that changes when the cluster file, its records or its CAs are written. */
 export const stampOf = (
   file: string | undefined,
   { cluster, intended, observed, pki }: StateDir,
-): string =>
-  [
-    ...(file === undefined ? [] : [file]),
-    cluster,
-    intended,
-    observed,
-    join(pki, 'ca.crt'),
-    join(pki, 'etcd', 'ca.crt'),
-  ]
-    .map(writtenMs)
-    .join()
+): string => {
+  const statePaths = [cluster, intended, observed, join(pki, 'ca.crt'), join(pki, 'etcd', 'ca.crt')]
+  const paths = file === undefined ? statePaths : [file, ...statePaths]
+  return paths.map(getModifiedMs).join()
+}

@@ -22,11 +22,11 @@ export interface WatchOptions {
 export interface Watcher {
   /** The state directory of the cluster, with its journal and its reports. */
   state: StateDir
-  /** Starts nothing and never throws. */
+  /** Returns the latest snapshot. Sends no requests and never throws. */
   current(): Snapshot
   /**
-   * Calls the function when something was seen: at once after a change, otherwise every few
-   * seconds. Returns the function that ends it.
+   * Calls the listener with a snapshot immediately after a change, and otherwise every few seconds.
+   * Returns a function that unsubscribes.
    */
   listen(listener: (snapshot: Snapshot) => void): () => void
   close(): Promise<void>
@@ -34,13 +34,13 @@ export interface Watcher {
 
 /** How often listeners get a snapshot without a change, and the files are tested for changes. */
 const tickMs = 5000
-/** The credentials of this computer are renewed, and all connections are new, after this time. */
-const sessionMs = 3_600_000
+/** After this time, the local credentials are renewed and all connections are reopened. */
+const maxSessionMs = 3_600_000
 
 const emit = (): void => {}
 
-/** Facts about other machines, or about another endpoint, must be forgotten. */
-const shapeOf = ({ machines, endpoint, balancer, etcd }: Cluster): string =>
+/** Changes with the machines or the endpoint, in which case the cached facts must be dropped. */
+const fingerprintTopology = ({ machines, endpoint, balancer, etcd }: Cluster): string =>
   JSON.stringify([
     machines.map(({ name, address, roles, ssh }) => [name, address, roles, ssh]),
     endpoint,
@@ -51,15 +51,15 @@ const shapeOf = ({ machines, endpoint, balancer, etcd }: Cluster): string =>
 class ClusterWatcher implements Watcher {
   readonly state: StateDir
   readonly #listeners = new Set<(snapshot: Snapshot) => void>()
-  #wanted: Cluster
-  #knowledge: Knowledge
-  #last: ReturnType<typeof reduce> & { state: string }
-  #open: { schedule: Schedule; sinceMs: number; close(): Promise<void> } | undefined
-  /** Has connections of its own, so that no report is missed while the others are renewed. */
-  #unfollow: (() => Promise<void>) | undefined
+  #desired: Cluster
+  #cache: Knowledge
+  #last: ReturnType<typeof reduce> & { fingerprint: string }
+  #connection: { schedule: Schedule; sinceMs: number; close(): Promise<void> } | undefined
+  /** Following the virtual IP uses separate connections, so a reconnect misses no report. */
+  #stopFollowing: (() => Promise<void>) | undefined
   #stamp: string
   #timer: NodeJS.Timeout | undefined
-  #opening: Promise<void> | undefined
+  #reconnecting: Promise<void> | undefined
   #closing: Promise<void> | undefined
 
   constructor(
@@ -68,13 +68,13 @@ class ClusterWatcher implements Watcher {
     { cluster, state }: Target,
   ) {
     this.state = state
-    this.#wanted = cluster
+    this.#desired = cluster
     this.#stamp = stampOf(file, state)
-    this.#knowledge = knowNothing(cluster, file === undefined ? '' : ` ${pasteable([file])}`)
-    this.#last = { ...reduce(this.#knowledge, Date.now()), state: '' }
+    this.#cache = knowNothing(cluster, file === undefined ? '' : ` ${pasteable([file])}`)
+    this.#last = { ...reduce(this.#cache, Date.now()), fingerprint: '' }
   }
 
-  current = (): Snapshot => reduce(this.#knowledge, Date.now()).snapshot
+  current = (): Snapshot => reduce(this.#cache, Date.now()).snapshot
 
   listen = (listener: (snapshot: Snapshot) => void): (() => void) => {
     this.#listeners.add(listener)
@@ -86,8 +86,8 @@ class ClusterWatcher implements Watcher {
       clearInterval(this.#timer)
       this.options.signal.removeEventListener('abort', this.close)
       this.#listeners.clear()
-      await this.#opening
-      await Promise.all([this.#open?.close(), this.#unfollow?.()])
+      await this.#reconnecting
+      await Promise.all([this.#connection?.close(), this.#stopFollowing?.()])
     })()
 
     return this.#closing
@@ -100,53 +100,61 @@ class ClusterWatcher implements Watcher {
     if (this.options.signal.aborted) await this.close()
   }
 
-  /** Tells the listeners, if something has changed or `always`. */
-  #update({ stirs, always }: { stirs: boolean; always?: boolean }): void {
-    const reduced = reduce(this.#knowledge, Date.now())
-    const state = stateOf(reduced.snapshot)
-    const hasChanged = state !== this.#last.state
-    this.#last = { ...reduced, state }
-    if (hasChanged && stirs) this.#open?.schedule.stir()
-    if (hasChanged || always) for (const listener of this.#listeners) listener(reduced.snapshot)
+  /**
+   * Rebuilds the snapshot. If the cluster has changed, notifies the listeners and, with
+   * `speedUpPolls`, makes the jobs run sooner.
+   */
+  #update({ speedUpPolls, alwaysNotify }: { speedUpPolls: boolean; alwaysNotify?: boolean }): void {
+    const result = reduce(this.#cache, Date.now())
+    const fingerprint = stateOf(result.snapshot)
+    const hasChanged = fingerprint !== this.#last.fingerprint
+    this.#last = { ...result, fingerprint }
+
+    if (hasChanged && speedUpPolls) this.#connection?.schedule.stir()
+    if (hasChanged || alwaysNotify) {
+      for (const listener of this.#listeners) listener(result.snapshot)
+    }
   }
 
   #tick(): void {
-    this.#update({ stirs: true, always: true })
-    if (this.#opening) return
+    this.#update({ speedUpPolls: true, alwaysNotify: true })
+    if (this.#reconnecting) return
 
     const stamp = stampOf(this.file, this.state)
-    const isSame = stamp === this.#stamp
-    if (isSame && this.#open && performance.now() - this.#open.sinceMs < sessionMs) return
+    const filesUnchanged = stamp === this.#stamp
+    const isSessionFresh =
+      this.#connection && performance.now() - this.#connection.sinceMs < maxSessionMs
+    if (filesUnchanged && isSessionFresh) return
 
     this.#stamp = stamp
-    if (!isSame) this.#knowledge.drift = undefined
-    this.#opening = this.#reconnect().finally(() => {
-      this.#opening = undefined
+    if (!filesUnchanged) this.#cache.drift = undefined
+    this.#reconnecting = this.#reconnect().finally(() => {
+      this.#reconnecting = undefined
     })
   }
 
   /**
-   * A file with an error does not stop the watcher. Without a record or keys, it tries again with
-   * the next tick.
+   * Reloads the cluster file and reconnects. An invalid file does not stop the watcher. If the
+   * record or the keys are missing, the next tick retries.
    */
   async #reconnect(): Promise<void> {
-    const { troubles } = this.#knowledge
+    const { troubles } = this.#cache
     try {
       const { cluster } = await findRunning(this.file, emit)
-      if (cluster.name !== this.#wanted.name) {
+      if (cluster.name !== this.#desired.name) {
         throw new Error(`it now describes the cluster ${cluster.name}`)
       }
 
-      this.#wanted = cluster
+      this.#desired = cluster
       troubles.delete('file')
     } catch (error) {
       troubles.set('file', `cannot use the cluster file: ${errorText(error)}`)
     }
 
     try {
-      const open = this.#open
-      this.#open = undefined
-      await open?.close()
+      const connection = this.#connection
+      this.#connection = undefined
+      await connection?.close()
       await this.#connect()
       troubles.delete('connect')
     } catch (error) {
@@ -155,24 +163,25 @@ class ClusterWatcher implements Watcher {
   }
 
   async #connect(): Promise<void> {
-    const target = await runningTarget(this.#wanted, this.state)
+    const target = await runningTarget(this.#desired, this.state)
     const { cluster } = target
-    const stop = new AbortController()
-    const { signal } = stop
+    const controller = new AbortController()
+    const { signal } = controller
     setMaxListeners(0, signal)
 
     const session = await openReader(target, { emit, signal })
-    const before = this.#knowledge
-    const kept =
-      shapeOf(before.cluster) === shapeOf(cluster) ? before : knowNothing(cluster, before.file)
-    const knowledge = { ...kept, cluster, troubles: before.troubles }
+
+    const oldCache = this.#cache
+    const isSameTopology = fingerprintTopology(oldCache.cluster) === fingerprintTopology(cluster)
+    const baseCache = isSameTopology ? oldCache : knowNothing(cluster, oldCache.file)
+    const cache = { ...baseCache, cluster, troubles: oldCache.troubles }
 
     const context: JobContext = {
       session,
-      knowledge,
+      cache,
       signal,
-      isDoubted: (part) => this.#last.doubted.has(part),
-      learned: (isFirst) => this.#update({ stirs: !isFirst }),
+      isSuspect: (part) => this.#last.doubted.has(part),
+      onPolled: (isFirst) => this.#update({ speedUpPolls: !isFirst }),
     }
 
     const jobs = await partJobs(context).catch(async (error: unknown) => {
@@ -181,35 +190,39 @@ class ClusterWatcher implements Watcher {
     })
     jobs.push(recordsJob(context))
     if (!cluster.observed) jobs.push(driftJob(context, this.file, this.options.drift !== false))
-    this.#knowledge = knowledge
+    this.#cache = cache
 
     const close = async (): Promise<void> => {
-      stop.abort(new Error('the watcher has stopped'))
+      controller.abort(new Error('the watcher has stopped'))
       await session.close()
     }
 
-    this.#open = { schedule: startSchedule(jobs, signal), sinceMs: performance.now(), close }
-    if (this.#unfollow && kept === before) return
+    this.#connection = { schedule: startSchedule(jobs, signal), sinceMs: performance.now(), close }
+    if (this.#stopFollowing && isSameTopology) return
 
-    const unfollow = this.#unfollow
-    this.#unfollow =
-      knowledge.holders &&
-      followHolders(targetOf(cluster, this.state.place), knowledge.holders, () => this.#heard())
-    await unfollow?.()
+    const stopPrevious = this.#stopFollowing
+    this.#stopFollowing =
+      cache.holders &&
+      followHolders(targetOf(cluster, this.state.place), cache.holders, () =>
+        this.#onHolderReport(),
+      )
+    await stopPrevious?.()
   }
 
   /** Most reports repeat the last one, and need no new snapshot. */
-  #heard(): void {
-    const [now, before] = [this.#knowledge.holders?.at(Date.now()), this.#last.snapshot.virtualIp]
-    if (`${now?.holders}/${now?.silent}` !== `${before?.holders}/${before?.silent}`) {
-      this.#update({ stirs: before !== undefined })
+  #onHolderReport(): void {
+    const current = this.#cache.holders?.at(Date.now())
+    const previous = this.#last.snapshot.virtualIp
+
+    if (`${current?.holders}/${current?.silent}` !== `${previous?.holders}/${previous?.silent}`) {
+      this.#update({ speedUpPolls: previous !== undefined })
     }
   }
 }
 
 /**
  * Watches a cluster until it is closed. Takes no lock and changes nothing. Throws if the file is
- * wrong or this computer does not know the cluster, but not if it is down.
+ * invalid or this computer does not know the cluster, but not if the cluster is down.
  */
 export const watchCluster = async (
   file: string | undefined,

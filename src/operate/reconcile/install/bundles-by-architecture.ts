@@ -27,133 +27,156 @@ import { bundleFor } from './prepare-bundle.js'
  * first needed.
  */
 export interface Bundles {
-  /** Throws processor-type-differs. */
+  /** The bundle for the machine's architecture. Throws processor-type-differs. */
   for(machine: Machine): Promise<Bundle>
-  /** That of a lab, or of the first host that responds. */
+  /** The bundle for a lab, or for the first host that responds. */
   main(): Promise<Bundle>
-  /** What the record of the cluster says about a version of Kubernetes that is not pinned. */
+  /** The digest to store in the cluster's record, if its Kubernetes version is not pinned. */
   kubernetesDigest(): Promise<string | undefined>
   /**
-   * Where programs of the bundle can be tried: on this computer if they run on it, or else on a
-   * host. With `onlyCached`, it is undefined unless the cache has them.
+   * A runner for the bundle's binaries: local if they run on this computer, otherwise on a host.
+   * With `onlyCached`, it is undefined unless the binaries are cached.
    */
   workplace(): Promise<WithWorkplace>
   workplace(options: { onlyCached: boolean }): Promise<WithWorkplace | undefined>
 }
 
 /**
- * `recorded` is the digest that the programs of a version that is not pinned must have. `forLab`:
- * see `bundleFor`.
+ * Creates the lazily built bundles of a cluster. `recorded` is the digest that the binaries of an
+ * unpinned Kubernetes version must have. For `forLab`, see `prepareBundle`.
  */
 export const bundlesOf = (
   { cluster, fleet }: Pick<Target, 'cluster' | 'fleet'>,
   options: Pick<ApplyOptions, 'emit' | 'signal' | 'source'>,
-  { forLab = false, recorded }: { forLab?: boolean; recorded?: string | undefined } = {},
+  {
+    forLab = false,
+    recorded: recordedDigest,
+  }: { forLab?: boolean; recorded?: string | undefined } = {},
 ): Bundles => {
-  const asked = new WeakMap<Machine, Promise<string>>()
+  const architectureQueries = new WeakMap<Machine, Promise<string>>()
 
-  const processorOf = (machine: Machine): Promise<string> => {
-    const response =
-      asked.get(machine) ??
-      (fleet.isLab ? Promise.resolve(ownProcessor()) : queryProcessor(machine))
-    asked.set(machine, response)
-    response.catch((error: unknown) => {
+  const getArchitecture = (machine: Machine): Promise<string> => {
+    let query = architectureQueries.get(machine)
+    query ??= fleet.isLab ? Promise.resolve(ownProcessor()) : queryProcessor(machine)
+    architectureQueries.set(machine, query)
+
+    // Forget a failed query, so that the next call retries.
+    query.catch((error: unknown) => {
       discardError(error)
-      return asked.delete(machine)
+      architectureQueries.delete(machine)
     })
 
-    return response
+    return query
   }
 
-  // Control planes first: they have the data already that a trial may bring.
+  // Control planes come first: they already have the data that a test run may copy to them.
   const hosts = parts.flatMap((part) =>
     cluster.machines.filter((machine) => part !== 'none' && bundlePartOf(machine) === part),
   )
 
-  const firstHost = async (): Promise<{ machine: Machine; processor: string }> => {
+  const findFirstReachableHost = async (): Promise<{ machine: Machine; processor: string }> => {
     const failures: unknown[] = []
     for (const machine of hosts.map(({ name }) => fleet.machine(name))) {
-      const processor = await processorOf(machine).catch(
+      const architecture = await getArchitecture(machine).catch(
         (error: unknown) => void failures.push(error),
       )
-      if (processor) return { machine, processor }
+      if (architecture) return { machine, processor: architecture }
     }
 
     throw failures[0]
   }
 
-  /** The record has one digest, and the programs for each type have another. */
-  const isMixed = async (): Promise<boolean> => {
+  /** Each architecture's binaries have their own digest, but the record has room for only one. */
+  const hasMixedDigests = async (): Promise<boolean> => {
     if (isPinned(cluster.kubernetesVersion)) return false
 
-    const types = await Promise.all(
-      hosts.map(({ name }) => processorOf(fleet.machine(name)).catch(fallBackTo(undefined))),
+    const architectures = await Promise.all(
+      hosts.map(({ name }) => getArchitecture(fleet.machine(name)).catch(fallBackTo(undefined))),
     )
-    return new Set(types.filter(Boolean)).size > 1
+    return new Set(architectures.filter(Boolean)).size > 1
   }
 
-  const expected = async (): Promise<string | undefined> =>
-    (await isMixed()) ? undefined : recorded
+  const getExpectedDigest = async (): Promise<string | undefined> =>
+    (await hasMixedDigests()) ? undefined : recordedDigest
 
-  let last: Promise<Bundle> | undefined
-  const ofType = memo((processor) => {
-    // One after another, because they share the steps in the progress.
+  let lastBuild: Promise<Bundle> | undefined
+  const getBundle = memo((architecture) => {
+    // Builds run one at a time, because they report progress under the same steps.
     const build = async (): Promise<Bundle> =>
-      bundleFor(cluster, options, { forLab, processor, kubernetesDigest: await expected() })
+      bundleFor(cluster, options, {
+        forLab,
+        processor: architecture,
+        kubernetesDigest: await getExpectedDigest(),
+      })
 
-    last = last ? last.catch(fallBackTo(undefined)).then(build) : build()
-    return last
+    lastBuild = lastBuild ? lastBuild.catch(fallBackTo(undefined)).then(build) : build()
+    return lastBuild
   })
 
-  const cached = async (processor: string): Promise<Bundle['binaries'] | undefined> =>
-    findBinaries({ ...wantedBy(cluster), processor, kubernetesDigest: recorded })
+  const findCachedBinaries = async (
+    architecture: string,
+  ): Promise<Bundle['binaries'] | undefined> =>
+    findBinaries({
+      ...wantedBy(cluster),
+      processor: architecture,
+      kubernetesDigest: recordedDigest,
+    })
 
-  const main = async (): Promise<Bundle> =>
-    ofType(fleet.isLab || hosts.length === 0 ? defaultProcessor() : (await firstHost()).processor)
+  const getMainBundle = async (): Promise<Bundle> => {
+    if (fleet.isLab || hosts.length === 0) return getBundle(defaultProcessor())
 
-  const workplace = async ({ onlyCached = false } = {}): Promise<WithWorkplace | undefined> => {
-    const own = isLinux() ? await cached(ownProcessor()) : undefined
-    if (own) return onThisComputer(own)
+    const host = await findFirstReachableHost()
+    return getBundle(host.processor)
+  }
 
-    const host = await firstHost().catch((error: unknown) => {
+  const getRunner = async ({ onlyCached = false } = {}): Promise<WithWorkplace | undefined> => {
+    const localBinaries = isLinux() ? await findCachedBinaries(ownProcessor()) : undefined
+    if (localBinaries) return onThisComputer(localBinaries)
+
+    const host = await findFirstReachableHost().catch((error: unknown) => {
       if (!isLinux() && !onlyCached) throw error
       discardError(error)
     })
     if (!host && !isLinux()) return undefined
 
-    const processor = host?.processor ?? ownProcessor()
-    const binaries =
-      (await cached(processor)) ?? (onlyCached ? undefined : (await ofType(processor)).binaries)
+    const architecture = host?.processor ?? ownProcessor()
+    let binaries = await findCachedBinaries(architecture)
+    if (!binaries && !onlyCached) binaries = (await getBundle(architecture)).binaries
     if (!binaries) return undefined
 
-    return host?.machine instanceof SshMachine && !runsHere(processor)
-      ? onHost(host.machine, binaries)
-      : onThisComputer(binaries)
+    if (host?.machine instanceof SshMachine && !runsHere(architecture)) {
+      return onHost(host.machine, binaries)
+    }
+    return onThisComputer(binaries)
+  }
+
+  const getMachineBundle = async (machine: Machine): Promise<Bundle> => {
+    const needsOnlyPackages = cluster.machines.some(
+      (spec) => spec.name === machine.name && bundlePartOf(spec) === 'none',
+    )
+    if (needsOnlyPackages) return getMainBundle()
+
+    const architecture = await getArchitecture(machine)
+    if (supportedProcessors.includes(architecture)) return getBundle(architecture)
+
+    throw problemError(
+      'processor-type-differs',
+      { has: architecture, needs: supportedProcessors.join(' or ') },
+      { machine: machine.name },
+    )
+  }
+
+  const getKubernetesDigest = async (): Promise<string | undefined> => {
+    if (!lastBuild || (await hasMixedDigests())) return recordedDigest
+
+    const bundle = await lastBuild
+    return bundle.kubernetesDigest ?? recordedDigest
   }
 
   return {
-    main,
-    for: async (machine) => {
-      // Such a machine gets only packages.
-      if (
-        cluster.machines.some(
-          (candidate) => candidate.name === machine.name && bundlePartOf(candidate) === 'none',
-        )
-      ) {
-        return main()
-      }
-
-      const has = await processorOf(machine)
-      if (supportedProcessors.includes(has)) return ofType(has)
-
-      throw problemError(
-        'processor-type-differs',
-        { has, needs: supportedProcessors.join(' or ') },
-        { machine: machine.name },
-      )
-    },
-    kubernetesDigest: async () =>
-      (last && !(await isMixed()) ? (await last).kubernetesDigest : undefined) ?? recorded,
-    workplace: workplace as Bundles['workplace'],
+    main: getMainBundle,
+    for: getMachineBundle,
+    kubernetesDigest: getKubernetesDigest,
+    workplace: getRunner as Bundles['workplace'],
   }
 }

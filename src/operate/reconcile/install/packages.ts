@@ -13,10 +13,11 @@ import type { VirtualIpManager } from '../../../virtual-ip/manager.js'
 import type { Packages } from '../../../virtual-ip/packages.js'
 
 /**
- * Debian packages of control planes, balancers and workers: a program, its service, and the
- * packages. guest/packages has the names of other systems.
+ * Debian packages for control planes, load balancers and workers. Each line has a binary, its
+ * systemd unit (or `-`), and the packages that provide it. guest/packages has the names for other
+ * distributions.
  */
-const packages: readonly string[] = [
+const basePackages: readonly string[] = [
   'haproxy haproxy.service haproxy',
   'nft nftables.service nftables',
   'iptables - iptables',
@@ -34,28 +35,31 @@ const packages: readonly string[] = [
 const agePackage = 'age - age'
 const nginxPackages = 'nginx nginx.service nginx-light libnginx-mod-stream'
 
-const lineOf = ({ units, packages: { programs, unusedUnits, names } }: VirtualIpManager): string =>
-  [programs.join(','), [...units, ...unusedUnits].join(','), ...names].join(' ')
+const formatPackageLine = (manager: VirtualIpManager): string => {
+  const { programs: binaries, unusedUnits, names } = manager.packages
+  const units = [...manager.units, ...unusedUnits]
+  return [binaries.join(','), units.join(','), ...names].join(' ')
+}
 
-const packagesFor = (cluster: Cluster, machine: MachineSpec): string[] => {
+const listPackageLines = (cluster: Cluster, machine: MachineSpec): string[] => {
   const manager = managerOn(cluster, machine)
   return [
-    ...packages,
+    ...basePackages,
     ...(proxyIn(cluster) === 'nginx' ? [nginxPackages] : []),
-    ...(manager ? [lineOf(manager)] : []),
+    ...(manager ? [formatPackageLine(manager)] : []),
     ...(cluster.backup ? [agePackage] : []),
   ]
 }
 
-/** Programs whose packages are installed on a machine if they are missing. */
+/** Lists the binaries that are installed from packages if a machine does not have them. */
 export const packagedPrograms = (cluster: Cluster, machine: MachineSpec): string[] =>
-  packagesFor(cluster, machine).flatMap((line) => line.slice(0, line.indexOf(' ')).split(','))
+  listPackageLines(cluster, machine).flatMap((line) => line.slice(0, line.indexOf(' ')).split(','))
 
 /**
- * Kernel settings that render/sysctl.ts and the kubelet can change. Larger tables are not listed,
- * because they do no harm.
+ * Kernel settings that render/sysctl.ts and the kubelet can change. Table sizes are not listed,
+ * because larger tables do no harm.
  */
-const settings = [
+const kernelSettings = [
   'net.ipv4.tcp_retries2',
   'net.ipv4.ip_forward',
   'net.netfilter.nf_conntrack_tcp_timeout_syn_sent',
@@ -74,10 +78,10 @@ const settings = [
 const labArchive = '/var/lib/quorate/install/packages.tar'
 
 /**
- * Sends a repository to a lab machine that lacks these packages. Returns its path there, or
- * nothing.
+ * Uploads a package repository to a lab machine that is missing these packages. Returns its path on
+ * the machine, or an empty string if they are installed.
  */
-const sendPackages = async (
+const uploadLabPackages = async (
   machine: Machine,
   desired: Packages,
   emit: Emit,
@@ -107,16 +111,18 @@ export const installPackages = async (
   const machine = fleet.machine(spec.name)
   const manager = managerOn(cluster, spec)
   const archive =
-    fleet.isLab && manager ? await sendPackages(machine, manager.packages, emit, signal) : ''
+    fleet.isLab && manager ? await uploadLabPackages(machine, manager.packages, emit, signal) : ''
 
-  const script =
-    guestScript('install/remember-host.sh', {
-      programs: installedPrograms().join(' '),
-      settings: settings.join(' '),
-      written: filesOfManagers.join(' '),
-      units: [...entryUnits, 'containerd.service'].join(' '),
-    }) +
-    packageScript('install/packages.sh', { wanted: packagesFor(cluster, spec).join('\n'), archive })
+  const recordScript = guestScript('install/remember-host.sh', {
+    programs: installedPrograms().join(' '),
+    settings: kernelSettings.join(' '),
+    written: filesOfManagers.join(' '),
+    units: [...entryUnits, 'containerd.service'].join(' '),
+  })
+  const installScript = packageScript('install/packages.sh', {
+    wanted: listPackageLines(cluster, spec).join('\n'),
+    archive,
+  })
 
-  await machine.sh(script, { timeoutMs: 600_000 })
+  await machine.sh(recordScript + installScript, { timeoutMs: 600_000 })
 }

@@ -17,7 +17,7 @@ import type { StepContext } from '../../../steps/context.js'
 import { asStage } from '../../change/stages.js'
 import type { ApplyOptions, CommandOptions } from '../../options.js'
 
-/** The programs for this cluster, without the bundle that contains them, for a session. */
+/** Returns the digest and the component versions of the cluster's bundle, without building it. */
 export const programsOf = async (
   cluster: Cluster,
 ): Promise<Pick<StepContext, 'bundleDigest' | 'bundleVersions'>> => {
@@ -26,48 +26,43 @@ export const programsOf = async (
 }
 
 /**
- * The bundle for this cluster. It is built if it is not in the cache. `forLab` = with the root file
- * system that new lab machines get.
+ * Returns the cluster's bundle, and builds it if it is not cached. With `forLab`, it includes the
+ * root file system for new lab machines.
  */
 export const bundleFor = (
   cluster: Cluster,
   { emit, signal, source }: Pick<ApplyOptions, 'emit' | 'signal' | 'source'>,
   {
     forLab = false,
-    ...desired
+    ...overrides
   }: Pick<BundleOptions, 'forLab' | 'kubernetesDigest' | 'processor'> = {},
 ): Promise<Bundle> =>
   asStage(emit, 'bundle', 'Bundle', async () => {
     const bundle = await ensureBundle({
       ...wantedBy(cluster),
-      ...desired,
+      ...overrides,
       source,
       forLab,
       emit,
       signal,
     })
+    if (!forLab) return bundle
 
-    return forLab
-      ? {
-          ...bundle,
-          rootfs: await labRootfs(bundle, cluster.lab?.os ?? defaults.labSystem, { emit, signal }),
-        }
-      : bundle
+    const os = cluster.lab?.os ?? defaults.labSystem
+    return { ...bundle, rootfs: await labRootfs(bundle, os, { emit, signal }) }
   })
 
 /** Kubernetes supports kubectl with API servers that are one minor version older or newer. */
-const isInstalledFor = async ({ kubernetesVersion }: Cluster): Promise<boolean> => {
+const hasCompatibleKubectl = async ({ kubernetesVersion }: Cluster): Promise<boolean> => {
   try {
     const { stdout } = await runProcess(['kubectl', 'version', '--client', '-o', 'json'], {
       timeoutMs: 10_000,
     })
     const { clientVersion } = JSON.parse(stdout) as { clientVersion: { gitVersion: string } }
 
-    return (
-      Math.abs(
-        parseVersion(clientVersion.gitVersion).minor - parseVersion(kubernetesVersion).minor,
-      ) <= 1
-    )
+    const clientMinor = parseVersion(clientVersion.gitVersion).minor
+    const serverMinor = parseVersion(kubernetesVersion).minor
+    return Math.abs(clientMinor - serverMinor) <= 1
   } catch (error) {
     discardError(error)
     return false
@@ -75,8 +70,8 @@ const isInstalledFor = async ({ kubernetesVersion }: Cluster): Promise<boolean> 
 }
 
 /**
- * Path of kubectl: from the bundle, in the version of the cluster, or the one installed on this
- * computer, or else a download. Throws kubectl-missing instead of building a bundle, which takes
+ * Returns the path of a kubectl for the cluster's version: from the cached bundle, else the locally
+ * installed one, else a download. Throws kubectl-missing rather than building a bundle, which takes
  * minutes.
  */
 export const kubectlFor = async (
@@ -86,7 +81,7 @@ export const kubectlFor = async (
   const { kubernetesVersion: version } = cluster
   const binaries = isLinux() ? await findBinaries(wantedBy(cluster)) : undefined
   if (binaries?.kubectl) return binaries.kubectl
-  if (await isInstalledFor(cluster)) return 'kubectl'
+  if (await hasCompatibleKubectl(cluster)) return 'kubectl'
 
   return ownKubectl(version, emit, signal).catch((cause: unknown) => {
     signal.throwIfAborted()

@@ -8,7 +8,7 @@ import { requireSpace } from '../../../machine/free-space.js'
 import { guestScript } from '../../../machine/guest-script.js'
 import type { Machine } from '../../../machine/machine.js'
 import { pick } from '../../../machine/ssh-fleet.js'
-import type { Cluster } from '../../../model/cluster.js'
+import type { Cluster, MachineSpec } from '../../../model/cluster.js'
 import type { Emit } from '../../../model/event.js'
 import { evictionBytes } from '../../../steps/eviction.js'
 import {
@@ -30,20 +30,18 @@ const versionsPath = '/usr/local/share/quorate/versions'
 
 type Versions = Readonly<Record<string, string>>
 
-const parseVersions = (text: string): Versions =>
-  Object.fromEntries(
-    text
-      .split('\n')
-      .flatMap((line) => (line.includes(' ') ? [line.split(' ') as [string, string]] : [])),
-  )
+const parseVersions = (text: string): Versions => {
+  const lines = text.split('\n').filter((line) => line.includes(' '))
+  return Object.fromEntries(lines.map((line) => line.split(' ') as [string, string]))
+}
 
-const textOf = (versions: Versions): string =>
+const formatVersions = (versions: Versions): string =>
   Object.entries(versions)
     .map(([name, version]) => `${name} ${version}\n`)
     .join('')
 
 /** Returns the files of the bundle that a machine needs, relative to the layer. */
-const filesFor = async (layer: string, part: BundlePart): Promise<string[]> => {
+const listLayerFiles = async (layer: string, part: BundlePart): Promise<string[]> => {
   if (part === 'none') return []
 
   const entries = await readdir(layer, { recursive: true, withFileTypes: true })
@@ -51,89 +49,126 @@ const filesFor = async (layer: string, part: BundlePart): Promise<string[]> => {
     .filter((entry) => entry.isFile())
     .map((entry) => join(entry.parentPath, entry.name).slice(layer.length + 1))
 
-  // The file with the versions is different on each machine, because some machines have only a part
-  // of the programs.
-  return files.filter(
-    (path) =>
-      !path.endsWith('/versions') &&
-      (isNode(part) || /\/(etcd|etcdctl|etcdutl|empty-etcd\.db)$/.test(path)),
-  )
+  // The versions file is written for each machine, because some get only a subset of the binaries.
+  const sharedFiles = files.filter((path) => !path.endsWith('/versions'))
+  if (isNode(part)) return sharedFiles
+
+  return sharedFiles.filter((path) => /\/(etcd|etcdctl|etcdutl|empty-etcd\.db)$/.test(path))
 }
 
 /** Images of static pods. Workers do not need them, and they are half of all images. */
-const ofControlPlane = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'etcd']
+const controlPlaneImages = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'etcd']
 
-const imagesFor = ({ images }: Bundle, part: BundlePart): Bundle['images'] => {
+const selectImages = ({ images }: Bundle, part: BundlePart): Bundle['images'] => {
   if (part === 'control-plane') return images
-  return part === 'worker'
-    ? images.filter(({ archive }) => !ofControlPlane.includes(basename(archive, '.tar')))
-    : []
+  if (part !== 'worker') return []
+  return images.filter(({ archive }) => !controlPlaneImages.includes(basename(archive, '.tar')))
 }
 
-/**
- * Returns the images in containerd on a machine, by reference. Empty if containerd is not running
- * yet.
- */
-const imagesOn = async (machine: Machine): Promise<Map<string, string>> => {
+/** Returns the digests of a machine's images by reference. Empty if containerd is not running. */
+const listMachineImages = async (machine: Machine): Promise<Map<string, string>> => {
   const { stdout } = await machine.sh('ctr --namespace k8s.io images ls 2>/dev/null', {
     timeoutMs: 30_000,
     allowFailure: true,
   })
 
-  return new Map(
-    stdout
-      .split('\n')
-      .slice(1)
-      .map((line) => line.split(/\s+/))
-      .map(([reference = '', , digest = '']) => [reference, digest]),
-  )
+  const digests = new Map<string, string>()
+  for (const row of stdout.split('\n').slice(1)) {
+    const [reference = '', , digest = ''] = row.split(/\s+/)
+    digests.set(reference, digest)
+  }
+
+  return digests
 }
 
-/** The name under which containerd has an image. */
-const nameOf = (present: ReadonlyMap<string, string>, digest: string): string | undefined =>
-  [...present].find(([, one]) => one === digest)?.[0]
+/** Finds the reference under which containerd already has the image with this digest. */
+const findImageReference = (
+  existingImages: ReadonlyMap<string, string>,
+  digest: string,
+): string | undefined =>
+  [...existingImages.keys()].find((reference) => existingImages.get(reference) === digest)
+
+/** Lists the archives of the images that containerd does not have under any reference. */
+const listArchivesToUpload = (
+  images: Bundle['images'],
+  existingImages: ReadonlyMap<string, string>,
+): string[] =>
+  images
+    .filter(({ digest }) => !findImageReference(existingImages, digest))
+    .map((image) => image.archive)
 
 const containerdDir = '/var/lib/containerd'
 /** containerd copies an archive to its store and unpacks it, before the archive is deleted. */
 const copiesInContainerd = 2
 /** Stays free, so that an etcd member on the same disk can write while the files arrive. */
-const leastReserve = 1024 ** 3
+const minReserveBytes = 1024 ** 3
+
+const sumFileSizes = async (paths: readonly string[]): Promise<number> => {
+  const stats = await Promise.all(paths.map((path) => stat(path)))
+  return stats.reduce((sum, { size }) => sum + size, 0)
+}
 
 /**
- * Throws machine-disk-too-small if these files do not fit on the machine. `evictsBelow`: the
- * threshold of its kubelet, in bytes.
+ * Throws machine-disk-too-small if these files do not fit on the machine, or if the images would
+ * take its disk below the kubelet's eviction threshold.
  */
-const requireSpaceFor = async (
+const requireUploadSpace = async (
   machine: Machine,
-  programs: readonly string[],
+  binaries: readonly string[],
   archives: readonly string[],
-  evictsBelow = 0,
+  evictionThresholdBytes = 0,
 ): Promise<void> => {
-  const reserveBytes = Math.max(leastReserve, evictsBelow)
-  const sizeOf = async (paths: readonly string[]): Promise<number> =>
-    (await Promise.all(paths.map((path) => stat(path)))).reduce((sum, { size }) => sum + size, 0)
+  const reserveBytes = Math.max(minReserveBytes, evictionThresholdBytes)
+  const binaryBytes = await sumFileSizes(binaries)
+  const archiveBytes = await sumFileSizes(archives)
 
-  const [ofPrograms, ofArchives] = [await sizeOf(programs), await sizeOf(archives)]
-  if (ofPrograms + ofArchives > 0) {
+  if (binaryBytes + archiveBytes > 0) {
     await requireSpace(machine, {
-      [imageDir]: { bytes: ofPrograms + ofArchives, reserveBytes: leastReserve },
-      ...(ofArchives > 0
-        ? { [containerdDir]: { bytes: copiesInContainerd * ofArchives, reserveBytes } }
+      [imageDir]: { bytes: binaryBytes + archiveBytes, reserveBytes: minReserveBytes },
+      ...(archiveBytes > 0
+        ? { [containerdDir]: { bytes: copiesInContainerd * archiveBytes, reserveBytes } }
         : {}),
     })
   }
 
-  // This can be another disk, which other programs of the host need. On the same disk, the programs
-  // only move.
-  if (ofPrograms > 0) {
-    await requireSpace(machine, { '/usr/local': { bytes: ofPrograms, reserveBytes: leastReserve } })
+  // /usr/local can be a separate disk, which other software on the host needs. If it is the same
+  // disk, the binaries are only moved.
+  if (binaryBytes > 0) {
+    await requireSpace(machine, {
+      '/usr/local': { bytes: binaryBytes, reserveBytes: minReserveBytes },
+    })
   }
 }
 
+/** Selects which of the bundle's `files` to upload, given what the machine has installed. */
+const selectBinariesToUpload = async (
+  cluster: Cluster,
+  spec: MachineSpec,
+  bundle: Bundle,
+  files: string[],
+  installed: { stamp: string | undefined; versions: Versions },
+): Promise<string[]> => {
+  const outdatedFiles = files.filter((path) => {
+    const version = installed.versions[basename(path)]
+    return version === undefined || version !== bundle.versions[basename(path)]
+  })
+
+  // Binaries with the same version can differ if they were built differently. But if any version
+  // differs, the bundle is simply another release.
+  const equivalentStamps = await stampsWithSameBuilds(cluster, spec)
+  const hasOtherVersion = Object.entries(bundle.versions).some(
+    ([binary, version]) => (installed.versions[binary] ?? version) !== version,
+  )
+  const isOtherRelease = equivalentStamps.includes(installed.stamp ?? '') || hasOtherVersion
+  const isBinaryMissing = outdatedFiles.some((path) => bundle.versions[basename(path)])
+
+  return isOtherRelease || isBinaryMissing ? outdatedFiles : files
+}
+
 /**
- * Uploads the missing parts of the bundle to a machine: Debian packages, programs and images.
- * Programs are stored in another directory until they are installed (steps/programs.ts). Existing
- * parts are not sent again, so an interrupted upload can continue.
+ * Returns a function that uploads the missing parts of the bundle to a machine: Debian packages,
+ * binaries and images. Binaries wait in a staging directory until a later step installs them.
+ * Existing parts are not sent again, so an interrupted upload can continue.
  */
 export const uploader =
   (cluster: Cluster, fleet: Fleet, bundle: Bundle, emit: Emit, signal?: AbortSignal) =>
@@ -163,145 +198,135 @@ export const uploader =
     const installedStamp = await machine.read(stampPath('bundle'))
     if (installedStamp === stamp) return
 
-    const [all, text, present, adopted] = await Promise.all([
-      filesFor(bundle.layer, part),
+    const [layerFiles, versionsText, existingImages, adoptionStamp] = await Promise.all([
+      listLayerFiles(bundle.layer, part),
       machine.read(versionsPath),
-      imagesOn(machine),
+      listMachineImages(machine),
       machine.read(adoptedStamp),
     ])
+    const isAdopted = adoptionStamp !== undefined
 
-    const files = all.filter((path) => !keepsProgram(spec, basename(path)))
-    const versions = parseVersions(text ?? '')
+    const files = layerFiles.filter((path) => !keepsProgram(spec, basename(path)))
+    const installed = { stamp: installedStamp, versions: parseVersions(versionsText ?? '') }
+    const binaries = await selectBinariesToUpload(cluster, spec, bundle, files, installed)
 
-    const isCurrent = (path: string): boolean => {
-      const program = basename(path)
-      return versions[program] !== undefined && versions[program] === bundle.versions[program]
-    }
-
-    const missing = files.filter((path) => !isCurrent(path))
-    // Programs with the same version can differ if they were built in another way. But if any
-    // version differs, it is another release.
-    const isOtherRelease =
-      (await stampsWithSameBuilds(cluster, spec)).includes(installedStamp ?? '') ||
-      Object.entries(bundle.versions).some(
-        ([program, version]) => (versions[program] ?? version) !== version,
-      )
-
-    const programs =
-      isOtherRelease || missing.some((path) => bundle.versions[basename(path)]) ? missing : files
-
-    // The bundle's kube-proxy has the name of the official image, but only the programs for
-    // nftables.
-    const needed = imagesFor(bundle, part).filter(
+    // The bundle's kube-proxy has the name of the official image, but only the nftables tools.
+    const requiredImages = selectImages(bundle, part).filter(
       ({ archive }) => basename(archive, '.tar') !== 'kube-proxy' || !cluster.keep?.kubeProxy,
     )
 
-    // Pods of an adopted node may need more than the bundle's image with the same name has.
-    const images = needed.filter(({ reference, digest }) =>
-      adopted === undefined ? present.get(reference) !== digest : !present.has(reference),
+    // An adopted node keeps its images: its pods may need files that the bundle's image of the same
+    // name does not have.
+    const images = requiredImages.filter(({ reference, digest }) =>
+      isAdopted ? !existingImages.has(reference) : existingImages.get(reference) !== digest,
     )
-    total += programs.length + images.length
+    total += binaries.length + images.length
 
     await machine.sh(`rm -rf ${uploadDir}`)
-    const layerFiles = programs.map((path) => join(bundle.layer, path))
-    await requireSpaceFor(
-      machine,
-      layerFiles,
-      images.filter(({ digest }) => !nameOf(present, digest)).map((image) => image.archive),
-      // An adopted node can be nearly full, and all nodes get their files at once.
-      adopted !== undefined && isNode(part)
-        ? await evictionBytes(cluster, spec, machine, containerdDir)
-        : 0,
-    )
 
-    for (const path of programs) {
+    // An adopted node can be nearly full, and all nodes get their files at once.
+    const evictionThreshold =
+      isAdopted && isNode(part) ? await evictionBytes(cluster, spec, machine, containerdDir) : 0
+    const binaryPaths = binaries.map((path) => join(bundle.layer, path))
+    const archives = listArchivesToUpload(images, existingImages)
+    await requireUploadSpace(machine, binaryPaths, archives, evictionThreshold)
+
+    for (const path of binaries) {
       report(basename(path))
       await machine.upload(join(bundle.layer, path), `${uploadDir}/root/${path}`, {
         mode: path.endsWith('.db') ? 0o644 : 0o755,
       })
     }
 
-    const pinned = needed.map((one) => one.reference)
+    const pinned = requiredImages.map((image) => image.reference)
     if (pinned.length > 0) {
-      await importImages(machine, images, { present, pinned, owner: 'quorate', report })
+      await importImages(machine, images, {
+        present: existingImages,
+        pinned,
+        owner: 'quorate',
+        report,
+      })
     }
 
-    const installed = Object.fromEntries(
-      Object.entries(bundle.versions).filter(
-        ([program]) =>
-          (isNode(part) && !keepsProgram(spec, program)) ||
-          files.some((path) => basename(path) === program),
-      ),
+    const comesFromBundle = (component: string): boolean =>
+      (isNode(part) && !keepsProgram(spec, component)) ||
+      files.some((path) => basename(path) === component)
+    const newVersions = Object.fromEntries(
+      Object.entries(bundle.versions).filter(([component]) => comesFromBundle(component)),
     )
 
     await machine.write([
-      { path: `${uploadDir}/versions`, content: textOf({ ...versions, ...installed }) },
+      {
+        path: `${uploadDir}/versions`,
+        content: formatVersions({ ...installed.versions, ...newVersions }),
+      },
     ])
     await machine.write([{ path: uploadStamp, content: stamp, mode: 0o600 }])
   }
 
 /**
- * Uploads single programs of the bundle, and nothing else. They replace the installed ones with
- * guest/install/install-programs.sh.
+ * Uploads only the named binaries of the bundle. guest/install/install-programs.sh then replaces
+ * the installed ones with them.
  */
 export const uploadPrograms = async (
   machine: Machine,
   { layer, versions }: Bundle,
   names: readonly string[],
 ): Promise<void> => {
-  const paths = (await filesFor(layer, 'control-plane')).filter((path) =>
-    names.includes(basename(path)),
-  )
+  const layerFiles = await listLayerFiles(layer, 'control-plane')
+  const paths = layerFiles.filter((path) => names.includes(basename(path)))
   const installed = parseVersions((await machine.read(versionsPath)) ?? '')
-  const chosen = Object.fromEntries(
+  const uploadedVersions = Object.fromEntries(
     Object.entries(versions).filter(([name]) => names.includes(name)),
   )
 
   await machine.sh(`rm -rf ${uploadDir}`)
   const files = paths.map((path) => join(layer, path))
-  await requireSpaceFor(machine, files, [])
+  await requireUploadSpace(machine, files, [])
+
   for (const path of paths) {
     await machine.upload(join(layer, path), `${uploadDir}/root/${path}`, { mode: 0o755 })
   }
+
   await machine.write([
-    { path: `${uploadDir}/versions`, content: textOf({ ...installed, ...chosen }) },
+    {
+      path: `${uploadDir}/versions`,
+      content: formatVersions({ ...installed, ...uploadedVersions }),
+    },
   ])
   await machine.write([{ path: uploadStamp, content: mixedStamp, mode: 0o600 }])
 }
 
-/** Uploads single images of the bundle. The next pods that use them start with them. */
+/** Uploads only the named images of the bundle. Pods that start afterwards use them. */
 export const uploadImages = async (
   machine: Machine,
   { images }: Bundle,
   names: readonly string[],
 ): Promise<void> => {
-  const present = await imagesOn(machine)
-  const chosen = images.filter(({ archive }) => names.includes(basename(archive, '.tar')))
-  const missing = chosen.filter(({ reference, digest }) => present.get(reference) !== digest)
-
-  await requireSpaceFor(
-    machine,
-    [],
-    missing.map((one) => one.archive),
+  const existingImages = await listMachineImages(machine)
+  const selectedImages = images.filter(({ archive }) => names.includes(basename(archive, '.tar')))
+  const missingImages = selectedImages.filter(
+    ({ reference, digest }) => existingImages.get(reference) !== digest,
   )
 
+  const archives = missingImages.map((image) => image.archive)
+  await requireUploadSpace(machine, [], archives)
   await machine.write([{ path: stampPath('bundle'), content: mixedStamp, mode: 0o600 }])
-  const pinned = await machine.sh(
+
+  const { stdout } = await machine.sh(
     `ctr --namespace k8s.io images ls -q 'labels."quorate"==bundle'`,
     { timeoutMs: 30_000 },
   )
-  const all = new Set([
-    ...pinned.stdout.split('\n').filter(Boolean),
-    ...chosen.map((one) => one.reference),
-  ])
+  const alreadyPinned = stdout.split('\n').filter(Boolean)
+  const pinned = [...new Set([...alreadyPinned, ...selectedImages.map((image) => image.reference)])]
 
-  await importImages(machine, missing, { present, pinned: [...all], owner: 'quorate' })
+  await importImages(machine, missingImages, { present: existingImages, pinned, owner: 'quorate' })
 }
 
 /** A slow disk needs many minutes to unpack the images. */
-const importMs = 1_800_000
+const importTimeoutMs = 1_800_000
 
-interface Import {
+interface ImportOptions {
   /** Images in containerd, by reference. */
   present: ReadonlyMap<string, string>
   /** All images that the cluster uses on this machine. */
@@ -311,8 +336,8 @@ interface Import {
   report?: (note: string) => void
 }
 
-const importScript = (
-  { pinned, owner }: Pick<Import, 'pinned' | 'owner'>,
+const renderImportScript = (
+  { pinned, owner }: Pick<ImportOptions, 'pinned' | 'owner'>,
   archives: readonly string[] = [],
   tags: readonly string[] = [],
 ): string =>
@@ -324,30 +349,29 @@ const importScript = (
     programs: `${uploadDir}/root/usr/local/bin`,
   })
 
-/**
- * Images that containerd already has under another name get an additional name. The others are
- * uploaded.
- */
+/** Uploads and imports images. One that containerd has under another reference is only tagged. */
 const importImages = async (
   machine: Machine,
   images: Bundle['images'],
-  { present, pinned, owner, report }: Import,
+  { present: existingImages, pinned, owner, report }: ImportOptions,
 ): Promise<void> => {
   const archives: string[] = []
   const tags: string[] = []
   for (const { reference, archive, digest } of images) {
     report?.(basename(archive))
-    const same = nameOf(present, digest)
-    if (same) {
-      tags.push(`${same} ${reference}`)
+    const existingReference = findImageReference(existingImages, digest)
+    if (existingReference) {
+      tags.push(`${existingReference} ${reference}`)
     } else {
-      const to = `${imageDir}/${owner}-${basename(archive)}`
-      await machine.upload(archive, to)
-      archives.push(to)
+      const remotePath = `${imageDir}/${owner}-${basename(archive)}`
+      await machine.upload(archive, remotePath)
+      archives.push(remotePath)
     }
   }
 
-  await machine.sh(importScript({ pinned, owner }, archives, tags), { timeoutMs: importMs })
+  await machine.sh(renderImportScript({ pinned, owner }, archives, tags), {
+    timeoutMs: importTimeoutMs,
+  })
 }
 
 /**
@@ -358,23 +382,22 @@ export const hostedUploader =
   (cluster: Cluster, bundle: Bundle) =>
   async (node: Machine): Promise<void> => {
     const pinned = Object.values(hostedImages(cluster))
-    const present = await imagesOn(node)
+    const existingImages = await listMachineImages(node)
     const images = bundle.images.filter(
-      ({ reference }) => pinned.includes(reference) && !present.has(reference),
+      ({ reference }) => pinned.includes(reference) && !existingImages.has(reference),
     )
 
-    await requireSpaceFor(
-      node,
-      [],
-      images.filter(({ digest }) => !nameOf(present, digest)).map((image) => image.archive),
-    )
-
-    await importImages(node, images, { present, pinned, owner: hostedImageOwner(cluster.name) })
+    await requireUploadSpace(node, [], listArchivesToUpload(images, existingImages))
+    await importImages(node, images, {
+      present: existingImages,
+      pinned,
+      owner: hostedImageOwner(cluster.name),
+    })
   }
 
 /**
- * Releases the images of a previous hosted cluster, so that the kubelet can delete them when it
- * needs the space.
+ * Renders a script that unpins the images of a removed hosted cluster, so that the kubelet can
+ * delete them when it needs the space.
  */
-export const hostedImagesRelease = (guest: string): string =>
-  importScript({ pinned: [], owner: hostedImageOwner(guest) })
+export const hostedImagesRelease = (clusterName: string): string =>
+  renderImportScript({ pinned: [], owner: hostedImageOwner(clusterName) })

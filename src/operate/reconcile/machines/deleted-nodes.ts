@@ -26,67 +26,80 @@ export const registrationStage: Stage = {
   delays: { 'claims/hold': [all('nodes/register')] },
 }
 
-const seconds = 90
+const registrationTimeoutSeconds = 90
 
 /**
- * A kubelet creates the CSINode when it registers, and Kubernetes deletes it some time after the
- * node that owns it.
+ * Finds the nodes that own no CSINode. A kubelet creates its CSINode when it registers. Owner UIDs
+ * are compared, because a CSINode outlives its deleted Node for some time.
  */
-const unregistered = async (
+const findUnregisteredNodes = async (
   client: KubernetesClient,
   names: readonly string[],
 ): Promise<string[]> => {
-  const [present, registered] = await Promise.all([
+  const [nodeList, csiNodeList] = await Promise.all([
     client.list('/api/v1/nodes'),
     client.list('/apis/storage.k8s.io/v1/csinodes'),
   ])
-  const owners = registered.items.flatMap(
+
+  const owners = csiNodeList.items.flatMap(
     ({ metadata }) => (metadata.ownerReferences ?? []) as { uid: string }[],
   )
-  const whole = present.items.filter(({ metadata }) =>
+  const registeredNodes = nodeList.items.filter(({ metadata }) =>
     owners.some(({ uid }) => uid === metadata.uid),
   )
 
-  return names.filter((name) => !whole.some(({ metadata }) => metadata.name === name))
+  return names.filter((name) => !registeredNodes.some(({ metadata }) => metadata.name === name))
 }
 
-const registerAgain = (names: readonly string[]): StepWork => ({
+const waitForRegistration = async (ctx: Session['ctx'], machine: string): Promise<void> => {
+  const isRegistered = async (): Promise<true | undefined> => {
+    const pendingNodes = await queryApiServer(ctx, (client) =>
+      findUnregisteredNodes(client, [machine]),
+    )
+    return pendingNodes.length === 0 ? true : undefined
+  }
+
+  const retryOptions = {
+    everyMs: 500,
+    withinMs: registrationTimeoutSeconds * 1000,
+    signal: ctx.signal,
+  }
+  await until(retryOptions, isRegistered, () => {
+    const data = {
+      node: machine,
+      version: ctx.cluster.kubernetesVersion,
+      reason: 'it has no CSINode',
+      seconds: registrationTimeoutSeconds,
+    }
+    throw problemError('node-not-back', data, { machine })
+  })
+}
+
+const createRegistrationStep = (names: readonly string[]): StepWork => ({
   observe: (ctx) =>
     queryApi(ctx, async (client) => {
-      const open = await unregistered(client, names)
-      return open.length > 0
-        ? { state: 'todo', reason: `no CSINode, so the kubelet restarts: ${open.join(', ')}` }
-        : { state: 'done' }
+      const pendingNodes = await findUnregisteredNodes(client, names)
+      if (pendingNodes.length === 0) return { state: 'done' }
+
+      return {
+        state: 'todo',
+        reason: `no CSINode, so the kubelet restarts: ${pendingNodes.join(', ')}`,
+      }
     }),
+
   run: async (ctx) => {
-    for (const machine of await queryApiServer(ctx, (client) => unregistered(client, names))) {
+    const pendingNodes = await queryApiServer(ctx, (client) => findUnregisteredNodes(client, names))
+    for (const machine of pendingNodes) {
       await signalUnit(ctx, machine, 'kubelet.service', 'restart')
-
-      const isRegistered = async (): Promise<true | undefined> =>
-        (await queryApiServer(ctx, (client) => unregistered(client, [machine]))).length === 0 ||
-        undefined
-
-      await until(
-        { everyMs: 500, withinMs: seconds * 1000, signal: ctx.signal },
-        isRegistered,
-        () => {
-          const data = {
-            node: machine,
-            version: ctx.cluster.kubernetesVersion,
-            reason: 'it has no CSINode',
-            seconds,
-          }
-
-          throw problemError('node-not-back', data, { machine })
-        },
-      )
+      await waitForRegistration(ctx, machine)
     }
   },
 })
 
 /**
- * A kubelet registers only when it starts. After `kubectl delete node`, it reports to the node that
- * quorate declares, but without what CSI volumes need.
+ * Restarts kubelets whose Node was deleted, because a kubelet registers only when it starts. After
+ * `kubectl delete node`, it reports to the Node that quorate recreates, but without the CSINode
+ * that CSI volumes need.
  */
 export const deletedNodes = async (
   { cluster, state, excused }: Session,
@@ -95,15 +108,17 @@ export const deletedNodes = async (
   const applied = await readApplied(state)
   if (!applied) return {}
 
-  // A machine that joins registers by itself. A restore creates the node of a machine with another
-  // address again.
-  const isKnown = (machine: MachineSpec): boolean =>
-    nodes(applied.cluster).some((known) =>
-      restore ? known.name === machine.name : sameMachine(known, machine),
+  // A joining machine registers by itself. A restore recreates the Node of a machine whose address
+  // has changed, so there only the name counts.
+  const isExistingNode = (machine: MachineSpec): boolean =>
+    nodes(applied.cluster).some((appliedNode) =>
+      restore ? appliedNode.name === machine.name : sameMachine(appliedNode, machine),
     )
 
-  const names = nodes(withoutMachines(cluster, [...absent, ...(excused?.workers ?? [])]))
-    .filter(isKnown)
+  const skippedMachines = [...absent, ...(excused?.workers ?? [])]
+  const names = nodes(withoutMachines(cluster, skippedMachines))
+    .filter(isExistingNode)
     .map(({ name }) => name)
-  return { stages: [registrationStage], work: { 'nodes/register': registerAgain(names) } }
+
+  return { stages: [registrationStage], work: { 'nodes/register': createRegistrationStep(names) } }
 }

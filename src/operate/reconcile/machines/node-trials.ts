@@ -16,7 +16,7 @@ import { possibleFiles } from '../../state/applied.js'
 import type { BuildOptions } from '../plan/round.js'
 
 /** If one of these changes, a new pod works only when the whole change has ended. */
-const networkOf = (cluster: Cluster): unknown[] => [
+const getNetworkSettings = (cluster: Cluster): unknown[] => [
   cluster.balancer,
   cluster.endpoint.address,
   cluster.endpoint.port,
@@ -26,29 +26,34 @@ const networkOf = (cluster: Cluster): unknown[] => [
 ]
 
 /** If one of these changes, the previous configuration of a node may not work any more. */
-const programsOf = (cluster: Cluster): unknown[] => [
+const getBinarySettings = (cluster: Cluster): unknown[] => [
   cluster.kubernetesVersion,
   keepsPrograms(cluster),
 ]
 
-const keeps = async (
+const isUnchanged = async (
   { cluster, state }: Session,
-  part: (cluster: Cluster) => unknown[],
-): Promise<boolean> =>
-  (await possibleFiles(state)).every((file) => isDeepStrictEqual(part(file), part(cluster)))
+  getSettings: (cluster: Cluster) => unknown[],
+): Promise<boolean> => {
+  const previousFiles = await possibleFiles(state)
+  return previousFiles.every((file) => isDeepStrictEqual(getSettings(file), getSettings(cluster)))
+}
 
-const canEvaluate = async (session: Session): Promise<boolean> =>
-  (await keeps(session, networkOf)) &&
-  !session.ctx.adopted?.machines.size &&
-  (await session.ctx.inService())
+const canRunSmokeTests = async (session: Session): Promise<boolean> => {
+  if (!(await isUnchanged(session, getNetworkSettings))) return false
+  if (session.ctx.adopted?.machines.size) return false
+  return session.ctx.inService()
+}
 
 /**
- * In a cluster in service, each node has to work with its new settings before the next one gets
- * them.
+ * In a cluster in service, each node has to pass a smoke test with its new settings before the next
+ * one gets them.
  */
 export const trialOfSettings = async (session: Session): Promise<Contribution> => {
-  const wrap =
-    (await keeps(session, programsOf)) && (await canEvaluate(session)) ? onTrial : withoutTrial
+  const shouldTest =
+    (await isUnchanged(session, getBinarySettings)) && (await canRunSmokeTests(session))
+  const wrap = shouldTest ? onTrial : withoutTrial
+
   return {
     around: Object.fromEntries(
       Object.entries(trialPaths).map(([phase, path]) => [
@@ -60,14 +65,15 @@ export const trialOfSettings = async (session: Session): Promise<Contribution> =
 }
 
 /**
- * The same for new programs. A restore and a recovery have no next node to protect, and must not
- * stop halfway.
+ * Each node has to pass a smoke test with its new binaries before the next one gets them. A restore
+ * or a recovery skips this: it has no next node to protect, and must not stop halfway.
  */
 export const trialOfPrograms = async (
   session: Session,
   { restore, dataLost, absent }: BuildOptions,
 ): Promise<Contribution> => {
-  if (restore || dataLost?.length || absent?.length || !(await canEvaluate(session))) return {}
+  if (restore || dataLost?.length || absent?.length) return {}
+  if (!(await canRunSmokeTests(session))) return {}
 
   return {
     around: {

@@ -7,68 +7,82 @@ import { type Cluster, controlPlanes, type MachineSpec } from '../../../model/cl
 import { apiServerPort, userEndpointUrl } from '../../../render/endpoint.js'
 import type { Context } from '../../change/context.js'
 
-/** The control plane at which all clients have reached a cluster that now has another endpoint. */
+/** Finds the control plane whose address was the API endpoint, if the endpoint has changed. */
 export const previousEntry = (
-  before: Cluster | undefined,
-  now: Cluster,
-): MachineSpec | undefined =>
-  before?.endpoint.address === now.endpoint.address
-    ? undefined
-    : controlPlanes(now).find(({ address }) => address === before?.endpoint.address)
+  previous: Cluster | undefined,
+  desired: Cluster,
+): MachineSpec | undefined => {
+  const previousAddress = previous?.endpoint.address
+  if (previousAddress === desired.endpoint.address) return undefined
+
+  return controlPlanes(desired).find(({ address }) => address === previousAddress)
+}
 
 /**
- * The cluster with the entry that its clients have during the change. A new endpoint does not exist
- * at its start. Neither do the proxies of nodes that get them only now, as in a takeover: their new
- * connections go to the endpoint, as with a load balancer of the owner.
+ * Returns the cluster with the API endpoint that clients use during the change. A new endpoint does
+ * not exist when the change starts. Neither do node-local proxies that the change adds, as in a
+ * takeover: until then, nodes connect to the endpoint, as with an external load balancer.
  */
 export const asClientsKnow = (
-  before: Cluster | undefined,
-  now: Cluster,
+  previous: Cluster | undefined,
+  desired: Cluster,
   isTakeover = false,
 ): Cluster => {
-  const known = before && previousEntry(before, now) ? { ...now, endpoint: before.endpoint } : now
+  const clientView =
+    previous && previousEntry(previous, desired)
+      ? { ...desired, endpoint: previous.endpoint }
+      : desired
   const lacksProxies =
-    now.balancer === 'node-local' &&
-    (isTakeover || (before !== undefined && before.balancer !== 'node-local'))
+    desired.balancer === 'node-local' &&
+    (isTakeover || (previous !== undefined && previous.balancer !== 'node-local'))
 
-  return lacksProxies ? { ...known, balancer: 'external' } : known
+  return lacksProxies ? { ...clientView, balancer: 'external' } : clientView
 }
 
 /** Each control plane uses its own API server on purpose. */
-const isLocal = /^\/etc\/kubernetes\/(admin|kubelet|controller-manager|scheduler)\.conf$/
+const controlPlaneKubeconfig =
+  /^\/etc\/kubernetes\/(admin|kubelet|controller-manager|scheduler)\.conf$/
 
-/** The paths in the output of guest/observe/kubeconfigs.sh whose server has one of these names. */
+/** Finds the paths in the output of guest/observe/kubeconfigs.sh whose server is one of `hosts`. */
 export const pinnedIn = (output: string, hosts: readonly string[], isOnHost: boolean): string[] => {
-  const lines = [...output.matchAll(/^(.+) (\S+)$/gm)].filter(([, , url = '']) =>
-    hosts.some((host) => url.replace(/\/$/, '') === `https://${host}:${apiServerPort}`),
-  )
-  return [...new Set(lines.map(([, path = '']) => path))].filter(
-    (path) => !(isOnHost && isLocal.test(path)),
-  )
+  const serverUrls = hosts.map((host) => `https://${host}:${apiServerPort}`)
+
+  const paths = new Set<string>()
+  for (const [, path = '', url = ''] of output.matchAll(/^(.+) (\S+)$/gm)) {
+    if (isOnHost && controlPlaneKubeconfig.test(path)) continue
+    if (serverUrls.includes(url.replace(/\/$/, ''))) paths.add(path)
+  }
+
+  return [...paths]
 }
 
-const onThisComputer = async (): Promise<string> => {
+/** Lists the servers in the local kubeconfigs, in the format of guest/observe/kubeconfigs.sh. */
+const readLocalKubeconfigServers = async (): Promise<string> => {
   const paths = process.env.KUBECONFIG?.split(delimiter) ?? [join(homedir(), '.kube', 'config')]
-  const found = paths.map(async (path) => {
+  const listings = paths.map(async (path) => {
     const text = await readFile(path, 'utf8').catch(fallBackTo(''))
     return [...text.matchAll(/server"?: *"?(https:[^"\s,]+)/g)]
       .map(([, url]) => `${path} ${url}\n`)
       .join('')
   })
 
-  return (await Promise.all(found)).join('')
+  return (await Promise.all(listings)).join('')
 }
 
-interface Workload {
+interface ConfigMapOrDaemonSet {
   metadata: { name: string; namespace?: string }
   data?: unknown
   spec?: unknown
 }
 
 /**
- * Network plugins that replace kube-proxy, and some operators, are given the address of the API.
+ * Finds ConfigMaps and DaemonSets that point to one of `hosts`. Network plugins that replace
+ * kube-proxy, and some operators, are configured with the API server's address.
  */
-const inObjects = async ({ session }: Context, hosts: readonly string[]): Promise<string[]> => {
+const findPinnedObjects = async (
+  { session }: Context,
+  hosts: readonly string[],
+): Promise<string[]> => {
   const { connections } = await session()
   const kinds = { ConfigMap: '/api/v1/configmaps', DaemonSet: '/apis/apps/v1/daemonsets' }
   const names = hosts.map((host) => host.replaceAll('.', '\\.')).join('|')
@@ -76,15 +90,16 @@ const inObjects = async ({ session }: Context, hosts: readonly string[]): Promis
     `https://(${names}):${apiServerPort}|(KUBERNETES_SERVICE_HOST|k8s-service-host)"(,"value")?:"(${names})"`,
   )
 
-  const found = Object.entries(kinds).map(async ([kind, path]) => {
-    const items = ((await connections?.anyServer.ask((client) => client.list(path)))?.items ??
-      []) as Workload[]
+  const searches = Object.entries(kinds).map(async ([kind, path]) => {
+    const list = await connections?.anyServer.ask((client) => client.list(path))
+    const items = (list?.items ?? []) as ConfigMapOrDaemonSet[]
+
     return items
       .filter(({ data, spec }) => pattern.test(JSON.stringify([data, spec])))
       .map(({ metadata }) => `${kind} ${metadata.namespace}/${metadata.name}`)
   })
 
-  return (await Promise.all(found)).flat()
+  return (await Promise.all(searches)).flat()
 }
 
 /**
@@ -97,7 +112,7 @@ export const notePinnedClients = async (context: Context): Promise<void> => {
   if (!previous) return
 
   const hosts = [previous.address, previous.name]
-  const onMachines = target.cluster.machines.map(async ({ name }) => {
+  const machineSearches = target.cluster.machines.map(async ({ name }) => {
     try {
       const { stdout } = await target.fleet
         .machine(name)
@@ -105,24 +120,24 @@ export const notePinnedClients = async (context: Context): Promise<void> => {
       return pinnedIn(stdout, hosts, name === previous.name).map((path) => `${path} on ${name}`)
     } catch (error) {
       discardError(error)
-      return [`perhaps files on ${name}, which did not answer`]
+      return [`perhaps files on ${name}, which did not respond`]
     }
   })
 
-  const here = pinnedIn(await onThisComputer(), hosts, false).map(
+  const localFiles = pinnedIn(await readLocalKubeconfigServers(), hosts, false).map(
     (path) => `${path} on this computer`,
   )
-  const objects = await inObjects(context, hosts).catch(
+  const objects = await findPinnedObjects(context, hosts).catch(
     fallBackTo(['perhaps objects in the cluster, which could not be listed']),
   )
 
-  const found = [
-    ...here,
-    ...(await Promise.all(onMachines)).flat(),
+  const clients = [
+    ...localFiles,
+    ...(await Promise.all(machineSearches)).flat(),
     ...objects,
     'all earlier copies of admin.conf',
   ]
 
-  const text = `these still name ${previous.name}, and fail while it is down: ${found.join('; ')}. Set their server to ${userEndpointUrl(target.cluster)}`
+  const text = `these still name ${previous.name}, and fail while it is down: ${clients.join('; ')}. Set their server to ${userEndpointUrl(target.cluster)}`
   options.emit({ type: 'note', level: 'warning', text })
 }

@@ -25,15 +25,12 @@ import { begunClusters, readApplied, readIntended } from '../../state/applied.js
 import { removeCluster } from './remove-cluster.js'
 
 /**
- * Machines that are in the cluster, but not in the new file, or have another address there. Several
- * can be hosts of one machine.
+ * Machines that are in the cluster, but are not in the new file or have another address there. One
+ * machine can appear several times, once for each host that it has had.
  */
 export interface PreviousCluster {
   machines: MachineSpec[]
-  /**
-   * The cluster before this change: the last applied one. If the first build was not completed, its
-   * file.
-   */
+  /** The cluster before this change: the last applied one, or that of an unfinished first build. */
   before: Cluster
   /** The clusters of unfinished changes. */
   begun: Cluster[]
@@ -43,7 +40,8 @@ export interface PreviousCluster {
 }
 
 /**
- * `gone`: machines that no longer exist. Another host may have their address and refuse the login.
+ * Finds the machines that have to leave the cluster. `gone` names machines that no longer exist:
+ * another host may have their address and refuse the login.
  */
 export const previousMachines = async (
   { cluster, state }: Target,
@@ -62,38 +60,39 @@ export const previousMachines = async (
     before,
     begun: begunClusters(intended),
     target,
-    responds: presenceOf(target, gone),
+    responds: createReachabilityCheck(target, gone),
   }
 }
 
 /**
- * A machine that did not respond for this time stays gone for the rest of the command, so that all
- * steps agree. Throws left-machine-refuses if a host refuses the login: it can be the machine, or
- * another one with its address.
+ * Returns a function that tests whether a machine responds. A machine that timed out once counts as
+ * gone for the rest of the command, so that all steps agree. The function throws
+ * left-machine-refuses if a host refuses the login, since that may be the machine or another host
+ * with its address.
  */
-const presenceOf = (
+const createReachabilityCheck = (
   { provider, fleet }: Pick<Target, 'provider' | 'fleet'>,
-  declared: readonly string[],
+  declaredGone: readonly string[],
 ): Leaving['responds'] => {
   const gone = new Set<string>()
   return async (name) => {
     if (gone.has(name)) return false
 
-    // A machine that is powered off needs no time to respond.
+    // Do not wait for a machine that is powered off.
     const withinMs = (await provider.isPoweredOff(machineOfHost(name))) ? 0 : goneAfterMs
     const machine = fleet.machine(name)
     const responding = respondsEventually(machine, withinMs).catch((error: unknown) => {
       if (!isRefusal(error)) throw error
 
-      const own = machineOfHost(name)
-      if (declared.includes(own)) {
+      const machineName = machineOfHost(name)
+      if (declaredGone.includes(machineName)) {
         discardError(error)
         return false
       }
 
       throw problemError(
         'left-machine-refuses',
-        { address: machine.address, reason: describeError(error), name: own },
+        { address: machine.address, reason: describeError(error), name: machineName },
         { machine: name, cause: error },
       )
     })
@@ -105,9 +104,9 @@ const presenceOf = (
   }
 }
 
-const leavingOf = ({ machines, target, responds }: PreviousCluster): Leaving => {
+const toLeavingMachines = ({ machines, target, responds }: PreviousCluster): Leaving => {
   const { provider, fleet } = target
-  const specOf = (name: string): MachineSpec =>
+  const getSpec = (name: string): MachineSpec =>
     machines.find((machine) => machine.name === name) as MachineSpec
 
   const { provisioner } = provider
@@ -117,7 +116,7 @@ const leavingOf = ({ machines, target, responds }: PreviousCluster): Leaving => 
       fleet,
       responds,
       // A machine with another address is a new machine with the same name.
-      isPart: (name) => provisioner.hasAddress(machineOfHost(name), specOf(name).address),
+      isPart: (name) => provisioner.hasAddress(machineOfHost(name), getSpec(name).address),
       remove: (name) => provisioner.remove(machineOfHost(name)),
     }
   }
@@ -128,8 +127,9 @@ const leavingOf = ({ machines, target, responds }: PreviousCluster): Leaving => 
     responds,
     isPart: async (name) => {
       if (!(await responds(name))) return false
-      const [own, owner] = await Promise.all([ownCAs(target), ownerOf(fleet.machine(name))])
-      return owner.authority !== undefined && own.includes(owner.authority)
+
+      const [clusterCAs, owner] = await Promise.all([ownCAs(target), ownerOf(fleet.machine(name))])
+      return owner.authority !== undefined && clusterCAs.includes(owner.authority)
     },
     remove: async (name, ctx) => {
       await warnOfEtcdCopies(ctx, fleet.machine(name))
@@ -139,20 +139,20 @@ const leavingOf = ({ machines, target, responds }: PreviousCluster): Leaving => 
 }
 
 /**
- * Throws machines-not-in-file if machines outside the file would continue the previous cluster
+ * Throws machines-not-in-file if machines outside the file would keep the previous cluster running
  * beside a restored one, with the same keys and virtual IP. Machines that do not respond, or have
  * another purpose now, do not matter.
  */
 export const requireOthersGone = async (
   target: Target,
-  declared: readonly string[] = [],
+  declaredGone: readonly string[] = [],
 ): Promise<void> => {
-  const previous = existsSync(target.state.served)
-    ? await previousMachines(target, declared)
-    : undefined
+  if (!existsSync(target.state.served)) return
+
+  const previous = await previousMachines(target, declaredGone)
   if (!previous) return
 
-  const { isPart } = leavingOf(previous)
+  const { isPart } = toLeavingMachines(previous)
   const isGone = async ({ name }: MachineSpec): Promise<boolean> =>
     !(await previous.responds(name)) || !(await isPart(name))
 
@@ -170,41 +170,44 @@ export const removedMachines = (
   if (!previous) return {}
 
   const { cluster } = session
-  const leaving = leavingOf(previous)
-  const staying = {
+  const leaving = toLeavingMachines(previous)
+  const remainingCluster = {
     ...cluster,
     machines: cluster.machines.filter((machine) => isIn(previous.before, machine)),
   }
-  const gate = gateWork(session, gateOf(staying, stayingChecks), staying)
+  const gate = gateWork(session, gateOf(remainingCluster, stayingChecks), remainingCluster)
 
   /**
-   * Removing machines that do not serve any more can repair the cluster, so it does not wait for
-   * the others.
+   * The gate is skipped for machines that no longer serve, because removing them can be what
+   * repairs the cluster.
    */
-  const gateBefore = (names: readonly string[]): StepWork => ({
+  const createRemovalGate = (names: readonly string[]): StepWork => ({
     ...gate,
     observe: async (ctx, machine) => {
-      const serving =
-        (await ctx.inService()) && (await Promise.all(names.map(leaving.isPart))).includes(true)
-      return serving ? gate.observe(ctx, machine) : { state: 'done' }
+      if (!(await ctx.inService())) return { state: 'done' }
+
+      const memberships = await Promise.all(names.map(leaving.isPart))
+      return memberships.includes(true) ? gate.observe(ctx, machine) : { state: 'done' }
     },
   })
 
   /**
-   * In a lab, the machine that leaves runs under the name of its replacement. That one does not
-   * exist yet, so no gate can wait for it.
+   * In a lab, the machine that leaves runs under the name of its replacement. The replacement does
+   * not exist yet, so no gate can wait for it.
    */
   const awaitsReplacement = async (name: string): Promise<boolean> => {
     const hosts = previous.machines.filter((machine) => machineOfHost(machine.name) === name)
-    return (await Promise.all(hosts.map((host) => leaving.isPart(host.name)))).includes(true)
+    const memberships = await Promise.all(hosts.map((host) => leaving.isPart(host.name)))
+    return memberships.includes(true)
   }
 
-  const replaced = async (name: string): Promise<Machine | undefined> =>
-    cluster.machines.some((machine) => machine.name === machineOfHost(name)) &&
-    (await leaving.isPart(name)) &&
-    (await leaving.responds(name))
-      ? leaving.fleet.machine(name)
-      : undefined
+  const findReplacedMachine = async (name: string): Promise<Machine | undefined> => {
+    const hasReplacement = cluster.machines.some((machine) => machine.name === machineOfHost(name))
+    if (!hasReplacement) return undefined
+
+    const isReachableMember = (await leaving.isPart(name)) && (await leaving.responds(name))
+    return isReachableMember ? leaving.fleet.machine(name) : undefined
+  }
 
   const work = leaveWork({ ...leaving, running: [previous.before, ...previous.begun] })
   return {
@@ -213,10 +216,10 @@ export const removedMachines = (
     stages: [leaveStage(cluster, previous.machines)],
     work: {
       ...work,
-      'leave/stop': guardingEdits(work['leave/stop'] as StepWork, replaced),
-      'leave/gate': gateBefore(previous.machines.map((machine) => machine.name)),
+      'leave/stop': guardingEdits(work['leave/stop'] as StepWork, findReplacedMachine),
+      'leave/gate': createRemovalGate(previous.machines.map((machine) => machine.name)),
       'leave/turn': {
-        observe: (ctx, name) => gateBefore([name]).observe(ctx, name),
+        observe: (ctx, name) => createRemovalGate([name]).observe(ctx, name),
         run: gate.run,
       },
     },
@@ -234,43 +237,43 @@ export const clusterWithBoth = async (
   { cluster }: Target,
   { machines, before, begun, responds }: PreviousCluster,
 ): Promise<Cluster | undefined> => {
-  const isNew = cluster.machines.some(
+  const addsMachines = cluster.machines.some(
     (machine) => !isIn(before, machine) && !machines.some((old) => old.name === machine.name),
   )
 
-  const kept = machines.filter(
-    (old) =>
-      isIn(before, old) &&
-      !cluster.machines.some(
-        (machine) => machine.name === old.name || machine.address === old.address,
-      ),
+  const conflictsWithFile = (old: MachineSpec): boolean =>
+    cluster.machines.some(({ name, address }) => name === old.name || address === old.address)
+  const candidates = machines.filter((old) => isIn(before, old) && !conflictsWithFile(old))
+
+  // An unfinished change may have moved etcd or the load balancers to machines that leave now.
+  const previousClusters = [before, ...begun]
+  const topology = getTopology(cluster)
+  const movesEtcd = previousClusters.some((previous) => getTopology(previous) !== topology)
+  const movesBalancers = newBalancers(previousClusters, cluster).some((balancer) =>
+    isIn(before, balancer),
   )
 
-  const topology = getTopology(cluster)
-  // An unfinished change may have moved them to machines that leave now.
-  const states = [before, ...begun]
-  const isMove = states.some((state) => getTopology(state) !== topology)
-  const joinsEntry = newBalancers(states, cluster).some((balancer) => isIn(before, balancer))
-  if (!(isNew || isMove || joinsEntry) || kept.length === 0) return undefined
+  const needsOverlap = addsMachines || movesEtcd || movesBalancers
+  if (!needsOverlap || candidates.length === 0) return undefined
 
-  const responding = await Promise.all(kept.map((one) => responds(one.name)))
-  const extra = kept.filter((_, i) => responding[i])
-  if (extra.length === 0) return undefined
+  const isReachable = await Promise.all(candidates.map(({ name }) => responds(name)))
+  const keptMachines = candidates.filter((_, i) => isReachable[i])
+  if (keptMachines.length === 0) return undefined
 
-  const both = { ...cluster, machines: [...cluster.machines, ...extra] }
-  return topology === getTopology(both) || topology === 'user-etcd'
-    ? both
-    : { ...both, etcd: { usedFrom: topology } }
+  const overlapCluster = { ...cluster, machines: [...cluster.machines, ...keptMachines] }
+  if (topology === getTopology(overlapCluster) || topology === 'user-etcd') return overlapCluster
+
+  return { ...overlapCluster, etcd: { usedFrom: topology } }
 }
 
 /**
- * Those that are not in the cluster with both either. They leave before the new machines join,
- * which may have their names or addresses.
+ * Finds the previous machines that are not in the overlap cluster. They leave before the new
+ * machines join, which may reuse their names or addresses.
  */
 export const leavingBefore = (
-  both: Cluster,
+  overlapCluster: Cluster,
   previous: PreviousCluster,
 ): PreviousCluster | undefined => {
-  const machines = previous.machines.filter((machine) => !isIn(both, machine))
+  const machines = previous.machines.filter((machine) => !isIn(overlapCluster, machine))
   return machines.length > 0 ? { ...previous, machines } : undefined
 }

@@ -8,14 +8,14 @@ import { entryUnits } from '../../../steps/units.js'
 import { managers } from '../../../virtual-ip/managers.js'
 
 /**
- * Deletes all parts of the cluster with one of these CAs. An earlier file of the cluster may have
- * had another manager.
+ * Renders the script that deletes the cluster with one of these CAs from a host. It covers every
+ * virtual IP manager, because an earlier cluster file may have chosen another.
  */
-export const removalScript = (cas: readonly string[]): string =>
+export const removalScript = (caDigests: readonly string[]): string =>
   guestScript(
     'leave/remove-cluster.sh',
     {
-      authority: cas.join(' ') || 'none',
+      authority: caDigests.join(' ') || 'none',
       programs: installedPrograms().join(' '),
       balancer_units: entryUnits.join(' '),
       managers: managers.map(({ packages }) => guestFile(packages.leave)).join('\n'),
@@ -25,18 +25,18 @@ export const removalScript = (cas: readonly string[]): string =>
     'leave/plugins.sh',
   )
 
-/**
- * Removes all parts of a cluster from a host, and restores the previous state. `authorities`
- * identifies the cluster.
- */
-export const removeCluster = async (machine: Machine, cas: readonly string[]): Promise<void> => {
-  await machine.sh(removalScript(cas), { timeoutMs: 600_000 })
+/** Removes the cluster with one of these CAs from a host, and restores the host's earlier state. */
+export const removeCluster = async (
+  machine: Machine,
+  caDigests: readonly string[],
+): Promise<void> => {
+  await machine.sh(removalScript(caDigests), { timeoutMs: 600_000 })
   await machine.sh(packageScript('leave/restore-host.sh'), { timeoutMs: 600_000 })
 }
 
 /**
- * Number of Docker's containers that `removeCluster` has to restart, because the containerd of the
- * host's owner cannot take them over.
+ * Counts the Docker containers that `removeCluster` has to restart, because the host's original
+ * containerd cannot take them over.
  */
 export const containersToRestart = async (machine: Machine): Promise<number> => {
   const { stdout } = await machine.sh(

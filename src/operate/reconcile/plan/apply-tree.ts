@@ -33,27 +33,26 @@ import type { BuildOptions, Round, Scope } from './round.js'
 // What `apply` does, from top to bottom, for both its plan and its run.
 
 /** The rounds of a change. Most changes have one. */
-const roundsOf = async (
+const buildRounds = async (
   context: Context,
   previous: PreviousCluster | undefined,
   scope: Scope,
 ): Promise<Round[]> => {
   const { state } = context.target
-  const { repair, further = [] } = scope
+  const { repair, further: extraRounds = [] } = scope
 
-  // Several if new machines join before others leave, or if etcd moves.
-  const [first, ...others] = await roundsOfFile(context, previous, scope)
-  const preparations =
-    repair ??
-    [backupBeforeVersion, backupBeforeEtcdVersion, backupBeforeTakeover].flatMap((backup) =>
-      backup(context),
-    )
+  // There are several rounds if new machines join before others leave, or if etcd moves.
+  const [firstRound, ...otherRounds] = await roundsOfFile(context, previous, scope)
 
+  const backups = [backupBeforeVersion, backupBeforeEtcdVersion, backupBeforeTakeover]
+  const preparations = repair ?? backups.flatMap((backup) => backup(context))
   const keyEdits = await renewalIfDue(state.pki, lifetimes.renewMs)
-  return [
-    ...(await withKeysOfSecrets([{ ...first, preparations, keyEdits }, ...others], state)),
-    ...further,
-  ]
+
+  const rounds = await withKeysOfSecrets(
+    [{ ...firstRound, preparations, keyEdits }, ...otherRounds],
+    state,
+  )
+  return [...rounds, ...extraRounds]
 }
 
 /**
@@ -69,25 +68,25 @@ export const applyTree = async (
   const { previous, restore, absent = [] } = options
   const tree = treeOf([
     removedMachines(session, previous), // drain and remove the machines that have left the file
-    await takeoverOfKubeadm(session), // set the owner's files aside, hand the load balancers over
+    await takeoverOfKubeadm(session), // set the user's files aside, hand the load balancers over
     bootMachines(machineSource), // create and start them, if the provider can
     core.externalEtcd, // check that it is usable
     core.hostCluster, // for a hosted control plane: reach the host cluster, and give it the images
-    core.machines, // on each: upload, drain, install programs, write configuration and certificates
-    loadedImages(session), // those of `quorate image load`
+    core.machines, // upload, drain, install binaries, write configuration and certificates
+    loadedImages(session), // upload the images from `quorate image load`
     core.balancers, // start them, and settle the virtual IP
     core.etcd, // create the data directories, add new members as learners
     core.hostedControlPlane, // declare its pods
     controlPlanes(session), // start or restart the static pods, wait for an API server
     core.workers, // start the kubelets, allow pods again
-    await trialOfSettings(session), // each changed node must work before the next one changes, or gets its previous files back
-    await trialOfPrograms(session, options), // the same in an upgrade, which stops instead
+    await trialOfSettings(session), // test each changed node, and roll it back if it fails
+    await trialOfPrograms(session, options), // test each upgraded node, and stop if it fails
     core.etcdMembers, // promote learners, remove previous members
-    core.services, // nodes, network plugin, kube-proxy, CoreDNS, the records of kubeadm
+    core.services, // nodes, network plugin, kube-proxy, CoreDNS, kubeadm's records
     await previousProxyMode(session), // remove its rules
     await deletedNodes(session, options), // register them again
     await addons(session, options), // built-in ones, manifests, charts
-    await hardening(session), // Pod Security of namespaces, permissions of files
+    await hardening(session), // Pod Security for namespaces, file permissions
     restore ?? {}, // only `restore`: replace the data of etcd
     absent.length === 0 ? healthChecks(session, checks) : {}, // wait until all checks pass
   ])
@@ -109,7 +108,7 @@ export const withRounds = async <T>(
     : await previousMachines(context.target, context.options.gone)
 
   try {
-    return await work(await roundsOf(context, previous, scope))
+    return await work(await buildRounds(context, previous, scope))
   } finally {
     await previous?.target.fleet.close()
   }

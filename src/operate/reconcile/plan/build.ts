@@ -29,7 +29,7 @@ export interface Built {
   kubeconfigPath: string
 }
 
-const isVerified = ({ step, problem }: RunOutcome['results'][number]): boolean =>
+const isPassedHealthCheck = ({ step, problem }: RunOutcome['results'][number]): boolean =>
   step === 'claims/hold' && !problem
 
 export const preparationTree = (
@@ -38,31 +38,33 @@ export const preparationTree = (
   bundles: Bundles,
 ): Tree => treeOf(preparations.map((prepare) => prepare(session, bundles)))
 
-/** Which etcd members leave after an earlier round. Its new members cannot be asked yet. */
-const membersAfter = (
+/**
+ * Predicts which etcd members leave after an earlier round. The members that it adds do not exist
+ * yet, so they cannot be queried.
+ */
+const predictMemberRemovals = (
   running: Cluster,
   desired: Cluster,
   previous: PreviousCluster | undefined,
 ): Readonly<Record<string, StepWork>> => {
-  const leaves = (reason: string): StepWork => ({
+  const pendingStep = (reason: string): StepWork => ({
     observe: async () => ({ state: 'todo', reason }),
     run: async () => {},
   })
 
-  const stale = missingMembers(desired, running).filter(
+  const staleMembers = missingMembers(desired, running).filter(
     (member) => !previous?.machines.some(({ name }) => name === member.name),
   )
-  const names = stale.map((one) => one.name).join(', ')
+  const names = staleMembers.map((member) => member.name).join(', ')
 
   return {
-    'leave/retire': leaves('no longer in the file'),
+    'leave/retire': pendingStep('no longer in the file'),
     'etcd/retire': names
-      ? leaves(`${names} no longer in the file`)
+      ? pendingStep(`${names} no longer in the file`)
       : { observe: async () => ({ state: 'done' }), run: async () => {} },
   }
 }
 
-/** What a plan assumes. */
 export interface Assumed {
   /** The cluster after an earlier round. */
   running?: Cluster | undefined
@@ -74,12 +76,12 @@ export interface Assumed {
 
 /** Returns the missing steps without running them. */
 export const planCluster = async (
-  opened: Session,
+  baseSession: Session,
   provider: Provider,
   options: BuildOptions = {},
   { running, before = [], prepared }: Assumed = {},
 ): Promise<Plan> => {
-  const session = await withAdopted(opened)
+  const session = await withAdopted(baseSession)
 
   const getImage = (): never => {
     throw new Error('a plan starts no machines')
@@ -93,55 +95,59 @@ export const planCluster = async (
     options,
   )
 
-  const assumed = running && membersAfter(running, session.cluster, options.previous)
-  return planTree(session, { ...tree, work: { ...tree.work, ...assumed } }, prepared)
+  const predictedWork = running && predictMemberRemovals(running, session.cluster, options.previous)
+  return planTree(session, { ...tree, work: { ...tree.work, ...predictedWork } }, prepared)
 }
 
-interface Accepted {
+interface AcceptedPlan {
   plan?: Pick<Plan, 'steps'> | undefined
   /**
    * The checks that have just passed, if the plan has no work. Then only the records are written.
    */
   settled?: readonly CheckResult[] | undefined
   /**
-   * Of the programs of Kubernetes, if their version is not pinned. The cluster accepts no others
-   * later.
+   * The digest of the Kubernetes binaries, if their version is not pinned. The cluster later
+   * rejects binaries with another digest.
    */
   kubernetesDigest?: string | undefined
 }
 
 /**
- * Runs the missing steps until the checks pass. `changed` shows whether a step of this run changed
- * anything.
+ * Runs the missing steps until the checks pass. `hasChanged` tells whether a step of this run
+ * changed anything.
  */
 export const buildCluster = async (
-  opened: Session,
+  baseSession: Session,
   machineSource: MachineSource,
-  changed: () => boolean,
-  options: BuildOptions & Accepted = {},
+  hasChanged: () => boolean,
+  options: BuildOptions & AcceptedPlan = {},
 ): Promise<Built> => {
   const { absent = [], restore, goal, kubernetesDigest, onAccepted, addons, settled } = options
-  const session = await withAdopted(opened)
+  const session = await withAdopted(baseSession)
   let checks = [...(settled ?? [])]
 
-  const hold = (results: CheckResult[]): void => {
+  const recordChecks = (results: CheckResult[]): void => {
     checks = results
   }
 
   await requirePossible(session, restore)
-  const tree = await applyTree(session, machineSource, { changed, hold }, options)
+  const tree = await applyTree(
+    session,
+    machineSource,
+    { changed: hasChanged, hold: recordChecks },
+    options,
+  )
   await onAccepted?.()
 
   // Certificates are created while the machines boot, because the CPU is idle then.
-  for (const { name } of settled
-    ? []
-    : withoutMachines(session.cluster, session.excused?.workers ?? []).machines) {
-    session.ctx.desired(name).catch(fallBackTo(undefined))
+  if (!settled) {
+    const { machines } = withoutMachines(session.cluster, session.excused?.workers ?? [])
+    for (const { name } of machines) session.ctx.desired(name).catch(fallBackTo(undefined))
   }
 
-  const recorded = { ...session, kubernetesDigest, ...(goal ? { goal } : {}) }
+  const record = { ...session, kubernetesDigest, ...(goal ? { goal } : {}) }
   if (addons === 'none') await expectAddons(session)
-  await recordIntended(recorded)
+  await recordIntended(record)
 
   const outcome = await runTree(
     session,
@@ -151,17 +157,19 @@ export const buildCluster = async (
 
   if (absent.length > 0) checks = await confirmCluster(await observing(session))
   await noteAddons(session, outcome)
-  await recordApplied(recorded)
-  if (outcome.results.some(isVerified)) await endTakeover(session)
+  await recordApplied(record)
+  if (outcome.results.some(isPassedHealthCheck)) await endTakeover(session)
 
-  const kubeconfigPath = await writeKubeconfig(session, await machineSource.provider.getRelayPort())
+  const relayPort = await machineSource.provider.getRelayPort()
+  const kubeconfigPath = await writeKubeconfig(session, relayPort)
   reportAddons(session, outcome, addons === 'all')
+
   return { outcome, checks, kubeconfigPath }
 }
 
 /**
- * Writes the kubeconfig for users of this computer: through the relay for a lab, directly to the
- * endpoint for hosts.
+ * Writes the local admin kubeconfig. It points to the relay for a lab, and to the API endpoint for
+ * hosts.
  */
 export const writeKubeconfig = async (
   session: Session,

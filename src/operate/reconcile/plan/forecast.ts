@@ -4,88 +4,99 @@ import type { Plan, PlannedStep } from '../../../model/plan.js'
 import { kubeadmStamp } from '../../../steps/control-plane.js'
 import type { Session } from '../../access/session.js'
 
-type Files = Readonly<Record<string, string>>
+type FileDigests = Readonly<Record<string, string>>
 
-/** The plan of a round, and what it leaves for the next one, which cannot be observed yet. */
+/** The plan of a round, and its predicted result, from which the next round is planned. */
 export interface Forecast {
   plan: Plan
-  /** The same without its preparations. */
+  /** The plan without its preparations. */
   phases: Plan
   cluster: Cluster
-  /** The steps that this round and the earlier ones do. */
+  /** IDs of the steps that this round and the earlier ones run. */
   done: ReadonlySet<string>
-  files: ReadonlyMap<string, Files>
+  files: ReadonlyMap<string, FileDigests>
 }
 
-/** Digests of the files on each machine after this round. Without those that have no keys yet. */
+/** Predicts each machine's file digests after this round, if its keys exist already. */
 export const filesAfter = async ({
   cluster,
   ctx,
-}: Session): Promise<ReadonlyMap<string, Files>> => {
-  const found = cluster.machines.map(async ({ name }): Promise<[string, Files]> => {
+}: Session): Promise<ReadonlyMap<string, FileDigests>> => {
+  const entries = cluster.machines.map(async ({ name }): Promise<[string, FileDigests]> => {
     const files = (await ctx.desired(name)) ?? []
     const stamp = await kubeadmStamp(ctx, name)
-    const written = files.map((file): [string, string] => [file.path, sha256(file.content)])
-    return [
-      name,
-      Object.fromEntries([...written, ...(stamp ? [[stamp.file.path, stamp.digest]] : [])]),
-    ]
+
+    const digests = Object.fromEntries(files.map((file) => [file.path, sha256(file.content)]))
+    if (stamp) digests[stamp.file.path] = stamp.digest
+    return [name, digests]
   })
 
-  return new Map(await Promise.all(found))
+  return new Map(await Promise.all(entries))
 }
 
 /**
- * Lets the session see machines as the earlier round leaves them. Returns those whose files change
- * again.
+ * Makes the session see the machines as the earlier round will leave them. Returns the machines
+ * whose files change again.
  */
 export const assume = async (
   { cluster, ctx }: Session,
-  after: ReadonlyMap<string, Files>,
+  predictedFiles: ReadonlyMap<string, FileDigests>,
 ): Promise<ReadonlySet<string>> => {
-  const changed = cluster.machines.map(async ({ name }) => {
-    const files = after.get(name) ?? {}
+  const names = cluster.machines.map(({ name }) => name)
+  const comparisons = names.map(async (name) => {
+    const files = predictedFiles.get(name) ?? {}
     await ctx.facts(name)
     ctx.learn(name, { files })
 
-    const desired = await ctx.desired(name)
-    // The files of a new machine are not known yet. They list the other machines.
-    return !desired || desired.some((file) => files[file.path] !== sha256(file.content))
-      ? [name]
-      : []
+    // A new machine's files are not known yet. They list the other machines, so assume a change.
+    const desiredFiles = await ctx.desired(name)
+    if (!desiredFiles) return true
+
+    return desiredFiles.some((file) => files[file.path] !== sha256(file.content))
   })
 
-  return new Set((await Promise.all(changed)).flat())
+  const changesAgain = await Promise.all(comparisons)
+  return new Set(names.filter((_, i) => changesAgain[i]))
 }
 
-/** The next round, without the work that earlier ones have `done` by then. */
+/** Marks the steps of a later round as done if earlier rounds will have completed them. */
 export const remaining = (
-  next: Plan,
-  done: ReadonlySet<string>,
-  changed: ReadonlySet<string>,
+  plan: Plan,
+  completedIds: ReadonlySet<string>,
+  changedMachines: ReadonlySet<string>,
 ): Plan => {
-  const after = (step: PlannedStep): PlannedStep => {
-    const { reason: _, problem: _none, interrupts, ...rest } = step
-    if (step.state === 'done' || !done.has(step.id) || step.id === 'claims/hold') return step
-    if (step.id.startsWith('machines/configure/') && changed.has(step.machine ?? '')) {
+  const predictStep = (step: PlannedStep): PlannedStep => {
+    if (step.state === 'done' || !completedIds.has(step.id) || step.id === 'claims/hold')
+      return step
+
+    if (step.id.startsWith('machines/configure/') && changedMachines.has(step.machine ?? '')) {
       return { ...step, reason: 'its files change again' }
     }
 
     // The static pods run with the configuration of the earlier round.
-    return step.id.startsWith('control-plane/start/') && interrupts?.length
-      ? step
-      : { ...rest, state: 'done' }
+    if (step.id.startsWith('control-plane/start/') && step.interrupts?.length) return step
+
+    const { reason: _reason, problem: _problem, interrupts: _interrupts, ...rest } = step
+    return { ...rest, state: 'done' }
   }
 
-  return { ...next, steps: next.steps.map(after) }
+  return { ...plan, steps: plan.steps.map(predictStep) }
 }
 
-/** The next round, if only the keys of these machines differ. They change in the same order. */
-export const withOtherKeys = (earlier: Plan, machines: readonly MachineSpec[]): Plan => {
+/** Plans a round that changes only the keys of these machines, in the earlier round's order. */
+export const withOtherKeys = (earlierPlan: Plan, machines: readonly MachineSpec[]): Plan => {
   const getsKeys = (name: string | undefined): boolean =>
     machines.some((machine) => machine.name === name)
 
-  const after = ({ id, stage, title, machine, needs, lane, risk }: PlannedStep): PlannedStep => {
+  const predictStep = ({
+    id,
+    stage,
+    title,
+    machine,
+    needs,
+    lane,
+    risk,
+  }: PlannedStep): PlannedStep => {
     const step = {
       id,
       stage,
@@ -110,8 +121,8 @@ export const withOtherKeys = (earlier: Plan, machines: readonly MachineSpec[]): 
   }
 
   return {
-    ...earlier,
-    steps: earlier.steps.map(after),
-    batches: earlier.batches.filter((batch) => batch.machines.some(getsKeys)),
+    ...earlierPlan,
+    steps: earlierPlan.steps.map(predictStep),
+    batches: earlierPlan.batches.filter((batch) => batch.machines.some(getsKeys)),
   }
 }

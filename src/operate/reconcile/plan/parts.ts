@@ -38,40 +38,61 @@ const withNewMembers = async (
   desired: Cluster,
   previous: PreviousCluster | undefined,
 ): Promise<Cluster | undefined> => {
-  const isMove =
+  const movesEtcd =
     getTopology(running) !== getTopology(desired) &&
     !running.etcd.external &&
     !desired.etcd.external
-  const missing = isMove ? missingMembers(running, desired) : []
-  if (missing.length === 0) return undefined
+  const newMembers = movesEtcd ? missingMembers(running, desired) : []
+  if (newMembers.length === 0) return undefined
 
   const isGone = async (machine: MachineSpec): Promise<boolean> =>
     previous?.machines.some((other) => sameMachine(machine, other)) === true &&
     !(await previous.responds(machine.name))
 
   const gone = await Promise.all(running.machines.map(isGone))
-  const staying = running.machines.filter((_, i) => !gone[i])
-  const machines = staying.map((one): MachineSpec => {
-    const joins =
-      !etcdMachines(running).includes(one) && missing.some((other) => sameMachine(one, other))
-    return joins ? { ...one, roles: [...one.roles, 'etcd'] } : one
+  const survivors = running.machines.filter((_, i) => !gone[i])
+
+  const machines = survivors.map((machine): MachineSpec => {
+    if (etcdMachines(running).includes(machine)) return machine
+
+    const joinsEtcd = newMembers.some((member) => sameMachine(machine, member))
+    return joinsEtcd ? { ...machine, roles: [...machine.roles, 'etcd'] } : machine
   })
 
-  const added = missing.filter(
-    (one) => !staying.some((other) => other.name === one.name || other.address === one.address),
+  const newMachines = newMembers.filter(
+    (member) =>
+      !survivors.some(({ name, address }) => name === member.name || address === member.address),
   )
 
   return {
     ...running,
-    machines: [...machines, ...added],
+    machines: [...machines, ...newMachines],
     etcd: { usedFrom: getTopology(running) === 'stacked' ? 'stacked' : 'external-etcd' },
   }
 }
 
+const withUnverifiedKubelets = (part: Part): Part => ({
+  ...part,
+  cluster: { ...part.cluster, keep: { ...part.cluster.keep, unverifiedKubelets: true } },
+})
+
 /**
- * The parts of a change, in their order. New machines join before others leave. If etcd moves
- * between control planes and separate machines, its new members join first. Then one API server
- * after another uses them, and the previous members leave.
+ * Turns on kubelet verification in an extra, final part. API servers change before the workers, and
+ * must not verify a kubelet before it has its new certificate.
+ */
+const deferKubeletVerification = (earlyParts: readonly Part[], lastPart: Part): Part[] => {
+  const aim = lastPart.aim || 'the nodes get the containerd and the kubelet of quorate'
+  return [
+    ...earlyParts.map(withUnverifiedKubelets),
+    withUnverifiedKubelets({ ...lastPart, aim }),
+    { cluster: lastPart.cluster, aim: 'the API servers verify the kubelets' },
+  ]
+}
+
+/**
+ * Splits a change into parts that run in order. New machines join before others leave. If etcd
+ * moves between control planes and separate machines, its new members join first. Then one API
+ * server after another uses them, and the previous members leave.
  */
 export const partsOf = async (
   target: Target,
@@ -84,78 +105,52 @@ export const partsOf = async (
   const [running] = files
 
   // An unfinished restore gives the data to all members, wherever they are.
-  const joined =
+  const grownCluster =
     running && !intended?.restore
       ? await withNewMembers(reachedAs(target.cluster, running), target.cluster, previous)
       : undefined
-  const both = previous && (await clusterWithBoth(target, previous))
+  const overlapCluster = previous && (await clusterWithBoth(target, previous))
 
   // The members may have joined before an interruption.
-  const isMove = files.some((file) => getTopology(file) !== getTopology(target.cluster))
+  const movesEtcd = files.some((file) => getTopology(file) !== getTopology(target.cluster))
+
   // New load balancers join before others lose the role. Otherwise, both would have the virtual IP.
-  const moved = previousBalancers(files, target.cluster)
-  const entryMoves = moved.length > 0 && newBalancers(files, target.cluster).length > 0
+  const oldBalancers = previousBalancers(files, target.cluster)
+  const movesBalancers = oldBalancers.length > 0 && newBalancers(files, target.cluster).length > 0
 
-  const before: Part[] = [
-    ...(joined ? [{ cluster: joined, aim: 'new etcd members join' }] : []),
-    ...(both
-      ? [
-          {
-            cluster: both,
-            aim: isMove ? 'the API servers use the new etcd members' : 'the new machines join',
-          },
-        ]
-      : []),
-    ...(entryMoves && !both
-      ? [{ cluster: target.cluster, aim: 'the new load balancers join' }]
-      : []),
-  ]
-
-  const early = before
-    .map(({ cluster, ...part }): Part => ({ ...part, cluster: withBalancers(cluster, moved) }))
-    .map((part): Part => {
-      const leaving = previous && leavingBefore(part.cluster, previous)
-      return leaving ? { ...part, previous: leaving } : part
-    })
-
-  const aims = [
-    ...(both
-      ? ['the other machines leave']
-      : isMove
-        ? ['the API servers use them, and the previous members leave']
-        : []),
-    ...(entryMoves ? ['the previous load balancers stop'] : []),
-  ]
-
-  // The machines that have joined serve, too, before others leave.
-  const last = previous && {
-    previous: { ...previous, before: before.at(-1)?.cluster ?? previous.before },
-  }
-  const aim = aims.join(', ')
-
-  // API servers change before the workers, and must not verify a kubelet before it has its new
-  // certificate.
-  if (!running || keptMachines(running).length === 0 || !verifiesKubelets(target.cluster)) {
-    return [...early, { cluster: target.cluster, aim, ...last }]
+  const joinParts: Part[] = []
+  if (grownCluster) joinParts.push({ cluster: grownCluster, aim: 'new etcd members join' })
+  if (overlapCluster) {
+    const aim = movesEtcd ? 'the API servers use the new etcd members' : 'the new machines join'
+    joinParts.push({ cluster: overlapCluster, aim })
+  } else if (movesBalancers) {
+    joinParts.push({ cluster: target.cluster, aim: 'the new load balancers join' })
   }
 
-  const unverified = (cluster: Cluster): Cluster => ({
-    ...cluster,
-    keep: { ...cluster.keep, unverifiedKubelets: true },
+  const earlyParts = joinParts.map(({ aim, cluster }): Part => {
+    const part = { aim, cluster: withBalancers(cluster, oldBalancers) }
+    const leavingMachines = previous && leavingBefore(part.cluster, previous)
+    return leavingMachines ? { ...part, previous: leavingMachines } : part
   })
 
-  return [
-    ...early.map((part) => ({ ...part, cluster: unverified(part.cluster) })),
-    {
-      cluster: unverified(target.cluster),
-      aim: aim || 'the nodes get the containerd and the kubelet of quorate',
-      ...last,
-    },
-    { cluster: target.cluster, aim: 'the API servers verify the kubelets' },
-  ]
+  const lastAims: string[] = []
+  if (overlapCluster) lastAims.push('the other machines leave')
+  else if (movesEtcd) lastAims.push('the API servers use them, and the previous members leave')
+  if (movesBalancers) lastAims.push('the previous load balancers stop')
+
+  const lastPart: Part = { cluster: target.cluster, aim: lastAims.join(', ') }
+  if (previous) {
+    // The machines that have just joined must be serving too before others leave.
+    lastPart.previous = { ...previous, before: joinParts.at(-1)?.cluster ?? previous.before }
+  }
+
+  if (running && keptMachines(running).length > 0 && verifiesKubelets(target.cluster)) {
+    return deferKubeletVerification(earlyParts, lastPart)
+  }
+  return [...earlyParts, lastPart]
 }
 
-/** A round for each part. The last one has the cluster of the command. */
+/** Builds a round for each part of the change. The last round applies the desired cluster. */
 export const roundsOfFile = async (
   { target, baseline }: Context,
   previous: PreviousCluster | undefined,
@@ -166,16 +161,19 @@ export const roundsOfFile = async (
     ? [{ cluster: target.cluster, aim: '' }]
     : await partsOf(target, previous)
 
-  // A takeover, or a change with several parts, moves functions between machines that serve.
-  const measure =
-    scope.measure ??
-    (!scope.repair && (parts.some(({ aim }) => aim !== '') || isUnfinished(baseline.takeover)))
+  // A takeover, or a change with several parts, moves roles between live machines. Its outage is
+  // measured by default.
+  const movesRoles = (): boolean =>
+    parts.some(({ aim }) => aim !== '') || isUnfinished(baseline.takeover)
+  const measure = scope.measure ?? (!scope.repair && movesRoles())
 
   const rounds = parts.map((part, i): Round => {
-    const own =
-      i === parts.length - 1 ? { dataLost, absent, restore, beginsAgain } : { goal: target.cluster }
+    const isLast = i === parts.length - 1
+    const roundOptions = isLast
+      ? { dataLost, absent, restore, beginsAgain }
+      : { goal: target.cluster }
     const aim = [i === 0 ? scope.aim : '', part.aim].filter(Boolean).join(', ')
-    return { ...part, ...own, aim, addons, measure, onAccepted }
+    return { ...part, ...roundOptions, aim, addons, measure, onAccepted }
   })
 
   return rounds as [Round, ...Round[]]

@@ -5,7 +5,7 @@ import { asConditional } from '../../../plan/consequences.js'
 import type { Session } from '../../access/session.js'
 import { withSession } from '../../access/target.js'
 import { hasQuorum, withUnfinishedRestore } from '../../backup/unfinished-restore.js'
-import { failuresOf, hasPassed } from '../../change/baseline.js'
+import { type Baseline, failuresOf, hasPassed } from '../../change/baseline.js'
 import type { Context } from '../../change/context.js'
 import { planTree } from '../../change/engine.js'
 import { failingFast } from '../../change/fail-fast.js'
@@ -22,41 +22,47 @@ import { assume, type Forecast, filesAfter, remaining, withOtherKeys } from './f
 import { type KeyEdit, type Round, type Scope, targetOfRound } from './round.js'
 
 /**
- * The steps of all rounds of a change. The edits of keys are made to a copy, so the guards see what
- * they lead to.
+ * Plans all rounds of a change. Key edits are applied to a draft copy of the state directory, so
+ * that the guards see their effects.
  */
 export const planRounds = (context: Context<PlanOptions>, scope: Scope): Promise<Plan> =>
   withDraft(context.target.state, async (draft) => {
     const { baseline, target } = context
     await editDraft(draft, scope.edit ? [scope.edit] : [])
-    return withRounds(
-      { ...context, target: { ...target, state: draft.state } },
-      scope,
-      async (rounds) => {
-        const planned: Forecast[] = []
-        for (const round of rounds) {
-          planned.push(
-            await planRound(context, draft, round, planned.at(-1), round === rounds.at(-1)),
-          )
-        }
 
-        const plans = planned.map(({ plan }) => plan)
-        const ofFile = rounds.findLastIndex(({ getsKeys }) => !getsKeys)
-        const later = plans.slice(ofFile + 1)
-        const change = versionChangeIn(baseline)
+    const draftContext = { ...context, target: { ...target, state: draft.state } }
+    return withRounds(draftContext, scope, async (rounds) => {
+      const forecasts: Forecast[] = []
+      for (const round of rounds) {
+        const isLast = round === rounds.at(-1)
+        forecasts.push(await planRound(context, draft, round, forecasts.at(-1), isLast))
+      }
 
-        return {
-          ...plans.slice(0, ofFile + 1).reduce((first, plan) => ({ ...plan, first })),
-          ...(later.length > 0 ? { later } : {}),
-          ...(baseline.absent.length > 0 ? { leftOut: [...baseline.absent] } : {}),
-          ...(change ? { version: { from: change.from, to: change.to } } : {}),
-        }
-      },
-    )
+      const plans = forecasts.map(({ plan }) => plan)
+      return combinePlans(plans, rounds, baseline)
+    })
   })
 
+/**
+ * The main plan is that of the last round that applies the cluster file. Earlier rounds are chained
+ * under `first`, and the key-only rounds after it are listed in `later`.
+ */
+const combinePlans = (plans: Plan[], rounds: readonly Round[], baseline: Baseline): Plan => {
+  const mainIndex = rounds.findLastIndex(({ getsKeys }) => !getsKeys)
+  const mainPlan = plans.slice(0, mainIndex + 1).reduce((first, plan) => ({ ...plan, first }))
+  const laterPlans = plans.slice(mainIndex + 1)
+  const versionChange = versionChangeIn(baseline)
+
+  return {
+    ...mainPlan,
+    ...(laterPlans.length > 0 ? { later: laterPlans } : {}),
+    ...(baseline.absent.length > 0 ? { leftOut: [...baseline.absent] } : {}),
+    ...(versionChange ? { version: { from: versionChange.from, to: versionChange.to } } : {}),
+  }
+}
+
 const editDraft = async (draft: Draft, edits: readonly KeyEdit[]): Promise<void> => {
-  // Without keys here, there is nothing to compare with the machines.
+  // Without local keys, there is nothing to compare with the machines.
   if (edits.length === 0 || !(await casExist(draft.state.pki))) return
   for (const edit of edits) await draft.edit(({ pki }) => edit(pki, () => {}))
 }
@@ -64,52 +70,69 @@ const editDraft = async (draft: Draft, edits: readonly KeyEdit[]): Promise<void>
 const planRound = async (
   { target, options, baseline }: Context<PlanOptions>,
   draft: Draft,
-  given: Round,
-  earlier: Forecast | undefined,
+  requestedRound: Round,
+  earlierRound: Forecast | undefined,
   isLast: boolean,
 ): Promise<Forecast> => {
-  const { cluster, aim, getsKeys } = given
-  await editDraft(draft, given.keyEdits ?? [])
+  const { cluster, aim, getsKeys } = requestedRound
+  await editDraft(draft, requestedRound.keyEdits ?? [])
 
-  const round = earlier
-    ? given
-    : await withUnfinishedRestore(target, given, () => hasQuorum(target, options), { isPlan: true })
-  const own = targetOfRound(target, round)
-  const observed = { ...own, state: draft.state, fleet: failingFast(own.fleet, baseline) }
-  const unreachable = cluster.machines.filter(
+  const round = earlierRound
+    ? requestedRound
+    : await withUnfinishedRestore(target, requestedRound, () => hasQuorum(target, options), {
+        isPlan: true,
+      })
+
+  const roundTarget = targetOfRound(target, round)
+  const draftTarget = {
+    ...roundTarget,
+    state: draft.state,
+    fleet: failingFast(roundTarget.fleet, baseline),
+  }
+  const unreachableMachines = cluster.machines.filter(
     (machine) => isIn(target.cluster, machine) && unreachableOf(baseline).includes(machine.name),
   )
 
-  const known = {
+  const sessionOptions = {
     ...options,
     ...(await programsOf(cluster)),
-    unreachable: unreachable.map(({ name }) => name),
+    unreachable: unreachableMachines.map(({ name }) => name),
     dataLost: round.dataLost,
     beginsAgain: round.beginsAgain,
     renewsInMemory: true,
   }
 
-  // Failed checks would only wait for the same timeouts again.
-  const before =
-    failuresOf(baseline).length > 0 || hasPassed(baseline, cluster) ? baseline.checks : []
+  // Repeating failed checks would only wait for the same timeouts again.
+  const canReuseChecks = failuresOf(baseline).length > 0 || hasPassed(baseline, cluster)
+  const baselineChecks = canReuseChecks ? baseline.checks : []
 
-  const planPhases = async (session: Session, prepared: readonly PlannedStep[]): Promise<Plan> => {
+  const planPhases = async (
+    session: Session,
+    preparationSteps: readonly PlannedStep[],
+  ): Promise<Plan> => {
     const observe = (): Promise<Plan> =>
-      planCluster(session, own.provider, round, { running: earlier?.cluster, before, prepared })
+      planCluster(session, roundTarget.provider, round, {
+        running: earlierRound?.cluster,
+        before: baselineChecks,
+        prepared: preparationSteps,
+      })
 
-    if (!earlier) return observe()
-    if (getsKeys && isDeepStrictEqual(cluster, earlier.cluster)) {
-      return withOtherKeys(earlier.phases, getsKeys)
+    if (!earlierRound) return observe()
+    if (getsKeys && isDeepStrictEqual(cluster, earlierRound.cluster)) {
+      return withOtherKeys(earlierRound.phases, getsKeys)
     }
 
-    const changed = await assume(session, earlier.files)
-    return remaining(await observe(), earlier.done, changed)
+    const changedMachines = await assume(session, earlierRound.files)
+    return remaining(await observe(), earlierRound.done, changedMachines)
   }
 
-  return withSession(observed, known, async (session) => {
+  return withSession(draftTarget, sessionOptions, async (session) => {
     const preparation = await planTree(session, preparationTree(session, round, noBundles))
     const phases = await planPhases(session, preparation.steps)
-    const steps = [...preparation.steps, ...(earlier ? asConditional(phases.steps) : phases.steps)]
+
+    const phaseSteps = earlierRound ? asConditional(phases.steps) : phases.steps
+    const steps = [...preparation.steps, ...phaseSteps]
+    const pendingIds = steps.filter(({ state }) => state === 'todo').map(({ id }) => id)
 
     return {
       plan: {
@@ -120,10 +143,7 @@ const planRound = async (
       },
       phases,
       cluster,
-      done: new Set([
-        ...(earlier?.done ?? []),
-        ...steps.flatMap(({ id, state }) => (state === 'todo' ? [id] : [])),
-      ]),
+      done: new Set([...(earlierRound?.done ?? []), ...pendingIds]),
       files: isLast ? new Map() : await filesAfter(session),
     }
   })

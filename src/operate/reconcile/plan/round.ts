@@ -8,19 +8,19 @@ import type { Tree } from '../../change/engine.js'
 import type { Bundles } from '../install/bundles-by-architecture.js'
 import type { PreviousCluster } from '../machines/previous-machines.js'
 
-/** What no fact tells about a change. */
+/** The inputs of a change that cannot be observed on the machines. */
 export interface BuildOptions {
   /** Machines that were removed from the file. They leave the cluster before all other changes. */
   previous?: PreviousCluster | undefined
-  /** Machines whose etcd data is gone for good. */
+  /** Machines whose etcd data is permanently lost. */
   dataLost?: readonly string[] | undefined
-  /** Machines that are gone for now: nothing waits for them, nor for checks that need them. */
+  /** Machines that are temporarily down. Nothing waits for them, or for checks that need them. */
   absent?: readonly string[] | undefined
-  /** Phases of a restore, beside those of building, and their work. */
+  /** The phases that a restore adds, and their work. */
   restore?: Tree | undefined
-  /** The cluster begins with other data, as if it had never served. */
+  /** The cluster is bootstrapped again with other data, as if it had never served. */
   beginsAgain?: boolean | undefined
-  /** The cluster of the last round, if this one has another. */
+  /** The final cluster, if this round applies an intermediate one. */
   goal?: Cluster | undefined
   /** Default: `built-in`. */
   addons?: AddonScope | undefined
@@ -30,7 +30,7 @@ export interface BuildOptions {
   onAccepted?: (() => Promise<void>) | undefined
 }
 
-/** Changes the keys in the directory `pki` on this computer. A plan does that to a copy. */
+/** Changes the keys in the local directory `pki`. A plan applies the edit to a copy. */
 export type KeyEdit = (pki: string, emit: Emit) => Promise<void>
 
 /** Steps that must be done before a round edits or records anything, such as a backup. */
@@ -43,35 +43,33 @@ export interface Round extends BuildOptions {
   cluster: Cluster
   /** What it does, for the plan and the progress. Empty if the change has only one round. */
   aim: string
-  /** Asked when the round before has ended. False ends the change there. */
+  /** Called after the previous round. If it returns false, the change stops there. */
   isDue?: () => Promise<boolean>
   preparations?: readonly Preparation[]
   keyEdits?: readonly KeyEdit[]
-  /** For a round that follows the file with other keys: the machines that get them. */
+  /** For a round that changes only keys, after the file is applied: the machines that get them. */
   getsKeys?: readonly MachineSpec[]
-  /** Records on this computer that the round has ended. */
+  /** Records locally that the round is complete. */
   conclude?: KeyEdit
 }
 
 /** What a command applies, apart from its cluster. */
 export interface Scope extends Omit<BuildOptions, 'previous' | 'goal'> {
-  /**
-   * For a command with another purpose that also applies the file: the cluster before its own edit.
-   */
+  /** The cluster as the file had it, if the command applies the file with an edit of its own. */
   inFile?: Cluster | undefined
   /** The command's own edit of the keys. It comes before the rounds, which depend on the keys. */
   edit?: KeyEdit
-  /** Of the first round. */
+  /** Describes the first round. */
   aim?: string
   /**
-   * The cluster has lost its data or its quorum. So no backup is saved, no machine leaves, and
-   * these steps come first.
+   * Set if the cluster has lost its data or its quorum. These steps run first, no backup is saved,
+   * and no machine leaves.
    */
   repair?: readonly Preparation[]
   /** The command's own rounds, after all others. */
   further?: readonly Round[]
 }
 
-/** A round with another cluster than the command has its own connections. */
+/** Returns the target for a round. An intermediate cluster gets its own connections. */
 export const targetOfRound = (target: Target, { cluster }: Round): Target =>
   cluster === target.cluster ? target : targetOf(cluster, target.state.place)

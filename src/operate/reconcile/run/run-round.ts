@@ -52,26 +52,27 @@ export interface ApplyResult {
 }
 
 /**
- * Builds the bundles from which a host needs anything. Otherwise, the cluster can also be changed
- * from a computer without them. Forgets the facts, because they are old when a bundle is ready. A
- * host that does not respond gets its programs later.
+ * Builds only the bundles that some host needs files from, so that other changes also work from a
+ * computer without a bundle. An unreachable host gets its binaries later.
  */
 const prepareBundles = async (
   { cluster, ctx, excused }: Session,
   bundles: Bundles,
 ): Promise<void> => {
-  const prepare = async ({ name }: MachineSpec): Promise<boolean> => {
-    const isLacking =
-      (await uploadBundle.observe(ctx, name).catch(fallBackTo(undefined)))?.state === 'todo'
-    if (isLacking) await bundles.for(ctx.fleet.machine(name))
-    return isLacking
+  const prepareIfNeeded = async ({ name }: MachineSpec): Promise<boolean> => {
+    const observation = await uploadBundle.observe(ctx, name).catch(fallBackTo(undefined))
+    if (observation?.state !== 'todo') return false
+
+    await bundles.for(ctx.fleet.machine(name))
+    return true
   }
 
   if (cluster.hosted) await bundles.main()
-  const prepared = await Promise.all(
-    withoutMachines(cluster, excused?.workers ?? []).machines.map(prepare),
-  )
-  if (cluster.hosted || prepared.includes(true)) {
+  const { machines } = withoutMachines(cluster, excused?.workers ?? [])
+  const wasNeeded = await Promise.all(machines.map(prepareIfNeeded))
+
+  // The cached facts are stale by the time a bundle is ready.
+  if (cluster.hosted || wasNeeded.includes(true)) {
     for (const { name } of cluster.machines) ctx.forget(name)
   }
 }

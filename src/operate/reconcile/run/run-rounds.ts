@@ -8,8 +8,8 @@ import { type Scope, targetOfRound } from '../plan/round.js'
 import { type ApplyResult, runRound } from './run-round.js'
 
 /**
- * Makes the cluster match the target, in one round after another. Each does only what its part of
- * `plan` names.
+ * Reconciles the cluster with the target, one round after another. Each round runs only the steps
+ * in its part of `plan`.
  */
 export const runRounds = async (
   context: Context<ApplyOptions>,
@@ -28,20 +28,20 @@ export const runRounds = async (
       if (round.aim) options.emit({ type: 'note', level: 'info', text: round.aim })
       round.previous?.target.fleet.guard?.(options.requireLock)
 
-      const planned = plan && (plans[i] ?? { steps: [] })
-      results.push(
-        await runRound({ ...context, target: targetOfRound(target, round) }, round, planned),
-      )
+      const roundPlan = plan && (plans[i] ?? { steps: [] })
+      const roundContext = { ...context, target: targetOfRound(target, round) }
+      results.push(await runRound(roundContext, round, roundPlan))
       await round.conclude?.(target.state.pki, options.emit)
     }
 
-    return results.reduce(together)
+    return results.reduce(mergeResults)
   })
 }
 
-const together = (first: ApplyResult, second: ApplyResult): ApplyResult => {
+const mergeResults = (first: ApplyResult, second: ApplyResult): ApplyResult => {
   const changes = [...first.changes, ...second.changes]
   const clients = sumOfClients([...(first.clients ?? []), ...(second.clients ?? [])])
+
   return {
     ...second,
     ...(clients.length > 0 ? { clients } : {}),

@@ -3,70 +3,70 @@ import { components, programOfComponent } from '../../../render/part.js'
 import { hideSecrets } from '../../../steps/edits/hide-secrets.js'
 import type { RunProgram, Validator } from './validator.js'
 
-const complaintPatterns = [
+const errorPatterns = [
   /^Error: (.*)/m,
   /"command failed" err="(.*)"$/m,
   /^((?:flag provided but not defined|invalid (?:boolean )?value).*)/m,
 ]
 
-/** With --version, a program parses its flags and feature gates, and ends. */
-const complaintOf = async (
+/** With --version, a component parses its flags and feature gates, and exits. */
+const findFlagError = async (
   run: RunProgram,
-  program: string,
+  binary: string,
   flags: readonly [string, string][],
 ): Promise<string | undefined> => {
-  const result = await run(program, [
-    ...flags.map(([name, value]) => `--${name}=${value}`),
-    '--version=true',
-  ])
+  const args = flags.map(([name, value]) => `--${name}=${value}`)
+  const result = await run(binary, [...args, '--version=true'])
   if (!result || result.exit === 0) return undefined
 
-  return complaintPatterns.map((pattern) => pattern.exec(result.stderr)?.[1]).find(Boolean)
+  return errorPatterns.map((pattern) => pattern.exec(result.stderr)?.[1]).find(Boolean)
 }
 
-const rejected = async (
+const findRejectedFlags = async (
   run: RunProgram,
-  program: string,
-  at: FieldPath,
-  given: Record<string, string> = {},
+  binary: string,
+  fieldPath: FieldPath,
+  extraArgs: Record<string, string> = {},
 ): Promise<Finding[]> => {
-  // The kubelet replaces $(NAME).
-  const flags = Object.entries(given).filter(([, value]) => !value.includes('$('))
-  const ofAll = flags.length > 0 && (await complaintOf(run, program, flags))
-  if (!ofAll) return []
+  // Values with $(NAME) cannot be tested here, because the kubelet expands them.
+  const flags = Object.entries(extraArgs).filter(([, value]) => !value.includes('$('))
+  if (flags.length === 0) return []
 
-  const finding = (path: FieldPath, complaint: string): Finding => ({
+  const firstError = await findFlagError(run, binary, flags)
+  if (!firstError) return []
+
+  const toFinding = (path: FieldPath, errorMessage: string): Finding => ({
     ...wrong('component-flag-rejected', path, {
-      program,
-      complaint: hideSecrets(complaint).join(' '),
+      program: binary,
+      complaint: hideSecrets(errorMessage).join(' '),
       field: pathText(path),
     }),
     atKey: true,
   })
 
-  // A program names only its first complaint.
-  const found: Finding[] = []
+  // A component reports only its first error, so test each flag separately.
+  const findings: Finding[] = []
   for (const flag of flags) {
-    const complaint = flags.length === 1 ? ofAll : await complaintOf(run, program, [flag])
-    if (complaint) found.push(finding([...at, flag[0]], complaint))
+    const errorMessage = flags.length === 1 ? firstError : await findFlagError(run, binary, [flag])
+    if (errorMessage) findings.push(toFinding([...fieldPath, flag[0]], errorMessage))
   }
 
-  return found.length > 0 ? found : [finding(at, ofAll)]
+  return findings.length > 0 ? findings : [toFinding(fieldPath, firstError)]
 }
 
-/** The flags of the control plane and of etcd that their programs reject. */
+/** Finds the `extraArgs` that the control plane components or etcd reject. */
 export const validateComponentFlags: Validator = async ({ extraArgs, etcd }, run) => {
-  const found = await Promise.all([
+  const findings = await Promise.all([
     ...components.map((component) =>
-      rejected(
+      findRejectedFlags(
         run,
         programOfComponent[component],
         ['spec', 'controlPlane', 'extraArgs', component],
         extraArgs?.[component],
       ),
     ),
-    rejected(run, 'etcd', ['spec', 'etcd', 'extraArgs'], etcd.extraArgs),
+    findRejectedFlags(run, 'etcd', ['spec', 'etcd', 'extraArgs'], etcd.extraArgs),
   ])
 
-  return found.flat()
+  return findings.flat()
 }

@@ -4,11 +4,11 @@ import { type Problem, problem } from '../../../model/problem.js'
 import { quotaBytesOf } from '../../../render/etcd.js'
 import type { Context } from '../../change/context.js'
 
-const mib = (bytes: number): number => Math.round(bytes / 1024 ** 2)
+const toMiB = (bytes: number): number => Math.round(bytes / 1024 ** 2)
 
 /**
- * Refuses a lower quota that a database has nearly reached. A member that restarts with it raises
- * the alarm NOSPACE for all.
+ * Refuses to lower the etcd quota if a database has nearly reached the new value. A member that
+ * restarts with it raises the NOSPACE alarm for the whole cluster.
  */
 export const validateLowerQuota = async ({
   target,
@@ -18,13 +18,21 @@ export const validateLowerQuota = async ({
   const quota = quotaBytesOf(target.cluster)
   if (!baseline.served || !baseline.files.some((file) => quotaBytesOf(file) > quota)) return []
 
-  const asked = (await session()).ctx.etcd.map(async ({ machine, client }) => {
-    const size =
-      (await client.status({ deadlineMs: 5000 }).catch(fallBackTo(undefined)))?.dbSizeBytes ?? 0
-    return size > fullShare * quota
-      ? [problem('etcd-quota-too-small', { sizeMiB: mib(size), quotaMiB: mib(quota) }, { machine })]
-      : []
-  })
+  const { ctx } = await session()
+  const databases = await Promise.all(
+    ctx.etcd.map(async ({ machine, client }) => {
+      const status = await client.status({ deadlineMs: 5000 }).catch(fallBackTo(undefined))
+      return { machine, size: status?.dbSizeBytes ?? 0 }
+    }),
+  )
 
-  return (await Promise.all(asked)).flat()
+  return databases
+    .filter(({ size }) => size > fullShare * quota)
+    .map(({ machine, size }) =>
+      problem(
+        'etcd-quota-too-small',
+        { sizeMiB: toMiB(size), quotaMiB: toMiB(quota) },
+        { machine },
+      ),
+    )
 }

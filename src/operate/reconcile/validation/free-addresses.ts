@@ -7,8 +7,8 @@ import { guestFile } from '../../../package.js'
 import type { Context } from '../../change/context.js'
 
 /**
- * Refuses a new address of a running cluster that another machine has. The load balancers would
- * take it from that machine.
+ * Refuses to give a running cluster a virtual IP that another machine already uses. The load
+ * balancers would take the address from that machine.
  */
 export const validateAddresses = async ({ baseline, session }: Context): Promise<Problem[]> => {
   const { cluster } = baseline
@@ -17,35 +17,39 @@ export const validateAddresses = async ({ baseline, session }: Context): Promise
   // Preflight tests the address of a cluster that does not serve yet.
   if (!applied || !baseline.served || !hasVirtualIp(cluster)) return []
 
-  // Before the first virtual IP, a control plane asks. It cannot know whether a load balancer of an
-  // interrupted change has the address.
-  const [askers, known] = hasVirtualIp(applied)
-    ? [balancers(applied), [applied]]
-    : [controlPlanes(applied), baseline.files]
-  const added = entryAddresses(cluster).filter(
-    (address) => !known.flatMap(entryAddresses).includes(address),
+  // If the cluster had no virtual IP, a control plane sends the probe. It cannot tell whether a
+  // load balancer from an interrupted change has the address, so that change's addresses are
+  // skipped.
+  const hadVirtualIp = hasVirtualIp(applied)
+  const candidates = hadVirtualIp ? balancers(applied) : controlPlanes(applied)
+  const previousClusters = hadVirtualIp ? [applied] : baseline.files
+
+  const knownAddresses = previousClusters.flatMap(entryAddresses)
+  const newAddresses = entryAddresses(cluster).filter(
+    (address) => !knownAddresses.includes(address),
   )
-  if (added.length === 0) return []
+  if (newAddresses.length === 0) return []
 
   const { ctx } = await session()
-  const seen = await Promise.all(
-    askers.map(({ name }) => ctx.facts(name).catch(fallBackTo(undefined))),
+  const machineFacts = await Promise.all(
+    candidates.map(({ name }) => ctx.facts(name).catch(fallBackTo(undefined))),
   )
-  const reached = seen.flatMap((one) => (one?.reachable ? [one] : []))
-  const [first] = reached
-  if (!first) return []
+  const reachableMachines = machineFacts
+    .filter((facts) => facts !== undefined)
+    .filter((facts) => facts.reachable)
+  const [prober] = reachableMachines
+  if (!prober) return []
 
-  for (const address of added) {
+  for (const address of newAddresses) {
     // After an interrupted change, a load balancer may have it already.
-    if (reached.some(({ addresses }) => carries(addresses, address))) continue
+    if (reachableMachines.some(({ addresses }) => carries(addresses, address))) continue
 
     const script = guestScript('preflight/address-holder.sh', {
       address,
       network: guestFile('preflight/network.pl'),
     })
-    const holder = (
-      await ctx.fleet.machine(first.machine).sh(script, { timeoutMs: 15_000 })
-    ).stdout.trim()
+    const { stdout } = await ctx.fleet.machine(prober.machine).sh(script, { timeoutMs: 15_000 })
+    const holder = stdout.trim()
     if (holder) return [problem('virtual-ip-in-use', { address, holder })]
   }
 

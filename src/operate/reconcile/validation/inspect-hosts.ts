@@ -2,7 +2,12 @@ import { describeError } from '../../../base/reason.js'
 import { fallBackTo } from '../../../base/trace.js'
 import { clusterIdOfData } from '../../../etcd/data-owner.js'
 import { readTakeover } from '../../../features/takeover/operate/record.js'
-import { etcdMachines, sameMachine } from '../../../model/cluster.js'
+import {
+  type Cluster,
+  etcdMachines,
+  type MachineSpec,
+  sameMachine,
+} from '../../../model/cluster.js'
 import { type Problem, ProblemError, problem } from '../../../model/problem.js'
 import type { HostFacts } from '../../../preflight/facts.js'
 import { lookAtHost, tryConnections } from '../../../preflight/look.js'
@@ -16,7 +21,7 @@ import { asStage } from '../../change/stages.js'
 import type { PlanOptions } from '../../options.js'
 import { packagedPrograms } from '../install/packages.js'
 
-/** The result for one host. `member` = it already belongs to this cluster and was not inspected. */
+/** The preflight result for one host. A `member` is in the cluster already, and not inspected. */
 export interface HostResult {
   machine: string
   address: string
@@ -24,115 +29,135 @@ export interface HostResult {
   facts?: HostFacts
 }
 
-const problemOf = (error: unknown, machine: string, address: string): Problem => {
+const toHostProblem = (error: unknown, machine: string, address: string): Problem => {
   if (error instanceof ProblemError) return { ...error.problem, machine }
   return problem('machine-unreachable', { address, reason: describeError(error) }, { machine })
 }
 
-const etcdData = `${etcdDataDir}/member`
+const etcdMemberDir = `${etcdDataDir}/member`
 
 /**
- * If only the system of a control plane was reinstalled, its etcd member continues with the data on
- * the other disk (steps/etcd.ts). So the data of this cluster is no leftover of another one.
+ * Removes this cluster's own etcd data from the leftovers found on hosts. If only the operating
+ * system of a control plane was reinstalled, its etcd member resumes with the data on the other
+ * disk (steps/etcd.ts).
  */
-const acceptOwnData = async (
+const acceptOwnEtcdData = async (
   { cluster, fleet }: Pick<Target, 'cluster' | 'fleet'>,
   facts: Map<string, HostFacts>,
   members: ReadonlySet<string>,
 ) => {
-  const withData = [...facts].filter(([, { leftovers }]) => leftovers.includes(etcdData))
+  const hostsWithData = [...facts].filter(([, { leftovers }]) => leftovers.includes(etcdMemberDir))
   const member = etcdMachines(cluster).find(({ name }) => members.has(name))
-  if (withData.length === 0 || !member) return
+  if (hostsWithData.length === 0 || !member) return
 
-  const idOn = (name: string): Promise<string | undefined> =>
+  const readClusterId = (name: string): Promise<string | undefined> =>
     clusterIdOfData(fleet.machine(name)).catch(fallBackTo(undefined))
 
-  const own = await idOn(member.name)
-  for (const [name, one] of withData) {
-    if (own !== undefined && (await idOn(name)) === own) {
-      facts.set(name, { ...one, leftovers: one.leftovers.filter((path) => path !== etcdData) })
-    }
+  const clusterId = await readClusterId(member.name)
+  if (clusterId === undefined) return
+
+  for (const [name, hostFacts] of hostsWithData) {
+    if ((await readClusterId(name)) !== clusterId) continue
+
+    const leftovers = hostFacts.leftovers.filter((path) => path !== etcdMemberDir)
+    facts.set(name, { ...hostFacts, leftovers })
   }
 }
 
+/** Evaluates the rules for each host, in the order of the file, and then the rules across hosts. */
+const evaluateRules = (
+  cluster: Cluster,
+  facts: ReadonlyMap<string, HostFacts>,
+  failures: Awaited<ReturnType<typeof tryConnections>>,
+  allowUntestedOs: boolean,
+): Problem[] => {
+  const problems: Problem[] = []
+  const orderedFacts = new Map<string, HostFacts>()
+
+  for (const machine of cluster.machines) {
+    const hostFacts = facts.get(machine.name)
+    if (!hostFacts) continue
+
+    orderedFacts.set(machine.name, hostFacts)
+    problems.push(
+      ...rules.flatMap((rule) => rule({ cluster, machine, facts: hostFacts, allowUntestedOs })),
+    )
+  }
+
+  problems.push(...commonRules.flatMap((rule) => rule({ cluster, facts: orderedFacts, failures })))
+  return problems
+}
+
 /**
- * Inspects all hosts at the same time, except `owned` or adopted members and `skipped` hosts. Finds
- * members that were too slow to be known. Changes nothing.
+ * Runs the preflight checks on all hosts in parallel, except for the cluster's own or adopted
+ * members and the `skipped` hosts. Changes nothing.
  */
 export const inspectHosts = async (
   { cluster, fleet, state }: Omit<Target, 'provider'>,
-  owned: ReadonlySet<string>,
+  ownedHosts: ReadonlySet<string>,
   { allowUntestedOs = false, signal }: Pick<PlanOptions, 'allowUntestedOs' | 'signal'>,
   skipped: readonly string[] = [],
 ): Promise<{ hosts: HostResult[]; problems: Problem[] }> => {
-  const adopted =
-    (await readTakeover(state))?.machines.filter((found) =>
-      cluster.machines.some((machine) => sameMachine(found, machine)),
-    ) ?? []
-  const known = new Set([...owned, ...adopted.map(({ name }) => name)])
-  const options = { isNew: known.size === 0, signal }
+  const takeover = await readTakeover(state)
+  const adoptedMachines = (takeover?.machines ?? []).filter((adopted) =>
+    cluster.machines.some((machine) => sameMachine(adopted, machine)),
+  )
+  const members = new Set([...ownedHosts, ...adoptedMachines.map(({ name }) => name)])
+  const isNew = members.size === 0
+
   const facts = new Map<string, HostFacts>()
   const unreachable = new Map<string, Problem>()
 
-  await Promise.all(
-    cluster.machines
-      .filter(({ name }) => !known.has(name) && !skipped.includes(name))
-      .map(async (spec) => {
-        try {
-          facts.set(
-            spec.name,
-            await lookAtHost(cluster, spec, fleet.machine(spec.name), {
-              ...options,
-              programs: packagedPrograms(cluster, spec),
-            }),
-          )
-        } catch (error) {
-          signal.throwIfAborted()
-          unreachable.set(spec.name, problemOf(error, spec.name, spec.address))
-        }
-      }),
+  const gatherFacts = async (spec: MachineSpec): Promise<void> => {
+    try {
+      const machine = fleet.machine(spec.name)
+      const options = { isNew, signal, programs: packagedPrograms(cluster, spec) }
+      facts.set(spec.name, await lookAtHost(cluster, spec, machine, options))
+    } catch (error) {
+      signal.throwIfAborted()
+      unreachable.set(spec.name, toHostProblem(error, spec.name, spec.address))
+    }
+  }
+
+  const newHosts = cluster.machines.filter(
+    ({ name }) => !members.has(name) && !skipped.includes(name),
   )
+  await Promise.all(newHosts.map(gatherFacts))
 
-  const own = await ownCAs({ state })
-  const late = [...facts].flatMap(([name, { owner }]) =>
-    owner && own.includes(owner.authority) ? [name] : [],
-  )
-  for (const name of late) facts.delete(name)
+  // A member may have responded too slowly to be identified earlier.
+  const clusterCAs = await ownCAs({ state })
+  for (const [name, { owner }] of facts) {
+    if (owner && clusterCAs.includes(owner.authority)) {
+      members.add(name)
+      facts.delete(name)
+    }
+  }
 
-  const members = new Set([...known, ...late])
-  await acceptOwnData({ cluster, fleet }, facts, members)
-
+  await acceptOwnEtcdData({ cluster, fleet }, facts, members)
   const failures = await tryConnections(cluster, fleet, facts, members)
-  // In the order of the file.
-  const inOrder = new Map(
-    cluster.machines.flatMap(({ name }) =>
-      facts.has(name) ? [[name, facts.get(name) as HostFacts]] : [],
-    ),
-  )
-
   const problems = [
     ...unreachable.values(),
-    ...cluster.machines.flatMap((machine) => {
-      const seen = facts.get(machine.name)
-      return seen
-        ? rules.flatMap((rule) => rule({ cluster, machine, facts: seen, allowUntestedOs }))
-        : []
-    }),
-    ...commonRules.flatMap((rule) => rule({ cluster, facts: inOrder, failures })),
+    ...evaluateRules(cluster, facts, failures, allowUntestedOs),
   ]
 
-  const statusOf = (name: string): HostResult['status'] => {
+  const getStatus = (name: string): HostResult['status'] => {
     if (members.has(name)) return 'member'
     if (unreachable.has(name)) return 'unreachable'
 
-    return problems.some((problem) => problem.machine === name && problem.severity === 'error')
-      ? 'not-ready'
-      : 'ready'
+    const hasError = problems.some(
+      ({ machine, severity }) => machine === name && severity === 'error',
+    )
+    return hasError ? 'not-ready' : 'ready'
   }
 
   const hosts = cluster.machines.map(({ name, address }) => {
-    const seen = facts.get(name)
-    return { machine: name, address, status: statusOf(name), ...(seen ? { facts: seen } : {}) }
+    const hostFacts = facts.get(name)
+    return {
+      machine: name,
+      address,
+      status: getStatus(name),
+      ...(hostFacts ? { facts: hostFacts } : {}),
+    }
   })
 
   return { hosts, problems }
@@ -140,7 +165,7 @@ export const inspectHosts = async (
 
 /**
  * Inspects new hosts. Emits warnings, and returns the errors. A running cluster can be changed
- * while one of its hosts is down, so that one is skipped: if it responds later as a new host,
+ * while one of its hosts is down, so that host is skipped: if it responds later as a new host,
  * nothing may be installed on it (steps/machines.ts).
  */
 export const validateNewHosts = async ({
@@ -150,33 +175,35 @@ export const validateNewHosts = async ({
 }: Context<PlanOptions>): Promise<Problem[]> => {
   const { machines } = target.cluster
   const members = membersOf(baseline)
-  const away = members.size > 0 ? [...baseline.unanswered.keys()] : []
-  if (
-    target.provider.provisioner ||
-    machines.every(({ name }) => members.has(name) || away.includes(name))
-  ) {
-    return []
-  }
+  const unreachableHosts = members.size > 0 ? [...baseline.unanswered.keys()] : []
+
+  if (target.provider.provisioner) return []
+  if (machines.every(({ name }) => members.has(name) || unreachableHosts.includes(name))) return []
 
   const { problems } = await asStage(options.emit, 'preflight', 'Hosts', () =>
-    inspectHosts(target, members, options, away),
+    inspectHosts(target, members, options, unreachableHosts),
   )
   for (const warning of problems.filter(({ severity }) => severity === 'warning')) {
     options.emit({ type: 'warned', problem: warning })
   }
 
   const errors = problems.filter(({ severity }) => severity === 'error')
-  const failed = new Set(errors.map(({ machine }) => machine)).size
-  return errors.length === 0
-    ? []
-    : [...errors, problem('hosts-not-ready', { failed, total: machines.length })]
+  if (errors.length === 0) return []
+
+  const failedHosts = new Set(errors.map(({ machine }) => machine))
+  return [
+    ...errors,
+    problem('hosts-not-ready', { failed: failedHosts.size, total: machines.length }),
+  ]
 }
 
 /**
- * Asks the kernels of new nodes, and of all nodes if this change switches on the add-on for
- * NetworkPolicies.
+ * Checks kernel support for the packet queues of the NetworkPolicy add-on: on new nodes, or on all
+ * nodes if this change enables the add-on.
  */
 export const validateQueues = ({ target, baseline }: Context<PlanOptions>): Promise<Problem[]> => {
-  const enforcing = baseline.applied?.cluster.addons?.networkPolicies ? membersOf(baseline) : []
-  return inspectQueues(target, [...enforcing, ...baseline.unanswered.keys()])
+  const enforcingNodes = baseline.applied?.cluster.addons?.networkPolicies
+    ? membersOf(baseline)
+    : []
+  return inspectQueues(target, [...enforcingNodes, ...baseline.unanswered.keys()])
 }

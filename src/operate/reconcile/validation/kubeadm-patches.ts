@@ -13,28 +13,29 @@ import { hideSecrets } from '../../../steps/edits/hide-secrets.js'
 import { isKubeadmInput, skippedPhases } from '../../../steps/static-pods/files.js'
 import type { RunProgram, Validator } from './validator.js'
 
-/** Why a dry run of kubeadm fails with these patches. It writes only to a temporary directory. */
-const complaintWith = async (
+/** Returns the error of a kubeadm dry run with these patches. It writes only temporary files. */
+const findDryRunError = async (
   cluster: Cluster,
   machine: MachineSpec,
   patches: string[],
   run: RunProgram,
 ): Promise<string | undefined> => {
-  const tried = { ...cluster, controlPlane: { ...cluster.controlPlane, patches } }
-  const inputs = machineFiles(tried, machine, getTiming(tried), { lab: false, iface: '' }).filter(
-    ({ path }) => isKubeadmInput(path),
-  )
+  const patchedCluster = { ...cluster, controlPlane: { ...cluster.controlPlane, patches } }
+  const files = machineFiles(patchedCluster, machine, getTiming(patchedCluster), {
+    lab: false,
+    iface: '',
+  })
+  const inputs = files.filter(({ path }) => isKubeadmInput(path))
 
   // On a machine, the certificates add this annotation.
   inputs.push(renderFilesPatch('kube-controller-manager', []))
 
-  const fileOf = ({ path, content }: (typeof inputs)[number]): [string, string] =>
-    path === kubeadmConfigPath
-      ? [
-          'kubeadm.yaml',
-          String(content).replace(`directory: ${kubeadmPatchesDir}`, 'directory: patches'),
-        ]
-      : [`patches/${basename(path)}`, String(content)]
+  const toScratchFile = ({ path, content }: (typeof inputs)[number]): [string, string] => {
+    const text = String(content)
+    if (path !== kubeadmConfigPath) return [`patches/${basename(path)}`, text]
+
+    return ['kubeadm.yaml', text.replace(`directory: ${kubeadmPatchesDir}`, 'directory: patches')]
+  }
 
   const args = [
     'init',
@@ -44,44 +45,39 @@ const complaintWith = async (
   ]
 
   const result = await run('kubeadm', args, {
-    files: Object.fromEntries(inputs.map(fileOf)),
+    files: Object.fromEntries(inputs.map(toScratchFile)),
     env: { KUBEADM_INIT_DRYRUN_DIR: '.' },
   })
   if (!result || result.exit === 0) return undefined
 
-  // kubeadm quotes the whole manifest.
-  const line = result.stderr
+  const message = result.stderr
     .replace(/^To see the stack trace.*/m, '')
     .replace(/^.*?^error:? (error execution phase \S+ )?/ms, '')
 
-  return hideSecrets(
-    line
-      .replace(/\{".*\}/, '...')
-      .trim()
-      .slice(-400),
-  ).join(' ')
+  // kubeadm quotes the whole manifest.
+  const shortMessage = message
+    .replace(/\{".*\}/, '...')
+    .trim()
+    .slice(-400)
+  return hideSecrets(shortMessage).join(' ')
 }
 
-/** The first of the user's patches that kubeadm cannot apply. */
+/** Finds the first of the user's patches that kubeadm cannot apply. */
 export const validatePatches: Validator = async (cluster, run) => {
   const patches = cluster.controlPlane?.patches ?? []
   const machine = controlPlanes(cluster).find(hasEtcdPod) ?? controlPlanes(cluster)[0]
-  if (!machine || patches.length === 0 || !(await complaintWith(cluster, machine, patches, run))) {
-    return []
-  }
+  if (!machine || patches.length === 0) return []
 
-  const ordered = patches.toSorted((a, b) => (basename(a) < basename(b) ? -1 : 1))
-  if (await complaintWith(cluster, machine, [], run)) return []
+  // The patches are the cause only if the dry run fails with them and succeeds without them.
+  if (!(await findDryRunError(cluster, machine, patches, run))) return []
+  if (await findDryRunError(cluster, machine, [], run)) return []
 
-  for (const [i, path] of ordered.entries()) {
-    const complaint = await complaintWith(cluster, machine, ordered.slice(0, i + 1), run)
-    if (complaint) {
-      return [
-        wrong('patch-rejected', ['spec', 'controlPlane', 'patches', patches.indexOf(path)], {
-          path,
-          complaint,
-        }),
-      ]
+  const sortedPatches = patches.toSorted((a, b) => (basename(a) < basename(b) ? -1 : 1))
+  for (const [i, path] of sortedPatches.entries()) {
+    const errorMessage = await findDryRunError(cluster, machine, sortedPatches.slice(0, i + 1), run)
+    if (errorMessage) {
+      const field = ['spec', 'controlPlane', 'patches', patches.indexOf(path)]
+      return [wrong('patch-rejected', field, { path, complaint: errorMessage })]
     }
   }
 

@@ -6,174 +6,173 @@ import { type Cluster, type MachineSpec, nodes } from '../../../model/cluster.js
 import { desiredKubeProxyConfiguration } from '../../../render/kube-proxy.js'
 import { kubeletPartOf } from '../../../render/kubelet-parts.js'
 import { workerKubeletConfig } from '../../../render/worker-kubelet.js'
-
 import type { RunProgram, Validator } from './validator.js'
 
-/** What a program says about its settings. `unknown` are paths with dots. */
-interface Response {
-  unknown: string[]
-  complaint: string | undefined
+interface DryRunResult {
+  /** Dotted paths of the fields that the component does not know. */
+  unknownFields: string[]
+  errorMessage: string | undefined
+}
+
+/** A node component whose binary can validate the user's settings. */
+interface Component {
+  binary: string
+  /** The sections of the cluster file that configure it. Later ones override earlier ones. */
+  sections: FieldPath[]
+  dryRun: (cluster: Cluster) => Promise<DryRunResult>
 }
 
 /**
- * A program, and the mappings of the cluster file that it gets. A later mapping replaces the values
- * of an earlier one.
+ * The kubelet has no validate-only flag. This invalid value, which no flag can override, makes it
+ * exit once it has validated all other settings.
  */
-interface Trial {
-  program: string
-  places: FieldPath[]
-  ask: (cluster: Cluster) => Promise<Response>
+const exitAfterValidation = { nodeLeaseDurationSeconds: -1 }
+
+/** Errors caused by `exitAfterValidation`, or by the computer that runs the validation. */
+const expectedErrors = /^nodeLeaseDurationSeconds|cgroup ?v[12]/i
+
+/** Finds the fatal error in a component's log: a quoted string, a multi-line value or a panic. */
+const findFatalError = (output: string): string | undefined => {
+  const quotedError = /command failed"(?: err=|,"err":)"((?:[^"\\]|\\.)*)"/.exec(output)?.[1]
+  if (quotedError !== undefined) {
+    return quotedError.replace(/\\(.)/g, (_, escaped) => (escaped === 'n' ? ' ' : escaped))
+  }
+
+  return /(?:command failed" err=<\s*|^panic: )(.*)/m.exec(output)?.[1]
 }
 
-/**
- * The kubelet has no flag that only validates. With this value, for which it has no flag either, it
- * ends when it has validated all others.
- */
-const stop = { nodeLeaseDurationSeconds: -1 }
+const parseErrorMessage = (output: string): string | undefined => {
+  const fatalError = findFatalError(output)
+  if (fatalError === undefined) return undefined
 
-/** Complaints about `stop`, and about this computer. */
-const expected = /^nodeLeaseDurationSeconds|cgroup ?v[12]/i
-
-const failureIn = (output: string): string | undefined => {
-  const quoted = /command failed"(?: err=|,"err":)"((?:[^"\\]|\\.)*)"/.exec(output)?.[1]
-  const text =
-    quoted?.replace(/\\(.)/g, (_, escaped) => (escaped === 'n' ? ' ' : escaped)) ??
-    /(?:command failed" err=<\s*|^panic: )(.*)/m.exec(output)?.[1]
-  const reason = text?.replace(
-    /^.*(error:|failed to decode:|kubelet flags?:|failed validate:) /,
-    '',
-  )
-  const parts = reason
-    ?.replace(/, path: &.*$/, '')
+  const reasons = fatalError
+    .replace(/^.*(error:|failed to decode:|kubelet flags?:|failed validate:) /, '')
+    .replace(/, path: &.*$/, '')
     .replace(/^\[(.*)\]$/, '$1')
     .split(/(?:^|, )(?:invalid configuration: |(?=kubelet is configured))/)
+    .filter((reason) => reason !== '' && !expectedErrors.test(reason))
 
-  return parts?.filter((part) => part !== '' && !expected.test(part)).join('; ') || undefined
+  return reasons.length > 0 ? reasons.join('; ') : undefined
 }
 
-const answerOf = async (
+const runWithConfig = async (
   run: RunProgram,
-  program: string,
+  binary: string,
   config: object,
   flags: string[],
-): Promise<Response> => {
-  const { stdout = '', stderr = '' } =
-    (await run(program, [...flags, '--config=config'], {
-      files: { config: JSON.stringify(config) },
-    })) ?? {}
+): Promise<DryRunResult> => {
+  const files = { config: JSON.stringify(config) }
+  const result = await run(binary, [...flags, '--config=config'], { files })
+  const { stdout = '', stderr = '' } = result ?? {}
   const output = stdout + stderr
-  const unknown = [...output.matchAll(/unknown field \\"([^"\\]+)\\"/g)].map(
-    ([, path]) => path ?? '',
-  )
 
-  return { unknown: [...new Set(unknown)], complaint: failureIn(output) }
+  const matches = [...output.matchAll(/unknown field \\"([^"\\]+)\\"/g)]
+  const unknownFields = [...new Set(matches.map(([, path]) => path ?? ''))]
+  return { unknownFields, errorMessage: parseErrorMessage(output) }
 }
 
-const kubeletTrial = (run: RunProgram, index: number): Trial => ({
-  program: 'kubelet',
-  places: [['spec'], ['spec', 'machines', index]].flatMap((owner) =>
-    ['config', 'extraArgs'].map((name) => [...owner, 'kubelet', name]),
-  ),
-  ask: (cluster) => {
-    const machine = cluster.machines[index] as MachineSpec
+const describeKubelet = (run: RunProgram, machineIndex: number): Component => ({
+  binary: 'kubelet',
+  sections: [
+    ['spec', 'kubelet', 'config'],
+    ['spec', 'kubelet', 'extraArgs'],
+    ['spec', 'machines', machineIndex, 'kubelet', 'config'],
+    ['spec', 'machines', machineIndex, 'kubelet', 'extraArgs'],
+  ],
+  dryRun: (cluster) => {
+    const machine = cluster.machines[machineIndex] as MachineSpec
     const flags = Object.entries(kubeletPartOf(cluster, machine).flags).map(
       ([name, value]) => `--${name}=${value}`,
     )
 
-    return answerOf(
-      run,
-      'kubelet',
-      { ...workerKubeletConfig(cluster, machine, getTiming(cluster), { lab: false }), ...stop },
-      flags,
-    )
+    const config = workerKubeletConfig(cluster, machine, getTiming(cluster), { lab: false })
+    return runWithConfig(run, 'kubelet', { ...config, ...exitAfterValidation }, flags)
   },
 })
 
-const kubeProxyTrial = (run: RunProgram): Trial => ({
-  program: 'kube-proxy',
-  places: [['spec', 'kubeProxy', 'config']],
-  ask: (cluster) =>
-    answerOf(run, 'kube-proxy', desiredKubeProxyConfiguration(cluster), [
-      '--write-config-to=written',
-    ]),
+const describeKubeProxy = (run: RunProgram): Component => ({
+  binary: 'kube-proxy',
+  sections: [['spec', 'kubeProxy', 'config']],
+  dryRun: (cluster) => {
+    const config = desiredKubeProxyConfiguration(cluster)
+    return runWithConfig(run, 'kube-proxy', config, ['--write-config-to=written'])
+  },
 })
 
-/** These settings have the same place in `Cluster` as below `spec`. */
-const mappingAt = (cluster: Cluster, path: FieldPath): Mapping =>
-  path
-    .slice(1)
-    .reduce<Mapping>((parent, key) => (parent[key] ?? {}) as Mapping, cluster as unknown as Mapping)
+/** These sections have the same path in `Cluster` as under `spec` in the cluster file. */
+const getSection = (cluster: Cluster, path: FieldPath): Mapping => {
+  let section = cluster as unknown as Mapping
+  for (const key of path.slice(1)) section = (section[key] ?? {}) as Mapping
+  return section
+}
 
 /**
- * The first setting without which the program says something else. Its complaints do not always
- * name the field.
+ * Error messages do not always name the field, so this removes one setting after another until the
+ * message changes.
  */
-const causeOf = async (
+const findRejectedField = async (
   cluster: Cluster,
-  { places, ask }: Trial,
-  complaint: string,
+  { sections, dryRun }: Component,
+  errorMessage: string,
 ): Promise<FieldPath> => {
-  const settings = places
-    .toReversed()
-    .flatMap((place) => Object.keys(mappingAt(cluster, place)).map((name) => ({ place, name })))
-  const rest = structuredClone(cluster)
-  for (const { place, name } of settings) {
-    delete mappingAt(rest, place)[name]
-    if ((await ask(rest)).complaint !== complaint) return [...place, name]
+  const reducedCluster = structuredClone(cluster)
+
+  for (const section of sections.toReversed()) {
+    for (const name of Object.keys(getSection(cluster, section))) {
+      delete getSection(reducedCluster, section)[name]
+      const result = await dryRun(reducedCluster)
+      if (result.errorMessage !== errorMessage) return [...section, name]
+    }
   }
 
   return ['spec']
 }
 
-const findingsOf = async (cluster: Cluster, trial: Trial): Promise<Finding[]> => {
-  const { program, places } = trial
-  const { unknown, complaint } = await trial.ask(cluster)
+const validateComponent = async (cluster: Cluster, component: Component): Promise<Finding[]> => {
+  const { unknownFields, errorMessage } = await component.dryRun(cluster)
 
-  const finding = (path: FieldPath, output: string): Finding => ({
+  const toFinding = (path: FieldPath, message: string): Finding => ({
     ...wrong('component-rejects-setting', path, {
-      program,
+      program: component.binary,
       version: cluster.kubernetesVersion,
       field: pathText(path),
-      complaint: output,
+      complaint: message,
     }),
     atKey: true,
   })
 
-  const unknownFields = unknown.flatMap((field) =>
-    places.flatMap((place) => {
-      const found =
-        place.at(-1) === 'config'
-          ? settingAt(mappingAt(cluster, place), field.split(/[.[]/))
-          : undefined
+  const findings: Finding[] = []
+  const configSections = component.sections.filter((section) => section.at(-1) === 'config')
+  for (const field of unknownFields) {
+    for (const section of configSections) {
+      const setting = settingAt(getSection(cluster, section), field.split(/[.[]/))
+      if (setting) findings.push(toFinding([...section, ...setting.path], `unknown field ${field}`))
+    }
+  }
 
-      return found ? [finding([...place, ...found.path], `unknown field ${field}`)] : []
-    }),
-  )
+  if (errorMessage) {
+    const path = await findRejectedField(cluster, component, errorMessage)
+    findings.push(toFinding(path, errorMessage))
+  }
 
-  return [
-    ...unknownFields,
-    ...(complaint ? [finding(await causeOf(cluster, trial, complaint), complaint)] : []),
-  ]
+  return findings
 }
 
-/** Lets the kubelet and kube-proxy read the user's settings. Neither starts. */
+/** Has the kubelet and kube-proxy binaries validate the user's settings. Neither starts serving. */
 export const validateNodePrograms: Validator = async (cluster, run) => {
-  const configured = nodes(cluster).filter((machine) => cluster.kubelet ?? machine.kubelet)
-  const different = new Map(
-    configured.map((machine) => [
-      JSON.stringify(machine.kubelet),
-      cluster.machines.indexOf(machine),
-    ]),
-  )
+  // Nodes with the same kubelet settings need only one run.
+  const configuredNodes = nodes(cluster).filter((machine) => cluster.kubelet ?? machine.kubelet)
+  const indexBySettings = new Map<string, number>()
+  for (const machine of configuredNodes) {
+    indexBySettings.set(JSON.stringify(machine.kubelet), cluster.machines.indexOf(machine))
+  }
 
-  const trials = [
-    ...[...different.values()].map((index) => kubeletTrial(run, index)),
-    ...(cluster.kubeProxy?.config ? [kubeProxyTrial(run)] : []),
-  ]
+  const components = [...indexBySettings.values()].map((index) => describeKubelet(run, index))
+  if (cluster.kubeProxy?.config) components.push(describeKubeProxy(run))
+
   const findings = new Map<string, Finding>()
-
-  for (const trial of trials) {
-    for (const finding of await findingsOf(cluster, trial)) {
+  for (const component of components) {
+    for (const finding of await validateComponent(cluster, component)) {
       findings.set(JSON.stringify(finding.problem), finding)
     }
   }

@@ -8,12 +8,12 @@ import type { Context } from '../../change/context.js'
 import { hasOpenSettings } from '../../change/guards/records.js'
 import { readApplied, readIntended } from '../../state/applied.js'
 
-/** Names what a command applies only because it is in the file. */
+/** Warns of pending edits in the cluster file that a command applies along with its own change. */
 export const warnOfOtherEdits = (
   { baseline: { applied }, options: { emit } }: Context,
-  inFile: Cluster,
+  clusterInFile: Cluster,
 ): void => {
-  const fields = applied ? changedFields(applied.cluster, inFile).join(', ') : ''
+  const fields = applied ? changedFields(applied.cluster, clusterInFile).join(', ') : ''
   if (fields) {
     emit({
       type: 'note',
@@ -24,30 +24,30 @@ export const warnOfOtherEdits = (
 }
 
 /**
- * The cluster of the last change, completed or not, for commands that change only keys. Edits of
- * the file must wait: for example, a machine that it no longer names would keep the previous CA.
- * Throws cluster-not-built.
+ * Returns the target as of the last change, completed or not, for commands that change only keys.
+ * Edits of the file must wait: for example, a machine that was removed from it would keep the
+ * previous CA. Throws cluster-not-built.
  */
 export const withoutOtherEdits = async (
   { cluster, provider, state }: Target,
   emit: Emit,
 ): Promise<Target> => {
-  const [applied, begun] = await Promise.all([readApplied(state), readIntended(state)])
+  const [applied, intended] = await Promise.all([readApplied(state), readIntended(state)])
   if (!applied) throw problemError('cluster-not-built', { cluster: cluster.name })
 
-  const last = (begun ?? applied).cluster
-  const fields = changedFields(last, cluster).join(', ')
-  const next = `To apply it, run quorate ${provider.applyCommand}`
+  const lastCluster = (intended ?? applied).cluster
+  const fields = changedFields(lastCluster, cluster).join(', ')
+  const hint = `To apply it, run quorate ${provider.applyCommand}`
 
   if (fields) {
     emit({
       type: 'note',
       level: 'warning',
-      text: `leaves out what has changed in the file: ${fields}. ${next}`,
+      text: `leaves out what has changed in the file: ${fields}. ${hint}`,
     })
   }
 
-  return targetOf(reachedAs(cluster, last), state.place)
+  return targetOf(reachedAs(cluster, lastCluster), state.place)
 }
 
 /** Whether a takeover or a change of the file has not been completed. */

@@ -3,20 +3,25 @@ import { type Problem, ProblemError } from '../../../model/problem.js'
 import { containerdFiles } from '../../../render/containerd.js'
 
 /**
- * Refuses a change that needs a password of a registry or proxy for a new or replaced node, if the
- * operator lacks it. The step of that node would notice only after the previous machine is gone.
+ * Refuses a change if a new or replaced node needs a registry or proxy password that the operator
+ * has not provided. The node's own step would notice only after the previous machine is gone.
  * `running` is undefined for a new cluster.
  */
 export const validatePullPasswords = (
   cluster: Cluster,
   running: Cluster | undefined,
-  replaced: readonly string[],
+  replacedNames: readonly string[],
   isLab: boolean,
 ): Problem[] => {
-  const staying = (running ? nodes(running) : []).filter(({ name }) => !replaced.includes(name))
-  if (nodes(cluster).every((node) => staying.some((other) => sameMachine(node, other)))) return []
+  const runningNodes = running ? nodes(running) : []
+  const keptNodes = runningNodes.filter(({ name }) => !replacedNames.includes(name))
+  const hasNewNode = nodes(cluster).some(
+    (node) => !keptNodes.some((other) => sameMachine(node, other)),
+  )
+  if (!hasNewNode) return []
 
   try {
+    // Rendering a file throws if one of its passwords is missing.
     for (const { filled } of containerdFiles(cluster, { lab: isLab, isHost: !isLab })) {
       filled?.content()
     }

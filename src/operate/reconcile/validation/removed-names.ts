@@ -4,36 +4,37 @@ import { type Problem, problem } from '../../../model/problem.js'
 import type { Context } from '../../change/context.js'
 import type { PlanOptions } from '../../options.js'
 
-const covers = (pattern: string, name: string): boolean =>
+const matchesName = (pattern: string, name: string): boolean =>
   pattern === name || pattern === name.replace(/^[^.]+/, '*')
 
-/** The names that the certificates of the API servers lose. */
-const removedNames = (applied: Cluster, desired: Cluster): string[] => {
-  const kept = [...endpointNames(desired), ...endpointAddresses(desired)]
-  return [...new Set([...endpointNames(applied), ...ipv6Addresses([applied.endpoint])])].filter(
-    (name) => !kept.some((one) => covers(one, name)),
+/** Finds the subject alternative names that the API server certificates lose. */
+const findRemovedNames = (applied: Cluster, desired: Cluster): string[] => {
+  const desiredNames = [...endpointNames(desired), ...endpointAddresses(desired)]
+  const appliedNames = new Set([...endpointNames(applied), ...ipv6Addresses([applied.endpoint])])
+
+  return [...appliedNames].filter(
+    (name) => !desiredNames.some((pattern) => matchesName(pattern, name)),
   )
 }
 
 /**
- * Refuses to remove the name that quorate has written into kubeconfigs, unless the loss is
- * accepted. Warns of all others.
+ * Refuses to remove the endpoint name that quorate has written into kubeconfigs, unless the user
+ * accepts the loss. Warns of any other removed name.
  */
 export const validateNames = ({ baseline, options }: Context<PlanOptions>): Problem[] => {
   const applied = baseline.applied?.cluster
-  const removed = applied ? removedNames(applied, baseline.cluster) : []
-  const name = removed.find((one) => one === applied?.endpoint.name)
-  if (name && !options.acceptLoss) return [problem('endpoint-name-in-use', { name })]
+  if (!applied) return []
 
-  if (removed.length > 0) {
-    options.emit({
-      type: 'warned',
-      problem: problem(
-        'endpoint-name-removed',
-        { names: removed.join(', ') },
-        { severity: 'warning' },
-      ),
-    })
+  const removedNames = findRemovedNames(applied, baseline.cluster)
+  const { name } = applied.endpoint
+  if (name && removedNames.includes(name) && !options.acceptLoss) {
+    return [problem('endpoint-name-in-use', { name })]
+  }
+
+  if (removedNames.length > 0) {
+    const names = removedNames.join(', ')
+    const warning = problem('endpoint-name-removed', { names }, { severity: 'warning' })
+    options.emit({ type: 'warned', problem: warning })
   }
 
   return []

@@ -22,11 +22,18 @@ export const requirePossible = async (
   restore: Tree | undefined,
   running?: Cluster,
 ): Promise<void> => {
-  const [applied, ...begun] = running ? [running] : await possibleFiles(state)
-  // Only a restore that begins now brings the data to all members, wherever they are.
-  const restored = restore?.work['restore/upload'] !== undefined
-  const refused = applied ? refusedChanges(applied, cluster, { restored, begun }) : []
-  if (refused.length > 0) throw new AggregateError(refused.map((one) => new ProblemError(one)))
+  const [applied, ...unfinishedClusters] = running ? [running] : await possibleFiles(state)
+  if (!applied) return
+
+  // Only a newly started restore uploads the data to all etcd members, wherever they are.
+  const isNewRestore = restore?.work['restore/upload'] !== undefined
+  const refusals = refusedChanges(applied, cluster, {
+    restored: isNewRestore,
+    begun: unfinishedClusters,
+  })
+  if (refusals.length > 0) {
+    throw new AggregateError(refusals.map((refusal) => new ProblemError(refusal)))
+  }
 }
 
 /**
@@ -37,21 +44,23 @@ export const isDowngrade = async (
   { cluster, state }: Session,
   restore: Tree | undefined,
 ): Promise<boolean> => {
-  const [files, last] = await Promise.all([possibleFiles(state), readVersionRecord(state)])
+  const [files, versionRecord] = await Promise.all([possibleFiles(state), readVersionRecord(state)])
   const [applied] = files
   if (!applied) return false
 
   const to = cluster.kubernetesVersion
-  const from = versionBefore(applied.kubernetesVersion, last, to)
+  const from = versionBefore(applied.kubernetesVersion, versionRecord, to)
   const problem = versionChangeProblem(from, to, isOlder(to, from))
   if (problem) throw new ProblemError(problem)
   if (parseVersion(to).minor >= parseVersion(from).minor) return false
 
-  // An unfinished change may have added control planes. They return with the others.
+  // An unfinished change may have added control planes. They are downgraded with the others.
   const isNew = (machine: MachineSpec): boolean =>
     !files.some((file) => controlPlanes(file).some((other) => sameMachine(machine, other)))
 
-  const names = controlPlanes(cluster).flatMap((machine) => (isNew(machine) ? [machine.name] : []))
+  const names = controlPlanes(cluster)
+    .filter(isNew)
+    .map(({ name }) => name)
   if (names.length > 0 && !restore) {
     throw problemError('downgrade-adds-control-plane', { names: names.join(', '), from, to })
   }

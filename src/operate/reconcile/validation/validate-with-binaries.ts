@@ -13,24 +13,24 @@ import { validatePatches } from './kubeadm-patches.js'
 import { validateNodePrograms } from './node-components.js'
 import type { RunProgram, Validator } from './validator.js'
 
-const examiners: readonly Validator[] = [
+const validators: readonly Validator[] = [
   validateNodePrograms,
   validateComponentFlags,
   validatePatches,
 ]
 
-type Asking = Context<PlanOptions & Partial<Pick<ApplyOptions, 'source'>>>
+type ValidationContext = Context<PlanOptions & Partial<Pick<ApplyOptions, 'source'>>>
 
 /** The bundle is built only for a change that needs it anyway. */
-const workplaceFor = async ({
+const findRunner = async ({
   target,
   options,
   baseline,
-}: Asking): Promise<WithWorkplace | undefined> => {
+}: ValidationContext): Promise<WithWorkplace | undefined> => {
   const { cluster, provider, state } = target
   const { source } = options
   const createsMachines = provider.provisioner !== undefined
-  const isNeeded = createsMachines || !baseline.served || versionChangeIn(baseline) !== undefined
+  const needsBundle = createsMachines || !baseline.served || versionChangeIn(baseline) !== undefined
   const recorded = await recordedDigest(state, cluster.kubernetesVersion)
 
   const bundles = bundlesOf(
@@ -39,57 +39,65 @@ const workplaceFor = async ({
     { forLab: createsMachines, recorded },
   )
 
-  return bundles.workplace({ onlyCached: !(source && isNeeded) })
+  return bundles.workplace({ onlyCached: !(source && needsBundle) })
 }
 
 /**
- * What the programs of the bundle reject in the cluster file, with line and column. Nothing on a
- * machine changes.
+ * Runs the bundle's binaries against the user's settings, and returns what they reject, with the
+ * line and column in the cluster file. Changes nothing on the machines.
  */
-export const queryPrograms = async (context: Asking): Promise<Problem[]> => {
+export const queryPrograms = async (context: ValidationContext): Promise<Problem[]> => {
   const { target, options, baseline } = context
   const { signal } = options
-  const validate = async (run: RunProgram): Promise<Finding[]> =>
-    (await Promise.all(examiners.map((examiner) => examiner(target.cluster, run)))).flat()
 
-  // Most files have no settings for any program.
-  const desired = new Set<string>()
-  await validate(async (program) => void desired.add(program))
-  if (desired.size === 0) return []
+  const validate = async (run: RunProgram): Promise<Finding[]> => {
+    const findings = await Promise.all(
+      validators.map((validator) => validator(target.cluster, run)),
+    )
+    return findings.flat()
+  }
 
-  const unasked = new Map<string, string>()
+  // A first pass only records which binaries would run. Most cluster files need none.
+  const requiredBinaries = new Set<string>()
+  await validate(async (binary) => void requiredBinaries.add(binary))
+  if (requiredBinaries.size === 0) return []
 
-  const notAsked = (programs: Iterable<string>, reason: string): undefined => {
+  const skipReasons = new Map<string, string>()
+  const skip = (binaries: Iterable<string>, reason: string): undefined => {
     signal.throwIfAborted()
-    for (const program of programs) unasked.set(program, reason)
+    for (const binary of binaries) skipReasons.set(binary, reason)
     return undefined
   }
 
-  const validateIn = (place: Workplace): Promise<Finding[]> =>
-    validate((program, args, more) =>
-      place
-        .run(program, args, { ...more, allowFailure: true, signal })
-        .catch((error: unknown) => notAsked([program], describeError(error))),
+  const validateWithRunner = (runner: Workplace): Promise<Finding[]> =>
+    validate((binary, args, runOptions) =>
+      runner
+        .run(binary, args, { ...runOptions, allowFailure: true, signal })
+        .catch((error: unknown) => skip([binary], describeError(error))),
     )
 
-  const withWorkplace = await workplaceFor(context)
-  const found = withWorkplace
-    ? await withWorkplace(validateIn).catch((error: unknown) =>
-        notAsked(desired, describeError(error)),
-      )
-    : notAsked(desired, 'its bundle is not on this computer')
+  let findings: Finding[] = []
+  const withRunner = await findRunner(context)
+  if (withRunner) {
+    findings = await withRunner(validateWithRunner).catch((error: unknown) => {
+      skip(requiredBinaries, describeError(error))
+      return []
+    })
+  } else {
+    skip(requiredBinaries, 'its bundle is not on this computer')
+  }
 
-  const findings = found ?? []
-  for (const [program, reason] of unasked) {
+  for (const [binary, reason] of skipReasons) {
     options.emit({
       type: 'note',
       level: 'info',
-      text: `your settings for ${program} were not checked in advance: ${reason}`,
+      text: `your settings for ${binary} were not checked in advance: ${reason}`,
     })
   }
 
   const { file } = baseline.intent
-  const locate =
-    findings.length > 0 && file !== undefined ? (await loadLocatedFile(file)).locate : undefined
+  if (findings.length === 0 || file === undefined) return findings.map(({ problem }) => problem)
+
+  const { locate } = await loadLocatedFile(file)
   return findings.map((finding) => locate?.(finding) ?? finding.problem)
 }

@@ -15,8 +15,8 @@ import { validateNames } from './removed-names.js'
 import { queryPrograms } from './validate-with-binaries.js'
 
 /**
- * Returns reasons against applying the file, and changes nothing. Unlike a guard, it may ask
- * machines and programs.
+ * Returns reasons against applying the file, and changes nothing. Unlike a guard, it may query
+ * machines and run binaries.
  */
 type Validation = (
   context: Context<PlanOptions>,
@@ -45,8 +45,8 @@ export type ValidationName = keyof typeof validations
 export const allValidations = Object.keys(validations) as readonly ValidationName[]
 
 /**
- * Runs examinations one after another, and returns all their refusals. `dataLost`: machines whose
- * etcd data is permanently lost.
+ * Runs the named validations one after another, and returns all their refusals. `dataLost`:
+ * machines whose etcd data is permanently lost.
  */
 export const runValidations = async (
   names: readonly ValidationName[],

@@ -3,12 +3,12 @@ import type { CommandResult } from '../../../machine/machine.js'
 import type { TrialOptions } from '../../../machine/workplace.js'
 import type { Cluster } from '../../../model/cluster.js'
 
-/** Runs a program of the cluster's bundle. Undefined if that is not possible. */
+/** Runs a binary from the cluster's bundle. Returns undefined if it cannot be run. */
 export type RunProgram = (
-  program: string,
+  binary: string,
   args: readonly string[],
   options?: Pick<TrialOptions, 'files' | 'env'>,
 ) => Promise<Pick<CommandResult, 'exit' | 'stdout' | 'stderr'> | undefined>
 
-/** Asks programs about fields of the cluster file. It runs none for a file without these fields. */
+/** Validates fields of the cluster file by running binaries. Runs none if the fields are unset. */
 export type Validator = (cluster: Cluster, run: RunProgram) => Promise<Finding[]>

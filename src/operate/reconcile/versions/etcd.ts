@@ -10,75 +10,77 @@ import type { Context } from '../../change/context.js'
 import { failedChecks } from '../../change/guards/effects.js'
 import type { Preparation } from '../plan/round.js'
 
-/**
- * The members of a cluster that is not taken over yet may have another version than its file says.
- */
-const mayChange = ({ cluster, files, takeover }: Baseline): boolean =>
+/** Until a takeover is complete, the members may run another version than the cluster file says. */
+const mayChangeVersion = ({ cluster, files, takeover }: Baseline): boolean =>
   !cluster.etcd.external &&
   (isUnfinished(takeover) || files.some((file) => etcdMinorOf(file) !== etcdMinorOf(cluster)))
 
-const begins = ({ cluster, applied, intended }: Baseline): boolean => {
-  const last = intended ?? applied
-  return (
-    last !== undefined &&
-    minorNumberOf(etcdMinorOf(last.cluster)) < minorNumberOf(etcdMinorOf(cluster))
-  )
+const startsUpgrade = ({ cluster, applied, intended }: Baseline): boolean => {
+  const lastRecord = intended ?? applied
+  if (!lastRecord) return false
+
+  return minorNumberOf(etcdMinorOf(lastRecord.cluster)) < minorNumberOf(etcdMinorOf(cluster))
 }
 
 /**
- * Those of the members that answer. If none does, their data may have any version that a file has
- * named.
+ * Returns the versions of the members that respond. If none does, their data may have the version
+ * of any recorded cluster file, so the newest is assumed.
  */
-const versionsIn = async ({ baseline, session }: Context): Promise<string[]> => {
-  const asked = (await session()).ctx.etcd.map(
-    async ({ client }) => (await client.status({ deadlineMs: 3000 })).version,
+const queryMemberVersions = async ({ baseline, session }: Context): Promise<string[]> => {
+  const { ctx } = await session()
+  const responses = await Promise.allSettled(
+    ctx.etcd.map(async ({ client }) => client.status({ deadlineMs: 3000 })),
   )
-  const versions = (await Promise.allSettled(asked)).flatMap((response) =>
-    response.status === 'fulfilled' ? [response.value] : [],
-  )
+  const versions = responses
+    .filter((response) => response.status === 'fulfilled')
+    .map((response) => response.value.version)
+  if (versions.length > 0) return versions
 
-  return versions.length > 0
-    ? versions
-    : [baseline.files.map(etcdMinorOf).toSorted().at(-1) ?? etcdMinorOf(baseline.cluster)]
+  const newestRecorded = baseline.files.map(etcdMinorOf).toSorted().at(-1)
+  return [newestRecorded ?? etcdMinorOf(baseline.cluster)]
 }
 
 /**
- * etcd's own rules. Its data gets the new format with the last member, so a member can go back only
- * until then.
+ * Applies etcd's upgrade rules. The data format changes when the last member is upgraded, so
+ * members can be rolled back only until then.
  */
 export const etcdVersionRefusals = (versions: readonly string[], to: string): Problem[] => {
   const [oldest = to] = versions.toSorted((a, b) => (isNewer(a, b) ? 1 : -1))
-  const [from, steps] = [minorNumberOf(oldest), minorNumberOf(to) - minorNumberOf(oldest)]
+  const fromMinor = minorNumberOf(oldest)
+  const minorDistance = minorNumberOf(to) - fromMinor
 
-  const refusal = (reason: string, minor: number): Problem[] => [
+  const refuse = (reason: string, minor: number): Problem[] => [
     problem('etcd-version-not-possible', { from: oldest, to, reason, version: `3.${minor}` }),
   ]
 
-  if (steps < 0) return refusal('it does not read the data of a newer version', from)
-  if (steps > 1) return refusal('it changes by one minor version at a time', from + 1)
+  if (minorDistance < 0) return refuse('it does not read the data of a newer version', fromMinor)
+  if (minorDistance > 1) return refuse('it changes by one minor version at a time', fromMinor + 1)
 
-  const needed = upgradesFrom[from] ?? ''
-  return steps === 1 && isNewer(needed, oldest)
-    ? refusal(`all members must run ${needed} or later first`, from)
-    : []
+  const minimumVersion = upgradesFrom[fromMinor] ?? ''
+  if (minorDistance === 1 && isNewer(minimumVersion, oldest)) {
+    return refuse(`all members must run ${minimumVersion} or later first`, fromMinor)
+  }
+
+  return []
 }
 
+/** Refuses a version change that etcd does not support, or an upgrade of an unhealthy cluster. */
 export const validateEtcdVersion = async (context: Context): Promise<Problem[]> => {
   const { baseline } = context
-  if (!mayChange(baseline)) return []
+  if (!mayChangeVersion(baseline)) return []
 
-  const refusals = etcdVersionRefusals(await versionsIn(context), etcdMinorOf(baseline.cluster))
-  // A restore replaces the data, and reads a backup of the version before.
+  const refusals = etcdVersionRefusals(
+    await queryMemberVersions(context),
+    etcdMinorOf(baseline.cluster),
+  )
+
+  // A restore replaces the data, and can read a backup from the previous version.
   if (baseline.intent.kind === 'restore') {
     return refusals.filter(({ data }) => isNewer(String(data.version), String(data.to)))
   }
 
-  return [
-    ...refusals,
-    ...(begins(baseline) && !baseline.takeover
-      ? failedChecks(baseline, { exceptVersions: true })
-      : []),
-  ]
+  if (!startsUpgrade(baseline) || baseline.takeover) return refusals
+  return [...refusals, ...failedChecks(baseline, { exceptVersions: true })]
 }
 
 const etcdBackupStage: Stage = {
@@ -87,9 +89,9 @@ const etcdBackupStage: Stage = {
   phases: [phase('backup/etcd', 'a backup is saved, and the new etcd starts with it', 'cluster')],
 }
 
-/** A takeover has a backup of its own. */
+/** Saves and verifies a backup before an etcd upgrade. A takeover saves its own backup instead. */
 export const backupBeforeEtcdVersion = ({ baseline }: Context): Preparation[] => {
-  if (!begins(baseline) || isUnfinished(baseline.takeover)) return []
+  if (!startsUpgrade(baseline) || isUnfinished(baseline.takeover)) return []
 
   const preparation: Preparation = (session, bundles) => {
     const save: StepWork = {
@@ -98,11 +100,8 @@ export const backupBeforeEtcdVersion = ({ baseline }: Context): Preparation[] =>
         reason: 'before etcd changes the format of its data',
       }),
       run: async ({ cluster, emit }) => {
-        const path = await provenBackup(
-          session,
-          `before-etcd-${etcdMinorOf(cluster)}`,
-          await bundles.workplace(),
-        )
+        const backupName = `before-etcd-${etcdMinorOf(cluster)}`
+        const path = await provenBackup(session, backupName, await bundles.workplace())
 
         emit({
           type: 'note',

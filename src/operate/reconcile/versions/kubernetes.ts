@@ -20,16 +20,16 @@ import { objectsOfRemovedApis, warnOfDeprecatedRequests } from './removed-apis.j
  * Path of the backup from before the change to a version, or of the snapshot that an earlier
  * release saved instead. Empty if there is none.
  */
-export const backupBefore = (state: StateDir, version: string): string =>
-  [
-    backupPathBefore(state, `before-${version}`),
-    join(state.dir, 'snapshots', `before-${version}.db`),
-  ].find((path) => existsSync(path)) ?? ''
+export const backupBefore = (state: StateDir, version: string): string => {
+  const backupPath = backupPathBefore(state, `before-${version}`)
+  const legacySnapshotPath = join(state.dir, 'snapshots', `before-${version}.db`)
+  return [backupPath, legacySnapshotPath].find((path) => existsSync(path)) ?? ''
+}
 
 /**
- * The objects that a newer version in the file does not support. A return to an older version only
- * requires an API server, which is ready only while etcd has a quorum. Throws the reason if the
- * cluster cannot change to the version at all.
+ * Refuses a Kubernetes upgrade if kubelets are too old for it, or if objects use APIs that it
+ * removes. A downgrade only requires a ready API server, which implies that etcd has a quorum.
+ * Throws if the cluster cannot change to the version at all.
  */
 export const validateVersionChange = async ({ baseline, session }: Context): Promise<Problem[]> => {
   const change = versionChangeIn(baseline)
@@ -42,21 +42,20 @@ export const validateVersionChange = async ({ baseline, session }: Context): Pro
   }
 
   const { minor } = parseVersion(change.to)
-  const oldest = oldestKubeletMinor(baseline.applied?.cluster ?? baseline.cluster)
-  if (minor - oldest > kubeletSkew) {
-    return [problem('kubelets-too-old', { minor: oldest, from: change.from, to: change.to })]
-  }
-  // A guard refuses the upgrade of a cluster that is not healthy.
-  if (
-    minor === parseVersion(change.from).minor ||
-    baseline.checks.length === 0 ||
-    failuresOf(baseline).length > 0
-  ) {
-    return []
+  const oldestKubelet = oldestKubeletMinor(baseline.applied?.cluster ?? baseline.cluster)
+  if (minor - oldestKubelet > kubeletSkew) {
+    return [problem('kubelets-too-old', { minor: oldestKubelet, from: change.from, to: change.to })]
   }
 
+  const isPatchUpgrade = minor === parseVersion(change.from).minor
+  if (isPatchUpgrade) return []
+
+  // A guard refuses the upgrade of a cluster that is not healthy.
+  if (baseline.checks.length === 0 || failuresOf(baseline).length > 0) return []
+
   await warnOfDeprecatedRequests(connections?.apiServers.values() ?? [], minor, ctx.emit)
-  return (await objectsOfRemovedApis(ctx, change.to)).map((error) => error.problem)
+  const errors = await objectsOfRemovedApis(ctx, change.to)
+  return errors.map((error) => error.problem)
 }
 
 const backupStage: Stage = {
@@ -66,20 +65,22 @@ const backupStage: Stage = {
 }
 
 /**
- * If the file contains another version than the cluster runs, or ends what an adopted node keeps,
- * unless that change continues.
+ * Saves a backup before the Kubernetes version changes, or before an adopted node gives up the
+ * binaries that it had kept. A resumed change saves no second backup.
  */
 export const backupBeforeVersion = ({ baseline, session }: Context): Preparation[] => {
   const change = versionChangeIn(baseline)
   const { applied, intended, cluster } = baseline
   const beginsRelease =
     applied !== undefined && !intended && releasedMachines(applied.cluster, cluster).length > 0
-  if (change ? change.continues : !beginsRelease) return []
+  const needsBackup = change ? !change.continues : beginsRelease
+  if (!needsBackup) return []
 
   const save: StepWork = {
-    observe: async () => ({ state: 'todo', reason: 'before the programs change' }),
-    run: async () =>
-      void (await backupBeforeChange(await session(), `before-${cluster.kubernetesVersion}`)),
+    observe: async () => ({ state: 'todo', reason: 'before the binaries change' }),
+    run: async () => {
+      await backupBeforeChange(await session(), `before-${cluster.kubernetesVersion}`)
+    },
   }
 
   return [() => ({ stages: [backupStage], work: { 'backup/save': save } })]

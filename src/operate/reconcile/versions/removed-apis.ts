@@ -20,9 +20,11 @@ export const objectsOfRemovedApis = async (
 ): Promise<ProblemError[]> => {
   const problems: ProblemError[] = []
   for (const api of versionOf(to).removedApis) {
-    const served = await queryApiServer(ctx, (client) => client.find<ResourceList>(`/apis/${api}`))
+    const resourceList = await queryApiServer(ctx, (client) =>
+      client.find<ResourceList>(`/apis/${api}`),
+    )
     const resources =
-      served?.resources.filter(
+      resourceList?.resources.filter(
         ({ name, verbs }) => !name.includes('/') && verbs.includes('list'),
       ) ?? []
 
@@ -53,19 +55,20 @@ export const objectsOfRemovedApis = async (
   return problems
 }
 
+const parseLabels = (text: string): Record<string, string> => {
+  const matches = [...text.matchAll(/(\w+)="([^"]*)"/g)]
+  return Object.fromEntries(matches.map(([, name = '', value = '']) => [name, value]))
+}
+
 /**
  * Returns the API versions that clients have requested since the API server started, and that the
  * given minor version removes. Parses the metrics of the API server.
  */
 export const deprecatedRequests = (metrics: string, minor: number): string[] => {
-  const found = [...metrics.matchAll(/^apiserver_requested_deprecated_apis\{([^}]*)\} 1$/gm)].map(
-    ([, labels = '']) =>
-      Object.fromEntries(
-        [...labels.matchAll(/(\w+)="([^"]*)"/g)].map(([, name = '', value = '']) => [name, value]),
-      ),
-  )
+  const samples = [...metrics.matchAll(/^apiserver_requested_deprecated_apis\{([^}]*)\} 1$/gm)]
 
-  return found
+  return samples
+    .map(([, labels = '']) => parseLabels(labels))
     .filter(({ removed_release }) => removed_release === `1.${minor}`)
     .map(({ group, version, resource }) => `${resource} of ${group ? `${group}/` : ''}${version}`)
 }
@@ -79,19 +82,19 @@ export const warnOfDeprecatedRequests = async (
   minor: number,
   emit: Emit,
 ): Promise<void> => {
-  const texts = await Promise.all(
-    [...servers].map((one) =>
-      one.raw('GET', '/metrics', { deadlineMs: 15_000 }).catch(fallBackTo(undefined)),
+  const responses = await Promise.all(
+    [...servers].map((server) =>
+      server.raw('GET', '/metrics', { deadlineMs: 15_000 }).catch(fallBackTo(undefined)),
     ),
   )
 
-  const used = new Set(
-    texts.flatMap((one) =>
-      one?.status === 200 ? deprecatedRequests(one.body.toString('utf8'), minor) : [],
-    ),
-  )
-  if (used.size === 0) return
+  const usedApis = new Set<string>()
+  for (const response of responses) {
+    if (response?.status !== 200) continue
+    for (const api of deprecatedRequests(response.body.toString('utf8'), minor)) usedApis.add(api)
+  }
+  if (usedApis.size === 0) return
 
-  const text = `Kubernetes 1.${minor} does not support these API versions, which clients of this cluster have used: ${[...used].sort().join(', ')}`
+  const text = `Kubernetes 1.${minor} does not support these API versions, which clients of this cluster have used: ${[...usedApis].sort().join(', ')}`
   emit({ type: 'note', level: 'warning', text })
 }
