@@ -43,7 +43,7 @@ export interface Bundles {
 
 /**
  * Creates the lazily built bundles of a cluster. `recorded` is the digest that the binaries of an
- * unpinned Kubernetes version must have. For `forLab`, see `prepareBundle`.
+ * unpinned Kubernetes version must have. For `forLab`, see `prepareClusterBundle`.
  */
 export const bundlesOf = (
   { cluster, fleet }: Pick<Target, 'cluster' | 'fleet'>,
