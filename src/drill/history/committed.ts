@@ -31,6 +31,23 @@ export interface Committed {
 export const isWrite = (op: Operation): boolean =>
   op.kind === 'create' || op.kind === 'update' || op.kind === 'delete'
 
+/** Whether the event delivers a change of a key, as opposed to the progress of the watch. */
+export const isChangeEvent = (event: WatchEvent): boolean =>
+  event.type === 'added' || event.type === 'modified' || event.type === 'deleted'
+
+const getResultingValue = (op: Operation): Version['value'] => {
+  if (op.kind === 'delete') return null
+  return op.kind === 'read' ? op.observedValue : op.value
+}
+
+const isContradiction = (first: Version, second: Version): boolean => {
+  if (first.key !== second.key) return true
+  return first.value !== undefined && second.value !== undefined && first.value !== second.value
+}
+
+const isFromWrite = ({ operation }: Version): boolean =>
+  operation !== undefined && isWrite(operation)
+
 /**
  * Combines every record that contains a revision into the committed history. etcd gives every
  * change its own revision, so two records with different values or keys for one revision are a
@@ -41,34 +58,27 @@ export const committedOf = (history: History): Committed => {
   const contradictions: Contradiction[] = []
   let observations = 0
 
-  const note = (version: Version): void => {
+  const addVersion = (version: Version): void => {
     observations++
-    const known = byRevision.get(version.revision)
-    if (!known) {
+    const existing = byRevision.get(version.revision)
+    if (!existing) {
       byRevision.set(version.revision, version)
       return
     }
 
-    if (
-      known.key !== version.key ||
-      (known.value !== undefined && version.value !== undefined && known.value !== version.value)
-    ) {
-      contradictions.push({ first: known, second: version })
+    if (isContradiction(existing, version)) {
+      contradictions.push({ first: existing, second: version })
       return
     }
 
     // The acknowledged write is the best evidence of a version, and a known value is better than an
     // unknown one.
-    if (known.value === undefined) known.value = version.value
-    if (
-      version.operation &&
-      isWrite(version.operation) &&
-      !(known.operation && isWrite(known.operation))
-    ) {
-      known.operation = version.operation
+    if (existing.value === undefined) existing.value = version.value
+    if (version.operation && isFromWrite(version) && !isFromWrite(existing)) {
+      existing.operation = version.operation
     }
 
-    if (version.event && !known.event) known.event = version.event
+    if (version.event && !existing.event) existing.event = version.event
   }
 
   for (const op of history.operations) {
@@ -80,16 +90,16 @@ export const committedOf = (history: History): Committed => {
         const item = op.items[key]
         if (!item) continue
 
-        const known = byRevision.get(item.revision)
+        const existing = byRevision.get(item.revision)
         // Lists repeat most of their items.
-        if (known?.key === key && known.value === item.value) observations++
-        else note({ key, ...item, source, operation: op })
+        if (existing?.key === key && existing.value === item.value) observations++
+        else addVersion({ key, ...item, source, operation: op })
       }
     } else if (op.revision !== undefined) {
-      const value = op.kind === 'delete' ? null : op.kind === 'read' ? op.observedValue : op.value
+      const value = getResultingValue(op)
       // A read without a result returns at most the revision of the store.
       if (!(op.kind === 'read' && value === null)) {
-        note({ key: op.key, revision: op.revision, value, source, operation: op })
+        addVersion({ key: op.key, revision: op.revision, value, source, operation: op })
       }
     }
   }
@@ -98,27 +108,27 @@ export const committedOf = (history: History): Committed => {
     const { key, revision } = event
     const source = `watcher ${event.watcher}`
     if (event.type === 'deleted') {
-      note({ key, revision, value: null, source, event })
+      addVersion({ key, revision, value: null, source, event })
     } else if (event.type === 'added' || event.type === 'modified') {
-      note({ key, revision, value: event.value, source, event })
+      addVersion({ key, revision, value: event.value, source, event })
     }
   }
 
   for (const final of history.finals) {
     for (const [key, item] of Object.entries(final.items)) {
-      note({ key, revision: item.revision, value: item.value, source: final.source })
+      addVersion({ key, revision: item.revision, value: item.value, source: final.source })
     }
   }
 
-  const all = [...byRevision.values()].sort((a, b) => a.revision - b.revision)
+  const allVersions = [...byRevision.values()].sort((a, b) => a.revision - b.revision)
   const keys = new Map<string, Version[]>()
-  for (const version of all) {
+  for (const version of allVersions) {
     const versions = keys.get(version.key)
     if (versions) versions.push(version)
     else keys.set(version.key, [version])
   }
 
-  return { keys, all, contradictions, observations }
+  return { keys, all: allVersions, contradictions, observations }
 }
 
 /** Index of the first version with a revision above `revision`. */

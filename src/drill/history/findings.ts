@@ -21,65 +21,67 @@ export const titles: Record<PropertyId, string> = {
 export class Findings {
   checked = 0
   violations = 0
-  private best: { size: number; atMs: number; make: () => Witness } | undefined
+  private best: { size: number; atMs: number; buildWitness: () => Witness } | undefined
 
   constructor(readonly property: PropertyId) {}
 
   /**
-   * `says` is called only for the example that is kept, because a broken history can contain a
-   * hundred thousand violations.
+   * Records a violation. `describe` is called only for the example that is kept, because a broken
+   * history can contain a hundred thousand violations.
    */
   violated(
-    says: () => string,
+    describe: () => string,
     operations: readonly (Operation | undefined)[],
     events: readonly (WatchEvent | undefined)[] = [],
   ): void {
     this.violations++
-    const ops = operations.filter((operation) => operation !== undefined)
-    const seen = events.filter((event) => event !== undefined)
-    const size = ops.length + seen.length
-    const atMs = [...ops.map((op) => op.endMs), ...seen.map((one) => one.atMs)].reduce(
-      (a, b) => Math.max(a, b),
-      0,
-    )
-    if (
-      this.best &&
-      (this.best.size < size || (this.best.size === size && this.best.atMs <= atMs))
-    ) {
-      return
-    }
 
-    const unique = [...new Set(ops)].sort((a, b) => a.startMs - b.startMs)
+    const ops = operations.filter((operation) => operation !== undefined)
+    const watchEvents = events.filter((event) => event !== undefined)
+    const size = ops.length + watchEvents.length
+    const times = [...ops.map((op) => op.endMs), ...watchEvents.map((event) => event.atMs)]
+    const atMs = times.reduce((latestMs, ms) => Math.max(latestMs, ms), 0)
+
+    if (this.best && this.best.size < size) return
+    if (this.best?.size === size && this.best.atMs <= atMs) return
+
+    const uniqueOps = [...new Set(ops)].sort((a, b) => a.startMs - b.startMs)
     this.best = {
       size,
       atMs,
-      make: () => ({ says: says(), operations: unique, events: [...new Set(seen)] }),
+      buildWitness: () => ({
+        says: describe(),
+        operations: uniqueOps,
+        events: [...new Set(watchEvents)],
+      }),
     }
   }
 
   /**
-   * `because` describes what was checked. `unknown` is the reason why a property is not valid
-   * although there is no violation.
+   * Returns the verdict. `summary` describes what was checked. With `unknownReason`, a property
+   * without violations is reported as unknown instead of valid.
    */
-  close(because: string, unknown?: string): PropertyVerdict {
+  close(summary: string, unknownReason?: string): PropertyVerdict {
     const { property, checked, violations } = this
     const common = { property, title: titles[property], checked, violations }
     if (this.best) {
-      const more =
+      const violationCount =
         violations === 1 ? 'one violation' : `${violations} violations; the shortest is shown`
       return {
         ...common,
         verdict: 'violated',
-        because: `${because}: ${more}`,
-        witness: this.best.make(),
+        because: `${summary}: ${violationCount}`,
+        witness: this.best.buildWitness(),
       }
     }
 
-    if (unknown !== undefined) return { ...common, verdict: 'unknown', because: unknown }
+    if (unknownReason !== undefined) {
+      return { ...common, verdict: 'unknown', because: unknownReason }
+    }
 
-    return { ...common, verdict: 'valid', because }
+    return { ...common, verdict: 'valid', because: summary }
   }
 }
 
-export const plural = (count: number, one: string, many = `${one}s`): string =>
-  `${count} ${count === 1 ? one : many}`
+export const plural = (count: number, singular: string, pluralForm = `${singular}s`): string =>
+  `${count} ${count === 1 ? singular : pluralForm}`

@@ -5,8 +5,8 @@ import { checkContent, checkHashes, checkMonotone } from './checks/monotone.js'
 import { checkPresent } from './checks/present.js'
 import { checkRegister } from './checks/register.js'
 import { byWatcher, checkComplete, checkOrdered } from './checks/watch.js'
-import { committedOf, isWrite } from './committed.js'
-import type { History, HistoryCounts, Verdict } from './types.js'
+import { committedOf, isChangeEvent, isWrite } from './committed.js'
+import type { History, HistoryCounts, PropertyVerdict, Verdict } from './types.js'
 import { writersOf } from './writers.js'
 
 export interface EvaluateOptions {
@@ -19,33 +19,40 @@ export interface EvaluateOptions {
   now?: () => number
 }
 
-const countsOf = (history: History): HistoryCounts => {
+const countRecords = (history: History): HistoryCounts => {
   const { operations, watches } = history
-  const having = (outcome: string): number =>
+  const countOutcome = (outcome: string): number =>
     operations.filter((op) => op.outcome === outcome).length
 
   return {
     operations: operations.length,
-    ok: having('ok'),
-    failed: having('failed'),
-    unknown: having('unknown'),
+    ok: countOutcome('ok'),
+    failed: countOutcome('failed'),
+    unknown: countOutcome('unknown'),
     acknowledgedWrites: operations.filter((op) => op.outcome === 'ok' && isWrite(op)).length,
     keys: new Set(operations.filter((op) => op.kind !== 'list').map((op) => op.key)).size,
-    watchEvents: watches.filter(
-      (watch) => watch.type === 'added' || watch.type === 'modified' || watch.type === 'deleted',
-    ).length,
+    watchEvents: watches.filter(isChangeEvent).length,
     resumed: watches.filter((watch) => watch.type === 'resumed').length,
     relisted: watches.filter((watch) => watch.type === 'relisted').length,
   }
 }
 
+const combineVerdicts = (properties: readonly PropertyVerdict[]): Verdict['verdict'] => {
+  if (properties.some(({ verdict }) => verdict === 'violated')) return 'violated'
+  if (properties.some(({ verdict }) => verdict === 'unknown')) return 'unknown'
+  return 'valid'
+}
+
 /**
- * Checks a recorded history. Requirements: times in milliseconds on one monotonic clock; keys that
- * did not exist before the first operation; values unique per key; the outcome `failed` only if
- * there was certainly no effect; final states read after the last operation. Returns valid,
- * violated (with a minimal example) or unknown for each property. Takes O(n log n) with revisions,
- * and a search limited by `budgetMs` for keys whose responses have none. Never throws. The same
- * history gives the same result, except for `tookMs` and an exceeded time limit.
+ * Checks a recorded history for consistency. Each property is valid, violated (with a minimal
+ * example) or unknown. Never throws.
+ *
+ * The history must meet these requirements: times are milliseconds on one monotonic clock; no key
+ * existed before the first operation; values are unique per key; the outcome is `failed` only if
+ * there was certainly no effect; final states were read after the last operation.
+ *
+ * Takes O(n log n) with revisions. Keys whose responses have none need a search, which `budgetMs`
+ * limits. The same history gives the same result, except for `tookMs` and an exceeded time limit.
  */
 export const evaluateHistory = (
   history: History,
@@ -74,13 +81,10 @@ export const evaluateHistory = (
     checkHashes(history.hashes),
   ]
 
-  const any = (verdict: string): boolean =>
-    properties.some((property) => property.verdict === verdict)
-
   return {
-    verdict: any('violated') ? 'violated' : any('unknown') ? 'unknown' : 'valid',
+    verdict: combineVerdicts(properties),
     properties,
-    counts: countsOf(history),
+    counts: countRecords(history),
     tookMs: now() - startedMs,
   }
 }

@@ -6,7 +6,7 @@ import { problemError } from '../../model/problem.js'
 /** Number of bytes that are collected before a write. */
 const chunkBytes = 64 * 1024
 /** Maximum time before a record is written. */
-const flushMs = 200
+const flushIntervalMs = 200
 
 /**
  * Appends records to a file, one JSON value per line. `write` does not block, so that recording
@@ -15,10 +15,10 @@ const flushMs = 200
  * the file is opened again, an incomplete last line is removed.
  */
 export class NdjsonWriter {
-  private waiting: string[] = []
-  private waitingBytes = 0
+  private pendingLines: string[] = []
+  private pendingBytes = 0
   private timer: NodeJS.Timeout | undefined
-  private work: Promise<void> = Promise.resolve()
+  private writeQueue: Promise<void> = Promise.resolve()
   private failure: unknown
   private closed = false
 
@@ -30,7 +30,7 @@ export class NdjsonWriter {
   static async open(path: string): Promise<NdjsonWriter> {
     try {
       const handle = await open(path, 'a+', 0o600)
-      await cutTornLine(handle)
+      await truncateIncompleteLine(handle)
       return new NdjsonWriter(path, handle)
     } catch (error) {
       throw problemError(
@@ -47,22 +47,23 @@ export class NdjsonWriter {
     }
 
     const line = `${JSON.stringify(record)}\n`
-    this.waiting.push(line)
-    this.waitingBytes += line.length
-    if (this.waitingBytes >= chunkBytes) this.flush()
-    else this.timer ??= setTimeout(() => this.flush(), flushMs).unref()
+    this.pendingLines.push(line)
+    this.pendingBytes += line.length
+
+    if (this.pendingBytes >= chunkBytes) this.flush()
+    else this.timer ??= setTimeout(() => this.flush(), flushIntervalMs).unref()
   }
 
   private flush(): void {
     clearTimeout(this.timer)
     this.timer = undefined
-    if (this.waiting.length === 0) return
+    if (this.pendingLines.length === 0) return
 
-    const text = this.waiting.join('')
-    this.waiting = []
-    this.waitingBytes = 0
+    const text = this.pendingLines.join('')
+    this.pendingLines = []
+    this.pendingBytes = 0
 
-    this.work = this.work.then(async () => {
+    this.writeQueue = this.writeQueue.then(async () => {
       if (this.failure !== undefined) return
 
       try {
@@ -78,7 +79,7 @@ export class NdjsonWriter {
 
     this.closed = true
     this.flush()
-    await this.work
+    await this.writeQueue
 
     try {
       if (this.failure === undefined) await this.handle.sync()
@@ -101,15 +102,17 @@ export class NdjsonWriter {
 const newline = 10
 
 /** Truncates the file after its last complete line. */
-const cutTornLine = async (handle: FileHandle): Promise<void> => {
+const truncateIncompleteLine = async (handle: FileHandle): Promise<void> => {
   const { size } = await handle.stat()
-  const part = Buffer.alloc(chunkBytes)
+  const chunk = Buffer.alloc(chunkBytes)
+
   for (let end = size; end > 0; ) {
     const from = Math.max(0, end - chunkBytes)
-    const { bytesRead } = await handle.read(part, 0, end - from, from)
-    const last = part.subarray(0, bytesRead).lastIndexOf(newline)
-    if (last >= 0) {
-      if (from + last + 1 < size) await handle.truncate(from + last + 1)
+    const { bytesRead } = await handle.read(chunk, 0, end - from, from)
+    const newlineIndex = chunk.subarray(0, bytesRead).lastIndexOf(newline)
+    if (newlineIndex >= 0) {
+      const completeSize = from + newlineIndex + 1
+      if (completeSize < size) await handle.truncate(completeSize)
       return
     }
 
@@ -126,8 +129,8 @@ export interface NdjsonContent<T> {
 }
 
 /**
- * Reads a file of NdjsonWriter. An incomplete last line is omitted and returned in `torn`; other
- * invalid JSON throws record-damaged. A file that does not exist contains no records.
+ * Reads a file written by NdjsonWriter. An incomplete last line is omitted and returned in `torn`;
+ * other invalid JSON throws record-damaged. A file that does not exist contains no records.
  */
 export const readNdjson = async <T>(path: string): Promise<NdjsonContent<T>> => {
   let text: string
@@ -149,7 +152,7 @@ export const readNdjson = async <T>(path: string): Promise<NdjsonContent<T>> => 
   const lines = text.split('\n')
   // A complete file ends with a newline, so the text after the last one is empty or incomplete.
   // Even if it parses, it may be half a number.
-  const rest = lines.pop() ?? ''
+  const incompleteLine = lines.pop() ?? ''
   const records = lines.map((line, index) => {
     try {
       return JSON.parse(line) as T
@@ -162,10 +165,10 @@ export const readNdjson = async <T>(path: string): Promise<NdjsonContent<T>> => 
     }
   })
 
-  if (rest === '') return { records }
+  if (incompleteLine === '') return { records }
 
   return {
     records,
-    torn: `${path}: the last line is incomplete (${Buffer.byteLength(rest)} bytes) and was left out`,
+    torn: `${path}: the last line is incomplete (${Buffer.byteLength(incompleteLine)} bytes) and was left out`,
   }
 }

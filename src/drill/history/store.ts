@@ -9,13 +9,13 @@ import type { FinalState, History, MemberHash, Operation, WatchEvent } from './t
 
 /**
  * A recorded run:
- *   run.json                         who, what, when
- *   faults/001-etcd-leader-kill/     one directory a fault, in order
+ *   run.json                         quorate version, cluster, start time
+ *   faults/001-etcd-leader-kill/     one directory per fault, in order
  *     operations.ndjson  watch.ndjson  final-apiserver-cp-1.json ...  hashes.json  timeline.json
  */
 export interface RunHead {
   v: 1
-  /** Version of quorate that made the record. */
+  /** Version of quorate that recorded the run. */
   quorate: string
   cluster: string
   /** RFC 3339. */
@@ -25,14 +25,14 @@ export interface RunHead {
 }
 
 export interface RecordedFault {
-  /** From 1. */
+  /** Position of the fault in the run, starting at 1. */
   n: number
   id: string
   directory: string
 }
 
 /** Writes a JSON file atomically, even if the power fails. */
-const writeWhole = async (path: string, value: unknown): Promise<void> => {
+const writeJsonFile = async (path: string, value: unknown): Promise<void> => {
   try {
     await replaceFile(path, `${JSON.stringify(value, null, 2)}\n`)
   } catch (error) {
@@ -44,7 +44,7 @@ const writeWhole = async (path: string, value: unknown): Promise<void> => {
   }
 }
 
-const readWhole = async <T>(path: string): Promise<T | undefined> => {
+const readJsonFile = async <T>(path: string): Promise<T | undefined> => {
   let text: string
   try {
     text = await readFile(path, 'utf8')
@@ -69,22 +69,26 @@ const readWhole = async <T>(path: string): Promise<T | undefined> => {
   }
 }
 
-const plain = (name: string): string =>
+const toFileName = (name: string): string =>
   name.replace(/[^A-Za-z0-9.-]+/g, '-').replace(/^[.-]+|-+$/g, '') || 'x'
 
-/** Creates a run directory (mode 0700) with its run.json. Throws record-not-written. */
-export const createRun = async (directory: string, head: RunHead): Promise<void> => {
+const createDirectory = async (path: string, reportedPath = path): Promise<void> => {
   try {
-    await mkdir(join(directory, 'faults'), { recursive: true, mode: 0o700 })
+    await mkdir(path, { recursive: true, mode: 0o700 })
   } catch (error) {
     throw problemError(
       'record-not-written',
-      { file: directory, reason: describeError(error) },
+      { file: reportedPath, reason: describeError(error) },
       { cause: error },
     )
   }
+}
 
-  await writeWhole(join(directory, 'run.json'), head)
+/** Creates a run directory (mode 0700) with its run.json. Throws record-not-written. */
+export const createRun = async (directory: string, head: RunHead): Promise<void> => {
+  await createDirectory(join(directory, 'faults'), directory)
+
+  await writeJsonFile(join(directory, 'run.json'), head)
 }
 
 /** Records one fault. When `close` returns, everything is on disk. */
@@ -98,31 +102,33 @@ export interface FaultRecorder {
   close: () => Promise<void>
 }
 
-/** Opens the directory of fault number `n`, starting with 1. Throws record-not-written. */
-export const recordFault = async (run: string, n: number, id: string): Promise<FaultRecorder> => {
-  const directory = join(run, 'faults', `${String(n).padStart(3, '0')}-${plain(id)}`)
-  try {
-    await mkdir(directory, { recursive: true, mode: 0o700 })
-  } catch (error) {
-    throw problemError(
-      'record-not-written',
-      { file: directory, reason: describeError(error) },
-      { cause: error },
-    )
-  }
+/** Opens the directory of one fault. Fault numbers start at 1. Throws record-not-written. */
+export const recordFault = async (
+  runDirectory: string,
+  faultNumber: number,
+  id: string,
+): Promise<FaultRecorder> => {
+  const directory = join(
+    runDirectory,
+    'faults',
+    `${String(faultNumber).padStart(3, '0')}-${toFileName(id)}`,
+  )
+  await createDirectory(directory)
 
   const operations = await NdjsonWriter.open(join(directory, 'operations.ndjson'))
   const watch = await NdjsonWriter.open(join(directory, 'watch.ndjson'))
+
   return {
     directory,
-    operation: (one) => operations.write(one),
-    watchEvent: (one) => watch.write(one),
-    final: (state) => writeWhole(join(directory, `final-${plain(state.source)}.json`), state),
-    hashes: (hashes) => writeWhole(join(directory, 'hashes.json'), hashes),
-    timeline: (timeline) => writeWhole(join(directory, 'timeline.json'), timeline),
+    operation: (operation) => operations.write(operation),
+    watchEvent: (event) => watch.write(event),
+    final: (state) =>
+      writeJsonFile(join(directory, `final-${toFileName(state.source)}.json`), state),
+    hashes: (hashes) => writeJsonFile(join(directory, 'hashes.json'), hashes),
+    timeline: (timeline) => writeJsonFile(join(directory, 'timeline.json'), timeline),
     close: async () => {
-      const ends = await Promise.allSettled([operations.close(), watch.close()])
-      for (const end of ends) if (end.status === 'rejected') throw end.reason
+      const results = await Promise.allSettled([operations.close(), watch.close()])
+      for (const result of results) if (result.status === 'rejected') throw result.reason
     },
   }
 }
@@ -135,7 +141,7 @@ export const readRun = async (
   directory: string,
 ): Promise<{ head: RunHead; faults: RecordedFault[] }> => {
   const file = join(directory, 'run.json')
-  const head = await readWhole<RunHead>(file)
+  const head = await readJsonFile<RunHead>(file)
   if (head === undefined) {
     throw problemError('no-recorded-run', { directory, reason: 'there is no run.json' })
   }
@@ -169,15 +175,17 @@ export const readHistory = async (
   const operations = await readNdjson<Operation>(join(directory, 'operations.ndjson'))
   const watch = await readNdjson<WatchEvent>(join(directory, 'watch.ndjson'))
   const notes = [operations.torn, watch.torn].filter((note) => note !== undefined)
-  const finals: FinalState[] = []
 
-  for (const name of names.filter((candidate) => /^final-.+\.json$/.test(candidate)).sort()) {
-    const state = await readWhole<FinalState>(join(directory, name))
+  const finalFiles = names.filter((name) => /^final-.+\.json$/.test(name)).sort()
+  const finals: FinalState[] = []
+  for (const name of finalFiles) {
+    const state = await readJsonFile<FinalState>(join(directory, name))
     if (state) finals.push(state)
   }
 
   if (finals.length === 0) notes.push(`${directory}: no final state was recorded`)
-  const hashes = (await readWhole<MemberHash[]>(join(directory, 'hashes.json'))) ?? []
+
+  const hashes = (await readJsonFile<MemberHash[]>(join(directory, 'hashes.json'))) ?? []
   return {
     history: { operations: operations.records, watches: watch.records, finals, hashes },
     notes,

@@ -86,7 +86,7 @@ export type WatchEventType =
 
 export interface WatchEvent {
   watcher: string
-  /** From 1, in the order of arrival at this watcher. */
+  /** Sequence number, starting at 1, in the order of arrival at this watcher. */
   seq: number
   type: WatchEventType
   key: string
@@ -163,7 +163,7 @@ export interface PropertyVerdict {
   violations: number
   /** What was checked, or why there is no result. */
   because: string
-  /** The shortest one that was found. */
+  /** The shortest example of a violation that was found. */
   witness?: Witness
 }
 

@@ -1,18 +1,25 @@
 import type { Operation, WatchEvent } from './types.js'
 
-const at = (ms: number): string => `${(ms / 1000).toFixed(3)} s`
+const formatTime = (ms: number): string => `${(ms / 1000).toFixed(3)} s`
 
-const quoted = (value: string | null | undefined): string =>
-  value === null || value === undefined
-    ? 'nothing'
-    : `"${value.length > 40 ? `${value.slice(0, 39)}…` : value}"`
+/** Quotes a stored value for a message, shortened to 40 characters. */
+export const valueInWords = (value: string | null | undefined): string => {
+  if (value === null || value === undefined) return 'nothing'
+  return value.length > 40 ? `"${value.slice(0, 39)}…"` : `"${value}"`
+}
 
-const verbs: Record<Operation['kind'], string> = {
-  create: 'create',
-  read: 'read',
-  update: 'update',
-  delete: 'delete',
-  list: 'list',
+const describeResult = (op: Operation): string => {
+  const error = op.error ? ` (${op.error})` : ''
+  if (op.outcome === 'failed') return `refused${error}`
+  if (op.outcome === 'unknown') return `without answer${error}`
+
+  const revision = op.revision === undefined ? '' : ` at revision ${op.revision}`
+  const hasOnlyStoreRevision = op.revision === undefined && op.storeRevision !== undefined
+  const store = hasOnlyStoreRevision ? ` at store revision ${op.storeRevision}` : ''
+
+  if (op.kind === 'read') return `returned ${valueInWords(op.observedValue)}${revision}${store}`
+  if (op.kind === 'list') return `returned ${Object.keys(op.items ?? {}).length} items${store}`
+  return `acknowledged${revision}${store}`
 }
 
 /**
@@ -20,29 +27,19 @@ const verbs: Record<Operation['kind'], string> = {
  * revision 812`.
  */
 export const operationInWords = (op: Operation): string => {
-  const what = `${verbs[op.kind]} ${op.id} by ${op.client} of ${op.key}`
-  const value = op.value === undefined ? '' : ` to ${quoted(op.value)}`
-  const guard =
+  const subject = `${op.kind} ${op.id} by ${op.client} of ${op.key}`
+  const value = op.value === undefined ? '' : ` to ${valueInWords(op.value)}`
+  const precondition =
     op.expectedRevision === undefined ? '' : ` if still at revision ${op.expectedRevision}`
-  const when = `${at(op.startMs)} to ${at(op.endMs)} via ${op.endpoint}`
-  const revision = op.revision === undefined ? '' : ` at revision ${op.revision}`
-  const store =
-    op.revision === undefined && op.storeRevision !== undefined
-      ? ` at store revision ${op.storeRevision}`
-      : ''
+  const timing = `${formatTime(op.startMs)} to ${formatTime(op.endMs)} via ${op.endpoint}`
 
-  const result =
-    op.outcome === 'failed'
-      ? `refused${op.error ? ` (${op.error})` : ''}`
-      : op.outcome === 'unknown'
-        ? `without answer${op.error ? ` (${op.error})` : ''}`
-        : op.kind === 'read'
-          ? `returned ${quoted(op.observedValue)}${revision}${store}`
-          : op.kind === 'list'
-            ? `returned ${Object.keys(op.items ?? {}).length} items${store}`
-            : `acknowledged${revision}${store}`
+  return `${subject}${value}${precondition}, ${timing}, ${describeResult(op)}`
+}
 
-  return `${what}${value}${guard}, ${when}, ${result}`
+const describeEventAction = ({ type, key, value }: WatchEvent): string => {
+  if (type !== 'added' && type !== 'modified' && type !== 'deleted') return type
+  if (type === 'deleted' || value === undefined) return `received ${type} ${key}`
+  return `received ${type} ${key} ${valueInWords(value)}`
 }
 
 /**
@@ -50,12 +47,6 @@ export const operationInWords = (op: Operation): string => {
  * s`.
  */
 export const eventInWords = (event: WatchEvent): string => {
-  const what =
-    event.type === 'added' || event.type === 'modified' || event.type === 'deleted'
-      ? `received ${event.type} ${event.key}${event.value === undefined || event.type === 'deleted' ? '' : ` ${quoted(event.value)}`}`
-      : event.type
-
-  return `watcher ${event.watcher} ${what} at revision ${event.revision} as number ${event.seq}, ${at(event.atMs)}`
+  const action = describeEventAction(event)
+  return `watcher ${event.watcher} ${action} at revision ${event.revision} as number ${event.seq}, ${formatTime(event.atMs)}`
 }
-
-export const valueInWords = quoted

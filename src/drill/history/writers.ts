@@ -19,26 +19,26 @@ export const writersOf = (operations: readonly Operation[]): Writers => {
   for (const op of operations) {
     if (op.kind === 'read' || op.kind === 'list') continue
 
-    let of = writers.get(op.key)
-    if (!of) {
-      of = { byValue: new Map(), deletes: [], acknowledged: [] }
-      writers.set(op.key, of)
+    let keyWrites = writers.get(op.key)
+    if (!keyWrites) {
+      keyWrites = { byValue: new Map(), deletes: [], acknowledged: [] }
+      writers.set(op.key, keyWrites)
     }
 
-    if (op.outcome === 'ok') of.acknowledged.push(op)
+    if (op.outcome === 'ok') keyWrites.acknowledged.push(op)
     if (op.kind === 'delete') {
-      of.deletes.push(op)
+      keyWrites.deletes.push(op)
     } else if (op.value !== undefined) {
-      const same = of.byValue.get(op.value)
-      if (same) same.push(op)
-      else of.byValue.set(op.value, [op])
+      const writesOfValue = keyWrites.byValue.get(op.value)
+      if (writesOfValue) writesOfValue.push(op)
+      else keyWrites.byValue.set(op.value, [op])
     }
   }
 
   return writers
 }
 
-/** A write that took effect or may still do so. */
+/** Whether a write took effect or may still do so. */
 export const possible = (op: Operation): boolean => op.outcome !== 'failed'
 
 /** Time at which a write had certainly taken effect. Infinity without a response. */

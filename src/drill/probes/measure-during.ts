@@ -8,10 +8,10 @@ import { measureClasses } from './measure.js'
 import type { MeasuredCluster } from './measured-cluster.js'
 import { startPacedClients } from './paced-clients.js'
 import { reportSamples } from './report-samples.js'
-import type { Interval, Sample } from './samples.js'
+import type { Interval, Sample, Series } from './samples.js'
 
 /**
- * The full rates of typical users: new connections and writes. Much fewer than in a drill, because
+ * The full rates of typical users: new connections and writes. Much lower than in a drill, because
  * the cluster serves real users meanwhile, and may already be busy with the change.
  */
 const rates: Rates = {
@@ -63,22 +63,39 @@ export interface MeasuredWork<T> {
   incomplete?: string
 }
 
+/** Drops the samples that a machine took while it was stopped on purpose. */
+const withoutDowntime = (series: Series, downtime: readonly Interval[]): Series => {
+  const isInDowntime = ({ atMs }: Sample): boolean =>
+    downtime.some(
+      ({ label, fromMs, toMs }) => label === series.server && atMs >= fromMs && atMs <= toMs,
+    )
+
+  return { ...series, samples: series.samples.filter((sample) => !isInDowntime(sample)) }
+}
+
 /**
- * Measures the effect on clients of a running cluster while `work` runs. The clients always end,
- * even if `work` throws (its error is thrown again) or this process is killed. Throws
- * api-unreachable if the API does not respond, load-client-start-failed if the clients do not
- * start, probe-invalid or probe-not-answering; then `work` has not started.
+ * Measures the effect on clients of a running cluster while `work` runs. The clients always stop,
+ * even if `work` throws (its error is rethrown) or this process is killed.
+ *
+ * Before `work` starts, it can throw api-unreachable, load-client-start-failed, probe-invalid or
+ * probe-not-answering.
  */
 export const measureDuring = async <T>(
   access: MeasuredCluster,
   work: () => Promise<T>,
-  { baselineMs = 1000, afterMs = 1000, away = [], signal, emit }: MeasureDuringOptions = {},
+  {
+    baselineMs = 1000,
+    afterMs = 1000,
+    away: plannedDowntime = [],
+    signal,
+    emit,
+  }: MeasureDuringOptions = {},
 ): Promise<MeasuredWork<T>> => {
   const clients = await startPacedClients(access, { rates, signal })
   let incomplete: string | undefined
   let stopReports: (() => void) | undefined
-  void clients.ended.then((why) => {
-    incomplete = why
+  void clients.ended.then((reason) => {
+    incomplete = reason
   })
 
   try {
@@ -96,22 +113,18 @@ export const measureDuring = async <T>(
     const result = await work()
     const toMs = monotonicMs() + afterMs
     await pause(afterMs + defaultDeadlines.totalMs)
-    const isAway = (machine: string | undefined, { atMs }: Sample): boolean =>
-      away.some((one) => one.label === machine && atMs >= one.fromMs && atMs <= one.toMs)
 
-    const series = clients.series(fromMs, toMs).map((one) => ({
-      ...one,
-      samples: one.samples.filter((sample) => !isAway(one.server, sample)),
-    }))
-
+    const series = clients
+      .series(fromMs, toMs)
+      .map((rawSeries) => withoutDowntime(rawSeries, plannedDowntime))
     const phases = { fromMs, brokenMs: startMs, toMs }
-    const felt = measureClasses(series, phases, { victims: [], budgets: {} }).filter(
+    const impact = measureClasses(series, phases, { victims: [], budgets: {} }).filter(
       ({ probe, total }) => total > 0 || applications.some(({ url }) => url === probe),
     )
 
     return {
       result,
-      felt,
+      felt: impact,
       load: clients.load,
       applications,
       ...(incomplete === undefined ? {} : { incomplete }),

@@ -28,86 +28,85 @@ export interface Window {
 /** Number of successes in a row after which an outage is over. */
 export const cleanRun = 5
 
-const usable = (samples: readonly Sample[]): Sample[] =>
+const withoutVoid = (samples: readonly Sample[]): Sample[] =>
   samples.filter((sample) => sample.void === undefined)
 
 /**
  * Groups failures into disturbances. The samples must be sorted by due time. Failures with fewer
- * than `cleanRun` successes between them belong to the same disturbance.
+ * than `successesToRecover` successes between them belong to the same disturbance.
  */
 export const windowsOf = (samples: readonly Sample[]): Window[] => {
   const windows: Window[] = []
-  let open: (Window & { clean: number }) | undefined
+  let openWindow: (Window & { successes: number }) | undefined
 
-  const close = (): void => {
-    if (!open) return
-    const { clean: _, ...window } = open
+  const closeWindow = (): void => {
+    if (!openWindow) return
+    const { successes: _, ...window } = openWindow
     windows.push(window)
-    open = undefined
+    openWindow = undefined
   }
 
-  for (const { atMs, tookMs, ok } of usable(samples)) {
+  for (const { atMs, tookMs, ok } of withoutVoid(samples)) {
     if (!ok) {
-      if (open) {
-        open.failed++
-        open.clean = 0
-        delete open.toMs
-        delete open.answeredMs
+      if (openWindow) {
+        openWindow.failed++
+        openWindow.successes = 0
+        delete openWindow.toMs
+        delete openWindow.answeredMs
       } else {
-        open = { fromMs: atMs, failed: 1, clean: 0 }
+        openWindow = { fromMs: atMs, failed: 1, successes: 0 }
       }
-    } else if (open) {
-      open.toMs ??= atMs
-      open.answeredMs ??= atMs + tookMs
-      if (++open.clean >= cleanRun) close()
+    } else if (openWindow) {
+      openWindow.toMs ??= atMs
+      openWindow.answeredMs ??= atMs + tookMs
+      if (++openWindow.successes >= cleanRun) closeWindow()
     }
   }
 
-  close()
+  closeWindow()
   return windows
 }
 
 /** The longest period without any success: from a failure to the next success. */
-const longestRunMs = (samples: readonly Sample[], endMs: number): number => {
-  let longest = 0
-  let from: number | undefined
-  for (const { atMs, ok } of usable(samples)) {
+const getLongestFailureRunMs = (samples: readonly Sample[], endMs: number): number => {
+  let longestMs = 0
+  let failingSinceMs: number | undefined
+  for (const { atMs, ok } of withoutVoid(samples)) {
     if (!ok) {
-      from ??= atMs
-    } else if (from !== undefined) {
-      longest = Math.max(longest, atMs - from)
-      from = undefined
+      failingSinceMs ??= atMs
+    } else if (failingSinceMs !== undefined) {
+      longestMs = Math.max(longestMs, atMs - failingSinceMs)
+      failingSinceMs = undefined
     }
   }
 
-  return from === undefined ? longest : Math.max(longest, endMs - from)
+  return failingSinceMs === undefined ? longestMs : Math.max(longestMs, endMs - failingSinceMs)
 }
 
 /** Latency of successful requests; nearest rank. null without a success. */
 export const percentilesOf = (samples: readonly Sample[]): Percentiles => {
-  const sorted = usable(samples)
-    .filter((one) => one.ok)
-    .map((one) => one.tookMs)
+  const latencies = withoutVoid(samples)
+    .filter((sample) => sample.ok)
+    .map((sample) => sample.tookMs)
     .sort((a, b) => a - b)
-  const at = (share: number): number | null =>
-    sorted[Math.max(0, Math.ceil(sorted.length * share) - 1)] ?? null
+  const getPercentile = (share: number): number | null =>
+    latencies[Math.max(0, Math.ceil(latencies.length * share) - 1)] ?? null
 
-  return { p50: at(0.5), p95: at(0.95), p99: at(0.99) }
+  return { p50: getPercentile(0.5), p95: getPercentile(0.95), p99: getPercentile(0.99) }
 }
 
-const between = (samples: readonly Sample[], fromMs: number, toMs: number): Sample[] =>
+const selectBetween = (samples: readonly Sample[], fromMs: number, toMs: number): Sample[] =>
   samples.filter((sample) => sample.atMs >= fromMs && sample.atMs < toMs)
 
-const errorsOf = (samples: readonly Sample[]): Record<string, number> => {
+const countErrors = (samples: readonly Sample[]): Record<string, number> => {
   const errors: Record<string, number> = {}
-  for (const { ok, why = 'unknown' } of samples) if (!ok) errors[why] = (errors[why] ?? 0) + 1
+  for (const { ok, why: reason = 'unknown' } of samples) {
+    if (!ok) errors[reason] = (errors[reason] ?? 0) + 1
+  }
   return errors
 }
 
-const figuresOf = (
-  samples: readonly Sample[],
-  endMs: number,
-): Pick<
+type OutageSummary = Pick<
   ProbeResult,
   | 'longestMs'
   | 'spanMs'
@@ -118,34 +117,32 @@ const figuresOf = (
   | 'errors'
   | 'returnedMs'
   | 'failedShare'
-> => {
-  const good = usable(samples)
-  const windows = windowsOf(good)
+>
+
+const summarizeOutages = (samples: readonly Sample[], endMs: number): OutageSummary => {
+  const validSamples = withoutVoid(samples)
+  const windows = windowsOf(validSamples)
   const first = windows[0]
   const last = windows.at(-1)
-  const { toMs: until, answeredMs: returned } = last ?? {}
-  const failed = good.filter((one) => !one.ok).length
+  const { toMs: recoveredMs, answeredMs: returnedMs } = last ?? {}
+  const outageEndMs = recoveredMs ?? endMs
+  const failed = validSamples.filter((sample) => !sample.ok).length
+  const requestsInOutage = first ? selectBetween(validSamples, first.fromMs, outageEndMs).length : 0
+
+  const isInOutage = ({ atMs }: Sample): boolean =>
+    windows.some(({ fromMs, toMs }) => atMs >= fromMs && atMs < (toMs ?? endMs))
 
   return {
-    longestMs: longestRunMs(good, endMs),
-    spanMs: first ? (until ?? endMs) - first.fromMs : 0,
+    longestMs: getLongestFailureRunMs(validSamples, endMs),
+    spanMs: first ? outageEndMs - first.fromMs : 0,
     count: windows.length,
     failed,
-    total: good.length,
-    ...(first
-      ? {
-          failedShare:
-            failed / Math.max(failed, between(good, first.fromMs, until ?? endMs).length),
-        }
-      : {}),
+    total: validSamples.length,
+    ...(first ? { failedShare: failed / Math.max(failed, requestsInOutage) } : {}),
     // A void sample within an outage changes nothing.
-    voided: samples.filter(
-      (sample) =>
-        sample.void &&
-        !windows.some(({ fromMs, toMs }) => sample.atMs >= fromMs && sample.atMs < (toMs ?? endMs)),
-    ).length,
-    errors: errorsOf(good),
-    ...(returned === undefined ? {} : { returnedMs: returned }),
+    voided: samples.filter((sample) => sample.void && !isInOutage(sample)).length,
+    errors: countErrors(validSamples),
+    ...(returnedMs === undefined ? {} : { returnedMs }),
   }
 }
 
@@ -154,21 +151,24 @@ const figuresOf = (
  * was down at that time. If a disturbance starts with requests that were running during the revert,
  * the revert caused it.
  */
-const endOfFault = (samples: readonly Sample[], { brokenMs, healedMs, toMs }: Phases): number => {
+const findFaultEndMs = (
+  samples: readonly Sample[],
+  { brokenMs, healedMs, toMs }: Phases,
+): number => {
   if (healedMs === undefined) return toMs
 
-  const responseMs = percentilesOf(between(samples, brokenMs, healedMs)).p95 ?? 0
-  const reaching = windowsOf(between(samples, brokenMs, toMs)).filter(
+  const responseMs = percentilesOf(selectBetween(samples, brokenMs, healedMs)).p95 ?? 0
+  const windowsAtRevert = windowsOf(selectBetween(samples, brokenMs, toMs)).filter(
     (window) =>
       window.fromMs < healedMs &&
       (window.answeredMs === undefined || window.answeredMs >= healedMs),
   )
 
-  const across = reaching.find((one) => one.fromMs < healedMs - responseMs)
-  if (!across) return reaching[0]?.fromMs ?? healedMs
+  const faultWindow = windowsAtRevert.find((window) => window.fromMs < healedMs - responseMs)
+  if (!faultWindow) return windowsAtRevert[0]?.fromMs ?? healedMs
 
   // Includes one more sample, so that the recovery is visible.
-  return across.toMs === undefined ? toMs : Math.max(healedMs, across.toMs + 0.001)
+  return faultWindow.toMs === undefined ? toMs : Math.max(healedMs, faultWindow.toMs + 0.001)
 }
 
 /**
@@ -181,12 +181,12 @@ export const measure = (series: Series, phases: Phases, budgetMs?: number): Prob
   const probe = nameOf(series)
   const samples = [...series.samples].sort((a, b) => a.atMs - b.atMs)
   const { fromMs, brokenMs, healedMs = phases.toMs, toMs } = phases
-  const endMs = endOfFault(samples, phases)
+  const endMs = findFaultEndMs(samples, phases)
 
   const latency = {
-    before: percentilesOf(between(samples, fromMs, brokenMs)),
-    during: percentilesOf(between(samples, brokenMs, healedMs)),
-    after: percentilesOf(between(samples, healedMs, toMs)),
+    before: percentilesOf(selectBetween(samples, fromMs, brokenMs)),
+    during: percentilesOf(selectBetween(samples, brokenMs, healedMs)),
+    after: percentilesOf(selectBetween(samples, healedMs, toMs)),
   }
 
   const common = {
@@ -195,7 +195,7 @@ export const measure = (series: Series, phases: Phases, budgetMs?: number): Prob
   }
 
   // A failed request that was running when the fault started was affected by it.
-  const struck = samples.filter(
+  const interruptedSamples = samples.filter(
     (sample) =>
       sample.atMs >= fromMs &&
       sample.atMs < brokenMs &&
@@ -203,17 +203,17 @@ export const measure = (series: Series, phases: Phases, budgetMs?: number): Prob
       sample.atMs + sample.tookMs >= brokenMs,
   )
 
-  const own: ProbeResult = {
+  const faultResult: ProbeResult = {
     probe,
-    ...figuresOf([...struck, ...between(samples, brokenMs, endMs)], endMs),
+    ...summarizeOutages([...interruptedSamples, ...selectBetween(samples, brokenMs, endMs)], endMs),
     latency,
     ...common,
   }
 
-  const undo = figuresOf(between(samples, endMs, toMs), toMs)
-  return undo.failed === 0
-    ? [own]
-    : [own, { probe: `${probe} (undo)`, ...undo, latency, ...common }]
+  const revertResult = summarizeOutages(selectBetween(samples, endMs, toMs), toMs)
+  if (revertResult.failed === 0) return [faultResult]
+
+  return [faultResult, { probe: `${probe} (undo)`, ...revertResult, latency, ...common }]
 }
 
 /** The same class for clients with one retry: a request failed only if both attempts failed. */
@@ -237,11 +237,15 @@ export interface MeasureOptions {
 
 const withoutServer = ({ server: _, ...series }: Series): Series => series
 
-const worstOf = (results: readonly ProbeResult[]): ProbeResult | undefined =>
-  results.reduce<ProbeResult | undefined>(
-    (worst, one) => (worst && (worst.spanMs > one.spanMs || one.total === 0) ? worst : one),
-    undefined,
-  )
+const findWorstResult = (results: readonly ProbeResult[]): ProbeResult | undefined => {
+  let worst: ProbeResult | undefined
+  for (const result of results) {
+    if (worst && (worst.spanMs > result.spanMs || result.total === 0)) continue
+    worst = result
+  }
+
+  return worst
+}
 
 /**
  * One row for each class, in the order of the series. New connections also have a row with one
@@ -249,34 +253,36 @@ const worstOf = (results: readonly ProbeResult[]): ProbeResult | undefined =>
  * counts.
  */
 export const measureClasses = (
-  all: readonly Series[],
+  allSeries: readonly Series[],
   phases: Phases,
   options: MeasureOptions,
 ): ProbeResult[] =>
-  byClass(all).flatMap(([probe, series]) => measureClass(probe, series, phases, options))
+  groupByClass(allSeries).flatMap(([probe, series]) => measureClass(probe, series, phases, options))
 
 /** Like `measureClasses`, with an additional row for each machine of a class, without a limit. */
 export const measureAll = (
-  all: readonly Series[],
+  allSeries: readonly Series[],
   phases: Phases,
   options: MeasureOptions,
 ): ProbeResult[] =>
-  byClass(all).flatMap(([probe, series]) => [
+  groupByClass(allSeries).flatMap(([probe, series]) => [
     ...measureClass(probe, series, phases, options),
-    ...(ofMachines(series) ? series.flatMap((one) => measure(one, phases)) : []),
+    ...(isPerMachine(series)
+      ? series.flatMap((machineSeries) => measure(machineSeries, phases))
+      : []),
   ])
 
-const byClass = (all: readonly Series[]): [probe: string, series: Series[]][] => {
-  const retried = all.flatMap((one) =>
-    one.probe === 'new connection' ? [one, afterOneRetry(one)] : [one],
+const groupByClass = (allSeries: readonly Series[]): [probe: string, series: Series[]][] => {
+  const withRetries = allSeries.flatMap((series) =>
+    series.probe === 'new connection' ? [series, afterOneRetry(series)] : [series],
   )
-  const classes = [...new Set(retried.map((one) => one.probe))]
+  const classes = [...new Set(withRetries.map((series) => series.probe))]
 
-  return classes.map((probe) => [probe, retried.filter((one) => one.probe === probe)])
+  return classes.map((probe) => [probe, withRetries.filter((series) => series.probe === probe)])
 }
 
-const ofMachines = (series: readonly Series[]): boolean =>
-  series.every((one) => one.server !== undefined)
+const isPerMachine = (series: readonly Series[]): boolean =>
+  series.every(({ server }) => server !== undefined)
 
 const measureClass = (
   probe: string,
@@ -285,28 +291,32 @@ const measureClass = (
   { victims, budgets }: MeasureOptions,
 ): ProbeResult[] => {
   const budgetMs = budgets[probe.replace(/, IPv6$/, '')] ?? undefined
-  if (!ofMachines(series)) {
+  if (!isPerMachine(series)) {
     return series
-      .filter((one) => one.server === undefined)
-      .flatMap((one) => measure(one, phases, budgetMs))
+      .filter(({ server }) => server === undefined)
+      .flatMap((classSeries) => measure(classSeries, phases, budgetMs))
   }
 
-  const spared = series.filter((one) => !victims.includes(one.server ?? ''))
-  // If all machines were affected, the fault was mostly in a program on them, and there is no other
-  // machine to use.
-  const felt = (spared.length > 0 ? spared : series).map((one) =>
-    measure(withoutServer(one), phases, budgetMs),
-  )
-  const worst = [
-    worstOf(felt.flatMap(([fault]) => (fault ? [fault] : []))),
-    worstOf(felt.flatMap(([, undo]) => (undo ? [undo] : []))),
-  ]
+  const unaffectedSeries = series.filter(({ server }) => !victims.includes(server ?? ''))
+  // If all machines were affected, the fault was usually in a component on them, and there is no
+  // other machine to use.
+  const relevantSeries = unaffectedSeries.length > 0 ? unaffectedSeries : series
 
-  return worst.filter((one) => one !== undefined)
+  const faultResults: ProbeResult[] = []
+  const revertResults: ProbeResult[] = []
+  for (const machineSeries of relevantSeries) {
+    const [faultResult, revertResult] = measure(withoutServer(machineSeries), phases, budgetMs)
+    if (faultResult) faultResults.push(faultResult)
+    if (revertResult) revertResults.push(revertResult)
+  }
+
+  return [findWorstResult(faultResults), findWorstResult(revertResults)].filter(
+    (result) => result !== undefined,
+  )
 }
 
 /**
- * Of the series of one class, that with the longest outage. Machines that the fault affected
+ * Finds the series of a class with the longest outage. Machines that the fault affected
  * directly count only if no other sent requests.
  */
 export const worstSeries = (
@@ -314,12 +324,12 @@ export const worstSeries = (
   phases: Phases,
   victims: readonly string[],
 ): Series | undefined => {
-  const sent = series.filter(({ samples }) => samples.length > 0)
-  const spared = sent.filter(({ server = '' }) => !victims.includes(server))
-  const outageMs = (one: Series): number =>
-    measure(one, phases).reduce((sum, { spanMs }) => sum + spanMs, 0)
+  const activeSeries = series.filter(({ samples }) => samples.length > 0)
+  const unaffectedSeries = activeSeries.filter(({ server = '' }) => !victims.includes(server))
+  const getOutageMs = (candidate: Series): number =>
+    measure(candidate, phases).reduce((sum, { spanMs }) => sum + spanMs, 0)
 
-  return (spared.length > 0 ? spared : sent)
+  return (unaffectedSeries.length > 0 ? unaffectedSeries : activeSeries)
     .map(withoutServer)
-    .toSorted((a, b) => outageMs(b) - outageMs(a))[0]
+    .toSorted((a, b) => getOutageMs(b) - getOutageMs(a))[0]
 }

@@ -5,17 +5,17 @@ import type { Cluster } from '../../model/cluster.js'
 import type { Connections } from '../../observe/connections.js'
 import type { Probe } from './application/probe.js'
 
-/** A cluster as the measurement needs it. */
+/** The cluster to measure, with the connections and credentials that reach it. */
 export interface MeasuredCluster {
   cluster: Cluster
   fleet: Fleet
   connections: Connections
-  /** Credentials of an administrator, because clients also write. */
+  /** Admin credentials, because clients also write. */
   adminTls: TlsIdentity
   /** Name of a lab's network namespace in /run/netns. Absent = this computer's own network. */
   network?: string
-  /** Control groups of a lab. The load client gets its own group there. */
+  /** The lab's cgroups. The load client gets its own cgroup there. */
   cgroups?: Cgroups
-  /** Applications of the user that are measured, too. */
+  /** The user's applications, which are measured in addition to the cluster. */
   probes?: readonly Probe[]
 }

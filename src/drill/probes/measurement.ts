@@ -4,6 +4,7 @@ import type { Applications } from './application/applications.js'
 import type { Roles } from './roles.js'
 import type { Interval, Series } from './samples.js'
 
+/** Receives the history records and the non-fatal errors of a running measurement. */
 export interface Sink {
   operation: (operation: Operation) => void
   watchEvent: (event: WatchEvent) => void
@@ -22,11 +23,11 @@ export interface Measurement {
    * had this long to open.
    */
   endSet(openWithinMs: number): Promise<string[]>
-  /** Cuts or mends the way of the clients outside the cluster to the endpoint. */
+  /** Cuts or restores the route from the clients outside the cluster to the endpoint. */
   cutPath(isCut: boolean): Promise<void>
   /**
-   * If those clients reach the cluster through one of its machines: they use another one than these
-   * from now on.
+   * If the external clients reach the cluster through one of its machines, moves them to a machine
+   * that is not in this list.
    */
   avoid?(machines: readonly string[]): void
   series(fromMs: number, toMs: number): Series[]

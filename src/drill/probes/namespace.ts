@@ -7,35 +7,37 @@ import type { KubernetesClient } from '../../client/kubernetes.js'
 import { problemError } from '../../model/problem.js'
 import type { MeasuredCluster } from './measured-cluster.js'
 
-const label = 'quorate.dev/drill'
+const drillLabel = 'quorate.dev/drill'
 /** Label with the computer and the process that uses the namespace. */
-const userLabel = 'quorate.dev/used-by'
-const user = (pid: number): string => `${hostname().slice(0, 50)}.${pid}`
+const usedByLabel = 'quorate.dev/used-by'
+const formatUsedBy = (pid: number): string => `${hostname().slice(0, 50)}.${pid}`
 
-const pathOf = (name: string): string => `/api/v1/namespaces/${name}`
+const getNamespacePath = (name: string): string => `/api/v1/namespaces/${name}`
 
 /**
- * Whether the process ended without removing its namespace. Unknown for processes on other
- * computers.
+ * Whether the process exited without removing its namespace. False for processes on other
+ * computers, whose state is unknown.
  */
-const isLeft = (usedBy: string | undefined): boolean => {
+const isOrphaned = (usedBy: string | undefined): boolean => {
   const pid = Number(usedBy?.split('.').at(-1))
-  return usedBy === user(pid) && !isRunning(pid)
+  return usedBy === formatUsedBy(pid) && !isRunning(pid)
 }
 
 /**
  * Removes the namespaces of measurements that were killed on this computer. Returns their names.
  */
 export const removeLeftNamespaces = async (client: KubernetesClient): Promise<string[]> => {
-  const { items } = await client.list('/api/v1/namespaces', { labelSelector: label })
-  const left = items.flatMap(({ metadata: { name, labels } }) =>
-    name !== undefined && isLeft(labels?.[userLabel]) ? [name] : [],
-  )
-  const removed = await Promise.all(
-    left.map((name) => client.delete(pathOf(name)).catch(fallBackTo(false))),
+  const { items } = await client.list('/api/v1/namespaces', { labelSelector: drillLabel })
+  const orphanNames = items
+    .filter(
+      ({ metadata }) => metadata.name !== undefined && isOrphaned(metadata.labels?.[usedByLabel]),
+    )
+    .map(({ metadata }) => metadata.name)
+  const wasRemoved = await Promise.all(
+    orphanNames.map((name) => client.delete(getNamespacePath(name)).catch(fallBackTo(false))),
   )
 
-  return left.filter((_, i) => removed[i])
+  return orphanNames.filter((_, i) => wasRemoved[i])
 }
 
 /**
@@ -48,8 +50,8 @@ export const makeNamespace = async (
   name: string,
   withinMs = 10_000,
 ): Promise<() => Promise<boolean>> => {
-  const make = async (client: KubernetesClient): Promise<true> => {
-    const labels = { [label]: 'true', [userLabel]: user(process.pid) }
+  const create = async (client: KubernetesClient): Promise<true> => {
+    const labels = { [drillLabel]: 'true', [usedByLabel]: formatUsedBy(process.pid) }
     await client.apply({ apiVersion: 'v1', kind: 'Namespace', metadata: { name, labels } })
     await removeLeftNamespaces(client)
     return true
@@ -57,19 +59,19 @@ export const makeNamespace = async (
 
   await until(
     { everyMs: 300, withinMs, passing: () => true },
-    () => connections.anyServer.ask(make),
-    (last) => {
+    () => connections.anyServer.ask(create),
+    (lastError) => {
       throw problemError(
         'api-unreachable',
-        { cluster: cluster.name, seconds: withinMs / 1000, reason: describeError(last) },
-        { cause: last },
+        { cluster: cluster.name, seconds: withinMs / 1000, reason: describeError(lastError) },
+        { cause: lastError },
       )
     },
   )
 
   return () =>
     connections.anyServer
-      .ask((client) => client.delete(pathOf(name)))
+      .ask((client) => client.delete(getNamespacePath(name)))
       .then(() => true, fallBackTo(false))
 }
 
@@ -83,10 +85,12 @@ export const waitForRemoval = (
   withinMs: number,
   signal: AbortSignal,
 ): Promise<boolean> => {
-  const isGone = async (): Promise<true | undefined> =>
-    (await connections.anyServer.ask(
-      async (client) => (await client.find(pathOf(name))) === undefined,
-    )) || undefined
+  const isGone = async (): Promise<true | undefined> => {
+    const isAbsent = await connections.anyServer.ask(
+      async (client) => (await client.find(getNamespacePath(name))) === undefined,
+    )
+    return isAbsent ? true : undefined
+  }
 
   return until<boolean>(
     { everyMs: 500, withinMs, signal, passing: () => true },

@@ -8,7 +8,7 @@ export interface Trial {
   slowMs: number
   /** Share of this computer's CPU time that quorate itself used, 0 to 1. */
   ownShare: number
-  /** Share that all programs used. Absent if the cluster runs on other computers. */
+  /** Share that all processes used. Absent if the cluster runs on other computers. */
   busyShare?: number
 }
 
@@ -18,19 +18,19 @@ export interface Pace extends Pick<Load, 'limitedBy'> {
 }
 
 export const gentlestPace = 0.1
-/** The rest of a quarter remains for the checks and faults of a drill. */
-const mostOwnShare = 0.15
-/** Programs that start again after a fault need the rest. */
-const mostBusyShare = 0.65
+/** Out of a quarter of the CPU time, this leaves the rest for the drill's checks and faults. */
+const maxOwnCpuShare = 0.15
+/** Leaves CPU time for the components that restart after a fault. */
+const maxTotalCpuShare = 0.65
 /** An eighth of the time after which a request fails. */
-const mostSlowMs = 250
-/** A smaller step is within the noise of a short trial. */
-const leastStep = 1.2
+const maxLatencyMs = 250
+/** A smaller step is within the noise of a short measurement. */
+const minStepFactor = 1.2
 
 /**
  * Below these rates, a class would have too few samples for a verdict in a fault of some seconds.
  */
-const leastRates: Rates = {
+const minRates: Rates = {
   newHz: 5,
   keptHz: 1,
   http2Hz: 1,
@@ -41,35 +41,38 @@ const leastRates: Rates = {
   workHz: 0.5,
 }
 
-/** One rate at a pace. It stays between `leastHz` and the full rate. */
-export const rateAt = (fullHz: number, leastHz: number, pace: number): number =>
-  Math.min(fullHz, Math.max(leastHz, fullHz * pace))
+/** Scales a rate by the pace. The result stays between `minHz` and the full rate. */
+export const rateAt = (fullHz: number, minHz: number, pace: number): number =>
+  Math.min(fullHz, Math.max(minHz, fullHz * pace))
 
-export const ratesAt = (full: Rates, pace: number): Rates => {
-  const rates = { ...full }
-  for (const key of Object.keys(full) as (keyof Rates)[]) {
-    rates[key] = rateAt(full[key], leastRates[key], pace)
+export const ratesAt = (fullRates: Rates, pace: number): Rates => {
+  const rates = { ...fullRates }
+  for (const key of Object.keys(fullRates) as (keyof Rates)[]) {
+    rates[key] = rateAt(fullRates[key], minRates[key], pace)
   }
   return rates
 }
 
 /**
- * Finds the pace that this computer and the cluster bear. Starts gently and at most doubles the
- * pace. A step assumes that all CPU time grows with the pace, which overestimates it, so no trial
- * takes more than its share. If requests fail or become slow, returns to the pace before.
+ * Finds the pace that this computer and the cluster can sustain. Starts at the minimum and at most
+ * doubles the pace in each step. A step assumes that all CPU time grows with the pace, which
+ * overestimates it, so no attempt exceeds the CPU limits. If requests fail or become slow, returns
+ * the previous pace.
  */
 export const findPace = async (tryPace: (pace: number) => Promise<Trial>): Promise<Pace> => {
-  let [borne, pace] = [gentlestPace, gentlestPace]
+  let sustainedPace = gentlestPace
+  let pace = gentlestPace
+
   for (;;) {
     const { failed, slowMs, ownShare, busyShare = 0 } = await tryPace(pace)
-    if (failed > 0 || slowMs > mostSlowMs) return { pace: borne, limitedBy: 'cluster' }
+    if (failed > 0 || slowMs > maxLatencyMs) return { pace: sustainedPace, limitedBy: 'cluster' }
 
-    const room = Math.min(mostOwnShare / ownShare, mostBusyShare / busyShare)
-    if (room < 1) return { pace: borne, limitedBy: 'processor' }
+    const headroom = Math.min(maxOwnCpuShare / ownShare, maxTotalCpuShare / busyShare)
+    if (headroom < 1) return { pace: sustainedPace, limitedBy: 'processor' }
     if (pace === 1) return { pace }
-    if (room < leastStep) return { pace, limitedBy: 'processor' }
+    if (headroom < minStepFactor) return { pace, limitedBy: 'processor' }
 
-    borne = pace
-    pace = Math.min(1, pace * Math.min(2, room))
+    sustainedPace = pace
+    pace = Math.min(1, pace * Math.min(2, headroom))
   }
 }

@@ -24,66 +24,75 @@ export interface PacedClients
   > {
   load: Load
   applications?: Applications
-  silent: InClusterSampler['silent']
+  listUnresponsive: InClusterSampler['listUnresponsive']
 }
 
-/** Opening connections and starting programs after a change of the pace is not part of its cost. */
+/**
+ * Opening connections and starting processes after a change of the pace is not part of its cost.
+ */
 const warmUpMs = 400
-const trialMs = 1200
-/** These wait for a controller, so their duration says nothing about the load. */
-const waitingClasses: readonly string[] = ['controller-manager at work', 'scheduler at work']
+const paceTestMs = 1200
+/** These classes wait for a controller, so their duration says nothing about the load. */
+const controllerClasses: readonly string[] = ['controller-manager at work', 'scheduler at work']
 
-const observeTrial = async (
+const measurePace = async (
   client: LoadClient,
   isLab: boolean,
   signal: AbortSignal | undefined,
 ): Promise<Trial> => {
-  const ownMs = (): number => processTimeMs(process.pid) + processTimeMs(client.pid)
+  const getOwnCpuMs = (): number => processTimeMs(process.pid) + processTimeMs(client.pid)
   await pause(warmUpMs, signal)
 
-  const [fromMs, before, ownBeforeMs] = [monotonicMs(), processorTimes(), ownMs()]
-  await pause(trialMs, signal)
+  const fromMs = monotonicMs()
+  const cpuBefore = processorTimes()
+  const ownBeforeMs = getOwnCpuMs()
+  await pause(paceTestMs, signal)
   signal?.throwIfAborted()
 
-  const after = processorTimes()
-  const totalMs = Math.max(1, after.totalMs - before.totalMs)
+  const cpuAfter = processorTimes()
+  const totalMs = Math.max(1, cpuAfter.totalMs - cpuBefore.totalMs)
 
-  // A request that hangs has no sample yet. So the first half of the trial must be complete.
-  const toMs = fromMs + trialMs / 2
+  // A request that hangs has no sample yet, so samples that are missing from the first half of the
+  // period count as failures.
+  const toMs = fromMs + paceTestMs / 2
   const series = client
     .series(fromMs, toMs)
-    .filter(({ probe }) => probe !== 'watch' && !waitingClasses.includes(probe))
-  const missing = series.map(({ samples, intervalMs }) =>
-    Math.max(0, Math.floor(trialMs / 2 / intervalMs) - 1 - samples.length),
+    .filter(({ probe }) => probe !== 'watch' && !controllerClasses.includes(probe))
+  const missingPerClass = series.map(({ samples, intervalMs }) =>
+    Math.max(0, Math.floor(paceTestMs / 2 / intervalMs) - 1 - samples.length),
   )
-  const samples = series.flatMap((one) => one.samples)
+
+  const samples = series.flatMap((classSeries) => classSeries.samples)
+  const failedCount = samples.filter((sample) => !sample.ok && !sample.void).length
+  const missingCount = missingPerClass.reduce((sum, count) => sum + count, 0)
 
   return {
-    failed:
-      samples.filter(({ ok, void: isVoid }) => !ok && !isVoid).length +
-      missing.reduce((sum, count) => sum + count, 0),
+    failed: failedCount + missingCount,
     slowMs: percentilesOf(samples).p95 ?? 0,
-    ownShare: (ownMs() - ownBeforeMs) / totalMs,
-    ...(isLab ? { busyShare: (after.busyMs - before.busyMs) / totalMs } : {}),
+    ownShare: (getOwnCpuMs() - ownBeforeMs) / totalMs,
+    ...(isLab ? { busyShare: (cpuAfter.busyMs - cpuBefore.busyMs) / totalMs } : {}),
   }
 }
 
 /** The interval of new connections is the resolution of all outages that are evaluated by them. */
-const loadOf = (series: readonly Series[]): Pick<Load, 'requestsPerSecond' | 'resolutionMs'> => {
-  const sending = series.filter(({ probe }) => probe !== 'watch')
-  const [main = sending[0]] = sending.filter(({ probe }) => probe === 'new connection')
+const summarizeLoad = (
+  series: readonly Series[],
+): Pick<Load, 'requestsPerSecond' | 'resolutionMs'> => {
+  const requestSeries = series.filter(({ probe }) => probe !== 'watch')
+  const mainSeries =
+    requestSeries.find(({ probe }) => probe === 'new connection') ?? requestSeries[0]
+  const totalHz = requestSeries.reduce((sum, { intervalMs }) => sum + 1000 / intervalMs, 0)
+
   return {
-    requestsPerSecond: Math.round(
-      sending.reduce((sum, { intervalMs }) => sum + 1000 / intervalMs, 0),
-    ),
-    resolutionMs: Math.round(main?.intervalMs ?? 0),
+    requestsPerSecond: Math.round(totalHz),
+    resolutionMs: Math.round(mainSeries?.intervalMs ?? 0),
   }
 }
 
 /**
- * Starts the clients gently and raises their pace towards `rates` (pace.ts), which takes some
+ * Starts the clients slowly and raises their pace towards `rates` (pace.ts), which takes some
  * seconds. The pace then stays the same within every set, whatever happens to the cluster. Between
- * two sets nothing is measured, so the clients outside slow down and leave the CPUs to programs
+ * two sets nothing is measured, so the clients outside slow down and leave the CPUs to components
  * that recover. Throws the errors of `startApplications` and `startClients`, and the reason of the
  * signal.
  */
@@ -95,12 +104,12 @@ export const startPacedClients = async (
     ...options
   }: ClientsOptions & { rates: Rates; signal?: AbortSignal | undefined },
 ): Promise<PacedClients> => {
-  const resting = ratesAt(rates, gentlestPace)
+  const idleRates = ratesAt(rates, gentlestPace)
   const applications = access.probes?.length
     ? await startApplications(access, access.probes)
     : undefined
 
-  const client = await startClients(access, { ...options, rates: resting }).catch(
+  const client = await startClients(access, { ...options, rates: idleRates }).catch(
     (error: unknown) => {
       applications?.stop()
       throw error
@@ -108,43 +117,44 @@ export const startPacedClients = async (
   )
 
   const reach = await reachOfNodes(access)
-  for (const text of reach?.notes ?? []) options.onProblem?.(text)
+  for (const note of reach?.notes ?? []) options.onProblem?.(note)
 
-  let pods = startPodClients(access, gentlestPace, reach)
+  let podClients = startPodClients(access, gentlestPace, reach)
 
   const setPace = async (pace: number): Promise<void> => {
     await client.setRates(ratesAt(rates, pace))
-    if (pods.pace === pace) return
-    pods.stop()
-    pods = startPodClients(access, pace, reach)
+    if (podClients.pace === pace) return
+
+    podClients.stop()
+    podClients = startPodClients(access, pace, reach)
   }
 
   const stop = async (): Promise<void> => {
     applications?.stop()
-    pods.stop()
+    podClients.stop()
     await client.stop()
   }
 
-  const series = (fromMs: number, toMs: number): Series[] => [
+  const getClusterSeries = (fromMs: number, toMs: number): Series[] => [
     ...client.series(fromMs, toMs),
-    ...pods.series(fromMs, toMs),
+    ...podClients.series(fromMs, toMs),
   ]
 
   const endSet = async (openWithinMs?: number): Promise<string[]> => {
-    await client.setRates(resting)
+    await client.setRates(idleRates)
     return client.endSet(openWithinMs)
   }
 
   try {
     await client.beginSet('pace')
-    const { pace, limitedBy } = await findPace(async (tried) => {
-      await setPace(tried)
-      return observeTrial(client, access.fleet.isLab, signal)
+    const { pace, limitedBy } = await findPace(async (candidatePace) => {
+      await setPace(candidatePace)
+      return measurePace(client, access.fleet.isLab, signal)
     })
 
     await setPace(pace)
     const load = {
-      ...loadOf(series(monotonicMs(), monotonicMs())),
+      ...summarizeLoad(getClusterSeries(monotonicMs(), monotonicMs())),
       ...(limitedBy ? { limitedBy } : {}),
     }
 
@@ -160,13 +170,13 @@ export const startPacedClients = async (
       cutPath: client.cutPath,
       avoid: client.avoid,
       series: (fromMs, toMs) => [
-        ...series(fromMs, toMs),
+        ...getClusterSeries(fromMs, toMs),
         ...(applications?.series(fromMs, toMs) ?? []),
       ],
       forget: (beforeMs) => {
-        for (const sender of [client, pods, applications]) sender?.forget(beforeMs)
+        for (const sender of [client, podClients, applications]) sender?.forget(beforeMs)
       },
-      silent: () => pods.silent(),
+      listUnresponsive: () => podClients.listUnresponsive(),
       ended: client.ended,
       stop,
     }

@@ -4,14 +4,14 @@ import { afterOneRetry, percentilesOf } from './measure.js'
 import type { Measurement } from './measurement.js'
 import type { Sample, Series } from './samples.js'
 
-const everyMs = 2000
+const reportIntervalMs = 2000
 /**
  * A sample has the time when its request was due, but arrives when it has ended. No request and
  * retry take this long.
  */
-const lateMs = 15_000
-/** Slow successes can still divide a younger run of failures. */
-const settledMs = 8000
+const maxSampleDelayMs = 15_000
+/** Until a run of failures is this old, a slow success can still arrive and split it. */
+const settleTimeMs = 8000
 
 interface Tally {
   figures: ClientFigures
@@ -26,19 +26,20 @@ interface Tally {
   failingSinceMs?: number | undefined
 }
 
-const reported = (series: Series): Series[] => {
+const selectReportedSeries = (series: Series): Series[] => {
   if (series.server !== undefined) return []
   if (series.probe === 'new connection') return [series, afterOneRetry(series)]
   return series.probe === 'writes' || series.application ? [series] : []
 }
 
 /** Adds the samples that were not counted yet, and returns them. */
-const count = (tally: Tally, series: Series, nowMs: number): Sample[] => {
+const updateTally = (tally: Tally, series: Series, nowMs: number): Sample[] => {
   const { figures, counted, failingSinceMs } = tally
   const samples = series.samples.filter((sample) => !sample.void).sort((a, b) => a.atMs - b.atMs)
-  const added = samples.filter((sample) => !counted.has(sample.atMs))
-  figures.requests += added.length
-  figures.failed += added.filter(({ ok }) => !ok).length
+  const newSamples = samples.filter((sample) => !counted.has(sample.atMs))
+
+  figures.requests += newSamples.length
+  figures.failed += newSamples.filter(({ ok }) => !ok).length
   tally.counted = new Set(samples.map((sample) => sample.atMs))
 
   // A timeout arrives after the successes that followed it, so each round looks at all recent
@@ -52,19 +53,17 @@ const count = (tally: Tally, series: Series, nowMs: number): Sample[] => {
   for (const { atMs, ok } of samples) {
     sinceMs = ok ? undefined : (sinceMs ?? atMs)
     if (sinceMs !== undefined) {
-      figures.longestMs = Math.max(
-        figures.longestMs,
-        Math.round(atMs - sinceMs + series.intervalMs),
-      )
+      const outageMs = Math.round(atMs - sinceMs + series.intervalMs)
+      figures.longestMs = Math.max(figures.longestMs, outageMs)
     }
 
-    if (atMs < nowMs - settledMs) {
+    if (atMs < nowMs - settleTimeMs) {
       tally.settledLongestMs = figures.longestMs
       tally.failingSinceMs = sinceMs
     }
   }
 
-  return added
+  return newSamples
 }
 
 /**
@@ -79,11 +78,13 @@ export const reportSamples = (
 ): (() => void) => {
   const startMs = nowMs()
   const tallies = new Map<string, Tally>()
+
   const timer = setInterval(() => {
-    let recent: Sample[] = []
-    for (const series of clients
-      .series(Math.max(startMs, nowMs() - lateMs), nowMs())
-      .flatMap(reported)) {
+    const fromMs = Math.max(startMs, nowMs() - maxSampleDelayMs)
+    const reportedSeries = clients.series(fromMs, nowMs()).flatMap(selectReportedSeries)
+
+    let recentSamples: Sample[] = []
+    for (const series of reportedSeries) {
       const name = series.probe
       const tally = tallies.get(name) ?? {
         figures: { name, requests: 0, failed: 0, longestMs: 0 },
@@ -92,23 +93,23 @@ export const reportSamples = (
       }
 
       tallies.set(name, tally)
-      const added = count(tally, series, nowMs())
-      if (name === 'new connection') recent = added
+      const newSamples = updateTally(tally, series, nowMs())
+      if (name === 'new connection') recentSamples = newSamples
     }
 
-    const { p95 } = percentilesOf(recent)
+    const { p95 } = percentilesOf(recentSamples)
     emit({
       type: 'clients.sampled',
       clients: [...tallies.values()]
         .filter(({ figures }) => figures.requests > 0)
         .map(({ figures }) => ({ ...figures })),
       recent: {
-        requests: recent.length,
-        failed: recent.filter(({ ok }) => !ok).length,
+        requests: recentSamples.length,
+        failed: recentSamples.filter(({ ok }) => !ok).length,
         slowMs: p95 === null ? null : Math.round(p95),
       },
     })
-  }, everyMs).unref()
+  }, reportIntervalMs).unref()
 
   return () => clearInterval(timer)
 }

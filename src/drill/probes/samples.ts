@@ -66,17 +66,19 @@ export const nameOf = (series: Series): string =>
 const harmlessStallMs = 250
 
 /**
- * Whether a sample is void because the process that took it stood still for more than an interval.
- * A stall that is short compared to the duration of the request does not explain a failure: a
- * server that did not respond for 2 s was unresponsive. On the computer of the servers, a short
- * stall stands for a longer one of theirs. On another computer (`isRemote`), they have had all the
- * remaining time.
+ * Whether a sample is void because the process that took it stalled for more than an interval.
+ *
+ * A stall that is short compared to the request does not explain a failure: a server that did not
+ * respond for 2 s was unresponsive. If the client shares a computer with the servers, a short
+ * client stall indicates a longer server stall. If it does not (`isRemote`), the servers had all
+ * the remaining time to respond.
  */
 export const isVoid = (
   stalledMs: number,
   tookMs: number,
   intervalMs: number,
   isRemote = false,
-): boolean =>
-  stalledMs > intervalMs &&
-  stalledMs > (isRemote ? Math.max(harmlessStallMs, tookMs / 2) : tookMs * 0.05)
+): boolean => {
+  const toleratedMs = isRemote ? Math.max(harmlessStallMs, tookMs / 2) : tookMs * 0.05
+  return stalledMs > intervalMs && stalledMs > toleratedMs
+}

@@ -7,17 +7,17 @@ import type { Cluster, MachineSpec } from '../../model/cluster.js'
 import { withLogins } from '../../model/condition.js'
 import type { ServerAddress } from './clients/protocol.js'
 
-const dialMs = 2000
+const dialTimeoutMs = 2000
 
 /**
  * Local ports for clients that reach a cluster only through SSH, for example behind a bastion. They
  * carry the clients' own TLS.
  */
 export interface Relay {
-  /** Returns a local address that leads to this one. */
+  /** Returns a local address that forwards to `address`. */
   to(address: ServerAddress): Promise<ServerAddress>
   /**
-   * Connections to the endpoint no longer start on these machines, because a fault is about to meet
+   * Stops using these machines as the gateway to the endpoint, because a fault is about to hit
    * them.
    */
   avoid(machines: readonly string[]): void
@@ -28,35 +28,40 @@ export interface Relay {
  * Workers come first: most faults spare them, and they reach the endpoint over the network, as
  * other clients do.
  */
-const gatewaysOf = (cluster: Cluster): string[] => {
-  const rank = ({ roles }: MachineSpec): number =>
+const listGateways = (cluster: Cluster): string[] => {
+  const getRank = ({ roles }: MachineSpec): number =>
     roles.filter((role) => role !== 'worker').length + (roles.includes('balancer') ? 2 : 0)
 
   return withLogins(cluster)
     .machines.filter(({ roles }) => roles.length > 0)
-    .toSorted((a, b) => rank(a) - rank(b))
+    .toSorted((a, b) => getRank(a) - getRank(b))
     .map(({ name }) => name)
 }
 
+/** Starts a relay. It dials a machine's address from that machine, and others from a gateway. */
 export const startRelay = (cluster: Cluster, dialFrom: NonNullable<Fleet['dialFrom']>): Relay => {
-  const gateways = gatewaysOf(cluster)
+  const gateways = listGateways(cluster)
   const servers: Server[] = []
 
   /** Each connection, and whether it starts on the gateway. */
-  const open = new Map<Socket, boolean>()
+  const connections = new Map<Socket, boolean>()
   let gateway = gateways[0] ?? ''
+
   return {
     to: async ({ host, port }) => {
-      const own = withLogins(cluster).machines.find(
+      const targetMachine = withLogins(cluster).machines.find(
         ({ address, roles }) => address === host && roles.length > 0,
       )?.name
 
       const server = createServer({ noDelay: true }, (client) => {
-        open.set(client, own === undefined)
-        client.on('error', fallBackTo(undefined)).once('close', () => open.delete(client))
-        dialFrom(own ?? gateway, host, port, { timeoutMs: dialMs }).then(
-          (there) =>
-            client.destroyed ? there.destroy() : pipeline(client, there, client, () => undefined),
+        connections.set(client, targetMachine === undefined)
+        client.on('error', fallBackTo(undefined)).once('close', () => connections.delete(client))
+
+        dialFrom(targetMachine ?? gateway, host, port, { timeoutMs: dialTimeoutMs }).then(
+          (upstream) => {
+            if (client.destroyed) upstream.destroy()
+            else pipeline(client, upstream, client, () => undefined)
+          },
           (error: unknown) => {
             discardError(error)
             client.destroy()
@@ -69,14 +74,15 @@ export const startRelay = (cluster: Cluster, dialFrom: NonNullable<Fleet['dialFr
       return { host: '127.0.0.1', port: (server.address() as AddressInfo).port }
     },
     avoid: (machines) => {
-      const next = gateways.find((name) => !machines.includes(name))
-      if (next === undefined || next === gateway) return
-      gateway = next
-      for (const [client, isFromGateway] of open) if (isFromGateway) client.destroy()
+      const nextGateway = gateways.find((name) => !machines.includes(name))
+      if (nextGateway === undefined || nextGateway === gateway) return
+
+      gateway = nextGateway
+      for (const [client, isFromGateway] of connections) if (isFromGateway) client.destroy()
     },
     close: () => {
       for (const server of servers) server.close()
-      for (const client of open.keys()) client.destroy()
+      for (const client of connections.keys()) client.destroy()
     },
   }
 }

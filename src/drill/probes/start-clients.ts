@@ -15,7 +15,7 @@ import { type Relay, startRelay } from './ssh-relay.js'
 export const newRun = (): string => `q${Date.now().toString(36)}`
 export const namespaceOf = (run: string): string => `quorate-drill-${run}`
 
-const configOf = (
+const buildLoadClientConfig = (
   { cluster, fleet, adminTls }: MeasuredCluster,
   run: string,
   rates: Rates,
@@ -46,22 +46,22 @@ const configOf = (
 }
 
 /**
- * Weight of the load client among the machines of a lab, where most have 1. A real client has its
- * own CPUs, so it must hardly wait for them. Unlike real-time priority, a weight leaves the cluster
- * its share, whatever the client does.
+ * CPU weight of the load client among the machines of a lab, where most have 1. A real client has
+ * its own CPUs, so it must hardly wait for them. Unlike real-time priority, a weight leaves the
+ * cluster its share, whatever the client does.
  */
-const loadWeight = 20
+const loadClientCpuWeight = 20
 
-const throughRelay = async (config: LoadClientConfig, relay: Relay): Promise<LoadClientConfig> => {
-  const relayed = async ({ name, addresses }: Target): Promise<Target> => ({
+const withRelay = async (config: LoadClientConfig, relay: Relay): Promise<LoadClientConfig> => {
+  const toRelayedTarget = async ({ name, addresses }: Target): Promise<Target> => ({
     name,
     addresses: await Promise.all(addresses.map(relay.to)),
   })
 
   return {
     ...config,
-    endpoint: await relayed(config.endpoint),
-    apiServers: await Promise.all(config.apiServers.map(relayed)),
+    endpoint: await toRelayedTarget(config.endpoint),
+    apiServers: await Promise.all(config.apiServers.map(toRelayedTarget)),
   }
 }
 
@@ -75,9 +75,9 @@ export interface ClientsOptions extends Omit<LoadClientOptions, 'namespace' | 'l
 }
 
 /**
- * Starts clients outside the cluster, which write to their own namespace. `stop` ends them and
- * removes the namespace. They also end if this process ends for any reason. Throws api-unreachable
- * if the API does not respond, load-client-start-failed if they do not start.
+ * Starts clients outside the cluster, which write to their own namespace. `stop` terminates them
+ * and removes the namespace. They also exit if this process exits for any reason. Throws
+ * api-unreachable if the API does not respond, load-client-start-failed if they do not start.
  */
 export const startClients = async (
   access: MeasuredCluster,
@@ -88,12 +88,12 @@ export const startClients = async (
   const relay =
     fleet.dialFrom && fleet.dialsThroughSsh?.() ? startRelay(cluster, fleet.dialFrom) : undefined
 
-  // No machine has an underscore in its name.
-  const group = `load_${run}`
+  // This cannot collide with a machine's cgroup, because machine names have no underscore.
+  const cgroupName = `load_${run}`
 
   const cleanUp = async (): Promise<void> => {
     relay?.close()
-    const [isRemoved] = await Promise.all([removeNamespace(), cgroups?.remove(group)])
+    const [isRemoved] = await Promise.all([removeNamespace(), cgroups?.remove(cgroupName)])
     if (!isRemoved) {
       options.onProblem?.(
         `the Kubernetes namespace ${namespaceOf(run)} was not removed; to remove it, run quorate heal`,
@@ -103,12 +103,16 @@ export const startClients = async (
 
   try {
     const launch = cgroups
-      ? { launch: (argv: readonly string[]) => cgroups.launch(group, loadWeight, argv) }
+      ? {
+          launch: (argv: readonly string[]) =>
+            cgroups.launch(cgroupName, loadClientCpuWeight, argv),
+        }
       : {}
     const network = access.network === undefined ? {} : { namespace: access.network }
-    const config = configOf(access, run, rates)
+    const directConfig = buildLoadClientConfig(access, run, rates)
+    const config = relay ? await withRelay(directConfig, relay) : directConfig
 
-    const client = await startLoadClient(relay ? await throughRelay(config, relay) : config, {
+    const client = await startLoadClient(config, {
       ...options,
       ...network,
       ...launch,

@@ -4,8 +4,8 @@ import type { Measurement, Sink } from './measurement.js'
 import { startPacedClients } from './paced-clients.js'
 import { startSamplers } from './samplers/start.js'
 
-/** One round of each sampler finds leader, leases and holder. */
-const readyMs = 10_000
+/** Time for one round of each sampler, which finds the leaders and the virtual IP holder. */
+const samplersReadyTimeoutMs = 10_000
 
 /**
  * Starts everything that a drill measures: clients of all classes, and samplers for leaders, leases
@@ -17,9 +17,9 @@ export const startMeasurement = async (
   sink: Sink,
   signal: AbortSignal,
 ): Promise<Measurement> => {
-  const over = new AbortController()
-  // They start first, because the pace of the clients has to allow for their work.
-  const samplers = startSamplers({ ...access, signal: over.signal })
+  const controller = new AbortController()
+  // The samplers start first, because the pace of the clients has to allow for their work.
+  const samplers = startSamplers({ ...access, signal: controller.signal })
   const listeners = {
     onOperation: sink.operation,
     onWatchEvent: sink.watchEvent,
@@ -32,14 +32,16 @@ export const startMeasurement = async (
     signal,
     ...listeners,
   }).catch((error: unknown) => {
-    over.abort()
+    controller.abort()
     throw error
   })
 
-  for (const what of await samplers.ready(readyMs)) sink.problem(`not seen yet: ${what}`)
-  const { silent, ...sending } = clients
+  const unknownRoles = await samplers.ready(samplersReadyTimeoutMs)
+  for (const role of unknownRoles) sink.problem(`not seen yet: ${role}`)
+
+  const { listUnresponsive, ...clientControls } = clients
   return {
-    ...sending,
+    ...clientControls,
     intervals: () => {
       const { owners, unseen, etcdLeader, controllerManager, scheduler } = samplers.intervals()
       return {
@@ -55,10 +57,12 @@ export const startMeasurement = async (
     roles: () => samplers.roles(),
     blind: () => [
       ...samplers.blind(),
-      ...silent().map(({ machine, says }) => `pods of ${machine}${says ? ` (${says})` : ''}`),
+      ...listUnresponsive().map(
+        ({ machine, lastOutput }) => `pods of ${machine}${lastOutput ? ` (${lastOutput})` : ''}`,
+      ),
     ],
     stop: async () => {
-      over.abort()
+      controller.abort()
       await clients.stop()
     },
   }

@@ -2,51 +2,60 @@ import type { Lane, LaneGroup, Segment, Timeline } from '../report/drill-report.
 import { type Interval, nameOf, type Sample, type Series } from './samples.js'
 
 /**
- * A response slower than this is a disturbance (SLO of Kubernetes: 1 s at p99 for single objects).
+ * A response slower than this is a disturbance (Kubernetes SLO: 1 s at p99 for single objects).
  */
 const slowMs = 1000
 
-const kindOf = (sample: Sample): Segment['kind'] =>
-  sample.void ? 'void' : !sample.ok ? 'failing' : sample.tookMs > slowMs ? 'degraded' : 'ok'
+const classifySample = (sample: Sample): Segment['kind'] => {
+  if (sample.void) return 'void'
+  if (!sample.ok) return 'failing'
+  return sample.tookMs > slowMs ? 'degraded' : 'ok'
+}
 
 /**
  * Converts samples of one class to bars; neighbours of one kind share a bar. `watch` is drawn as
  * connected or missing.
  */
 export const probeLane = (series: Series, fromMs: number, toMs: number): Lane => {
-  const watch = series.probe === 'watch'
+  const isWatch = series.probe === 'watch'
   const segments: Segment[] = []
-  const drawn: Partial<Record<Segment['kind'], Segment['kind']>> = watch
+  const kindOverrides: Partial<Record<Segment['kind'], Segment['kind']>> = isWatch
     ? { ok: 'open', failing: 'missing', degraded: 'open' }
     : {}
-  const seen = series.samples
+  const samples = series.samples
     .filter((sample) => sample.atMs >= fromMs && sample.atMs < toMs)
     .sort((a, b) => a.atMs - b.atMs)
 
-  for (const [i, sample] of seen.entries()) {
-    const kind = drawn[kindOf(sample)] ?? kindOf(sample)
-    const nextMs = seen[i + 1]?.atMs ?? Number.POSITIVE_INFINITY
+  for (const [i, sample] of samples.entries()) {
+    const kind = kindOverrides[classifySample(sample)] ?? classifySample(sample)
+    const nextMs = samples[i + 1]?.atMs ?? Number.POSITIVE_INFINITY
 
     // If samples are missing, the state is unknown, so nothing is drawn.
-    const untilMs = Math.min(
-      toMs,
-      nextMs - sample.atMs < 2 * series.intervalMs ? nextMs : sample.atMs + series.intervalMs,
-    )
-    const last = segments.at(-1)
-    if (last?.kind === kind && sample.atMs - last.toMs < series.intervalMs) last.toMs = untilMs
-    else segments.push({ fromMs: sample.atMs, toMs: untilMs, kind })
+    const isContiguous = nextMs - sample.atMs < 2 * series.intervalMs
+    const untilMs = Math.min(toMs, isContiguous ? nextMs : sample.atMs + series.intervalMs)
+
+    const lastSegment = segments.at(-1)
+    if (lastSegment?.kind === kind && sample.atMs - lastSegment.toMs < series.intervalMs) {
+      lastSegment.toMs = untilMs
+    } else {
+      segments.push({ fromMs: sample.atMs, toMs: untilMs, kind })
+    }
   }
 
-  const points = watch
+  const points = isWatch
     ? []
-    : seen
-        .filter((one) => !one.ok && !one.void)
-        .map((one) => ({ atMs: one.atMs, kind: 'failed' as const, label: one.why ?? 'unknown' }))
+    : samples
+        .filter((sample) => !sample.ok && !sample.void)
+        .map((sample) => ({
+          atMs: sample.atMs,
+          kind: 'failed' as const,
+          label: sample.why ?? 'unknown',
+        }))
 
-  return { group: watch ? 'watch' : 'probe', name: nameOf(series), segments, points }
+  return { group: isWatch ? 'watch' : 'probe', name: nameOf(series), segments, points }
 }
 
-/** The name leaves out what most URLs share, because a lane has little room for it. */
+/** The lane's name is the URL without its scheme and trailing slash, to save room. */
 export const applicationLane = (series: Series, fromMs: number, toMs: number): Lane => ({
   ...probeLane(series, fromMs, toMs),
   group: 'application',
@@ -80,11 +89,11 @@ export const intervalLane = (
  */
 export const ownerLanes = (
   owners: readonly Interval[],
-  expected: readonly string[],
+  expectedHolders: readonly string[],
   fromMs: number,
   toMs: number,
 ): Lane[] => {
-  const names = [...new Set([...expected, ...owners.map((owner) => owner.label)])]
+  const names = [...new Set([...expectedHolders, ...owners.map((owner) => owner.label)])]
   return names.map((name) =>
     intervalLane(
       'virtual-ip',
@@ -111,23 +120,19 @@ export const ownership = (
   fromMs: number,
   toMs: number,
 ): { gapMs: number; splitMs: number } => {
-  const edges = owners
-    .flatMap((owner) => [
-      { atMs: Math.max(fromMs, owner.fromMs), step: 1 },
-      { atMs: Math.min(toMs, owner.toMs), step: -1 },
-    ])
-    .filter((_, i, all) => {
-      const pair = all[i % 2 === 0 ? i + 1 : i - 1]
-      const mine = all[i]
-      return (
-        mine !== undefined &&
-        pair !== undefined &&
-        (i % 2 === 0 ? pair.atMs > mine.atMs : mine.atMs > pair.atMs)
-      )
-    })
-    .sort((a, b) => a.atMs - b.atMs || b.step - a.step)
+  // The times at which the number of holders changes.
+  const edges: { atMs: number; step: number }[] = []
+  for (const owner of owners) {
+    const startMs = Math.max(fromMs, owner.fromMs)
+    const endMs = Math.min(toMs, owner.toMs)
+    if (endMs > startMs) edges.push({ atMs: startMs, step: 1 }, { atMs: endMs, step: -1 })
+  }
+  edges.sort((a, b) => a.atMs - b.atMs || b.step - a.step)
 
-  let [atMs, holders, gapMs, splitMs] = [fromMs, 0, 0, 0]
+  let atMs = fromMs
+  let holders = 0
+  let gapMs = 0
+  let splitMs = 0
   for (const edge of [...edges, { atMs: toMs, step: 0 }]) {
     const spanMs = edge.atMs - atMs
     if (holders === 0) gapMs += spanMs

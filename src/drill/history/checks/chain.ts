@@ -4,7 +4,7 @@ import type { Operation, PropertyVerdict } from '../types.js'
 import { operationInWords, valueInWords } from '../words.js'
 import type { Writers } from '../writers.js'
 
-const versionInWords = (version: Version): string =>
+const describeVersion = (version: Version): string =>
   version.operation
     ? operationInWords(version.operation)
     : `${version.source} shows ${version.key} = ${valueInWords(version.value)} at revision ${version.revision}`
@@ -20,8 +20,67 @@ export const landedAt = (
 ): number | undefined => {
   if (op.outcome === 'ok') return op.revision
   if (op.outcome === 'failed' || op.value === undefined) return undefined
-  if ((writers.get(op.key)?.byValue.get(op.value)?.length ?? 0) !== 1) return undefined
+
+  const writesOfValue = writers.get(op.key)?.byValue.get(op.value)
+  if (writesOfValue?.length !== 1) return undefined
+
   return versions.find((version) => version.value === op.value)?.revision
+}
+
+/** A create that was committed at `revision` must not follow a version that still exists. */
+const checkCreate = (
+  findings: Findings,
+  op: Operation,
+  revision: number,
+  versions: readonly Version[],
+  writers: Writers,
+): void => {
+  const previous = versions[firstAbove(versions, revision - 1) - 1]
+  if (!previous || typeof previous.value !== 'string') return
+
+  // A delete with an unknown revision may have come between the two.
+  const deletes = writers.get(op.key)?.deletes ?? []
+  if (deletes.some(({ outcome, revision }) => outcome !== 'failed' && revision === undefined)) {
+    return
+  }
+
+  findings.violated(
+    () =>
+      `Created although it existed: ${operationInWords(op)}, although ${describeVersion(previous)}.`,
+    [op, previous.operation],
+    previous.operation ? [] : [previous.event],
+  )
+}
+
+/** An update that was committed at `revision` must directly follow the version it expected. */
+const checkUpdate = (
+  findings: Findings,
+  op: Operation,
+  revision: number,
+  versions: readonly Version[],
+): void => {
+  const expectedRevision = op.expectedRevision ?? 0
+  const successorIndex = firstAbove(versions, expectedRevision)
+  const successor = versions[successorIndex]
+  const base = versions[successorIndex - 1]
+
+  if (revision <= expectedRevision) {
+    findings.violated(() => `Replaced a later version: ${operationInWords(op)}.`, [op])
+  } else if (successor && successor.revision < revision) {
+    findings.violated(
+      () =>
+        `Succeeded although the expected version was already replaced: ${operationInWords(op)}. In between, ${describeVersion(successor)}.`,
+      [op, successor.operation],
+      successor.operation ? [] : [successor.event],
+    )
+  } else if (base?.revision === expectedRevision && base.value === null) {
+    findings.violated(
+      () =>
+        `Updated a deleted version: ${operationInWords(op)}, although ${describeVersion(base)}.`,
+      [op, base.operation],
+      base.operation ? [] : [base.event],
+    )
+  }
 }
 
 /**
@@ -44,51 +103,13 @@ export const checkChain = (
     if (revision === undefined) continue
 
     findings.checked++
-    if (op.kind === 'create') {
-      const before = versions[firstAbove(versions, revision - 1) - 1]
-      const unplaced = writers
-        .get(op.key)
-        ?.deletes.some(
-          (candidate) => candidate.outcome !== 'failed' && candidate.revision === undefined,
-        )
-      if (before && typeof before.value === 'string' && !unplaced) {
-        findings.violated(
-          () =>
-            `Created although it existed: ${operationInWords(op)}, although ${versionInWords(before)}.`,
-          [op, before.operation],
-          before.operation ? [] : [before.event],
-        )
-      }
-
-      continue
-    }
-
-    const expected = op.expectedRevision ?? 0
-    const between = versions[firstAbove(versions, expected)]
-    const base = versions[firstAbove(versions, expected) - 1]
-
-    if (revision <= expected) {
-      findings.violated(() => `Replaced a later version: ${operationInWords(op)}.`, [op])
-    } else if (between && between.revision < revision) {
-      findings.violated(
-        () =>
-          `Succeeded although the expected version was already replaced: ${operationInWords(op)}. In between, ${versionInWords(between)}.`,
-        [op, between.operation],
-        between.operation ? [] : [between.event],
-      )
-    } else if (base?.revision === expected && base.value === null) {
-      findings.violated(
-        () =>
-          `Updated a deleted version: ${operationInWords(op)}, although ${versionInWords(base)}.`,
-        [op, base.operation],
-        base.operation ? [] : [base.event],
-      )
-    }
+    if (op.kind === 'create') checkCreate(findings, op, revision, versions, writers)
+    else checkUpdate(findings, op, revision, versions)
   }
 
-  const output = `${plural(findings.checked, 'create or compare-and-swap', 'creates and compare-and-swaps')} placed in the chain of their key`
+  const summary = `${plural(findings.checked, 'create or compare-and-swap', 'creates and compare-and-swaps')} placed in the chain of their key`
   return findings.close(
-    output,
+    summary,
     findings.checked === 0 ? 'no create or compare-and-swap names a revision' : undefined,
   )
 }

@@ -1,4 +1,4 @@
-import type { Committed } from '../committed.js'
+import type { Committed, Version } from '../committed.js'
 import { Findings, plural } from '../findings.js'
 import type { History, Operation, PropertyVerdict, WatchEvent } from '../types.js'
 import { eventInWords, operationInWords, valueInWords } from '../words.js'
@@ -7,7 +7,7 @@ import { possible, type Writers } from '../writers.js'
 /** Every observed value must come from a write that was not rejected. */
 export const checkRefused = (history: History, writers: Writers): PropertyVerdict => {
   const findings = new Findings('refused-writes-absent')
-  const refused = history.operations.filter(
+  const refusedCount = history.operations.filter(
     (op) => op.outcome === 'failed' && op.kind !== 'read' && op.kind !== 'list',
   ).length
 
@@ -15,41 +15,33 @@ export const checkRefused = (history: History, writers: Writers): PropertyVerdic
    * The last value of each key that was traced to a write. Lists and watches repeat values many
    * times.
    */
-  const explained = new Map<string, string>()
+  const lastTracedValues = new Map<string, string>()
 
-  const isExplained = (key: string, value: string): boolean => {
-    if (explained.get(key) === value) {
-      findings.checked++
-      return true
-    }
-
-    return false
-  }
-
-  const trace = (
+  const traceToWrite = (
     key: string,
     value: string,
-    seen: () => string,
+    describeObservation: () => string,
     op?: Operation,
     event?: WatchEvent,
   ): void => {
     findings.checked++
-    const wrote = writers.get(key)?.byValue.get(value)
-    if (wrote?.some(possible)) {
-      explained.set(key, value)
+    const writes = writers.get(key)?.byValue.get(value)
+    if (writes?.some(possible)) {
+      lastTracedValues.set(key, value)
       return
     }
 
-    const first = wrote?.[0]
-    if (first) {
+    const rejectedWrite = writes?.[0]
+    if (rejectedWrite) {
       findings.violated(
-        () => `Rejected, but applied: ${operationInWords(first)}. But ${seen()}.`,
-        [first, op],
+        () =>
+          `Rejected, but applied: ${operationInWords(rejectedWrite)}. But ${describeObservation()}.`,
+        [rejectedWrite, op],
         [event],
       )
     } else {
       findings.violated(
-        () => `No request wrote ${valueInWords(value)} to ${key}, but ${seen()}.`,
+        () => `No request wrote ${valueInWords(value)} to ${key}, but ${describeObservation()}.`,
         [op],
         [event],
       )
@@ -60,15 +52,19 @@ export const checkRefused = (history: History, writers: Writers): PropertyVerdic
     if (op.outcome !== 'ok') continue
 
     if (op.kind === 'read' && typeof op.observedValue === 'string') {
-      trace(op.key, op.observedValue, () => operationInWords(op), op)
+      traceToWrite(op.key, op.observedValue, () => operationInWords(op), op)
     }
     if (op.kind !== 'list') continue
 
     for (const key in op.items) {
       const value = op.items[key]?.value
-      if (value === undefined || isExplained(key, value)) continue
+      if (value === undefined) continue
+      if (lastTracedValues.get(key) === value) {
+        findings.checked++
+        continue
+      }
 
-      trace(
+      traceToWrite(
         key,
         value,
         () => `${operationInWords(op)}, among them ${key} = ${valueInWords(value)}`,
@@ -89,7 +85,7 @@ export const checkRefused = (history: History, writers: Writers): PropertyVerdic
         )
       }
     } else if ((event.type === 'added' || event.type === 'modified') && event.value !== undefined) {
-      trace(event.key, event.value, () => eventInWords(event), undefined, event)
+      traceToWrite(event.key, event.value, () => eventInWords(event), undefined, event)
     }
   }
 
@@ -98,7 +94,7 @@ export const checkRefused = (history: History, writers: Writers): PropertyVerdic
       if (item.value === undefined) {
         findings.checked++
       } else {
-        trace(
+        traceToWrite(
           key,
           item.value,
           () =>
@@ -108,8 +104,28 @@ export const checkRefused = (history: History, writers: Writers): PropertyVerdic
     }
   }
 
-  const output = `${plural(refused, 'refused write')}; ${plural(findings.checked, 'observation')} traced to their writes`
-  return findings.close(output, findings.checked === 0 ? 'nothing was observed' : undefined)
+  const summary = `${plural(refusedCount, 'refused write')}; ${plural(findings.checked, 'observation')} traced to their writes`
+  return findings.close(summary, findings.checked === 0 ? 'nothing was observed' : undefined)
+}
+
+/** Groups the revisions of one key by their value, and counts the deletions of the key. */
+const summarizeVersions = (
+  versions: readonly Version[],
+): { revisionsByValue: Map<string, number[]>; deletions: number } => {
+  const revisionsByValue = new Map<string, number[]>()
+  let deletions = 0
+
+  for (const { value, revision } of versions) {
+    if (value === null) {
+      deletions++
+    } else if (value !== undefined) {
+      const revisions = revisionsByValue.get(value)
+      if (revisions) revisions.push(revision)
+      else revisionsByValue.set(value, [revision])
+    }
+  }
+
+  return { revisionsByValue, deletions }
 }
 
 /**
@@ -119,23 +135,13 @@ export const checkRefused = (history: History, writers: Writers): PropertyVerdic
 export const checkOnce = (committed: Committed, writers: Writers): PropertyVerdict => {
   const findings = new Findings('writes-applied-once')
   for (const [key, versions] of committed.keys) {
-    const seen = new Map<string, number[]>()
-    let deletions = 0
-    for (const version of versions) {
-      if (version.value === null) {
-        deletions++
-      } else if (version.value !== undefined) {
-        const revisions = seen.get(version.value)
-        if (revisions) revisions.push(version.revision)
-        else seen.set(version.value, [version.revision])
-      }
-    }
+    const { revisionsByValue, deletions } = summarizeVersions(versions)
+    const keyWrites = writers.get(key)
 
-    const of = writers.get(key)
-    for (const [value, revisions] of seen) {
-      const able = of?.byValue.get(value)?.filter(possible) ?? []
+    for (const [value, revisions] of revisionsByValue) {
+      const possibleWrites = keyWrites?.byValue.get(value)?.filter(possible) ?? []
       findings.checked++
-      if (able.length === 0 || revisions.length <= able.length) continue
+      if (possibleWrites.length === 0 || revisions.length <= possibleWrites.length) continue
 
       const events = versions
         .filter((version) => version.value === value)
@@ -143,13 +149,13 @@ export const checkOnce = (committed: Committed, writers: Writers): PropertyVerdi
 
       findings.violated(
         () =>
-          `Written ${able.length === 1 ? 'once' : `${able.length} times`}, committed at revisions ${revisions.join(' and ')}: ${able.map(operationInWords).join('; ')}.`,
-        able,
+          `Written ${possibleWrites.length === 1 ? 'once' : `${possibleWrites.length} times`}, committed at revisions ${revisions.join(' and ')}: ${possibleWrites.map(operationInWords).join('; ')}.`,
+        possibleWrites,
         events,
       )
     }
 
-    const deletes = of?.deletes.filter(possible) ?? []
+    const deletes = keyWrites?.deletes.filter(possible) ?? []
     if (deletions > deletes.length && deletes.length > 0) {
       findings.violated(
         () =>
@@ -160,6 +166,6 @@ export const checkOnce = (committed: Committed, writers: Writers): PropertyVerdi
     }
   }
 
-  const output = `${plural(findings.checked, 'value')} with their revisions`
-  return findings.close(output, findings.checked === 0 ? 'no record names a revision' : undefined)
+  const summary = `${plural(findings.checked, 'value')} with their revisions`
+  return findings.close(summary, findings.checked === 0 ? 'no record names a revision' : undefined)
 }

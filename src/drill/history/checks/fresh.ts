@@ -1,12 +1,12 @@
-import type { Committed } from '../committed.js'
+import { type Committed, isChangeEvent, isWrite } from '../committed.js'
 import { Findings, plural } from '../findings.js'
 import type { History, Operation, PropertyVerdict, WatchEvent } from '../types.js'
 import { eventInWords, operationInWords, valueInWords } from '../words.js'
 import { canFollow, possible, type Writers } from '../writers.js'
 
 /**
- * The newest version of a key that a client has observed. `revision` ends in .5 for a delete
- * without a revision in its response.
+ * The newest version of a key that a client has observed, which is the lower bound for later reads.
+ * `revision` ends in .5 for a delete without a revision in its response.
  */
 interface Floor {
   revision: number
@@ -16,18 +16,98 @@ interface Floor {
 }
 
 /** A response or event with one version, or a list with several. */
-interface Shown {
+interface Observation {
   atMs: number
   operation?: Operation
   event?: WatchEvent
 }
 
-const floorInWords = (floor: Floor): string =>
-  floor.operation
-    ? operationInWords(floor.operation)
-    : floor.event
-      ? eventInWords(floor.event)
-      : `revision ${floor.revision}`
+const describeFloor = (floor: Floor): string => {
+  if (floor.operation) return operationInWords(floor.operation)
+  if (floor.event) return eventInWords(floor.event)
+  return `revision ${floor.revision}`
+}
+
+/** Lists the responses and watch events that showed a version to a client, oldest first. */
+const listObservations = (history: History): Observation[] => {
+  const observations: Observation[] = []
+
+  for (const op of history.operations) {
+    if (op.outcome !== 'ok' || (op.kind === 'read' && op.observedValue === null)) continue
+    if (op.kind === 'list' || op.kind === 'delete' || op.revision !== undefined) {
+      observations.push({ atMs: op.endMs, operation: op })
+    }
+  }
+
+  for (const event of history.watches) {
+    if (isChangeEvent(event)) observations.push({ atMs: event.atMs, event })
+  }
+
+  return observations.sort((a, b) => a.atMs - b.atMs)
+}
+
+interface FloorTracker {
+  floors: ReadonlyMap<string, Floor>
+  floorsByPrefix: ReadonlyMap<string, ReadonlyMap<string, Floor>>
+  applyObservation: (observation: Observation) => void
+  startDelete: (op: Operation) => void
+}
+
+/** Tracks the floor of each key while the history is replayed in the order of time. */
+const createFloorTracker = (history: History): FloorTracker => {
+  /**
+   * Observed version at the start of a delete without a revision in its response. The revision of
+   * the delete is higher.
+   */
+  const floorAtStart = new Map<Operation, number>()
+  const floors = new Map<string, Floor>()
+  /**
+   * The same versions by the prefix of a list, so that a short list in a long history takes little
+   * time.
+   */
+  const floorsByPrefix = new Map<string, Map<string, Floor>>()
+  for (const op of history.operations) if (op.kind === 'list') floorsByPrefix.set(op.key, new Map())
+
+  const raiseFloor = (
+    key: string,
+    revision: number,
+    deleted: boolean,
+    operation?: Operation,
+    event?: WatchEvent,
+  ): void => {
+    const currentFloor = floors.get(key)
+    if (currentFloor && revision <= currentFloor.revision) return
+
+    const floor = {
+      revision,
+      deleted,
+      ...(operation ? { operation } : {}),
+      ...(event ? { event } : {}),
+    }
+
+    floors.set(key, floor)
+    for (const [prefix, prefixFloors] of floorsByPrefix) {
+      if (key.startsWith(prefix)) prefixFloors.set(key, floor)
+    }
+  }
+
+  const applyObservation = ({ operation: op, event }: Observation): void => {
+    if (event) {
+      raiseFloor(event.key, event.revision, event.type === 'deleted', undefined, event)
+    } else if (op?.kind === 'list') {
+      for (const key in op.items) raiseFloor(key, op.items[key]?.revision ?? 0, false, op)
+    } else if (op) {
+      const revision = op.revision ?? (floorAtStart.get(op) ?? 0) + 0.5
+      raiseFloor(op.key, revision, op.kind === 'delete', op)
+    }
+  }
+
+  const startDelete = (op: Operation): void => {
+    floorAtStart.set(op, floors.get(op.key)?.revision ?? 0)
+  }
+
+  return { floors, floorsByPrefix, applyObservation, startDelete }
+}
 
 /**
  * After a client has observed version r of a key, later reads return r or newer, and never a value
@@ -40,70 +120,10 @@ export const checkFresh = (
   writers: Writers,
 ): PropertyVerdict => {
   const findings = new Findings('reads-fresh')
-  const shown: Shown[] = []
+  const observations = listObservations(history)
+  const { floors, floorsByPrefix, applyObservation, startDelete } = createFloorTracker(history)
 
-  /**
-   * Observed version at the start of a delete without a revision in its response. The revision of
-   * the delete is higher.
-   */
-  const floorAtStart = new Map<Operation, number>()
-  for (const op of history.operations) {
-    if (op.outcome !== 'ok' || (op.kind === 'read' && op.observedValue === null)) continue
-    if (op.kind === 'list' || op.kind === 'delete' || op.revision !== undefined) {
-      shown.push({ atMs: op.endMs, operation: op })
-    }
-  }
-
-  for (const event of history.watches) {
-    if (event.type === 'added' || event.type === 'modified' || event.type === 'deleted') {
-      shown.push({ atMs: event.atMs, event })
-    }
-  }
-
-  shown.sort((a, b) => a.atMs - b.atMs)
-
-  const floors = new Map<string, Floor>()
-  /**
-   * The same versions by the prefix of a list, so that a short list in a long history takes little
-   * time.
-   */
-  const scopes = new Map<string, Map<string, Floor>>()
-  for (const op of history.operations) if (op.kind === 'list') scopes.set(op.key, new Map())
-
-  let reads = 0
-
-  const raise = (
-    key: string,
-    revision: number,
-    deleted: boolean,
-    operation?: Operation,
-    event?: WatchEvent,
-  ): void => {
-    const known = floors.get(key)
-    if (known && revision <= known.revision) return
-
-    const floor = {
-      revision,
-      deleted,
-      ...(operation ? { operation } : {}),
-      ...(event ? { event } : {}),
-    }
-
-    floors.set(key, floor)
-    for (const [prefix, scope] of scopes) if (key.startsWith(prefix)) scope.set(key, floor)
-  }
-
-  const hear = ({ operation: op, event }: Shown): void => {
-    if (event) {
-      raise(event.key, event.revision, event.type === 'deleted', undefined, event)
-    } else if (op?.kind === 'list') {
-      for (const key in op.items) raise(key, op.items[key]?.revision ?? 0, false, op)
-    } else if (op) {
-      raise(op.key, op.revision ?? (floorAtStart.get(op) ?? 0) + 0.5, op.kind === 'delete', op)
-    }
-  }
-
-  const mayBeGone = (key: string, floor: Floor, op: Operation): boolean => {
+  const mayBeDeleted = (key: string, floor: Floor, op: Operation): boolean => {
     if (floor.deleted) return true
 
     const versions = committed.keys.get(key) ?? []
@@ -115,21 +135,18 @@ export const checkFresh = (
       if (versions[i]?.value === null) return true
     }
 
-    const wrote =
-      floor.operation && floor.operation.kind !== 'read' && floor.operation.kind !== 'list'
-        ? floor.operation
-        : undefined
+    const floorWrite = floor.operation && isWrite(floor.operation) ? floor.operation : undefined
 
     return (writers.get(key)?.deletes ?? []).some(
       (candidate) =>
         possible(candidate) &&
         candidate.startMs <= op.endMs &&
         candidate.revision === undefined &&
-        (!wrote || canFollow(candidate, wrote)),
+        (!floorWrite || canFollow(candidate, floorWrite)),
     )
   }
 
-  const look = (
+  const checkRead = (
     op: Operation,
     key: string,
     value: string | null | undefined,
@@ -137,13 +154,13 @@ export const checkFresh = (
   ): void => {
     const floor = floors.get(key)
     if (typeof value === 'string') {
-      const wrote = writers.get(key)?.byValue.get(value)?.filter(possible) ?? []
-      const first = wrote[0]
-      if (first && wrote.every((one) => one.startMs > op.endMs)) {
+      const writes = writers.get(key)?.byValue.get(value)?.filter(possible) ?? []
+      const firstWrite = writes[0]
+      if (firstWrite && writes.every((write) => write.startMs > op.endMs)) {
         findings.violated(
           () =>
-            `Read before it was written: ${operationInWords(op)}; the write came later: ${operationInWords(first)}.`,
-          [op, first],
+            `Read before it was written: ${operationInWords(op)}; the write came later: ${operationInWords(firstWrite)}.`,
+          [op, firstWrite],
         )
       }
     }
@@ -151,10 +168,10 @@ export const checkFresh = (
     if (!floor || op.mayLag) return
 
     if (value === null) {
-      if (!mayBeGone(key, floor, op)) {
+      if (!mayBeDeleted(key, floor, op)) {
         findings.violated(
           () =>
-            `Missing although acknowledged: first ${floorInWords(floor)}; then ${operationInWords(op)}, and no request deleted ${key}.`,
+            `Missing although acknowledged: first ${describeFloor(floor)}; then ${operationInWords(op)}, and no request deleted ${key}.`,
           [floor.operation, op],
           [floor.event],
         )
@@ -162,46 +179,51 @@ export const checkFresh = (
     } else if (revision !== undefined && revision < floor.revision) {
       findings.violated(
         () =>
-          `Stale: first ${floorInWords(floor)}; then ${operationInWords(op)}, which showed ${key} = ${valueInWords(value)} of revision ${revision}.`,
+          `Stale: first ${describeFloor(floor)}; then ${operationInWords(op)}, which showed ${key} = ${valueInWords(value)} of revision ${revision}.`,
         [floor.operation, op],
         [floor.event],
       )
     }
   }
 
-  const begun = history.operations.filter(
+  const operationsByStart = history.operations.filter(
     (op) =>
       op.outcome === 'ok' && (op.kind === 'read' || op.kind === 'list' || op.kind === 'delete'),
   )
-  begun.sort((a, b) => a.startMs - b.startMs)
+  operationsByStart.sort((a, b) => a.startMs - b.startMs)
 
-  let next = 0
-  for (const op of begun) {
-    for (let one = shown[next]; one && one.atMs < op.startMs; one = shown[++next]) hear(one)
+  let reads = 0
+  let nextIndex = 0
+  for (const op of operationsByStart) {
+    let observation = observations[nextIndex]
+    while (observation && observation.atMs < op.startMs) {
+      applyObservation(observation)
+      observation = observations[++nextIndex]
+    }
+
     if (op.kind === 'delete') {
-      floorAtStart.set(op, floors.get(op.key)?.revision ?? 0)
+      startDelete(op)
       continue
     }
 
     reads++
     if (op.kind === 'read') {
       findings.checked++
-      look(op, op.key, op.observedValue, op.revision)
+      checkRead(op, op.key, op.observedValue, op.revision)
       continue
     }
 
     const items = op.items ?? {}
-    for (const [key, floor] of scopes.get(op.key) ?? []) {
+    for (const [key, floor] of floorsByPrefix.get(op.key) ?? []) {
       findings.checked++
       const item = Object.hasOwn(items, key) ? items[key] : undefined
 
       // Most versions are new enough and need no further check.
-      if (item === undefined ? !floor.deleted : item.revision < floor.revision) {
-        look(op, key, item?.value ?? null, item?.revision)
-      }
+      const mayBeStale = item === undefined ? !floor.deleted : item.revision < floor.revision
+      if (mayBeStale) checkRead(op, key, item?.value ?? null, item?.revision)
     }
   }
 
-  const output = `${plural(reads, 'read')} against what had been acknowledged before`
-  return findings.close(output, reads === 0 ? 'no read was recorded' : undefined)
+  const summary = `${plural(reads, 'read')} against what had been acknowledged before`
+  return findings.close(summary, reads === 0 ? 'no read was recorded' : undefined)
 }

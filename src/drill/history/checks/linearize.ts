@@ -12,19 +12,20 @@ export interface RegisterOperation {
 
 export type Response = 'yes' | 'no' | 'out-of-budget'
 
+/** One level of the backtracking search. */
 interface Frame {
-  /** State before this frame. */
+  /** Register value before this frame. */
   state: number
   /** Operations that this frame added to the order: one write, then the reads that it satisfies. */
-  done: number[]
+  placedIndexes: number[]
   candidates: number[]
   next: number
 }
 
-const answered = (op: RegisterOperation): boolean => op.endMs !== Number.POSITIVE_INFINITY
+const hasResponse = (op: RegisterOperation): boolean => op.endMs !== Number.POSITIVE_INFINITY
 
 /** Maximum number of stored configurations, about 100 bytes each. */
-const mostConfigurations = 1_500_000
+const maxConfigurations = 1_500_000
 
 /**
  * Whether the operations on one register, initially absent, have an order that agrees with real
@@ -33,52 +34,59 @@ const mostConfigurations = 1_500_000
  *
  * Three rules make it almost linear on real histories: a matching read can be placed at once
  * without backtracking; a value cannot be overwritten permanently while reads of it are left; and a
- * write without a response matters only while an operation still requires its value. `expired` is
+ * write without a response matters only while an operation still requires its value. `isExpired` is
  * called regularly and ends the search.
  */
 export const linearizable = (
   input: readonly RegisterOperation[],
-  expired: () => boolean,
+  isExpired: () => boolean,
 ): Response => {
-  const required = new Set(input.map((one) => one.requires).filter((one) => one !== undefined))
-  const useful = (op: RegisterOperation): boolean =>
-    answered(op) || (op.writes !== undefined && required.has(op.writes))
+  const requiredValues = new Set(
+    input.map((op) => op.requires).filter((value) => value !== undefined),
+  )
+  const isRelevant = (op: RegisterOperation): boolean =>
+    hasResponse(op) || (op.writes !== undefined && requiredValues.has(op.writes))
 
-  const ops = input.filter(useful).sort((a, b) => a.startMs - b.startMs)
+  const ops = input.filter(isRelevant).sort((a, b) => a.startMs - b.startMs)
   const count = ops.length
-  const must: number[] = []
+
+  // Indexes into `ops`. An operation with a response must be placed in the order; the others may
+  // be.
+  const mandatory: number[] = []
   const optional: number[] = []
 
-  /** Index of each operation in `must`. */
+  /** Index of each operation in `mandatory`. */
   const rank = new Int32Array(count)
-  const mustRequire = new Map<number, number>()
-  const mayRequire = new Map<number, number>()
-  const writersLeft = new Map<number, number>()
 
-  const bump = (map: Map<number, number>, value: number | undefined, by: number): void => {
-    if (value !== undefined) map.set(value, (map.get(value) ?? 0) + by)
+  // For each value, how many unplaced operations require it or write it.
+  const mandatoryDemand = new Map<number, number>()
+  const totalDemand = new Map<number, number>()
+  const remainingWriters = new Map<number, number>()
+
+  const addToCount = (map: Map<number, number>, value: number | undefined, delta: number): void => {
+    if (value !== undefined) map.set(value, (map.get(value) ?? 0) + delta)
   }
 
-  const tally = (op: RegisterOperation, by: number): void => {
-    if (answered(op)) bump(mustRequire, op.requires, by)
-    bump(mayRequire, op.requires, by)
-    bump(writersLeft, op.writes, by)
+  const updateCounts = (op: RegisterOperation, delta: number): void => {
+    if (hasResponse(op)) addToCount(mandatoryDemand, op.requires, delta)
+    addToCount(totalDemand, op.requires, delta)
+    addToCount(remainingWriters, op.writes, delta)
   }
 
   for (const [index, op] of ops.entries()) {
-    if (answered(op)) {
-      rank[index] = must.length
-      must.push(index)
+    if (hasResponse(op)) {
+      rank[index] = mandatory.length
+      mandatory.push(index)
     } else {
       optional.push(index)
     }
 
-    tally(op, 1)
+    updateCounts(op, 1)
   }
 
   const placed = new Uint8Array(count)
-  let placedMust = 0
-  let low = 0
+  let placedMandatoryCount = 0
+  let firstUnplaced = 0
   let state = 0
 
   const place = (index: number): void => {
@@ -86,8 +94,8 @@ export const linearizable = (
     if (!op) return
 
     placed[index] = 1
-    if (answered(op)) placedMust++
-    tally(op, -1)
+    if (hasResponse(op)) placedMandatoryCount++
+    updateCounts(op, -1)
     if (op.writes !== undefined) state = op.writes
   }
 
@@ -96,98 +104,113 @@ export const linearizable = (
     if (!op) return
 
     placed[index] = 0
-    if (answered(op)) {
-      placedMust--
-      low = Math.min(low, rank[index] ?? 0)
+    if (hasResponse(op)) {
+      placedMandatoryCount--
+      firstUnplaced = Math.min(firstUnplaced, rank[index] ?? 0)
     }
 
-    tally(op, 1)
+    updateCounts(op, 1)
   }
 
   /**
-   * Operations of `must` that can come next: they started before any other open operation had
+   * Operations of `mandatory` that can come next: they started before any other open operation had
    * ended.
    */
-  const enabled = (): number[] => {
-    while (low < must.length && placed[must[low] ?? 0]) low++
-    const found: number[] = []
+  const listEligible = (): number[] => {
+    while (firstUnplaced < mandatory.length && placed[mandatory[firstUnplaced] ?? 0]) {
+      firstUnplaced++
+    }
+
+    const unplacedIndexes: number[] = []
     let firstEnd = Number.POSITIVE_INFINITY
 
-    for (let i = low; i < must.length; i++) {
-      const index = must[i] ?? 0
+    for (let i = firstUnplaced; i < mandatory.length; i++) {
+      const index = mandatory[i] ?? 0
       const op = ops[index]
       if (!op || op.startMs > firstEnd) break
       if (placed[index]) continue
 
-      found.push(index)
+      unplacedIndexes.push(index)
       if (op.endMs < firstEnd) firstEnd = op.endMs
     }
 
-    const open = found.filter((index) => (ops[index]?.startMs ?? 0) <= firstEnd)
+    const eligibleIndexes = unplacedIndexes.filter(
+      (index) => (ops[index]?.startMs ?? 0) <= firstEnd,
+    )
     for (const index of optional) {
       if ((ops[index]?.startMs ?? 0) > firstEnd) break
-      if (!placed[index]) open.push(index)
+      if (!placed[index]) eligibleIndexes.push(index)
     }
 
-    return open
+    return eligibleIndexes
   }
 
   const isRead = (op: RegisterOperation): boolean => op.writes === undefined
 
   /** Places all matching reads. Returns the operations that can come next. */
-  const absorb = (done: number[]): number[] => {
+  const placeMatchingReads = (placedIndexes: number[]): number[] => {
     for (;;) {
-      const open = enabled()
-      const fitting = open.filter((index) => {
+      const eligibleIndexes = listEligible()
+      const matchingReads = eligibleIndexes.filter((index) => {
         const op = ops[index]
         return op !== undefined && isRead(op) && op.requires === state
       })
-      if (fitting.length === 0) return open
+      if (matchingReads.length === 0) return eligibleIndexes
 
-      for (const index of fitting) {
+      for (const index of matchingReads) {
         place(index)
-        done.push(index)
+        placedIndexes.push(index)
       }
     }
   }
 
-  const writesOf = (open: readonly number[]): number[] => {
-    const waiting = mustRequire.get(state) ?? 0
-    const stuck = waiting > 0 && (writersLeft.get(state) ?? 0) === 0
-    return open
+  const listCandidateWrites = (eligibleIndexes: readonly number[]): number[] => {
+    const demand = mandatoryDemand.get(state) ?? 0
+    const isIrreplaceable = demand > 0 && (remainingWriters.get(state) ?? 0) === 0
+    return eligibleIndexes
       .filter((index) => {
         const op = ops[index]
         if (!op || isRead(op)) return false
         if (op.requires !== undefined && op.requires !== state) return false
+
         // No other write produces this value again, so all operations that require it must come
         // first.
-        if (stuck && !(op.requires === state && answered(op) && waiting === 1)) return false
+        if (isIrreplaceable) return op.requires === state && hasResponse(op) && demand === 1
 
-        return answered(op) || (mayRequire.get(op.writes ?? -1) ?? 0) > 0
+        return hasResponse(op) || (totalDemand.get(op.writes ?? -1) ?? 0) > 0
       })
       .sort((a, b) => (ops[a]?.endMs ?? 0) - (ops[b]?.endMs ?? 0))
   }
 
-  const configuration = (): string => {
-    const beyond: number[] = []
-    for (let i = low, left = placedMust - low; i < must.length && left > 0; i++) {
-      if (placed[must[i] ?? 0]) {
-        beyond.push(i)
-        left--
+  const getConfigurationKey = (): string => {
+    const placedAhead: number[] = []
+    let remainingCount = placedMandatoryCount - firstUnplaced
+    for (let i = firstUnplaced; i < mandatory.length && remainingCount > 0; i++) {
+      if (placed[mandatory[i] ?? 0]) {
+        placedAhead.push(i)
+        remainingCount--
       }
     }
 
-    return `${state}|${low}|${beyond.join(',')}|${optional.filter((index) => placed[index]).join(',')}`
+    const placedOptional = optional.filter((index) => placed[index])
+    return `${state}|${firstUnplaced}|${placedAhead.join(',')}|${placedOptional.join(',')}`
   }
 
-  const first: number[] = []
-  const stack: Frame[] = [{ state, done: first, candidates: writesOf(absorb(first)), next: 0 }]
-  const seen = new Set<string>()
+  const initialReads: number[] = []
+  const stack: Frame[] = [
+    {
+      state,
+      placedIndexes: initialReads,
+      candidates: listCandidateWrites(placeMatchingReads(initialReads)),
+      next: 0,
+    },
+  ]
+  const visitedConfigurations = new Set<string>()
   let steps = 0
 
   while (stack.length > 0) {
-    if (placedMust === must.length) return 'yes'
-    if ((++steps & 255) === 0 && (expired() || seen.size > mostConfigurations)) {
+    if (placedMandatoryCount === mandatory.length) return 'yes'
+    if ((++steps & 255) === 0 && (isExpired() || visitedConfigurations.size > maxConfigurations)) {
       return 'out-of-budget'
     }
 
@@ -197,26 +220,26 @@ export const linearizable = (
     const candidate = frame.candidates[frame.next++]
     if (candidate === undefined) {
       stack.pop()
-      for (const index of frame.done) unplace(index)
+      for (const index of frame.placedIndexes) unplace(index)
       state = frame.state
       continue
     }
 
-    const before = state
-    const done = [candidate]
+    const previousState = state
+    const placedIndexes = [candidate]
     place(candidate)
 
-    const candidates = writesOf(absorb(done))
-    const key = configuration()
-    if (placedMust < must.length && seen.has(key)) {
-      for (const index of done) unplace(index)
-      state = before
+    const candidates = listCandidateWrites(placeMatchingReads(placedIndexes))
+    const key = getConfigurationKey()
+    if (placedMandatoryCount < mandatory.length && visitedConfigurations.has(key)) {
+      for (const index of placedIndexes) unplace(index)
+      state = previousState
       continue
     }
 
-    seen.add(key)
-    stack.push({ state: before, done, candidates, next: 0 })
+    visitedConfigurations.add(key)
+    stack.push({ state: previousState, placedIndexes, candidates, next: 0 })
   }
 
-  return placedMust === must.length ? 'yes' : 'no'
+  return placedMandatoryCount === mandatory.length ? 'yes' : 'no'
 }

@@ -1,4 +1,4 @@
-import type { Committed } from '../committed.js'
+import { type Committed, isWrite, type Version } from '../committed.js'
 import { Findings, plural } from '../findings.js'
 import type { MemberHash, Operation, PropertyVerdict } from '../types.js'
 import { operationInWords, valueInWords } from '../words.js'
@@ -6,8 +6,18 @@ import type { Writers } from '../writers.js'
 import { landedAt } from './chain.js'
 
 /** The highest revision that a response proves to exist. */
-const proves = (op: Operation): number =>
+const getConfirmedRevision = (op: Operation): number =>
   op.outcome === 'ok' ? Math.max(op.revision ?? 0, op.storeRevision ?? 0) : 0
+
+/** The commit revision of a write, or the store revision of a read that must be up to date. */
+const findRevisionToCheck = (
+  op: Operation,
+  committed: Committed,
+  writers: Writers,
+): number | undefined => {
+  if (isWrite(op)) return landedAt(op, committed.keys.get(op.key) ?? [], writers)
+  return op.outcome === 'ok' && !op.mayLag ? op.storeRevision : undefined
+}
 
 /**
  * Revisions only increase in real time: a write that started after revision r was acknowledged has
@@ -20,59 +30,64 @@ export const checkMonotone = (
   writers: Writers,
 ): PropertyVerdict => {
   const findings = new Findings('revisions-monotone')
-  const ended = operations.filter((op) => proves(op) > 0).sort((a, b) => a.endMs - b.endMs)
-  const begun = [...operations].sort((a, b) => a.startMs - b.startMs)
-  let next = 0
+  const operationsByEnd = operations
+    .filter((op) => getConfirmedRevision(op) > 0)
+    .sort((a, b) => a.endMs - b.endMs)
+  const operationsByStart = [...operations].sort((a, b) => a.startMs - b.startMs)
+  let nextIndex = 0
   let highest: Operation | undefined
 
-  for (const op of begun) {
-    for (let one = ended[next]; one && one.endMs < op.startMs; one = ended[++next]) {
-      if (!highest || proves(one) > proves(highest)) highest = one
+  for (const op of operationsByStart) {
+    let finishedOp = operationsByEnd[nextIndex]
+    while (finishedOp && finishedOp.endMs < op.startMs) {
+      if (!highest || getConfirmedRevision(finishedOp) > getConfirmedRevision(highest)) {
+        highest = finishedOp
+      }
+      finishedOp = operationsByEnd[++nextIndex]
     }
 
-    const write = op.kind === 'create' || op.kind === 'update' || op.kind === 'delete'
-    const revision = write
-      ? landedAt(op, committed.keys.get(op.key) ?? [], writers)
-      : op.outcome === 'ok' && !op.mayLag
-        ? op.storeRevision
-        : undefined
+    const revision = findRevisionToCheck(op, committed, writers)
     if (revision === undefined) continue
 
     findings.checked++
-    const before = highest
-    if (!before || (write ? revision > proves(before) : revision >= proves(before))) continue
+    const earlierOp = highest
+    if (!earlierOp) continue
+
+    const confirmedRevision = getConfirmedRevision(earlierOp)
+    const isInOrder = isWrite(op) ? revision > confirmedRevision : revision >= confirmedRevision
+    if (isInOrder) continue
 
     findings.violated(
       () =>
-        `The revision went back to ${revision}: ${operationInWords(before)}; only then began ${operationInWords(op)}.`,
-      [before, op],
+        `The revision went back to ${revision}: ${operationInWords(earlierOp)}; only then began ${operationInWords(op)}.`,
+      [earlierOp, op],
     )
   }
 
-  const output = `${plural(findings.checked, 'revision')} against the highest acknowledged before`
-  return findings.close(output, findings.checked === 0 ? 'no reply names a revision' : undefined)
+  const summary = `${plural(findings.checked, 'revision')} against the highest acknowledged before`
+  return findings.close(summary, findings.checked === 0 ? 'no reply names a revision' : undefined)
 }
+
+const describeContent = ({ operation, source, key, value }: Version): string =>
+  operation ? operationInWords(operation) : `${source} says ${key} = ${valueInWords(value)}`
 
 /** All sources must agree about each revision: its key, and its value or deletion. */
 export const checkContent = (committed: Committed): PropertyVerdict => {
   const findings = new Findings('one-content-per-revision')
   findings.checked = committed.observations
-  for (const { first, second } of committed.contradictions) {
-    const story = (one: typeof first): string =>
-      one.operation
-        ? operationInWords(one.operation)
-        : `${one.source} says ${one.key} = ${valueInWords(one.value)}`
 
+  for (const { first, second } of committed.contradictions) {
     findings.violated(
-      () => `Revision ${first.revision} has two contents: ${story(first)}; but ${story(second)}.`,
+      () =>
+        `Revision ${first.revision} has two contents: ${describeContent(first)}; but ${describeContent(second)}.`,
       [first.operation, second.operation],
       [first.operation ? undefined : first.event, second.event],
     )
   }
 
-  const output = `${plural(committed.observations, 'observation')} of ${plural(committed.all.length, 'revision')}`
+  const summary = `${plural(committed.observations, 'observation')} of ${plural(committed.all.length, 'revision')}`
   return findings.close(
-    output,
+    summary,
     committed.observations === 0 ? 'no record names a revision' : undefined,
   )
 }
@@ -89,28 +104,28 @@ export const checkHashes = (hashes: readonly MemberHash[]): PropertyVerdict => {
     byRevision.set(hash.revision, [...(byRevision.get(hash.revision) ?? []), hash])
   }
 
-  let compared = 0
+  let comparedRevisions = 0
   for (const [revision, group] of byRevision) {
-    const members = new Set(group.map((one) => one.member))
+    const members = new Set(group.map((memberHash) => memberHash.member))
     if (members.size < 2) continue
 
-    compared++
+    comparedRevisions++
     findings.checked += group.length
 
     const first = group[0]
-    const other = group.find((one) => one.hash !== first?.hash)
-    if (first && other) {
+    const mismatch = group.find((memberHash) => memberHash.hash !== first?.hash)
+    if (first && mismatch) {
       findings.violated(
         () =>
-          `At revision ${revision} the members differ: ${group.map((one) => `${one.member} has ${one.hash}`).join(', ')}.`,
+          `At revision ${revision} the members differ: ${group.map((memberHash) => `${memberHash.member} has ${memberHash.hash}`).join(', ')}.`,
         [],
       )
     }
   }
 
-  const output = `${plural(findings.checked, 'hash', 'hashes')} at ${plural(compared, 'common revision')}`
+  const summary = `${plural(findings.checked, 'hash', 'hashes')} at ${plural(comparedRevisions, 'common revision')}`
   return findings.close(
-    output,
-    compared === 0 ? 'no two members were hashed at the same revision' : undefined,
+    summary,
+    comparedRevisions === 0 ? 'no two members were hashed at the same revision' : undefined,
   )
 }

@@ -7,24 +7,24 @@ import { canFollow, effectiveBy, type KeyWrites, possible, type Writers } from '
  * The newest acknowledged write of a key by revision, and the writes without a revision, which only
  * have a time.
  */
-const decisive = (acknowledged: readonly Operation[]): Operation[] => {
+const selectWritesToCheck = (acknowledged: readonly Operation[]): Operation[] => {
   let newest: Operation | undefined
-  const unplaced: Operation[] = []
+  const writesWithoutRevision: Operation[] = []
   for (const op of acknowledged) {
-    if (op.revision === undefined) unplaced.push(op)
+    if (op.revision === undefined) writesWithoutRevision.push(op)
     else if (!newest || op.revision > (newest.revision ?? 0)) newest = op
   }
 
-  return newest ? [newest, ...unplaced] : unplaced
+  return newest ? [newest, ...writesWithoutRevision] : writesWithoutRevision
 }
 
 const canBeDeletedAfter = (write: Operation, deletes: readonly Operation[]): boolean =>
   deletes.some((candidate) => canFollow(candidate, write))
 
-const survives = (
+const isReflectedInFinalState = (
   write: Operation,
   item: FinalState['items'][string] | undefined,
-  of: KeyWrites,
+  keyWrites: KeyWrites,
 ): boolean => {
   if (write.kind === 'delete') {
     if (!item) return true
@@ -32,30 +32,29 @@ const survives = (
 
     return (
       item.value === undefined ||
-      (of.byValue.get(item.value) ?? []).some((one) => canFollow(one, write))
+      (keyWrites.byValue.get(item.value) ?? []).some((otherWrite) => canFollow(otherWrite, write))
     )
   }
 
-  if (!item) return canBeDeletedAfter(write, of.deletes)
+  if (!item) return canBeDeletedAfter(write, keyWrites.deletes)
   if (write.revision !== undefined) {
-    return (
-      item.revision > write.revision ||
-      (item.revision === write.revision && (item.value === undefined || item.value === write.value))
-    )
+    if (item.revision !== write.revision) return item.revision > write.revision
+    return item.value === undefined || item.value === write.value
   }
 
   if (item.value === undefined || item.value === write.value) return true
 
-  return (of.byValue.get(item.value) ?? []).some(
-    (one) => possible(one) && effectiveBy(one) >= write.startMs,
+  return (keyWrites.byValue.get(item.value) ?? []).some(
+    (otherWrite) => possible(otherWrite) && effectiveBy(otherWrite) >= write.startMs,
   )
 }
 
-const whatIsThere = (final: FinalState, key: string): string => {
+const describeFinalItem = (final: FinalState, key: string): string => {
   const item = final.items[key]
-  return item
-    ? `${final.source} holds ${key}${item.value === undefined ? '' : ` = ${valueInWords(item.value)}`} at revision ${item.revision}`
-    : `${final.source} does not hold ${key}`
+  if (!item) return `${final.source} does not hold ${key}`
+
+  const value = item.value === undefined ? '' : ` = ${valueInWords(item.value)}`
+  return `${final.source} holds ${key}${value} at revision ${item.revision}`
 }
 
 /**
@@ -64,16 +63,18 @@ const whatIsThere = (final: FinalState, key: string): string => {
  */
 export const checkPresent = (history: History, writers: Writers): PropertyVerdict => {
   const findings = new Findings('acknowledged-writes-present')
-  let count = 0
-  let highest: Operation | undefined
+  let acknowledgedCount = 0
+  let newestWrite: Operation | undefined
   for (const { acknowledged } of writers.values()) {
-    count += acknowledged.length
-    for (const op of acknowledged) if ((op.revision ?? 0) > (highest?.revision ?? 0)) highest = op
+    acknowledgedCount += acknowledged.length
+    for (const op of acknowledged) {
+      if ((op.revision ?? 0) > (newestWrite?.revision ?? 0)) newestWrite = op
+    }
   }
 
   for (const final of history.finals) {
-    if (highest && final.revision < (highest.revision ?? 0)) {
-      const op = highest
+    if (newestWrite && final.revision < (newestWrite.revision ?? 0)) {
+      const op = newestWrite
       findings.violated(
         () =>
           `${final.source} ended at revision ${final.revision}, before an acknowledged write: ${operationInWords(op)}.`,
@@ -81,23 +82,22 @@ export const checkPresent = (history: History, writers: Writers): PropertyVerdic
       )
     }
 
-    for (const [key, of] of writers) {
-      findings.checked += of.acknowledged.length
-      for (const write of decisive(of.acknowledged)) {
-        if (survives(write, Object.hasOwn(final.items, key) ? final.items[key] : undefined, of)) {
-          continue
-        }
+    for (const [key, keyWrites] of writers) {
+      findings.checked += keyWrites.acknowledged.length
+      for (const write of selectWritesToCheck(keyWrites.acknowledged)) {
+        const item = Object.hasOwn(final.items, key) ? final.items[key] : undefined
+        if (isReflectedInFinalState(write, item, keyWrites)) continue
 
         findings.violated(
-          () => `Lost: ${operationInWords(write)}. At the end ${whatIsThere(final, key)}.`,
+          () => `Lost: ${operationInWords(write)}. At the end ${describeFinalItem(final, key)}.`,
           [write],
         )
       }
     }
   }
 
-  const output = `${plural(count, 'acknowledged write')} looked for at ${plural(history.finals.length, 'source')}`
-  if (history.finals.length === 0) return findings.close(output, 'no final state was recorded')
+  const summary = `${plural(acknowledgedCount, 'acknowledged write')} looked for at ${plural(history.finals.length, 'source')}`
+  if (history.finals.length === 0) return findings.close(summary, 'no final state was recorded')
 
-  return findings.close(output, count === 0 ? 'no write was acknowledged' : undefined)
+  return findings.close(summary, acknowledgedCount === 0 ? 'no write was acknowledged' : undefined)
 }

@@ -5,7 +5,7 @@ import { operationInWords } from '../words.js'
 import { linearizable, type RegisterOperation } from './linearize.js'
 import { shrink } from './shrink.js'
 
-interface Placed extends RegisterOperation {
+interface SearchOperation extends RegisterOperation {
   operation: Operation
 }
 
@@ -13,17 +13,28 @@ interface Placed extends RegisterOperation {
  * Revisions already give the operations of a key an order, which the other properties check. A
  * search is necessary only if a response had no revision.
  */
-const ordered = (ops: readonly Operation[]): boolean =>
+const isOrderedByRevision = (ops: readonly Operation[]): boolean =>
   ops.every(
     (op) =>
       op.outcome !== 'ok' ||
       (op.revision !== undefined && op.expectedValue === undefined && op.observedValue !== null),
   )
 
-const translate = (ops: readonly Operation[], committed: Committed): Placed[] => {
+/** The value that a write requires: null if the key must be absent, undefined if any will do. */
+const getExpectedValue = (
+  op: Operation,
+  valuesByRevision: ReadonlyMap<number, string | null | undefined>,
+): string | null | undefined => {
+  if (op.kind === 'create') return null
+  if (op.expectedRevision === undefined) return op.expectedValue ?? undefined
+  return op.expectedValue ?? valuesByRevision.get(op.expectedRevision)
+}
+
+/** Converts the operations on one key for the search, which represents values as integers. */
+const toSearchOperations = (ops: readonly Operation[], committed: Committed): SearchOperation[] => {
   const numbers = new Map<string, number>()
 
-  const numberOf = (value: string | null): number => {
+  const encodeValue = (value: string | null): number => {
     if (value === null) return 0
 
     let number = numbers.get(value)
@@ -36,8 +47,9 @@ const translate = (ops: readonly Operation[], committed: Committed): Placed[] =>
   }
 
   const key = ops[0]?.key ?? ''
-  const values = new Map((committed.keys.get(key) ?? []).map((one) => [one.revision, one.value]))
-  const placed: Placed[] = []
+  const versions = committed.keys.get(key) ?? []
+  const valuesByRevision = new Map(versions.map(({ revision, value }) => [revision, value]))
+  const searchOps: SearchOperation[] = []
 
   for (const op of ops) {
     const span = {
@@ -48,7 +60,7 @@ const translate = (ops: readonly Operation[], committed: Committed): Placed[] =>
 
     if (op.kind === 'read') {
       if (op.outcome === 'ok' && op.observedValue !== undefined && !op.mayLag) {
-        placed.push({ ...span, requires: numberOf(op.observedValue) })
+        searchOps.push({ ...span, requires: encodeValue(op.observedValue) })
       }
       continue
     }
@@ -56,23 +68,18 @@ const translate = (ops: readonly Operation[], committed: Committed): Placed[] =>
     if (op.outcome === 'failed') continue
 
     if (op.kind === 'delete') {
-      placed.push({ ...span, writes: 0 })
+      searchOps.push({ ...span, writes: 0 })
     } else if (op.value !== undefined) {
-      const expected =
-        op.kind === 'create'
-          ? null
-          : (op.expectedValue ??
-            (op.expectedRevision === undefined ? undefined : values.get(op.expectedRevision)))
-
-      placed.push({
+      const expected = getExpectedValue(op, valuesByRevision)
+      searchOps.push({
         ...span,
-        writes: numberOf(op.value),
-        ...(expected === undefined ? {} : { requires: numberOf(expected) }),
+        writes: encodeValue(op.value),
+        ...(expected === undefined ? {} : { requires: encodeValue(expected) }),
       })
     }
   }
 
-  return placed
+  return searchOps
 }
 
 /**
@@ -85,60 +92,60 @@ export const checkRegister = (
   budget: { expired: () => boolean; shrinkExpired: () => boolean },
 ): PropertyVerdict => {
   const findings = new Findings('register-linearizable')
-  const keys = new Map<string, Operation[]>()
+  const operationsByKey = new Map<string, Operation[]>()
   for (const op of operations) {
     if (op.kind === 'list') continue
-    const own = keys.get(op.key)
-    if (own) own.push(op)
-    else keys.set(op.key, [op])
+    const keyOperations = operationsByKey.get(op.key)
+    if (keyOperations) keyOperations.push(op)
+    else operationsByKey.set(op.key, [op])
   }
 
-  let byRevision = 0
-  let searched = 0
-  let unfinished: { key: string; count: number } | undefined
+  let orderedKeys = 0
+  let searchedKeys = 0
+  let firstUnfinished: { key: string; count: number } | undefined
   let unfinishedKeys = 0
 
-  for (const [key, ops] of keys) {
-    const counted = ops.filter((op) => op.outcome === 'ok').length
-    if (counted === 0) continue
+  for (const [key, ops] of operationsByKey) {
+    const successCount = ops.filter((op) => op.outcome === 'ok').length
+    if (successCount === 0) continue
 
-    findings.checked += counted
-    if (ordered(ops)) {
-      byRevision++
+    findings.checked += successCount
+    if (isOrderedByRevision(ops)) {
+      orderedKeys++
       continue
     }
 
-    const placed = translate(ops, committed)
-    const response = budget.expired() ? 'out-of-budget' : linearizable(placed, budget.expired)
-    if (response === 'out-of-budget') {
+    const searchOps = toSearchOperations(ops, committed)
+    const result = budget.expired() ? 'out-of-budget' : linearizable(searchOps, budget.expired)
+    if (result === 'out-of-budget') {
       unfinishedKeys++
-      unfinished ??= { key, count: placed.length }
+      firstUnfinished ??= { key, count: searchOps.length }
       continue
     }
 
-    searched++
-    if (response === 'yes') continue
+    searchedKeys++
+    if (result === 'yes') continue
 
     // Further keys only increase the count. One minimal example is sufficient.
-    const small =
+    const counterexample =
       findings.violations === 0
-        ? shrink(placed, budget.shrinkExpired).map((one) => one.operation)
+        ? shrink(searchOps, budget.shrinkExpired).map(({ operation }) => operation)
         : ops
 
     findings.violated(
       () =>
-        `No order explains these ${small.length} operations on ${key}: ${small.map(operationInWords).join('; ')}.`,
-      small,
+        `No order explains these ${counterexample.length} operations on ${key}: ${counterexample.map(operationInWords).join('; ')}.`,
+      counterexample,
     )
   }
 
-  const output = `${plural(keys.size, 'key')}: ${byRevision} ordered by revision, ${searched} by search`
-  if (unfinished) {
+  const summary = `${plural(operationsByKey.size, 'key')}: ${orderedKeys} ordered by revision, ${searchedKeys} by search`
+  if (firstUnfinished) {
     return findings.close(
-      output,
-      `out of time with ${plural(unfinishedKeys, 'key')} left, first ${unfinished.key} with ${unfinished.count} operations`,
+      summary,
+      `out of time with ${plural(unfinishedKeys, 'key')} left, first ${firstUnfinished.key} with ${firstUnfinished.count} operations`,
     )
   }
 
-  return findings.close(output, findings.checked === 0 ? 'no operation was answered' : undefined)
+  return findings.close(summary, findings.checked === 0 ? 'no operation was answered' : undefined)
 }

@@ -1,4 +1,4 @@
-import type { Committed } from '../committed.js'
+import { type Committed, isChangeEvent } from '../committed.js'
 import { Findings, plural } from '../findings.js'
 import type { PropertyVerdict, WatchEvent } from '../types.js'
 import { eventInWords, operationInWords, valueInWords } from '../words.js'
@@ -8,17 +8,83 @@ import type { Writers } from '../writers.js'
 export const byWatcher = (events: readonly WatchEvent[]): Map<string, WatchEvent[]> => {
   const watchers = new Map<string, WatchEvent[]>()
   for (const event of events) {
-    const own = watchers.get(event.watcher)
-    if (own) own.push(event)
+    const watcherEvents = watchers.get(event.watcher)
+    if (watcherEvents) watcherEvents.push(event)
     else watchers.set(event.watcher, [event])
   }
 
-  for (const own of watchers.values()) own.sort((a, b) => a.seq - b.seq)
+  for (const watcherEvents of watchers.values()) watcherEvents.sort((a, b) => a.seq - b.seq)
   return watchers
 }
 
-const delivers = (event: WatchEvent): boolean =>
-  event.type === 'added' || event.type === 'modified' || event.type === 'deleted'
+/** What a watcher has received since it last started over. */
+interface WatchState {
+  /** The highest revision so far, and the event that had it. */
+  cursor: { revision: number; event?: WatchEvent }
+  lastEventByKey: Map<string, WatchEvent>
+  eventsByRevision: Map<number, WatchEvent>
+}
+
+const createWatchState = (revision: number): WatchState => ({
+  cursor: { revision },
+  lastEventByKey: new Map(),
+  eventsByRevision: new Map(),
+})
+
+/** Checks an added, modified or deleted event against the events before it. */
+const checkEventOrder = (
+  findings: Findings,
+  watcher: string,
+  state: WatchState,
+  event: WatchEvent,
+): void => {
+  const duplicate = state.eventsByRevision.get(event.revision)
+  if (duplicate?.key === event.key) {
+    findings.violated(
+      () => `Delivered twice: ${eventInWords(duplicate)}; and again as number ${event.seq}.`,
+      [],
+      [duplicate, event],
+    )
+    return
+  }
+
+  const { cursor } = state
+  if (event.revision <= cursor.revision) {
+    const describeCursor = (): string =>
+      cursor.event
+        ? eventInWords(cursor.event)
+        : `watcher ${watcher} started at revision ${cursor.revision}`
+
+    findings.violated(
+      () => `Out of order: ${describeCursor()}; then ${eventInWords(event)}.`,
+      [],
+      [cursor.event, event],
+    )
+    return
+  }
+
+  const previous = state.lastEventByKey.get(event.key)
+  if (!previous) return
+
+  const wasDeleted = previous.type === 'deleted'
+  if (event.type === 'added' && !wasDeleted) {
+    findings.violated(
+      () => `Added although it was there: ${eventInWords(previous)}; then ${eventInWords(event)}.`,
+      [],
+      [previous, event],
+    )
+  } else if (event.type !== 'added' && wasDeleted) {
+    findings.violated(
+      () => `Changed after its deletion: ${eventInWords(previous)}; then ${eventInWords(event)}.`,
+      [],
+      [previous, event],
+    )
+  }
+}
+
+const advanceCursor = (state: WatchState, event: WatchEvent): void => {
+  if (event.revision > state.cursor.revision) state.cursor = { revision: event.revision, event }
+}
 
 /**
  * Revisions increase from event to event, no event is repeated, and the types (added, modified,
@@ -26,95 +92,42 @@ const delivers = (event: WatchEvent): boolean =>
  */
 export const checkOrdered = (watchers: Map<string, WatchEvent[]>): PropertyVerdict => {
   const findings = new Findings('watch-ordered')
-  let torn: string | undefined
+  let recordGap: string | undefined
+
   for (const [watcher, events] of watchers) {
-    let cursor: { revision: number; event?: WatchEvent } = { revision: -1 }
+    let state = createWatchState(-1)
     let seq = 0
-    const alive = new Map<string, WatchEvent>()
-    const gone = new Map<string, WatchEvent>()
-    const delivered = new Map<number, WatchEvent>()
 
     for (const event of events) {
       if (event.seq !== seq + 1 && seq > 0) {
-        torn ??= `the record of watcher ${watcher} has a gap after number ${seq}`
+        recordGap ??= `the record of watcher ${watcher} has a gap after number ${seq}`
       }
       seq = event.seq
 
       if (event.type === 'started' || event.type === 'relisted') {
-        cursor = { revision: event.revision }
-        alive.clear()
-        gone.clear()
-        delivered.clear()
+        state = createWatchState(event.revision)
       } else if (event.type === 'resumed') {
         // The client may request events again that it has already received. A repetition after that
         // is not an error of the server.
-        if (event.revision < cursor.revision) {
-          cursor = { revision: event.revision }
-          delivered.clear()
-          alive.clear()
-          gone.clear()
-        }
+        if (event.revision < state.cursor.revision) state = createWatchState(event.revision)
       } else if (event.type === 'bookmark') {
-        if (event.revision > cursor.revision) cursor = { revision: event.revision, event }
-      } else if (delivers(event)) {
+        advanceCursor(state, event)
+      } else if (isChangeEvent(event)) {
         findings.checked++
-        const twin = delivered.get(event.revision)
-        const before = cursor
+        checkEventOrder(findings, watcher, state, event)
 
-        if (twin?.key === event.key) {
-          findings.violated(
-            () => `Delivered twice: ${eventInWords(twin)}; and again as number ${event.seq}.`,
-            [],
-            [twin, event],
-          )
-        } else if (event.revision <= before.revision) {
-          findings.violated(
-            () =>
-              `Out of order: ${before.event ? eventInWords(before.event) : `watcher ${watcher} started at revision ${before.revision}`}; then ${eventInWords(event)}.`,
-            [],
-            [before.event, event],
-          )
-        } else {
-          const living = alive.get(event.key)
-          const dead = gone.get(event.key)
-          if (event.type === 'added' && living) {
-            findings.violated(
-              () =>
-                `Added although it was there: ${eventInWords(living)}; then ${eventInWords(event)}.`,
-              [],
-              [living, event],
-            )
-          }
-
-          if (event.type !== 'added' && dead) {
-            findings.violated(
-              () =>
-                `Changed after its deletion: ${eventInWords(dead)}; then ${eventInWords(event)}.`,
-              [],
-              [dead, event],
-            )
-          }
-        }
-
-        delivered.set(event.revision, event)
-        if (event.type === 'deleted') {
-          alive.delete(event.key)
-          gone.set(event.key, event)
-        } else {
-          gone.delete(event.key)
-          alive.set(event.key, event)
-        }
-
-        if (event.revision > cursor.revision) cursor = { revision: event.revision, event }
+        state.eventsByRevision.set(event.revision, event)
+        state.lastEventByKey.set(event.key, event)
+        advanceCursor(state, event)
       }
     }
   }
 
-  const output = `${plural(findings.checked, 'event')} of ${plural(watchers.size, 'watcher')}`
-  return findings.close(output, findings.checked === 0 ? 'no event was recorded' : torn)
+  const summary = `${plural(findings.checked, 'event')} of ${plural(watchers.size, 'watcher')}`
+  return findings.close(summary, findings.checked === 0 ? 'no event was recorded' : recordGap)
 }
 
-interface Covered {
+interface RevisionRange {
   fromRevision: number
   toRevision: number
 }
@@ -123,18 +136,18 @@ interface Covered {
  * Revision ranges that a watcher must have received completely: from its start or last list request
  * to the last revision that it has certainly passed.
  */
-const coveredBy = (events: readonly WatchEvent[]): Covered[] => {
-  const ranges: Covered[] = []
+const listCoveredRanges = (events: readonly WatchEvent[]): RevisionRange[] => {
+  const ranges: RevisionRange[] = []
   let from: number | undefined
   let to = 0
 
-  const close = (): void => {
+  const closeRange = (): void => {
     if (from !== undefined && to > from) ranges.push({ fromRevision: from, toRevision: to })
   }
 
   for (const event of events) {
     if (event.type === 'started' || event.type === 'relisted') {
-      close()
+      closeRange()
       from = event.revision
       to = event.revision
       continue
@@ -147,7 +160,7 @@ const coveredBy = (events: readonly WatchEvent[]): Covered[] => {
     to = Math.max(to, event.revision)
   }
 
-  close()
+  closeRange()
   return ranges
 }
 
@@ -155,20 +168,90 @@ const coveredBy = (events: readonly WatchEvent[]): Covered[] => {
  * Position of a missing event in the stream, between two events that may be on both sides of a
  * reconnection.
  */
-const gapInWords = (events: readonly WatchEvent[], revision: number): string => {
-  const last = events.findLast((event) => delivers(event) && event.revision < revision)
-  const next = events.find((event) => delivers(event) && event.revision > revision)
-  const resumed = events.some(
+const describeGap = (events: readonly WatchEvent[], revision: number): string => {
+  const last = events.findLast((event) => isChangeEvent(event) && event.revision < revision)
+  const next = events.find((event) => isChangeEvent(event) && event.revision > revision)
+  const hasReconnected = events.some(
     (event) =>
       event.type === 'resumed' &&
       (!last || event.seq > last.seq) &&
       (!next || event.seq < next.seq),
   )
 
-  const sides = `${last ? `number ${last.seq} at revision ${last.revision}` : 'its start'} and ${next ? `number ${next.seq} at revision ${next.revision}` : 'its end'}`
-  return resumed
+  const gapStart = last ? `number ${last.seq} at revision ${last.revision}` : 'its start'
+  const gapEnd = next ? `number ${next.seq} at revision ${next.revision}` : 'its end'
+  const sides = `${gapStart} and ${gapEnd}`
+
+  return hasReconnected
     ? `lost across the reconnection between ${sides}`
     : `it should have come between ${sides}`
+}
+
+interface WatchStream {
+  watcher: string
+  events: readonly WatchEvent[]
+  /** Prefix of the watched keys. */
+  prefix: string
+  startMs: number
+}
+
+const checkRevisionsDelivered = (
+  findings: Findings,
+  { watcher, events, prefix }: WatchStream,
+  committed: Committed,
+): void => {
+  const deliveredRevisions = new Set<number>()
+  for (const event of events) {
+    if (isChangeEvent(event)) deliveredRevisions.add(event.revision)
+  }
+
+  const ranges = listCoveredRanges(events)
+  for (const { key, value, revision, source, operation } of committed.all) {
+    if (!key.startsWith(prefix)) continue
+
+    const isCovered = ranges.some(
+      (range) => revision > range.fromRevision && revision <= range.toRevision,
+    )
+    if (!isCovered) continue
+
+    findings.checked++
+    if (deliveredRevisions.has(revision)) continue
+
+    const change = operation
+      ? operationInWords(operation)
+      : `${key} = ${valueInWords(value)} at revision ${revision}, as ${source} shows`
+    findings.violated(
+      () => `Watcher ${watcher} never received ${change}; ${describeGap(events, revision)}.`,
+      [operation],
+    )
+  }
+}
+
+const checkDeletionsDelivered = (
+  findings: Findings,
+  { watcher, events, prefix, startMs }: WatchStream,
+  writers: Writers,
+): void => {
+  const deletionCounts = new Map<string, number>()
+  for (const { type, key } of events) {
+    if (type === 'deleted') deletionCounts.set(key, (deletionCounts.get(key) ?? 0) + 1)
+  }
+
+  for (const [key, { deletes }] of writers) {
+    if (!key.startsWith(prefix)) continue
+
+    const expectedDeletes = deletes.filter(
+      (op) => op.outcome === 'ok' && op.revision === undefined && op.startMs > startMs,
+    )
+    findings.checked += expectedDeletes.length
+    if (expectedDeletes.length <= (deletionCounts.get(key) ?? 0)) continue
+
+    findings.violated(
+      () =>
+        `Watcher ${watcher} never received a deletion of ${key}: ${expectedDeletes.map(operationInWords).join('; ')}.`,
+      expectedDeletes,
+    )
+  }
 }
 
 /** All committed changes in the range of a watcher, from any source, must be among its events. */
@@ -178,84 +261,36 @@ export const checkComplete = (
   writers: Writers,
 ): PropertyVerdict => {
   const findings = new Findings('watch-complete')
-  let withoutEnd = 0
+  let unendedWatchers = 0
+
   for (const [watcher, events] of watchers) {
-    const prefix = events.find((event) => event.type === 'started')?.key ?? ''
-    const ended = events.some((event) => event.type === 'ended')
-    if (!ended) withoutEnd++
-
-    const received = new Set<number>()
-    const deletions = new Map<string, number>()
-    for (const event of events) {
-      if (!delivers(event)) continue
-      received.add(event.revision)
-      if (event.type === 'deleted') deletions.set(event.key, (deletions.get(event.key) ?? 0) + 1)
+    const startEvent = events.find((event) => event.type === 'started')
+    const stream: WatchStream = {
+      watcher,
+      events,
+      prefix: startEvent?.key ?? '',
+      startMs: startEvent?.atMs ?? Number.POSITIVE_INFINITY,
     }
+    const hasEnded = events.some((event) => event.type === 'ended')
+    if (!hasEnded) unendedWatchers++
 
-    const ranges = coveredBy(events)
-    for (const version of committed.all) {
-      if (!version.key.startsWith(prefix)) continue
-      if (
-        !ranges.some(
-          (range) => version.revision > range.fromRevision && version.revision <= range.toRevision,
-        )
-      ) {
-        continue
-      }
-
-      findings.checked++
-      if (received.has(version.revision)) continue
-
-      const { operation } = version
-      const what = operation
-        ? operationInWords(operation)
-        : `${version.key} = ${valueInWords(version.value)} at revision ${version.revision}, as ${version.source} shows`
-
-      findings.violated(
-        () => `Watcher ${watcher} never received ${what}; ${gapInWords(events, version.revision)}.`,
-        [operation],
-        [],
-      )
-    }
+    checkRevisionsDelivered(findings, stream, committed)
 
     // A delete without a revision in its response can only be counted, and only by a watcher that
     // received everything.
-    if (!ended || events.some((event) => event.type === 'relisted')) continue
-
-    const started =
-      events.find((event) => event.type === 'started')?.atMs ?? Number.POSITIVE_INFINITY
-    for (const [key, of] of writers) {
-      if (!key.startsWith(prefix)) continue
-
-      const due = of.deletes.filter(
-        (candidate) =>
-          candidate.outcome === 'ok' &&
-          candidate.revision === undefined &&
-          candidate.startMs > started,
-      )
-
-      const least = due.length - (deletions.get(key) ?? 0)
-      findings.checked += due.length
-      if (least > 0) {
-        findings.violated(
-          () =>
-            `Watcher ${watcher} never received a deletion of ${key}: ${due.map(operationInWords).join('; ')}.`,
-          due,
-          [],
-        )
-      }
-    }
+    const isWholeStream = hasEnded && !events.some((event) => event.type === 'relisted')
+    if (isWholeStream) checkDeletionsDelivered(findings, stream, writers)
   }
 
-  const output = `${plural(findings.checked, 'event')} due at ${plural(watchers.size, 'watcher')}`
+  const summary = `${plural(findings.checked, 'event')} due at ${plural(watchers.size, 'watcher')}`
   if (findings.checked === 0) {
-    return findings.close(output, 'no watcher covers a committed revision')
+    return findings.close(summary, 'no watcher covers a committed revision')
   }
 
   return findings.close(
-    output,
-    withoutEnd > 0
-      ? `${plural(withoutEnd, 'watcher')} without an end: what was still due is not known`
+    summary,
+    unendedWatchers > 0
+      ? `${plural(unendedWatchers, 'watcher')} without an end: what was still due is not known`
       : undefined,
   )
 }

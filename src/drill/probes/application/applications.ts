@@ -16,12 +16,13 @@ import { observeApplication } from './replicas.js'
 /** The running measurement of the user's applications. */
 export interface Applications {
   /**
-   * Named by the URL of their probe. A Service has a series for each machine that sends requests.
+   * Each series is named by the URL of their probe. A Service has a series for each machine that
+   * sends requests.
    */
   series(fromMs: number, toMs: number): Series[]
   forget(beforeMs: number): void
   /**
-   * Waits until every application answers and has its replicas back, and returns what its objects
+   * Waits until every application responds and has its replicas back, and returns what its objects
    * show. `when` is for the message: "before the first fault". Throws probe-not-answering, and the
    * reason of the signal.
    */
@@ -32,7 +33,8 @@ export interface Applications {
 /** How long a command waits for an application that was just deployed. */
 export const responseWithinMs = 30_000
 /**
- * The same at every pace, because these requests go to the user's application and not to the API.
+ * The request interval is the same at every pace, because these requests go to the user's
+ * application and not to the API.
  */
 const intervalMs = 200
 /** Long enough to contain a request that fails by its deadline. */
@@ -40,7 +42,7 @@ const recentMs = 3000
 
 /**
  * Starts sending requests to each probe. Throws probe-invalid, and api-unreachable if no API server
- * tells what is behind a probe.
+ * is ready to resolve the probes.
  */
 export const startApplications = async (
   access: MeasuredCluster,
@@ -56,68 +58,72 @@ export const startApplications = async (
     })
   }
 
-  const located = await Promise.all(probes.map((probe) => locateProbe(client, cluster, probe)))
-  const services = located.flatMap(({ clusterIp, ...probe }) =>
+  const locatedProbes = await Promise.all(
+    probes.map((probe) => locateProbe(client, cluster, probe)),
+  )
+  const serviceProbes = locatedProbes.flatMap(({ clusterIp, ...probe }) =>
     clusterIp === undefined ? [] : [{ ...probe, clusterIp }],
   )
-  const addresses = located.filter(({ clusterIp }) => clusterIp === undefined)
+  const externalProbes = locatedProbes.filter(({ clusterIp }) => clusterIp === undefined)
 
   const senders = [
-    runAgents(access, serviceAgents(cluster, services, intervalMs)),
-    ...(addresses.length > 0
-      ? [probeFromComputer((...to) => fleet.dial(...to), addresses, intervalMs)]
+    runAgents(access, serviceAgents(cluster, serviceProbes, intervalMs)),
+    ...(externalProbes.length > 0
+      ? [probeFromComputer((...args) => fleet.dial(...args), externalProbes, intervalMs)]
       : []),
   ]
 
-  const series = (fromMs: number, toMs: number): Series[] =>
+  const getSeries = (fromMs: number, toMs: number): Series[] =>
     senders
       .flatMap((sender) => sender.series(fromMs, toMs))
-      .map((one) => ({ ...one, application: true }))
+      .map((senderSeries) => ({ ...senderSeries, application: true }))
 
-  let before: readonly ApplicationFacts[] = []
+  let previousFacts: readonly ApplicationFacts[] = []
 
   const requireReady: Applications['requireReady'] = async (when, withinMs, signal) => {
-    let open = { probe: probes[0]?.url ?? '', reason: '' }
+    let lastFailure = { probe: probes[0]?.url ?? '', reason: '' }
 
-    const attempt = async (): Promise<ApplicationFacts[] | undefined> => {
-      const all = await connections.anyServer.ask(
-        (server) => Promise.all(located.map((one) => observeApplication(server, cluster, one))),
+    const pollReadiness = async (): Promise<ApplicationFacts[] | undefined> => {
+      const currentFacts = await connections.anyServer.ask(
+        (server) =>
+          Promise.all(locatedProbes.map((probe) => observeApplication(server, cluster, probe))),
         signal,
         2000,
       )
 
-      const recent = series(monotonicMs() - recentMs, monotonicMs())
-      for (const [i, facts] of all.entries()) {
-        const own = recent.filter(({ probe }) => probe === facts.url)
-        const reason = whyNotReady(facts, before[i], own, fleet.isLab)
+      const recentSeries = getSeries(monotonicMs() - recentMs, monotonicMs())
+      for (const [i, facts] of currentFacts.entries()) {
+        const probeSeries = recentSeries.filter(({ probe }) => probe === facts.url)
+        const reason = whyNotReady(facts, previousFacts[i], probeSeries, fleet.isLab)
         if (reason === undefined) continue
 
-        open = { probe: facts.url, reason }
+        lastFailure = { probe: facts.url, reason }
         return undefined
       }
 
-      return all
+      return currentFacts
     }
 
-    const ready = await until(
+    const readyFacts = await until(
       { everyMs: 1000, withinMs, signal, passing: () => true },
-      attempt,
-      (last) => {
-        const reason = open.reason || `its objects cannot be read: ${describeError(last)}`
+      pollReadiness,
+      (lastError) => {
+        const reason =
+          lastFailure.reason || `its objects cannot be read: ${describeError(lastError)}`
         throw problemError(
           'probe-not-answering',
-          { probe: open.probe, when, reason },
-          { cause: last },
+          { probe: lastFailure.probe, when, reason },
+          { cause: lastError },
         )
       },
     )
 
-    before = ready
-    return ready
+    previousFacts = readyFacts
+    return readyFacts
   }
 
   return {
-    series,
+    series: getSeries,
     forget: (beforeMs) => {
       for (const sender of senders) sender.forget(Math.min(beforeMs, monotonicMs() - recentMs))
     },

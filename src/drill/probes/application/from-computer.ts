@@ -17,9 +17,9 @@ import type { InClusterSampler } from '../samplers/request-agents.js'
 import type { Probe } from './probe.js'
 
 const { totalMs } = defaultDeadlines
-const leastStallMs = 20
+const minStallMs = 20
 
-const causes: readonly (readonly [RegExp, string])[] = [
+const connectErrorPatterns: readonly (readonly [RegExp, string])[] = [
   [/ENOTFOUND|EAI_AGAIN/, 'name unknown'],
   [/no answer/, 'connect timeout'],
   [/refused/, 'connect refused'],
@@ -27,13 +27,13 @@ const causes: readonly (readonly [RegExp, string])[] = [
 ]
 
 /** `dial` reports the cause as text, because it may come from a relay or from SSH. */
-const whyNotConnected = (error: unknown): string => {
+const describeConnectError = (error: unknown): string => {
   const text = describeError(error)
-  return causes.find(([pattern]) => pattern.test(text))?.[1] ?? `connect ${text}`
+  return connectErrorPatterns.find(([pattern]) => pattern.test(text))?.[1] ?? `connect ${text}`
 }
 
-/** Reads only the status. As for the probes of a kubelet, 200 to 399 is a success. */
-const get = (
+/** Reads only the status. As in kubelet probes, 200 to 399 is a success. */
+const sendGetRequest = (
   connection: Duplex,
   { protocol, host, authority, path }: Probe,
   untilMs: number,
@@ -44,26 +44,27 @@ const get = (
         ? connect({ socket: connection, host, ...(isIP(host) ? {} : { servername: host }) })
         : connection
     const headers = { host: authority, 'user-agent': 'quorate', connection: 'close' }
-    const asked = request({ path, headers, createConnection: () => socket })
+    const httpRequest = request({ path, headers, createConnection: () => socket })
 
-    const end = (why: string): void => {
+    const finish = (failure: string): void => {
       clearTimeout(timer)
-      asked.destroy()
-      resolve(why)
+      httpRequest.destroy()
+      resolve(failure)
     }
 
-    const timer = setTimeout(() => end('answer timeout'), Math.max(1, untilMs - monotonicMs()))
-    asked.on('error', (error) => end(`answer ${causeOf(error)}`))
-    asked.on('response', ({ statusCode = 0 }) =>
-      end(statusCode >= 200 && statusCode < 400 ? '' : `HTTP ${statusCode}`),
+    const timer = setTimeout(() => finish('answer timeout'), Math.max(1, untilMs - monotonicMs()))
+    httpRequest.on('error', (error) => finish(`answer ${causeOf(error)}`))
+    httpRequest.on('response', ({ statusCode = 0 }) =>
+      finish(statusCode >= 200 && statusCode < 400 ? '' : `HTTP ${statusCode}`),
     )
 
     // A connection through the relay of a lab arrives paused.
-    asked.on('socket', () => socket.resume())
-    asked.end()
+    httpRequest.on('socket', () => socket.resume())
+    httpRequest.end()
   })
 
-const attempt = async (dial: Fleet['dial'], probe: Probe, untilMs: number): Promise<string> => {
+/** Resolves with '' on success, otherwise with the reason for the failure. */
+const sendProbe = async (dial: Fleet['dial'], probe: Probe, untilMs: number): Promise<string> => {
   let connection: Duplex
   try {
     // The address may be far away, so connecting can take the whole time of the request.
@@ -71,14 +72,14 @@ const attempt = async (dial: Fleet['dial'], probe: Probe, untilMs: number): Prom
       timeoutMs: Math.max(1, Math.round(untilMs - monotonicMs())),
     })
   } catch (error) {
-    return whyNotConnected(error)
+    return describeConnectError(error)
   }
 
   // The request reports the errors of its connection.
   connection.on('error', fallBackTo(undefined))
-  const why = probe.protocol === 'tcp' ? '' : await get(connection, probe, untilMs)
+  const failure = probe.protocol === 'tcp' ? '' : await sendGetRequest(connection, probe, untilMs)
   connection.destroy()
-  return why
+  return failure
 }
 
 /**
@@ -90,25 +91,24 @@ export const probeFromComputer = (
   probes: readonly Probe[],
   intervalMs: number,
 ): Pick<InClusterSampler, 'series' | 'forget' | 'stop'> => {
-  const stalls = new Stalls(leastStallMs)
-  const [schedule, buffer, samples] = [
-    new Schedule(stalls),
-    new SampleBuffer(stalls),
-    new Samples(),
-  ]
+  const stalls = new Stalls(minStallMs)
+  const schedule = new Schedule(stalls)
+  const buffer = new SampleBuffer(stalls)
+  const samples = new Samples()
 
-  const heads = probes.map((probe) => {
-    const head = { key: probe.url, probe: probe.url, intervalMs }
+  const requestClasses = probes.map((probe) => {
+    const requestClass = { key: probe.url, probe: probe.url, intervalMs }
     schedule.add(
-      head,
-      reader(head, (untilMs) => attempt(dial, probe, untilMs), buffer, { totalMs }),
+      requestClass,
+      reader(requestClass, (untilMs) => sendProbe(dial, probe, untilMs), buffer, { totalMs }),
     )
 
-    return head
+    return requestClass
   })
 
-  samples.setClasses(heads)
+  samples.setClasses(requestClasses)
   schedule.start()
+
   return {
     series: (fromMs, toMs) => {
       samples.add(buffer.take())

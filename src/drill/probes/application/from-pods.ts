@@ -6,22 +6,22 @@ import type { Agent } from '../samplers/request-agents.js'
 import type { Probe } from './probe.js'
 
 /**
- * Enough that a fault leaves one, and few enough that the application hardly notices their
- * requests.
+ * Enough senders that one survives a fault, and few enough that the application hardly notices
+ * their requests.
  */
-const mostSenders = 3
+const maxSenders = 3
 
 /** Workers of different zones come first. */
-const sendersOf = (cluster: Cluster): MachineSpec[] => {
-  const all = workers(withLogins(cluster))
-  const firstOfZone = all.filter(
-    (machine) => all.find(({ zone }) => zone === machine.zone) === machine,
+const selectSenders = (cluster: Cluster): MachineSpec[] => {
+  const candidates = workers(withLogins(cluster))
+  const firstOfZone = candidates.filter(
+    (machine) => candidates.find(({ zone }) => zone === machine.zone) === machine,
   )
 
-  return [...new Set([...firstOfZone, ...all])].slice(0, mostSenders)
+  return [...new Set([...firstOfZone, ...candidates])].slice(0, maxSenders)
 }
 
-/** The request for a probe. Without bytes to send, a connection is the success. */
+/** Builds the request for a probe. A TCP probe sends nothing and succeeds once it connects. */
 export const queryOf = (
   { protocol, port, authority, path }: Probe,
   address: string,
@@ -52,11 +52,14 @@ export const serviceAgents = (
 ): Agent[] => {
   if (probes.length === 0) return []
 
-  const keyOf = (position: number): string => `application${position}`
-  const script = (cluster.observed ? onNodeScript : fromProbePod)(
-    probes.map((probe, i) => queryOf(probe, probe.clusterIp, keyOf(i), intervalMs)),
-  )
-  const classes = probes.map(({ url }, i) => ({ key: keyOf(i), probe: url, intervalMs }))
+  const getKey = (position: number): string => `application${position}`
+  const queries = probes.map((probe, i) => queryOf(probe, probe.clusterIp, getKey(i), intervalMs))
+  const script = cluster.observed ? onNodeScript(queries) : fromProbePod(queries)
+  const classes = probes.map(({ url }, i) => ({ key: getKey(i), probe: url, intervalMs }))
 
-  return sendersOf(cluster).map(({ name }) => ({ machine: name, classes, script: () => script }))
+  return selectSenders(cluster).map(({ name }) => ({
+    machine: name,
+    classes,
+    script: () => script,
+  }))
 }

@@ -33,34 +33,37 @@ const findService = async (
   client: KubernetesClient,
   matches: (service: Service) => boolean,
 ): Promise<Service | undefined> => {
-  let next = ''
+  let continueToken = ''
   do {
-    const path = `/api/v1/services?limit=${pageSize}&continue=${encodeURIComponent(next)}`
+    const path = `/api/v1/services?limit=${pageSize}&continue=${encodeURIComponent(continueToken)}`
     const { items, metadata } = await client.get<{
       items: Service[]
       metadata: { continue?: string }
     }>(path)
-    const found = items.find(matches)
-    if (found) return found
+    const service = items.find(matches)
+    if (service) return service
 
-    next = metadata.continue ?? ''
-  } while (next !== '')
+    continueToken = metadata.continue ?? ''
+  } while (continueToken !== '')
 
   return undefined
 }
 
-const insideOf = (cluster: Cluster, probe: Probe, service: Service): Located => {
+/** Targets the cluster IP of the Service. Throws probe-invalid if pods cannot probe it. */
+const toInClusterProbe = (cluster: Cluster, probe: Probe, service: Service): Located => {
   const { clusterIP = '', ports = [] } = service.spec ?? {}
 
   const refuse = (reason: string): never => {
     throw invalidProbe(probe.url, reason)
   }
 
-  const tcp = ports.filter(({ protocol = 'TCP' }) => protocol === 'TCP').map(({ port }) => port)
+  const tcpPorts = ports
+    .filter(({ protocol = 'TCP' }) => protocol === 'TCP')
+    .map(({ port }) => port)
   if (!isIPv4(clusterIP)) refuse(`the Service ${serviceName(service)} has no cluster IP`)
-  if (!tcp.includes(probe.port)) {
+  if (!tcpPorts.includes(probe.port)) {
     refuse(
-      `the Service ${serviceName(service)} has no TCP port ${probe.port}, only ${tcp.join(', ') || 'others'}`,
+      `the Service ${serviceName(service)} has no TCP port ${probe.port}, only ${tcpPorts.join(', ') || 'others'}`,
     )
   }
 
@@ -73,6 +76,7 @@ const insideOf = (cluster: Cluster, probe: Probe, service: Service): Located => 
   if (workers(cluster).length === 0) {
     refuse('requests to a Service come from pods, and the cluster has no worker')
   }
+
   return { ...probe, service, clusterIp: clusterIP }
 }
 
@@ -83,30 +87,28 @@ const locateAddress = async (
 ): Promise<Located> => {
   const { host, port } = probe
   const machine = cluster.machines.find(({ address }) => address === host)?.name
-  const service = await findService(
-    client,
-    ({ spec: { clusterIP, externalIPs = [], ports = [] } = {}, status }) => {
-      const outside = [...externalIPs, ...(status?.loadBalancer?.ingress ?? []).map(({ ip }) => ip)]
-      return (
-        clusterIP === host ||
-        ports.some(
-          (candidate) =>
-            (candidate.port === port && outside.includes(host)) ||
-            (machine && candidate.nodePort === port),
-        )
-      )
-    },
-  )
 
-  if (service?.spec?.clusterIP === host) return insideOf(cluster, probe, service)
+  const servesAddress = ({ spec = {}, status }: Service): boolean => {
+    const { clusterIP, externalIPs = [], ports = [] } = spec
+    if (clusterIP === host) return true
+
+    const ingressIps = (status?.loadBalancer?.ingress ?? []).map(({ ip }) => ip)
+    const isExternalIp = [...externalIPs, ...ingressIps].includes(host)
+    if (isExternalIp && ports.some((servicePort) => servicePort.port === port)) return true
+
+    return Boolean(machine) && ports.some(({ nodePort }) => nodePort === port)
+  }
+
+  const service = await findService(client, servesAddress)
+  if (service?.spec?.clusterIP === host) return toInClusterProbe(cluster, probe, service)
 
   return { ...probe, ...(service ? { service } : {}), ...(machine ? { machine } : {}) }
 }
 
 /**
- * Finds the Service behind a probe. A name means what it means in a pod of the namespace default:
- * `web`, `web.shop` and `web.shop.svc` are Services, and a name that no Service has belongs to the
- * DNS of this computer. Throws probe-invalid.
+ * Finds the Service behind a probe. Names resolve as in a pod in the default namespace: `web`,
+ * `web.shop` and `web.shop.svc` are Services. A name that matches no Service is left to this
+ * computer's DNS. Throws probe-invalid.
  */
 export const locateProbe = async (
   client: KubernetesClient,
@@ -116,22 +118,25 @@ export const locateProbe = async (
   if (isIPv4(probe.host)) return locateAddress(client, cluster, probe)
 
   const host = probe.host.replace(/\.$/, '')
-  const suffix = ['.svc', `.svc.${cluster.network.dnsDomain}`].find((end) => host.endsWith(end))
-  const [name, namespace = 'default', ...more] = host
+  const suffix = ['.svc', `.svc.${cluster.network.dnsDomain}`].find((candidate) =>
+    host.endsWith(candidate),
+  )
+  const [name, namespace = 'default', ...extraLabels] = host
     .slice(0, host.length - (suffix?.length ?? 0))
     .split('.')
+
   const service =
-    more.length > 0
+    extraLabels.length > 0
       ? undefined
       : await client.find<Service>(`/api/v1/namespaces/${namespace}/services/${name}`)
-  if (service) return insideOf(cluster, probe, service)
+  if (service) return toInClusterProbe(cluster, probe, service)
   if (suffix === undefined) return probe
 
-  const elsewhere = await findService(client, ({ metadata }) => metadata.name === name)
-  const hint = elsewhere ? `; ${name}.${elsewhere.metadata.namespace}.svc exists` : ''
+  const sameNameService = await findService(client, ({ metadata }) => metadata.name === name)
+  const hint = sameNameService ? `; ${name}.${sameNameService.metadata.namespace}.svc exists` : ''
   throw invalidProbe(
     probe.url,
-    more.length > 0
+    extraLabels.length > 0
       ? 'it names a pod, not a Service'
       : `the namespace ${namespace} has no Service ${name}${hint}`,
   )

@@ -2,26 +2,26 @@ import { type ProblemError, problemError } from '../../../model/problem.js'
 
 /** The address of a user's application, from `--probe URL`. */
 export interface Probe {
-  /** The URL in its usual form. It names the application in all results. */
+  /** The normalized URL. It names the application in all results. */
   url: string
   protocol: 'http' | 'https' | 'tcp'
   /** In lower case. */
   host: string
   port: number
-  /** Value of the header Host. */
+  /** Value of the Host header. */
   authority: string
-  /** With the query. */
+  /** Includes the query string. */
   path: string
 }
 
 const protocols: readonly Probe['protocol'][] = ['http', 'https', 'tcp']
-const usualPorts: Partial<Record<Probe['protocol'], number>> = { http: 80, https: 443 }
+const defaultPorts: Partial<Record<Probe['protocol'], number>> = { http: 80, https: 443 }
 
 export const invalidProbe = (url: string, reason: string): ProblemError =>
   problemError('probe-invalid', { probe: url, reason })
 
-const parseProbe = (typed: string): Probe => {
-  const text = typed.trim()
+const parseProbe = (input: string): Probe => {
+  const text = input.trim()
   // The message must not repeat a password.
   if (/^([a-z]+:\/\/)?[^/?#]*@/i.test(text)) {
     throw invalidProbe(
@@ -50,7 +50,7 @@ const parseProbe = (typed: string): Probe => {
   if (host.startsWith('[')) throw invalidProbe(text, 'IPv6 is not supported')
   if (!/^[a-z0-9_]([a-z0-9_.-]*)$/.test(host)) throw invalidProbe(text, 'it names no valid host')
 
-  const port = url.port === '' ? usualPorts[protocol] : Number(url.port)
+  const port = url.port === '' ? defaultPorts[protocol] : Number(url.port)
   if (!port) throw invalidProbe(text, 'it names no port')
 
   const path = `${url.pathname}${url.search}`
@@ -66,7 +66,8 @@ const parseProbe = (typed: string): Probe => {
   }
 }
 
-/** Reads the URLs that a user typed, without repetitions. Throws probe-invalid. */
-export const parseProbes = (typed: readonly string[] = []): Probe[] => [
-  ...new Map(typed.map(parseProbe).map((probe) => [probe.url, probe])).values(),
-]
+/** Parses the values of `--probe` and drops duplicates. Throws probe-invalid. */
+export const parseProbes = (urls: readonly string[] = []): Probe[] => {
+  const probesByUrl = new Map(urls.map(parseProbe).map((probe) => [probe.url, probe]))
+  return [...probesByUrl.values()]
+}

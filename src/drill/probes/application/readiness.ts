@@ -3,13 +3,13 @@ import { listed } from '../../report/format.js'
 import { cleanRun } from '../measure.js'
 import type { Series } from '../samples.js'
 
-const unreadyInWords = (replicas: readonly Replica[]): string =>
+const describeUnreadyReplicas = (replicas: readonly Replica[]): string =>
   listed(replicas.slice(0, 3).map(({ pod, state }) => `pod ${pod} is not ready (${state})`))
 
-/** What the objects, or the place from which the requests come, say about failed requests. */
-const hintFor = (
+/** Suggests a cause of failed requests, from the application's objects or the source network. */
+const findFailureHint = (
   { service, replicas }: ApplicationFacts,
-  why: string,
+  reason: string,
   isLab: boolean,
 ): string | undefined => {
   if (service === undefined) {
@@ -19,41 +19,43 @@ const hintFor = (
   }
 
   if (replicas?.length === 0) return `no pod has the labels that the Service ${service} selects`
-  if (replicas?.every(({ ready }) => !ready)) return unreadyInWords(replicas)
+  if (replicas?.every(({ ready }) => !ready)) return describeUnreadyReplicas(replicas)
 
-  return why === 'connect timeout'
+  return reason === 'connect timeout'
     ? 'a NetworkPolicy may exclude the namespace quorate-system, from which the requests come'
     : undefined
 }
 
+const countReadyReplicas = (facts: ApplicationFacts | undefined): number =>
+  facts?.replicas?.filter(({ ready }) => ready).length ?? 0
+
 /**
- * Why an application cannot take a fault now; undefined if it can. It must answer, and replicas
- * that were ready `before` must be ready again, unless they were removed. `recent`: its latest
- * samples.
+ * Explains why an application is not ready for a fault, or returns undefined if it is. It must
+ * respond, and replicas that were ready in `previousFacts` must be ready again, unless they were
+ * removed.
  */
 export const whyNotReady = (
   facts: ApplicationFacts,
-  before: ApplicationFacts | undefined,
-  recent: readonly Series[],
+  previousFacts: ApplicationFacts | undefined,
+  recentSeries: readonly Series[],
   isLab: boolean,
 ): string | undefined => {
-  const samples = recent.flatMap((series) => series.samples).filter((sample) => !sample.void)
-  const failed = samples.filter(({ ok }) => !ok)
-  const why = failed.at(-1)?.why
-  if (why !== undefined) {
-    const hint = hintFor(facts, why, isLab)
-    return `${failed.length} of ${samples.length} requests failed (${why})${hint ? `; ${hint}` : ''}`
+  const samples = recentSeries.flatMap((series) => series.samples).filter((sample) => !sample.void)
+  const failures = samples.filter(({ ok }) => !ok)
+  const reason = failures.at(-1)?.why
+  if (reason !== undefined) {
+    const hint = findFailureHint(facts, reason, isLab)
+    return `${failures.length} of ${samples.length} requests failed (${reason})${hint ? `; ${hint}` : ''}`
   }
 
   if (samples.length < cleanRun) {
     return 'no request could be sent; quorate check shows whether the probe pods run'
   }
 
-  const unready = facts.replicas?.filter(({ ready }) => !ready) ?? []
-  const readyIn = (some: ApplicationFacts | undefined): number =>
-    some?.replicas?.filter(({ ready }) => ready).length ?? 0
+  const unreadyReplicas = facts.replicas?.filter(({ ready }) => !ready) ?? []
+  const hasLostReplicas = countReadyReplicas(facts) < countReadyReplicas(previousFacts)
 
-  return unready.length > 0 && readyIn(facts) < readyIn(before)
-    ? unreadyInWords(unready)
+  return unreadyReplicas.length > 0 && hasLostReplicas
+    ? describeUnreadyReplicas(unreadyReplicas)
     : undefined
 }

@@ -31,14 +31,14 @@ interface Volume {
  */
 const isLocal = ({ spec }: Volume): boolean => {
   const terms = spec?.nodeAffinity?.required?.nodeSelectorTerms ?? []
-  const namesNode = terms.some(({ matchExpressions = [] }) =>
+  const isPinnedToNode = terms.some(({ matchExpressions = [] }) =>
     matchExpressions.some(({ key }) => /\/(hostname|node|nodename)$/.test(key)),
   )
 
-  return spec?.local !== undefined || spec?.hostPath !== undefined || namesNode
+  return spec?.local !== undefined || spec?.hostPath !== undefined || isPinnedToNode
 }
 
-const localVolumeOf = async (
+const findLocalVolume = async (
   client: KubernetesClient,
   { metadata, spec }: Pod,
 ): Promise<string | undefined> => {
@@ -46,34 +46,36 @@ const localVolumeOf = async (
     if (!claim) continue
 
     const path = `/api/v1/namespaces/${metadata.namespace}/persistentvolumeclaims/${claim.claimName}`
-    const name = (await client.find<{ spec?: { volumeName?: string } }>(path))?.spec?.volumeName
-    const volume =
-      name === undefined
-        ? undefined
-        : await client.find<Volume>(`/api/v1/persistentvolumes/${name}`)
+    const pvc = await client.find<{ spec?: { volumeName?: string } }>(path)
+    const name = pvc?.spec?.volumeName
+    if (name === undefined) continue
+
+    const volume = await client.find<Volume>(`/api/v1/persistentvolumes/${name}`)
     if (volume && isLocal(volume)) return name
   }
 
   return undefined
 }
 
-const replicaOf = async (
+const observeReplica = async (
   client: KubernetesClient,
   cluster: Cluster,
   pod: Pod,
 ): Promise<Replica> => {
   const { nodeName: machine, containers } = pod.spec
   const zone = cluster.machines.find(({ name }) => name === machine)?.zone
-  const localVolume = await localVolumeOf(client, pod)
-  const waiting = pod.status?.containerStatuses?.find(({ state }) => state?.waiting?.reason)?.state
-    ?.waiting?.reason
+  const localVolume = await findLocalVolume(client, pod)
+  const waitingContainer = pod.status?.containerStatuses?.find(
+    ({ state }) => state?.waiting?.reason,
+  )
+  const waitingReason = waitingContainer?.state?.waiting?.reason
 
   return {
     pod: pod.metadata.name,
     ...(machine === undefined ? {} : { machine }),
     ...(zone === undefined ? {} : { zone }),
     ready: isReady(pod),
-    state: waiting ?? pod.status?.phase ?? 'Unknown',
+    state: waitingReason ?? pod.status?.phase ?? 'Unknown',
     hasReadinessProbe: containers.some(({ readinessProbe }) => readinessProbe !== undefined),
     ...(localVolume === undefined ? {} : { localVolume }),
   }
@@ -88,9 +90,9 @@ const isAlive = ({ metadata, status }: Pod): boolean =>
 export const observeApplication = async (
   client: KubernetesClient,
   cluster: Cluster,
-  located: Located,
+  probe: Located,
 ): Promise<ApplicationFacts> => {
-  const { url, service, machine } = located
+  const { url, service, machine } = probe
   const facts: ApplicationFacts = {
     url,
     ...(service ? { service: serviceName(service) } : {}),
@@ -106,10 +108,8 @@ export const observeApplication = async (
     { labelSelector },
   )
 
-  return {
-    ...facts,
-    replicas: await Promise.all(
-      items.filter(isAlive).map((pod) => replicaOf(client, cluster, pod)),
-    ),
-  }
+  const replicas = await Promise.all(
+    items.filter(isAlive).map((pod) => observeReplica(client, cluster, pod)),
+  )
+  return { ...facts, replicas }
 }

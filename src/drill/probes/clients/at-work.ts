@@ -6,10 +6,8 @@ import type { Seen } from './objects.js'
 import type { ClassHead } from './protocol.js'
 import type { SampleBuffer } from './sample-buffer.js'
 
-/**
- * The result is checked after these times, in milliseconds. After the last one, the check fails.
- */
-const looksMs = [40, 120, 300, 600] as const
+/** When to poll for the controller's reaction. The probe fails after the last poll. */
+const pollTimesMs = [40, 120, 300, 600] as const
 
 export interface AtWorkOptions {
   client: Http2Client
@@ -21,16 +19,19 @@ export interface AtWorkOptions {
 }
 
 /** The API was unreachable, so the state of the controllers is unknown. */
-class Unasked extends Error {}
+class InconclusiveError extends Error {}
 
 /**
- * Tests whether the controllers work, which a lease does not prove. controller-manager: after a
- * change of a ReplicaSet without replicas, its controller must update the observed generation.
- * scheduler: a pod that fits on no node must be marked unschedulable. No pod ever runs.
+ * Tests whether the controllers do their work, which holding a lease does not show. No pod ever
+ * runs.
+ *
+ * For kube-controller-manager, it patches a ReplicaSet without replicas and waits for the observed
+ * generation. For kube-scheduler, it creates a pod that fits on no node and waits until the pod is
+ * marked unschedulable.
  */
 export class AtWork {
   #count = 0
-  #made = false
+  #hasReplicaSet = false
 
   constructor(private readonly options: AtWorkOptions) {}
 
@@ -52,21 +53,30 @@ export class AtWork {
     try {
       const response = await client.call(request, monotonicMs() + totalMs)
       if (response.status === 404 || response.status === 409) return undefined
-      if (response.status > 299) throw new Unasked(`HTTP ${response.status}`)
+      if (response.status > 299) throw new InconclusiveError(`HTTP ${response.status}`)
       return JSON.parse(response.body) as Seen
     } catch (error) {
-      throw new Unasked(error instanceof Failure ? error.why : (error as Error).message)
+      throw new InconclusiveError(error instanceof Failure ? error.why : (error as Error).message)
     }
   }
 
-  async #record(head: ClassHead, dueMs: number, job: () => Promise<boolean>): Promise<void> {
+  async #recordSample(
+    requestClass: ClassHead,
+    dueMs: number,
+    runProbe: () => Promise<boolean>,
+  ): Promise<void> {
     const { buffer } = this.options
     try {
-      const done = await job()
-      buffer.add({ ...head, dueMs, endMs: monotonicMs(), why: done ? '' : 'not done in time' })
+      const isDone = await runProbe()
+      buffer.add({
+        ...requestClass,
+        dueMs,
+        endMs: monotonicMs(),
+        why: isDone ? '' : 'not done in time',
+      })
     } catch (error) {
       buffer.add({
-        ...head,
+        ...requestClass,
         dueMs,
         endMs: monotonicMs(),
         why: `not sent: ${(error as Error).message}`,
@@ -75,69 +85,73 @@ export class AtWork {
     }
   }
 
-  async #seen(path: string, done: (object: Seen) => boolean): Promise<boolean> {
+  async #pollUntil(path: string, isDone: (object: Seen) => boolean): Promise<boolean> {
     const startMs = monotonicMs()
-    for (const afterMs of looksMs) {
+    for (const afterMs of pollTimesMs) {
       await pause(Math.max(0, startMs + afterMs - monotonicMs()))
       const object = await this.#call('GET', path)
-      if (object && done(object)) return true
+      if (object && isDone(object)) return true
     }
 
     return false
   }
 
-  controllerManager(head: ClassHead, dueMs: number): void {
+  controllerManager(requestClass: ClassHead, dueMs: number): void {
     const { namespace, run } = this.options
-    const n = ++this.#count
-    const all = `/apis/apps/v1/namespaces/${namespace}/replicasets`
-    const path = `${all}/${run}-work`
+    const sequence = ++this.#count
+    const collectionPath = `/apis/apps/v1/namespaces/${namespace}/replicasets`
+    const path = `${collectionPath}/${run}-work`
 
-    void this.#record(head, dueMs, async () => {
-      if (!this.#made) {
-        await this.#call('POST', all, replicaSet(`${run}-work`))
-        this.#made = true
+    void this.#recordSample(requestClass, dueMs, async () => {
+      if (!this.#hasReplicaSet) {
+        await this.#call('POST', collectionPath, buildReplicaSet(`${run}-work`))
+        this.#hasReplicaSet = true
       }
 
-      const changed = await this.#call(
+      const patchedReplicaSet = await this.#call(
         'PATCH',
         path,
-        { spec: { minReadySeconds: n } },
+        { spec: { minReadySeconds: sequence } },
         'application/merge-patch+json',
       )
-      if (!changed) {
-        this.#made = false
-        throw new Unasked('no ReplicaSet')
+      if (!patchedReplicaSet) {
+        this.#hasReplicaSet = false
+        throw new InconclusiveError('no ReplicaSet')
       }
 
-      const generation = changed.metadata?.generation ?? 0
-      return await this.#seen(path, (one) => (one.status?.observedGeneration ?? 0) >= generation)
+      const generation = patchedReplicaSet.metadata?.generation ?? 0
+      return await this.#pollUntil(
+        path,
+        (object) => (object.status?.observedGeneration ?? 0) >= generation,
+      )
     })
   }
 
-  scheduler(head: ClassHead, dueMs: number): void {
+  scheduler(requestClass: ClassHead, dueMs: number): void {
     const { namespace, run } = this.options
     const name = `${run}-nowhere-${++this.#count}`
-    const all = `/api/v1/namespaces/${namespace}/pods`
+    const collectionPath = `/api/v1/namespaces/${namespace}/pods`
 
-    void this.#record(head, dueMs, async () => {
-      const made = await this.#call('POST', all, pod(name))
-      if (!made) throw new Unasked('no pod could be made')
+    void this.#recordSample(requestClass, dueMs, async () => {
+      const createdPod = await this.#call('POST', collectionPath, buildPod(name))
+      if (!createdPod) throw new InconclusiveError('no pod could be made')
 
-      const done = await this.#seen(
-        `${all}/${name}`,
-        (one) =>
-          one.status?.conditions?.some((condition) => condition.type === 'PodScheduled') === true,
+      const isDone = await this.#pollUntil(
+        `${collectionPath}/${name}`,
+        (object) =>
+          object.status?.conditions?.some((condition) => condition.type === 'PodScheduled') ===
+          true,
       )
 
-      await this.#call('DELETE', `${all}/${name}`, { gracePeriodSeconds: 0 }).catch(
+      await this.#call('DELETE', `${collectionPath}/${name}`, { gracePeriodSeconds: 0 }).catch(
         fallBackTo(undefined),
       )
-      return done
+      return isDone
     })
   }
 }
 
-const restricted = {
+const restrictedSecurityContext = {
   allowPrivilegeEscalation: false,
   capabilities: { drop: ['ALL'] },
   runAsNonRoot: true,
@@ -148,17 +162,19 @@ const restricted = {
 const podSpec = {
   nodeSelector: { 'quorate.dev/nowhere': 'true' },
   automountServiceAccountToken: false,
-  containers: [{ name: 'none', image: 'none.invalid/none', securityContext: restricted }],
+  containers: [
+    { name: 'none', image: 'none.invalid/none', securityContext: restrictedSecurityContext },
+  ],
 }
 
-const pod = (name: string): unknown => ({
+const buildPod = (name: string): unknown => ({
   apiVersion: 'v1',
   kind: 'Pod',
   metadata: { name },
   spec: podSpec,
 })
 
-const replicaSet = (name: string): unknown => ({
+const buildReplicaSet = (name: string): unknown => ({
   apiVersion: 'apps/v1',
   kind: 'ReplicaSet',
   metadata: { name },

@@ -4,23 +4,22 @@ import { discardError, fallBackTo } from '../../../base/trace.js'
 import { Failure, openTls, type Server } from './connect.js'
 import { exchange, type Request, type Response } from './http1.js'
 
-/** Milliseconds. `untilMs` of a call is on the monotonic clock. */
 export interface RetryOptions {
   connectMs: number
   pingIdleMs: number
   pingMs: number
 }
 
-/** One method of sending requests. Throws Failure. */
+/** Sends API requests. `untilMs` is a deadline on the monotonic clock. Throws RequestFailure. */
 export interface Client {
   call(request: Request, untilMs: number): Promise<Response>
   close(): void
 }
 
 /** Opens a new connection for each request, like a command line tool. */
-export const newConnection = (server: Server, patience: RetryOptions): Client => ({
+export const newConnection = (server: Server, timeouts: RetryOptions): Client => ({
   call: async (request, untilMs) => {
-    const socket = await openTls(server, 'http/1.1', { connectMs: patience.connectMs, untilMs })
+    const socket = await openTls(server, 'http/1.1', { connectMs: timeouts.connectMs, untilMs })
     try {
       return await exchange(socket, { ...request, close: true }, untilMs)
     } finally {
@@ -35,50 +34,51 @@ export const newConnection = (server: Server, patience: RetryOptions): Client =>
  * One HTTP/1.1 connection that stays open. Requests on it run in sequence, as in a client with a
  * single connection, so the full effect of an unresponsive server is visible.
  */
-export const keptConnection = (server: Server, patience: RetryOptions): Client => {
+export const keptConnection = (server: Server, timeouts: RetryOptions): Client => {
   let socket: TLSSocket | undefined
-  let last: Promise<unknown> = Promise.resolve()
-  let closed = false
+  let queueTail: Promise<unknown> = Promise.resolve()
+  let isClosed = false
 
-  const drop = (): void => {
+  const dropConnection = (): void => {
     socket?.on('error', fallBackTo(undefined))
     socket?.destroy()
     socket = undefined
   }
 
-  const one = async (request: Request, untilMs: number): Promise<Response> => {
-    if (closed) throw new Failure('connect', 'closed')
+  const send = async (request: Request, untilMs: number): Promise<Response> => {
+    if (isClosed) throw new Failure('connect', 'closed')
     if (monotonicMs() >= untilMs) throw new Failure('connect', 'waited for the connection')
 
     if (!socket || socket.destroyed) {
-      socket = await openTls(server, 'http/1.1', { connectMs: patience.connectMs, untilMs })
+      socket = await openTls(server, 'http/1.1', { connectMs: timeouts.connectMs, untilMs })
     }
+
     try {
       const response = await exchange(socket, request, untilMs)
-      if (!response.keep) drop()
+      if (!response.keep) dropConnection()
       return response
     } catch (error) {
-      drop()
+      dropConnection()
       throw error
     }
   }
 
   return {
     call: (request, untilMs) => {
-      const next = last.then(
-        () => one(request, untilMs),
+      const pendingResponse = queueTail.then(
+        () => send(request, untilMs),
         (error: unknown) => {
           discardError(error)
-          return one(request, untilMs)
+          return send(request, untilMs)
         },
       )
 
-      last = next.catch(fallBackTo(undefined))
-      return next
+      queueTail = pendingResponse.catch(fallBackTo(undefined))
+      return pendingResponse
     },
     close: () => {
-      closed = true
-      drop()
+      isClosed = true
+      dropConnection()
     },
   }
 }
@@ -87,20 +87,20 @@ export const keptConnection = (server: Server, patience: RetryOptions): Client =
  * Several connections that stay open; each request uses a free one. So a slow response delays only
  * its own connection.
  */
-export const keptConnections = (count: number, server: Server, patience: RetryOptions): Client => {
+export const keptConnections = (count: number, server: Server, timeouts: RetryOptions): Client => {
   const pool = Array.from({ length: count }, () => ({
-    client: keptConnection(server, patience),
+    client: keptConnection(server, timeouts),
     waiting: 0,
   }))
 
   return {
     call: async (request, untilMs) => {
-      const free = pool.reduce((best, one) => (one.waiting < best.waiting ? one : best))
-      free.waiting++
+      const leastBusy = pool.reduce((best, entry) => (entry.waiting < best.waiting ? entry : best))
+      leastBusy.waiting++
       try {
-        return await free.client.call(request, untilMs)
+        return await leastBusy.client.call(request, untilMs)
       } finally {
-        free.waiting--
+        leastBusy.waiting--
       }
     },
     close: () => {

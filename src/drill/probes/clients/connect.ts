@@ -22,13 +22,13 @@ export class Failure extends Error {
     return this.message
   }
 
-  /** Certainly without effect. */
-  get definite(): boolean {
+  /** Whether the request certainly had no effect. */
+  get hadNoEffect(): boolean {
     return this.stage === 'name' || this.stage === 'connect' || this.stage === 'TLS'
   }
 }
 
-const words: Record<string, string> = {
+const causesByErrorCode: Record<string, string> = {
   ECONNREFUSED: 'refused',
   ECONNRESET: 'reset',
   EPIPE: 'reset',
@@ -38,19 +38,21 @@ const words: Record<string, string> = {
   EADDRNOTAVAIL: 'no local port',
 }
 
+/** The cause of a network error in the short form that samples store: `refused`, `reset`. */
 export const causeOf = (error: unknown): string => {
   const { code, message } = error as NodeJS.ErrnoException
-  // Node uses one code for all of these errors. Only the text contains the reason from the server.
-  const reset = /NGHTTP2_([A-Z_]+)/.exec(message ?? '')?.[1]
-  if (reset) return reset.toLowerCase().replaceAll('_', ' ')
+  // Node uses one code for all HTTP/2 stream resets. Only the text contains the reason from the
+  // server.
+  const http2Code = /NGHTTP2_([A-Z_]+)/.exec(message ?? '')?.[1]
+  if (http2Code) return http2Code.toLowerCase().replaceAll('_', ' ')
   if (code?.startsWith('HPE_')) return 'no HTTP/1.1'
 
-  return (code && words[code]) ?? code ?? message ?? String(error)
+  return (code && causesByErrorCode[code]) ?? code ?? message ?? String(error)
 }
 
 type Protocol = 'http/1.1' | 'h2'
 
-interface Limits {
+interface Deadlines {
   connectMs: number
   untilMs: number
 }
@@ -72,7 +74,7 @@ const openTcp = (address: ServerAddress, timeoutMs: number): Promise<Socket> =>
 
     const fail = (cause: string, stage: Stage = 'connect'): void => {
       clearTimeout(timer)
-      // A late error of a socket without a listener must not end the process.
+      // A late error of a socket without a listener must not crash the process.
       socket.on('error', fallBackTo(undefined))
       socket.destroy()
       reject(new Failure(stage, cause))
@@ -91,59 +93,64 @@ const openTcp = (address: ServerAddress, timeoutMs: number): Promise<Socket> =>
   })
 
 /** The address of a server to try next. It stays the same while it accepts connections. */
-const nextAddress = new WeakMap<Server, number>()
+const nextAddressIndex = new WeakMap<Server, number>()
 
 /**
- * TCP, then TLS, each with its own deadline. Throws Failure in stage connect or TLS; the next call
- * then uses the next address. `protocol` is offered by ALPN.
+ * Opens TCP, then TLS, each with its own deadline. Throws RequestFailure in stage connect or TLS;
+ * the next call then uses the next address. `protocol` is offered by ALPN.
  */
 export const openTls = async (
   server: Server,
   protocol: Protocol,
-  limits: Limits,
+  deadlines: Deadlines,
 ): Promise<TLSSocket> => {
-  const at = nextAddress.get(server) ?? 0
-  const address = server.path?.detour ?? server.addresses[at % server.addresses.length]
+  const addressIndex = nextAddressIndex.get(server) ?? 0
+  const address = server.path?.detour ?? server.addresses[addressIndex % server.addresses.length]
   if (!address) throw new Failure('connect', 'no address')
 
   try {
-    return await openAt(server, address, protocol, limits)
+    return await openTlsToAddress(server, address, protocol, deadlines)
   } catch (error) {
     // If several connections fail at the same time, the address changes only once.
-    if ((nextAddress.get(server) ?? 0) === at) nextAddress.set(server, at + 1)
+    if ((nextAddressIndex.get(server) ?? 0) === addressIndex) {
+      nextAddressIndex.set(server, addressIndex + 1)
+    }
     throw error
   }
 }
 
-const openAt = async (
+const openTlsToAddress = async (
   server: Server,
   address: ServerAddress,
   protocol: Protocol,
-  { connectMs, untilMs }: Limits,
+  { connectMs, untilMs }: Deadlines,
 ): Promise<TLSSocket> => {
-  const raw = await openTcp(address, Math.max(1, Math.min(connectMs, untilMs - monotonicMs())))
+  const tcpSocket = await openTcp(
+    address,
+    Math.max(1, Math.min(connectMs, untilMs - monotonicMs())),
+  )
   const detour = server.path?.detour
   if (detour && detour.port !== address.port) {
     // The path was cut while this connection was opened.
-    raw.destroy()
+    tcpSocket.destroy()
     throw new Failure('connect', 'reset')
   }
 
   return await new Promise((resolve, reject) => {
     const socket = tlsConnect({
-      socket: raw,
+      socket: tcpSocket,
       secureContext: server.context,
       servername: server.serverName,
       ALPNProtocols: [protocol],
     })
 
-    server.path?.follow(socket)
+    server.path?.track(socket)
 
     const fail = (cause: string): void => {
       clearTimeout(timer)
-      for (const one of [socket, raw]) {
-        one.on('error', fallBackTo(undefined))
-        one.destroy()
+      for (const layer of [socket, tcpSocket]) {
+        layer.on('error', fallBackTo(undefined))
+        layer.destroy()
       }
 
       reject(new Failure('TLS', cause))

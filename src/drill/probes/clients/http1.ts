@@ -22,7 +22,7 @@ export interface Response {
   keep: boolean
 }
 
-const headersOf = ({
+const buildHeaders = ({
   host,
   body,
   contentType = 'application/json',
@@ -37,8 +37,8 @@ const headersOf = ({
 })
 
 /**
- * Sends one request on an open connection and reads the response until `untilMs`. Throws Failure in
- * stage send, answer or body and destroys the connection.
+ * Sends one request on an open connection and reads the response until `untilMs`. On failure, it
+ * destroys the connection and throws RequestFailure with the stage `send`, `answer` or `body`.
  */
 export const exchange = (socket: Duplex, request: Request, untilMs: number): Promise<Response> =>
   new Promise((resolve, reject) => {
@@ -46,10 +46,10 @@ export const exchange = (socket: Duplex, request: Request, untilMs: number): Pro
     if (socket.destroyed || !socket.writable) return reject(new Failure(stage, 'reset'))
 
     // Node reports a connection that the server closed cleanly as reset.
-    let closed = false
+    let isClosedByServer = false
 
     const onEnd = (): void => {
-      closed = true
+      isClosedByServer = true
     }
 
     const finish = (): void => {
@@ -61,25 +61,25 @@ export const exchange = (socket: Duplex, request: Request, untilMs: number): Pro
 
     const fail = (cause: string): void => {
       finish()
-      asked.destroy()
+      clientRequest.destroy()
       socket.destroy()
       reject(new Failure(stage, cause))
     }
 
-    const onError = (error: unknown): void => fail(closed ? 'closed' : causeOf(error))
+    const onError = (error: unknown): void => fail(isClosedByServer ? 'closed' : causeOf(error))
 
-    const onAnswer = (response: IncomingMessage): void => {
+    const onResponse = (response: IncomingMessage): void => {
       stage = 'body'
-      const parts: Buffer[] = []
-      response.on('data', (part: Buffer) => parts.push(part))
+      const chunks: Buffer[] = []
+      response.on('data', (chunk: Buffer) => chunks.push(chunk))
       response.on('error', onError)
 
       response.on('end', () => {
         finish()
         resolve({
           status: response.statusCode ?? 0,
-          body: Buffer.concat(parts).toString('utf8'),
-          keep: asked.shouldKeepAlive,
+          body: Buffer.concat(chunks).toString('utf8'),
+          keep: clientRequest.shouldKeepAlive,
         })
       })
     }
@@ -88,18 +88,18 @@ export const exchange = (socket: Duplex, request: Request, untilMs: number): Pro
     socket.once('end', onEnd)
 
     const { method, path, body } = request
-    const asked = httpRequest({
+    const clientRequest = httpRequest({
       method,
       path,
-      headers: headersOf(request),
+      headers: buildHeaders(request),
       createConnection: () => socket,
     })
 
     const timer = setTimeout(() => fail('timeout'), Math.max(1, untilMs - monotonicMs()))
-    asked.on('finish', () => {
+    clientRequest.on('finish', () => {
       if (stage === 'send') stage = 'answer'
     })
-    asked.on('error', onError)
-    asked.on('response', onAnswer)
-    asked.end(body)
+    clientRequest.on('error', onError)
+    clientRequest.on('response', onResponse)
+    clientRequest.end(body)
   })

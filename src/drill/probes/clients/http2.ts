@@ -21,7 +21,7 @@ export interface Stream {
 /**
  * Errors for requests that the server did not process. GOAWAY can arrive between any two requests.
  */
-const unprocessed = new Set([
+const unprocessedReasons = new Set([
   'refused stream',
   'ERR_HTTP2_GOAWAY_SESSION',
   'ERR_HTTP2_INVALID_SESSION',
@@ -29,18 +29,18 @@ const unprocessed = new Set([
 
 /**
  * One HTTP/2 session with health pings, which Node does not send itself: after `pingIdleMs` without
- * data, it sends a ping, and without a response within `pingMs`, it ends the session. Go clients do
- * the same, but later.
+ * data, it sends a ping, and without a response within `pingMs`, it destroys the session. Go
+ * clients do the same, but later.
  */
 export class Http2Client implements Client {
   #session: ClientHttp2Session | undefined
   #opening: Promise<ClientHttp2Session> | undefined
-  readonly #open = new Set<ClientHttp2Session>()
+  readonly #openSessions = new Set<ClientHttp2Session>()
   #closed = false
 
   constructor(
     private readonly server: Server,
-    private readonly patience: RetryOptions,
+    private readonly timeouts: RetryOptions,
   ) {}
 
   /**
@@ -49,27 +49,34 @@ export class Http2Client implements Client {
    */
   async call(request: Request, untilMs: number): Promise<Response> {
     try {
-      return await this.#once(request, untilMs)
+      return await this.#send(request, untilMs)
     } catch (error) {
-      if (error instanceof Failure && unprocessed.has(error.reason)) {
+      if (error instanceof Failure && unprocessedReasons.has(error.reason)) {
         discardError(error)
-        return await this.#once(request, untilMs)
+        return await this.#send(request, untilMs)
       }
 
       throw error
     }
   }
 
-  async #once(request: Request, untilMs: number): Promise<Response> {
-    const session = await this.#sessionUntil(untilMs)
-    const parts: Buffer[] = []
+  async #send(request: Request, untilMs: number): Promise<Response> {
+    const session = await this.#getSession(untilMs)
+    const chunks: Buffer[] = []
     return await new Promise((resolve, reject) => {
-      const asked = new Asked(session, request, (part) => parts.push(part))
-      const timer = setTimeout(() => asked.give('timeout'), Math.max(1, untilMs - monotonicMs()))
-      asked.ended.then(
+      const pendingRequest = new PendingRequest(session, request, (chunk) => chunks.push(chunk))
+      const timer = setTimeout(
+        () => pendingRequest.abort('timeout'),
+        Math.max(1, untilMs - monotonicMs()),
+      )
+      pendingRequest.ended.then(
         () => {
           clearTimeout(timer)
-          resolve({ status: asked.status, body: Buffer.concat(parts).toString('utf8'), keep: true })
+          resolve({
+            status: pendingRequest.status,
+            body: Buffer.concat(chunks).toString('utf8'),
+            keep: true,
+          })
         },
         (failure) => {
           clearTimeout(timer)
@@ -79,32 +86,41 @@ export class Http2Client implements Client {
     })
   }
 
-  /** Resolves with the response headers, which must arrive before `untilMs`. Throws Failure. */
-  async stream(request: Request, untilMs: number, onData: (part: Buffer) => void): Promise<Stream> {
-    const session = await this.#sessionUntil(untilMs)
-    const asked = new Asked(session, request, onData)
-    const timer = setTimeout(() => asked.give('timeout'), Math.max(1, untilMs - monotonicMs()))
+  /**
+   * Resolves with the response headers, which must arrive before `untilMs`. Throws RequestFailure.
+   */
+  async stream(
+    request: Request,
+    untilMs: number,
+    onData: (chunk: Buffer) => void,
+  ): Promise<Stream> {
+    const session = await this.#getSession(untilMs)
+    const pendingRequest = new PendingRequest(session, request, onData)
+    const timer = setTimeout(
+      () => pendingRequest.abort('timeout'),
+      Math.max(1, untilMs - monotonicMs()),
+    )
 
     try {
-      await asked.begun
+      await pendingRequest.headersReceived
     } finally {
       clearTimeout(timer)
     }
 
-    const ended = asked.ended.then(
+    const ended = pendingRequest.ended.then(
       () => 'closed',
       (failure: Failure) => failure.why,
     )
 
-    return { status: asked.status, ended, close: () => asked.give('closed') }
+    return { status: pendingRequest.status, ended, close: () => pendingRequest.abort('closed') }
   }
 
   close(): void {
     this.#closed = true
-    for (const session of this.#open) session.destroy()
+    for (const session of this.#openSessions) session.destroy()
   }
 
-  #sessionUntil(untilMs: number): Promise<ClientHttp2Session> {
+  #getSession(untilMs: number): Promise<ClientHttp2Session> {
     if (this.#closed) return Promise.reject(new Failure('connect', 'closed'))
     if (this.#session && !this.#session.closed && !this.#session.destroyed) {
       return Promise.resolve(this.#session)
@@ -117,11 +133,11 @@ export class Http2Client implements Client {
   }
 
   async #connect(untilMs: number): Promise<ClientHttp2Session> {
-    const socket = await openTls(this.server, 'h2', { connectMs: this.patience.connectMs, untilMs })
+    const socket = await openTls(this.server, 'h2', { connectMs: this.timeouts.connectMs, untilMs })
     const session = connectHttp2(`https://${this.server.serverName}`, {
       createConnection: () => socket,
     })
-    this.#open.add(session)
+    this.#openSessions.add(session)
     session.setMaxListeners(0)
     session.on('error', fallBackTo(undefined))
 
@@ -131,10 +147,12 @@ export class Http2Client implements Client {
       if (!session.destroyed) session.close()
     })
 
-    const stopGuard = guard(session, this.patience, (onHeard) => socket.on('data', onHeard))
+    const stopPings = startHealthPings(session, this.timeouts, (listener) =>
+      socket.on('data', listener),
+    )
     session.on('close', () => {
-      stopGuard()
-      this.#open.delete(session)
+      stopPings()
+      this.#openSessions.delete(session)
       if (this.#session === session) this.#session = undefined
     })
 
@@ -145,37 +163,38 @@ export class Http2Client implements Client {
 }
 
 /**
- * Pings an idle session and ends it if there is no response. Returns a function that stops this.
+ * Pings an idle session and destroys it if there is no response. Returns a function that stops
+ * this.
  */
-const guard = (
+const startHealthPings = (
   session: ClientHttp2Session,
-  patience: RetryOptions,
-  onData: (heard: () => void) => void,
+  timeouts: RetryOptions,
+  onData: (listener: () => void) => void,
 ): (() => void) => {
-  let heardMs = monotonicMs()
+  let lastDataMs = monotonicMs()
   let timer: NodeJS.Timeout | undefined
   onData(() => {
-    heardMs = monotonicMs()
+    lastDataMs = monotonicMs()
   })
 
-  const wait = (): void => {
-    timer = setTimeout(look, Math.max(10, patience.pingIdleMs - (monotonicMs() - heardMs)))
+  const scheduleIdleCheck = (): void => {
+    timer = setTimeout(pingIfIdle, Math.max(10, timeouts.pingIdleMs - (monotonicMs() - lastDataMs)))
   }
 
-  const look = (): void => {
+  const pingIfIdle = (): void => {
     if (session.destroyed) return
-    if (monotonicMs() - heardMs < patience.pingIdleMs) {
-      wait()
+    if (monotonicMs() - lastDataMs < timeouts.pingIdleMs) {
+      scheduleIdleCheck()
       return
     }
 
-    timer = setTimeout(() => session.destroy(), patience.pingMs)
+    timer = setTimeout(() => session.destroy(), timeouts.pingMs)
     try {
       session.ping((error) => {
         clearTimeout(timer)
         if (error || session.destroyed) return session.destroy()
-        heardMs = monotonicMs()
-        wait()
+        lastDataMs = monotonicMs()
+        scheduleIdleCheck()
       })
     } catch (error) {
       discardError(error)
@@ -183,31 +202,31 @@ const guard = (
     }
   }
 
-  wait()
+  scheduleIdleCheck()
   return () => clearTimeout(timer)
 }
 
-/** One request on a session. `begun` and `ended` reject with a Failure. */
-class Asked {
+/** One request on a session. `headersReceived` and `ended` reject with a RequestFailure. */
+class PendingRequest {
   status = 0
   #stage: Stage = 'send'
   #stream: ClientHttp2Stream | undefined
-  #done = false
-  #begin: () => void = () => undefined
-  #failBegin: (failure: Failure) => void = () => undefined
-  #end: () => void = () => undefined
-  #failEnd: (failure: Failure) => void = () => undefined
-  readonly begun = new Promise<void>((resolve, reject) => {
-    this.#begin = resolve
-    this.#failBegin = reject
+  #isSettled = false
+  #resolveHeaders: () => void = () => undefined
+  #rejectHeaders: (failure: Failure) => void = () => undefined
+  #resolveEnd: () => void = () => undefined
+  #rejectEnd: (failure: Failure) => void = () => undefined
+  readonly headersReceived = new Promise<void>((resolve, reject) => {
+    this.#resolveHeaders = resolve
+    this.#rejectHeaders = reject
   })
   readonly ended = new Promise<void>((resolve, reject) => {
-    this.#end = resolve
-    this.#failEnd = reject
+    this.#resolveEnd = resolve
+    this.#rejectEnd = reject
   })
 
-  constructor(session: ClientHttp2Session, request: Request, onData: (part: Buffer) => void) {
-    this.begun.catch(fallBackTo(undefined))
+  constructor(session: ClientHttp2Session, request: Request, onData: (chunk: Buffer) => void) {
+    this.headersReceived.catch(fallBackTo(undefined))
     this.ended.catch(fallBackTo(undefined))
 
     const { method, path, host, body } = request
@@ -225,7 +244,7 @@ class Asked {
         { endStream: body === undefined },
       )
     } catch (error) {
-      this.give(causeOf(error))
+      this.abort(causeOf(error))
       return
     }
 
@@ -234,31 +253,31 @@ class Asked {
     stream.on('response', (headers) => {
       this.status = Number(headers[':status'])
       this.#stage = 'body'
-      this.#begin()
+      this.#resolveHeaders()
     })
 
     stream.on('data', onData)
-    stream.on('error', (error) => this.give(causeOf(error)))
+    stream.on('error', (error) => this.abort(causeOf(error)))
     stream.on('close', () => {
-      if (this.#done) return
+      if (this.#isSettled) return
       if (this.status === 0 || stream.rstCode !== constants.NGHTTP2_NO_ERROR) {
-        return this.give('reset')
+        return this.abort('reset')
       }
 
-      this.#done = true
-      this.#end()
+      this.#isSettled = true
+      this.#resolveEnd()
     })
 
     if (body !== undefined) stream.end(body)
   }
 
-  give(cause: string): void {
-    if (this.#done) return
+  abort(cause: string): void {
+    if (this.#isSettled) return
 
-    this.#done = true
+    this.#isSettled = true
     const failure = new Failure(this.#stage, cause)
-    this.#failBegin(failure)
-    this.#failEnd(failure)
+    this.#rejectHeaders(failure)
+    this.#rejectEnd(failure)
     if (this.#stream && !this.#stream.destroyed) this.#stream.close(constants.NGHTTP2_CANCEL)
   }
 }

@@ -5,26 +5,25 @@ import { monotonicMs } from '../../../base/clock.js'
 import { Probing } from './probing.js'
 import type { Line, LoadClientConfig, Order } from './protocol.js'
 
-/**
- * The program of the load client. It is a separate process, so that other work of the drill does
- * not affect the measurement. It reads its configuration and commands from standard input and
- * writes results to standard output, one JSON value per line. It ends when its standard input is
- * closed, so it never outlives the drill.
- */
-const say = (line: Line): void => {
+// Entry point of the load client. It is a separate process, so that the drill's other work does not
+// affect the measurement. It reads its configuration and commands from standard input and writes
+// results to standard output, one JSON value per line. It exits when its standard input is closed,
+// so it never outlives the drill.
+
+const writeLine = (line: Line): void => {
   process.stdout.write(`${JSON.stringify(line)}\n`)
 }
 
-// The reader has ended, so there is nothing left to measure.
+// The drill has closed the pipe, so there is nothing left to measure.
 process.stdout.on('error', () => process.exit(0))
 process.stdin.on('error', () => process.exit(0))
-// Ctrl-C reaches the whole process group, but the drill decides when the load client ends.
+// Ctrl-C reaches the whole process group, but the drill decides when the load client stops.
 process.on('SIGINT', () => undefined)
 process.on('SIGHUP', () => undefined)
-process.on('uncaughtException', (error) => say({ problem: error.stack ?? error.message }))
+process.on('uncaughtException', (error) => writeLine({ problem: error.stack ?? error.message }))
 
 process.on('unhandledRejection', (error) =>
-  say({ problem: error instanceof Error ? (error.stack ?? error.message) : String(error) }),
+  writeLine({ problem: error instanceof Error ? (error.stack ?? error.message) : String(error) }),
 )
 
 try {
@@ -35,60 +34,60 @@ try {
   // This needs a privilege. Without it, the recorded stalls show the effect.
 }
 
-let probing: Probing | undefined
-let last: Promise<void> = Promise.resolve()
+let generator: Probing | undefined
+let commandQueue: Promise<void> = Promise.resolve()
 
-const start = (config: LoadClientConfig): Probing => {
+const startGenerator = (config: LoadClientConfig): Probing => {
   const { ca, cert, key } = config.tls
   const context = createSecureContext({ ca, cert, key, minVersion: 'TLSv1.2' })
-  return new Probing(config, context, say)
+  return new Probing(config, context, writeLine)
 }
 
-const obey = async (order: Order): Promise<void> => {
-  if (!probing) return
+const runCommand = async (command: Order): Promise<void> => {
+  if (!generator) return
 
-  if (order.do === 'set') {
-    say({ set: order.set, ...(await probing.beginSet(order.set)) })
-  } else if (order.do === 'rates') {
-    probing.setRates(order.rates)
-  } else if (order.do === 'end-set') {
-    say(await probing.endSet(order.openWithinMs))
-  } else if (order.do === 'path') {
-    await (order.cut ? probing.path.cut() : probing.path.mend())
-    say({ cut: order.cut })
+  if (command.do === 'set') {
+    writeLine({ set: command.set, ...(await generator.beginSet(command.set)) })
+  } else if (command.do === 'rates') {
+    generator.setRates(command.rates)
+  } else if (command.do === 'end-set') {
+    writeLine(await generator.endSet(command.openWithinMs))
+  } else if (command.do === 'path') {
+    await (command.cut ? generator.path.cut() : generator.path.restore())
+    writeLine({ cut: command.cut })
   }
 }
 
 const lines = createInterface({ input: process.stdin })
 
 lines.on('line', (line) => {
-  const value = JSON.parse(line) as LoadClientConfig | Order
-  if (!('do' in value)) {
-    probing = start(value)
+  const message = JSON.parse(line) as LoadClientConfig | Order
+  if (!('do' in message)) {
+    generator = startGenerator(message)
     return
   }
 
-  if (value.do === 'stop') {
-    probing?.stop()
+  if (message.do === 'stop') {
+    generator?.stop()
     process.stdout.write('', () => process.exit(0))
     return
   }
 
-  last = last
-    .then(() => obey(value))
-    .catch((error: Error) => say({ problem: error.stack ?? error.message }))
+  commandQueue = commandQueue
+    .then(() => runCommand(message))
+    .catch((error: Error) => writeLine({ problem: error.stack ?? error.message }))
 })
 
 lines.on('close', () => process.exit(0))
-// Another process may keep standard input open. If the parent process ends, the drill has ended,
-// too.
-const parent = process.ppid
+
+// Another process may keep standard input open, so also exit when the parent process is gone.
+const parentPid = process.ppid
 
 setInterval(() => {
-  if (process.ppid !== parent) process.exit(0)
+  if (process.ppid !== parentPid) process.exit(0)
 }, 500).unref()
 
-say({
+writeLine({
   own: {
     atMs: monotonicMs(),
     cpuMs: 0,

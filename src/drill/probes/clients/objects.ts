@@ -6,8 +6,11 @@ export const collectionOf = (namespace: string): string =>
   `/api/v1/namespaces/${namespace}/configmaps`
 
 /** Path that lists all objects of one set with a quorum read. */
-export const listPath = (namespace: string, set: string, limit?: number): string =>
-  `${collectionOf(namespace)}?labelSelector=${encodeURIComponent(`${setLabel}=${set}`)}${limit === undefined ? '' : `&limit=${limit}`}`
+export const listPath = (namespace: string, set: string, limit?: number): string => {
+  const selector = encodeURIComponent(`${setLabel}=${set}`)
+  const path = `${collectionOf(namespace)}?labelSelector=${selector}`
+  return limit === undefined ? path : `${path}&limit=${limit}`
+}
 
 export const watchPath = (namespace: string, set: string, revision: number): string =>
   `${listPath(namespace, set)}&watch=1&allowWatchBookmarks=true&timeoutSeconds=3600&resourceVersion=${revision}`
@@ -25,6 +28,7 @@ export const configMap = (name: string, set: string, value: string, revision?: n
     data: { v: value },
   })
 
+/** The fields that the load client reads from the objects in API responses. */
 export interface Seen {
   metadata?: { name?: string; resourceVersion?: string; generation?: number }
   data?: { v?: string }

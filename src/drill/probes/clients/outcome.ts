@@ -9,7 +9,7 @@ import type { Seen } from './objects.js'
  * HTTP statuses after which a write certainly had no effect. After other statuses, it may have
  * taken effect.
  */
-const without = new Set([400, 403, 404, 405, 409, 410, 413, 415, 422, 429])
+const noEffectStatuses = new Set([400, 403, 404, 405, 409, 410, 413, 415, 422, 429])
 
 /**
  * For the class `writes`: whether the API server processed the request, even if another client was
@@ -25,12 +25,12 @@ export interface Reply {
   why: string
   /**
    * The API server reported that the object does not exist. A plain 404 can come from another
-   * program.
+   * server.
    */
   absent?: boolean
 }
 
-const saysAbsent = (body: string): boolean => {
+const isNotFoundStatus = (body: string): boolean => {
   try {
     return (JSON.parse(body) as { reason?: string }).reason === 'NotFound'
   } catch (error) {
@@ -52,16 +52,16 @@ export const queryOnce = async (
     const { status, body } = await client.call(request, untilMs)
     if (status <= 299) return { outcome: 'ok', status, object: JSON.parse(body) as Seen, why: '' }
 
-    const absent = status === 404 && saysAbsent(body)
+    const absent = status === 404 && isNotFoundStatus(body)
     return {
-      outcome: without.has(status) ? 'failed' : 'unknown',
+      outcome: noEffectStatuses.has(status) ? 'failed' : 'unknown',
       status,
       why: `HTTP ${status}`,
       absent,
     }
   } catch (error) {
     if (error instanceof Failure) {
-      return { outcome: error.definite ? 'failed' : 'unknown', status: 0, why: error.why }
+      return { outcome: error.hadNoEffect ? 'failed' : 'unknown', status: 0, why: error.why }
     }
     return { outcome: 'unknown', status: 0, why: `answer ${(error as Error).message}` }
   }

@@ -4,37 +4,39 @@ import { fallBackTo } from '../../../base/trace.js'
 import type { ServerAddress } from './protocol.js'
 
 /**
- * The way of the clients to one server, which a control can cut. Then their connections are closed,
- * and new ones lead to a local port that accepts them and never responds. So requests fail in the
- * same code, and by the same deadlines, as in a real outage.
+ * The route from the clients to one server, which a control experiment can cut. Then their
+ * connections are closed, and new ones lead to a local port that accepts them and never responds.
+ * So requests fail in the same code, and by the same deadlines, as in a real outage.
  */
 export class Path {
-  readonly #open = new Set<Socket>()
-  #deadEnd: Server | undefined
+  readonly #openSockets = new Set<Socket>()
+  #blackHole: Server | undefined
 
   /** Where new connections lead while the path is cut. */
   get detour(): ServerAddress | undefined {
-    return (
-      this.#deadEnd && { host: '127.0.0.1', port: (this.#deadEnd.address() as AddressInfo).port }
-    )
+    if (!this.#blackHole) return undefined
+
+    const { port } = this.#blackHole.address() as AddressInfo
+    return { host: '127.0.0.1', port }
   }
 
-  follow(socket: Socket): void {
-    this.#open.add(socket)
-    socket.once('close', () => this.#open.delete(socket))
+  /** Registers a connection, so that `cut` can close it. */
+  track(socket: Socket): void {
+    this.#openSockets.add(socket)
+    socket.once('close', () => this.#openSockets.delete(socket))
   }
 
   async cut(): Promise<void> {
-    if (this.#deadEnd) return
+    if (this.#blackHole) return
 
     const server = createServer((socket) => socket.on('error', fallBackTo(undefined)).resume())
     await once(server.listen(0, '127.0.0.1'), 'listening')
-    this.#deadEnd = server
-    for (const socket of this.#open) socket.destroy()
+    this.#blackHole = server
+    for (const socket of this.#openSockets) socket.destroy()
   }
 
-  mend(): void {
-    this.#deadEnd?.close()
-    this.#deadEnd = undefined
+  restore(): void {
+    this.#blackHole?.close()
+    this.#blackHole = undefined
   }
 }

@@ -2,7 +2,7 @@ import type { SecureContext } from 'node:tls'
 import { monotonicMs } from '../../../base/clock.js'
 import type { ProbeClass } from '../samples.js'
 import { AtWork } from './at-work.js'
-import { type Client, keptConnections, newConnection, type RetryOptions } from './clients.js'
+import { type Client, keptConnections, newConnection } from './clients.js'
 import type { Server } from './connect.js'
 import { Http2Client } from './http2.js'
 import { Path } from './path.js'
@@ -16,38 +16,43 @@ import { Watcher } from './watcher.js'
 import { Work } from './work.js'
 
 /** Delays up to this length are normal for timers and do not count as a stall. */
-const leastStallMs = 10
-const reportMs = 100
+const minStallMs = 10
+const sampleReportIntervalMs = 100
 /**
  * A watch that is open but delivers nothing for this long has lost events. After some seconds of
  * packet loss, TCP may wait half a minute before its next attempt.
  */
-const watchersMs = 60_000
+const watchDeliveryTimeoutMs = 60_000
 /** Open connections to one server: at 10 Hz, enough for responses that take 400 ms. */
-const keptPool = 4
-const ownMs = 1000
+const keepAlivePoolSize = 4
+const usageReportIntervalMs = 1000
 /**
  * Reads one object by its key. The API server reads it from etcd with a quorum, so this tests the
  * whole path.
  */
 const readPath = '/api/v1/namespaces/default'
 
+interface NamedServer {
+  name: string
+  server: Server
+}
+
 /**
- * Runs all classes of one load client on their schedule and reports the results. Starts at once and
- * continues while sets of objects change.
+ * Runs all request classes of one load client on their schedule and reports the results. Starts at
+ * once and continues while sets of objects change.
  */
 export class Probing {
-  /** To the endpoint. */
+  /** The route to the API endpoint. */
   readonly path = new Path()
-  readonly #stalls = new Stalls(leastStallMs)
+  readonly #stalls = new Stalls(minStallMs)
   readonly #schedule = new Schedule(this.#stalls)
   readonly #buffer: SampleBuffer
   readonly #clients: { close(): void }[] = []
-  readonly #heads: ClassHead[] = []
-  readonly #rhythms: { rate: keyof Rates; rhythm: Rhythm }[] = []
+  readonly #classes: ClassHead[] = []
+  readonly #cadences: { rate: keyof Rates; cadence: Rhythm }[] = []
   readonly #timers: NodeJS.Timeout[] = []
   readonly #watchers: Watcher[]
-  readonly #watchClass: WatchClass | undefined
+  readonly #watchProbe: WatchClass | undefined
   readonly #work: Work
   #cpu = process.cpuUsage()
   #set: string | undefined
@@ -55,136 +60,64 @@ export class Probing {
   constructor(
     private readonly config: LoadClientConfig,
     context: SecureContext,
-    private readonly say: (line: Line) => void,
+    private readonly writeLine: (line: Line) => void,
   ) {
-    const { rates, deadlines } = config
+    const { rates, deadlines, namespace, serverName } = config
     this.#buffer = new SampleBuffer(this.#stalls, config.isRemote)
 
-    const patience: RetryOptions = deadlines
-    const { totalMs } = deadlines
-
-    const serverOf = ({ addresses }: Target): Server => ({
-      addresses,
-      context,
-      serverName: config.serverName,
-    })
-
-    const endpoint = { ...serverOf(config.endpoint), path: this.path }
-    const direct = config.apiServers.map((server) => ({
-      name: server.name,
-      server: serverOf(server),
+    const toServer = ({ addresses }: Target): Server => ({ addresses, context, serverName })
+    const endpoint = { ...toServer(config.endpoint), path: this.path }
+    const apiServers = config.apiServers.map((target) => ({
+      name: target.name,
+      server: toServer(target),
     }))
 
-    const head = (
-      key: string,
-      probe: ProbeClass,
-      rate: keyof Rates,
-      server?: string,
-    ): ClassHead => {
-      const one = this.#follow(rate, {
-        key,
-        probe,
-        intervalMs: 0,
-        ...(server === undefined ? {} : { server }),
-      })
+    this.#scheduleReads(endpoint, apiServers)
 
-      if (rates[rate] > 0) this.#heads.push(one)
-      return one
-    }
+    const watchTargets =
+      rates.watchHz > 0 ? [{ name: 'endpoint', server: endpoint }, ...apiServers] : []
+    this.#watchers = watchTargets.map((target) => this.#createWatcher(target))
 
-    const read = { method: 'GET', path: readPath, host: config.serverName }
-    const kept = keptConnections(keptPool, endpoint, patience)
-    const http2 = new Http2Client(endpoint, patience)
-    this.#clients.push(kept, http2)
+    const [endpointWatcher] = this.#watchers
+    const watchClass = this.#addClass('watch', 'watch', 'watchHz')
+    this.#watchProbe =
+      endpointWatcher &&
+      new WatchClass(watchClass, endpointWatcher, this.#buffer, deadlines.staleMs)
+    this.#schedule.add(watchClass, (dueMs) => this.#watchProbe?.fire(dueMs))
 
-    const schedule = this.#schedule
-
-    const addReads = (of: ClassHead, client: Client, retry = false): void =>
-      schedule.add(
-        of,
-        reader(of, (untilMs) => readOnce(client, read, untilMs), this.#buffer, { totalMs, retry }),
-      )
-
-    addReads(head('new', 'new connection', 'newHz'), newConnection(endpoint, patience), true)
-    addReads(head('kept', 'kept connection', 'keptHz'), kept)
-    addReads(head('http2', 'HTTP/2 with ping', 'http2Hz'), http2)
-
-    for (const { name, server } of direct) {
-      // With a single connection, each response would wait for the previous ones, and a slow server
-      // would appear to be dead.
-      const client = keptConnections(keptPool, server, patience)
-      this.#clients.push(client)
-      addReads(head(`direct-${name}`, 'API server directly', 'directHz', name), client)
-    }
-
-    const watched = rates.watchHz > 0 ? [{ name: 'endpoint', server: endpoint }, ...direct] : []
-    this.#watchers = watched.map(
-      ({ name, server }) =>
-        new Watcher({
-          name,
-          server,
-          patience,
-          totalMs,
-          namespace: config.namespace,
-          onEvent: (event) => say({ w: event }),
-          ...(name === 'endpoint'
-            ? { onValue: (value: string) => this.#watchClass?.delivered(value) }
-            : {}),
-        }),
-    )
-
-    const [watcher] = this.#watchers
-    const [watch, writes] = [head('watch', 'watch', 'watchHz'), head('writes', 'writes', 'writeHz')]
-    this.#watchClass = watcher && new WatchClass(watch, watcher, this.#buffer, deadlines.staleMs)
-    schedule.add(watch, (dueMs) => this.#watchClass?.fire(dueMs))
-
+    const writeClass = this.#addClass('writes', 'writes', 'writeHz')
     this.#work = new Work({
       server: endpoint,
-      direct,
-      patience,
-      totalMs,
-      namespace: config.namespace,
-      head: writes,
-      buffer: this.#buffer,
-      onOperation: (op) => say({ op }),
-      onBegun: (value) => this.#watchClass?.begun(value),
-      onAcknowledged: (revision) => this.#watchClass?.acknowledged(revision),
-    })
-
-    schedule.add(writes, (dueMs) => this.#work.write(dueMs))
-    schedule.add(this.#follow('readHz', { intervalMs: 0 }), () => this.#work.read())
-
-    const canary = new Http2Client(endpoint, patience)
-    this.#clients.push(canary)
-
-    const { namespace, run } = config
-    const atWork = new AtWork({
-      client: canary,
-      server: endpoint,
+      direct: apiServers,
+      timeouts: deadlines,
+      totalMs: deadlines.totalMs,
       namespace,
-      run,
-      totalMs,
+      requestClass: writeClass,
       buffer: this.#buffer,
+      onOperation: (op) => writeLine({ op }),
+      onWriteStarted: (value) => this.#watchProbe?.onWriteStarted(value),
+      onAcknowledged: (revision) => this.#watchProbe?.onAcknowledged(revision),
     })
+    this.#schedule.add(writeClass, (dueMs) => this.#work.write(dueMs))
+    this.#schedule.add(this.#bindToRate('readHz', { intervalMs: 0 }), () => this.#work.read())
 
-    const manager = head('controller-manager', 'controller-manager at work', 'workHz')
-    const scheduler = head('scheduler', 'scheduler at work', 'workHz')
-    schedule.add(manager, (dueMs) => atWork.controllerManager(manager, dueMs))
-    schedule.add(scheduler, (dueMs) => atWork.scheduler(scheduler, dueMs))
-    say({ classes: this.#heads })
-    schedule.start()
+    this.#scheduleControllerProbes(endpoint)
+
+    writeLine({ classes: this.#classes })
+    this.#schedule.start()
     this.#timers.push(
-      setInterval(() => this.#report(), reportMs),
-      setInterval(() => this.#reportOwn(), ownMs),
+      setInterval(() => this.#reportSamples(), sampleReportIntervalMs),
+      setInterval(() => this.#reportUsage(), usageReportIntervalMs),
     )
   }
 
   setRates(rates: Rates): void {
-    for (const { rate, rhythm } of this.#rhythms) {
-      if (rates[rate] > 0) rhythm.intervalMs = 1000 / rates[rate]
+    for (const { rate, cadence } of this.#cadences) {
+      if (rates[rate] > 0) cadence.intervalMs = 1000 / rates[rate]
     }
+
     this.#schedule.retime()
-    this.say({ classes: this.#heads })
+    this.writeLine({ classes: this.#classes })
   }
 
   /**
@@ -193,10 +126,11 @@ export class Probing {
    */
   async beginSet(set: string): Promise<{ prefix: string }> {
     if (this.#set !== undefined) await this.endSet(0)
+
     const name = `${this.config.run}-${set}`
     await Promise.all(this.#watchers.map((watcher) => watcher.begin(name, 3000)))
     this.#set = name
-    this.#watchClass?.begin()
+    this.#watchProbe?.begin()
     this.#work.begin(name)
 
     return { prefix: `${name}-` }
@@ -207,48 +141,128 @@ export class Probing {
     if (set === undefined) return { ended: '', unended: [] }
 
     this.#set = undefined
-    const fence = await this.#work.end()
-    this.#watchClass?.end()
+    const finalRevision = await this.#work.end()
+    this.#watchProbe?.end()
 
-    const ends = await Promise.all(
+    const isComplete = await Promise.all(
       this.#watchers.map((watcher) =>
-        watcher.end(fence, { openWithinMs, deliverWithinMs: watchersMs }),
+        watcher.end(finalRevision, { openWithinMs, deliverWithinMs: watchDeliveryTimeoutMs }),
       ),
     )
 
-    this.#report()
+    this.#reportSamples()
     return {
       ended: set,
-      unended: this.#watchers.filter((_, i) => !ends[i]).map((watcher) => watcher.name),
+      unended: this.#watchers.filter((_, i) => !isComplete[i]).map((watcher) => watcher.name),
     }
   }
 
   stop(): void {
     this.#schedule.stop()
     for (const timer of this.#timers) clearInterval(timer)
-    this.#report()
-    this.#reportOwn()
-    for (const one of [...this.#clients, ...this.#watchers, this.#work]) one.close()
-    this.path.mend()
+    this.#reportSamples()
+    this.#reportUsage()
+
+    for (const resource of [...this.#clients, ...this.#watchers, this.#work]) resource.close()
+    this.path.restore()
     this.#stalls.close()
   }
 
-  /** Gives `rhythm` the interval of a rate, now and after each change. */
-  #follow<T extends Rhythm>(rate: keyof Rates, rhythm: T): T {
-    rhythm.intervalMs = 1000 / this.config.rates[rate]
-    this.#rhythms.push({ rate, rhythm })
-    return rhythm
+  /** Creates a request class. It is reported to the drill only if its rate is above 0. */
+  #addClass(key: string, probe: ProbeClass, rate: keyof Rates, server?: string): ClassHead {
+    const requestClass = this.#bindToRate(rate, {
+      key,
+      probe,
+      intervalMs: 0,
+      ...(server === undefined ? {} : { server }),
+    })
+
+    if (this.config.rates[rate] > 0) this.#classes.push(requestClass)
+    return requestClass
   }
 
-  #report(): void {
+  #scheduleReads(endpoint: Server, apiServers: readonly NamedServer[]): void {
+    const { deadlines, serverName } = this.config
+    const { totalMs } = deadlines
+    const request = { method: 'GET', path: readPath, host: serverName }
+
+    const addReads = (requestClass: ClassHead, client: Client, retry = false): void => {
+      const attempt = (untilMs: number): Promise<string> => readOnce(client, request, untilMs)
+      this.#schedule.add(
+        requestClass,
+        reader(requestClass, attempt, this.#buffer, { totalMs, retry }),
+      )
+    }
+
+    const perRequestClient = newConnection(endpoint, deadlines)
+    const keepAliveClient = keptConnections(keepAlivePoolSize, endpoint, deadlines)
+    const http2Client = new Http2Client(endpoint, deadlines)
+    this.#clients.push(keepAliveClient, http2Client)
+
+    addReads(this.#addClass('new', 'new connection', 'newHz'), perRequestClient, true)
+    addReads(this.#addClass('kept', 'kept connection', 'keptHz'), keepAliveClient)
+    addReads(this.#addClass('http2', 'HTTP/2 with ping', 'http2Hz'), http2Client)
+
+    for (const { name, server } of apiServers) {
+      // With a single connection, each response would wait for the previous ones, and a slow server
+      // would appear to be dead.
+      const client = keptConnections(keepAlivePoolSize, server, deadlines)
+      this.#clients.push(client)
+      addReads(this.#addClass(`direct-${name}`, 'API server directly', 'directHz', name), client)
+    }
+  }
+
+  #createWatcher({ name, server }: NamedServer): Watcher {
+    const { deadlines, namespace } = this.config
+    const onValue = (value: string): void => this.#watchProbe?.onDelivered(value)
+
+    return new Watcher({
+      name,
+      server,
+      patience: deadlines,
+      totalMs: deadlines.totalMs,
+      namespace,
+      onEvent: (event) => this.writeLine({ w: event }),
+      ...(name === 'endpoint' ? { onValue } : {}),
+    })
+  }
+
+  #scheduleControllerProbes(endpoint: Server): void {
+    const { deadlines, namespace, run } = this.config
+    const client = new Http2Client(endpoint, deadlines)
+    this.#clients.push(client)
+
+    const probes = new AtWork({
+      client,
+      server: endpoint,
+      namespace,
+      run,
+      totalMs: deadlines.totalMs,
+      buffer: this.#buffer,
+    })
+
+    const manager = this.#addClass('controller-manager', 'controller-manager at work', 'workHz')
+    const scheduler = this.#addClass('scheduler', 'scheduler at work', 'workHz')
+    this.#schedule.add(manager, (dueMs) => probes.controllerManager(manager, dueMs))
+    this.#schedule.add(scheduler, (dueMs) => probes.scheduler(scheduler, dueMs))
+  }
+
+  /** Gives `cadence` the interval of a rate, now and after each change. */
+  #bindToRate<T extends Rhythm>(rate: keyof Rates, cadence: T): T {
+    cadence.intervalMs = 1000 / this.config.rates[rate]
+    this.#cadences.push({ rate, cadence })
+    return cadence
+  }
+
+  #reportSamples(): void {
     const rows = this.#buffer.take()
-    if (rows.length > 0) this.say({ s: rows })
+    if (rows.length > 0) this.writeLine({ s: rows })
   }
 
-  #reportOwn(): void {
+  #reportUsage(): void {
     const { user, system } = process.cpuUsage(this.#cpu)
     this.#cpu = process.cpuUsage()
-    this.say({
+    this.writeLine({
       own: {
         atMs: monotonicMs(),
         cpuMs: (user + system) / 1000,
@@ -258,6 +272,6 @@ export class Probing {
       },
     })
 
-    this.#work.tidy()
+    this.#work.closeIdle()
   }
 }

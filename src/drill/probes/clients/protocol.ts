@@ -29,7 +29,7 @@ export interface Rates {
   workHz: number
 }
 
-/** First line on the load client's standard input. Keys are passed only here. */
+/** First line on the load client's standard input. Private keys are passed only here. */
 export interface LoadClientConfig {
   v: 1
   endpoint: Target
@@ -54,8 +54,8 @@ export interface LoadClientConfig {
 }
 
 /**
- * The full rates of a drill, if the computer and the cluster bear them (pace.ts). Outages are
- * measured with new connections. The other classes send fewer requests, as many as their limits
+ * The full rates of a drill, if the computer and the cluster can sustain them (pace.ts). Outages
+ * are measured with new connections. The other classes send fewer requests, as many as their limits
  * require.
  */
 export const defaultRates: Rates = {
@@ -99,7 +99,7 @@ export type Order =
   | { do: 'end-set'; openWithinMs: number }
   /** The response is `classes`, with the new intervals. */
   | { do: 'rates'; rates: Rates }
-  /** Cuts or mends the path to the endpoint. The response is `cut`. */
+  /** Cuts or restores the path to the endpoint. The response is `cut`. */
   | { do: 'path'; cut: boolean }
   | { do: 'stop' }
 
@@ -111,6 +111,7 @@ export type Line =
   | { classes: ClassHead[] }
   | { set: string; prefix: string }
   | { cut: boolean }
+  /** Samples since the last report. */
   | { s: SampleRow[] }
   | { op: Operation }
   | { w: WatchEvent }
@@ -118,6 +119,7 @@ export type Line =
    * The set has ended. `unended` = watchers that have not received all events up to the last write.
    */
   | { ended: string; unended: string[] }
+  /** Resource usage and stalls of the load client itself. */
   | {
       own: {
         atMs: number

@@ -11,12 +11,12 @@ import type { SampleBuffer } from './sample-buffer.js'
  */
 const spareRequests = 4
 /**
- * Retries may be open for the requests of this time. More of them would double the load of a
- * cluster that is already too slow.
+ * At most as many retries are in flight as requests are due in this time. More of them would double
+ * the load of a cluster that is already too slow.
  */
-const retriesOfMs = 500
+const retryWindowMs = 500
 
-/** '' if the response was correct, otherwise stage and cause. */
+/** Resolves with '' for status 200, otherwise with the stage and cause of the failure. */
 export const readOnce = async (
   client: Client,
   request: Request,
@@ -31,44 +31,49 @@ export const readOnce = async (
 }
 
 /**
- * One class of requests. `fire` returns at once; the result is stored with the time at which the
- * request was due. `attempt` resolves with '' or the cause of a failure, at `untilMs` at the
- * latest. A retry that is not sent, because earlier ones still wait, counts as failed.
+ * Creates the function that sends one request of a class. It returns at once; the result is stored
+ * with the time at which the request was due. `attempt` resolves with '' or the cause of a failure,
+ * at `untilMs` at the latest. A retry that is not sent, because earlier ones still wait, counts as
+ * failed.
  */
 export const reader = (
-  head: Pick<ClassHead, 'key' | 'intervalMs'>,
+  requestClass: Pick<ClassHead, 'key' | 'intervalMs'>,
   attempt: (untilMs: number) => Promise<string>,
   buffer: SampleBuffer,
   { totalMs, retry = false }: { totalMs: number; retry?: boolean },
 ): ((dueMs: number) => void) => {
-  let [open, retries] = [0, 0]
-  const dueWithin = (ms: number): number => ms / head.intervalMs + spareRequests
+  let requestsInFlight = 0
+  let retriesInFlight = 0
+  const getInFlightLimit = (ms: number): number => ms / requestClass.intervalMs + spareRequests
 
-  const again = async (untilMs: number): Promise<boolean> => {
-    if (retries >= dueWithin(retriesOfMs)) return false
+  const retryOnce = async (untilMs: number): Promise<boolean> => {
+    if (retriesInFlight >= getInFlightLimit(retryWindowMs)) return false
 
-    retries++
-    const why = await attempt(untilMs)
-    retries--
-    return why === ''
+    retriesInFlight++
+    const failure = await attempt(untilMs)
+    retriesInFlight--
+    return failure === ''
   }
 
   const send = async (dueMs: number): Promise<void> => {
-    open++
-    const why = await attempt(dueMs + totalMs)
-    open--
+    requestsInFlight++
+    const failure = await attempt(dueMs + totalMs)
+    requestsInFlight--
 
-    const sample = { ...head, dueMs, endMs: monotonicMs(), why }
-    buffer.add(
-      why === '' || !retry
-        ? sample
-        : { ...sample, retry: (await again(sample.endMs + totalMs)) ? 1 : 0 },
-    )
+    const sample = { ...requestClass, dueMs, endMs: monotonicMs(), why: failure }
+    if (failure === '' || !retry) {
+      buffer.add(sample)
+      return
+    }
+
+    const isRetryOk = await retryOnce(sample.endMs + totalMs)
+    buffer.add({ ...sample, retry: isRetryOk ? 1 : 0 })
   }
 
   return (dueMs) => {
-    if (open < dueWithin(totalMs)) return void send(dueMs)
+    if (requestsInFlight < getInFlightLimit(totalMs)) return void send(dueMs)
+
     buffer.dropped++
-    buffer.add({ ...head, dueMs, endMs: dueMs, why: 'not sent', noVerdict: true })
+    buffer.add({ ...requestClass, dueMs, endMs: dueMs, why: 'not sent', noVerdict: true })
   }
 }

@@ -2,7 +2,7 @@ import { isVoid } from '../samples.js'
 import type { SampleRow } from './protocol.js'
 import type { Stalls } from './stalls.js'
 
-interface Entry {
+interface BufferedSample {
   key: string
   intervalMs: number
   dueMs: number
@@ -18,7 +18,7 @@ interface Entry {
  * stall.
  */
 export class SampleBuffer {
-  #entries: Entry[] = []
+  #entries: BufferedSample[] = []
   /** Requests that were due but not sent, because too many others were running. */
   dropped = 0
 
@@ -27,7 +27,7 @@ export class SampleBuffer {
     private readonly isRemote = false,
   ) {}
 
-  /** `why` '' = success. `noVerdict`: the test could not run, so its result is unknown. */
+  /** An empty `why` means success. `noVerdict`: the probe could not run, so the sample is void. */
   add(entry: {
     key: string
     intervalMs: number
@@ -40,27 +40,20 @@ export class SampleBuffer {
     this.#entries.push({ retry: -1, noVerdict: false, ...entry })
   }
 
-  /**
-   * Returns all samples that ended before the last tick, or all of them if the schedule has
-   * stopped.
-   */
+  /** Returns the buffered samples as rows, and empties the buffer. */
   take(): SampleRow[] {
-    const rows = this.#entries.map(
-      ({ key, intervalMs, dueMs, endMs, why, retry, noVerdict }): SampleRow => {
-        const stalled = isVoid(
-          this.stalls.within(dueMs, endMs),
-          endMs - dueMs,
-          intervalMs,
-          this.isRemote,
-        )
-
-        return [key, round(dueMs), round(endMs - dueMs), why, retry, stalled || noVerdict ? 1 : 0]
-      },
-    )
-
+    const rows = this.#entries.map((entry) => this.#toRow(entry))
     this.#entries = []
     return rows
   }
+
+  #toRow({ key, intervalMs, dueMs, endMs, why, retry, noVerdict }: BufferedSample): SampleRow {
+    const tookMs = endMs - dueMs
+    const stalledMs = this.stalls.within(dueMs, endMs)
+    const isUnusable = isVoid(stalledMs, tookMs, intervalMs, this.isRemote) || noVerdict
+
+    return [key, roundMs(dueMs), roundMs(tookMs), why, retry, isUnusable ? 1 : 0]
+  }
 }
 
-const round = (ms: number): number => Math.round(ms * 100) / 100
+const roundMs = (ms: number): number => Math.round(ms * 100) / 100

@@ -7,7 +7,7 @@ export interface Rhythm {
 }
 
 interface Entry {
-  rhythm: Rhythm
+  cadence: Rhythm
   nextMs: number
   fire: (dueMs: number) => void
 }
@@ -16,10 +16,10 @@ interface Entry {
  * Minimum time between two ticks: shorter than any interval, but long enough not to keep a CPU
  * busy.
  */
-const tickMs = 4
+const minTickMs = 4
 
-/** Distributed over the interval, so that the classes do not all start in the same tick. */
-const firstDueMs = ({ intervalMs }: Rhythm, position: number): number =>
+/** Spreads the first requests over the interval, so that classes start in different ticks. */
+const getFirstDueMs = ({ intervalMs }: Rhythm, position: number): number =>
   monotonicMs() + (intervalMs * ((position * 7) % 10)) / 10
 
 /**
@@ -35,16 +35,18 @@ export class Schedule {
 
   constructor(private readonly stalls: Stalls) {}
 
-  /** `rhythm` is read before each request, so its interval can change. Call `retime` after that. */
-  add(rhythm: Rhythm, fire: (dueMs: number) => void): void {
-    if (!Number.isFinite(rhythm.intervalMs)) return
-    this.#entries.push({ rhythm, nextMs: firstDueMs(rhythm, this.#entries.length), fire })
+  /**
+   * `cadence` is read before each request, so its interval can change. Call `retime` after that.
+   */
+  add(cadence: Rhythm, fire: (dueMs: number) => void): void {
+    if (!Number.isFinite(cadence.intervalMs)) return
+    this.#entries.push({ cadence, nextMs: getFirstDueMs(cadence, this.#entries.length), fire })
   }
 
   /** Keeps requests from waiting for the end of a longer interval that no longer applies. */
   retime(): void {
     for (const [i, entry] of this.#entries.entries()) {
-      entry.nextMs = Math.min(entry.nextMs, firstDueMs(entry.rhythm, i))
+      entry.nextMs = Math.min(entry.nextMs, getFirstDueMs(entry.cadence, i))
     }
   }
 
@@ -68,19 +70,22 @@ export class Schedule {
     for (const entry of this.#entries) {
       while (entry.nextMs <= nowMs) {
         const dueMs = entry.nextMs
-        entry.nextMs += entry.rhythm.intervalMs
+        entry.nextMs += entry.cadence.intervalMs
         entry.fire(dueMs)
       }
 
       wakeMs = Math.min(wakeMs, entry.nextMs)
     }
 
-    const afterMs = monotonicMs()
+    const tickEndMs = monotonicMs()
     // The process can also be stopped within a tick.
-    this.stalls.tick(nowMs, afterMs)
-    this.#expectedMs = Math.max(wakeMs, nowMs + tickMs, afterMs)
+    this.stalls.tick(nowMs, tickEndMs)
+    this.#expectedMs = Math.max(wakeMs, nowMs + minTickMs, tickEndMs)
 
     // Node rounds down to whole milliseconds, and an early tick would start nothing.
-    this.#timer = setTimeout(() => this.#tick(), Math.max(1, Math.ceil(this.#expectedMs - afterMs)))
+    this.#timer = setTimeout(
+      () => this.#tick(),
+      Math.max(1, Math.ceil(this.#expectedMs - tickEndMs)),
+    )
   }
 }

@@ -12,13 +12,14 @@ export class Stalls {
   #recent: Stall[] = []
   #unreported: Stall[] = []
 
-  constructor(private readonly leastMs: number) {
+  constructor(private readonly minStallMs: number) {
     this.#histogram.enable()
   }
 
   /** Call this for each tick. */
   tick(dueMs: number, nowMs: number): void {
-    if (nowMs - dueMs <= this.leastMs) return
+    if (nowMs - dueMs <= this.minStallMs) return
+
     this.#recent.push([dueMs, nowMs])
     this.#unreported.push([dueMs, nowMs])
     if (this.#recent.length > 400) this.#recent = this.#recent.slice(-200)
@@ -26,23 +27,23 @@ export class Stalls {
 
   /** Duration of all stalls between two points in time. */
   within(fromMs: number, toMs: number): number {
-    let sum = 0
+    let stalledMs = 0
     for (let i = this.#recent.length - 1; i >= 0; i--) {
       const stall = this.#recent[i]
       if (!stall || stall[1] < fromMs) break
-      sum += Math.max(0, Math.min(toMs, stall[1]) - Math.max(fromMs, stall[0]))
+      stalledMs += Math.max(0, Math.min(toMs, stall[1]) - Math.max(fromMs, stall[0]))
     }
 
-    return sum
+    return stalledMs
   }
 
-  /** Returns the figures since the last call and resets them. */
+  /** Returns the statistics since the last call and resets them. */
   take(): { delayP99Ms: number; delayMaxMs: number; stalls: Stall[] } {
     // After a stall, the histogram may be read before its own timer has recorded it, and the reset
     // would lose it.
-    const longest = Math.max(0, ...this.#unreported.map(([fromMs, toMs]) => toMs - fromMs))
-    const delayMaxMs = Math.max(this.#histogram.max / 1e6, longest)
-    const figures = {
+    const longestStallMs = Math.max(0, ...this.#unreported.map(([fromMs, toMs]) => toMs - fromMs))
+    const delayMaxMs = Math.max(this.#histogram.max / 1e6, longestStallMs)
+    const stats = {
       delayP99Ms: this.#histogram.percentile(99) / 1e6,
       delayMaxMs,
       stalls: this.#unreported,
@@ -50,7 +51,7 @@ export class Stalls {
 
     this.#histogram.reset()
     this.#unreported = []
-    return figures
+    return stats
   }
 
   close(): void {

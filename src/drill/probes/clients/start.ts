@@ -12,8 +12,7 @@ export interface LoadClientOptions {
   /** Name of a network namespace in /run/netns. Absent = this computer's own network. */
   namespace?: string
   /**
-   * Returns shell text that replaces the shell with this program. Absent = the program starts
-   * directly.
+   * Returns a shell script that execs this command. Absent = the process is spawned directly.
    */
   launch?: (argv: readonly string[]) => string
   onOperation?: (operation: Operation) => void
@@ -26,7 +25,7 @@ export interface LoadClient {
   readonly pid: number
   /** Changes the intervals of all classes. */
   setRates(rates: Rates): Promise<void>
-  /** Cuts or mends the way of all classes to the endpoint. */
+  /** Cuts or restores the route of all classes to the endpoint. */
   cutPath(isCut: boolean): Promise<void>
   /**
    * Starts a new set of keys for the history. Resolves with their prefix when operations have
@@ -45,58 +44,59 @@ export interface LoadClient {
   forget(beforeMs: number): void
   figures(): LoadClientFigures
   /**
-   * Resolves when the process has ended, with the reason. `stopped` = it was stopped on purpose.
+   * Resolves when the process has exited, with the reason. `stopped` = it was stopped on purpose.
    */
   readonly ended: Promise<string>
   stop(): Promise<void>
 }
 
-const startMs = 10_000
-const stopMs = 2000
+const startTimeoutMs = 10_000
+const stopTimeoutMs = 2000
 /**
  * Starting a set waits 3 s for watches. Ending one waits for operations, a final write and the
  * watchers.
  */
-const orderMs = 100_000
+const commandTimeoutMs = 100_000
 
 /**
- * Starts the load client as a separate process. It gets keys only on standard input. Reads start at
- * once, writes with the first set. Throws load-client-start-failed if it does not start. Its
- * commands throw load-client-ended if it has ended by itself.
+ * Starts the load client as a separate process. It gets its TLS key only on standard input. Reads
+ * start at once, writes with the first set. Throws load-client-start-failed if it does not start.
+ * Its commands throw load-client-ended if it has exited by itself.
  */
 export const startLoadClient = async (
   config: LoadClientConfig,
   options: LoadClientOptions = {},
 ): Promise<LoadClient> => {
-  const node = [
+  const nodeCommand = [
     process.execPath,
     '--max-old-space-size=192',
     packageProgram('drill/probes/clients/main'),
   ]
 
-  const enter =
+  const nsenterPrefix =
     options.namespace === undefined
       ? []
       : ['nsenter', `--net=/run/netns/${options.namespace}`, '--']
-  const argv = [...enter, ...node]
+  const argv = [...nsenterPrefix, ...nodeCommand]
   const [file = process.execPath, ...args] = options.launch
     ? ['sh', '-c', options.launch(argv)]
     : argv
   const child = spawn(file, args, { stdio: ['pipe', 'pipe', 'pipe'] })
 
-  return await new Handle(child, options).begin(config)
+  return await new LoadClientProcess(child, options).begin(config)
 }
 
-class Handle {
+/** The drill's side of the protocol: sends commands to the child and dispatches its messages. */
+class LoadClientProcess {
   readonly #samples = new Samples()
-  readonly #waiting: {
+  readonly #waiters: {
     matches: (line: Line) => boolean
     resolve: (line: Line) => void
     reject: (error: unknown) => void
   }[] = []
   readonly ended: Promise<string>
   #stopping = false
-  #why: string | undefined
+  #exitReason: string | undefined
   #stderr = ''
 
   constructor(
@@ -108,34 +108,36 @@ class Handle {
       this.#stderr = (this.#stderr + chunk.toString('utf8')).slice(-2000)
     })
     if (child.stdout) {
-      createInterface({ input: child.stdout }).on('line', (text) => this.#hear(text))
+      createInterface({ input: child.stdout }).on('line', (text) => this.#handleLine(text))
     }
 
     this.ended = new Promise((resolve) => {
-      const end = (why: string): void => {
-        if (this.#why !== undefined) return
-        this.#why = this.#stopping ? 'stopped' : why
-        for (const one of this.#waiting.splice(0)) one.reject(this.#fault())
-        resolve(this.#why)
+      const onExit = (reason: string): void => {
+        if (this.#exitReason !== undefined) return
+        this.#exitReason = this.#stopping ? 'stopped' : reason
+        for (const waiter of this.#waiters.splice(0)) waiter.reject(this.#createEndedError())
+        resolve(this.#exitReason)
       }
 
-      child.once('error', (error) => end(error.message))
-      child.once('close', (code, signal) =>
-        end(`${signal ?? `exit status ${code}`} ${this.#stderr.trim().slice(-300)}`.trim()),
-      )
+      child.once('error', (error) => onExit(error.message))
+      child.once('close', (code, signal) => {
+        const status = signal ?? `exit status ${code}`
+        const stderrTail = this.#stderr.trim().slice(-300)
+        onExit(`${status} ${stderrTail}`.trim())
+      })
     })
   }
 
   async begin(config: LoadClientConfig): Promise<LoadClient> {
-    const classes = this.#next((line) => 'classes' in line, startMs)
+    const firstMessage = this.#waitForMessage((line) => 'classes' in line, startTimeoutMs)
     this.child.stdin?.write(`${JSON.stringify(config)}\n`)
     try {
-      await classes
+      await firstMessage
     } catch (error) {
       this.child.kill('SIGKILL')
       throw problemError(
         'load-client-start-failed',
-        { reason: this.#why ?? 'it printed nothing' },
+        { reason: this.#exitReason ?? 'it printed nothing' },
         { cause: error },
       )
     }
@@ -143,21 +145,24 @@ class Handle {
     return {
       pid: this.child.pid ?? 0,
       setRates: async (rates) => {
-        await this.#order({ do: 'rates', rates }, (one) => 'classes' in one)
+        await this.#sendCommand({ do: 'rates', rates }, (message) => 'classes' in message)
       },
       cutPath: async (cut) => {
-        await this.#order({ do: 'path', cut }, (one) => 'cut' in one)
+        await this.#sendCommand({ do: 'path', cut }, (message) => 'cut' in message)
       },
       ended: this.ended,
       beginSet: async (set) => {
-        const line = await this.#order({ do: 'set', set }, (one) => 'set' in one && one.set === set)
+        const line = await this.#sendCommand(
+          { do: 'set', set },
+          (message) => 'set' in message && message.set === set,
+        )
         return { prefix: 'prefix' in line ? line.prefix : '' }
       },
       endSet: async (openWithinMs = 0) => {
-        const line = await this.#order(
+        const line = await this.#sendCommand(
           { do: 'end-set', openWithinMs },
-          (one) => 'ended' in one,
-          orderMs + openWithinMs,
+          (message) => 'ended' in message,
+          commandTimeoutMs + openWithinMs,
         )
 
         return 'unended' in line ? line.unended : []
@@ -169,11 +174,11 @@ class Handle {
     }
   }
 
-  #fault(): unknown {
-    return problemError('load-client-ended', { reason: this.#why ?? 'no answer' })
+  #createEndedError(): unknown {
+    return problemError('load-client-ended', { reason: this.#exitReason ?? 'no answer' })
   }
 
-  #hear(text: string): void {
+  #handleLine(text: string): void {
     let line: Line
     try {
       line = JSON.parse(text) as Line
@@ -187,45 +192,49 @@ class Handle {
     else if ('classes' in line) this.#samples.setClasses(line.classes)
     else if ('op' in line) this.options.onOperation?.(line.op)
     else if ('w' in line) this.options.onWatchEvent?.(line.w)
-    else if ('own' in line) this.#samples.own(line.own)
+    else if ('own' in line) this.#samples.addUsage(line.own)
     else if ('problem' in line) this.options.onProblem?.(line.problem)
 
-    const at = this.#waiting.findIndex((one) => one.matches(line))
-    if (at >= 0) this.#waiting.splice(at, 1)[0]?.resolve(line)
+    const waiterIndex = this.#waiters.findIndex((waiter) => waiter.matches(line))
+    if (waiterIndex >= 0) this.#waiters.splice(waiterIndex, 1)[0]?.resolve(line)
   }
 
-  #next(matches: (line: Line) => boolean, withinMs: number): Promise<Line> {
+  #waitForMessage(matches: (line: Line) => boolean, withinMs: number): Promise<Line> {
     return new Promise((resolve, reject) => {
-      if (this.#why !== undefined) {
-        reject(this.#fault())
+      if (this.#exitReason !== undefined) {
+        reject(this.#createEndedError())
         return
       }
 
-      const timer = setTimeout(() => reject(this.#fault()), withinMs)
+      const timer = setTimeout(() => reject(this.#createEndedError()), withinMs)
 
       const settle =
-        <T>(then: (value: T) => void) =>
+        <T>(callback: (value: T) => void) =>
         (value: T): void => {
           clearTimeout(timer)
-          then(value)
+          callback(value)
         }
 
-      this.#waiting.push({ matches, resolve: settle(resolve), reject: settle(reject) })
+      this.#waiters.push({ matches, resolve: settle(resolve), reject: settle(reject) })
     })
   }
 
-  #order(order: Order, matches: (line: Line) => boolean, withinMs = orderMs): Promise<Line> {
-    const response = this.#next(matches, withinMs)
-    this.child.stdin?.write(`${JSON.stringify(order)}\n`)
+  #sendCommand(
+    command: Order,
+    matches: (line: Line) => boolean,
+    withinMs = commandTimeoutMs,
+  ): Promise<Line> {
+    const response = this.#waitForMessage(matches, withinMs)
+    this.child.stdin?.write(`${JSON.stringify(command)}\n`)
     return response
   }
 
   async #stop(): Promise<void> {
     this.#stopping = true
-    if (this.#why !== undefined) return
+    if (this.#exitReason !== undefined) return
 
     this.child.stdin?.write(`${JSON.stringify({ do: 'stop' })}\n`)
-    const timer = setTimeout(() => this.child.kill('SIGKILL'), stopMs)
+    const timer = setTimeout(() => this.child.kill('SIGKILL'), stopTimeoutMs)
     await this.ended
     clearTimeout(timer)
   }

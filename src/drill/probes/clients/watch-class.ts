@@ -9,60 +9,67 @@ import type { Watcher } from './watcher.js'
  * the latest delivered write to its delivery.
  */
 export class WatchClass {
-  #acknowledged: { revision: number; atMs: number }[] = []
-  readonly #begun = new Map<string, number>()
+  #undeliveredWrites: { revision: number; atMs: number }[] = []
+  readonly #writeStartTimes = new Map<string, number>()
   #lagMs = 0
-  #active = false
+  #isActive = false
 
   constructor(
-    private readonly head: ClassHead,
+    private readonly requestClass: ClassHead,
     private readonly watcher: Watcher,
     private readonly buffer: SampleBuffer,
     private readonly staleMs: number,
   ) {}
 
   begin(): void {
-    this.#acknowledged = []
-    this.#begun.clear()
-    this.#active = true
+    this.#undeliveredWrites = []
+    this.#writeStartTimes.clear()
+    this.#isActive = true
   }
 
   end(): void {
-    this.#active = false
+    this.#isActive = false
   }
 
-  begun(value: string): void {
-    this.#begun.set(value, monotonicMs())
+  onWriteStarted(value: string): void {
+    this.#writeStartTimes.set(value, monotonicMs())
+
     // Writes that never took effect are never delivered.
-    if (this.#begun.size > 2000) {
-      for (const old of [...this.#begun.keys()].slice(0, 1000)) this.#begun.delete(old)
+    if (this.#writeStartTimes.size > 2000) {
+      const oldestValues = [...this.#writeStartTimes.keys()].slice(0, 1000)
+      for (const oldValue of oldestValues) this.#writeStartTimes.delete(oldValue)
     }
   }
 
-  delivered(value: string): void {
-    const startMs = this.#begun.get(value)
+  onDelivered(value: string): void {
+    const startMs = this.#writeStartTimes.get(value)
     if (startMs === undefined) return
-    this.#begun.delete(value)
+
+    this.#writeStartTimes.delete(value)
     this.#lagMs = monotonicMs() - startMs
   }
 
-  acknowledged(revision: number): void {
-    this.#acknowledged.push({ revision, atMs: monotonicMs() })
+  onAcknowledged(revision: number): void {
+    this.#undeliveredWrites.push({ revision, atMs: monotonicMs() })
   }
 
   fire(dueMs: number): void {
-    if (!this.#active) return
+    if (!this.#isActive) return
+
     const waitMs = Math.max(0, dueMs + this.staleMs - monotonicMs())
-    setTimeout(() => this.#judge(dueMs), waitMs)
+    setTimeout(() => this.#evaluate(dueMs), waitMs)
   }
 
-  #judge(dueMs: number): void {
-    if (!this.#active) return
+  #evaluate(dueMs: number): void {
+    if (!this.#isActive) return
 
-    this.#acknowledged = this.#acknowledged.filter((one) => one.revision > this.watcher.revision)
-    const stale = this.#acknowledged.some((one) => one.atMs <= dueMs)
-    const why = this.watcher.downAt(dueMs) ?? (stale ? 'stale' : '')
-    const tookMs = why === '' ? this.#lagMs : monotonicMs() - dueMs
-    this.buffer.add({ ...this.head, dueMs, endMs: dueMs + tookMs, why })
+    this.#undeliveredWrites = this.#undeliveredWrites.filter(
+      (write) => write.revision > this.watcher.revision,
+    )
+    const isStale = this.#undeliveredWrites.some((write) => write.atMs <= dueMs)
+
+    const failure = this.watcher.downAt(dueMs) ?? (isStale ? 'stale' : '')
+    const tookMs = failure === '' ? this.#lagMs : monotonicMs() - dueMs
+    this.buffer.add({ ...this.requestClass, dueMs, endMs: dueMs + tookMs, why: failure })
   }
 }

@@ -17,9 +17,9 @@ export interface WatcherOptions {
 }
 
 /** Messages other than events, such as the Status of an error, have no object. */
-type Message = { type: string; object?: Seen & { code?: number } }
+type WatchMessage = { type: string; object?: Seen & { code?: number } }
 
-const typeOf: Record<string, WatchEvent['type']> = {
+const eventTypes: Record<string, WatchEvent['type']> = {
   ADDED: 'added',
   MODIFIED: 'modified',
   DELETED: 'deleted',
@@ -41,7 +41,7 @@ export class Watcher {
   #revision: number | undefined
   #stop: (() => void) | undefined
   #loop: Promise<void> = Promise.resolve()
-  #down: { fromMs: number; toMs?: number; why: string }[] = []
+  #outages: { fromMs: number; toMs?: number; reason: string }[] = []
 
   constructor(private readonly options: WatcherOptions) {
     this.#client = new Http2Client(options.server, options.patience)
@@ -56,13 +56,13 @@ export class Watcher {
   }
 
   /**
-   * Why it was not connected at this time. Undefined = it was connected, or there is nothing to
-   * watch.
+   * The reason why the watch was not connected at this time. Undefined = it was connected, or there
+   * is nothing to watch.
    */
   downAt(atMs: number): string | undefined {
-    return this.#down.findLast(
-      (one) => one.fromMs <= atMs && (one.toMs === undefined || one.toMs > atMs),
-    )?.why
+    return this.#outages.findLast(
+      (outage) => outage.fromMs <= atMs && (outage.toMs === undefined || outage.toMs > atMs),
+    )?.reason
   }
 
   /**
@@ -70,15 +70,15 @@ export class Watcher {
    * within `withinMs`, and continues to try.
    */
   async begin(set: string, withinMs: number): Promise<boolean> {
-    await this.#leave()
+    await this.#stopWatching()
     this.#set = set
     this.#revision = undefined
-    this.#down = [{ fromMs: monotonicMs(), why: 'not started' }]
+    this.#outages = [{ fromMs: monotonicMs(), reason: 'not started' }]
     this.#loop = this.#run(set)
 
     const untilMs = monotonicMs() + withinMs
-    while (this.#down.at(-1)?.toMs === undefined && monotonicMs() < untilMs) await pause(10)
-    return this.#down.at(-1)?.toMs !== undefined
+    while (!this.#isConnected() && monotonicMs() < untilMs) await pause(10)
+    return this.#isConnected()
   }
 
   /**
@@ -92,27 +92,28 @@ export class Watcher {
     { openWithinMs, deliverWithinMs }: { openWithinMs: number; deliverWithinMs: number },
   ): Promise<boolean> {
     if (revision === undefined) {
-      await this.#leave()
+      await this.#stopWatching()
       return false
     }
 
     const fromMs = monotonicMs()
 
-    const untilMs = (): number => {
-      const last = this.#down.at(-1)
-      return last?.toMs === undefined
+    const getDeadlineMs = (): number => {
+      const lastOutage = this.#outages.at(-1)
+      return lastOutage?.toMs === undefined
         ? fromMs + Math.max(openWithinMs, deliverWithinMs)
-        : Math.max(fromMs, last.toMs) + deliverWithinMs
+        : Math.max(fromMs, lastOutage.toMs) + deliverWithinMs
     }
 
-    while (this.revision < revision && monotonicMs() < untilMs()) await pause(20)
-    const complete = this.revision >= revision
-    if (complete || this.#isUp()) {
+    while (this.revision < revision && monotonicMs() < getDeadlineMs()) await pause(20)
+
+    const isComplete = this.revision >= revision
+    if (isComplete || this.#isConnected()) {
       this.#record('ended', this.#set ? `${this.#set}-` : '', Math.max(revision, this.revision))
     }
-    await this.#leave()
+    await this.#stopWatching()
 
-    return complete
+    return isComplete
   }
 
   close(): void {
@@ -121,11 +122,11 @@ export class Watcher {
     this.#client.close()
   }
 
-  #isUp(): boolean {
-    return this.#down.at(-1)?.toMs !== undefined
+  #isConnected(): boolean {
+    return this.#outages.at(-1)?.toMs !== undefined
   }
 
-  async #leave(): Promise<void> {
+  async #stopWatching(): Promise<void> {
     this.#set = undefined
     this.#stop?.()
     await this.#loop
@@ -147,34 +148,34 @@ export class Watcher {
   }
 
   async #run(set: string): Promise<void> {
-    let began = false
+    let hasStarted = false
     while (this.#set === set) {
       try {
         if (this.#revision === undefined) {
           this.#revision = await this.#list(set)
-          this.#record(began ? 'relisted' : 'started', `${set}-`, this.#revision)
-          began = true
+          this.#record(hasStarted ? 'relisted' : 'started', `${set}-`, this.#revision)
+          hasStarted = true
         } else {
           this.#record('resumed', `${set}-`, this.#revision)
         }
 
-        this.#lost(await this.#watch(set, this.#revision))
+        this.#recordOutage(await this.#watch(set, this.#revision))
       } catch (error) {
-        this.#lost(error instanceof Failure ? error.why : (error as Error).message)
+        this.#recordOutage(error instanceof Failure ? error.why : (error as Error).message)
       }
 
       if (this.#set === set) await pause(retryMs)
     }
   }
 
-  #lost(why: string): void {
-    const last = this.#down.at(-1)
+  #recordOutage(reason: string): void {
+    const lastOutage = this.#outages.at(-1)
     // Repeated failed reconnections are one period without a watch, with the reason of the first
     // one.
-    if (last && last.toMs === undefined) return
+    if (lastOutage && lastOutage.toMs === undefined) return
 
-    this.#down.push({ fromMs: monotonicMs(), why })
-    if (this.#down.length > 200) this.#down = this.#down.slice(-100)
+    this.#outages.push({ fromMs: monotonicMs(), reason })
+    if (this.#outages.length > 200) this.#outages = this.#outages.slice(-100)
   }
 
   async #list(set: string): Promise<number> {
@@ -187,58 +188,57 @@ export class Watcher {
   }
 
   /** Runs until the watch ends, and returns the reason. */
-  async #watch(set: string, from: number): Promise<string> {
+  async #watch(set: string, fromRevision: number): Promise<string> {
     const { namespace, server, totalMs } = this.options
-    let rest = ''
-    let gone = false
+    let partialLine = ''
+    let isExpired = false
     const decoder = new TextDecoder()
 
-    const onData = (part: Buffer): void => {
-      const lines = (rest + decoder.decode(part, { stream: true })).split('\n')
-      rest = lines.pop() ?? ''
+    const onData = (chunk: Buffer): void => {
+      const lines = (partialLine + decoder.decode(chunk, { stream: true })).split('\n')
+      partialLine = lines.pop() ?? ''
       for (const line of lines) {
-        if (line !== '' && !this.#hear(JSON.parse(line) as Message)) gone = true
+        if (line === '') continue
+
+        const canContinue = this.#handleMessage(JSON.parse(line) as WatchMessage)
+        if (!canContinue) isExpired = true
       }
     }
 
     const request = {
       method: 'GET',
-      path: watchPath(namespace, set, from),
+      path: watchPath(namespace, set, fromRevision),
       host: server.serverName,
     }
 
     const stream = await this.#client.stream(request, monotonicMs() + totalMs, onData)
     this.#stop = stream.close
     if (stream.status === 200) {
-      const last = this.#down.at(-1)
-      if (last && last.toMs === undefined) last.toMs = monotonicMs()
+      const lastOutage = this.#outages.at(-1)
+      if (lastOutage && lastOutage.toMs === undefined) lastOutage.toMs = monotonicMs()
     }
 
     if (this.#set !== set) stream.close()
-    const why = await stream.ended
+    const endReason = await stream.ended
     this.#stop = undefined
-    if (gone || stream.status === 410) this.#revision = undefined
+
+    if (isExpired || stream.status === 410) this.#revision = undefined
     if (stream.status !== 200) return `HTTP ${stream.status}`
 
-    return gone ? 'HTTP 410' : why
+    return isExpired ? 'HTTP 410' : endReason
   }
 
-  /** False = the server has deleted the history after the requested revision. */
-  #hear({ type, object }: Message): boolean {
+  /** Returns false if the server has deleted the history after the requested revision. */
+  #handleMessage({ type, object }: WatchMessage): boolean {
     if (object === undefined) return true
     if (type === 'ERROR') return object.code !== 410
 
     const revision = revisionOf(object)
-    const kind = typeOf[type]
-    if (kind) {
-      this.#record(
-        kind,
-        object.metadata?.name ?? '',
-        revision,
-        kind === 'deleted' ? undefined : object.data?.v,
-      )
-
-      if (object.data?.v !== undefined && kind !== 'deleted') this.options.onValue?.(object.data.v)
+    const eventType = eventTypes[type]
+    if (eventType) {
+      const value = eventType === 'deleted' ? undefined : object.data?.v
+      this.#record(eventType, object.metadata?.name ?? '', revision, value)
+      if (value !== undefined) this.options.onValue?.(value)
     } else if (type === 'BOOKMARK') {
       this.#record('bookmark', '', revision)
     } else {

@@ -12,23 +12,31 @@ import { type Worker, Writers } from './writers.js'
 /**
  * If the final write does not succeed within this time, the set has no end that could be checked.
  */
-const fenceMs = 15_000
+const finalWriteTimeoutMs = 15_000
 
 /** `served`: the API processed the request, even if another client was faster. */
-type Written = Reply & { served: boolean }
+type WriteResult = Reply & { served: boolean }
+
+type WriteKind = 'create' | 'update' | 'delete'
+
+const getResultRevision = ({ outcome, object }: Reply): number | undefined =>
+  outcome === 'ok' && object ? revisionOf(object) : undefined
+
+/** Whether the request failed before any of it reached the server. */
+const wasNeverSent = ({ outcome, status }: Reply): boolean => outcome === 'failed' && status === 0
 
 export interface WorkOptions {
   server: Server
   /** The API servers for direct reads. */
   direct: readonly { name: string; server: Server }[]
-  patience: RetryOptions
+  timeouts: RetryOptions
   totalMs: number
   namespace: string
-  head: ClassHead
+  requestClass: ClassHead
   buffer: SampleBuffer
   onOperation: (operation: Operation) => void
   /** Called when a write starts. Watchers will receive this value. */
-  onBegun: (value: string) => void
+  onWriteStarted: (value: string) => void
   /** Called for each acknowledged write, which watchers must receive. */
   onAcknowledged: (revision: number) => void
 }
@@ -41,20 +49,21 @@ export interface WorkOptions {
 export class Work {
   #set: string | undefined
   #registers: Register[] = []
-  #singles: string[] = []
-  #count = 0
-  #reads = 0
-  #underWay = 0
+  /** Names of ConfigMaps that are created once and later deleted, but never updated. */
+  #disposableNames: string[] = []
+  #writeCount = 0
+  #readCount = 0
+  #inFlight = 0
   readonly #writers: Writers
   readonly #readers: (Worker & { busy: boolean })[]
 
   constructor(private readonly options: WorkOptions) {
-    const { server, direct, patience } = options
-    this.#writers = new Writers(server, patience)
-    this.#readers = [{ name: 'endpoint', server }, ...direct].map((to) => ({
-      id: `reader-${to.name}`,
-      endpoint: to.name,
-      client: keptConnection(to.server, patience),
+    const { server, direct, timeouts } = options
+    this.#writers = new Writers(server, timeouts)
+    this.#readers = [{ name: 'endpoint', server }, ...direct].map((target) => ({
+      id: `reader-${target.name}`,
+      endpoint: target.name,
+      client: keptConnection(target.server, timeouts),
       usedMs: 0,
       busy: false,
     }))
@@ -63,9 +72,9 @@ export class Work {
   /** Starts with a new set of keys, named `<set>-...`. */
   begin(set: string): void {
     this.#set = set
-    this.#count = 0
+    this.#writeCount = 0
     this.#registers = newRegisters(set)
-    this.#singles = []
+    this.#disposableNames = []
   }
 
   /**
@@ -77,14 +86,15 @@ export class Work {
     this.#set = undefined
     if (set === undefined) return undefined
 
-    while (this.#underWay > 0) await new Promise((resolve) => setTimeout(resolve, 20))
-    const untilMs = monotonicMs() + fenceMs
+    while (this.#inFlight > 0) await new Promise((resolve) => setTimeout(resolve, 20))
+
+    const untilMs = monotonicMs() + finalWriteTimeoutMs
     for (let i = 0; monotonicMs() < untilMs; i++) {
       const worker = this.#writers.take()
       if (!worker) return undefined
 
-      const reply = await this.#write(worker, set, 'create', `${set}-fence-${i}`)
-      if (reply.outcome === 'ok' && reply.object) return revisionOf(reply.object)
+      const result = await this.#write(worker, set, 'create', `${set}-fence-${i}`)
+      if (result.outcome === 'ok' && result.object) return revisionOf(result.object)
 
       await new Promise((resolve) => setTimeout(resolve, 250))
     }
@@ -96,24 +106,21 @@ export class Work {
     const set = this.#set
     if (set === undefined) return
 
-    const { head, buffer } = this.options
+    const { requestClass, buffer } = this.options
     const worker = this.#writers.take()
     if (!worker) {
       buffer.dropped++
-      buffer.add({ ...head, dueMs, endMs: dueMs, why: 'not sent', noVerdict: true })
+      buffer.add({ ...requestClass, dueMs, endMs: dueMs, why: 'not sent', noVerdict: true })
       return
     }
 
-    const turn = this.#count % 10
-    const single = turn === 9 ? this.#singles.shift() : undefined
-    const job = single
-      ? this.#write(worker, set, 'delete', single)
-      : turn < 6
-        ? this.#swap(worker, set)
-        : this.#single(worker, set)
-
-    void job.then((reply) => {
-      buffer.add({ ...head, dueMs, endMs: monotonicMs(), why: reply.served ? '' : reply.why })
+    void this.#startNextWrite(worker, set).then((result) => {
+      buffer.add({
+        ...requestClass,
+        dueMs,
+        endMs: monotonicMs(),
+        why: result.served ? '' : result.why,
+      })
     })
   }
 
@@ -123,35 +130,18 @@ export class Work {
    */
   read(): void {
     const set = this.#set
-    const reader = this.#readers[this.#reads++ % this.#readers.length]
+    const reader = this.#readers[this.#readCount++ % this.#readers.length]
     if (set === undefined || !reader || reader.busy) return
 
     reader.busy = true
-    const round = Math.floor(this.#reads / this.#readers.length)
-    const unsure =
-      reader.endpoint === 'endpoint'
-        ? this.#registers.find((candidate) => candidate.at === 'unsure')
-        : undefined
-    const register = unsure ?? this.#registers[round % this.#registers.length]
-
-    // A list of hundreds of objects costs more than everything else, so it is rare. The servers
-    // take turns.
-    const id = `${set}-read-${this.#reads}`
-    const job =
-      round % 25 === 24
-        ? this.#list(reader, set, id)
-        : register
-          ? this.#read(reader, register, id, round % 5 === 4)
-          : Promise.resolve()
-
-    void job.finally(() => {
+    void this.#startNextRead(reader, set).finally(() => {
       reader.busy = false
     })
   }
 
   /** Closes connections that were opened during an outage and are no longer needed. */
-  tidy(): void {
-    this.#writers.tidy()
+  closeIdle(): void {
+    this.#writers.closeIdle()
   }
 
   close(): void {
@@ -159,58 +149,83 @@ export class Work {
     for (const reader of this.#readers) reader.client.close()
   }
 
-  async #swap(worker: Worker, set: string): Promise<Written> {
-    const ready = this.#registers.filter(
-      (candidate) => candidate.at === 'absent' || typeof candidate.at === 'number',
-    )
-    const register = ready[(this.#count * 7) % Math.max(1, ready.length)]
-    if (!register) return await this.#single(worker, set)
+  /** Of ten writes, six go to a register, three create a ConfigMap and one deletes a ConfigMap. */
+  #startNextWrite(worker: Worker, set: string): Promise<WriteResult> {
+    const turn = this.#writeCount % 10
+    if (turn < 6) return this.#writeRegister(worker, set)
 
-    const { at } = register
-    if (typeof at !== 'number') {
-      register.at = 'creating'
-      const reply = await this.#write(worker, set, 'create', register.name)
-      register.at =
-        reply.object && reply.outcome === 'ok'
-          ? revisionOf(reply.object)
-          : reply.outcome === 'failed' && reply.status === 0
-            ? 'absent'
-            : 'unsure'
+    const nameToDelete = turn === 9 ? this.#disposableNames.shift() : undefined
+    if (nameToDelete) return this.#write(worker, set, 'delete', nameToDelete)
 
-      return reply
-    }
-
-    const reply = await this.#write(worker, set, 'update', register.name, at)
-    if (reply.outcome === 'ok' && reply.object) {
-      register.at = Math.max(
-        revisionOf(reply.object),
-        typeof register.at === 'number' ? register.at : 0,
-      )
-      countUpdate(register)
-    } else if (register.at === at && !(reply.outcome === 'failed' && reply.status === 0)) {
-      register.at = 'unsure'
-    }
-
-    return reply
+    return this.#createDisposable(worker, set)
   }
 
-  async #single(worker: Worker, set: string): Promise<Written> {
-    const name = `${set}-u${this.#count}`
-    const reply = await this.#write(worker, set, 'create', name)
-    if (reply.outcome === 'ok') this.#singles.push(name)
-    return reply
+  #startNextRead(reader: Worker, set: string): Promise<void> {
+    const id = `${set}-read-${this.#readCount}`
+    const round = Math.floor(this.#readCount / this.#readers.length)
+
+    // A list of hundreds of objects costs more than everything else, so it is rare. The servers
+    // take turns.
+    if (round % 25 === 24) return this.#list(reader, set, id)
+
+    const unsureRegister =
+      reader.endpoint === 'endpoint'
+        ? this.#registers.find(({ revision }) => revision === 'unsure')
+        : undefined
+    const register = unsureRegister ?? this.#registers[round % this.#registers.length]
+    if (!register) return Promise.resolve()
+
+    const mayLag = round % 5 === 4
+    return this.#read(reader, register, id, mayLag)
+  }
+
+  /** Updates a register with compare-and-swap, or creates it if it does not exist yet. */
+  async #writeRegister(worker: Worker, set: string): Promise<WriteResult> {
+    const writableRegisters = this.#registers.filter(
+      ({ revision }) => revision === 'absent' || typeof revision === 'number',
+    )
+    const register =
+      writableRegisters[(this.#writeCount * 7) % Math.max(1, writableRegisters.length)]
+    if (!register) return await this.#createDisposable(worker, set)
+
+    const expectedRevision = register.revision
+    if (typeof expectedRevision !== 'number') {
+      register.revision = 'creating'
+      const result = await this.#write(worker, set, 'create', register.name)
+      register.revision = getResultRevision(result) ?? (wasNeverSent(result) ? 'absent' : 'unsure')
+      return result
+    }
+
+    const result = await this.#write(worker, set, 'update', register.name, expectedRevision)
+    const newRevision = getResultRevision(result)
+    if (newRevision !== undefined) {
+      const knownRevision = typeof register.revision === 'number' ? register.revision : 0
+      register.revision = Math.max(newRevision, knownRevision)
+      countUpdate(register)
+    } else if (register.revision === expectedRevision && !wasNeverSent(result)) {
+      register.revision = 'unsure'
+    }
+
+    return result
+  }
+
+  async #createDisposable(worker: Worker, set: string): Promise<WriteResult> {
+    const name = `${set}-u${this.#writeCount}`
+    const result = await this.#write(worker, set, 'create', name)
+    if (result.outcome === 'ok') this.#disposableNames.push(name)
+    return result
   }
 
   async #write(
     worker: Worker,
     set: string,
-    kind: 'create' | 'update' | 'delete',
+    kind: WriteKind,
     key: string,
-    expected?: number,
-  ): Promise<Written> {
-    const id = `${set}-${this.#count++}`
+    expectedRevision?: number,
+  ): Promise<WriteResult> {
+    const id = `${set}-${this.#writeCount++}`
     const path = collectionOf(this.options.namespace)
-    const base = {
+    const operation = {
       id,
       client: worker.id,
       kind,
@@ -219,48 +234,52 @@ export class Work {
       startMs: monotonicMs(),
     }
 
-    this.#underWay++
-    if (kind !== 'delete') this.options.onBegun(id)
+    this.#inFlight++
+    if (kind !== 'delete') this.options.onWriteStarted(id)
 
-    const reply =
-      kind === 'delete'
-        ? await this.#ask(worker, 'DELETE', `${path}/${key}`)
-        : kind === 'create'
-          ? await this.#ask(worker, 'POST', path, configMap(key, set, id))
-          : await this.#ask(worker, 'PUT', `${path}/${key}`, configMap(key, set, id, expected))
+    let result: Reply
+    if (kind === 'delete') {
+      result = await this.#send(worker, 'DELETE', `${path}/${key}`)
+    } else if (kind === 'create') {
+      result = await this.#send(worker, 'POST', path, configMap(key, set, id))
+    } else {
+      result = await this.#send(
+        worker,
+        'PUT',
+        `${path}/${key}`,
+        configMap(key, set, id, expectedRevision),
+      )
+    }
+    this.#inFlight--
 
-    this.#underWay--
-    const revision =
-      kind !== 'delete' && reply.outcome === 'ok' && reply.object
-        ? revisionOf(reply.object)
-        : undefined
-
+    const revision = kind === 'delete' ? undefined : getResultRevision(result)
     this.options.onOperation({
-      ...base,
+      ...operation,
       ...(kind === 'delete' ? {} : { value: id }),
-      ...(expected === undefined ? {} : { expectedRevision: expected }),
+      ...(expectedRevision === undefined ? {} : { expectedRevision }),
       endMs: monotonicMs(),
-      outcome: reply.outcome,
+      outcome: result.outcome,
       ...(revision === undefined ? {} : { revision }),
-      ...(reply.why ? { error: reply.why } : {}),
+      ...(result.why ? { error: result.why } : {}),
     })
 
     if (revision !== undefined) this.options.onAcknowledged(revision)
-    this.#writers.release(worker, reply.outcome)
-    return { ...reply, served: served(reply, kind) }
+    this.#writers.release(worker, result.outcome)
+    return { ...result, served: served(result, kind) }
   }
 
   async #read(reader: Worker, register: Register, id: string, mayLag: boolean): Promise<void> {
     const { name } = register
     const startMs = monotonicMs()
-    this.#underWay++
+    this.#inFlight++
 
-    const path = `${collectionOf(this.options.namespace)}/${name}${mayLag ? '?resourceVersion=0' : ''}`
-    const reply = await this.#ask(reader, 'GET', path)
-    this.#underWay--
+    const query = mayLag ? '?resourceVersion=0' : ''
+    const path = `${collectionOf(this.options.namespace)}/${name}${query}`
+    const result = await this.#send(reader, 'GET', path)
+    this.#inFlight--
 
-    const answered = reply.outcome === 'ok' || reply.absent === true
-    const revision = reply.outcome === 'ok' && reply.object ? revisionOf(reply.object) : undefined
+    const hasResult = result.outcome === 'ok' || result.absent === true
+    const revision = getResultRevision(result)
     this.options.onOperation({
       id,
       client: reader.id,
@@ -268,26 +287,26 @@ export class Work {
       key: name,
       startMs,
       endMs: monotonicMs(),
-      outcome: answered ? 'ok' : 'failed',
-      ...(answered ? { observedValue: reply.object?.data?.v ?? null } : { error: reply.why }),
+      outcome: hasResult ? 'ok' : 'failed',
+      ...(hasResult ? { observedValue: result.object?.data?.v ?? null } : { error: result.why }),
       ...(revision === undefined ? {} : { revision }),
       ...(mayLag ? { mayLag } : {}),
       endpoint: reader.endpoint,
     })
 
-    if (register.at === 'unsure' && register.name === name && answered && !mayLag) {
-      register.at = revision ?? 'absent'
+    if (register.revision === 'unsure' && register.name === name && hasResult && !mayLag) {
+      register.revision = revision ?? 'absent'
     }
   }
 
   async #list(reader: Worker, set: string, id: string): Promise<void> {
     const startMs = monotonicMs()
-    this.#underWay++
+    this.#inFlight++
 
-    const reply = await this.#ask(reader, 'GET', listPath(this.options.namespace, set))
-    this.#underWay--
+    const result = await this.#send(reader, 'GET', listPath(this.options.namespace, set))
+    this.#inFlight--
 
-    const items = (reply.object?.items ?? []).map((item) => [
+    const items = (result.object?.items ?? []).map((item) => [
       item.metadata?.name ?? '',
       { value: item.data?.v ?? '', revision: revisionOf(item) },
     ])
@@ -299,16 +318,16 @@ export class Work {
       key: `${set}-`,
       startMs,
       endMs: monotonicMs(),
-      outcome: reply.outcome === 'ok' ? 'ok' : 'failed',
-      ...(reply.outcome === 'ok' && reply.object
-        ? { storeRevision: revisionOf(reply.object), items: Object.fromEntries(items) }
+      outcome: result.outcome === 'ok' ? 'ok' : 'failed',
+      ...(result.outcome === 'ok' && result.object
+        ? { storeRevision: revisionOf(result.object), items: Object.fromEntries(items) }
         : {}),
-      ...(reply.why ? { error: reply.why } : {}),
+      ...(result.why ? { error: result.why } : {}),
       endpoint: reader.endpoint,
     })
   }
 
-  #ask(worker: Worker, method: string, path: string, body?: string): Promise<Reply> {
+  #send(worker: Worker, method: string, path: string, body?: string): Promise<Reply> {
     const { server, totalMs } = this.options
     return queryOnce(
       worker.client,

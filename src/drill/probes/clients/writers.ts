@@ -4,8 +4,8 @@ import { type Client, keptConnection, type RetryOptions } from './clients.js'
 import type { Server } from './connect.js'
 
 /** At 20 writes per second and a timeout of 2 s, 40 requests can run at once. */
-const mostClients = 64
-const idleClientMs = 5000
+const maxClients = 64
+const idleTimeoutMs = 5000
 
 export interface Worker {
   id: string
@@ -16,29 +16,29 @@ export interface Worker {
 
 /**
  * Clients that write through the endpoint, each with its own connection. A client with a request
- * under way is not available.
+ * in flight is not available.
  */
 export class Writers {
   #idle: Worker[] = []
   #count = 0
-  #names = 0
+  #lastId = 0
 
   constructor(
     private readonly server: Server,
-    private readonly patience: RetryOptions,
+    private readonly timeouts: RetryOptions,
   ) {}
 
-  /** Undefined if too many requests are under way. */
+  /** Undefined if too many requests are in flight. */
   take(): Worker | undefined {
-    const idle = this.#idle.pop()
-    if (idle) return idle
-    if (this.#count >= mostClients) return undefined
+    const idleWorker = this.#idle.pop()
+    if (idleWorker) return idleWorker
+    if (this.#count >= maxClients) return undefined
 
     this.#count++
     return {
-      id: `writer-${++this.#names}`,
+      id: `writer-${++this.#lastId}`,
       endpoint: 'endpoint',
-      client: keptConnection(this.server, this.patience),
+      client: keptConnection(this.server, this.timeouts),
       usedMs: 0,
     }
   }
@@ -46,21 +46,22 @@ export class Writers {
   release(worker: Worker, outcome: Outcome): void {
     worker.usedMs = monotonicMs()
     // A write with an unknown outcome may still take effect during the next operation, so that one
-    // belongs to another client.
-    if (outcome === 'unknown') worker.id = `writer-${++this.#names}`
+    // is recorded under a new client id.
+    if (outcome === 'unknown') worker.id = `writer-${++this.#lastId}`
     this.#idle.push(worker)
   }
 
   /** Closes connections that were opened during an outage and are no longer needed. */
-  tidy(): void {
-    const oldMs = monotonicMs() - idleClientMs
-    const old = this.#idle.filter((one) => one.usedMs < oldMs)
-    this.#idle = this.#idle.filter((one) => one.usedMs >= oldMs)
-    this.#count -= old.length
-    for (const one of old) one.client.close()
+  closeIdle(): void {
+    const cutoffMs = monotonicMs() - idleTimeoutMs
+    const expiredWorkers = this.#idle.filter((worker) => worker.usedMs < cutoffMs)
+
+    this.#idle = this.#idle.filter((worker) => worker.usedMs >= cutoffMs)
+    this.#count -= expiredWorkers.length
+    for (const worker of expiredWorkers) worker.client.close()
   }
 
   close(): void {
-    for (const one of this.#idle) one.client.close()
+    for (const worker of this.#idle) worker.client.close()
   }
 }

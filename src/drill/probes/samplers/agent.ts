@@ -3,81 +3,80 @@ import { describeError } from '../../../base/reason.js'
 import type { Machine } from '../../../machine/machine.js'
 
 /** Maximum delay of a Node timer. */
-const forEverMs = 2_147_483_647
+const maxTimerMs = 2_147_483_647
 const retryMs = 300
 /** Maximum pause between attempts. If the pod or perl is missing, frequent attempts do not help. */
-const mostRetryMs = 2400
+const maxRetryMs = 2400
 
 export interface AgentOptions {
   machine: Machine
-  /** Shell text, created for each session. Undefined = nothing to run now, try later. */
+  /** Shell script, created for each session. Undefined = nothing to run now, try later. */
   script: () => string | undefined
   onLine: (line: string) => void
   /** The session ended, so the state is unknown from now on. */
   onEnd?: (reason: string) => void
   /** A session without output for this long is closed and restarted. */
-  silentMs: number
+  idleTimeoutMs: number
   signal: AbortSignal
 }
 
 /**
  * Keeps one agent running on a machine in one long session, and restarts it after failures, until
- * the signal aborts. Never throws. The agent on the machine ends by itself after a lost connection,
- * because it cannot write its next line.
+ * the signal aborts. Never throws. The agent on the machine exits by itself after a lost
+ * connection, because it cannot write its next line.
  */
 export const keepAgent = async ({
   machine,
   script,
   onLine,
   onEnd,
-  silentMs,
+  idleTimeoutMs,
   signal,
 }: AgentOptions): Promise<void> => {
-  let waitMs = retryMs
+  let backoffMs = retryMs
   while (!signal.aborted) {
-    const text = script()
-    if (text === undefined) {
+    const scriptText = script()
+    if (scriptText === undefined) {
       await pause(retryMs, signal)
       continue
     }
 
-    const silence = new AbortController()
-    let heardMs = performance.now()
-    const watch = setInterval(
+    const idleController = new AbortController()
+    let lastOutputMs = performance.now()
+    const watchdog = setInterval(
       () => {
-        if (performance.now() - heardMs > silentMs) {
-          silence.abort(new Error(`silent for ${silentMs} ms`))
+        if (performance.now() - lastOutputMs > idleTimeoutMs) {
+          idleController.abort(new Error(`silent for ${idleTimeoutMs} ms`))
         }
       },
-      Math.max(50, silentMs / 4),
+      Math.max(50, idleTimeoutMs / 4),
     )
 
     let reason = 'ended'
     try {
-      const result = await machine.sh(text, {
-        timeoutMs: forEverMs,
+      const result = await machine.sh(scriptText, {
+        timeoutMs: maxTimerMs,
         allowFailure: true,
-        signal: AbortSignal.any([signal, silence.signal]),
+        signal: AbortSignal.any([signal, idleController.signal]),
         onLine: (line) => {
-          heardMs = performance.now()
-          if (line.startsWith('hello ')) waitMs = retryMs
+          lastOutputMs = performance.now()
+          if (line.startsWith('hello ')) backoffMs = retryMs
           onLine(line)
         },
       })
 
-      reason = `exit status ${result.exit} ${result.stderr.trim().split('\n').at(-1) ?? ''}`
-        .trim()
-        .slice(0, 200)
+      const lastErrorLine = result.stderr.trim().split('\n').at(-1) ?? ''
+      reason = `exit status ${result.exit} ${lastErrorLine}`.trim().slice(0, 200)
     } catch (error) {
       reason = describeError(error)
     } finally {
-      clearInterval(watch)
+      clearInterval(watchdog)
     }
 
     if (signal.aborted) return
 
     onEnd?.(reason)
-    await pause(waitMs, signal)
-    waitMs = Math.min(waitMs * 2, mostRetryMs)
+    await pause(backoffMs, signal)
+    backoffMs = Math.min(backoffMs * 2, maxRetryMs)
   }
 }

@@ -13,38 +13,39 @@ export class MachineClock {
   #offsetMs = Number.POSITIVE_INFINITY
 
   constructor(
-    private readonly shared: boolean,
+    private readonly isShared: boolean,
     public roundTripMs: number,
   ) {}
 
   /**
-   * Call this for each line with the machine's time `theirsMs`. A machine that has rebooted has a
+   * Call this for each line with the machine's time `remoteMs`. A machine that has rebooted has a
    * new clock.
    */
-  heard(theirsMs: number, hello: boolean, nowMs = monotonicMs()): void {
-    if (this.shared) return
-    const bound = nowMs - theirsMs
-    this.#offsetMs = hello ? bound : Math.min(this.#offsetMs, bound)
+  heard(remoteMs: number, isNewSession: boolean, nowMs = monotonicMs()): void {
+    if (this.isShared) return
+
+    const maxOffsetMs = nowMs - remoteMs
+    this.#offsetMs = isNewSession ? maxOffsetMs : Math.min(this.#offsetMs, maxOffsetMs)
   }
 
-  toOurs(theirsMs: number): number {
-    return this.shared ? theirsMs : theirsMs + this.#offsetMs - this.roundTripMs / 2
+  toOurs(remoteMs: number): number {
+    return this.isShared ? remoteMs : remoteMs + this.#offsetMs - this.roundTripMs / 2
   }
 
   get uncertaintyMs(): number {
-    return this.shared ? 0 : this.roundTripMs / 2
+    return this.isShared ? 0 : this.roundTripMs / 2
   }
 }
 
-/** Round-trip time to a machine, limited by the first response of its SSH port. */
-const roundTrip = async (fleet: Fleet, address: string, port: number): Promise<number> => {
+/** Estimates the round-trip time to a machine by connecting to its SSH port. */
+const measureRoundTrip = async (fleet: Fleet, address: string, port: number): Promise<number> => {
   const startMs = monotonicMs()
   const socket = await fleet.dial(address, port, { timeoutMs: 2000 }).catch(fallBackTo(undefined))
   socket?.destroy()
   return monotonicMs() - startMs
 }
 
-/** The clock of each machine, by name. */
+/** Creates a clock for each machine. Returns a function that looks it up by machine name. */
 export const machineClocks = (
   cluster: Cluster,
   fleet: Fleet,
@@ -52,16 +53,16 @@ export const machineClocks = (
   const clocks = new Map(
     cluster.machines.map((machine) => [machine.name, new MachineClock(fleet.isLab, 0)]),
   )
-  const clockOf = (name: string): MachineClock =>
+  const getClock = (name: string): MachineClock =>
     clocks.get(name) ?? new MachineClock(fleet.isLab, 0)
 
   if (!fleet.isLab) {
     for (const machine of cluster.machines) {
-      void roundTrip(fleet, machine.address, machine.ssh?.port ?? 22).then((ms) => {
-        clockOf(machine.name).roundTripMs = ms
+      void measureRoundTrip(fleet, machine.address, machine.ssh?.port ?? 22).then((ms) => {
+        getClock(machine.name).roundTripMs = ms
       })
     }
   }
 
-  return clockOf
+  return getClock
 }

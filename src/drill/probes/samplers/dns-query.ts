@@ -7,12 +7,12 @@ export const dnsQuery = (name: string): Uint8Array => {
     .split('.')
     .flatMap((label) => [Buffer.from([label.length]), Buffer.from(label, 'latin1')])
 
-  // Recursion desired, one query; type A, class IN.
-  return Buffer.concat([
-    Buffer.from([0, 0, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0]),
-    ...labels,
-    Buffer.from([0, 0, 1, 0, 1]),
-  ])
+  // Recursion desired, one question.
+  const header = Buffer.from([0, 0, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0])
+  // End of the name, type A, class IN.
+  const trailer = Buffer.from([0, 0, 1, 0, 1])
+
+  return Buffer.concat([header, ...labels, trailer])
 }
 
 /**

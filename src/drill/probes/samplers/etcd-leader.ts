@@ -18,58 +18,58 @@ export interface MemberSight {
 }
 
 /**
- * The leader over time, from the reports of the members: the one with the highest recent term
- * counts.
+ * Tracks the etcd leader over time from the members' status reports. Only reports with the highest
+ * term count.
  */
 export class LeaderRecord {
-  readonly #sights = new Map<string, MemberSight>()
-  readonly #names = new Map<string, string>()
+  readonly #observations = new Map<string, MemberSight>()
+  readonly #machinesByMemberId = new Map<string, string>()
   readonly held: (Interval & { term: number })[] = []
   /** Number of new terms since the first observed one. */
   elections = 0
   #term = 0
 
-  see(sight: MemberSight): void {
-    this.#sights.set(sight.machine, sight)
-    if (sight.memberId !== undefined) this.#names.set(sight.memberId, sight.machine)
-    if (!sight.answered || sight.term === undefined) return
+  see(observation: MemberSight): void {
+    this.#observations.set(observation.machine, observation)
+    if (observation.memberId !== undefined) {
+      this.#machinesByMemberId.set(observation.memberId, observation.machine)
+    }
+    if (!observation.answered || observation.term === undefined) return
 
-    if (sight.term > this.#term) {
-      if (this.#term > 0) this.elections += sight.term - this.#term
-      this.#term = sight.term
+    if (observation.term > this.#term) {
+      if (this.#term > 0) this.elections += observation.term - this.#term
+      this.#term = observation.term
     }
 
     // An older term has ended, even if a member still reports it.
-    if (sight.term < this.#term) return
+    if (observation.term < this.#term) return
+    if (observation.leaderId === undefined || observation.leaderId === '0') return
 
-    const leader =
-      sight.leaderId === undefined || sight.leaderId === '0'
-        ? undefined
-        : (this.#names.get(sight.leaderId) ?? sight.leaderId)
-    const last = this.held.at(-1)
+    const leader = this.#machinesByMemberId.get(observation.leaderId) ?? observation.leaderId
+    const lastTenure = this.held.at(-1)
+    const isSameLeader = lastTenure?.label === leader || lastTenure?.label === observation.leaderId
 
-    if (leader === undefined) return
-
-    if (
-      last &&
-      last.term === sight.term &&
-      (last.label === leader || last.label === sight.leaderId)
-    ) {
+    if (lastTenure?.term === observation.term && isSameLeader) {
       // Until the name of a member is known, its id is used.
-      last.label = leader
-      last.toMs = sight.atMs
+      lastTenure.label = leader
+      lastTenure.toMs = observation.atMs
     } else {
-      this.held.push({ fromMs: sight.atMs, toMs: sight.atMs, label: leader, term: sight.term })
+      this.held.push({
+        fromMs: observation.atMs,
+        toMs: observation.atMs,
+        label: leader,
+        term: observation.term,
+      })
     }
   }
 
   leader(nowMs: number): string | undefined {
-    const last = this.held.at(-1)
-    return last && nowMs - last.toMs < 2500 ? last.label : undefined
+    const lastTenure = this.held.at(-1)
+    return lastTenure && nowMs - lastTenure.toMs < 2500 ? lastTenure.label : undefined
   }
 
-  sights(): MemberSight[] {
-    return [...this.#sights.values()]
+  observations(): MemberSight[] {
+    return [...this.#observations.values()]
   }
 
   get term(): number {
@@ -85,37 +85,34 @@ export interface EtcdSampler {
   term(): number
 }
 
-/**
- * Queries every member five times a second, independently, until the signal aborts. `clients` by
- * machine.
- */
+/** Queries every etcd member five times a second, independently, until the signal aborts. */
 export const sampleEtcd = (
   clients: readonly { machine: string; client: EtcdClient }[],
   signal: AbortSignal,
 ): EtcdSampler => {
-  const record = new LeaderRecord()
+  const history = new LeaderRecord()
 
   const query = async (machine: string, client: EtcdClient): Promise<void> => {
     const atMs = monotonicMs()
     try {
       const status = await client.status({ deadlineMs, signal })
       const { memberId, leaderId, raftTerm, isLearner } = status
-      record.see({ machine, atMs, answered: true, memberId, leaderId, term: raftTerm, isLearner })
+      history.see({ machine, atMs, answered: true, memberId, leaderId, term: raftTerm, isLearner })
     } catch (error) {
       discardError(error)
-      if (!signal.aborted) record.see({ machine, atMs, answered: false })
+      if (!signal.aborted) history.see({ machine, atMs, answered: false })
     }
   }
 
   for (const { machine, client } of clients) {
-    let underWay = false
+    let isInFlight = false
     const timer = setInterval(() => {
       // If a member hangs, it is queried again only after its response or timeout.
-      if (underWay) return
+      if (isInFlight) return
 
-      underWay = true
+      isInFlight = true
       void query(machine, client).finally(() => {
-        underWay = false
+        isInFlight = false
       })
     }, intervalMs)
 
@@ -124,9 +121,9 @@ export const sampleEtcd = (
 
   return {
     intervals: () =>
-      record.held.map(({ fromMs, toMs, label }) => ({ fromMs, toMs: toMs + intervalMs, label })),
-    leader: () => record.leader(monotonicMs()),
-    members: () => record.sights(),
-    term: () => record.term,
+      history.held.map(({ fromMs, toMs, label }) => ({ fromMs, toMs: toMs + intervalMs, label })),
+    leader: () => history.leader(monotonicMs()),
+    members: () => history.observations(),
+    term: () => history.term,
   }
 }

@@ -4,7 +4,7 @@ import { queryNodeServices } from '../../../observe/node-services.js'
 import type { MeasuredCluster } from '../measured-cluster.js'
 
 /** Each sender holds an SSH session and writes to the logs of the API servers. */
-const mostSenders = 3
+const maxSenders = 3
 
 /**
  * Workers that send requests from their own network, each with the classes that work from there
@@ -17,8 +17,9 @@ export interface NodeReach {
 }
 
 /**
- * Undefined in a cluster with test pods. An observed cluster has none, and may be unable to pull
- * their image.
+ * Finds the workers of an observed cluster that can send requests from the host network. Such a
+ * cluster has no probe pods, and may be unable to pull their image. Returns undefined for other
+ * clusters.
  */
 export const reachOfNodes = async ({
   cluster,
@@ -26,26 +27,28 @@ export const reachOfNodes = async ({
 }: Pick<MeasuredCluster, 'cluster' | 'fleet'>): Promise<NodeReach | undefined> => {
   if (!cluster.observed) return undefined
 
-  const asked = workers(withLogins(cluster)).slice(0, mostSenders)
-  const seen = await Promise.all(
-    asked.map(({ name }) => queryNodeServices(fleet.machine(name), cluster, { deadlineMs: 5000 })),
+  const candidates = workers(withLogins(cluster)).slice(0, maxSenders)
+  const results = await Promise.all(
+    candidates.map(({ name }) =>
+      queryNodeServices(fleet.machine(name), cluster, { deadlineMs: 5000 }),
+    ),
   )
   const keys = ['service', 'dns'] as const
 
-  const notes = keys.flatMap((key) => {
-    if (seen.some((one) => one[key] === 'ok' || one[key] === 'off')) return []
+  const unreachableKeys = keys.filter(
+    (key) => !results.some((result) => result[key] === 'ok' || result[key] === 'off'),
+  )
+  const notes = unreachableKeys.map((key) => {
+    const [first] = results
+    const reason = first ? `${first.node}: ${first[key] ?? first.error}` : 'there is no worker'
+    const subject = key === 'dns' ? 'DNS' : 'the Service kubernetes'
 
-    const reason = seen[0]
-      ? `${seen[0].node}: ${seen[0][key] ?? seen[0].error}`
-      : 'there is no worker'
-    return [
-      `${key === 'dns' ? 'DNS' : 'the Service kubernetes'} is not measured, because no worker reaches it from its own network (${reason})`,
-    ]
+    return `${subject} is not measured, because no worker reaches it from its own network (${reason})`
   })
 
-  const senders = seen.map((one) => ({
-    machine: one.node,
-    keys: keys.filter((key) => one[key] === 'ok'),
+  const senders = results.map((result) => ({
+    machine: result.node,
+    keys: keys.filter((key) => result[key] === 'ok'),
   }))
 
   return { senders: senders.filter((sender) => sender.keys.length > 0), notes }

@@ -9,25 +9,27 @@ import { ownerScript } from './owner-script.js'
 import { Ownership } from './owners.js'
 
 /** Longer than any fault and the recovery from it. */
-const longestWatchMs = 3_600_000
+const watchTimeoutMs = 3_600_000
 
-/** The network namespace of a lab machine, as a path. Its pods have others. */
-const networkOf = async (lab: Lab, machine: string): Promise<string> => {
-  const desired = (await lab.fleet.machine(machine).sh('readlink /proc/1/ns/net')).stdout.trim()
-  const oldestFirst = mountedCgroups(lab.paths.cgroup)
+/** The network namespace of a lab machine, as a path. Its pods have separate namespaces. */
+const findNetworkNamespace = async (lab: Lab, machine: string): Promise<string> => {
+  const { stdout } = await lab.fleet.machine(machine).sh('readlink /proc/1/ns/net')
+  const namespaceId = stdout.trim()
+
+  const pidsOldestFirst = mountedCgroups(lab.paths.cgroup)
     .processesOf(machine)
     .toSorted((a, b) => a - b)
-  for (const path of oldestFirst.map((pid) => `/proc/${pid}/ns/net`)) {
-    if ((await readlink(path).catch(fallBackTo(''))) === desired) return path
+  for (const path of pidsOldestFirst.map((pid) => `/proc/${pid}/ns/net`)) {
+    if ((await readlink(path).catch(fallBackTo(''))) === namespaceId) return path
   }
 
   throw new Error(`no process of ${machine} was found on this computer`)
 }
 
 /**
- * Observes the address on a lab machine with a process of this computer, which goes on while the
+ * Observes the address on a lab machine from a local process, which keeps running while the
  * machine is frozen. A sampler on the machine would lose its session, and miss the first moments
- * after the thaw. Returns the function that ends the observation. That function throws if the
+ * after the thaw. Returns the function that stops the observation. That function throws if the
  * observation has failed.
  */
 export const watchFromOutside = async (
@@ -35,24 +37,25 @@ export const watchFromOutside = async (
   machine: string,
   address: string,
 ): Promise<() => Promise<Interval[]>> => {
-  const [own, clock, stop] = [new Ownership(), new MachineClock(true, 0), new AbortController()]
-  const ended = runProcess(
-    ['nsenter', `--net=${await networkOf(lab, machine)}`, '--', 'sh', '-s'],
-    {
-      stdin: ownerScript(address),
-      onLine: (line) => own.line(line, clock),
-      timeoutMs: longestWatchMs,
-      signal: stop.signal,
-    },
-  ).then(
+  const ownership = new Ownership()
+  const clock = new MachineClock(true, 0)
+  const controller = new AbortController()
+  const namespacePath = await findNetworkNamespace(lab, machine)
+
+  const exitError = runProcess(['nsenter', `--net=${namespacePath}`, '--', 'sh', '-s'], {
+    stdin: ownerScript(address),
+    onLine: (line) => ownership.line(line, clock),
+    timeoutMs: watchTimeoutMs,
+    signal: controller.signal,
+  }).then(
     () => new Error('the sampler has ended'),
-    (error: unknown) => (stop.signal.aborted ? undefined : error),
+    (error: unknown) => (controller.signal.aborted ? undefined : error),
   )
 
   return async () => {
-    stop.abort()
-    const error = await ended
+    controller.abort()
+    const error = await exitError
     if (error) throw error
-    return own.intervals(machine)
+    return ownership.intervals(machine)
   }
 }

@@ -14,26 +14,26 @@ import type { Agent } from './request-agents.js'
 
 const probes = {
   // Each of these requests writes a line to the log of an API server, so there are few.
-  service: { probe: 'Service from a pod', hz: 5, leastHz: 2 },
-  pods: { probe: 'pod to Service to pod', hz: 10, leastHz: 3 },
-  dns: { probe: 'DNS', hz: 10, leastHz: 3 },
+  service: { probe: 'Service from a pod', hz: 5, minHz: 2 },
+  pods: { probe: 'pod to Service to pod', hz: 10, minHz: 3 },
+  dns: { probe: 'DNS', hz: 10, minHz: 3 },
   // With node-local proxies, there is no other endpoint that could survive the failure of a
   // machine.
-  proxy: { probe: 'new connection', hz: 20, leastHz: 5 },
-  pods6: { probe: 'pod to Service to pod, IPv6', hz: 10, leastHz: 3 },
-  // From the workers, because the computer of the operator may have no IPv6.
-  endpoint6: { probe: 'new connection, IPv6', hz: 5, leastHz: 3 },
-} as const satisfies Record<string, { probe: ProbeClass; hz: number; leastHz: number }>
+  proxy: { probe: 'new connection', hz: 20, minHz: 5 },
+  pods6: { probe: 'pod to Service to pod, IPv6', hz: 10, minHz: 3 },
+  // From the workers, because the user's computer may have no IPv6.
+  endpoint6: { probe: 'new connection, IPv6', hz: 5, minHz: 3 },
+} as const satisfies Record<string, { probe: ProbeClass; hz: number; minHz: number }>
 
-type Key = keyof typeof probes
-const fromPods: readonly Key[] = ['service', 'pods', 'pods6', 'dns']
+type ProbeKey = keyof typeof probes
+const podProbeKeys: readonly ProbeKey[] = ['service', 'pods', 'pods6', 'dns']
 
-const intervalOf = (key: Key, pace: number): number =>
-  Math.round(1000 / rateAt(probes[key].hz, probes[key].leastHz, pace))
+const getIntervalMs = (key: ProbeKey, pace: number): number =>
+  Math.round(1000 / rateAt(probes[key].hz, probes[key].minHz, pace))
 
 type Service = { spec?: { clusterIP?: string; clusterIPs?: string[] } }
 
-const clusterIps = async (
+const readClusterIps = async (
   client: KubernetesClient,
   namespace: string,
   name: string,
@@ -49,131 +49,109 @@ const clusterIps = async (
   }
 }
 
+const buildHttpGet = (path: string): Uint8Array =>
+  Buffer.from(`GET ${path} HTTP/1.1\r\nHost: probe\r\nConnection: close\r\n\r\n`)
+
 /**
  * Plain HTTP to a TLS port: the error response comes from the API server itself, and needs neither
  * keys nor a handshake.
  */
-const refusal = { send: (): Uint8Array => http('/readyz'), expect: 'HTTPS server' }
-
-const query = (key: Key, pace: number, rest: Omit<Query, 'key' | 'intervalMs'>): Query => ({
+const buildApiQuery = (key: ProbeKey, pace: number, address: string, port: number): Query => ({
   key,
-  intervalMs: intervalOf(key, pace),
-  ...rest,
+  intervalMs: getIntervalMs(key, pace),
+  protocol: 'tcp',
+  address,
+  port,
+  send: buildHttpGet('/readyz'),
+  expect: 'HTTPS server',
+})
+
+const buildPodQuery = (key: ProbeKey, pace: number, address: string): Query => ({
+  key,
+  intervalMs: getIntervalMs(key, pace),
+  protocol: 'tcp',
+  address,
+  port: 80,
+  send: buildHttpGet('/hostname'),
+  expect: '^HTTP/1.1 200 .*\\r\\n\\r\\n.',
+})
+
+const buildLookupQuery = (pace: number, address: string, dnsDomain: string): Query => ({
+  key: 'dns',
+  intervalMs: getIntervalMs('dns', pace),
+  protocol: 'udp',
+  address,
+  port: 53,
+  send: dnsQuery(`kubernetes.default.svc.${dnsDomain}`),
+  expect: dnsAnswered,
 })
 
 /**
  * Requests that a node sends from its own network: to its own proxy, or to the second virtual IP.
  */
-const ofNodes = ({ balancer, endpoint }: Cluster, pace: number): Query[] => {
-  const toApi = (key: Key, address: string, port: number): Query[] => [
-    query(key, pace, {
-      protocol: 'tcp',
-      address,
-      port,
-      send: refusal.send(),
-      expect: refusal.expect,
-    }),
-  ]
+const buildNodeQueries = ({ balancer, endpoint }: Cluster, pace: number): Query[] => {
+  if (balancer === 'node-local') return [buildApiQuery('proxy', pace, '127.0.0.1', nodeLocalPort)]
 
-  if (balancer === 'node-local') return toApi('proxy', '127.0.0.1', nodeLocalPort)
-
-  const second = ipv6Of(endpoint)
-  return second ? toApi('endpoint6', second, endpoint.port) : []
+  const ipv6Address = ipv6Of(endpoint)
+  return ipv6Address ? [buildApiQuery('endpoint6', pace, ipv6Address, endpoint.port)] : []
 }
 
-const http = (path: string): Uint8Array =>
-  Buffer.from(`GET ${path} HTTP/1.1\r\nHost: probe\r\nConnection: close\r\n\r\n`)
-
-/** Requests to existing Services. */
+/** Looks up the API, probe and DNS Services, and builds requests for those that exist. */
 export const asksOf = async (
   client: KubernetesClient,
   dnsDomain: string,
   pace: number,
 ): Promise<Query[]> => {
-  const [{ ipv4: api }, probe, { ipv4: dns }] = await Promise.all([
-    clusterIps(client, 'default', 'kubernetes'),
-    clusterIps(client, probeNamespace, probeName),
-    clusterIps(client, 'kube-system', 'kube-dns'),
+  const [api, probe, dns] = await Promise.all([
+    readClusterIps(client, 'default', 'kubernetes'),
+    readClusterIps(client, probeNamespace, probeName),
+    readClusterIps(client, 'kube-system', 'kube-dns'),
   ])
 
-  const toProbes = (key: Key, address: string | undefined): Query[] =>
-    address
-      ? [
-          query(key, pace, {
-            protocol: 'tcp',
-            address,
-            port: 80,
-            send: http('/hostname'),
-            expect: '^HTTP/1.1 200 .*\\r\\n\\r\\n.',
-          }),
-        ]
-      : []
+  const queries: Query[] = []
+  if (api.ipv4) queries.push(buildApiQuery('service', pace, api.ipv4, 443))
+  if (probe.ipv4) queries.push(buildPodQuery('pods', pace, probe.ipv4))
+  if (probe.ipv6) queries.push(buildPodQuery('pods6', pace, probe.ipv6))
+  if (dns.ipv4) queries.push(buildLookupQuery(pace, dns.ipv4, dnsDomain))
 
-  return [
-    ...(api
-      ? [
-          query('service', pace, {
-            protocol: 'tcp',
-            address: api,
-            port: 443,
-            send: refusal.send(),
-            expect: refusal.expect,
-          }),
-        ]
-      : []),
-    ...toProbes('pods', probe.ipv4),
-    ...toProbes('pods6', probe.ipv6),
-    ...(dns
-      ? [
-          query('dns', pace, {
-            protocol: 'udp',
-            address: dns,
-            port: 53,
-            send: dnsQuery(`kubernetes.default.svc.${dnsDomain}`),
-            expect: dnsAnswered,
-          }),
-        ]
-      : []),
-  ]
+  return queries
 }
 
-/** Shell text that sends requests from the network of the probe pod on a machine. */
-export const fromProbePod = (asks: readonly Query[]): string =>
-  inClusterScript(asks, 'agnhost', probePort)
+/** Renders a script that sends requests from the network of the probe pod on a machine. */
+export const fromProbePod = (queries: readonly Query[]): string =>
+  inClusterScript(queries, 'agnhost', probePort)
 
 /**
  * The agents that measure the effect on pods: one in the network of the probe pod on every worker,
- * as soon as `asks` are known. With node-local proxies or a second virtual IP, also one on each
- * node itself.
+ * as soon as the queries are known. With node-local proxies or a second virtual IP, also one on
+ * each node itself.
  */
 export const podAgents = (
   cluster: Cluster,
   pace: number,
-  asks: () => readonly Query[] | undefined,
+  getQueries: () => readonly Query[] | undefined,
 ): Agent[] => {
-  const inPod = (): string | undefined => {
-    const known = asks()
-    return known === undefined || known.length === 0 ? undefined : fromProbePod(known)
+  const renderPodScript = (): string | undefined => {
+    const queries = getQueries()
+    return queries === undefined || queries.length === 0 ? undefined : fromProbePod(queries)
   }
 
-  const classesOf = (keys: readonly Key[]): Agent['classes'] =>
-    keys.map((key) => ({ key, probe: probes[key].probe, intervalMs: intervalOf(key, pace) }))
+  const toClasses = (keys: readonly ProbeKey[]): Agent['classes'] =>
+    keys.map((key) => ({ key, probe: probes[key].probe, intervalMs: getIntervalMs(key, pace) }))
 
-  const keys = fromPods.filter(
+  const keys = podProbeKeys.filter(
     (key) => (key !== 'dns' || hasCoredns(cluster)) && (key !== 'pods6' || isDualStack(cluster)),
   )
-  const ofPod = { classes: classesOf(keys), script: inPod }
-  const ofNode = ofNodes(cluster, pace).map((own) => ({
-    classes: classesOf([own.key as Key]),
-    script: () => onNodeScript([own]),
+  const podTemplate = { classes: toClasses(keys), script: renderPodScript }
+  const nodeTemplates = buildNodeQueries(cluster, pace).map((query) => ({
+    classes: toClasses([query.key as ProbeKey]),
+    script: () => onNodeScript([query]),
   }))
 
   return workers(cluster).flatMap((machine) => {
     const hasProbe = !taintsInFile(machine).some(({ effect }) => effect === 'NoExecute')
-    return [...(hasProbe ? [ofPod] : []), ...ofNode].map((kind) => ({
-      ...kind,
-      machine: machine.name,
-    }))
+    const templates = hasProbe ? [podTemplate, ...nodeTemplates] : nodeTemplates
+    return templates.map((template) => ({ ...template, machine: machine.name }))
   })
 }
 
@@ -181,17 +159,17 @@ export const podAgents = (
 export const nodeAgents = (
   { senders }: NodeReach,
   pace: number,
-  asks: () => readonly Query[] | undefined,
+  getQueries: () => readonly Query[] | undefined,
 ): Agent[] =>
   senders.map(({ machine, keys }) => ({
     machine,
     classes: keys.map((key) => ({
       key,
       probe: key === 'dns' ? 'DNS' : 'Service from a node',
-      intervalMs: intervalOf(key, pace),
+      intervalMs: getIntervalMs(key, pace),
     })),
     script: () => {
-      const own = asks()?.filter(({ key }) => keys.some((desired) => desired === key))
-      return own?.length ? onNodeScript(own) : undefined
+      const queries = getQueries()?.filter((query) => keys.some((key) => key === query.key))
+      return queries?.length ? onNodeScript(queries) : undefined
     },
   }))

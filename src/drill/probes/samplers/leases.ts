@@ -19,9 +19,9 @@ type Lease = KubernetesObject & {
 }
 
 /** `cp-1_5d0c...` is a process on a computer with the host name cp-1. */
-const computerOf = (holder: string): string => holder.split('_')[0] ?? holder
+const getHolderHostname = (holder: string): string => holder.split('_')[0] ?? holder
 
-interface Held {
+interface Tenure {
   holder: string
   fromMs: number
   /** Last observed renewal. */
@@ -36,28 +36,31 @@ interface Held {
  * observation, on this computer's clock, so they are never too early.
  */
 export class LeaseRecord {
-  readonly held: Held[] = []
+  readonly held: Tenure[] = []
   #version = ''
 
-  /** `machineOf` returns the machine for a host name, because a pod has its own host name. */
-  constructor(private readonly machineOf: (computer: string) => string = (computer) => computer) {}
+  /** `resolveMachine` returns the machine for a host name, because a pod has its own host name. */
+  constructor(
+    private readonly resolveMachine: (hostname: string) => string = (hostname) => hostname,
+  ) {}
 
   see(lease: Lease, nowMs: number): void {
     const { holderIdentity = '', leaseDurationSeconds = 15 } = lease.spec ?? {}
     if (lease.metadata.resourceVersion === this.#version) return
 
     this.#version = lease.metadata.resourceVersion ?? ''
-    const last = this.held.at(-1)
-    if (last && last.endMs === undefined && last.holder === holderIdentity) {
-      last.renewedMs = nowMs
-      last.durationMs = leaseDurationSeconds * 1000
+    const lastTenure = this.held.at(-1)
+    if (lastTenure && lastTenure.endMs === undefined && lastTenure.holder === holderIdentity) {
+      lastTenure.renewedMs = nowMs
+      lastTenure.durationMs = leaseDurationSeconds * 1000
       return
     }
 
     // After a lease has expired, it has no holder, even if nothing reports that.
-    if (last && last.endMs === undefined) {
-      last.endMs = Math.min(nowMs, last.renewedMs + last.durationMs)
+    if (lastTenure && lastTenure.endMs === undefined) {
+      lastTenure.endMs = Math.min(nowMs, lastTenure.renewedMs + lastTenure.durationMs)
     }
+
     if (holderIdentity !== '') {
       this.held.push({
         holder: holderIdentity,
@@ -69,18 +72,18 @@ export class LeaseRecord {
   }
 
   holder(nowMs: number): string | undefined {
-    const last = this.held.at(-1)
-    if (!last || last.endMs !== undefined || nowMs > last.renewedMs + last.durationMs) {
-      return undefined
-    }
-    return this.machineOf(computerOf(last.holder))
+    const lastTenure = this.held.at(-1)
+    if (!lastTenure || lastTenure.endMs !== undefined) return undefined
+    if (nowMs > lastTenure.renewedMs + lastTenure.durationMs) return undefined
+
+    return this.resolveMachine(getHolderHostname(lastTenure.holder))
   }
 
   intervals(nowMs: number): Interval[] {
     return this.held.map(({ holder, fromMs, renewedMs, durationMs, endMs }) => ({
       fromMs,
       toMs: endMs ?? Math.min(nowMs, renewedMs + durationMs),
-      label: this.machineOf(computerOf(holder)),
+      label: this.resolveMachine(getHolderHostname(holder)),
     }))
   }
 }
@@ -91,32 +94,34 @@ export interface LeaseSampler {
 }
 
 /**
- * Watches the leases of the leaders on every API server directly, until the signal aborts. The
+ * Watches the leader election leases on every API server directly, until the signal aborts. The
  * first server that reports a version determines its time, so the loss of one API server or of the
  * balancer hides nothing.
  */
 export const sampleLeases = (
   apiServers: ReadonlyMap<string, KubernetesClient>,
   signal: AbortSignal,
-  machineOf?: (computer: string) => string,
+  resolveMachine?: (hostname: string) => string,
 ): LeaseSampler => {
-  const records = new Map(leaseNames.map((name) => [name as string, new LeaseRecord(machineOf)]))
-  const newest = new Map<string, number>()
+  const histories = new Map(
+    leaseNames.map((name) => [name as string, new LeaseRecord(resolveMachine)]),
+  )
+  const newestVersions = new Map<string, number>()
 
-  const see = (lease: Lease): void => {
+  const recordLease = (lease: Lease): void => {
     const version = Number(lease.metadata.resourceVersion ?? 0)
     // Slower watches repeat what the fastest one has reported.
-    if (version <= (newest.get(lease.metadata.name) ?? 0)) return
+    if (version <= (newestVersions.get(lease.metadata.name) ?? 0)) return
 
-    newest.set(lease.metadata.name, version)
-    records.get(lease.metadata.name)?.see(lease, monotonicMs())
+    newestVersions.set(lease.metadata.name, version)
+    histories.get(lease.metadata.name)?.see(lease, monotonicMs())
   }
 
-  const follow = async (client: KubernetesClient): Promise<void> => {
+  const watchLeases = async (client: KubernetesClient): Promise<void> => {
     while (!signal.aborted) {
       try {
         const list = await client.list<Lease>(leasesPath, { deadlineMs: 1500, signal })
-        for (const lease of list.items) see(lease)
+        for (const lease of list.items) recordLease(lease)
 
         // Every holder renews its lease every few seconds. Without any event, the connection is
         // dead.
@@ -128,7 +133,7 @@ export const sampleLeases = (
         }
 
         for await (const event of client.watch<Lease>(leasesPath, options)) {
-          if (event.type !== 'BOOKMARK') see(event.object)
+          if (event.type !== 'BOOKMARK') recordLease(event.object)
         }
       } catch (error) {
         // The server is down or cut off. The other watches continue, and this one reconnects.
@@ -139,9 +144,10 @@ export const sampleLeases = (
     }
   }
 
-  for (const client of apiServers.values()) void follow(client)
+  for (const client of apiServers.values()) void watchLeases(client)
+
   return {
-    intervals: (lease) => records.get(lease)?.intervals(monotonicMs()) ?? [],
-    holder: (lease) => records.get(lease)?.holder(monotonicMs()),
+    intervals: (lease) => histories.get(lease)?.intervals(monotonicMs()) ?? [],
+    holder: (lease) => histories.get(lease)?.holder(monotonicMs()),
   }
 }

@@ -2,7 +2,7 @@ import { guestFile } from '../../../package.js'
 import { runPerl } from './perl-prelude.js'
 
 /**
- * Reports when a machine gets or loses one IPv4 address. Uses events of the kernel (rtnetlink),
+ * Reports when a machine gets or loses one IPv4 address. Uses kernel events (rtnetlink),
  * which are precise and cost almost nothing. A dump every second finds missed events. Output lines:
  *   + MS [SINCE]   the machine has the address; SINCE = its creation time, if it had the address before
  *   - MS           the address is gone
@@ -10,7 +10,7 @@ import { runPerl } from './perl-prelude.js'
  */
 const perl = guestFile('probes/address-owner.pl')
 
-/** Shell text for one machine. `address` is an IPv4 address. */
+/** Renders the script that watches an IPv4 address on one machine. */
 export const ownerScript = (address: string, idleMs = 500, holdingMs = 50): string => {
   if (!/^[0-9.]+$/.test(address)) throw new Error(`not an IPv4 address: ${address}`)
   return runPerl(perl, [address, String(idleMs), String(holdingMs)])

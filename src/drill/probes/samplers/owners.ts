@@ -10,27 +10,27 @@ import { ownerScript } from './owner-script.js'
  * Interval of the reports from a machine with the address. After a longer pause, the machine counts
  * as gone.
  */
-const beatMs = 50
-const silentMs = 2500
+const heartbeatMs = 50
+const idleTimeoutMs = 2500
 /**
  * The kernel's creation times start some tenths of a second before its monotonic clock. With this
  * correction, a gap may appear longer by that amount, but a single holder never appears as two.
  */
-const stampErrorMs = 500
+const timestampErrorMs = 500
 
-interface Held {
+interface HoldingPeriod {
   fromMs: number
   toMs: number
   /** False after the machine reported that the address is gone. */
   open: boolean
 }
 
-/** Reports of one machine about one address. */
+/** Tracks when one machine held one address, from the output of its agent (owner-script.ts). */
 export class Ownership {
-  readonly held: Held[] = []
+  readonly held: HoldingPeriod[] = []
   /**
-   * Periods in which it may have had the address although `held` does not say so: before it
-   * reported the gain, and without a session.
+   * Periods in which the machine may have had the address although `held` does not say so: before
+   * it reported the gain, and without a session.
    */
   readonly unseen: { fromMs: number; toMs: number }[] = []
   /** Time of the last report that said whether it has the address. */
@@ -38,48 +38,47 @@ export class Ownership {
   /** Time of the last report of any kind. */
   heardMs = Number.NEGATIVE_INFINITY
   /** A session has started and has not reported yet whether the machine has the address. */
-  #fresh = true
+  #isNewSession = true
 
   line(line: string, clock: MachineClock, nowMs = monotonicMs()): void {
-    const [word, at = '', more] = line.split(' ')
-    const theirsMs = Number(at)
-    if (Number.isNaN(theirsMs)) return
+    const [kind, timestamp = '', detail] = line.split(' ')
+    const remoteMs = Number(timestamp)
+    if (Number.isNaN(remoteMs)) return
+    if (kind !== 'hello' && kind !== '+' && kind !== '-' && kind !== '.') return
 
-    if (word === 'hello' || word === '+' || word === '-' || word === '.') {
-      clock.heard(theirsMs, word === 'hello', nowMs)
-    } else {
-      return
-    }
-
-    const atMs = clock.toOurs(theirsMs)
+    clock.heard(remoteMs, kind === 'hello', nowMs)
+    const atMs = clock.toOurs(remoteMs)
     this.heardMs = atMs
 
-    const last = this.held.at(-1)
-    if (word === 'hello') this.#fresh = true
-    else this.#known(word, atMs, clock.uncertaintyMs)
+    const lastPeriod = this.held.at(-1)
+    if (kind === 'hello') this.#isNewSession = true
+    else this.#recordUnseenPeriod(kind, atMs, clock.uncertaintyMs)
 
-    if (word === '+') {
-      this.#here(atMs, more === undefined ? undefined : clock.toOurs(Number(more)))
-    } else if (word === '-' && last?.open) {
+    if (kind === '+') {
+      this.#recordAddressPresent(
+        atMs,
+        detail === undefined ? undefined : clock.toOurs(Number(detail)),
+      )
+    } else if (kind === '-' && lastPeriod?.open) {
       // First report of a new session: the address was lost when the previous session ended, mostly
       // because of a power loss, and not now.
-      if (!this.#fresh) last.toMs = atMs
-      last.open = false
-    } else if (word === '.' && more === '1' && last?.open) {
-      last.toMs = atMs
+      if (!this.#isNewSession) lastPeriod.toMs = atMs
+      lastPeriod.open = false
+    } else if (kind === '.' && detail === '1' && lastPeriod?.open) {
+      lastPeriod.toMs = atMs
     }
 
-    if (word === '+' || word === '-') this.#fresh = false
+    if (kind === '+' || kind === '-') this.#isNewSession = false
   }
 
   /**
    * Within a session the kernel queues every change, so a late report hides nothing but its exact
    * time.
    */
-  #known(word: string, atMs: number, uncertaintyMs: number): void {
-    if (word === '+' || this.#fresh) {
+  #recordUnseenPeriod(kind: string, atMs: number, uncertaintyMs: number): void {
+    if (kind === '+' || this.#isNewSession) {
       this.unseen.push({ fromMs: this.knownMs - uncertaintyMs, toMs: atMs })
-    } else if (word === '-' && uncertaintyMs > 0) {
+    } else if (kind === '-' && uncertaintyMs > 0) {
       this.unseen.push({ fromMs: atMs, toMs: atMs + uncertaintyMs })
     }
 
@@ -89,27 +88,31 @@ export class Ownership {
   intervals(label: string): Interval[] {
     return this.held.map(({ fromMs, toMs, open }) => ({
       fromMs,
-      toMs: open ? toMs + beatMs : toMs,
+      toMs: open ? toMs + heartbeatMs : toMs,
       label,
     }))
   }
 
-  #here(atMs: number, stampMs: number | undefined): void {
-    const last = this.held.at(-1)
+  #recordAddressPresent(atMs: number, createdMs: number | undefined): void {
+    const lastPeriod = this.held.at(-1)
     // The address was created before the gap in the reports, so it was never gone.
-    if (last?.open && stampMs !== undefined && stampMs <= last.toMs + beatMs) {
-      last.toMs = atMs
+    if (lastPeriod?.open && createdMs !== undefined && createdMs <= lastPeriod.toMs + heartbeatMs) {
+      lastPeriod.toMs = atMs
       return
     }
 
-    if (last) last.open = false
-    const sinceMs = stampMs === undefined ? atMs : Math.min(atMs, stampMs + stampErrorMs)
-    this.held.push({ fromMs: Math.max(sinceMs, last?.toMs ?? sinceMs), toMs: atMs, open: true })
+    if (lastPeriod) lastPeriod.open = false
+    const sinceMs = createdMs === undefined ? atMs : Math.min(atMs, createdMs + timestampErrorMs)
+    this.held.push({
+      fromMs: Math.max(sinceMs, lastPeriod?.toMs ?? sinceMs),
+      toMs: atMs,
+      open: true,
+    })
   }
 
   holds(nowMs = monotonicMs()): boolean {
-    const last = this.held.at(-1)
-    return last?.open === true && nowMs - last.toMs < 1000
+    const lastPeriod = this.held.at(-1)
+    return lastPeriod?.open === true && nowMs - lastPeriod.toMs < 1000
   }
 }
 
@@ -123,7 +126,7 @@ export interface OwnerSampler {
   unseen(): Interval[]
   holder(): string | undefined
   /** Machines without a report in the last two seconds. */
-  silent(): string[]
+  listUnresponsive(): string[]
 }
 
 /**
@@ -134,22 +137,21 @@ export const sampleOwners = (
   cluster: Cluster,
   fleet: Fleet,
   address: string,
-  clockOf: (machine: string) => MachineClock,
+  getClock: (machine: string) => MachineClock,
   signal: AbortSignal,
 ): OwnerSampler => {
   const owners = new Map(cluster.machines.map((machine) => [machine.name, new Ownership()]))
-  for (const [name, own] of owners) {
-    const clock = clockOf(name)
+  for (const [name, ownership] of owners) {
+    const clock = getClock(name)
     // The time between two reports limits how exactly the gain of the address is known.
-    const idleMs = balancers(cluster).some((balancer) => balancer.name === name)
-      ? beatMs
-      : undefined
+    const isBalancer = balancers(cluster).some((balancer) => balancer.name === name)
+    const idleMs = isBalancer ? heartbeatMs : undefined
 
     void keepAgent({
       machine: fleet.machine(name),
       script: () => ownerScript(address, idleMs),
-      onLine: (line) => own.line(line, clock),
-      silentMs,
+      onLine: (line) => ownership.line(line, clock),
+      idleTimeoutMs,
       signal,
     })
   }
@@ -157,22 +159,25 @@ export const sampleOwners = (
   return {
     intervals: () =>
       [...owners]
-        .flatMap(([label, own]) => own.intervals(label))
+        .flatMap(([label, ownership]) => ownership.intervals(label))
         .sort((a, b) => a.fromMs - b.fromMs),
     unseen: () =>
-      [...owners].flatMap(([label, own]) =>
-        [...own.unseen, { fromMs: own.knownMs, toMs: monotonicMs() }].map((one) => ({
-          ...one,
-          label,
-        })),
-      ),
+      [...owners].flatMap(([label, ownership]) => {
+        const sinceLastReport = { fromMs: ownership.knownMs, toMs: monotonicMs() }
+        return [...ownership.unseen, sinceLastReport].map((period) => ({ ...period, label }))
+      }),
     holder: () => {
       const nowMs = monotonicMs()
-      return [...owners]
-        .filter(([, own]) => own.holds(nowMs))
-        .sort(([, a], [, b]) => (b.held.at(-1)?.fromMs ?? 0) - (a.held.at(-1)?.fromMs ?? 0))[0]?.[0]
+      const holdersNewestFirst = [...owners]
+        .filter(([, ownership]) => ownership.holds(nowMs))
+        .map(([name, ownership]) => ({ name, sinceMs: ownership.held.at(-1)?.fromMs ?? 0 }))
+        .sort((a, b) => b.sinceMs - a.sinceMs)
+
+      return holdersNewestFirst[0]?.name
     },
-    silent: () =>
-      [...owners].filter(([, own]) => monotonicMs() - own.heardMs > 2000).map(([name]) => name),
+    listUnresponsive: () =>
+      [...owners]
+        .filter(([, ownership]) => monotonicMs() - ownership.heardMs > 2000)
+        .map(([name]) => name),
   }
 }

@@ -7,8 +7,8 @@ import type { Query } from './in-cluster-script.js'
 import { type InClusterSampler, runAgents } from './request-agents.js'
 
 /**
- * Starts clients in the network of a pod on each worker, or with `reach` in that of the workers, at
- * a pace of pace.ts. Does nothing without workers. Never throws.
+ * Starts a client on each worker, in the network namespace of its probe pod or, with `reach`, in
+ * the host network. For `pace`, see pace.ts. Does nothing without workers. Never throws.
  */
 export const startPodClients = (
   access: Pick<MeasuredCluster, 'cluster' | 'fleet' | 'connections'>,
@@ -16,30 +16,30 @@ export const startPodClients = (
   reach?: NodeReach,
 ): InClusterSampler & { pace: number } => {
   const { cluster, connections } = access
-  const over = new AbortController()
-  const { signal } = over
-  let asks: readonly Query[] | undefined
+  const controller = new AbortController()
+  const { signal } = controller
+  let queries: readonly Query[] | undefined
 
-  const learn = (): Promise<readonly Query[] | undefined> =>
+  const discoverQueries = (): Promise<readonly Query[] | undefined> =>
     connections.anyServer
       .ask((client) => asksOf(client, cluster.network.dnsDomain, pace), signal)
       .catch(fallBackTo(undefined))
 
   void until(
     { everyMs: 500, withinMs: Number.POSITIVE_INFINITY, signal },
-    learn,
+    discoverQueries,
     () => undefined,
-  ).then((found) => {
-    asks = found
+  ).then((discoveredQueries) => {
+    queries = discoveredQueries
   }, fallBackTo(undefined))
 
   const agents = runAgents(
     access,
-    reach ? nodeAgents(reach, pace, () => asks) : podAgents(cluster, pace, () => asks),
+    reach ? nodeAgents(reach, pace, () => queries) : podAgents(cluster, pace, () => queries),
   )
 
   const stop = (): void => {
-    over.abort()
+    controller.abort()
     agents.stop()
   }
 

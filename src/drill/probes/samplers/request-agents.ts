@@ -4,59 +4,63 @@ import { isVoid, type Sample, type Series } from '../samples.js'
 import { keepAgent } from './agent.js'
 import { type MachineClock, machineClocks } from './clock.js'
 
-const silentMs = 4000
+const idleTimeoutMs = 4000
 
-/** A program on a machine that sends requests (guest/probes/requests.pl). */
+/** A process on a machine that sends requests (guest/probes/requests.pl). */
 export interface Agent {
   machine: string
   classes: readonly { key: string; probe: string; intervalMs: number }[]
-  /** Shell text, created for each session. Undefined = not known yet. */
+  /** Shell script, created for each session. Undefined = not known yet. */
   script: () => string | undefined
 }
 
-/** Results of one agent. */
+/** Parses and collects the output of one agent. in-cluster-script.ts describes its format. */
 export class InCluster {
   readonly samples = new Map<string, Sample[]>()
   #stalls: { fromMs: number; toMs: number }[] = []
   notes: string[] = []
 
-  constructor(private readonly interval: (key: string) => number) {}
+  constructor(private readonly getIntervalMs: (key: string) => number) {}
 
   line(line: string, clock: MachineClock): void {
-    const [word, ...rest] = line.split(' ')
-    if (word === 'hello' || word === '.') {
-      clock.heard(Number(rest[0]), word === 'hello')
-    } else if (word === 'v') {
+    const [lineType, ...fields] = line.split(' ')
+    if (lineType === 'hello' || lineType === '.') {
+      clock.heard(Number(fields[0]), lineType === 'hello')
+    } else if (lineType === 'v') {
       this.#stalls.push({
-        fromMs: clock.toOurs(Number(rest[0])),
-        toMs: clock.toOurs(Number(rest[1])),
+        fromMs: clock.toOurs(Number(fields[0])),
+        toMs: clock.toOurs(Number(fields[1])),
       })
-    } else if (word === 's') {
-      const [key = '', due, took, ...why] = rest
-      const atMs = clock.toOurs(Number(due))
-      const tookMs = Number(took)
-
-      const stalled = this.#stalls.reduce(
-        (sum, one) =>
-          sum + Math.max(0, Math.min(one.toMs, atMs + tookMs) - Math.max(one.fromMs, atMs)),
-        0,
-      )
-
-      const cause = why.join(' ')
-      const list = this.samples.get(key) ?? []
-      list.push({
-        atMs,
-        tookMs,
-        ok: cause === '',
-        ...(cause === '' ? {} : { why: cause }),
-        ...(isVoid(stalled, tookMs, this.interval(key)) ? { void: true as const } : {}),
-      })
-
-      this.samples.set(key, list)
-      if (this.#stalls.length > 200) this.#stalls = this.#stalls.slice(-100)
+    } else if (lineType === 's') {
+      this.#addSample(fields, clock)
     } else if (!line.startsWith('+')) {
       this.notes = [...this.notes.slice(-4), line.slice(0, 200)]
     }
+  }
+
+  #addSample(fields: readonly string[], clock: MachineClock): void {
+    const [key = '', dueTime, duration, ...causeWords] = fields
+    const atMs = clock.toOurs(Number(dueTime))
+    const tookMs = Number(duration)
+    const cause = causeWords.join(' ')
+
+    let stalledMs = 0
+    for (const stall of this.#stalls) {
+      const overlapMs = Math.min(stall.toMs, atMs + tookMs) - Math.max(stall.fromMs, atMs)
+      stalledMs += Math.max(0, overlapMs)
+    }
+
+    const samples = this.samples.get(key) ?? []
+    samples.push({
+      atMs,
+      tookMs,
+      ok: cause === '',
+      ...(cause === '' ? {} : { why: cause }),
+      ...(isVoid(stalledMs, tookMs, this.getIntervalMs(key)) ? { void: true as const } : {}),
+    })
+    this.samples.set(key, samples)
+
+    if (this.#stalls.length > 200) this.#stalls = this.#stalls.slice(-100)
   }
 }
 
@@ -64,7 +68,7 @@ export interface InClusterSampler {
   series(fromMs: number, toMs: number): Series[]
   forget(beforeMs: number): void
   /** Machines without any result, with the last output of their sessions. */
-  silent(): { machine: string; says: string }[]
+  listUnresponsive(): { machine: string; lastOutput: string }[]
   stop(): void
 }
 
@@ -74,17 +78,17 @@ export interface InClusterSampler {
  */
 export const runAgents = (
   { cluster, fleet }: Pick<MeasuredCluster, 'cluster' | 'fleet'>,
-  desired: readonly Agent[],
+  agentSpecs: readonly Agent[],
 ): InClusterSampler => {
-  const over = new AbortController()
-  setMaxListeners(0, over.signal)
+  const controller = new AbortController()
+  setMaxListeners(0, controller.signal)
 
-  const clockOf = machineClocks(cluster, fleet)
-  const agents = desired.map((agent) => ({
+  const getClock = machineClocks(cluster, fleet)
+  const agents = agentSpecs.map((agent) => ({
     ...agent,
-    clock: clockOf(agent.machine),
+    clock: getClock(agent.machine),
     results: new InCluster(
-      (key) => agent.classes.find((kind) => kind.key === key)?.intervalMs ?? 0,
+      (key) => agent.classes.find((requestClass) => requestClass.key === key)?.intervalMs ?? 0,
     ),
   }))
 
@@ -94,8 +98,8 @@ export const runAgents = (
       script,
       onLine: (line) => results.line(line, clock),
       onEnd: (reason) => results.notes.push(reason),
-      silentMs,
-      signal: over.signal,
+      idleTimeoutMs,
+      signal: controller.signal,
     })
   }
 
@@ -108,24 +112,22 @@ export const runAgents = (
           intervalMs,
           ownDelayMs: clock.uncertaintyMs,
           samples: (results.samples.get(key) ?? [])
-            .filter((one) => one.atMs >= fromMs && one.atMs < toMs)
+            .filter((sample) => sample.atMs >= fromMs && sample.atMs < toMs)
             .sort((a, b) => a.atMs - b.atMs),
         })),
       ),
     forget: (beforeMs) => {
       for (const { results } of agents) {
         for (const [key, samples] of results.samples) {
-          results.samples.set(
-            key,
-            samples.filter((sample) => sample.atMs >= beforeMs),
-          )
+          const recentSamples = samples.filter((sample) => sample.atMs >= beforeMs)
+          results.samples.set(key, recentSamples)
         }
       }
     },
-    silent: () =>
+    listUnresponsive: () =>
       agents
         .filter(({ results }) => results.samples.size === 0)
-        .map(({ machine, results }) => ({ machine, says: results.notes.at(-1) ?? '' })),
-    stop: () => over.abort(),
+        .map(({ machine, results }) => ({ machine, lastOutput: results.notes.at(-1) ?? '' })),
+    stop: () => controller.abort(),
   }
 }

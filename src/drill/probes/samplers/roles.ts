@@ -27,14 +27,8 @@ export interface RoleSources {
 export const busiestServer = (stats: readonly string[]): string | undefined => {
   const sessions = new Map<string, number>()
   for (const row of stats.flatMap(parseStat)) {
-    if (
-      row.pxname !== haproxyBackend ||
-      row.svname === 'BACKEND' ||
-      row.svname === 'FRONTEND' ||
-      !row.svname
-    ) {
-      continue
-    }
+    if (row.pxname !== haproxyBackend || !row.svname) continue
+    if (row.svname === 'BACKEND' || row.svname === 'FRONTEND') continue
 
     const machine = row.svname.endsWith(twinSuffix)
       ? row.svname.slice(0, -twinSuffix.length)
@@ -42,54 +36,61 @@ export const busiestServer = (stats: readonly string[]): string | undefined => {
     sessions.set(machine, (sessions.get(machine) ?? 0) + Number(row.scur || 0))
   }
 
-  const [first] = [...sessions].sort(([, a], [, b]) => b - a)
-  return first && first[1] > 0 ? first[0] : undefined
+  const [busiest] = [...sessions].sort(([, a], [, b]) => b - a)
+  if (!busiest) return undefined
+
+  const [machine, sessionCount] = busiest
+  return sessionCount > 0 ? machine : undefined
 }
 
 /** Machines whose haproxy serves clients: the holder of the virtual IP, or every worker. */
-const proxiesOf = ({ cluster, owners }: RoleSources): string[] => {
+const listActiveProxies = ({ cluster, owners }: RoleSources): string[] => {
   if (cluster.balancer === 'node-local') return workers(cluster).map((worker) => worker.name)
   const holder = owners?.holder()
   return holder !== undefined && proxyIn(cluster) === 'haproxy' ? [holder] : []
 }
 
-const behindEndpoint = async (sources: RoleSources): Promise<string | undefined> => {
+const findServerBehindEndpoint = async (sources: RoleSources): Promise<string | undefined> => {
   // Without the counters, any API server is as good as another.
   if (sources.cluster.observed) return undefined
 
-  const asked = proxiesOf(sources).map((name) =>
+  const statRequests = listActiveProxies(sources).map((name) =>
     haproxyStat(sources.fleet.machine(name), 2000).catch(fallBackTo('')),
   )
-  return busiestServer(await Promise.all(asked))
+  return busiestServer(await Promise.all(statRequests))
 }
 
 type Pod = KubernetesObject & { spec?: { nodeName?: string } }
 
 export const dnsNodes = async (anyServer: FirstResponse): Promise<string[]> => {
   const path = '/api/v1/namespaces/kube-system/pods'
-  const call = {
+  const listOptions = {
     labelSelector: 'k8s-app=kube-dns',
     fieldSelector: 'status.phase=Running',
     deadlineMs: 2000,
   }
 
   const { items } = await anyServer.ask((client, signal) =>
-    client.list<Pod>(path, { ...call, signal }),
+    client.list<Pod>(path, { ...listOptions, signal }),
   )
-  return [
-    ...new Set(items.flatMap((pod) => (pod.spec?.nodeName ? [pod.spec.nodeName] : []))),
-  ].sort()
+
+  const nodeNames = new Set<string>()
+  for (const { spec } of items) {
+    if (spec?.nodeName) nodeNames.add(spec.nodeName)
+  }
+
+  return [...nodeNames].sort()
 }
 
 /** Returns the current holder of each role. Omits unknown ones. Never throws. */
 export const rolesNow = async (sources: RoleSources): Promise<Roles> => {
   const { cluster, owners, leases, etcd, anyServer, pods } = sources
   const [apiServer, dns] = await Promise.all([
-    behindEndpoint(sources).catch(fallBackTo(undefined)),
+    findServerBehindEndpoint(sources).catch(fallBackTo(undefined)),
     dnsNodes(anyServer).catch(fallBackTo([])),
   ])
 
-  const seen = {
+  const holders = {
     etcdLeader: etcd.leader(),
     virtualIpHolder: owners?.holder(),
     controllerManager: leases.holder('kube-controller-manager'),
@@ -97,9 +98,11 @@ export const rolesNow = async (sources: RoleSources): Promise<Roles> => {
     apiServer,
   }
 
-  const named = Object.fromEntries(Object.entries(seen).filter(([, name]) => name !== undefined))
+  const knownHolders = Object.fromEntries(
+    Object.entries(holders).filter(([, name]) => name !== undefined),
+  )
   return {
-    ...named,
+    ...knownHolders,
     apiServers: pods?.apiServers() ?? controlPlanes(cluster).map((machine) => machine.name),
     dns,
   }

@@ -49,19 +49,18 @@ export interface Samplers {
  * The holder of a lease is named after its host, whose name may differ from that of its node in
  * case and domain.
  */
-const machineOf = (cluster: Cluster, host: string): string => {
-  const short = (name: string): string | undefined => name.toLowerCase().split('.')[0]
-  const planes = controlPlanes(cluster)
-  return (
-    (
-      planes.find(({ name }) => name === host) ??
-      planes.find(({ name }) => short(name) === short(host))
-    )?.name ?? host
-  )
+const resolveMachineName = (cluster: Cluster, host: string): string => {
+  const toShortName = (name: string): string | undefined => name.toLowerCase().split('.')[0]
+  const machines = controlPlanes(cluster)
+  const machine =
+    machines.find(({ name }) => name === host) ??
+    machines.find(({ name }) => toShortName(name) === toShortName(host))
+
+  return machine?.name ?? host
 }
 
-/** In an observed cluster, no fault gives the virtual IP to another machine than a balancer. */
-const watchedOf = (cluster: Cluster): Cluster =>
+/** In an observed cluster, no fault gives the virtual IP to a machine other than a balancer. */
+const withPossibleHoldersOnly = (cluster: Cluster): Cluster =>
   cluster.observed ? { ...cluster, machines: balancers(withLogins(cluster)) } : cluster
 
 /**
@@ -76,10 +75,17 @@ export const startSamplers = ({
 }: SamplerOptions): Samplers => {
   // Every session and every request listens for the abort.
   setMaxListeners(0, signal)
-  const clockOf = machineClocks(cluster, fleet)
+
+  const getClock = machineClocks(cluster, fleet)
   const { apiServers, anyServer, etcd: members } = connections
   const owners = hasVirtualIp(cluster)
-    ? sampleOwners(watchedOf(cluster), fleet, cluster.endpoint.address, clockOf, signal)
+    ? sampleOwners(
+        withPossibleHoldersOnly(cluster),
+        fleet,
+        cluster.endpoint.address,
+        getClock,
+        signal,
+      )
     : undefined
   const pods =
     cluster.hosted && connections.host
@@ -89,21 +95,24 @@ export const startSamplers = ({
   const leases = sampleLeases(
     apiServers,
     signal,
-    (name) => pods?.nodeOf(name) ?? machineOf(cluster, name),
+    (name) => pods?.nodeOf(name) ?? resolveMachineName(cluster, name),
   )
 
   const etcd = sampleEtcd(members, signal)
   const sources = { cluster, fleet, anyServer, owners, leases, etcd, ...(pods ? { pods } : {}) }
 
-  const unknown = (): string[] => [
-    ...(owners && owners.holder() === undefined ? ['who holds the virtual IP'] : []),
-    ...(etcd.leader() === undefined ? ['which etcd member leads'] : []),
-    ...(leases.holder('kube-controller-manager') === undefined
-      ? ['which controller-manager leads']
-      : []),
-    ...(pods && pods.apiServers().length === 0 ? ['which nodes carry API servers'] : []),
-    ...(leases.holder('kube-scheduler') === undefined ? ['which scheduler leads'] : []),
-  ]
+  const listUnknownRoles = (): string[] => {
+    const roles: string[] = []
+    if (owners && owners.holder() === undefined) roles.push('who holds the virtual IP')
+    if (etcd.leader() === undefined) roles.push('which etcd member leads')
+    if (leases.holder('kube-controller-manager') === undefined) {
+      roles.push('which controller-manager leads')
+    }
+    if (pods && pods.apiServers().length === 0) roles.push('which nodes carry API servers')
+    if (leases.holder('kube-scheduler') === undefined) roles.push('which scheduler leads')
+
+    return roles
+  }
 
   return {
     intervals: () => ({
@@ -115,12 +124,14 @@ export const startSamplers = ({
     }),
     roles: () => rolesNow(sources),
     etcdMembers: () => etcd.members(),
-    blind: () => (owners?.silent() ?? []).map((name) => `addresses of ${name}`),
+    blind: () => (owners?.listUnresponsive() ?? []).map((name) => `addresses of ${name}`),
     ready: async (withinMs) => {
       const untilMs = monotonicMs() + withinMs
       for (;;) {
-        const left = unknown()
-        if (left.length === 0 || signal.aborted || monotonicMs() > untilMs) return left
+        const unknownRoles = listUnknownRoles()
+        if (unknownRoles.length === 0 || signal.aborted || monotonicMs() > untilMs) {
+          return unknownRoles
+        }
         await new Promise((resolve) => setTimeout(resolve, 50))
       }
     },
