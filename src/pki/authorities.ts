@@ -23,7 +23,7 @@ export const commonNames: Readonly<Record<CaName, string>> = {
 
 export const caNames = Object.keys(commonNames) as CaName[]
 
-/** Signs with its own key pair. */
+/** A CA. Its own `cert` and `key` are the pair that signs. */
 export interface CertificateAuthority extends KeyPair {
   /** Key pairs that are trusted too. Empty, except while the CA is replaced (rotation.ts). */
   others: readonly KeyPair[]
@@ -45,20 +45,20 @@ export interface CertificateAuthorities {
   serviceAccount: { key: string; pub: string }
 }
 
-/** Certificates for programs that verify others. Their order does not depend on which CA signs. */
+/** The CA bundle for components that verify peers. Its order does not depend on which CA signs. */
 export const trustedBy = ({ cert, others, keyless }: CertificateAuthority): string =>
   [cert, ...others.map((other) => other.cert), ...keyless].sort().join('')
 
-/** Certificates and keys for programs that sign: they use the first of each file. */
+/** Certificates and keys for components that sign: they use the first entry of each file. */
 export const signingFiles = ({ cert, key, others, keyless }: CertificateAuthority): KeyPair => ({
   cert: [cert, ...others.map((other) => other.cert), ...keyless].join(''),
   key: [key, ...others.map((other) => other.key)].join(''),
 })
 
-const directory = (dir: string): string => join(dir, 'authorities')
-export const caPath = (dir: string, name: string): string => join(directory(dir), name)
+const caDirectory = (dir: string): string => join(dir, 'authorities')
+export const caPath = (dir: string, name: string): string => join(caDirectory(dir), name)
 
-/** A new CA with its file names. */
+/** Generates a CA and returns its certificate and key by file name. */
 export const makeCaFiles = async (
   name: CaName,
   nowMs = Date.now(),
@@ -76,15 +76,15 @@ export const makeCAs = async (dir: string, nowMs: number): Promise<void> => {
   }
 
   for (const name of caNames) Object.assign(files, await makeCaFiles(name, nowMs))
-  await createDirectory(directory(dir), files)
+  await createDirectory(caDirectory(dir), files)
 }
 
 export const casExist = async (dir: string): Promise<boolean> =>
-  access(directory(dir)).then(() => true, fallBackTo(false))
+  access(caDirectory(dir)).then(() => true, fallBackTo(false))
 
 /**
- * Certificates of the cluster's CA, that of the signing one first. Undefined if it does not exist
- * yet.
+ * Reads the certificates of the cluster CA, the signing one first. Undefined if the CA does not
+ * exist yet.
  */
 export const readCertificate = (dir: string): Promise<string | undefined> =>
   readFile(caPath(dir, 'ca.crt'), 'utf8').catch(fallBackTo(undefined))
@@ -94,7 +94,7 @@ export const readCertificate = (dir: string): Promise<string | undefined> =>
  * there are some already.
  */
 export const adoptCAs = (dir: string, files: Record<string, string>): Promise<boolean> =>
-  createDirectory(directory(dir), files)
+  createDirectory(caDirectory(dir), files)
 
 /**
  * Replaces stored CAs with their successors from another computer. After a kill in between, each
@@ -126,12 +126,12 @@ export const crossSignedName = 'ca-cross-signed.pem'
 
 const readOptional = (path: string): Promise<string> => readFile(path, 'utf8').catch(fallBackTo(''))
 
-/** All of them by name, for another operator or a backup. */
+/** Reads all CA files by name, for another operator or a backup. */
 export const exportCAs = async (dir: string): Promise<Record<string, string>> => {
-  const read = caFileNames.map(async (name) => [name, await readFile(caPath(dir, name), 'utf8')])
+  const entries = caFileNames.map(async (name) => [name, await readFile(caPath(dir, name), 'utf8')])
   const crossSigned = await readOptional(caPath(dir, crossSignedName))
   return {
-    ...Object.fromEntries(await Promise.all(read)),
+    ...Object.fromEntries(await Promise.all(entries)),
     ...(crossSigned ? { [crossSignedName]: crossSigned } : {}),
   }
 }
@@ -142,7 +142,7 @@ export const exportCAs = async (dir: string): Promise<Record<string, string>> =>
  * external-etcd-credentials-unreadable.
  */
 export const casDigest = async (dir: string, { external }: Cluster['etcd']): Promise<string> => {
-  // With the user's own etcd, each computer has another CA for it, which nothing uses.
+  // With external etcd, each computer has its own unused etcd CA, so it is left out.
   const names = ['ca.crt', 'front-proxy-ca.crt', 'sa.pub', ...(external ? [] : ['etcd/ca.crt'])]
   const texts = await Promise.all(names.map((name) => readOptional(caPath(dir, name))))
   const encryption = sharedText(await readEncryption(dir))
@@ -157,8 +157,8 @@ export const casDigest = async (dir: string, { external }: Cluster['etcd']): Pro
 }
 
 /**
- * Throws authorities-damaged if a file is missing or if key and certificate do not match. They may
- * have expired (renew-authorities.ts).
+ * Reads the stored CAs and the service account keys. Throws authorities-damaged if a file is
+ * missing or if key and certificate do not match. The CAs may have expired (see `renewCAs`).
  */
 export const readCAs = async (dir: string): Promise<CertificateAuthorities> => {
   const read = async (name: string): Promise<string> => {
@@ -177,13 +177,14 @@ export const readCAs = async (dir: string): Promise<CertificateAuthorities> => {
   const readPairs = async (
     file: string,
     keyFile: string,
-    belongs: (text: string, key: string) => boolean,
+    matchesKey: (text: string, key: string) => boolean,
   ): Promise<CertificateAuthority> => {
     const path = caPath(dir, file)
-    const [texts, keys] = [pemBlocks(await read(file)), pemBlocks(await read(keyFile))]
+    const texts = pemBlocks(await read(file))
+    const keys = pemBlocks(await read(keyFile))
     const [first, ...rest] = texts.map((cert) => ({
       cert,
-      key: parse(path, () => keys.find((key) => belongs(cert, key))) ?? '',
+      key: parseOrReportDamage(path, () => keys.find((key) => matchesKey(cert, key))) ?? '',
     }))
     if (!first) {
       throw problemError('authorities-damaged', { path, reason: 'it is not a valid PEM file' })
@@ -198,7 +199,7 @@ export const readCAs = async (dir: string): Promise<CertificateAuthorities> => {
     return {
       ...first,
       others: rest.filter(({ key }) => key),
-      keyless: rest.flatMap(({ cert, key }) => (key ? [] : [cert])),
+      keyless: rest.filter(({ key }) => !key).map(({ cert }) => cert),
     }
   }
 
@@ -209,12 +210,18 @@ export const readCAs = async (dir: string): Promise<CertificateAuthorities> => {
     )
   }
 
-  const account = signingFiles(await readPairs('sa.pub', 'sa.key', (pub, key) => sameKey(key, pub)))
+  const serviceAccount = signingFiles(
+    await readPairs('sa.pub', 'sa.key', (pub, key) => sameKey(key, pub)),
+  )
   const crossSigned = await readOptional(caPath(dir, crossSignedName))
-  return { certificates, crossSigned, serviceAccount: { key: account.key, pub: account.cert } }
+  return {
+    certificates,
+    crossSigned,
+    serviceAccount: { key: serviceAccount.key, pub: serviceAccount.cert },
+  }
 }
 
-const parse = <T>(path: string, read: () => T): T => {
+const parseOrReportDamage = <T>(path: string, read: () => T): T => {
   try {
     return read()
   } catch (cause) {

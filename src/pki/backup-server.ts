@@ -9,38 +9,40 @@ import { backupServerPath } from '../render/backup.js'
 
 const caPath = '/etc/quorate/backup-ca.crt'
 
-/** A value in a configuration file of curl. */
-const quoted = (text: string): string => `"${text.replace(/["\\]/g, '\\$&')}"`
+/** Quotes a value for a curl configuration file. */
+const quote = (text: string): string => `"${text.replace(/["\\]/g, '\\$&')}"`
 
 /**
- * Address and credentials of the server for scheduled backups in a bucket, from this computer, for
- * guest/services/backup-bucket.sh. Empty if the cluster does not use a bucket. If the credentials
- * cannot be read here, the machines keep the ones that they have.
+ * Renders the S3 endpoint and credentials that guest/services/backup-bucket.sh uses for scheduled
+ * backups, from the local credentials file. The file is empty if the cluster does not use a bucket.
+ * If the credentials cannot be read, no files are returned and the machines keep theirs.
  */
 export const backupServerFiles = async ({ backup }: Cluster): Promise<ManagedFile[]> => {
-  const fileOf = (content: string): ManagedFile => ({
+  const toConfigFile = (content: string): ManagedFile => ({
     path: backupServerPath,
     content,
     mode: 0o600,
   })
 
-  const source = backup?.folder.startsWith('s3://') ? backup.credentialsFile : undefined
-  if (source === undefined) return [fileOf('')]
+  const credentialsFile = backup?.folder.startsWith('s3://') ? backup.credentialsFile : undefined
+  if (credentialsFile === undefined) return [toConfigFile('')]
 
   try {
-    const values = sectionIn(await readFile(source, 'utf8'), 'default')
+    const profile = sectionIn(await readFile(credentialsFile, 'utf8'), 'default')
     const {
       aws_access_key_id: id,
       aws_secret_access_key: secret,
       aws_session_token: token,
       ca_bundle: bundle,
       https_proxy: proxy,
-    } = values
+    } = profile
 
     if (!id || !secret) return []
 
-    const { endpoint, region } = serverIn(values)
-    const ca = bundle ? await readFile(resolve(dirname(source), bundle), 'utf8') : undefined
+    const { endpoint, region } = serverIn(profile)
+    const ca = bundle
+      ? await readFile(resolve(dirname(credentialsFile), bundle), 'utf8')
+      : undefined
     const settings = {
       user: `${id}:${secret}`,
       'aws-sigv4': `aws:amz:${region}:s3`,
@@ -49,9 +51,9 @@ export const backupServerFiles = async ({ backup }: Cluster): Promise<ManagedFil
       ...(ca === undefined ? {} : { cacert: caPath }),
     }
 
-    const lines = Object.entries(settings).map(([name, value]) => `${name} = ${quoted(value)}\n`)
+    const lines = Object.entries(settings).map(([name, value]) => `${name} = ${quote(value)}\n`)
     return [
-      fileOf(`# ${endpoint}\n${lines.join('')}`),
+      toConfigFile(`# ${endpoint}\n${lines.join('')}`),
       ...(ca === undefined ? [] : [{ path: caPath, content: ca, mode: 0o644 }]),
     ]
   } catch (error) {

@@ -14,7 +14,7 @@ export interface Expiry {
   daysLeft: number
 }
 
-const expiryOf = (name: string, cert: string, nowMs: number): Expiry => {
+const getExpiry = (name: string, cert: string, nowMs: number): Expiry => {
   const notAfter = new Date(new X509Certificate(cert).validTo)
   return {
     name,
@@ -39,12 +39,12 @@ export const listExpiry = async (
       .filter((file) => file.endsWith('.pem'))
       .map(async (file) => {
         const pair = splitPair(await readFile(join(directory, file), 'utf8').catch(fallBackTo('')))
-        return pair ? [expiryOf(file.slice(0, -'.pem'.length), pair.cert, nowMs)] : []
+        return pair ? [getExpiry(file.slice(0, -'.pem'.length), pair.cert, nowMs)] : []
       }),
   )
 
   return [
-    ...caNames.map((name) => expiryOf(name, cas.certificates[name].cert, nowMs)),
+    ...caNames.map((name) => getExpiry(name, cas.certificates[name].cert, nowMs)),
     ...leaves.flat(),
   ].sort((a, b) => a.notAfter.localeCompare(b.notAfter) || a.name.localeCompare(b.name))
 }

@@ -53,9 +53,7 @@ const userEtcdFiles = ({ ca, cert, key }: TlsMaterial): ManagedFile[] => [
   secretFile(`${pkiDir}/apiserver-etcd-client.key`, key),
 ]
 
-/**
- * Patches that restart the programs of a control plane after a change of the CAs that they trust.
- */
+/** Patches that restart the control plane components when the CAs that they trust change. */
 const staticPodPatches = (
   machine: MachineSpec,
   { certificates, serviceAccount }: CertificateAuthorities,
@@ -65,8 +63,8 @@ const staticPodPatches = (
   const [signingKey] = pemBlocks(serviceAccount.pub)
   return [
     ...(hasEtcdPod(machine) ? [renderFilesPatch('etcd', [etcdCa])] : []),
-    // It notices a new client certificate for kubelets only after some minutes, when the kubelets
-    // may no longer trust the previous one.
+    // The API server notices a new kubelet client certificate only after some minutes, when the
+    // kubelets may no longer trust the previous one.
     renderFilesPatch('kube-apiserver', [ca, certificates.ca.cert, etcdCa, serviceAccount.pub]),
     renderFilesPatch('kube-controller-manager', [ca, signingKey]),
   ]
@@ -82,10 +80,10 @@ export const filesFor = async (
   cas: CertificateAuthorities,
   leaves: Leaves,
 ): Promise<ManagedFile[]> => {
-  const has = (role: MachineSpec['roles'][number]): boolean => machine.roles.includes(role)
-  const isControlPlane = has('control-plane')
-  const isNode = isControlPlane || has('worker')
-  const isMember = has('etcd') && !cluster.etcd.external
+  const hasRole = (role: MachineSpec['roles'][number]): boolean => machine.roles.includes(role)
+  const isControlPlane = hasRole('control-plane')
+  const isNode = isControlPlane || hasRole('worker')
+  const isEtcdMember = hasRole('etcd') && !cluster.etcd.external
   const { certificates, crossSigned, serviceAccount } = cas
   const ca = trustedBy(certificates.ca)
   const userEtcd =
@@ -100,7 +98,7 @@ export const filesFor = async (
   /** etcd reads this certificate only at start. As a static pod, it is restarted by a patch. */
   const etcdCaFiles = (): ManagedFile[] =>
     caFiles('etcd/ca', isControlPlane).map((file) =>
-      isMember && !isControlPlane && file.path.endsWith('.crt')
+      isEtcdMember && !isControlPlane && file.path.endsWith('.crt')
         ? { ...file, unit: 'etcd.service' }
         : file,
     )
@@ -159,29 +157,30 @@ export const filesFor = async (
     ]
   }
 
-  const parts = await Promise.all([
+  const signingKeyFiles = (): ManagedFile[] => [
+    publicFile(signingCaPath, certificates.ca.cert),
+    ...(crossSigned ? [publicFile(`${pkiDir}/${crossSignedName}`, crossSigned)] : []),
+    secretFile(`${pkiDir}/sa.key`, serviceAccount.key),
+    secretFile(`${pkiDir}/sa.pub`, serviceAccount.pub),
+  ]
+
+  const usesManagedEtcd = isControlPlane && !cluster.etcd.external
+  const fileGroups = await Promise.all([
     [identityFile(cluster, certificates.ca.cert)],
     isNode ? caFiles('ca', isControlPlane) : [],
     isControlPlane ? caFiles('front-proxy-ca', true) : [],
+    isControlPlane ? signingKeyFiles() : [],
     isControlPlane
-      ? [
-          publicFile(signingCaPath, certificates.ca.cert),
-          ...(crossSigned ? [publicFile(`${pkiDir}/${crossSignedName}`, crossSigned)] : []),
-          secretFile(`${pkiDir}/sa.key`, serviceAccount.key),
-          secretFile(`${pkiDir}/sa.pub`, serviceAccount.pub),
-          ...staticPodPatches(machine, cas, userEtcd?.ca ?? trustedBy(certificates['etcd/ca'])),
-        ]
+      ? staticPodPatches(machine, cas, userEtcd?.ca ?? trustedBy(certificates['etcd/ca']))
       : [],
     isControlPlane
       ? leafFiles({ ...controlPlaneSubjects(cluster), ...leaseHolderSubjects(machine) })
       : [],
     isControlPlane ? kubeconfigFiles() : [],
     isNode ? kubeletFiles() : [],
-    isMember || (isControlPlane && !cluster.etcd.external) ? etcdCaFiles() : [],
-    isMember ? leafFiles(etcdSubjects(machine)) : [],
-    isControlPlane && !cluster.etcd.external
-      ? leafFiles({ 'apiserver-etcd-client': etcdClientSubject(cluster) })
-      : [],
+    isEtcdMember || usesManagedEtcd ? etcdCaFiles() : [],
+    isEtcdMember ? leafFiles(etcdSubjects(machine)) : [],
+    usesManagedEtcd ? leafFiles({ 'apiserver-etcd-client': etcdClientSubject(cluster) }) : [],
     userEtcd ? userEtcdFiles(userEtcd) : [],
     isControlPlane ? backupServerFiles(cluster) : [],
     proxyPlace(cluster, machine) && proxyIn(cluster) === 'haproxy'
@@ -189,5 +188,5 @@ export const filesFor = async (
       : [],
   ])
 
-  return parts.flat().sort((a, b) => (a.path < b.path ? -1 : a.path > b.path ? 1 : 0))
+  return fileGroups.flat().sort((a, b) => (a.path < b.path ? -1 : a.path > b.path ? 1 : 0))
 }

@@ -13,13 +13,13 @@ export interface ForeignCAs {
   unusable: { name: string; reason: string }[]
 }
 
-/** Each block ends with a line break, so that others can follow it. */
-const blocksOf = (text: string, label: RegExp): string[] =>
+/** The PEM blocks with a label. Each ends with a line break, so that they can be concatenated. */
+const extractBlocks = (text: string, label: RegExp): string[] =>
   pemBlocks(text.replaceAll('\r', ''))
     .filter((block) => label.test(block))
     .map((block) => `${block.trimEnd()}\n`)
 
-const faultOf = async (
+const findUnusableReason = async (
   certificate: string,
   keys: readonly string[],
   isCa: boolean,
@@ -42,39 +42,46 @@ const faultOf = async (
 }
 
 /** Intermediate CAs. API servers present them, for clients that trust only the root. */
-const chainOf = (certificates: readonly string[]): string =>
+const getIntermediateChain = (certificates: readonly string[]): string =>
   certificates.filter((pem) => !new X509Certificate(pem).verify(createPublicKey(pem))).join('')
 
 /**
- * Checks CAs and the key for service accounts that another program has made. `texts` has the files
- * of kubeadm's certificate folder by name. Certificates and keys keep their encoding.
+ * Validates CAs and a service account key that another tool created. `texts` holds the files of
+ * kubeadm's certificate directory by name. Certificates and keys keep their encoding.
  */
 export const foreignCAs = async (
   texts: Readonly<Record<string, string | undefined>>,
   names: readonly CaName[],
 ): Promise<ForeignCAs> => {
-  const found: ForeignCAs = { files: {}, unusable: [] }
+  const result: ForeignCAs = { files: {}, unusable: [] }
   for (const base of [...names, 'sa']) {
-    const [name, keyName] = [base === 'sa' ? 'sa.pub' : `${base}.crt`, `${base}.key`]
-    const certificates = blocksOf(texts[name] ?? '', /^-----BEGIN (CERTIFICATE|(RSA )?PUBLIC KEY)-/)
-    const keys = blocksOf(texts[keyName] ?? '', /^-----BEGIN (RSA |EC )?PRIVATE KEY-/)
+    const isCa = base !== 'sa'
+    const name = isCa ? `${base}.crt` : 'sa.pub'
+    const keyName = `${base}.key`
+    const certificates = extractBlocks(
+      texts[name] ?? '',
+      /^-----BEGIN (CERTIFICATE|(RSA )?PUBLIC KEY)-/,
+    )
+    const keys = extractBlocks(texts[keyName] ?? '', /^-----BEGIN (RSA |EC )?PRIVATE KEY-/)
     const [first] = certificates
-    const noKey =
-      texts[keyName] === undefined
-        ? `it is an external authority: there is no ${keyName}`
-        : `${keyName} has no key without a password`
 
-    const reason = !first
-      ? 'it is missing or empty'
-      : keys.length === 0
-        ? noKey
-        : await faultOf(first, keys, base !== 'sa')
-    if (reason) found.unusable.push({ name, reason })
-    else Object.assign(found.files, { [name]: certificates.join(''), [keyName]: keys.join('') })
+    let reason: string | undefined
+    if (!first) reason = 'it is missing or empty'
+    else if (texts[keyName] === undefined) reason = `it is an external CA: there is no ${keyName}`
+    else if (keys.length === 0) reason = `${keyName} has no key without a password`
+    else reason = await findUnusableReason(first, keys, isCa)
 
-    const chain = base === 'ca' && !reason ? chainOf(certificates) : ''
-    if (chain) found.files[crossSignedName] = chain
+    if (reason) {
+      result.unusable.push({ name, reason })
+      continue
+    }
+
+    result.files[name] = certificates.join('')
+    result.files[keyName] = keys.join('')
+
+    const chain = base === 'ca' ? getIntermediateChain(certificates) : ''
+    if (chain) result.files[crossSignedName] = chain
   }
 
-  return found
+  return result
 }

@@ -34,7 +34,7 @@ export interface KeyPair {
  */
 export const backdateMs = 5 * 60_000
 
-const importStructures = async () => {
+const importAsn1 = async () => {
   const [{ AsnConvert, OctetString }, x509] = await Promise.all([
     import('@peculiar/asn1-schema'),
     import('@peculiar/asn1-x509'),
@@ -50,17 +50,17 @@ const importStructures = async () => {
   return { ...x509, AsnConvert, extension }
 }
 
-type Structures = Awaited<ReturnType<typeof importStructures>>
+type Asn1 = Awaited<ReturnType<typeof importAsn1>>
 
-let structures: Promise<Structures> | undefined
+let asn1Module: Promise<Asn1> | undefined
 
 /**
- * The data structures of certificates. Importing them takes 0.1 s, so they are loaded only when the
- * first certificate is issued.
+ * Loads the ASN.1 structures of certificates. Importing them takes 0.1 s, so they are loaded only
+ * when the first certificate is issued.
  */
-const load = (): Promise<Structures> => {
-  structures ??= importStructures()
-  return structures
+const loadAsn1 = (): Promise<Asn1> => {
+  asn1Module ??= importAsn1()
+  return asn1Module
 }
 
 const ellipticCurve = {
@@ -69,41 +69,41 @@ const ellipticCurve = {
   privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
 } as const satisfies ECKeyPairOptions<'der', 'pem'>
 
-const generate = (): Promise<{ publicKey: Buffer; privateKey: string }> =>
+const generateEcKeyPair = (): Promise<{ publicKey: Buffer; privateKey: string }> =>
   promisify(generateKeyPair)('ec', ellipticCurve)
 
 /**
  * Positive and below 2^127: RFC 5280 allows at most 20 octets, and the leading zero bit avoids
  * padding.
  */
-const serialNumber = (): ArrayBuffer => {
+const generateSerialNumber = (): ArrayBuffer => {
   const bytes = new Uint8Array(randomBytes(16))
   bytes[0] = ((bytes[0] ?? 0) & 0x7f) | 0x01
   return bytes.buffer
 }
 
-const wholeSeconds = (ms: number): Date => new Date(Math.floor(ms / 1000) * 1000)
+const toWholeSeconds = (ms: number): Date => new Date(Math.floor(ms / 1000) * 1000)
 
-const organizationName = '2.5.4.10'
-const commonNameType = '2.5.4.3'
+const organizationOid = '2.5.4.10'
+const commonNameOid = '2.5.4.3'
 
-const subjectName = (
-  x: Structures,
+const buildSubjectName = (
+  asn1: Asn1,
   commonName: string,
   organizations: readonly string[] = [],
 ): Name => {
-  const part = (type: string, utf8String: string) =>
-    new x.RelativeDistinguishedName([
-      new x.AttributeTypeAndValue({ type, value: new x.AttributeValue({ utf8String }) }),
+  const toAttribute = (type: string, utf8String: string) =>
+    new asn1.RelativeDistinguishedName([
+      new asn1.AttributeTypeAndValue({ type, value: new asn1.AttributeValue({ utf8String }) }),
     ])
 
-  return new x.Name([
-    ...organizations.map((name) => part(organizationName, name)),
-    part(commonNameType, commonName),
+  return new asn1.Name([
+    ...organizations.map((name) => toAttribute(organizationOid, name)),
+    toAttribute(commonNameOid, commonName),
   ])
 }
 
-interface Content {
+interface CertificateContent {
   subject: Name
   issuer: Name
   notBefore: Date
@@ -113,9 +113,9 @@ interface Content {
 }
 
 /** Signs a certificate. Returns it as PEM. */
-const certify = (
-  x: Structures,
-  { notBefore, notAfter, publicKey, extensions, ...names }: Content,
+const signCertificate = (
+  asn1: Asn1,
+  { notBefore, notAfter, publicKey, extensions, ...names }: CertificateContent,
   key: KeyObject,
 ): string => {
   const { hash, ...identifier } = signatureOf(key) ?? {}
@@ -125,103 +125,110 @@ const certify = (
     )
   }
 
-  const algorithm: AlgorithmIdentifier = new x.AlgorithmIdentifier(identifier)
-  const tbsCertificate = new x.TBSCertificate({
-    version: x.Version.v3,
-    serialNumber: serialNumber(),
+  const algorithm: AlgorithmIdentifier = new asn1.AlgorithmIdentifier(identifier)
+  const tbsCertificate = new asn1.TBSCertificate({
+    version: asn1.Version.v3,
+    serialNumber: generateSerialNumber(),
     signature: algorithm,
-    validity: new x.Validity({ notBefore, notAfter }),
+    validity: new asn1.Validity({ notBefore, notAfter }),
     subjectPublicKeyInfo: publicKey,
-    extensions: new x.Extensions(extensions),
+    extensions: new asn1.Extensions(extensions),
     ...names,
   })
 
-  const tbsCertificateRaw = x.AsnConvert.serialize(tbsCertificate)
+  const tbsCertificateRaw = asn1.AsnConvert.serialize(tbsCertificate)
   const signature = sign(hash, Buffer.from(tbsCertificateRaw), key)
   const signatureValue = new Uint8Array(signature).buffer
 
-  const certificate = new x.Certificate({
+  const certificate = new asn1.Certificate({
     tbsCertificate,
     tbsCertificateRaw,
     signatureAlgorithm: algorithm,
     signatureValue,
   })
 
-  return new X509Certificate(new Uint8Array(x.AsnConvert.serialize(certificate))).toString()
+  return new X509Certificate(new Uint8Array(asn1.AsnConvert.serialize(certificate))).toString()
 }
 
 /**
- * A key pair without a certificate, for service account tokens. Both keys are PEM. The successor of
- * an RSA key is one too, because services outside the cluster may accept only its kind of
- * signature.
+ * Generates the PEM key pair that signs service account tokens. An RSA key is succeeded by another
+ * RSA key, because services outside the cluster may accept only RSA signatures.
  */
 export const makeSigningKey = async (previous?: string): Promise<{ key: string; pub: string }> => {
   const modulusLength = previous && createPublicKey(previous).asymmetricKeyDetails?.modulusLength
-  const rsa =
+  const rsaKey =
     modulusLength && (await promisify(generateKeyPair)('rsa', { modulusLength })).privateKey
-  const key = rsa
-    ? rsa.export({ type: 'pkcs8', format: 'pem' }).toString()
-    : (await generate()).privateKey
+  const key = rsaKey
+    ? rsaKey.export({ type: 'pkcs8', format: 'pem' }).toString()
+    : (await generateEcKeyPair()).privateKey
 
   return { key, pub: createPublicKey(key).export({ type: 'spki', format: 'pem' }).toString() }
 }
 
-const keyIdentifierOf = ({ subjectPublicKey }: SubjectPublicKeyInfo): ArrayBuffer =>
+const computeKeyIdentifier = ({ subjectPublicKey }: SubjectPublicKeyInfo): ArrayBuffer =>
   new Uint8Array(createHash('sha1').update(Buffer.from(subjectPublicKey)).digest()).buffer
 
 /** The same usages and DNS name as kubeadm's. */
-const caExtensions = (
-  x: Structures,
+const buildCaExtensions = (
+  asn1: Asn1,
   commonName: string,
   publicKey: SubjectPublicKeyInfo,
   uris: readonly string[] = [],
 ) => [
-  x.extension(x.id_ce_basicConstraints, true, new x.BasicConstraints({ cA: true })),
-  x.extension(
-    x.id_ce_keyUsage,
+  asn1.extension(asn1.id_ce_basicConstraints, true, new asn1.BasicConstraints({ cA: true })),
+  asn1.extension(
+    asn1.id_ce_keyUsage,
     true,
-    new x.KeyUsage(
-      x.KeyUsageFlags.digitalSignature |
-        x.KeyUsageFlags.keyEncipherment |
-        x.KeyUsageFlags.keyCertSign,
+    new asn1.KeyUsage(
+      asn1.KeyUsageFlags.digitalSignature |
+        asn1.KeyUsageFlags.keyEncipherment |
+        asn1.KeyUsageFlags.keyCertSign,
     ),
   ),
-  x.extension(
-    x.id_ce_subjectKeyIdentifier,
+  asn1.extension(
+    asn1.id_ce_subjectKeyIdentifier,
     false,
-    new x.SubjectKeyIdentifier(keyIdentifierOf(publicKey)),
+    new asn1.SubjectKeyIdentifier(computeKeyIdentifier(publicKey)),
   ),
-  x.extension(
-    x.id_ce_subjectAltName,
+  asn1.extension(
+    asn1.id_ce_subjectAltName,
     false,
-    new x.SubjectAlternativeName([
-      new x.GeneralName({ dNSName: commonName }),
-      ...uris.map((uniformResourceIdentifier) => new x.GeneralName({ uniformResourceIdentifier })),
+    new asn1.SubjectAlternativeName([
+      new asn1.GeneralName({ dNSName: commonName }),
+      ...uris.map(
+        (uniformResourceIdentifier) => new asn1.GeneralName({ uniformResourceIdentifier }),
+      ),
     ]),
   ),
 ]
 
 /** Creates a self-signed CA. */
 export const makeCa = async (commonName: string, nowMs: number): Promise<KeyPair> => {
-  const [x, keys] = await Promise.all([load(), generate()])
-  const publicKey = x.AsnConvert.parse(keys.publicKey, x.SubjectPublicKeyInfo)
-  const name = subjectName(x, commonName)
+  const [asn1, keys] = await Promise.all([loadAsn1(), generateEcKeyPair()])
+  const publicKey = asn1.AsnConvert.parse(keys.publicKey, asn1.SubjectPublicKeyInfo)
+  const name = buildSubjectName(asn1, commonName)
 
   const content = {
     subject: name,
     issuer: name,
-    notBefore: wholeSeconds(nowMs - backdateMs),
-    notAfter: wholeSeconds(nowMs + lifetimes.authorityMs),
+    notBefore: toWholeSeconds(nowMs - backdateMs),
+    notAfter: toWholeSeconds(nowMs + lifetimes.authorityMs),
     publicKey,
-    extensions: caExtensions(x, commonName, publicKey),
+    extensions: buildCaExtensions(asn1, commonName, publicKey),
   }
 
-  return { cert: certify(x, content, createPrivateKey(keys.privateKey)), key: keys.privateKey }
+  return {
+    cert: signCertificate(asn1, content, createPrivateKey(keys.privateKey)),
+    key: keys.privateKey,
+  }
 }
 
-/** The parts of a certificate that others refer to. */
-const read = (x: Structures, certificate: string) => {
-  const { tbsCertificate } = x.AsnConvert.parse(new X509Certificate(certificate).raw, x.Certificate)
+/** Parses the fields that are needed to reissue a certificate or to sign with it. */
+const parseCertificate = (asn1: Asn1, certificate: string) => {
+  const { tbsCertificate } = asn1.AsnConvert.parse(
+    new X509Certificate(certificate).raw,
+    asn1.Certificate,
+  )
   const {
     subject: name,
     validity,
@@ -242,30 +249,31 @@ const read = (x: Structures, certificate: string) => {
 }
 
 /**
- * What the issuer of a CA forbids: certificates for other names than some, and further CAs below
- * it.
+ * The constraints on a CA: whether it may sign only certain names, and whether it is forbidden to
+ * sign subordinate CAs.
  */
 export const limitsOf = async (
   certificate: string,
 ): Promise<{ names: boolean; authorities: boolean }> => {
-  const x = await load()
-  const { extension } = read(x, certificate)
-  const basic = extension(x.id_ce_basicConstraints)
+  const asn1 = await loadAsn1()
+  const { extension } = parseCertificate(asn1, certificate)
+  const basicConstraints = extension(asn1.id_ce_basicConstraints)
 
   return {
-    names: extension(x.id_ce_nameConstraints) !== undefined,
+    names: extension(asn1.id_ce_nameConstraints) !== undefined,
     authorities:
-      basic !== undefined &&
-      x.AsnConvert.parse(basic.extnValue, x.BasicConstraints).pathLenConstraint === 0,
+      basicConstraints !== undefined &&
+      asn1.AsnConvert.parse(basicConstraints.extnValue, asn1.BasicConstraints).pathLenConstraint ===
+        0,
   }
 }
 
 /**
- * Issues the certificate of a CA again, with the same key and subject, but a later end. So all
- * certificates that it has signed are valid under both. It begins when the first one did, because a
- * clock in the future must not create one that is not valid yet. `uri` is added to its names. It
- * keeps its key identifier, to which its certificates refer, and its limits. An intermediate CA
- * signs itself.
+ * Reissues a CA certificate with the same key and subject but a later expiry, so everything that
+ * the CA has signed is valid under both. `notBefore` stays, so that a clock that runs ahead cannot
+ * create a certificate that is not valid yet. The constraints stay too, as does the key identifier,
+ * to which issued certificates refer. `uri` is added to the alternative names. An intermediate CA
+ * becomes self-signed.
  */
 export const issueAgain = async (
   ca: KeyPair,
@@ -273,20 +281,23 @@ export const issueAgain = async (
   uri: string,
   nowMs: number,
 ): Promise<string> => {
-  const x = await load()
-  const { name, notBefore, publicKey, extension } = read(x, ca.cert)
+  const asn1 = await loadAsn1()
+  const { name, notBefore, publicKey, extension } = parseCertificate(asn1, ca.cert)
+  const extensions = buildCaExtensions(asn1, commonName, publicKey, [uri]).map((newExtension) => {
+    if (newExtension.extnID === asn1.id_ce_subjectAltName) return newExtension
+    return extension(newExtension.extnID) ?? newExtension
+  })
+
   const content = {
     subject: name,
     issuer: name,
     notBefore,
-    notAfter: wholeSeconds(nowMs + lifetimes.authorityMs),
+    notAfter: toWholeSeconds(nowMs + lifetimes.authorityMs),
     publicKey,
-    extensions: caExtensions(x, commonName, publicKey, [uri]).map(
-      (one) => (one.extnID !== x.id_ce_subjectAltName && extension(one.extnID)) || one,
-    ),
+    extensions,
   }
 
-  return certify(x, content, createPrivateKey(ca.key))
+  return signCertificate(asn1, content, createPrivateKey(ca.key))
 }
 
 /**
@@ -298,48 +309,53 @@ export const crossSign = async (
   commonName: string,
   previous: KeyPair,
 ): Promise<string> => {
-  const x = await load()
-  const [signer, next] = [signerOf(x, previous), read(x, successor)]
+  const asn1 = await loadAsn1()
+  const signer = buildSigner(asn1, previous)
+  const next = parseCertificate(asn1, successor)
+
   const content = {
     subject: next.name,
     issuer: signer.name,
     notBefore: next.notBefore,
     notAfter: new Date(Math.min(next.notAfter.getTime(), signer.notAfter.getTime())),
     publicKey: next.publicKey,
-    extensions: [...caExtensions(x, commonName, next.publicKey), ...signer.keyIdentifier],
+    extensions: [...buildCaExtensions(asn1, commonName, next.publicKey), ...signer.keyIdentifier],
   }
 
-  return certify(x, content, signer.key)
+  return signCertificate(asn1, content, signer.key)
 }
 
 /** Signing data of one CA. */
-const signerOf = (x: Structures, ca: KeyPair) => {
-  const issuer = read(x, ca.cert)
-  // Programs derive it from the key in different ways, or leave it out. OpenSSL finds no issuer for
-  // another one than the CA's.
-  const own = issuer.extension(x.id_ce_subjectKeyIdentifier)
+const buildSigner = (asn1: Asn1, ca: KeyPair) => {
+  const issuer = parseCertificate(asn1, ca.cert)
+  // Tools derive the key identifier in different ways or omit it, so it is copied from the CA.
+  // OpenSSL finds no issuer if the two differ.
+  const subjectKeyId = issuer.extension(asn1.id_ce_subjectKeyIdentifier)
   const keyIdentifier =
-    own && new x.KeyIdentifier(x.AsnConvert.parse(own.extnValue, x.SubjectKeyIdentifier).buffer)
+    subjectKeyId &&
+    new asn1.KeyIdentifier(
+      asn1.AsnConvert.parse(subjectKeyId.extnValue, asn1.SubjectKeyIdentifier).buffer,
+    )
 
   return {
     ...issuer,
     key: createPrivateKey(ca.key),
     keyIdentifier: keyIdentifier
       ? [
-          x.extension(
-            x.id_ce_authorityKeyIdentifier,
+          asn1.extension(
+            asn1.id_ce_authorityKeyIdentifier,
             false,
-            new x.AuthorityKeyIdentifier({ keyIdentifier }),
+            new asn1.AuthorityKeyIdentifier({ keyIdentifier }),
           ),
         ]
       : [],
   }
 }
 
-/** Read once: a cluster of seven machines has fifty leaves. */
-const signers = new WeakMap<KeyPair, ReturnType<typeof signerOf>>()
+/** Caches parsed CAs: a cluster of seven machines has fifty leaf certificates. */
+const signers = new WeakMap<KeyPair, ReturnType<typeof buildSigner>>()
 
-interface Leaf extends Omit<Subject, 'authority' | 'organization'> {
+interface LeafRequest extends Omit<Subject, 'authority' | 'organization'> {
   /** Kubernetes reads each as a group. */
   organization?: string | readonly string[]
   lifetimeMs?: number
@@ -349,42 +365,52 @@ interface Leaf extends Omit<Subject, 'authority' | 'organization'> {
  * Issues a leaf certificate. It expires no later than its CA, because the chain would be invalid
  * afterwards.
  */
-export const issueLeaf = async (subject: Leaf, ca: KeyPair, nowMs: number): Promise<KeyPair> => {
-  const [x, keys] = await Promise.all([load(), generate()])
-  const signer = signers.get(ca) ?? signerOf(x, ca)
+export const issueLeaf = async (
+  subject: LeafRequest,
+  ca: KeyPair,
+  nowMs: number,
+): Promise<KeyPair> => {
+  const [asn1, keys] = await Promise.all([loadAsn1(), generateEcKeyPair()])
+  const signer = signers.get(ca) ?? buildSigner(asn1, ca)
   signers.set(ca, signer)
 
   const names = splitNames(subject.names)
-  const all = [...names.dns, ...names.ip].map(
-    (name) => new x.GeneralName(isIP(name) ? { iPAddress: name } : { dNSName: name }),
+  const altNames = [...names.dns, ...names.ip].map(
+    (name) => new asn1.GeneralName(isIP(name) ? { iPAddress: name } : { dNSName: name }),
   )
   const usages = subject.usages.map((usage) =>
-    usage === 'server' ? x.id_kp_serverAuth : x.id_kp_clientAuth,
+    usage === 'server' ? asn1.id_kp_serverAuth : asn1.id_kp_clientAuth,
   )
   const endMs = subject.lasting
     ? Number.POSITIVE_INFINITY
     : nowMs + (subject.lifetimeMs ?? lifetimes.leafMs)
 
   const content = {
-    subject: subjectName(x, subject.commonName, [subject.organization ?? []].flat()),
+    subject: buildSubjectName(asn1, subject.commonName, [subject.organization ?? []].flat()),
     issuer: signer.name,
-    notBefore: wholeSeconds(Math.max(nowMs - backdateMs, signer.notBefore.getTime())),
-    notAfter: wholeSeconds(Math.min(endMs, signer.notAfter.getTime())),
-    publicKey: x.AsnConvert.parse(keys.publicKey, x.SubjectPublicKeyInfo),
+    notBefore: toWholeSeconds(Math.max(nowMs - backdateMs, signer.notBefore.getTime())),
+    notAfter: toWholeSeconds(Math.min(endMs, signer.notAfter.getTime())),
+    publicKey: asn1.AsnConvert.parse(keys.publicKey, asn1.SubjectPublicKeyInfo),
     extensions: [
-      x.extension(x.id_ce_basicConstraints, true, new x.BasicConstraints({ cA: false })),
-      x.extension(
-        x.id_ce_keyUsage,
+      asn1.extension(asn1.id_ce_basicConstraints, true, new asn1.BasicConstraints({ cA: false })),
+      asn1.extension(
+        asn1.id_ce_keyUsage,
         true,
-        new x.KeyUsage(x.KeyUsageFlags.digitalSignature | x.KeyUsageFlags.keyEncipherment),
+        new asn1.KeyUsage(asn1.KeyUsageFlags.digitalSignature | asn1.KeyUsageFlags.keyEncipherment),
       ),
-      x.extension(x.id_ce_extKeyUsage, false, new x.ExtendedKeyUsage(usages)),
+      asn1.extension(asn1.id_ce_extKeyUsage, false, new asn1.ExtendedKeyUsage(usages)),
       ...signer.keyIdentifier,
-      ...(all.length > 0
-        ? [x.extension(x.id_ce_subjectAltName, false, new x.SubjectAlternativeName(all))]
+      ...(altNames.length > 0
+        ? [
+            asn1.extension(
+              asn1.id_ce_subjectAltName,
+              false,
+              new asn1.SubjectAlternativeName(altNames),
+            ),
+          ]
         : []),
     ],
   }
 
-  return { cert: certify(x, content, signer.key), key: keys.privateKey }
+  return { cert: signCertificate(asn1, content, signer.key), key: keys.privateKey }
 }

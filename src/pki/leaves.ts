@@ -10,7 +10,10 @@ import { backdateMs, issueLeaf, type KeyPair } from './issue.js'
 import { createFile, replaceFile } from './store.js'
 import { type Subject, splitNames } from './subjects.js'
 
-/** Thrown in read-only mode. Caught within this directory. */
+/**
+ * Thrown in read-only mode for a certificate or secret that would have to be issued first. Caught
+ * within this directory.
+ */
 export class NotIssued extends Error {
   override readonly name = 'NotIssued'
 }
@@ -19,8 +22,8 @@ const usageOids = { server: '1.3.6.1.5.5.7.3.1', client: '1.3.6.1.5.5.7.3.2' } a
 
 const issuers = new WeakMap<KeyPair, X509Certificate>()
 
-/** Certificate of a CA, read once: reading it takes longer than most checks of a leaf. */
-const issuerOf = (ca: KeyPair): X509Certificate => {
+/** Parses a CA certificate once: parsing takes longer than most checks of a leaf. */
+const parseIssuer = (ca: KeyPair): X509Certificate => {
   const issuer = issuers.get(ca) ?? new X509Certificate(ca.cert)
   issuers.set(ca, issuer)
   return issuer
@@ -39,31 +42,30 @@ const isCurrent = (
 ): boolean => {
   try {
     const certificate = new X509Certificate(pair.cert)
-    const issuer = issuerOf(ca)
+    const issuer = parseIssuer(ca)
     const issuedMs = Date.parse(certificate.validFrom)
     const desired = splitNames(subject.names)
-    const had = splitNames(alternativeNames(certificate.subjectAltName))
-    const who = [
+    const actual = splitNames(alternativeNames(certificate.subjectAltName))
+    const distinguishedName = [
       ...(subject.organization ? [`O=${subject.organization}`] : []),
       `CN=${subject.commonName}`,
     ].join('\n')
 
     // If the CA itself expires soon, its remaining time is sufficient.
-    const enoughMs = Math.min(
+    const minExpiryMs = Math.min(
       subject.lasting ? Number.POSITIVE_INFINITY : nowMs + lifetimes.renewMs,
       Date.parse(issuer.validTo),
     )
 
+    const actualUsages = [...(certificate.keyUsage ?? [])].sort()
+    const desiredUsages = subject.usages.map((usage) => usageOids[usage]).sort()
+
     return (
-      certificate.subject === who &&
-      had.dns.join() === desired.dns.join() &&
-      had.ip.join() === desired.ip.join() &&
-      [...(certificate.keyUsage ?? [])].sort().join() ===
-        subject.usages
-          .map((u) => usageOids[u])
-          .sort()
-          .join() &&
-      Date.parse(certificate.validTo) >= enoughMs &&
+      certificate.subject === distinguishedName &&
+      actual.dns.join() === desired.dns.join() &&
+      actual.ip.join() === desired.ip.join() &&
+      actualUsages.join() === desiredUsages.join() &&
+      Date.parse(certificate.validTo) >= minExpiryMs &&
       // A clock that was in the future may have issued it.
       issuedMs <= nowMs &&
       // Both are in whole seconds, as in certificates.
@@ -79,12 +81,12 @@ const isCurrent = (
 }
 
 /**
- * Time since which a leaf must have been issued, ISO 8601. Kept, so that a renewal that was killed
- * goes on with the next change.
+ * The file with the time (ISO 8601) before which leaves count as outdated. It is stored so that an
+ * interrupted renewal continues with the next change.
  */
 const renewedFile = (dir: string): string => join(dir, 'renewed-since')
 
-/** From now on no leaf that was issued earlier is current. */
+/** Marks all leaves that were issued before `nowMs` as due for renewal. */
 export const renewLeaves = (dir: string, nowMs: number): Promise<void> =>
   replaceFile(renewedFile(dir), new Date(nowMs).toISOString())
 
@@ -111,82 +113,86 @@ export interface Leaves {
  * commands must continue to work, otherwise nothing would show the warning about expiring
  * certificates.
  */
-type Mode = 'store' | 'renew-in-memory' | 'read'
+type AccessMode = 'store' | 'renew-in-memory' | 'read'
 
+/** Opens the store of leaf certificates in `dir`, which issues and renews them on demand. */
 export const openLeaves = (
   dir: string,
   cas: CertificateAuthorities,
   nowMs: () => number,
-  mode: Mode,
+  mode: AccessMode,
 ): Leaves => {
-  const leaves = keptLeaves(dir, cas, nowMs, mode)
+  const leaves = openStoredLeaves(dir, cas, nowMs, mode)
   // A leaf that exists only in memory must be the same for each file that contains it.
-  if (mode === 'renew-in-memory') return remembering(leaves)
+  if (mode === 'renew-in-memory') return withCache(leaves)
 
-  const last = new Map<string, Promise<unknown>>()
+  const lastRequests = new Map<string, Promise<unknown>>()
   return {
     // Requests for the same id run in sequence. Two at once would issue two certificates, and only
     // the later one would be stored.
     get: (id, subject) => {
-      const mine = (last.get(id) ?? Promise.resolve()).then(() => leaves.get(id, subject))
-      last.set(id, mine.catch(fallBackTo(undefined)))
-      return mine
+      const request = (lastRequests.get(id) ?? Promise.resolve()).then(() =>
+        leaves.get(id, subject),
+      )
+      lastRequests.set(id, request.catch(fallBackTo(undefined)))
+      return request
     },
   }
 }
 
-const remembering = (leaves: Leaves): Leaves => {
-  const known = new Map<string, Promise<KeyPair>>()
+const withCache = (leaves: Leaves): Leaves => {
+  const cache = new Map<string, Promise<KeyPair>>()
   return {
     get: (id, subject) => {
-      const leaf = known.get(id) ?? leaves.get(id, subject)
-      known.set(id, leaf)
+      const leaf = cache.get(id) ?? leaves.get(id, subject)
+      cache.set(id, leaf)
       return leaf
     },
   }
 }
 
-const keptLeaves = (
+const openStoredLeaves = (
   dir: string,
   cas: CertificateAuthorities,
   nowMs: () => number,
-  mode: Mode,
+  mode: AccessMode,
 ): Leaves => ({
   get: async (id, subject) => {
     const renewedMs = await readFile(renewedFile(dir), 'utf8').then(Date.parse, fallBackTo(0))
     // A time in the future is from a wrong clock. With it, no certificate would ever be new enough.
-    const since = renewedMs > nowMs() ? 0 : renewedMs
+    const sinceMs = renewedMs > nowMs() ? 0 : renewedMs
     const path = join(leavesDirectory(dir), `${id}.pem`)
     const ca = cas.certificates[subject.authority]
     const read = async (): Promise<string | undefined> =>
       readFile(path, 'utf8').catch(fallBackTo(undefined))
 
-    const kept = await read()
-    const pair = kept === undefined ? undefined : splitPair(kept)
+    const storedPem = await read()
+    const pair = storedPem === undefined ? undefined : splitPair(storedPem)
 
     // For a reader, a valid certificate is sufficient, even if the next change issues one that
     // lasts longer.
-    const needed = mode === 'read' ? { ...subject, lasting: false } : subject
-    if (pair && isCurrent(pair, needed, ca, nowMs(), since)) return pair
+    const requiredSubject = mode === 'read' ? { ...subject, lasting: false } : subject
+    if (pair && isCurrent(pair, requiredSubject, ca, nowMs(), sinceMs)) return pair
 
     // A reader gets credentials for itself without storing them. A missing kubeconfig of the user
     // means that the cluster was never built.
-    const isTemporary = id.startsWith('operator/') && (kept !== undefined || id !== 'operator/user')
-    const isRenewed = mode === 'renew-in-memory' && kept !== undefined
+    const isTemporary =
+      id.startsWith('operator/') && (storedPem !== undefined || id !== 'operator/user')
+    const isRenewed = mode === 'renew-in-memory' && storedPem !== undefined
     if (mode !== 'store' && !isTemporary && !isRenewed) throw new NotIssued(id)
 
-    const issued = await issueLeaf(subject, ca, nowMs())
-    if (mode !== 'store') return issued
+    const newPair = await issueLeaf(subject, ca, nowMs())
+    if (mode !== 'store') return newPair
 
-    const text = issued.cert + issued.key
-    if (kept !== undefined) {
+    const text = newPair.cert + newPair.key
+    if (storedPem !== undefined) {
       await replaceFile(path, text)
-      return issued
+      return newPair
     }
 
-    if (await createFile(path, text)) return issued
+    if (await createFile(path, text)) return newPair
 
     // Another process issued it in the meantime. Both must return the same one.
-    return splitPair((await read()) ?? '') ?? issued
+    return splitPair((await read()) ?? '') ?? newPair
   },
 })

@@ -6,15 +6,15 @@ import { components, type KeyStore, type PartFile, programOfComponent } from '..
 import { type ReadPartFile, renderPartFiles } from '../render/part-files.js'
 import { NotIssued } from './leaves.js'
 
-const read = async (file: PartFile, keys: KeyStore): Promise<ReadPartFile> => {
+const readPartFile = async (file: PartFile, keys: KeyStore): Promise<ReadPartFile> => {
   if ('content' in file) return { ...file, isSecret: false }
   const content = await file.secret(keys)
   if (content === undefined) throw new NotIssued(file.name)
   return { name: file.name, content, isSecret: true }
 }
 
-const readAll = (files: readonly PartFile[], keys: KeyStore): Promise<ReadPartFile[]> =>
-  Promise.all(files.map((file) => read(file, keys)))
+const readPartFiles = (files: readonly PartFile[], keys: KeyStore): Promise<ReadPartFile[]> =>
+  Promise.all(files.map((file) => readPartFile(file, keys)))
 
 /**
  * The files that features add to the components of a machine. Throws NotIssued if a secret does not
@@ -27,17 +27,17 @@ export const partFilesFor = async (
 ): Promise<ManagedFile[]> => {
   if (!machine.roles.includes('control-plane')) return []
 
-  const filesOf = async (component: FlaggedComponent): Promise<ManagedFile[]> => {
+  const loadComponentFiles = async (component: FlaggedComponent): Promise<ManagedFile[]> => {
     const { files, flags } = partOf(cluster, component, machine)
-    return renderPartFiles(component, await readAll(files, keys), flags)
+    return renderPartFiles(component, await readPartFiles(files, keys), flags)
   }
 
-  return (await Promise.all(components.map(filesOf))).flat()
+  return (await Promise.all(components.map(loadComponentFiles))).flat()
 }
 
 /**
- * The same for a hosted control plane, where the Secret of each component has them next to its
- * certificates.
+ * Adds the files of features to a hosted control plane, where each component's Secret holds them
+ * next to its certificates.
  */
 export const withPartFiles = async (
   cluster: Cluster,
@@ -46,10 +46,10 @@ export const withPartFiles = async (
 ): Promise<HostedSecrets> => {
   const result = { ...secrets }
   for (const component of components) {
-    const program = programOfComponent[component]
-    const files = await readAll(partOf(cluster, component).files, keys)
-    result[program] = {
-      ...secrets[program],
+    const componentName = programOfComponent[component]
+    const files = await readPartFiles(partOf(cluster, component).files, keys)
+    result[componentName] = {
+      ...secrets[componentName],
       ...Object.fromEntries(files.map(({ name, content }) => [name, content])),
     }
   }

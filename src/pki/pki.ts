@@ -53,7 +53,7 @@ export interface PkiOptions {
   now?: () => number
 }
 
-const pkiOf = (
+const buildPki = (
   dir: string,
   cas: CertificateAuthorities,
   leaves: Leaves,
@@ -103,7 +103,7 @@ export const openPki = async (dir: string, options: PkiOptions = {}): Promise<Pk
   const now = options.now ?? Date.now
   if (!(await casExist(dir))) await makeCAs(dir, now())
   const cas = await readCAs(dir)
-  return pkiOf(dir, cas, openLeaves(dir, cas, now, 'store'), now, false)
+  return buildPki(dir, cas, openLeaves(dir, cas, now, 'store'), now, false)
 }
 
 export interface KeptPki extends Omit<Pki, 'filesFor' | 'hostedSecrets'> {
@@ -121,16 +121,11 @@ export const findPki = async (
   if (!(await casExist(dir))) return undefined
 
   const cas = await readCAs(dir)
-  const pki = pkiOf(
-    dir,
-    cas,
-    openLeaves(dir, cas, now, options.renewsInMemory ? 'renew-in-memory' : 'read'),
-    now,
-    true,
-  )
+  const leaves = openLeaves(dir, cas, now, options.renewsInMemory ? 'renew-in-memory' : 'read')
+  const pki = buildPki(dir, cas, leaves, now, true)
 
-  const ifIssued = <T>(asked: Promise<T>): Promise<T | undefined> =>
-    asked.catch((error: unknown) => {
+  const ifIssued = <T>(request: Promise<T>): Promise<T | undefined> =>
+    request.catch((error: unknown) => {
       if (error instanceof NotIssued) return discardError(error)
       throw error
     })

@@ -5,7 +5,7 @@ import { issueAgain, type KeyPair } from './issue.js'
 import { keepInRotation } from './rotation.js'
 import { replaceFile } from './store.js'
 
-const lastsLonger = ({ cert }: KeyPair, untilMs: number): boolean =>
+const isValidAfter = ({ cert }: KeyPair, untilMs: number): boolean =>
   Date.parse(new X509Certificate(cert).validTo) > untilMs
 
 /** Whether `renewCAs` would change anything. */
@@ -14,7 +14,8 @@ export const hasOldCAs = async (dir: string, withinMs: number, nowMs: number): P
 
   const { certificates } = await readCAs(dir)
   return Object.values(certificates).some(
-    (signing) => ![signing, ...signing.others].every((pair) => lastsLonger(pair, nowMs + withinMs)),
+    (signingPair) =>
+      ![signingPair, ...signingPair.others].every((pair) => isValidAfter(pair, nowMs + withinMs)),
   )
 }
 
@@ -28,24 +29,28 @@ export const renewCAs = async (dir: string, withinMs: number, nowMs: number): Pr
   if (!(await casExist(dir))) return []
 
   const { certificates } = await readCAs(dir)
-  const renewed: string[] = []
+  const renewedNames: string[] = []
   for (const name of caNames) {
-    const { others, keyless, ...signing } = certificates[name]
-    const pairs: KeyPair[] = [signing, ...others]
-    const latest = await Promise.all(
+    const { others, keyless, ...signingPair } = certificates[name]
+    const pairs: KeyPair[] = [signingPair, ...others]
+    const latestCerts = await Promise.all(
       pairs.map((pair) =>
-        lastsLonger(pair, nowMs + withinMs)
+        isValidAfter(pair, nowMs + withinMs)
           ? pair.cert
           : issueAgain(pair, commonNames[name], nameOfFirst(caDigest(pair.cert)), nowMs),
       ),
     )
 
-    if (latest.every((cert, i) => cert === pairs[i]?.cert)) continue
+    if (latestCerts.every((cert, i) => cert === pairs[i]?.cert)) continue
 
-    await keepInRotation(dir, name, new Map(pairs.map(({ cert }, i) => [cert, latest[i] ?? cert])))
-    await replaceFile(caPath(dir, `${name}.crt`), [...latest, ...keyless].join(''))
-    renewed.push(commonNames[name])
+    await keepInRotation(
+      dir,
+      name,
+      new Map(pairs.map(({ cert }, i) => [cert, latestCerts[i] ?? cert])),
+    )
+    await replaceFile(caPath(dir, `${name}.crt`), [...latestCerts, ...keyless].join(''))
+    renewedNames.push(commonNames[name])
   }
 
-  return renewed
+  return renewedNames
 }

@@ -14,9 +14,9 @@ import { replaceFile } from './store.js'
  * Replaces certificate authorities in three phases. After each phase, all machines must have the
  * new files before the next one begins.
  *
- *   trust    the new CA exists; programs trust both
- *   issue    the new CA signs all certificates; programs trust both
- *   forget   programs trust only the new CA
+ *   trust    the new CA exists; components trust both
+ *   issue    the new CA signs all certificates; components trust both
+ *   forget   components trust only the new CA
  *
  * The state of each phase is only in the certificate files: the first certificate belongs to the CA
  * that signs, all of them are trusted. So another operator or a backup has it too. Each phase can
@@ -40,15 +40,15 @@ const rotationRecord: z.ZodType<Rotation> = z.partialRecord(
 )
 
 const recordPath = (dir: string): string => join(dir, 'rotation.json')
-const read = (path: string): Promise<string> => readFile(path, 'utf8').catch(fallBackTo(''))
+const readOptional = (path: string): Promise<string> => readFile(path, 'utf8').catch(fallBackTo(''))
 
 const certificatePath = (dir: string, name: RotationName): string =>
   caPath(dir, name === 'sa' ? 'sa.pub' : `${name}.crt`)
 
-const certificatesOf = async (dir: string, name: RotationName): Promise<string[]> =>
+const readCertificates = async (dir: string, name: RotationName): Promise<string[]> =>
   pemBlocks(await readFile(certificatePath(dir, name), 'utf8'))
 
-const make = async (
+const generateSuccessor = async (
   name: RotationName,
   previous: string | undefined,
   nowMs: number,
@@ -60,7 +60,7 @@ const make = async (
 
 /** Returns the rotation that was begun and not ended. */
 export const unfinishedRotation = async (dir: string): Promise<Rotation | undefined> => {
-  const text = await read(recordPath(dir))
+  const text = await readOptional(recordPath(dir))
   return text === '' ? undefined : parseRecord(rotationRecord, text, recordPath(dir))
 }
 
@@ -69,18 +69,18 @@ export const beginRotation = async (
   dir: string,
   names: readonly RotationName[],
 ): Promise<Rotation> => {
-  const found = await Promise.all(
-    names.map(async (name) => [name, await certificatesOf(dir, name)]),
+  const entries = await Promise.all(
+    names.map(async (name) => [name, await readCertificates(dir, name)]),
   )
-  const rotation = Object.fromEntries(found) as Rotation
+  const rotation = Object.fromEntries(entries) as Rotation
   await replaceFile(recordPath(dir), JSON.stringify(rotation))
 
   return rotation
 }
 
 /**
- * Certificates that are issued again during a rotation are still those to replace. `latest` has the
- * new certificate for each previous one.
+ * Keeps a CA certificate that is reissued during a rotation marked for replacement. `latest` maps
+ * each previous certificate to its reissued one.
  */
 export const keepInRotation = async (
   dir: string,
@@ -92,24 +92,25 @@ export const keepInRotation = async (
   if (!previous) return
 
   // With both, the record is correct before and after the certificates change.
-  const all = new Set(previous.flatMap((one) => [one, latest.get(one) ?? one]))
-  await replaceFile(recordPath(dir), JSON.stringify({ ...rotation, [name]: [...all] }))
+  const certificates = new Set(
+    previous.flatMap((certificate) => [certificate, latest.get(certificate) ?? certificate]),
+  )
+  await replaceFile(recordPath(dir), JSON.stringify({ ...rotation, [name]: [...certificates] }))
 }
 
 export const endRotation = (dir: string): Promise<void> => rm(recordPath(dir), { force: true })
 
 /**
- * Names with previous and new keys: the rotation was begun here or by another operator, and has not
- * ended.
+ * Lists the CAs that have both a previous and a new key: their rotation was begun, here or by
+ * another operator, and has not ended.
  */
 export const namesInRotation = async (dir: string): Promise<RotationName[]> => {
   const names = [...caNames, 'sa'] as const
   const counts = await Promise.all(
     names.map(async (name) => {
       const keys = pemBlocks(await readFile(caPath(dir, `${name}.key`), 'utf8'))
-      return (await certificatesOf(dir, name)).filter((certificate) =>
-        keys.some((key) => sameKey(key, certificate)),
-      ).length
+      const certificates = await readCertificates(dir, name)
+      return certificates.filter((pem) => keys.some((key) => sameKey(key, pem))).length
     }),
   )
 
@@ -117,44 +118,42 @@ export const namesInRotation = async (dir: string): Promise<RotationName[]> => {
 }
 
 /**
- * Ends the rotation that was begun here if it cannot continue with the current CAs, which are from
- * another operator: none of those to replace is left, or one has several successors, of which only
- * one would stay.
+ * Abandons the local rotation if it cannot continue with CAs that came from another operator:
+ * either no CA to replace is left, or a CA has several successors, of which only one would stay.
  */
 export const endOutdatedRotation = async (dir: string): Promise<void> => {
-  const rotation = Object.entries((await unfinishedRotation(dir)) ?? {}) as [
-    RotationName,
-    readonly string[],
-  ][]
+  const rotation = (await unfinishedRotation(dir)) ?? {}
+  const entries = Object.entries(rotation) as [RotationName, readonly string[]][]
 
-  const found = rotation.map(async ([name, previous]) => {
-    const certificates = await certificatesOf(dir, name)
-    const left = certificates.filter((certificate) => previous.includes(certificate)).length
-    return { left, successors: certificates.length - left }
-  })
+  const counts = await Promise.all(
+    entries.map(async ([name, previous]) => {
+      const certificates = await readCertificates(dir, name)
+      const toReplace = certificates.filter((certificate) => previous.includes(certificate)).length
+      return { toReplace, successors: certificates.length - toReplace }
+    }),
+  )
 
-  const all = await Promise.all(found)
-  if (all.every(({ left }) => left === 0) || all.some(({ successors }) => successors > 1)) {
-    await endRotation(dir)
-  }
+  const isComplete = counts.every(({ toReplace }) => toReplace === 0)
+  const isAmbiguous = counts.some(({ successors }) => successors > 1)
+  if (isComplete || isAmbiguous) await endRotation(dir)
 }
 
 /** The phases that the stored CAs have not reached yet. */
 export const phasesLeft = async (dir: string, rotation: Rotation): Promise<RotationPhase[]> => {
   const names = Object.keys(rotation) as RotationName[]
-  const arePrevious = await Promise.all(
+  const previousFlags = await Promise.all(
     names.map(async (name) =>
-      (await certificatesOf(dir, name)).map((pem) => rotation[name]?.includes(pem)),
+      (await readCertificates(dir, name)).map((pem) => rotation[name]?.includes(pem)),
     ),
   )
 
-  const isLeft = {
-    trust: arePrevious.some((all) => !all.includes(false)),
-    issue: arePrevious.some(([signing]) => signing),
-    forget: arePrevious.some((all) => all.includes(true)),
+  const isPending = {
+    trust: previousFlags.some((flags) => !flags.includes(false)),
+    issue: previousFlags.some(([isSignerPrevious]) => isSignerPrevious),
+    forget: previousFlags.some((flags) => flags.includes(true)),
   }
 
-  return rotationPhases.filter((phase) => isLeft[phase])
+  return rotationPhases.filter((phase) => isPending[phase])
 }
 
 /** Changes the stored CAs to a phase. Returns false if they have reached it already. */
@@ -165,11 +164,11 @@ export const enterPhase = async (
   nowMs: number,
 ): Promise<boolean> => {
   const names = Object.keys(rotation) as RotationName[]
-  const changes = names.map((name) => enter[phase](dir, name, new Set(rotation[name]), nowMs))
+  const changes = names.map((name) => transitions[phase](dir, name, new Set(rotation[name]), nowMs))
   return (await Promise.all(changes)).includes(true)
 }
 
-type Enter = (
+type PhaseTransition = (
   dir: string,
   name: RotationName,
   previous: ReadonlySet<string>,
@@ -177,25 +176,25 @@ type Enter = (
 ) => Promise<boolean>
 
 /** Keys are written before their certificates, and removed after them. */
-const enter: Record<RotationPhase, Enter> = {
+const transitions: Record<RotationPhase, PhaseTransition> = {
   trust: async (dir, name, previous, nowMs) => {
-    const certificates = await certificatesOf(dir, name)
+    const certificates = await readCertificates(dir, name)
     if (!certificates.every((certificate) => previous.has(certificate))) return false
 
-    const made = await make(name, certificates[0], nowMs)
+    const successor = await generateSuccessor(name, certificates[0], nowMs)
     const keyPath = caPath(dir, `${name}.key`)
-    await replaceFile(keyPath, (await readFile(keyPath, 'utf8')) + made.key)
-    await replaceFile(certificatePath(dir, name), [...certificates, made.cert].join(''))
+    await replaceFile(keyPath, (await readFile(keyPath, 'utf8')) + successor.key)
+    await replaceFile(certificatePath(dir, name), [...certificates, successor.cert].join(''))
 
     return true
   },
   issue: async (dir, name, previous) => {
-    const certificates = await certificatesOf(dir, name)
-    const [signing = ''] = certificates
+    const certificates = await readCertificates(dir, name)
+    const [signingCert = ''] = certificates
     const next = certificates.find((certificate) => !previous.has(certificate))
-    if (next === undefined || !previous.has(signing)) return false
+    if (next === undefined || !previous.has(signingCert)) return false
 
-    if (name === 'ca') await writeCrossSigned(dir, next, signing)
+    if (name === 'ca') await writeCrossSigned(dir, next, signingCert)
     await replaceFile(
       certificatePath(dir, name),
       [next, ...certificates.filter((certificate) => certificate !== next)].join(''),
@@ -204,31 +203,33 @@ const enter: Record<RotationPhase, Enter> = {
     return true
   },
   forget: async (dir, name, previous) => {
-    const certificates = await certificatesOf(dir, name)
-    const left = certificates.filter((certificate) => !previous.has(certificate))
-    if (left.length === 0) return false
+    const certificates = await readCertificates(dir, name)
+    const successors = certificates.filter((certificate) => !previous.has(certificate))
+    if (successors.length === 0) return false
 
-    if (left.length < certificates.length) {
-      await replaceFile(certificatePath(dir, name), left.join(''))
+    if (successors.length < certificates.length) {
+      await replaceFile(certificatePath(dir, name), successors.join(''))
     }
 
     const keyPath = caPath(dir, `${name}.key`)
     const keys = pemBlocks(await readFile(keyPath, 'utf8'))
-    const used = keys.filter((key) => left.some((one) => sameKey(key, one)))
-    if (used.length < keys.length) await replaceFile(keyPath, used.join(''))
+    const usedKeys = keys.filter((key) =>
+      successors.some((certificate) => sameKey(key, certificate)),
+    )
+    if (usedKeys.length < keys.length) await replaceFile(keyPath, usedKeys.join(''))
 
-    return left.length < certificates.length
+    return successors.length < certificates.length
   },
 }
 
-const writeCrossSigned = async (dir: string, next: string, signing: string): Promise<void> => {
+const writeCrossSigned = async (dir: string, next: string, signingCert: string): Promise<void> => {
   const path = caPath(dir, crossSignedName)
   const keys = pemBlocks(await readFile(caPath(dir, 'ca.key'), 'utf8'))
-  const key = keys.find((candidate) => sameKey(candidate, signing)) ?? ''
-  const earlier = pemBlocks(await read(path)).filter((block) => !sameKey(block, next))
+  const key = keys.find((candidate) => sameKey(candidate, signingCert)) ?? ''
+  const earlierCerts = pemBlocks(await readOptional(path)).filter((block) => !sameKey(block, next))
   await replaceFile(
     path,
-    [await crossSign(next, commonNames.ca, { cert: signing, key }), ...earlier].join(''),
+    [await crossSign(next, commonNames.ca, { cert: signingCert, key }), ...earlierCerts].join(''),
   )
 }
 

@@ -3,8 +3,10 @@ import { createPublicKey } from 'node:crypto'
 /**
  * Whether two PEM texts have the same key. Each is a certificate, a public key or a private key.
  */
-export const sameKey = (one: string, other: string): boolean => {
-  const [a, b] = [createPublicKey(one), createPublicKey(other)]
+export const sameKey = (pem: string, otherPem: string): boolean => {
+  const key = createPublicKey(pem)
+  const otherKey = createPublicKey(otherPem)
+
   // With different types, `equals` leaves an error in OpenSSL, which Node throws in a later call.
-  return a.asymmetricKeyType === b.asymmetricKeyType && a.equals(b)
+  return key.asymmetricKeyType === otherKey.asymmetricKeyType && key.equals(otherKey)
 }

@@ -15,7 +15,7 @@ import { problemError } from '../model/problem.js'
  * keys-not-written if writing fails.
  */
 
-const refused = (path: string, cause: unknown): Error =>
+const toWriteError = (path: string, cause: unknown): Error =>
   problemError('keys-not-written', { path, reason: describeError(cause) }, { cause })
 
 /** Replaces a file atomically. */
@@ -24,7 +24,7 @@ export const replaceFile = async (path: string, content: string): Promise<void> 
     await mkdir(dirname(path), { recursive: true, mode: 0o700 })
     await replace(path, content)
   } catch (cause) {
-    throw refused(path, cause)
+    throw toWriteError(path, cause)
   }
 }
 
@@ -34,7 +34,7 @@ export const createFile = async (path: string, content: string): Promise<boolean
     await mkdir(dirname(path), { recursive: true, mode: 0o700 })
     return await create(path, content)
   } catch (cause) {
-    throw refused(path, cause)
+    throw toWriteError(path, cause)
   }
 }
 
@@ -57,7 +57,9 @@ export const createDirectory = async (
   } catch (cause) {
     const code = (cause as NodeJS.ErrnoException).code
     if (code === 'ENOTEMPTY' || code === 'EEXIST') return false
-    throw cause instanceof Error && cause.name === 'ProblemError' ? cause : refused(path, cause)
+    throw cause instanceof Error && cause.name === 'ProblemError'
+      ? cause
+      : toWriteError(path, cause)
   } finally {
     await rm(scratch, { recursive: true, force: true }).catch(fallBackTo(undefined))
   }

@@ -90,8 +90,8 @@ export const controlPlaneSubjects = (cluster: Cluster): Record<string, Subject> 
 })
 
 /**
- * For API servers. Control planes renew their certificates with kubeadm, and those for etcd only if
- * it runs as a static pod.
+ * The API server's etcd client certificate. Control planes renew their certificates with kubeadm,
+ * and those for etcd only if it runs as a static pod.
  */
 export const etcdClientSubject = (cluster: Cluster): Subject => ({
   commonName: 'kube-apiserver-etcd-client',
@@ -126,7 +126,7 @@ export const etcdSubjects = (machine: MachineSpec): Record<string, Subject> => {
 
 /**
  * Server certificates of controller-manager and scheduler, for health checks and metrics. Without
- * them, each program creates an RSA key pair at every start, which cannot be verified and delays
+ * them, each component creates an RSA key pair at every start, which cannot be verified and delays
  * its election by a quarter of a second.
  */
 export const leaseHolderSubjects = (machine: MachineSpec): Record<string, Subject> => {
@@ -171,16 +171,16 @@ export const kubeconfigSubjects: Readonly<Record<string, Subject>> = {
  * certificate for the node authorizer.
  */
 export const kubeletSubjects = (machine: MachineSpec): { client: Subject; server: Subject } => {
-  const who = {
+  const identity = {
     commonName: `system:node:${machine.name}`,
     organization: 'system:nodes',
     authority: 'ca' as const,
   }
 
   return {
-    client: { ...who, usages: ['client'] },
+    client: { ...identity, usages: ['client'] },
     server: {
-      ...who,
+      ...identity,
       usages: ['server'],
       names: [machine.name, ...nodeAddresses(machine)],
       lasting: true,
@@ -210,6 +210,6 @@ export const operatorSubjects = {
 
 /** DNS names and addresses separately, each sorted, to compare certificates. */
 export const splitNames = (names: readonly string[] = []): { dns: string[]; ip: string[] } => ({
-  dns: unique(names.filter((n) => isIP(n) === 0)).sort(),
-  ip: unique(names.filter((n) => isIP(n) !== 0)).sort(),
+  dns: unique(names.filter((name) => isIP(name) === 0)).sort(),
+  ip: unique(names.filter((name) => isIP(name) !== 0)).sort(),
 })

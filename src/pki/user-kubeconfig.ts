@@ -20,66 +20,70 @@ export interface User {
 export interface UserKubeconfig {
   /** Contains a private key. */
   text: string
-  /** ISO 8601. No later than the end of the CA. */
+  /** ISO 8601. No later than the expiry of the CA. */
   expires: string
 }
 
-const units = { m: 60_000, h: 3_600_000, d: 86_400_000 }
-const longestDays = 30
+const unitMs = { m: 60_000, h: 3_600_000, d: 86_400_000 }
+const maxLifetimeDays = 30
 
-/** They have rights, or would look like quorate and its administrator in the audit log. */
-const ownUsers: readonly string[] = [
+/**
+ * These users already have permissions, or would look like quorate and its administrator in the
+ * audit log.
+ */
+const reservedUsers: readonly string[] = [
   operatorSubjects.api.commonName,
   operatorSubjects.user.commonName,
   'kubernetes-super-admin',
   'kube-apiserver-kubelet-client',
 ]
 
-const refuse = (what: string, remedy: string): Error =>
-  problemError('invalid-usage', { command: 'kubeconfig', what, remedy })
+const usageError = (reason: string, hint: string): Error =>
+  problemError('invalid-usage', { command: 'kubeconfig', what: reason, remedy: hint })
 
-const requireName = (flag: '--user' | '--group', name: string): void => {
-  const given = `${flag} ${JSON.stringify(name)}`
+const validateName = (flag: '--user' | '--group', name: string): void => {
+  const argument = `${flag} ${JSON.stringify(name)}`
   if (name === '' || name !== name.trim() || /\p{C}/u.test(name)) {
-    throw refuse(
-      `${given} is empty, has spaces around it, or has an invisible character`,
+    throw usageError(
+      `${argument} is empty, has spaces around it, or has an invisible character`,
       'type the name again',
     )
   }
 
-  if (name.startsWith('-')) throw refuse(`${given} looks like a flag`, `write a name after ${flag}`)
+  if (name.startsWith('-'))
+    throw usageError(`${argument} looks like a flag`, `write a name after ${flag}`)
   if (flag === '--group' && name.includes(',')) {
-    throw refuse(`${given} has a comma`, 'repeat --group for each group')
+    throw usageError(`${argument} has a comma`, 'repeat --group for each group')
   }
   if (name === 'system:masters') {
-    throw refuse(
-      `${given} would have all rights, and nothing could take them away`,
+    throw usageError(
+      `${argument} would have all rights, and nothing could take them away`,
       'use a group of your own, and bind cluster-admin to it',
     )
   }
 
-  if (name.startsWith('system:') || (flag === '--user' && ownUsers.includes(name))) {
-    throw refuse(
-      `${given} is reserved for the components of the cluster`,
+  if (name.startsWith('system:') || (flag === '--user' && reservedUsers.includes(name))) {
+    throw usageError(
+      `${argument} is reserved for the components of the cluster`,
       'use the name of a person or a team',
     )
   }
 }
 
-const lifetimeOf = (ttl: string): number => {
+const parseTtl = (ttl: string): number => {
   const [, count, unit] = /^(\d+)([mhd])$/.exec(ttl) ?? []
-  const ms = Number(count) * units[unit as keyof typeof units]
+  const ms = Number(count) * unitMs[unit as keyof typeof unitMs]
   if (!(ms > 0)) {
-    throw refuse(
+    throw usageError(
       `--ttl cannot be ${JSON.stringify(ttl)}`,
       'write minutes, hours or days, such as 30m, 8h or 7d',
     )
   }
 
-  if (ms > longestDays * units.d) {
-    throw refuse(
+  if (ms > maxLifetimeDays * unitMs.d) {
+    throw usageError(
       `--ttl ${ttl} is too long for a certificate that cannot be revoked`,
-      `use at most ${longestDays}d, or log in with OIDC`,
+      `use at most ${maxLifetimeDays}d, or log in with OIDC`,
     )
   }
 
@@ -87,13 +91,13 @@ const lifetimeOf = (ttl: string): number => {
 }
 
 /**
- * Throws invalid-usage for a name that has rights without a binding of the owner, and for a bad
- * lifetime.
+ * Throws invalid-usage for a name that has permissions without an explicit role binding, and for an
+ * invalid lifetime.
  */
 export const userOf = ({ user, groups, ttl }: UserRequest): User => {
-  requireName('--user', user)
-  for (const group of groups) requireName('--group', group)
-  return { name: user, groups: [...new Set(groups)], lifetimeMs: lifetimeOf(ttl) }
+  validateName('--user', user)
+  for (const group of groups) validateName('--group', group)
+  return { name: user, groups: [...new Set(groups)], lifetimeMs: parseTtl(ttl) }
 }
 
 /**

@@ -9,14 +9,14 @@ import type { Cluster } from '../model/cluster.js'
 export const exemptNamespaces = ({ network: { plugin } }: Cluster): string[] => {
   const objects = plugin.kind === 'manifest' ? manifestObjects(plugin.text) : []
   const workloads = objects.filter(({ kind }) => kind === 'DaemonSet' || kind === 'Deployment')
-  return [
-    ...new Set(['kube-system', ...workloads.flatMap(({ metadata }) => metadata.namespace ?? [])]),
-  ].sort()
+  const pluginNamespaces = workloads.flatMap(({ metadata }) => metadata.namespace ?? [])
+
+  return [...new Set(['kube-system', ...pluginNamespaces])].sort()
 }
 
 /**
- * The labels of a namespace replace these defaults. The limits for events stop a flood, and are far
- * above the rate of a large rollout.
+ * The API server's admission configuration. Namespace labels override the Pod Security defaults.
+ * The limits for events stop a flood, and are far above the rate of a large rollout.
  */
 export const renderAdmissionConfig = (cluster: Cluster): string =>
   stringify({

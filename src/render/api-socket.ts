@@ -1,10 +1,10 @@
 import { libexec, type ManagedFile } from '../model/managed-file.js'
 import { guestFile } from '../package.js'
 
-const units = '/etc/systemd/system'
+const unitDirectory = '/etc/systemd/system'
 export const apiSocket = 'quorate-api.socket'
 export const apiSocketHolder = 'quorate-api-held.service'
-const endedScript = `${libexec}/proxy-ended`
+const stopPostScript = `${libexec}/proxy-ended`
 /**
  * Environment variable with the address in haproxy.cfg: the listening socket with systemd, the
  * address itself for `haproxy -c` and manual starts.
@@ -27,7 +27,7 @@ export const apiSocketVariable = 'QUORATE_API'
  */
 export const apiSocketFiles = (listen: string): ManagedFile[] => [
   {
-    path: `${units}/${apiSocket}`,
+    path: `${unitDirectory}/${apiSocket}`,
     unit: apiSocket,
     content: `[Unit]
 Description=Listening socket of the API, which stays open while the proxy restarts
@@ -42,7 +42,7 @@ Service=${apiSocketHolder}
 `,
   },
   {
-    path: `${units}/${apiSocketHolder}`,
+    path: `${unitDirectory}/${apiSocketHolder}`,
     content: `[Unit]
 Description=Prevents ${apiSocket} from starting haproxy
 BindsTo=${apiSocket}
@@ -55,7 +55,7 @@ ExecStart=/bin/true
 `,
   },
   {
-    path: endedScript,
+    path: stopPostScript,
     mode: 0o755,
     content: guestFile('services/proxy-ended.sh'),
   },
@@ -73,6 +73,6 @@ Environment=${apiSocketVariable}=fd@3
 ExecReload=
 ExecReload=/usr/bin/env -u ${apiSocketVariable} /usr/sbin/haproxy -Ws -f $CONFIG -c -q $EXTRAOPTS
 ExecReload=/bin/kill -USR2 $MAINPID
-ExecStopPost=-${endedScript}
+ExecStopPost=-${stopPostScript}
 `,
 }

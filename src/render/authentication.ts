@@ -6,8 +6,8 @@ import { type ControlPlanePart, partPath } from './part.js'
 const name = 'quorate-authentication.yaml'
 
 /**
- * An API server accepts one file for anonymous requests and for all issuers of tokens. So a copy of
- * the user's gets the rule, unless it has one.
+ * Restricts anonymous requests. The API server accepts only one file for that and for all token
+ * issuers, so the rule is added to a copy of the user's file, unless that has its own.
  */
 export const authenticationPart = (cluster: Cluster): ControlPlanePart => {
   const anonymous = anonymousAccess(cluster)
@@ -15,14 +15,15 @@ export const authenticationPart = (cluster: Cluster): ControlPlanePart => {
 
   const path = cluster.controlPlane?.files?.apiServer?.['authentication-config']
   // The API server reads YAML 1.1.
-  const own = path === undefined ? {} : parse(cluster.localFiles?.[path] ?? '', { version: '1.1' })
-  if (own?.anonymous) return {}
+  const userConfig =
+    path === undefined ? {} : parse(cluster.localFiles?.[path] ?? '', { version: '1.1' })
+  if (userConfig?.anonymous) return {}
 
   const content = stringify(
     {
       apiVersion: 'apiserver.config.k8s.io/v1',
       kind: 'AuthenticationConfiguration',
-      ...own,
+      ...userConfig,
       anonymous,
     },
     { version: '1.1' },

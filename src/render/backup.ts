@@ -15,9 +15,9 @@ export const backupConfigPath = '/etc/quorate/backup'
 export const backupServerPath = '/etc/quorate/backup-server'
 
 /**
- * Files on the control planes that the user's flags of the API server name, by flag. The user has
- * put them there. Without some of them, a restored cluster cannot read its data: for example,
- * encryption-provider-config has the keys of Secrets.
+ * Files that the user has put on the control planes and named in API server flags, by flag. Without
+ * some of them, a restored cluster cannot read its data: for example, encryption-provider-config
+ * has the keys of Secrets.
  */
 export const ownersFlagFiles = ({
   extraArgs,
@@ -30,25 +30,25 @@ export const ownersFlagFiles = ({
   )
 
 /**
- * All files of the control planes that a backup contains, by their name there. The record of the
- * cluster has those that are not secret.
+ * The control plane files that a backup contains, by their name in the backup. Files that are not
+ * secret are in the cluster record instead.
  */
 export const flagFiles = (
   cluster: Pick<Cluster, 'extraArgs' | 'hosted' | 'controlPlane' | 'localFiles'>,
 ): Record<string, string> => {
-  const secret = userFilesOf(cluster.hosted ? {} : cluster).filter(
+  const secretFiles = userFilesOf(cluster.hosted ? {} : cluster).filter(
     ({ path }) => cluster.localFiles?.[path] === undefined,
   )
   return {
     ...ownersFlagFiles(cluster),
-    ...Object.fromEntries(secret.map(({ name }) => [name, partPath(name)])),
+    ...Object.fromEntries(secretFiles.map(({ name }) => [name, partPath(name)])),
   }
 }
 
 const renderSettings = (
   cluster: Cluster,
   members: readonly { address: string }[],
-  place: string,
+  provider: string,
 ): string => {
   const { backup } = cluster
   if (!backup) return 'FOLDER=\n'
@@ -60,7 +60,7 @@ const renderSettings = (
     KEEP: backup.keep,
     RECIPIENTS: backup.recipients.join(','),
     CLUSTER: cluster.name,
-    PLACE: place,
+    PLACE: provider,
     KUBERNETES: cluster.kubernetesVersion,
     QUORATE: packageVersion,
     ETCD: members.map(etcdClientUrl).join(' '),

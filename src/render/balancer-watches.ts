@@ -17,8 +17,8 @@ import type { RenderOptions } from './options.js'
  * A service beside the proxy of a virtual IP. quorate-network.service starts it, so that adding it
  * restarts no proxy.
  */
-interface Watch {
-  /** Of its script in guest/services/, which explains it and its variables. */
+interface WatchService {
+  /** Name of the script in guest/services/, which documents the service and its variables. */
   name: string
   description: string
   isNeeded: (cluster: Cluster) => boolean
@@ -28,31 +28,31 @@ interface Watch {
     timing: Timing,
     options: RenderOptions,
   ) => Record<string, string | number>
-  /** Lines of its unit that remove its effect when it ends. */
+  /** Unit file lines that undo the service's effect when it stops. */
   cleanUp: string
 }
 
 /** A balancer listens here while it reaches an API server. */
 export const reachPort = 8403
 
-const addressesOf = (machines: readonly MachineSpec[]): string =>
+const joinAddresses = (machines: readonly MachineSpec[]): string =>
   machines.map(({ address }) => address).join(',')
 
-const reach: Watch = {
+const reachWatch: WatchService = {
   name: 'reach-watch',
   description: 'Finds out whether this load balancer is cut off from the API servers',
   isNeeded: (cluster) => balancers(cluster).length > 1,
   variables: (cluster, machine, { connectMs }) => ({
     ADDRESS: machine.address,
-    PEERS: addressesOf(balancers(cluster).filter(({ name }) => name !== machine.name)),
+    PEERS: joinAddresses(balancers(cluster).filter(({ name }) => name !== machine.name)),
     PEER_PORT: reachPort,
-    MACHINES: addressesOf(cluster.machines),
+    MACHINES: joinAddresses(cluster.machines),
     TIMEOUT: connectMs / 1000,
   }),
   cleanUp: 'RuntimeDirectory=quorate-reach',
 }
 
-const nginxChecks: Watch = {
+const nginxChecks: WatchService = {
   name: 'nginx-checks',
   description: 'Keeps nginx away from API servers that are not ready',
   isNeeded: (cluster) => proxyIn(cluster) === 'nginx' && controlPlanes(cluster).length > 1,
@@ -67,32 +67,34 @@ const nginxChecks: Watch = {
   cleanUp: 'ExecStopPost=-/usr/sbin/nft delete table inet quorate_nginx_checks',
 }
 
-const watches = [reach, nginxChecks]
-const unitOf = ({ name }: Watch): string => `quorate-${name}.service`
+const watches = [reachWatch, nginxChecks]
+const getUnitName = ({ name }: WatchService): string => `quorate-${name}.service`
 
-const watchesOn = (cluster: Cluster, { roles }: MachineSpec): Watch[] =>
+const listWatches = (cluster: Cluster, { roles }: MachineSpec): WatchService[] =>
   hasVirtualIp(cluster) && roles.includes('balancer')
     ? watches.filter(({ isNeeded }) => isNeeded(cluster))
     : []
 
-export const balancerWatchUnits = watches.map(unitOf)
+export const balancerWatchUnits = watches.map(getUnitName)
 
 export const balancerWatchUnitsOn = (cluster: Cluster, machine: MachineSpec): string[] =>
-  watchesOn(cluster, machine).map(unitOf)
+  listWatches(cluster, machine).map(getUnitName)
 
 export const watchesReach = (cluster: Cluster, machine: MachineSpec): boolean =>
-  watchesOn(cluster, machine).includes(reach)
+  listWatches(cluster, machine).includes(reachWatch)
 
+/** The scripts and units of the services that monitor the API servers from a load balancer. */
 export const balancerWatchFiles = (
   cluster: Cluster,
   machine: MachineSpec,
   timing: Timing,
   options: RenderOptions,
 ): ManagedFile[] =>
-  watchesOn(cluster, machine).flatMap((watch) => {
-    const [unit, script] = [unitOf(watch), `${libexec}/${watch.name}`]
+  listWatches(cluster, machine).flatMap((watch) => {
+    const unit = getUnitName(watch)
+    const script = `${libexec}/${watch.name}`
     const variables = {
-      SERVERS: addressesOf(controlPlanes(cluster)),
+      SERVERS: joinAddresses(controlPlanes(cluster)),
       API_PORT: apiServerPort,
       ...watch.variables(cluster, machine, timing, options),
     }

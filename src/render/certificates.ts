@@ -6,7 +6,7 @@ import { kubeadmConfigPath } from './kubeadm.js'
 export const certificatesTimer = 'quorate-certificates.timer'
 
 /** From 03:00 on, a quarter of an hour apart; in tests, a quarter of a minute. */
-const calendarOf = (position: number): string => {
+const formatOnCalendar = (position: number): string => {
   const quarter = String((position % 4) * 15).padStart(2, '0')
   return lifetimes.lookEvery === 'day'
     ? `0${3 + (Math.floor(position / 4) % 6)}:${quarter}`
@@ -16,7 +16,7 @@ const calendarOf = (position: number): string => {
 /**
  * Files that renew the certificates of a control plane without an operator. Control planes can do
  * this because they have the keys of the certificate authorities. The kubelet unit starts the
- * timer. `position` is the place of this machine among the control planes.
+ * timer. `position` is the index of this machine among the control planes.
  */
 export const certificateRenewalFiles = (position: number): ManagedFile[] => [
   {
@@ -50,7 +50,7 @@ Description=Regular check for certificates that expire soon
 
 [Timer]
 # Another time on each machine, so that they restart programs one after another.
-OnCalendar=${calendarOf(position)}
+OnCalendar=${formatOnCalendar(position)}
 AccuracySec=1s
 # After a time without power, at once.
 Persistent=yes

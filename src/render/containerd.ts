@@ -10,7 +10,7 @@ import { labMirrorUrl, registriesDir, registryFiles } from './registries.js'
 export { labRegistryPort } from './registries.js'
 
 /**
- * On a host, the main file belongs to the owner. guest/services/containerd-config.sh adds
+ * On a host, the main file belongs to the user. guest/services/containerd-config.sh adds
  * quorate's.
  */
 export const containerdConfigPath = ({ isHost }: RenderOptions): string =>
@@ -25,7 +25,7 @@ const labRegistriesDir = '/etc/containerd/certs.d'
 export const pauseImage = 'registry.k8s.io/pause:3.10.2'
 
 /** Which of the optional files the machine has. */
-interface Pulls {
+interface PullSettings {
   registries?: boolean
   proxy?: boolean
 }
@@ -36,14 +36,9 @@ const localPulls = `
   use_local_image_pull = true
 `
 
-export const renderContainerdConfig = (
-  { lab, isHost }: RenderOptions,
-  { registries }: Pulls = {},
-): string => `# Written by quorate; changes here are overwritten.
-version = 4
-${
-  isHost
-    ? `# The folders and the socket that quorate and the kubelet use.
+const renderHostSettings = ({
+  registries,
+}: PullSettings): string => `# The folders and the socket that quorate and the kubelet use.
 root = '/var/lib/containerd'
 state = '/run/containerd'
 # Otherwise, containerd would run without Kubernetes if the owner's configuration has an error.
@@ -52,17 +47,28 @@ required_plugins = ['io.containerd.grpc.v1.cri']
 [plugins.'io.containerd.server.v1.grpc']
   address = '/run/containerd/containerd.sock'
 ${registries ? localPulls : ''}`
-    : registries
-      ? `${localPulls}
+
+const renderLabRegistrySettings = ({ registries }: PullSettings): string => {
+  if (registries) {
+    return `${localPulls}
 [plugins.'io.containerd.cri.v1.images'.registry]
   config_path = '${registriesDir}:${labRegistriesDir}'
 `
-      : `
+  }
+
+  return `
 # The default is a list of folders, which containerd 2.4 passes to its transfer service as one path.
 [plugins.'io.containerd.cri.v1.images'.registry]
   config_path = '${labRegistriesDir}'
 `
 }
+
+export const renderContainerdConfig = (
+  { lab, isHost }: RenderOptions,
+  pulls: PullSettings = {},
+): string => `# Written by quorate; changes here are overwritten.
+version = 4
+${isHost ? renderHostSettings(pulls) : renderLabRegistrySettings(pulls)}
 [plugins.'io.containerd.cri.v1.images'.pinned_images]
   sandbox = '${pauseImage}'
 
@@ -86,9 +92,23 @@ ${
 `
 }`
 
+const renderStartLines = ({ isHost }: RenderOptions, registries: boolean | undefined): string => {
+  if (!isHost) return 'ExecStart=/usr/local/bin/containerd'
+
+  const addRegistries = registries
+    ? `ExecStartPre=${registriesScriptPath} ${combinedPath} ${registriesDir}\n`
+    : ''
+
+  return `# The combined configuration can contain passwords of registries.
+RuntimeDirectory=quorate-containerd
+RuntimeDirectoryMode=0700
+ExecStartPre=${combineScriptPath} ${combinedPath}
+${addRegistries}ExecStart=/usr/local/bin/containerd --config ${combinedPath}`
+}
+
 export const renderContainerdUnit = (
   options: RenderOptions,
-  { registries, proxy }: Pulls = {},
+  { registries, proxy }: PullSettings = {},
 ): string => `[Unit]
 Description=containerd, which runs the containers of the cluster
 Wants=quorate-network.service
@@ -97,15 +117,7 @@ ${afterDisksOf('/var/lib/containerd')}
 
 [Service]
 Type=notify
-${environmentLines(goEnvironment(options))}${proxy ? `EnvironmentFile=-${proxyEnvironmentPath}\n` : ''}${
-  options.isHost
-    ? `# The combined configuration can contain passwords of registries.
-RuntimeDirectory=quorate-containerd
-RuntimeDirectoryMode=0700
-ExecStartPre=${combineScriptPath} ${combinedPath}
-${registries ? `ExecStartPre=${registriesScriptPath} ${combinedPath} ${registriesDir}\n` : ''}ExecStart=/usr/local/bin/containerd --config ${combinedPath}`
-    : 'ExecStart=/usr/local/bin/containerd'
-}
+${environmentLines(goEnvironment(options))}${proxy ? `EnvironmentFile=-${proxyEnvironmentPath}\n` : ''}${renderStartLines(options, registries)}
 Delegate=yes
 # Containers continue to run while containerd restarts.
 KillMode=process
@@ -122,7 +134,7 @@ WantedBy=multi-user.target
  * Lab machines send every pull to the registry of their lab. containerd reads this file for each
  * pull.
  */
-const labMirror = (cluster: Cluster): ManagedFile => ({
+const labMirrorFile = (cluster: Cluster): ManagedFile => ({
   path: `${labRegistriesDir}/_default/hosts.toml`,
   content: `# Written by quorate; changes here are overwritten.
 server = '${labMirrorUrl(cluster)}'
@@ -130,10 +142,12 @@ capabilities = ['pull', 'resolve']
 `,
 })
 
+/** containerd's configuration and unit, with its registry and HTTP proxy settings. */
 export const containerdFiles = (cluster: Cluster, options: RenderOptions): ManagedFile[] => {
   const unit = 'containerd.service'
-  const [ofRegistries, ofProxy] = [registryFiles(cluster, options), proxyFiles(cluster, options)]
-  const pulls = { registries: ofRegistries.length > 0, proxy: ofProxy.length > 0 }
+  const registryConfigs = registryFiles(cluster, options)
+  const proxyConfigs = proxyFiles(cluster, options)
+  const pulls = { registries: registryConfigs.length > 0, proxy: proxyConfigs.length > 0 }
 
   const script = (path: string, name: string): ManagedFile => ({
     path,
@@ -149,8 +163,8 @@ export const containerdFiles = (cluster: Cluster, options: RenderOptions): Manag
     ...(options.isHost && pulls.registries
       ? [script(registriesScriptPath, 'containerd-registries')]
       : []),
-    ...(isLabMachine(options) ? [labMirror(cluster)] : []),
-    ...ofRegistries,
-    ...ofProxy,
+    ...(isLabMachine(options) ? [labMirrorFile(cluster)] : []),
+    ...registryConfigs,
+    ...proxyConfigs,
   ]
 }

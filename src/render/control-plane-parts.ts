@@ -14,7 +14,10 @@ import { userAuditLog, userFiles } from './user-files.js'
  */
 const features: readonly Feature[] = [hardenedControlPlane, apiServerProxy, cloudControlPlane]
 
-/** An owner who puts the policy on the machines also mounts the directory of the log. */
+/**
+ * The audit log directory to mount. A user who puts the policy on the machines mounts it
+ * themselves.
+ */
 const auditDirectory = ({
   'audit-policy-file': policy,
   'audit-log-path': log,
@@ -40,14 +43,13 @@ export const partOf = (
     cluster.extraArgs?.[component],
   )
 
+  const allFiles = parts.flatMap(({ files = [] }) => files)
+  const filesByName = new Map(allFiles.map((file) => [file.name, file]))
+
   return {
     flags,
     environment: Object.assign({}, ...parts.map(({ environment }) => environment)),
-    files: [
-      ...new Map(
-        parts.flatMap(({ files = [] }) => files).map((file) => [file.name, file]),
-      ).values(),
-    ],
+    files: [...filesByName.values()],
     writes: [...new Set([...parts.flatMap(({ writes = [] }) => writes), ...auditDirectory(flags)])],
   }
 }

@@ -18,7 +18,7 @@ export const dnsLabels: Readonly<Record<string, string>> = { 'k8s-app': 'kube-dn
 export const dnsReplicas = (nodeCount: number): number =>
   Math.max(Math.min(2, nodeCount), Math.ceil(nodeCount / 16))
 
-/** The number in the file, or the one for the number of nodes if that is higher. */
+/** The replica count from the cluster file, raised if the number of nodes calls for more. */
 export const desiredDnsReplicas = (cluster: Cluster): number =>
   Math.max(cluster.dns.replicas, dnsReplicas(nodes(cluster).length))
 

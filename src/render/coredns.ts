@@ -10,7 +10,7 @@ import { http2Environment } from './systemd.js'
 
 const namespace = 'kube-system'
 
-const forward = (
+const renderForward = (
   domain: string,
   servers: readonly string[],
 ): string => `    forward ${domain} ${servers.join(' ')} {
@@ -18,19 +18,22 @@ const forward = (
     }`
 
 /**
- * The first domain that matches is used, so longer ones come first. They share the block of the
- * cluster's names, which are answered before: a block of its own would take the cluster's domain
- * away if that is below a stub domain.
+ * The `forward` directives. CoreDNS uses the first domain that matches, so longer ones come first.
+ * They share the server block of the cluster domain, which is resolved first: a separate block for
+ * a stub domain would capture a cluster domain below it.
  */
-const forwards = ({ stubDomains = {}, upstreams = ['/etc/resolv.conf'] }: Cluster['dns']): string =>
+const renderForwards = ({
+  stubDomains = {},
+  upstreams = ['/etc/resolv.conf'],
+}: Cluster['dns']): string =>
   [
     ...Object.entries(stubDomains).sort(([a], [b]) => b.length - a.length || (a < b ? -1 : 1)),
     ['.', upstreams] as const,
   ]
-    .map(([domain, servers]) => forward(domain, servers))
+    .map(([domain, servers]) => renderForward(domain, servers))
     .join('\n')
 
-const corefile = ({ dns, network: { dnsDomain } }: Cluster): string => `.:53 {
+const renderCorefile = ({ dns, network: { dnsDomain } }: Cluster): string => `.:53 {
     errors
     health {
        lameduck 5s
@@ -42,7 +45,7 @@ const corefile = ({ dns, network: { dnsDomain } }: Cluster): string => `.:53 {
        ttl 30
     }
     prometheus :9153
-${forwards(dns)}
+${renderForwards(dns)}
     cache 30 {
        disable success ${dnsDomain}
        disable denial ${dnsDomain}
@@ -93,7 +96,7 @@ const container = {
  * certificates of the API servers do not contain the address of the node's proxy for pods. So there
  * it uses the Service.
  */
-const environment = (cluster: Cluster): object[] =>
+const apiEndpointEnvironment = (cluster: Cluster): object[] =>
   (cluster.balancer === 'node-local' || cluster.keep?.podsBypassBalancer) && !cluster.hosted
     ? []
     : [
@@ -106,9 +109,9 @@ const environment = (cluster: Cluster): object[] =>
  * reach all replicas together.
  */
 const forwardsAnnotation = ({ dns }: Cluster): object =>
-  dns.stubDomains || dns.upstreams ? filesAnnotation(forwards(dns)) : {}
+  dns.stubDomains || dns.upstreams ? filesAnnotation(renderForwards(dns)) : {}
 
-const deployment = (cluster: Cluster): KubernetesObject => ({
+const buildDeployment = (cluster: Cluster): KubernetesObject => ({
   apiVersion: 'apps/v1',
   kind: 'Deployment',
   metadata: { name: 'coredns', namespace, labels },
@@ -135,7 +138,7 @@ const deployment = (cluster: Cluster): KubernetesObject => ({
             ...container,
             ...(cluster.dns.resources ? { resources: cluster.dns.resources } : {}),
             env: [
-              ...environment(cluster),
+              ...apiEndpointEnvironment(cluster),
               ...environmentList(http2Environment(getTiming(cluster))),
             ],
           },
@@ -182,10 +185,10 @@ export const corednsObjects = (cluster: Cluster): KubernetesObject[] => [
           apiVersion: 'v1',
           kind: 'ConfigMap',
           metadata: { name: 'coredns', namespace },
-          data: { Corefile: corefile(cluster) },
+          data: { Corefile: renderCorefile(cluster) },
         },
       ]),
-  deployment(cluster),
+  buildDeployment(cluster),
   {
     apiVersion: 'policy/v1',
     kind: 'PodDisruptionBudget',

@@ -70,7 +70,7 @@ export const userEndpointPort = (cluster: Cluster): number =>
 
 /**
  * Where quorate reaches the API like a client outside the nodes, without DNS. Of several addresses,
- * any may answer.
+ * any may respond.
  */
 export const outsideEntries = (cluster: Cluster): ApiEntry[] =>
   cluster.hosted || hasOnlyName(cluster) ? apiEndpoints(cluster) : [cluster.endpoint]
@@ -89,8 +89,8 @@ export const podsEntry = (cluster: Cluster): ApiEntry | undefined =>
 
 /** All addresses behind the Service `kubernetes`. */
 export const apiAddressesOfPods = (cluster: Cluster): string[] => {
-  const entry = podsEntry(cluster)
-  return entry ? [entry.address] : controlPlanes(cluster).map((machine) => machine.address)
+  const endpoint = podsEntry(cluster)
+  return endpoint ? [endpoint.address] : controlPlanes(cluster).map((machine) => machine.address)
 }
 
 /**

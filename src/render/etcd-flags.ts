@@ -11,24 +11,25 @@ const unitsNs: Record<string, number> = {
 const durationPart = /(\d*\.?\d+)(ns|us|µs|ms|s|m|h)/g
 
 /** Fields of etcd's embed.Config whose type the value does not show. */
-const texts = /^(auto-compaction-retention|.*distributed-tracing-(instance-id|service-name))$/
-const lists = /^(cipher-suites|log-outputs)$/
+const stringFields =
+  /^(auto-compaction-retention|.*distributed-tracing-(instance-id|service-name))$/
+const listFields = /^(cipher-suites|log-outputs)$/
 
 /**
  * The value of a flag as etcd's configuration file needs it. There, a duration is a number of
  * nanoseconds.
  */
 export const asEtcdField = (flag: string, value: string): string | number | boolean | string[] => {
-  if (texts.test(flag)) return value
-  if (lists.test(flag)) return value.split(',')
+  if (stringFields.test(flag)) return value
+  if (listFields.test(flag)) return value.split(',')
   if (/^(true|t|false|f)$/i.test(value)) return /^t/i.test(value)
   if (/^-?\d+$/.test(value)) return Number(value)
   if (value === '' || value.replace(durationPart, '') !== '') return value
 
-  return Math.round(
-    [...value.matchAll(durationPart)].reduce(
-      (sum, [, count, unit = '']) => sum + Number(count) * (unitsNs[unit] ?? 0),
-      0,
-    ),
-  )
+  let nanoseconds = 0
+  for (const [, count, unit = ''] of value.matchAll(durationPart)) {
+    nanoseconds += Number(count) * (unitsNs[unit] ?? 0)
+  }
+
+  return Math.round(nanoseconds)
 }

@@ -16,7 +16,9 @@ export const etcdConfigPath = '/etc/etcd/etcd.yaml'
 export const etcdDataDir = '/var/lib/etcd'
 /** With `etcd.ownDisk`, a file on the disk of a static pod's member. */
 export const etcdDiskMarker = `${etcdDataDir}/.own-disk`
-/** Data of a backup with which members begin, from its upload until the restored cluster serves. */
+/**
+ * Holds the backup data that seeds the members, from its upload until the restored cluster serves.
+ */
 export const restoreStaging = '/var/lib/quorate/restore'
 /** Port on loopback for /livez, /readyz and /metrics, without TLS; the same as kubeadm's. */
 export const etcdHealthPort = 2381
@@ -56,9 +58,9 @@ const hashId = (input: string | Buffer): bigint =>
  */
 export const initialClusterId = (cluster: Cluster, token = etcdClusterToken(cluster)): string => {
   const ids = etcdMachines(cluster).map((machine) => hashId(etcdPeerUrl(machine) + token))
-  const sorted = BigUint64Array.from(ids).sort()
-  const bytes = Buffer.alloc(8 * sorted.length)
-  for (const [i, id] of sorted.entries()) bytes.writeBigUInt64BE(id, 8 * i)
+  const sortedIds = BigUint64Array.from(ids).sort()
+  const bytes = Buffer.alloc(8 * sortedIds.length)
+  for (const [i, id] of sortedIds.entries()) bytes.writeBigUInt64BE(id, 8 * i)
 
   return hashId(bytes).toString(16)
 }
@@ -68,14 +70,16 @@ export const quotaBytesOf = ({ etcd }: Pick<Cluster, 'etcd'>): number =>
   Number(etcd.extraArgs?.['quota-backend-bytes'] ?? 4 * 1024 ** 3)
 
 /**
- * A static pod of an older kubeadm has the previous flag of the first check, and etcd refuses to
- * start with both.
+ * The feature gates for corruption checks. Before 1.34, kubeadm gives the static pod the older flag
+ * for the initial check, and etcd refuses to start with both the flag and the gate.
  */
-const featureGatesOf = (
+const getFeatureGates = (
   { kubernetesVersion }: Pick<Cluster, 'kubernetesVersion'>,
   isPod: boolean,
-): string =>
-  `${isPod && parseVersion(kubernetesVersion).minor < 34 ? '' : 'InitialCorruptCheck=true,'}CompactHashCheck=true`
+): string => {
+  const hasLegacyFlag = isPod && parseVersion(kubernetesVersion).minor < 34
+  return hasLegacyFlag ? 'CompactHashCheck=true' : 'InitialCorruptCheck=true,CompactHashCheck=true'
+}
 
 /**
  * Members compare hashes at start and after each compaction. Off by default; without it, a
@@ -87,7 +91,7 @@ const corruptionChecks = (cluster: Cluster, isPod: boolean): [string, string | b
         ['experimental-initial-corrupt-check', true],
         ['experimental-compact-hash-check-enabled', true],
       ]
-    : [['feature-gates', featureGatesOf(cluster, isPod)]]
+    : [['feature-gates', getFeatureGates(cluster, isPod)]]
 
 /**
  * Settings of a member, for systemd and for static pods, with etcd's names. `existing` is correct
@@ -113,7 +117,7 @@ export const etcdSettings = (
  */
 export const etcdUserFlags = (cluster: Cluster, isPod = false): Record<string, string> => {
   const { extraArgs = {} } = cluster.etcd
-  const gates = [featureGatesOf(cluster, isPod), extraArgs['feature-gates']].filter(Boolean).join()
+  const gates = [getFeatureGates(cluster, isPod), extraArgs['feature-gates']].filter(Boolean).join()
   return { ...extraArgs, ...('feature-gates' in extraArgs ? { 'feature-gates': gates } : {}) }
 }
 
@@ -143,7 +147,7 @@ export const renderEtcdConfig = (
   { joining = false } = {},
 ): string => {
   const pki = '/etc/kubernetes/pki/etcd'
-  const own = Object.entries(etcdUserFlags(cluster)).filter(
+  const userFlags = Object.entries(etcdUserFlags(cluster)).filter(
     ([flag]) => !joining || flag !== 'listen-metrics-urls',
   )
 
@@ -176,7 +180,7 @@ export const renderEtcdConfig = (
     },
     [`${etcdMinorOf(cluster) === '3.5' ? 'experimental-' : ''}watch-progress-notify-interval`]: 5_000_000_000,
     'log-level': 'info',
-    ...Object.fromEntries(own.map(([flag, value]) => [flag, asEtcdField(flag, value)])),
+    ...Object.fromEntries(userFlags.map(([flag, value]) => [flag, asEtcdField(flag, value)])),
   }
 
   return `# Written by quorate; changes here are overwritten.\n${stringify(config)}`
@@ -184,16 +188,16 @@ export const renderEtcdConfig = (
 
 const waitForDisk = `ExecStartPre=+/bin/sh -c 'mountpoint -q ${etcdDataDir} || echo waiting for a disk at ${etcdDataDir}; until mountpoint -q ${etcdDataDir}; do sleep 1; done'\n`
 
-/** `first`: units that start before the member. `timers` start together with it. */
+/** The systemd unit of an etcd member. `prerequisites` start before it, `timers` with it. */
 export const renderEtcdUnit = (
-  first: readonly string[],
+  prerequisites: readonly string[],
   timers: readonly string[],
   options: RenderOptions,
   { ownDisk }: Cluster['etcd'] = {},
 ): string => `[Unit]
 Description=etcd member
-Wants=${[...first, ...timers].join(' ')}
-After=network.target ${first.join(' ')}
+Wants=${[...prerequisites, ...timers].join(' ')}
+After=network.target ${prerequisites.join(' ')}
 ${afterDisksOf(`${etcdDataDir}/member/wal`)}
 StartLimitIntervalSec=0
 

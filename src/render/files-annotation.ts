@@ -18,12 +18,12 @@ export const caAnnotation = (certificates: unknown): Record<string, string> => (
 })
 
 /**
- * Annotation with the version of a program. Updates compare it, because earlier versions of quorate
- * gave these images the tags of other versions.
+ * Annotation with the version of a component. Updates compare it, because earlier versions of
+ * quorate gave these images the tags of other versions.
  */
 export const versionAnnotation = (
-  program: 'etcd' | 'coredns',
-  version = versionOfProgram(program),
+  component: 'etcd' | 'coredns',
+  version = versionOfProgram(component),
 ): Record<string, string> => ({
   'quorate.dev/version': version ?? '',
 })

@@ -16,27 +16,26 @@ export const firewallPortsOn = ({ firewall }: Cluster, machine: MachineSpec): Po
  * The user's ports, those of metrics, and those among balancers. Like all machines, a new balancer
  * is a permitted source before it starts.
  */
-const furtherPortsOn = (cluster: Cluster, machine: MachineSpec): Ports => {
-  const ports = balancers(cluster).some(({ name }) => name === machine.name)
-    ? udpPortsOf(getVipManager(cluster)?.traffic)
-    : []
+const listExtraPorts = (cluster: Cluster, machine: MachineSpec): Ports => {
+  const isBalancer = balancers(cluster).some(({ name }) => name === machine.name)
+  const ports = isBalancer ? udpPortsOf(getVipManager(cluster)?.traffic) : []
   const from = cluster.machines.map(({ address }) => address).join(',')
-  const metrics = jobsOn(cluster, machine).flatMap((job) =>
+  const metricsRules = jobsOn(cluster, machine).flatMap((job) =>
     job === 'apiserver' ? [] : [{ port: metricsPorts[job] }],
   )
-  const reach = watchesReach(cluster, machine) ? [{ port: reachPort, from: [from] }] : []
+  const reachRules = watchesReach(cluster, machine) ? [{ port: reachPort, from: [from] }] : []
 
   return [
     ...firewallPortsOn(cluster, machine),
-    ...metrics,
-    ...reach,
+    ...metricsRules,
+    ...reachRules,
     ...ports.map((port) => ({ port, protocol: 'udp' as const, from: [from] })),
   ]
 }
 
 /** MORE_PORTS of guest/services/firewall.sh, quoted for systemd and the shell. */
 export const morePorts = (cluster: Cluster, machine: MachineSpec): Record<string, string> => {
-  const entries = furtherPortsOn(cluster, machine).flatMap(
+  const entries = listExtraPorts(cluster, machine).flatMap(
     ({ port, protocol = 'tcp', from = ['cluster'] }) => {
       // iptables reads a leading zero as octal, and nftables rejects a range of one port.
       const ports = [...new Set(String(port).split('-').map(Number))].join('-')
@@ -48,12 +47,12 @@ export const morePorts = (cluster: Cluster, machine: MachineSpec): Record<string
 }
 
 /**
- * Only machines with further ports get the parts of the script for them. Another script would
- * restart the network service of all others.
+ * The firewall script. Only machines with extra ports get its MORE_PORTS sections, because a
+ * changed script would restart the network service on all other machines.
  */
 export const firewallScript = (cluster: Cluster, machine: MachineSpec): string => {
   const script = guestFile('services/firewall.sh')
-  return furtherPortsOn(cluster, machine).length > 0
+  return listExtraPorts(cluster, machine).length > 0
     ? script
     : script.replace(/^ *# begin MORE_PORTS.*?# end MORE_PORTS\n/gms, '')
 }

@@ -1,17 +1,14 @@
 import { libexec, type ManagedFile } from '../model/managed-file.js'
 import { guestFile } from '../package.js'
 
-/**
- * A service of a control plane that runs all the time, and rejects connections with a table of
- * nftables.
- */
+/** A long-running control plane service that rejects connections through an nftables table. */
 interface GateService {
   unit: string
-  /** Of its script in guest/services/, which explains it and its variables. */
+  /** Name of the script in guest/services/, which documents the service and its variables. */
   name: string
   description: string
   variables: string
-  /** The variables that are times. */
+  /** The variables that are durations in seconds. */
   seconds: string
   table: string
 }

@@ -72,7 +72,10 @@ const aliveSection = (): string[] => [
   '  http-request return status 404',
 ]
 
-/** guest/services/metrics-serve.pl has the port and the password. */
+/**
+ * Serves metrics on a socket. guest/services/metrics-serve.pl opens the port and checks the
+ * password.
+ */
 const metricsSection = ({ metrics }: Cluster): string[] => [
   'frontend metrics',
   '  mode http',
@@ -91,7 +94,7 @@ const metricsSection = ({ metrics }: Cluster): string[] => [
  */
 const readyzBackends = (cluster: Cluster, timing: Timing, caFile: string): string[][] => {
   const check = timing.backendCheck
-  const rhythm = `inter ${duration(check.intervalMs)} fastinter ${duration(check.fastIntervalMs)} downinter ${duration(check.downIntervalMs)}`
+  const intervals = `inter ${duration(check.intervalMs)} fastinter ${duration(check.fastIntervalMs)} downinter ${duration(check.downIntervalMs)}`
   const checks = [
     `backend ${haproxyChecks}`,
     '  # Time limit of a check, including its TLS handshake. For clients, the timeout in the section defaults applies.',
@@ -101,7 +104,7 @@ const readyzBackends = (cluster: Cluster, timing: Timing, caFile: string): strin
     '  http-check send meth GET uri /readyz ver HTTP/1.1 hdr Host kubernetes',
     '  http-check expect status 200',
     '  option log-health-checks',
-    `  default-server ${rhythm} fall ${check.fall} rise ${check.rise}`,
+    `  default-server ${intervals} fall ${check.fall} rise ${check.rise}`,
     ...apiEndpoints(cluster).map(
       (endpoint) =>
         `  server ${endpoint.name} ${endpoint.address}:${endpoint.port} check check-ssl verify required ca-file ${caFile} verifyhost kubernetes`,
@@ -131,16 +134,16 @@ const readyzBackends = (cluster: Cluster, timing: Timing, caFile: string): strin
 /**
  * A complete haproxy.cfg for one address. The text is the same on every balancer, because
  * differences would only become visible after a failure. With `transparent`, haproxy can listen on
- * an address that the machine does not have yet, if it gets no socket. `more` are additional
- * addresses.
+ * an address that the machine does not have yet, if it gets no socket. It also binds
+ * `extraEndpoints`.
  */
 export const haproxyConfig = (
   cluster: Cluster,
   timing: Timing,
-  first: ApiEntry,
-  ...more: ApiEntry[]
+  primary: ApiEntry,
+  ...extraEndpoints: ApiEntry[]
 ): string => {
-  const address = `${first.address}:${first.port}`
+  const address = `${primary.address}:${primary.port}`
   // A default value within the braces would need haproxy 2.5.
   const bind = `"\${${apiSocketVariable}}" transparent`
   const backends = readyzBackends(cluster, timing, '/etc/haproxy/ca.crt')
@@ -156,7 +159,9 @@ export const haproxyConfig = (
     [
       'frontend api',
       `  bind ${bind}`,
-      ...more.map((one) => `  bind ${one.address}:${one.port} transparent`),
+      ...extraEndpoints.map(
+        (endpoint) => `  bind ${endpoint.address}:${endpoint.port} transparent`,
+      ),
       `  default_backend ${haproxyBackend}`,
     ],
     ...backends,
@@ -174,8 +179,8 @@ export const haproxyConfig = (
  * node-local proxy, until pods use the virtual IP.
  */
 export const renderHaproxy = (cluster: Cluster, _machine: MachineSpec, timing: Timing): string => {
-  const beside = cluster.machines.some((machine) => isColocated(cluster, machine))
-  const second = ipv6Addresses([cluster.endpoint]).map((address) => ({
+  const hasColocatedProxy = cluster.machines.some((machine) => isColocated(cluster, machine))
+  const ipv6Endpoints = ipv6Addresses([cluster.endpoint]).map((address) => ({
     address: `[${address}]`,
     port: cluster.endpoint.port,
   }))
@@ -184,8 +189,8 @@ export const renderHaproxy = (cluster: Cluster, _machine: MachineSpec, timing: T
     cluster,
     timing,
     ...entriesOf(cluster),
-    ...second,
-    ...(beside ? [nodeLocalEntry] : []),
+    ...ipv6Endpoints,
+    ...(hasColocatedProxy ? [nodeLocalEntry] : []),
   )
 }
 

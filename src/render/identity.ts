@@ -8,27 +8,24 @@ import type { ManagedFile } from '../model/managed-file.js'
 export const identityPath = '/etc/quorate/cluster'
 /**
  * File with the last completed change and its cluster file, on the machines that all operators can
- * access. Written when all claims held.
+ * access. Written when all checks have passed.
  */
 export const appliedPath = '/etc/quorate/applied.json'
 
 /**
- * The same for a change that was begun. Until its number is that of the last change, the change is
- * not completed, and machines may already differ from the last change.
+ * File with the last change that was begun. Until its number matches the one in `appliedPath`, the
+ * change is incomplete, and machines may already differ from the applied state.
  */
 export const intendedPath = '/etc/quorate/intended.json'
 
 /** Certificates and keys of all machines, so that other operators do not issue new ones. */
 export const sharedLeavesPath = '/etc/quorate/certificates.json'
 
-/**
- * Name of the first certificate of a CA, for those that are issued later with the same key (RFC
- * 6920, section 7).
- */
+/** The URI by which a reissued CA certificate refers to the original one (RFC 6920, section 7). */
 export const nameOfFirst = (digest: string): string => `nih:sha-256;${digest}`
 
-/** Digest of the first certificate if this one is a later one of the same CA. */
-const firstOf = (block: string): string | undefined => {
+/** The digest of the original certificate, if this one is a reissue. */
+const findOriginalDigest = (block: string): string | undefined => {
   try {
     return /nih:sha-256;([0-9a-f]{64})/.exec(new X509Certificate(block).subjectAltName ?? '')?.[1]
   } catch (error) {
@@ -39,19 +36,19 @@ const firstOf = (block: string): string | undefined => {
 
 /** The certificates in a PEM text that were issued again with the same key. */
 export const issuedAgain = (certificates: string): string[] =>
-  pemBlocks(certificates).filter((block) => firstOf(block) !== undefined)
+  pemBlocks(certificates).filter((block) => findOriginalDigest(block) !== undefined)
 
 /**
  * Digest of each CA in a PEM text, which stays the same when its certificate is issued again. A
  * cluster whose CA is being replaced has several; the first one signs.
  */
 export const caDigests = (certificates: string): string[] =>
-  pemBlocks(certificates).map((block) => firstOf(block) ?? sha256(block))
+  pemBlocks(certificates).map((block) => findOriginalDigest(block) ?? sha256(block))
 
 /** Identifies a cluster. Of several certificates, the first one counts. */
 export const caDigest = (certificates: string): string => caDigests(certificates)[0] ?? ''
 
-/** guest/observe/owner.sh reads it. */
+/** Marks a machine as part of a cluster. guest/observe/owner.sh reads it. */
 export const identityFile = (cluster: { name: string }, certificate: string): ManagedFile => ({
   path: identityPath,
   content: `authority ${caDigest(certificate)}\nname ${cluster.name}\n`,

@@ -11,37 +11,40 @@ import { http2Environment } from './systemd.js'
 const namespace = 'kube-system'
 const labels = { 'k8s-app': 'kube-proxy' }
 const rbac = 'rbac.authorization.k8s.io'
-const secrets = '/var/run/secrets/kubernetes.io/serviceaccount'
+const serviceAccountDir = '/var/run/secrets/kubernetes.io/serviceaccount'
 
-const kubeconfig = (server: string): string =>
+const renderKubeconfig = (server: string): string =>
   stringify({
     apiVersion: 'v1',
     kind: 'Config',
     clusters: [
-      { name: 'default', cluster: { 'certificate-authority': `${secrets}/ca.crt`, server } },
+      {
+        name: 'default',
+        cluster: { 'certificate-authority': `${serviceAccountDir}/ca.crt`, server },
+      },
     ],
     contexts: [
       { name: 'default', context: { cluster: 'default', namespace: 'default', user: 'default' } },
     ],
     'current-context': 'default',
-    users: [{ name: 'default', user: { tokenFile: `${secrets}/token` } }],
+    users: [{ name: 'default', user: { tokenFile: `${serviceAccountDir}/token` } }],
   })
 
 /**
  * In an adopted cluster, kube-proxy also runs on nodes without quorate's proxy: those that the
  * takeover has left out, or that kubeadm adds.
  */
-const serverOf = (cluster: Cluster): string =>
+const getServerUrl = (cluster: Cluster): string =>
   cluster.keep && controlPlanes(cluster).length === 1 && !hasOnlyName(cluster)
     ? endpointUrl(cluster)
     : nodeEndpointUrl(cluster)
 
-const files = (cluster: Cluster): Record<string, string> => ({
+const renderConfigFiles = (cluster: Cluster): Record<string, string> => ({
   'config.conf': stringify(desiredKubeProxyConfiguration(cluster), { compat: 'yaml-1.1' }),
-  'kubeconfig.conf': kubeconfig(serverOf(cluster)),
+  'kubeconfig.conf': renderKubeconfig(getServerUrl(cluster)),
 })
 
-const daemonSet = (cluster: Cluster): KubernetesObject => ({
+const buildDaemonSet = (cluster: Cluster): KubernetesObject => ({
   apiVersion: 'apps/v1',
   kind: 'DaemonSet',
   metadata: { name: 'kube-proxy', namespace, labels },
@@ -51,7 +54,7 @@ const daemonSet = (cluster: Cluster): KubernetesObject => ({
     template: {
       // kube-proxy restarts when its configuration changes, but not when its kubeconfig changes: it
       // would use the old endpoint forever.
-      metadata: { labels, annotations: filesAnnotation(files(cluster)) },
+      metadata: { labels, annotations: filesAnnotation(renderConfigFiles(cluster)) },
       spec: {
         priorityClassName: 'system-node-critical',
         serviceAccountName: 'kube-proxy',
@@ -123,7 +126,7 @@ export const kubeProxyObjects = (cluster: Cluster): KubernetesObject[] => [
     apiVersion: 'v1',
     kind: 'ConfigMap',
     metadata: { name: 'kube-proxy', namespace, labels: { app: 'kube-proxy' } },
-    data: files(cluster),
+    data: renderConfigFiles(cluster),
   },
-  daemonSet(cluster),
+  buildDaemonSet(cluster),
 ]

@@ -24,8 +24,8 @@ export const kubeProxyConfiguration = (cluster: Cluster): object => ({
 })
 
 /**
- * With the user's settings. They are not in kubeadm's file, which does not store them, and whose
- * change would reach every control plane.
+ * The kube-proxy configuration with the user's settings. These stay out of the kubeadm
+ * configuration: kubeadm does not store them, and a change there would reach every control plane.
  */
 export const desiredKubeProxyConfiguration = (cluster: Cluster): object =>
   mergeDeeply(

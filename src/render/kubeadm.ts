@@ -47,14 +47,19 @@ interface Argument {
   value: string
 }
 
-/** `own` contains the user's flags, which replace quorate's flags of the same name. */
-const args = (
+type Flag = [name: string, value: string | number | undefined]
+
+/** Converts flags to kubeadm's `extraArgs`. `overrides` replace flags of the same name. */
+const toExtraArgs = (
   entries: [name: string, value: string | number | boolean | undefined][],
-  own: Record<string, string> = {},
-): Argument[] =>
-  [...entries.filter(([name]) => own[name] === undefined), ...Object.entries(own)].flatMap(
-    ([name, value]) => (value === undefined ? [] : [{ name, value: String(value) }]),
-  )
+  overrides: Record<string, string> = {},
+): Argument[] => {
+  const defaults = entries.filter(([name]) => overrides[name] === undefined)
+
+  return [...defaults, ...Object.entries(overrides)]
+    .filter(([, value]) => value !== undefined)
+    .map(([name, value]) => ({ name, value: String(value) }))
+}
 
 /** Keeps ordinary pods away from control planes. */
 export const controlPlaneTaint = {
@@ -74,8 +79,8 @@ export const taintsOf = (
     : []
 
 /**
- * The members of an API server that does not use the one on its own machine. Sorted, because
- * another order of the lines in the file must not restart the API servers.
+ * The etcd endpoints for an API server that does not use a local member. Sorted, so that reordering
+ * the cluster file does not restart the API servers.
  */
 const etcdEndpoints = (cluster: Cluster): string[] =>
   (cluster.etcd.external?.endpoints ?? usedMembers(cluster).map(etcdClientUrl)).toSorted()
@@ -92,7 +97,7 @@ const etcdSection = (
       local: {
         imageTag: etcdImageOf(cluster).tag,
         dataDir: etcdDataDir,
-        extraArgs: args(etcdSettings(cluster, timing, true), etcdUserFlags(cluster, true)),
+        extraArgs: toExtraArgs(etcdSettings(cluster, timing, true), etcdUserFlags(cluster, true)),
         ...(extraEnvs.length > 0 ? { extraEnvs } : {}),
       },
     }
@@ -115,18 +120,18 @@ const etcdSection = (
 const servingDirectory = (component: 'controller-manager' | 'scheduler'): string =>
   `${pkiDir}/${component}`
 
-const serving = (component: 'controller-manager' | 'scheduler'): [string, string][] => [
+const servingFlags = (component: 'controller-manager' | 'scheduler'): [string, string][] => [
   ['tls-cert-file', `${servingDirectory(component)}/server.crt`],
   ['tls-private-key-file', `${servingDirectory(component)}/server.key`],
 ]
 
-const leaderElection = (timing: Timing): [string, string][] => [
+const leaderElectionFlags = (timing: Timing): [string, string][] => [
   ['leader-elect-lease-duration', duration(timing.lease.durationMs)],
   ['leader-elect-renew-deadline', duration(timing.lease.renewMs)],
   ['leader-elect-retry-period', duration(timing.lease.retryMs)],
 ]
 
-/** The volume of a static pod with the files of `partOf`. */
+/** The static pod volume with the files that features add to a component. */
 export const filesVolume = 'quorate-files'
 
 /**
@@ -134,11 +139,11 @@ export const filesVolume = 'quorate-files'
  */
 const componentSection = (
   { flags, environment, files, writes }: Required<ComponentPart>,
-  ownFlags: [name: string, value: string | number | undefined][],
-  ownEnvironment: Record<string, string>,
+  baseFlags: Flag[],
+  baseEnvironment: Record<string, string>,
   volumes: object[] = [],
 ): object => {
-  const directory = (name: string, path: string, readOnly: boolean): object => ({
+  const hostPathVolume = (name: string, path: string, readOnly: boolean): object => ({
     name,
     hostPath: path,
     mountPath: path,
@@ -148,16 +153,67 @@ const componentSection = (
 
   const extraVolumes = [
     ...volumes,
-    ...(files.length > 0 ? [directory(filesVolume, partsDir, true)] : []),
-    ...writes.map((path, i) => directory(`quorate-writes-${i}`, path, false)),
+    ...(files.length > 0 ? [hostPathVolume(filesVolume, partsDir, true)] : []),
+    ...writes.map((path, i) => hostPathVolume(`quorate-writes-${i}`, path, false)),
   ]
 
   return {
-    extraArgs: args(ownFlags, flags),
-    extraEnvs: environmentList({ ...ownEnvironment, ...environment }),
+    extraArgs: toExtraArgs(baseFlags, flags),
+    extraEnvs: environmentList({ ...baseEnvironment, ...environment }),
     ...(extraVolumes.length > 0 ? { extraVolumes } : {}),
   }
 }
+
+const listCertSans = (cluster: Cluster): string[] => [
+  ...new Set([
+    '127.0.0.1',
+    'localhost',
+    ...endpointAddresses(cluster),
+    ...endpointNames(cluster),
+    ...controlPlanes(cluster).flatMap(({ name, address }) => [name, address]),
+  ]),
+]
+
+const apiServerFlags = (cluster: Cluster, machine: MachineSpec, timing: Timing): Flag[] => {
+  const tolerationSeconds = Math.round(timing.node.tolerationMs / 1000)
+  // The member on this machine has joined, and the API server does not use it yet.
+  const bypassesLocalMember = hasEtcdPod(machine) && getTopology(cluster) === 'external-etcd'
+
+  return [
+    // An HTTP/2 client would stay on one server forever. A few clients are told to reconnect, and
+    // reach another one.
+    ['goaway-chance', controlPlanes(cluster).length > 1 ? '0.001' : undefined],
+    // /readyz fails this long before the port closes, so that every balancer has detected it.
+    ['shutdown-delay-duration', duration(timing.apiShutdownDelayMs)],
+    ['shutdown-watch-termination-grace-period', watchDrain],
+    ['default-not-ready-toleration-seconds', tolerationSeconds],
+    ['default-unreachable-toleration-seconds', tolerationSeconds],
+    ['kubelet-certificate-authority', verifiesKubelets(cluster) ? `${pkiDir}/ca.crt` : undefined],
+    ['etcd-readycheck-timeout', duration(timing.etcd.readyCheckMs)],
+    ['endpoint-reconciler-type', endpointReconciler(cluster)],
+    ['etcd-prefix', cluster.etcd.external?.prefix],
+    ['etcd-servers', bypassesLocalMember ? etcdEndpoints(cluster).join() : undefined],
+    ['service-node-port-range', cluster.network.nodePortRange],
+  ]
+}
+
+const controllerManagerFlags = (cluster: Cluster, timing: Timing): Flag[] => [
+  ...leaderElectionFlags(timing),
+  ...servingFlags('controller-manager'),
+  ['cluster-signing-cert-file', signingCaPath],
+  [
+    'cluster-signing-duration',
+    lifetimes.lookEvery === 'day' ? undefined : duration(lifetimes.leafMs),
+  ],
+  // With the default of 20 requests per second, a new leader needs 5 s for the tokens of its forty
+  // controllers before it does any work.
+  ['kube-api-qps', 200],
+  ['kube-api-burst', 400],
+  ['node-monitor-period', duration(timing.node.monitorPeriodMs)],
+  ['node-monitor-grace-period', duration(timing.node.monitorGraceMs)],
+  // Each node's pod CIDR is declared up front. The controller would assign a different one, later.
+  ['allocate-node-cidrs', cluster.network.plugin.kind === 'routed' ? 'false' : undefined],
+]
 
 const clusterConfiguration = (
   cluster: Cluster,
@@ -166,8 +222,6 @@ const clusterConfiguration = (
   options: RenderOptions,
 ): object => {
   const environment = { ...http2Environment(timing), ...goEnvironment(options) }
-  const routed = cluster.network.plugin.kind === 'routed'
-  const { node } = timing
 
   return {
     apiVersion: 'kubeadm.k8s.io/v1beta4',
@@ -193,70 +247,21 @@ const clusterConfiguration = (
     ...(hasKubeProxy(cluster) ? {} : { proxy: { disabled: true } }),
     etcd: etcdSection(cluster, machine, timing, options),
     apiServer: {
-      certSANs: [
-        ...new Set([
-          '127.0.0.1',
-          'localhost',
-          ...endpointAddresses(cluster),
-          ...endpointNames(cluster),
-          ...controlPlanes(cluster).flatMap((m) => [m.name, m.address]),
-        ]),
-      ],
+      certSANs: listCertSans(cluster),
       ...componentSection(
         partOf(cluster, 'apiServer', machine),
-        [
-          // An HTTP/2 client would stay on one server forever. A few clients are asked to
-          // reconnect, and reach another one.
-          ['goaway-chance', controlPlanes(cluster).length > 1 ? '0.001' : undefined],
-          // /readyz fails this long before the port closes, so that every balancer has detected it.
-          ['shutdown-delay-duration', duration(timing.apiShutdownDelayMs)],
-          ['shutdown-watch-termination-grace-period', watchDrain],
-          ['default-not-ready-toleration-seconds', Math.round(node.tolerationMs / 1000)],
-          ['default-unreachable-toleration-seconds', Math.round(node.tolerationMs / 1000)],
-          [
-            'kubelet-certificate-authority',
-            verifiesKubelets(cluster) ? `${pkiDir}/ca.crt` : undefined,
-          ],
-          ['etcd-readycheck-timeout', duration(timing.etcd.readyCheckMs)],
-          ['endpoint-reconciler-type', endpointReconciler(cluster)],
-          ['etcd-prefix', cluster.etcd.external?.prefix],
-          // The member on this machine has joined, and the API server does not use it yet.
-          [
-            'etcd-servers',
-            hasEtcdPod(machine) && getTopology(cluster) === 'external-etcd'
-              ? etcdEndpoints(cluster).join()
-              : undefined,
-          ],
-          ['service-node-port-range', cluster.network.nodePortRange],
-        ],
+        apiServerFlags(cluster, machine, timing),
         environment,
       ),
     },
     controllerManager: componentSection(
       partOf(cluster, 'controllerManager', machine),
-      [
-        ...leaderElection(timing),
-        ...serving('controller-manager'),
-        ['cluster-signing-cert-file', signingCaPath],
-        [
-          'cluster-signing-duration',
-          lifetimes.lookEvery === 'day' ? undefined : duration(lifetimes.leafMs),
-        ],
-        // With the default of 20 requests per second, a new leader needs 5 s for the tokens of its
-        // forty controllers before it does any work.
-        ['kube-api-qps', 200],
-        ['kube-api-burst', 400],
-        ['node-monitor-period', duration(node.monitorPeriodMs)],
-        ['node-monitor-grace-period', duration(node.monitorGraceMs)],
-        // The subnet of each node is in its declaration. A controller would assign it later, and a
-        // different one.
-        ['allocate-node-cidrs', routed ? 'false' : undefined],
-      ],
+      controllerManagerFlags(cluster, timing),
       environment,
     ),
     scheduler: componentSection(
       partOf(cluster, 'scheduler', machine),
-      [...leaderElection(timing), ...serving('scheduler')],
+      [...leaderElectionFlags(timing), ...servingFlags('scheduler')],
       environment,
       [
         {
@@ -284,7 +289,7 @@ const initConfiguration = (
     criSocket: 'unix:///run/containerd/containerd.sock',
     imagePullPolicy: lab ? 'Never' : 'IfNotPresent',
     taints: taintsOf(cluster, machine),
-    kubeletExtraArgs: args(
+    kubeletExtraArgs: toExtraArgs(
       [
         ['node-ip', nodeAddresses(machine).join()],
         ['hostname-override', machine.name],
@@ -306,8 +311,8 @@ export const renderKubeadmConfig = (
   machine: MachineSpec,
   timing: Timing,
   options: RenderOptions,
-): string =>
-  `# Written by quorate; changes here are overwritten.\n${[
+): string => {
+  const documents = [
     initConfiguration(cluster, machine, options),
     clusterConfiguration(cluster, machine, timing, options),
     mergeDeeply(
@@ -316,8 +321,13 @@ export const renderKubeadmConfig = (
     ),
     kubeProxyConfiguration(cluster),
   ]
+
+  const yaml = documents
     .map((document) => stringify(document, { aliasDuplicateObjects: false, lineWidth: 0 }))
-    .join('---\n')}`
+    .join('---\n')
+
+  return `# Written by quorate; changes here are overwritten.\n${yaml}`
+}
 
 /**
  * The configuration without the addresses of the endpoint. kubeadm stores them for other commands,
@@ -327,8 +337,8 @@ export const withoutEndpoint = (config: string): string =>
   config.replace(/^controlPlaneEndpoint: .*\n/m, '').replace(/^ {2}certSANs:\n( {4}- .*\n)+/m, '')
 
 /**
- * The configuration without the tags of images. CoreDNS is no static pod, and the patch of etcd has
- * its image, so each can be updated alone.
+ * The configuration without image tags. CoreDNS is not a static pod, and the etcd patch sets the
+ * etcd image, so each can be updated alone.
  */
 export const withoutImageTags = (config: string): string =>
   config.replace(/^ +imageTag: .*\n/gm, '')
@@ -338,12 +348,12 @@ export const withoutImageTags = (config: string): string =>
  * use the same port on another address. This is not in the ClusterConfiguration, because kubeadm
  * stores that once for all machines.
  */
-export const renderApiServerAddress = (machine: MachineSpec, everywhere = false): string =>
+export const renderApiServerAddress = (machine: MachineSpec, bindsAllAddresses = false): string =>
   stringify([
     {
       op: 'add',
       path: '/spec/containers/0/command/-',
-      value: `--bind-address=${everywhere ? '0.0.0.0' : machine.address}`,
+      value: `--bind-address=${bindsAllAddresses ? '0.0.0.0' : machine.address}`,
     },
   ])
 
@@ -359,8 +369,8 @@ export const renderApiServerPatch = (timing: Timing): string =>
   })
 
 /**
- * A patch for a static pod whose program reads `files` only at start. If they change, kubeadm
- * writes another manifest, and the program is restarted.
+ * A patch for a static pod that reads `files` only at start. If they change, kubeadm
+ * writes another manifest, and the pod is restarted.
  */
 export const renderFilesPatch = (
   component: 'etcd' | 'kube-apiserver' | 'kube-controller-manager',
@@ -375,7 +385,7 @@ export const etcdPatchPath = `${kubeadmPatchesDir}/etcd+strategic.yaml`
 /**
  * kubeadm requests a tenth of a CPU for etcd, less than for the other components. On a busy
  * machine, etcd would get the least CPU time, although its heartbeats must be on time. Requests are
- * only weights (cpu.shares), so other programs lose nothing while etcd is idle. The other
+ * only weights (cpu.shares), so other processes lose nothing while etcd is idle. The other
  * components request 550m in total: on a single CPU, kubelet would then reject one of them, so etcd
  * keeps kubeadm's request there.
  *
@@ -385,7 +395,7 @@ export const etcdPatchPath = `${kubeadmPatchesDir}/etcd+strategic.yaml`
  */
 export const renderEtcdPatch = (
   cluster: Pick<Cluster, 'kubernetesVersion' | 'keep' | 'etcd'>,
-  { processors = 2 }: Pick<RenderOptions, 'processors'>,
+  { processors: cpus = 2 }: Pick<RenderOptions, 'processors'>,
 ): string =>
   stringify({
     metadata: {
@@ -399,7 +409,7 @@ export const renderEtcdPatch = (
         {
           name: 'etcd',
           image: etcdImageOf(cluster).reference,
-          resources: { requests: { cpu: processors < 2 ? '100m' : '500m' } },
+          resources: { requests: { cpu: cpus < 2 ? '100m' : '500m' } },
         },
       ],
     },

@@ -28,7 +28,7 @@ export const usersPart = ({ kubelet }: Cluster | MachineSpec): KubeletPart => {
   }
 }
 
-/** Those of the kubelet on Linux. */
+/** The kubelet's default hard eviction thresholds on Linux. */
 export const defaultEviction = {
   'memory.available': '100Mi',
   'nodefs.available': '10%',
@@ -37,7 +37,10 @@ export const defaultEviction = {
   'imagefs.inodesFree': '5%',
 }
 
-/** A kubelet before 1.33 does not know mergeDefaultEvictionSettings, so it gets the effect. */
+/**
+ * A kubelet before 1.33 does not know mergeDefaultEvictionSettings, so the defaults are merged
+ * here.
+ */
 export const forOldKubelets = (cluster: Cluster, config: Mapping): Mapping => {
   if (oldestKubeletMinor(cluster) >= 33) return config
 
@@ -48,8 +51,8 @@ export const forOldKubelets = (cluster: Cluster, config: Mapping): Mapping => {
 }
 
 /**
- * All that differs from quorate's own settings for this kubelet. The user's values win, those of
- * the machine last.
+ * Merges all overrides of quorate's kubelet settings for a machine. The user's values win over
+ * those of features, and per-machine values over cluster-wide ones.
  */
 export const kubeletPartOf = (
   cluster: Cluster,

@@ -41,7 +41,7 @@ const hostSettings = {
   failSwapOn: false,
 }
 
-const backOff = (cluster: Cluster, lab: RenderOptions['lab']): object => ({
+const backOffSettings = (cluster: Cluster, lab: RenderOptions['lab']): object => ({
   // A control plane restarts quickly even after ten crashes. Kubernetes' default would increase the
   // pause to five minutes.
   crashLoopBackOff: { maxContainerRestartPeriod: lab ? '2s' : '10s' },
@@ -81,5 +81,5 @@ export const kubeletConfiguration = (
   ...(cluster.network.plugin.kind === 'routed' ? { makeIPTablesUtilChains: false } : {}),
   serializeImagePulls: false,
   maxParallelImagePulls: 5,
-  ...(limitsBackOff(cluster) ? backOff(cluster, lab) : {}),
+  ...(limitsBackOff(cluster) ? backOffSettings(cluster, lab) : {}),
 })

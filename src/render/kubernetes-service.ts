@@ -13,24 +13,24 @@ export const endpointReconciler = (cluster: Cluster): 'none' | undefined =>
  * address, so pods would have none for up to 10 s, until another server adds it again
  * (k8s.io/kubernetes: pkg/controlplane/reconcilers/lease.go, RemoveEndpoints).
  *
- * Written as Endpoints and as EndpointSlice, like API servers do: some programs read the older
+ * Written as Endpoints and as EndpointSlice, like API servers do: some clients read the older
  * object, and conformance tests compare them. The label prevents a controller from creating slices
  * from it.
  */
 export const kubernetesServiceObjects = (cluster: Cluster): KubernetesObject[] => {
-  const entry = podsEntry(cluster)
-  if (!entry) return []
+  const endpoint = podsEntry(cluster)
+  if (!endpoint) return []
 
-  const { address, port } = entry
+  const { address, port } = endpoint
   const ports = [{ name: 'https', port, protocol: 'TCP' }]
-  const name = { name: 'kubernetes', namespace: 'default' }
+  const metadata = { name: 'kubernetes', namespace: 'default' }
 
   return [
     {
       apiVersion: 'discovery.k8s.io/v1',
       kind: 'EndpointSlice',
       metadata: {
-        ...name,
+        ...metadata,
         labels: {
           'kubernetes.io/service-name': 'kubernetes',
           'endpointslice.kubernetes.io/managed-by': 'quorate.dev',
@@ -43,7 +43,7 @@ export const kubernetesServiceObjects = (cluster: Cluster): KubernetesObject[] =
     {
       apiVersion: 'v1',
       kind: 'Endpoints',
-      metadata: { ...name, labels: { 'endpointslice.kubernetes.io/skip-mirror': 'true' } },
+      metadata: { ...metadata, labels: { 'endpointslice.kubernetes.io/skip-mirror': 'true' } },
       subsets: [{ addresses: [{ ip: address }], ports }],
     },
   ]

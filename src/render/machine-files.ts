@@ -72,8 +72,46 @@ const script = (path: string, content: string): ManagedFile => ({ path, content,
 const hostFiles = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => [
   { path: hostsBlockPath, content: renderHostsBlock(cluster), unit: networkUnit },
   { path: sysctlPath, content: renderSysctl(cluster, machine), unit: networkUnit },
-  ...networkFiles(cluster, machine, (m) => podCidrOf(cluster, m)),
+  ...networkFiles(cluster, machine, (node) => podCidrOf(cluster, node)),
 ]
+
+const nginxFiles = (
+  cluster: Cluster,
+  machine: MachineSpec,
+  timing: Timing,
+  options: MachineFilesOptions,
+): ManagedFile[] => [
+  {
+    path: nginxConfigPath,
+    content: renderNginx(cluster, machine, timing, options),
+    unit: 'nginx.service',
+    action: 'reload',
+  },
+  renderProxyDropIn('nginx', options),
+]
+
+const haproxyFiles = (
+  cluster: Cluster,
+  machine: MachineSpec,
+  timing: Timing,
+  options: MachineFilesOptions,
+): ManagedFile[] => {
+  const isNodeLocal = proxyPlace(cluster, machine) === 'loopback'
+  const config = isNodeLocal
+    ? renderNodeLocal(cluster, machine, timing)
+    : renderHaproxy(cluster, machine, timing)
+  const listenAddress = isNodeLocal
+    ? `127.0.0.1:${nodeLocalPort}`
+    : `${cluster.endpoint.address}:${cluster.endpoint.port}`
+  const reload = { unit: 'haproxy.service', action: 'reload' as const }
+
+  return [
+    { path: haproxySessionsPath, content: guestFile('haproxy/shutdown-sessions.lua'), ...reload },
+    { path: haproxyConfigPath, content: config, ...reload },
+    renderProxyDropIn('haproxy', options),
+    ...apiSocketFiles(listenAddress),
+  ]
+}
 
 const balancerFiles = (
   cluster: Cluster,
@@ -81,49 +119,12 @@ const balancerFiles = (
   timing: Timing,
   options: MachineFilesOptions,
 ): ManagedFile[] => {
-  const place = proxyPlace(cluster, machine)
-  if (!place) return []
+  if (!proxyPlace(cluster, machine)) return []
 
-  const proxy = proxyIn(cluster)
-  const reload = { unit: `${proxy}.service`, action: 'reload' as const }
-  const config: ManagedFile =
-    proxy === 'nginx'
-      ? {
-          path: nginxConfigPath,
-          content: renderNginx(cluster, machine, timing, options),
-          ...reload,
-        }
-      : {
-          path: haproxyConfigPath,
-          content:
-            place === 'loopback'
-              ? renderNodeLocal(cluster, machine, timing)
-              : renderHaproxy(cluster, machine, timing),
-          ...reload,
-        }
-
-  const listen =
-    place === 'loopback'
-      ? `127.0.0.1:${nodeLocalPort}`
-      : `${cluster.endpoint.address}:${cluster.endpoint.port}`
-  const socket = proxy === 'haproxy' ? apiSocketFiles(listen) : []
-
-  const sessions: ManagedFile[] =
-    proxy === 'haproxy'
-      ? [
-          {
-            path: haproxySessionsPath,
-            content: guestFile('haproxy/shutdown-sessions.lua'),
-            ...reload,
-          },
-        ]
-      : []
-
-  const proxyFiles = [...sessions, config, renderProxyDropIn(proxy, options), ...socket]
-  const watch = balancerWatchFiles(cluster, machine, timing, options)
+  const proxyFiles = proxyIn(cluster) === 'nginx' ? nginxFiles : haproxyFiles
   return [
-    ...proxyFiles,
-    ...watch,
+    ...proxyFiles(cluster, machine, timing, options),
+    ...balancerWatchFiles(cluster, machine, timing, options),
     ...(getVipManager(cluster)?.files.render(cluster, machine, timing, options) ?? []),
   ]
 }
@@ -131,13 +132,13 @@ const balancerFiles = (
 const isControlPlane = ({ roles }: MachineSpec): boolean => roles.includes('control-plane')
 
 /** A member is defragmented regularly if others serve meanwhile. */
-const defragments = (cluster: Cluster, machine: MachineSpec): boolean =>
+const needsDefragmentation = (cluster: Cluster, machine: MachineSpec): boolean =>
   machine.roles.includes('etcd') &&
   etcdMachines(cluster).length > (cluster.etcd.allowEvenMembers ? 2 : 1)
 
-const timersOf = (cluster: Cluster, machine: MachineSpec): string[] => [
+const listTimers = (cluster: Cluster, machine: MachineSpec): string[] => [
   ...(isControlPlane(machine) ? [certificatesTimer, backupTimer] : []),
-  ...(defragments(cluster, machine) ? [defragmentTimer] : []),
+  ...(needsDefragmentation(cluster, machine) ? [defragmentTimer] : []),
 ]
 
 const nodeFiles = (
@@ -152,7 +153,7 @@ const nodeFiles = (
     content: renderKubeletUnit(
       timing,
       options,
-      isControlPlane(machine) ? timersOf(cluster, machine) : [],
+      isControlPlane(machine) ? listTimers(cluster, machine) : [],
       machine.keep?.kubelet,
     ),
     mode: 0o600,
@@ -202,7 +203,7 @@ const kubeadmFiles = (
   },
   ...kubeletPatchFiles(cluster, machine),
   ...optionalPatches(cluster, machine),
-  // A larger request of etcd could evict a pod from an adopted node.
+  // A larger CPU request for etcd could evict a pod from an adopted node.
   ...(hasEtcdPod(machine)
     ? [
         {
@@ -241,6 +242,26 @@ const healthGateFiles = (cluster: Cluster, machine: MachineSpec, timing: Timing)
   ...(needsEtcdChecks(cluster, machine) ? etcdChecksFiles(cluster, timing) : []),
 ]
 
+/** Files of an etcd member that runs as a systemd service instead of a static pod. */
+const etcdServiceFiles = (
+  cluster: Cluster,
+  machine: MachineSpec,
+  timing: Timing,
+  options: MachineFilesOptions,
+): ManagedFile[] => {
+  const unit = 'etcd.service'
+  const prerequisites = [networkUnit, ...(needsEtcdGate(cluster) ? [etcdGateUnit] : [])]
+
+  return [
+    { path: etcdConfigPath, content: renderEtcdConfig(cluster, machine, timing), unit },
+    {
+      path: etcdUnitPath,
+      content: renderEtcdUnit(prerequisites, listTimers(cluster, machine), options, cluster.etcd),
+      unit,
+    },
+  ]
+}
+
 /**
  * All files without secrets for the roles of one machine, sorted by path. Keys and certificates
  * come from pki/.
@@ -252,6 +273,8 @@ export const machineFiles = (
   options: MachineFilesOptions,
 ): ManagedFile[] => {
   const isNode = machine.roles.includes('control-plane') || machine.roles.includes('worker')
+  const hasEtcdService = machine.roles.includes('etcd') && !hasEtcdPod(machine)
+
   const files = [
     ...hostFiles(cluster, machine),
     ...(options.isHost && options.family === undefined ? [needrestartFile] : []),
@@ -259,26 +282,10 @@ export const machineFiles = (
     ...(isNode ? nodeFiles(cluster, machine, timing, options) : []),
     ...healthGateFiles(cluster, machine, timing),
     ...metricsFiles(cluster, machine),
-    ...(defragments(cluster, machine) ? defragmentFiles(machine, etcdMachines(cluster)) : []),
-    ...(machine.roles.includes('etcd') && !hasEtcdPod(machine)
-      ? [
-          {
-            path: etcdConfigPath,
-            content: renderEtcdConfig(cluster, machine, timing),
-            unit: 'etcd.service',
-          },
-          {
-            path: etcdUnitPath,
-            content: renderEtcdUnit(
-              [networkUnit, ...(needsEtcdGate(cluster) ? [etcdGateUnit] : [])],
-              timersOf(cluster, machine),
-              options,
-              cluster.etcd,
-            ),
-            unit: 'etcd.service',
-          },
-        ]
+    ...(needsDefragmentation(cluster, machine)
+      ? defragmentFiles(machine, etcdMachines(cluster))
       : []),
+    ...(hasEtcdService ? etcdServiceFiles(cluster, machine, timing, options) : []),
   ]
 
   return files.sort((a, b) => (a.path < b.path ? -1 : a.path > b.path ? 1 : 0))

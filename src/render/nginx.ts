@@ -13,7 +13,7 @@ export const nginxConfigPath = '/etc/nginx/nginx.conf'
 
 /**
  * nginx can listen on an address that the machine does not have (yet) only if a kernel setting
- * allows this for all programs.
+ * allows this for all processes.
  */
 export const nginxNeedsNonlocalBind = (cluster: Cluster, machine: MachineSpec): boolean =>
   proxyIn(cluster) === 'nginx' && isColocated(cluster, machine)
@@ -28,7 +28,7 @@ export const renderNginx = (
   timing: Timing,
   { family }: Pick<RenderOptions, 'family'> = {},
 ): string => {
-  const listen = new Set(
+  const listenLines = new Set(
     entriesOf(cluster).map(
       ({ address, port }) =>
         `    listen ${isColocated(cluster, machine) ? address : '0.0.0.0'}:${port};`,
@@ -37,12 +37,16 @@ export const renderNginx = (
 
   const { endpoint } = cluster
   if (endpoint.ipv6Address) {
-    listen.add(
+    listenLines.add(
       `    listen [${isColocated(cluster, machine) ? ipv6Of(endpoint) : '::'}]:${endpoint.port};`,
     )
   }
 
+  const serverLines = controlPlanes(cluster).map(
+    ({ address }) => `    server ${address}:${apiServerPort} max_fails=0;`,
+  )
   const tries = controlPlanes(cluster).length
+
   return `# Written by quorate; changes here are overwritten.
 #
 # Open-source nginx has no health checks. quorate-nginx-checks.service makes the firewall reject connections to servers that are not ready.
@@ -63,13 +67,11 @@ stream {
     # Shared by all workers, so that they count connections together. Failures are not counted: they could exclude the only server that is ready.
     zone apiservers 64k;
     least_conn;
-${controlPlanes(cluster)
-  .map((m) => `    server ${m.address}:${apiServerPort} max_fails=0;`)
-  .join('\n')}
+${serverLines.join('\n')}
   }
 
   server {
-${[...listen].join('\n')}
+${[...listenLines].join('\n')}
     proxy_pass apiservers;
     proxy_connect_timeout ${duration(timing.connectMs)};
     # The next server is tried for the same client connection.

@@ -13,11 +13,11 @@ export const renderNodeLocal = (
   timing: Timing,
 ): string => {
   // Pods that use the Service `kubernetes` reach this proxy, too.
-  const forPods = entryOnNodes(cluster)
+  const podEndpoint = entryOnNodes(cluster)
   return haproxyConfig(
     cluster,
     timing,
     { address: '127.0.0.1', port: nodeLocalPort },
-    ...(forPods ? [forPods] : []),
+    ...(podEndpoint ? [podEndpoint] : []),
   )
 }

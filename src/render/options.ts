@@ -5,7 +5,7 @@ export interface RenderOptions {
    * cluster.
    */
   lab: boolean
-  /** An existing host. Its owner may have configured containerd. */
+  /** An existing host. The user may have configured containerd. */
   isHost?: boolean
   /**
    * Number of threads of a Go program that may run at once, for machines that share the CPUs of one
@@ -22,6 +22,7 @@ export interface RenderOptions {
 }
 
 /**
- * A machine that quorate created. `lab` alone also holds for an existing host that is a container.
+ * A machine that quorate created. `lab` alone is also true for an existing host that is a
+ * container.
  */
 export const isLabMachine = ({ lab, isHost }: RenderOptions): boolean => lab && !isHost

@@ -11,19 +11,19 @@ export interface ReadPartFile {
   isSecret: boolean
 }
 
-/** Has a directory for each version of the files of a component. */
+/** Holds one directory for each version of a component's files. */
 export const mountedDir = `${partsDir}-mounted`
 
-/** In the names of the patches that exist only with some settings. */
+/** Marks the file names of patches that exist only with some settings. */
 export const optionalPatchMark = '-quorate-'
 
-/** Annotation of an API server with the digest of its keys for etcd. */
+/** API server annotation with the digest of its encryption configuration. */
 export const encryptionAnnotation = 'quorate.dev/encryption'
 
 /**
- * The files of a component on a control plane. Its pod mounts a copy in a directory that is named
- * by the content. So the running program never sees a change, and a previous manifest that is put
- * back has its previous files. Backups read the files at `partPath`.
+ * Renders a component's files for a control plane. The pod mounts a copy in a directory named after
+ * the content's digest, so the running process never sees a change, and a manifest that is rolled
+ * back finds its previous files. Backups read the files at `partPath`.
  */
 export const renderPartFiles = (
   component: FlaggedComponent,
@@ -32,13 +32,17 @@ export const renderPartFiles = (
 ): ManagedFile[] => {
   if (files.length === 0) return []
 
-  const program = programOfComponent[component]
-  const directory = `${mountedDir}/${program}-${digestOf(files.map(({ name, content }) => [name, content]))}`
-  const keys = files.find(({ name }) => partPath(name) === flags['encryption-provider-config'])
+  const componentName = programOfComponent[component]
+  const directory = `${mountedDir}/${componentName}-${digestOf(files.map(({ name, content }) => [name, content]))}`
+  const encryptionConfig = files.find(
+    ({ name }) => partPath(name) === flags['encryption-provider-config'],
+  )
 
   const patch = {
-    ...(keys
-      ? { metadata: { annotations: { [encryptionAnnotation]: digestOf(keys.content) } } }
+    ...(encryptionConfig
+      ? {
+          metadata: { annotations: { [encryptionAnnotation]: digestOf(encryptionConfig.content) } },
+        }
       : {}),
     spec: { volumes: [{ name: filesVolume, hostPath: { path: directory } }] },
   }
@@ -49,7 +53,7 @@ export const renderPartFiles = (
       { path: `${directory}/${name}`, content, mode: 0o600, isSecret: true },
     ]),
     {
-      path: `${kubeadmPatchesDir}/${program}${optionalPatchMark}files+strategic.yaml`,
+      path: `${kubeadmPatchesDir}/${componentName}${optionalPatchMark}files+strategic.yaml`,
       content: stringify(patch),
       mode: 0o600,
     },

@@ -22,15 +22,15 @@ export type PartFile = { name: string } & (
 
 /** What a feature adds to one component. */
 export interface ComponentPart {
-  /** They replace quorate's other flags of the same name. The user's `extraArgs` replace them. */
+  /** Override quorate's flags of the same name. The user's `extraArgs` override these. */
   flags?: Record<string, string>
-  /** Everybody who can read pods sees it, so it has no secrets. */
+  /** Visible to everybody who can read pods, so it must hold no secrets. */
   environment?: Record<string, string>
-  /** Another content restarts the component. If it then fails, it gets its previous files back. */
+  /** A change restarts the component. If it then fails, its previous files are restored. */
   files?: PartFile[]
   /**
    * Directories that the component writes to. On a machine, they are created and stay. In a hosted
-   * pod, they end with the pod.
+   * pod, they are deleted with the pod.
    */
   writes?: string[]
 }

@@ -51,8 +51,8 @@ const etcdDiskFiles = (): ManagedFile[] => {
 }
 
 /**
- * The last flag counts. It is not in the ClusterConfiguration, because kubeadm stores that once for
- * all machines.
+ * Appends --listen-metrics-urls; the last occurrence of a flag wins. It is not in the
+ * ClusterConfiguration, because kubeadm stores that once for all machines.
  */
 const etcdMetricsPatches = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => {
   const urls = hasEtcdPod(machine) && etcdMetricsUrls(cluster, machine)

@@ -5,7 +5,7 @@ import { type Cluster, controlPlanes } from '../model/cluster.js'
 import { taintsOf } from './kubeadm.js'
 
 /**
- * The test program of Kubernetes' end-to-end tests: HTTP, echo, DNS, and connections to others on
+ * The test image of Kubernetes' end-to-end tests: HTTP, echo, DNS, and connections to others on
  * request.
  */
 export const agnhostImage = ({ kubernetesVersion }: Pick<Cluster, 'kubernetesVersion'>): string =>
@@ -20,17 +20,25 @@ const labels = { 'app.kubernetes.io/name': probeName, 'app.kubernetes.io/managed
 /**
  * Users reserve workers with taints, and their pods need the network as much as others, so the
  * probe tolerates every taint that only affects scheduling. Then only this affinity keeps it off
- * dedicated control planes. It must not tolerate NoExecute: that is how a reboot ends it.
+ * dedicated control planes. It must not tolerate NoExecute: that is how a reboot evicts it.
  */
-const placement = (cluster: Cluster) => {
+const buildPlacement = (cluster: Cluster) => {
   const tolerations = [{ operator: 'Exists', effect: 'NoSchedule' }]
-  const open = controlPlanes(cluster).filter((machine) => taintsOf(cluster, machine).length === 0)
-  if (open.length === controlPlanes(cluster).length) return { tolerations }
+  const schedulable = controlPlanes(cluster).filter(
+    (machine) => taintsOf(cluster, machine).length === 0,
+  )
+  if (schedulable.length === controlPlanes(cluster).length) return { tolerations }
 
   const nodeSelectorTerms = [
     { key: 'node-role.kubernetes.io/control-plane', operator: 'DoesNotExist' },
-    ...(open.length > 0
-      ? [{ key: 'kubernetes.io/hostname', operator: 'In', values: open.map(({ name }) => name) }]
+    ...(schedulable.length > 0
+      ? [
+          {
+            key: 'kubernetes.io/hostname',
+            operator: 'In',
+            values: schedulable.map(({ name }) => name),
+          },
+        ]
       : []),
   ].map((expression) => ({ matchExpressions: [expression] }))
 
@@ -47,7 +55,7 @@ export const probePodSpec = (cluster: Cluster): object => ({
   enableServiceLinks: false,
   terminationGracePeriodSeconds: 3,
   nodeSelector: { 'kubernetes.io/os': 'linux' },
-  ...placement(cluster),
+  ...buildPlacement(cluster),
   securityContext: {
     runAsNonRoot: true,
     runAsUser: 65534,
@@ -61,8 +69,8 @@ export const probePodSpec = (cluster: Cluster): object => ({
       imagePullPolicy: 'IfNotPresent',
       args: ['netexec', `--http-port=${probePort}`],
       ports: [{ name: 'http', containerPort: probePort, protocol: 'TCP' }],
-      // The Service needs a moment to forget a pod that ends. Before 1.30, a hook needs a program
-      // for that.
+      // The Service needs a moment to drop a terminating pod. Before 1.30, a hook needs a binary to
+      // sleep.
       ...(parseVersion(cluster.kubernetesVersion).minor < 30
         ? {}
         : { lifecycle: { preStop: { sleep: { seconds: 2 } } } }),
@@ -82,7 +90,7 @@ export const probePodSpec = (cluster: Cluster): object => ({
 })
 
 /**
- * One pod on every node with ordinary pods, and a Service for all of them. Claims are tested from
+ * One pod on every node with ordinary pods, and a Service for all of them. Checks run from
  * inside these pods: DNS names resolve, pods on other machines respond, Services respond. The pods
  * have no token and no permissions.
  */

@@ -13,61 +13,62 @@ export const proxyEnvironmentPath = `${proxyDir}/environment`
 const privateBlocks = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10']
 
 const contains = (subnet: string, host: string): boolean => {
-  const [range, address] = [parseCidr(subnet), parseAddress(host)]
+  const range = parseCidr(subnet)
+  const address = parseAddress(host)
   return range !== undefined && address !== undefined && within(address, range)
 }
 
-const machineSubnetsOf = (cluster: Cluster): string[] =>
+const listAllMachineSubnets = (cluster: Cluster): string[] =>
   [cluster, ...(cluster.hosted ? [cluster.hosted.host] : [])].flatMap(machineSubnets)
 
 /** Lab machines have no route and no name server for anything else. */
 export const isOnLabNetwork = (cluster: Cluster, { hostname }: URL): boolean =>
-  machineSubnetsOf(cluster).some((subnet) => contains(subnet, hostname)) ||
+  listAllMachineSubnets(cluster).some((subnet) => contains(subnet, hostname)) ||
   cluster.machines.some(({ name }) => name === hostname)
 
 /**
- * What is reached without the proxy, in the form of Go's NO_PROXY. A change restarts its readers,
- * so it has subnets instead of machines, and the name of a machine only if a registry has it. The
- * cluster itself connects to addresses.
+ * The destinations that bypass the HTTP proxy, in Go's NO_PROXY format. A change restarts the
+ * components that read it, so it lists subnets instead of machines, and a machine name only if a
+ * registry uses it. The cluster itself connects by address.
  */
 export const noProxy = (cluster: Cluster): string[] => {
   const { machines, registries = {}, loadBalancer, proxy } = cluster
-  const subnets = machineSubnetsOf(cluster)
+  const subnets = listAllMachineSubnets(cluster)
   const isCovered = (host: string): boolean => subnets.some((subnet) => contains(subnet, host))
 
-  const others = machines
+  const otherSubnets = machines
     .filter(({ address }) => !isCovered(address))
     .map(
       ({ address }) =>
         privateBlocks.find((block) => contains(block, address)) ?? address.replace(/\d+$/, '0/24'),
     )
 
-  const pulledFrom = Object.entries(registries).flatMap(([host, { mirrors = [] }]) => [
+  const registryHosts = Object.entries(registries).flatMap(([host, { mirrors = [] }]) => [
     host.replace(/:\d+$/, ''),
     ...mirrors.map((mirror) => new URL(mirror).hostname),
   ])
 
-  const all = [
-    ...['localhost', '127.0.0.0/8', ...subnets, ...others.sort()],
+  const candidates = [
+    ...['localhost', '127.0.0.0/8', ...subnets, ...otherSubnets.sort()],
     ...directHosts(cluster, nodeLocalAddress),
     ...endpointNames(cluster),
     ...(loadBalancer?.addressPool.filter((pool) => parseCidr(pool)) ?? []),
-    ...pulledFrom.filter((host) => machines.some(({ name }) => name === host)),
+    ...registryHosts.filter((host) => machines.some(({ name }) => name === host)),
   ]
 
-  return [...new Set([...all.filter((host) => !isCovered(host)), ...(proxy?.noProxy ?? [])])]
+  return [...new Set([...candidates.filter((host) => !isCovered(host)), ...(proxy?.noProxy ?? [])])]
 }
 
-/** In both letter cases, to replace those of the host's owner. */
+/** The proxy variables in upper and lower case, to override any that are set on the host. */
 const proxyVariables = (cluster: Cluster, url: string): Record<string, string> => {
-  const direct = noProxy(cluster).join(',')
+  const noProxyList = noProxy(cluster).join(',')
   return {
     HTTP_PROXY: url,
     HTTPS_PROXY: url,
-    NO_PROXY: direct,
+    NO_PROXY: noProxyList,
     http_proxy: url,
     https_proxy: url,
-    no_proxy: direct,
+    no_proxy: noProxyList,
   }
 }
 
@@ -77,8 +78,11 @@ export const usesProxy = (cluster: Cluster, options: RenderOptions): boolean =>
   (!isLabMachine(options) || isOnLabNetwork(cluster, new URL(cluster.proxy.url)))
 
 /** Leaves no character that is special in a URL or in an EnvironmentFile of systemd. */
-const encoded = (text: string): string =>
-  encodeURIComponent(text).replace(/[!'()*]/g, (sign) => `%${sign.charCodeAt(0).toString(16)}`)
+const percentEncode = (text: string): string =>
+  encodeURIComponent(text).replace(
+    /[!'()*]/g,
+    (character) => `%${character.charCodeAt(0).toString(16)}`,
+  )
 
 /**
  * The variables of containerd. The kubelet needs none: it pulls nothing itself, and connects only
@@ -89,20 +93,17 @@ export const proxyFiles = (cluster: Cluster, options: RenderOptions): ManagedFil
 
   const { url, username = '', password } = cluster.proxy
 
-  const render = (shown: string): string => {
+  const render = (passwordText: string): string => {
     const { protocol, host } = new URL(url)
-    const variables = proxyVariables(
-      cluster,
-      `${protocol}//${password ? `${encoded(username)}:${shown}@` : ''}${host}`,
-    )
+    const credentials = password ? `${percentEncode(username)}:${passwordText}@` : ''
+    const variables = proxyVariables(cluster, `${protocol}//${credentials}${host}`)
+    const lines = Object.entries(variables).map(([name, value]) => `${name}=${value}\n`)
 
-    return `# Written by quorate; changes here are overwritten.\n${Object.entries(variables)
-      .map(([name, value]) => `${name}=${value}\n`)
-      .join('')}`
+    return `# Written by quorate; changes here are overwritten.\n${lines.join('')}`
   }
 
   const content = (): string =>
-    render(password ? encoded(readSecret(password, 'spec.proxy.password')) : '')
+    render(password ? percentEncode(readSecret(password, 'spec.proxy.password')) : '')
 
   return [
     {

@@ -17,23 +17,24 @@ export const labRegistryPort = 5000
 export const labMirrorUrl = ({ name, hosted, network }: Cluster): string =>
   `http://${addressAt((hosted?.host.network ?? network).machineSubnet, -2)}:${labRegistryPort}/${name}`
 
-const directoryOf = (host: string): string =>
+const toDirectoryName = (host: string): string =>
   host === anyRegistry ? '_default' : host.replace(/:(\d+)$/, '_$1_')
 
 /**
  * Not in the directory of the host: containerd would use a directory without hosts.toml, and so
  * ignore the mirrors for a moment.
  */
-const caPath = (host: string): string => `${registriesDir}/_authorities/${directoryOf(host)}.crt`
+const caPath = (host: string): string =>
+  `${registriesDir}/_authorities/${toDirectoryName(host)}.crt`
 
-const ownUrl = (host: string, { plainHttp }: Registry): string =>
+const getUpstreamUrl = (host: string, { plainHttp }: Registry): string =>
   `${plainHttp ? 'http' : 'https'}://${host === 'docker.io' ? 'registry-1.docker.io' : host}`
 
 /**
- * The servers that are asked for the images of a host, in their order. Undefined = the registry in
+ * The servers that are tried for the images of a host, in their order. Undefined = the registry in
  * the name of the image.
  */
-const serversOf = (
+const listServers = (
   cluster: Cluster,
   host: string,
   registry: Registry,
@@ -42,40 +43,38 @@ const serversOf = (
   const { mirrors = [], fallback = true } = registry.mirrors
     ? registry
     : (cluster.registries?.[anyRegistry] ?? {})
-  const own = host === anyRegistry ? undefined : new URL(ownUrl(host, registry))
-  const urls = [...new Set(mirrors.map((mirror) => new URL(mirror).href))].map(
+  const upstream = host === anyRegistry ? undefined : new URL(getUpstreamUrl(host, registry))
+  const mirrorUrls = [...new Set(mirrors.map((mirror) => new URL(mirror).href))].map(
     (href) => new URL(href),
   )
 
   // The mirror of all registries serves its own images under their own names.
-  if (!registry.mirrors && urls.some((url) => registryAt(cluster, url)?.[0] === host)) {
-    return inLab(cluster, [own], options)
+  if (!registry.mirrors && mirrorUrls.some((url) => registryAt(cluster, url)?.[0] === host)) {
+    return withLabMirror(cluster, [upstream], options)
   }
 
-  return inLab(
-    cluster,
-    fallback || urls.length === 0 ? [...urls.filter(({ href }) => href !== own?.href), own] : urls,
-    options,
-  )
+  if (!fallback && mirrorUrls.length > 0) return withLabMirror(cluster, mirrorUrls, options)
+
+  const otherMirrors = mirrorUrls.filter(({ href }) => href !== upstream?.href)
+  return withLabMirror(cluster, [...otherMirrors, upstream], options)
 }
 
 /** In a lab, its mirror replaces the servers that the machines cannot reach. */
-const inLab = (
+const withLabMirror = (
   cluster: Cluster,
   servers: (URL | undefined)[],
   options: RenderOptions,
-): (URL | undefined)[] =>
-  isLabMachine(options)
-    ? [
-        ...servers.filter(
-          (url) => url && (usesProxy(cluster, options) || isOnLabNetwork(cluster, url)),
-        ),
-        new URL(labMirrorUrl(cluster)),
-      ]
-    : servers
+): (URL | undefined)[] => {
+  if (!isLabMachine(options)) return servers
 
-/** The line of the header with a login. */
-type Login = (username: string, password: SecretSource, host: string) => string
+  const reachable = servers.filter(
+    (url) => url && (usesProxy(cluster, options) || isOnLabNetwork(cluster, url)),
+  )
+  return [...reachable, new URL(labMirrorUrl(cluster))]
+}
+
+/** Renders the hosts.toml line with the Authorization header. */
+type RenderAuthHeader = (username: string, password: SecretSource, host: string) => string
 
 /**
  * The settings of one server. A login is a header of that server alone: containerd would offer the
@@ -86,7 +85,7 @@ const serverLines = (
   cluster: Cluster,
   url: URL | undefined,
   table: string,
-  login: Login,
+  renderAuthHeader: RenderAuthHeader,
 ): string[] => {
   const [host = '', { username, password, caFile }] = (url && registryAt(cluster, url)) ?? [
     undefined,
@@ -104,42 +103,46 @@ const serverLines = (
     ...(cas.length > 0 && url?.protocol !== 'http:'
       ? [`ca = [${cas.map((ca) => `'${caPath(ca)}'`).join(', ')}]`]
       : []),
-    ...(username && password ? [`[${table}header]`, login(username, password, host)] : []),
+    ...(username && password
+      ? [`[${table}header]`, renderAuthHeader(username, password, host)]
+      : []),
   ]
 }
 
-/** The rules for URLs allow no character that is special in a literal string of TOML. */
+/**
+ * Renders a hosts.toml. URLs need no escaping: validation allows no character that is special in a
+ * TOML literal string.
+ */
 const renderHosts = (
   cluster: Cluster,
   servers: readonly (URL | undefined)[],
-  login: Login,
+  renderAuthHeader: RenderAuthHeader,
 ): string => {
-  const last = servers.at(-1)
-  const quoted = (url: URL): string => `'${url.href.replace(/\/$/, '')}'`
-  return `${[
+  const defaultServer = servers.at(-1)
+  const quote = (url: URL): string => `'${url.href.replace(/\/$/, '')}'`
+
+  const lines = [
     '# Written by quorate; changes here are overwritten.',
-    ...(last ? [`server = ${quoted(last)}`] : []),
-    ...serverLines(cluster, last, '', login),
-    ...servers
-      .slice(0, -1)
-      .flatMap((url) =>
-        url
-          ? [
-              '',
-              `[host.${quoted(url)}]`,
-              ...serverLines(cluster, url, `host.${quoted(url)}.`, login),
-            ]
-          : [],
-      ),
-  ].join('\n')}\n`
+    ...(defaultServer ? [`server = ${quote(defaultServer)}`] : []),
+    ...serverLines(cluster, defaultServer, '', renderAuthHeader),
+  ]
+
+  for (const url of servers.slice(0, -1)) {
+    if (!url) continue
+
+    const table = `host.${quote(url)}`
+    lines.push('', `[${table}]`, ...serverLines(cluster, url, `${table}.`, renderAuthHeader))
+  }
+
+  return `${lines.join('\n')}\n`
 }
 
 /**
- * containerd keeps the spelling of the name. Only `Authorization` is replaced by a token, and
+ * containerd keeps the case of the header name. Only `Authorization` is replaced by a token, and
  * removed for layers at external URLs. With another spelling, a request has two such headers, which
  * nginx rejects.
  */
-const basic: Login = (username, password, host) => {
+const renderBasicAuth: RenderAuthHeader = (username, password, host) => {
   const secret = readSecret(password, `the password of ${host} in spec.registries`)
   return `Authorization = "Basic ${Buffer.from(`${username}:${secret}`).toString('base64')}"`
 }
@@ -148,7 +151,7 @@ const basic: Login = (username, password, host) => {
  * containerd never reads the template. Any change of its text, also of this spelling, blocks
  * operators who lack the password.
  */
-const withoutPassword: Login = (username) =>
+const renderPlaceholderAuth: RenderAuthHeader = (username) =>
   `authorization = ${JSON.stringify(`Basic ${username}:PASSWORD`)}`
 
 /** The files of `spec.registries`. None in a lab that can reach none of their servers. */
@@ -156,7 +159,7 @@ export const registryFiles = (cluster: Cluster, options: RenderOptions): Managed
   const entries = Object.entries(cluster.registries ?? {}).map(([host, registry]) => ({
     ...registry,
     host,
-    servers: serversOf(cluster, host, registry, options),
+    servers: listServers(cluster, host, registry, options),
   }))
   if (isLabMachine(options) && entries.every(({ servers }) => servers.length === 1)) return []
 
@@ -170,11 +173,11 @@ export const registryFiles = (cluster: Cluster, options: RenderOptions): Managed
         ]
       : []),
     {
-      path: `${registriesDir}/${directoryOf(host)}/template`,
-      content: renderHosts(cluster, servers, withoutPassword),
+      path: `${registriesDir}/${toDirectoryName(host)}/template`,
+      content: renderHosts(cluster, servers, renderPlaceholderAuth),
       filled: {
-        path: `${registriesDir}/${directoryOf(host)}/hosts.toml`,
-        content: () => renderHosts(cluster, servers, basic),
+        path: `${registriesDir}/${toDirectoryName(host)}/hosts.toml`,
+        content: () => renderHosts(cluster, servers, renderBasicAuth),
       },
     },
   ])

@@ -29,21 +29,25 @@ const isNode = (machine: MachineSpec): boolean =>
 
 /**
  * Files that set host names, kernel settings, routes and firewall rules of a machine
- * (guest/services/network.sh). `podCidrOf` returns the pod subnet of each node. Routes are set only
- * with the plugin `routed`. The names and kernel settings are separate files.
+ * (guest/services/network.sh). `getPodCidr` returns the pod subnet of each node. Routes are set
+ * only with the plugin `routed`. The names and kernel settings are separate files.
  */
 export const networkFiles = (
   cluster: Cluster,
   machine: MachineSpec,
-  podCidrOf: (machine: MachineSpec) => string,
+  getPodCidr: (machine: MachineSpec) => string,
 ): ManagedFile[] => {
-  const routed = cluster.network.plugin.kind === 'routed' && isNode(machine)
-  const others = nodes(cluster).filter((node) => node.name !== machine.name)
+  const isRouted = cluster.network.plugin.kind === 'routed' && isNode(machine)
+  const otherNodes = nodes(cluster).filter((node) => node.name !== machine.name)
 
   // Packets to pods that no longer exist end here. Otherwise they would take the default route.
-  const ownPods = `unreachable ${podCidrOf(machine)} metric 1000\n`
+  const unreachableRoute = `unreachable ${getPodCidr(machine)} metric 1000\n`
+  const renderPodRoutes = (): string => {
+    const routes = otherNodes.map((node) => `${getPodCidr(node)} via ${node.address}\n`)
+    return routes.join('') + unreachableRoute
+  }
 
-  const program = (name: string, unit: string): ManagedFile => ({
+  const script = (name: string, unit: string): ManagedFile => ({
     path: `${libexec}/${name}`,
     content: guestFile(`services/${name}.sh`),
     mode: 0o755,
@@ -52,29 +56,19 @@ export const networkFiles = (
 
   return [
     {
-      ...program('network', networkUnit),
+      ...script('network', networkUnit),
       content: withKeptRetries(guestFile('services/network.sh'), machine),
     },
-    { ...program('firewall', networkUnit), content: firewallScript(cluster, machine) },
-    program('network-watch', watchUnit),
-    { path: settingsPath, content: renderSettings(cluster, machine, routed), unit: networkUnit },
+    { ...script('firewall', networkUnit), content: firewallScript(cluster, machine) },
+    script('network-watch', watchUnit),
+    { path: settingsPath, content: renderSettings(cluster, machine, isRouted), unit: networkUnit },
     {
       path: `/etc/systemd/system/${networkUnit}`,
       content: renderNetworkUnit(cluster, machine),
       unit: networkUnit,
     },
     { path: `/etc/systemd/system/${watchUnit}`, content: renderWatchUnit(), unit: watchUnit },
-    ...(routed
-      ? [
-          {
-            path: podRoutesPath,
-            content:
-              others.map((other) => `${podCidrOf(other)} via ${other.address}\n`).join('') +
-              ownPods,
-            unit: networkUnit,
-          },
-        ]
-      : []),
+    ...(isRouted ? [{ path: podRoutesPath, content: renderPodRoutes(), unit: networkUnit }] : []),
     ...ipv6Files(cluster, machine, networkUnit),
   ]
 }
@@ -101,7 +95,7 @@ const pluginTraffic = {
 const sharedPorts = (cluster: Cluster): number[] => [
   ...new Set([
     apiServerPort,
-    ...entriesOf(cluster).map((entry) => entry.port),
+    ...entriesOf(cluster).map((endpoint) => endpoint.port),
     2379,
     2380,
     10_250,
@@ -111,8 +105,8 @@ const sharedPorts = (cluster: Cluster): number[] => [
 ]
 
 /** Variables of network.sh and firewall.sh. */
-const renderSettings = (cluster: Cluster, machine: MachineSpec, routed: boolean): string => {
-  const entry = isNode(machine) ? entryOnNodes(cluster) : undefined
+const renderSettings = (cluster: Cluster, machine: MachineSpec, isRouted: boolean): string => {
+  const proxyEndpoint = isNode(machine) ? entryOnNodes(cluster) : undefined
   // The API servers of a hosted control plane connect from the nodes of its host cluster.
   const peers = [...cluster.machines, ...(cluster.hosted ? nodes(cluster.hosted.host) : [])]
   const settings = {
@@ -121,23 +115,23 @@ const renderSettings = (cluster: Cluster, machine: MachineSpec, routed: boolean)
     MACHINES: peers.map((peer) => peer.address).join(','),
     PORTS: sharedPorts(cluster).join(','),
     ...morePorts(cluster, machine),
-    // The firewall of an adopted node has its owner's rules for pods, which may forbid some
+    // The firewall of an adopted node has the user's rules for pods, which may forbid some
     // traffic.
-    ...(isNode(machine) && (!machine.keep || entry || firewallPortsOn(cluster, machine).length > 0)
+    ...(isNode(machine) &&
+    (!machine.keep || proxyEndpoint || firewallPortsOn(cluster, machine).length > 0)
       ? { PODS: cluster.network.podSubnet }
       : {}),
-    ...(isNode(machine) && !routed ? pluginTraffic : {}),
-    ...(entry ? { API_ADDRESS: entry.address } : {}),
-    ...(routed ? { POD_SUBNET: cluster.network.podSubnet } : {}),
+    ...(isNode(machine) && !isRouted ? pluginTraffic : {}),
+    ...(proxyEndpoint ? { API_ADDRESS: proxyEndpoint.address } : {}),
+    ...(isRouted ? { POD_SUBNET: cluster.network.podSubnet } : {}),
     ...(isNode(machine) && !machine.keep && proxyModeOf(cluster) === 'ipvs'
       ? { IPVS_SERVICES: serviceSubnets(cluster).join() }
       : {}),
     ...ipv6Variables(cluster, machine),
   }
 
-  return `# Written by quorate.\n${Object.entries(settings)
-    .map(([name, value]) => `${name}=${value}\n`)
-    .join('')}`
+  const lines = Object.entries(settings).map(([name, value]) => `${name}=${value}\n`)
+  return `# Written by quorate.\n${lines.join('')}`
 }
 
 const renderWatchUnit = (): string => `[Unit]
@@ -149,7 +143,7 @@ ExecStart=${libexec}/network-watch
 Restart=always
 `
 
-const watchesOn = (cluster: Cluster, machine: MachineSpec): string[] => [
+const listWatchUnits = (cluster: Cluster, machine: MachineSpec): string[] => [
   watchUnit,
   ...balancerWatchUnitsOn(cluster, machine),
   ...(watchesShutdown(cluster, machine) ? [shutdownWatchUnit] : []),
@@ -157,7 +151,7 @@ const watchesOn = (cluster: Cluster, machine: MachineSpec): string[] => [
 
 const renderNetworkUnit = (cluster: Cluster, machine: MachineSpec): string => `[Unit]
 Description=Names, kernel settings and routes of the cluster ${cluster.name}
-Wants=network-online.target ${watchesOn(cluster, machine).join(' ')}
+Wants=network-online.target ${listWatchUnits(cluster, machine).join(' ')}
 After=network-online.target
 Before=containerd.service kubelet.service etcd.service haproxy.service nginx.service ${managers.flatMap(({ files }) => files.inNetworkUnit).join(' ')}
 

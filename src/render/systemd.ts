@@ -6,8 +6,8 @@ import { afterDisksOf } from './disks.js'
 import { environmentLines, goEnvironment } from './environment.js'
 import type { RenderOptions } from './options.js'
 
-const units = '/etc/systemd/system'
-export const kubeletUnitPath = `${units}/kubelet.service`
+const unitDirectory = '/etc/systemd/system'
+export const kubeletUnitPath = `${unitDirectory}/kubelet.service`
 export const kubeletLinkScriptPath = `${libexec}/kubelet-certificate`
 
 /**
@@ -19,25 +19,25 @@ export const http2Environment = (timing: Timing): Record<string, string> => ({
   HTTP2_PING_TIMEOUT_SECONDS: String(wholeSeconds(timing.http2.pingMs)),
 })
 
-const kubeletStart = (
-  program = '/usr/local/bin/kubelet',
-): string => `ExecStart=${program} --bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf --kubeconfig=/etc/kubernetes/kubelet.conf \\
+const renderKubeletExecStart = (
+  binary = '/usr/local/bin/kubelet',
+): string => `ExecStart=${binary} --bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf --kubeconfig=/etc/kubernetes/kubelet.conf \\
   --config=/var/lib/kubelet/config.yaml $KUBELET_KUBEADM_ARGS $KUBELET_EXTRA_ARGS
 `
 
 /**
- * Compatible with kubeadm, which writes config.yaml and kubeadm-flags.env and starts the unit by
- * this name. `more` = units that start together with it. `program`: the kubelet of an adopted
- * machine.
+ * The kubelet unit. It is compatible with kubeadm, which writes config.yaml and kubeadm-flags.env
+ * and starts the unit by this name. `extraUnits` start together with it. `binary` is the path of an
+ * adopted machine's kubelet.
  */
 export const renderKubeletUnit = (
   timing: Timing,
   options: RenderOptions,
-  more: readonly string[] = [],
-  program?: string,
+  extraUnits: readonly string[] = [],
+  binary?: string,
 ): string => `[Unit]
 Description=kubelet, the agent of Kubernetes on this node
-Wants=${['containerd.service', 'quorate-network.service', ...more].join(' ')}
+Wants=${['containerd.service', 'quorate-network.service', ...extraUnits].join(' ')}
 After=containerd.service quorate-network.service
 ${afterDisksOf('/var/lib/kubelet', '/var/lib/containerd', '/var/lib/etcd/member/wal')}
 StartLimitIntervalSec=0
@@ -49,7 +49,7 @@ EnvironmentFile=-/etc/${options.family === 'rhel' ? 'sysconfig' : 'default'}/kub
 ConfigurationDirectory=kubernetes/manifests
 ConfigurationDirectoryMode=0700
 ExecStartPre=${kubeletLinkScriptPath}
-${kubeletStart(program)}Restart=always
+${renderKubeletExecStart(binary)}Restart=always
 RestartSec=500ms
 KillMode=process
 LimitNOFILE=${options.lab ? 20000 : 1048576}
@@ -59,14 +59,28 @@ WantedBy=multi-user.target
 `
 
 /** Drop-ins apply in the order of their names, so this one comes after 10-kubeadm.conf. */
-export const renderKubeletDropIn = (program?: string): ManagedFile => ({
-  path: `${units}/kubelet.service.d/quorate.conf`,
+export const renderKubeletDropIn = (binary?: string): ManagedFile => ({
+  path: `${unitDirectory}/kubelet.service.d/quorate.conf`,
   unit: 'kubelet.service',
   content: `# The package kubeadm contains a drop-in for this unit that starts another kubelet.
 [Service]
 ExecStart=
-${kubeletStart(program)}`,
+${renderKubeletExecStart(binary)}`,
 })
+
+const haproxyServiceLines = (
+  family: RenderOptions['family'],
+): string => `${apiSocketUse.service}RuntimeDirectory=haproxy
+RuntimeDirectoryPreserve=yes
+# haproxy logs to the journal. Without its separate log socket, no mount namespace is created at each start.
+BindReadOnlyPaths=
+${family === 'rhel' ? '# The check of the distribution would not get the socket.\nExecStartPre=\n' : ''}`
+
+const nginxServiceLines = `# No configuration check at each start, which would take time: quorate writes a valid configuration.
+ExecStartPre=
+# Debian's unit allows 5 s for a graceful stop that itself takes up to 5 s, so a stop with open connections could count as failed.
+TimeoutStopSec=10
+`
 
 /**
  * After a crash, the proxy restarts within some hundredths of a second, without a limit of
@@ -76,7 +90,7 @@ export const renderProxyDropIn = (
   unit: 'haproxy' | 'nginx',
   { lab, family }: RenderOptions,
 ): ManagedFile => ({
-  path: `${units}/${unit}.service.d/quorate.conf`,
+  path: `${unitDirectory}/${unit}.service.d/quorate.conf`,
   unit: `${unit}.service`,
   content: `[Unit]
 Wants=quorate-network.service
@@ -86,17 +100,5 @@ ${unit === 'haproxy' ? apiSocketUse.unit : ''}StartLimitIntervalSec=0
 [Service]
 Restart=always
 RestartSec=10ms
-${
-  unit === 'haproxy'
-    ? `${apiSocketUse.service}RuntimeDirectory=haproxy
-RuntimeDirectoryPreserve=yes
-# haproxy logs to the journal. Without its separate log socket, no mount namespace is created at each start.
-BindReadOnlyPaths=
-${family === 'rhel' ? '# The check of the distribution would not get the socket.\nExecStartPre=\n' : ''}`
-    : `# No configuration check at each start, which would take time: quorate writes a valid configuration.
-ExecStartPre=
-# Debian's unit allows 5 s for a graceful stop that itself takes up to 5 s, so a stop with open connections could count as failed.
-TimeoutStopSec=10
-`
-}${lab ? '' : 'OOMScoreAdjust=-900\n'}`,
+${unit === 'haproxy' ? haproxyServiceLines(family) : nginxServiceLines}${lab ? '' : 'OOMScoreAdjust=-900\n'}`,
 })

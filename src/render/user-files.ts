@@ -28,11 +28,11 @@ const readSecretFile = async (
   { name, path, field }: UserFile,
   { dir, readOnly }: KeyStore,
 ): Promise<string | undefined> => {
-  const kept = await readFile(copyPath(dir, name), 'utf8').catch(fallBackTo(undefined))
+  const storedCopy = await readFile(copyPath(dir, name), 'utf8').catch(fallBackTo(undefined))
   const content = await readFile(path, 'utf8').catch((cause: unknown) => {
-    if (kept !== undefined || readOnly) {
+    if (storedCopy !== undefined || readOnly) {
       discardError(cause)
-      return kept
+      return storedCopy
     }
 
     throw problemError(
@@ -42,7 +42,7 @@ const readSecretFile = async (
     )
   })
 
-  if (!readOnly && content !== undefined && content !== kept) {
+  if (!readOnly && content !== undefined && content !== storedCopy) {
     await keepSecretFile(dir, name, content)
   }
   return content
@@ -50,7 +50,7 @@ const readSecretFile = async (
 
 /** The files of `controlPlane.files`, and their flags. */
 export const userFiles: Feature = (cluster) => {
-  const partFile = (file: UserFile): PartFile => {
+  const toPartFile = (file: UserFile): PartFile => {
     const content = cluster.localFiles?.[file.path]
     return content === undefined
       ? { name: file.name, secret: (keys) => readSecretFile(file, keys) }
@@ -63,30 +63,27 @@ export const userFiles: Feature = (cluster) => {
       files.flatMap(({ flag, name }) => (flag ? [[flag, partPath(name)]] : [])),
     )
 
-    return [component, { flags, files: files.map(partFile) }]
+    return [component, { flags, files: files.map(toPartFile) }]
   })
 
   return Object.fromEntries(parts)
 }
 
 /**
- * Without a log or a webhook, an audit policy has no effect. The log takes at most 1.1 GB. A hosted
- * pod has no lasting disk.
+ * Default audit log flags, because an audit policy has no effect without a log or a webhook. The
+ * log takes at most 1.1 GB. A hosted pod has no persistent disk, so it logs to stdout.
  */
 export const userAuditLog: Feature = ({ controlPlane, extraArgs }, machine) => {
   const flags = { ...controlPlane?.files?.apiServer, ...extraArgs?.apiServer }
-  if (
-    !controlPlane?.files?.apiServer?.['audit-policy-file'] ||
-    (flags['audit-webhook-config-file'] && !('audit-log-path' in flags))
-  ) {
-    return {}
-  }
+  const hasPolicy = controlPlane?.files?.apiServer?.['audit-policy-file']
+  const usesOnlyWebhook = flags['audit-webhook-config-file'] && !('audit-log-path' in flags)
+  if (!hasPolicy || usesOnlyWebhook) return {}
 
-  const log = {
+  const logFileFlags = {
     'audit-log-path': '/var/log/kubernetes/audit/audit.log',
     'audit-log-maxsize': '100',
     'audit-log-maxbackup': '10',
   }
 
-  return { apiServer: { flags: machine ? log : { 'audit-log-path': '-' } } }
+  return { apiServer: { flags: machine ? logFileFlags : { 'audit-log-path': '-' } } }
 }

@@ -16,7 +16,7 @@ export const webObjects = (cluster: Cluster): KubernetesObject[] => {
   if (!cluster.loadBalancer) return []
 
   const metadata = { name: webName, namespace: probeNamespace, labels }
-  const enough = (workers(cluster).length || cluster.machines.length) >= replicas
+  const hasEnoughNodes = (workers(cluster).length || cluster.machines.length) >= replicas
   return [
     {
       apiVersion: 'apps/v1',
@@ -42,7 +42,7 @@ export const webObjects = (cluster: Cluster): KubernetesObject[] => {
               {
                 maxSkew: 1,
                 topologyKey: 'kubernetes.io/hostname',
-                whenUnsatisfiable: enough ? 'DoNotSchedule' : 'ScheduleAnyway',
+                whenUnsatisfiable: hasEnoughNodes ? 'DoNotSchedule' : 'ScheduleAnyway',
                 labelSelector: { matchLabels: labels },
                 matchLabelKeys: ['pod-template-hash'],
               },

@@ -10,7 +10,7 @@ import type { RenderOptions } from './options.js'
 export const kubeletConfigPath = '/var/lib/kubelet/config.yaml'
 export const kubeletFlagsPath = '/var/lib/kubelet/kubeadm-flags.env'
 
-/** The fields of the cluster file that express an edit of these files. */
+/** For each of these files, the cluster file field to set instead of editing it by hand. */
 export const kubeletFields: Readonly<Record<string, string>> = {
   [kubeletConfigPath]: 'spec.kubelet.config',
   [kubeletFlagsPath]: 'spec.kubelet.extraArgs',
@@ -66,6 +66,6 @@ export const renderKubeletFlags = (cluster: Cluster, machine: MachineSpec): stri
     ...kubeletPartOf(cluster, machine).flags,
   }
 
-  const words = Object.entries(flags).map(([name, value]) => `--${name}=${value}`)
-  return `KUBELET_KUBEADM_ARGS="${words.join(' ')}"\n`
+  const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`)
+  return `KUBELET_KUBEADM_ARGS="${args.join(' ')}"\n`
 }

@@ -2,7 +2,9 @@ import type { Cluster } from '../model/cluster.js'
 import type { MachineFacts } from '../model/observed.js'
 import type { Timing } from '../model/timing.js'
 
-/** What a manager may do on a machine that responds. Each function throws if it fails. */
+/**
+ * The operations that a virtual IP manager can run on a reachable machine. Each throws if it fails.
+ */
 export interface Host {
   name: string
   address: string
@@ -14,8 +16,8 @@ export interface Host {
   /** Runs a short command. */
   sh(command: string): Promise<void>
   /**
-   * Changes a file of quorate and its record in the same way. So an edit stays, and stays the only
-   * difference between the two.
+   * Applies the same change to a managed file and to its recorded copy, so that a manual edit is
+   * preserved and remains the only difference between the two.
    */
   amend(path: string, change: (text: string) => string): Promise<void>
 }
@@ -25,11 +27,11 @@ export interface Balancer extends Host {
   facts: MachineFacts
   /** Whether `configure` has something to write. */
   isOutdated(): Promise<boolean>
-  /** Writes `ownFiles` as the cluster file wants them. */
+  /** Writes `ownFiles` as the cluster file specifies them. */
   configure(): Promise<void>
 }
 
-/** The cluster during one step. */
+/** What a manager can access during one step of a change. */
 export interface Site {
   cluster: Cluster
   timing: Timing
@@ -43,7 +45,8 @@ export interface Site {
 }
 
 /**
- * Work that is missing. After an interruption, the function that has returned it returns the rest.
+ * Outstanding work. After an interruption, the function that returned the task returns a task for
+ * the remainder.
  */
 export interface Task {
   reason: string
@@ -63,18 +66,18 @@ export interface Changes {
   isOn(facts: MachineFacts): boolean
   /** How many balancers must stay while others leave, because new ones can join only then. */
   leastStaying: number
-  /** Before the files of any machine change. */
+  /** Prepares the existing balancers, before the files of any machine change. */
   introduce?: (site: Site) => Promise<Task | undefined>
   /** Before the files of any machine change: stops on machines that lose the role. */
   release(site: Site, previous: readonly Balancer[]): Promise<Task | undefined>
-  /** Before a machine that is removed from the cluster stops. */
+  /** Called before a machine that is being removed from the cluster stops. */
   leave?: (site: Site, host: Host) => Promise<void>
   /**
    * Starts on one balancer, if that needs no change of the others. Absent = its units start
    * together with the proxy.
    */
   start?: (site: Site, balancer: Balancer) => Promise<void>
-  /** After all balancers have their files and their proxy: everything that is still missing. */
+  /** Returns the remaining work, once all balancers have their files and their proxy. */
   settle(site: Site): Promise<Task | undefined>
   /**
    * Takes the virtual IP while another manager still has it. Returns the names of the balancers on
@@ -93,8 +96,8 @@ export interface Changes {
 /** The addresses of `desired` that a machine had when its facts were collected. */
 export const heldBy = ({ facts }: Pick<Balancer, 'facts'>, desired: readonly string[]): string[] =>
   desired.filter((address) =>
-    Object.values(facts.addresses).some((list) =>
-      list.some((one) => one.split('/')[0] === address),
+    Object.values(facts.addresses).some((cidrs) =>
+      cidrs.some((cidr) => cidr.split('/')[0] === address),
     ),
   )
 

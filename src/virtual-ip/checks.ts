@@ -1,7 +1,4 @@
-/**
- * What the checks of the virtual IP need to know of a manager. src/check/virtual-ip.ts and
- * majority.ts have the claims.
- */
+/** What the virtual IP checks in src/check/ need to know about a manager. */
 export interface Checks {
   /** A command for a balancer that cannot take over the address. */
   repair: string

@@ -1,7 +1,7 @@
 import type { Cluster } from '../model/cluster.js'
 import type { BalancerFacts } from '../model/observed.js'
 
-/** The lines of the script, by their first word. */
+/** Returns the script's output lines whose first word is `tag`. */
 export type Lines = (tag: string) => string[]
 
 export type ManagerFacts = Pick<
@@ -17,12 +17,12 @@ export interface Facts {
    */
   script: string
   parameters: (cluster: Cluster, machine: string) => Record<string, string | number>
-  /** The longest time for which the script waits for a program that hangs. */
+  /** The longest time for which the script waits for a command that hangs. */
   waitsMs: number
   /** `holds`: whether the machine has a virtual IP. */
   parse: (
     lines: Lines,
-    about: { cluster: Cluster; machine: string; holds: boolean },
+    context: { cluster: Cluster; machine: string; holds: boolean },
   ) => ManagerFacts
   /**
    * A script of guest/ for the metrics of a balancer. It succeeds if the manager has the address

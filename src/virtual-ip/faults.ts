@@ -1,6 +1,6 @@
 import type { OwnLoss } from './outages.js'
 
-interface OwnFault {
+interface ManagerFault {
   /** As in `quorate drill --only`. */
   id: string
   title: string
@@ -13,8 +13,8 @@ interface OwnFault {
   holders?: 'two' | 'none'
 }
 
-/** A fault of one of the manager's programs on the holder. */
-export interface ProgramFault extends OwnFault {
+/** A fault of one of the manager's processes on the holder. */
+export interface ProgramFault extends ManagerFault {
   how: 'kill' | 'freeze' | 'stop'
   /** Its name as a failure domain. */
   component: string
@@ -24,7 +24,7 @@ export interface ProgramFault extends OwnFault {
 }
 
 /** A loss of the packets that the balancers exchange. */
-export interface TrafficFault extends OwnFault {
+export interface TrafficFault extends ManagerFault {
   between: 'the holder and the others' | 'the holder and one other' | 'all'
   /** A match of nftables. */
   packets: string
@@ -36,13 +36,13 @@ export type ObservedManager = 'keepalived'
 export interface Faults {
   programs: readonly ProgramFault[]
   traffic: readonly TrafficFault[]
-  /** The id of the one that a quick drill includes. */
+  /** The id of the fault that a quick drill includes. */
   quick: string
   /** Whatever packets are lost, the address never has two holders. */
   isExclusive: boolean
   /**
-   * The member of an observed machine that says what starts its program. Absent = a drill leaves
-   * the balancers of clusters that quorate did not build alone.
+   * The field of an observed machine that says what starts the manager. If absent, a drill does not
+   * touch the balancers of clusters that quorate did not build.
    */
   observedAs?: ObservedManager
 }

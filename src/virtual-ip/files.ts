@@ -21,11 +21,11 @@ export interface ManagerFiles {
     options: BalancerOptions,
   ) => ManagedFile[]
   /**
-   * For each of its `units`, the file that shows whose it is: the unit belongs to the cluster if
+   * For each of its `units`, the file that shows who owns it: the unit belongs to the cluster if
    * quorate has written that file.
    */
   configs: Readonly<Record<string, string>>
-  /** For each of its `units`, the path of its program in Debian. */
+  /** For each of its `units`, the path of its binary on Debian. */
   programs: Readonly<Record<string, string>>
   /** Further services, which start and stop with its `units`. Their restart interrupts nothing. */
   helpers: readonly string[]

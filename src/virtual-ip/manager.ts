@@ -10,7 +10,7 @@ import type { Rules } from './rules.js'
 
 /**
  * What moves the virtual IP between the balancers, as data and pure functions. Other directories
- * call `getVipManager`, and never ask which manager it returns.
+ * call `getVipManager`, and never test which manager it returns.
  */
 export interface VirtualIpManager {
   /** As in `spec.balancer`. */

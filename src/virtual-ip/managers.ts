@@ -9,14 +9,15 @@ export const managers: readonly VirtualIpManager[] = [keepalived, pacemaker]
 export const getVipManager = ({ balancer }: { balancer: string }): VirtualIpManager | undefined =>
   managers.find(({ id }) => balancer.endsWith(`-${id}`))
 
-type Balanced = Pick<Cluster, 'balancer'>
+type BalancerSetting = Pick<Cluster, 'balancer'>
 
 /** How many of this number of balancers must work, so that clients reach the API. */
-export const neededBalancers = (cluster: Balanced, count: number): number =>
+export const neededBalancers = (cluster: BalancerSetting, count: number): number =>
   getVipManager(cluster)?.needed(count) ?? 1
 
 /** Whether the balancers vote, so that a single one does not suffice. */
-export const decidesByMajority = (cluster: Balanced): boolean => neededBalancers(cluster, 3) > 1
+export const decidesByMajority = (cluster: BalancerSetting): boolean =>
+  neededBalancers(cluster, 3) > 1
 
-export const usesRouterIds = (cluster: Balanced): boolean =>
+export const usesRouterIds = (cluster: BalancerSetting): boolean =>
   getVipManager(cluster)?.rules.usesRouterIds ?? false

@@ -8,8 +8,8 @@ import type { Timing } from '../model/timing.js'
 export type Outage = (timing: Timing, balancerCount: number) => Span
 
 /**
- * Losses of the manager's own programs and traffic. Each manager predicts those that its faults
- * name.
+ * Failures of the manager's own processes and traffic. Each manager predicts the outage for those
+ * that its faults refer to.
  */
 export type OwnLoss =
   | 'vrrp-killed'
@@ -40,7 +40,7 @@ export interface Outages {
   /** A machine that is not a balancer announces the address. */
   claimed: Outage
   own: Partial<Record<OwnLoss, Outage>>
-  /** The rows for its own programs in the table of predicted outages. */
+  /** The rows for its own processes in the table of predicted outages. */
   rows: readonly { failure: string; outage: Outage }[]
   /** The setting that decides how soon a lost holder is noticed, for reports. */
   detection: (timing: Timing) => { name: string; ms: number }

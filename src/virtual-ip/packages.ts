@@ -1,6 +1,6 @@
 /**
- * The Debian packages of a manager, and how they share a host with its owner. Only balancers get
- * them.
+ * The Debian packages of a manager, and how they share a host with the user's own services. Only
+ * balancers get them.
  */
 export interface Packages {
   /** Paths that exist when the packages are installed. */
@@ -11,9 +11,9 @@ export interface Packages {
   sources: readonly string[]
   /** Services of other packages that Debian would start with them. They stay off. */
   unusedUnits: readonly string[]
-  /** The programs choose the interface for the virtual IP themselves, by the routes of the host. */
+  /** The daemons choose the interface for the virtual IP themselves, by the routes of the host. */
   findsInterface?: boolean
-  /** Files that the programs write outside of their own directories. */
+  /** Files that the daemons write outside of their own directories. */
   writes: readonly string[]
   /**
    * Script in guest/ that stops the manager and deletes its files, if they belong to quorate. A
@@ -21,16 +21,16 @@ export interface Packages {
    */
   leave: string
   /**
-   * For programs that can serve only one purpose on a host, whether they run or not. Both are
+   * For daemons that can serve only one purpose on a host, whether they run or not. Both are
    * scripts in guest/.
    */
   otherUse?: {
     /**
-     * Changes nothing. Prints `other-use SIGN` if the programs serve the owner, or `idle` if they
+     * Changes nothing. Prints `other-use SIGN` if the user relies on the daemons, or `idle` if they
      * only have Debian's defaults.
      */
     find: string
-    /** Makes idle programs like newly installed ones. */
+    /** Resets idle daemons to their freshly installed state. */
     free: string
   }
 }

@@ -4,7 +4,10 @@ import { proxyAlivePath, proxyAlivePort, proxyIn } from '../model/proxy.js'
 import type { Timing } from '../model/timing.js'
 import { guestFile } from '../package.js'
 
-/** Tests whether the proxy of a balancer answers. Every manager lets the address follow it. */
+/**
+ * The script that tests whether a balancer's proxy responds. Every manager moves the virtual IP
+ * away when it fails.
+ */
 export const proxyHealthCheck = `${libexec}/proxy-health-check`
 
 export const proxyHealthCheckFile = (): ManagedFile => ({

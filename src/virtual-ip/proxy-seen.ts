@@ -2,21 +2,21 @@ import { type Span, span } from '../model/span.js'
 import type { Timing } from '../model/timing.js'
 
 /** Duration of `systemctl`, which checks whether the proxy is restarting, under CPU contention. */
-const askedMs = 100
+const systemctlMs = 100
 
 /**
  * The check of the proxy runs at most once a second. For a shorter interval, each run makes several
  * attempts.
  */
-const checkRuns = (timing: Timing) => {
+const getCheckSchedule = (timing: Timing) => {
   const { intervalMs, fall } = timing.vrrpCheck
-  const quick = intervalMs < 1000
-  const looks = quick ? Math.max(1, Math.floor(1000 / intervalMs)) : 1
+  const isSubSecond = intervalMs < 1000
+  const attempts = isSubSecond ? Math.max(1, Math.floor(1000 / intervalMs)) : 1
 
   return {
-    quick,
+    isSubSecond,
     periodMs: Math.max(1000, intervalMs),
-    looksMs: (looks - 1) * intervalMs,
+    attemptsMs: (attempts - 1) * intervalMs,
     fall,
     intervalMs,
   }
@@ -27,34 +27,34 @@ const checkRuns = (timing: Timing) => {
  * systemd reports that the proxy is not restarting.
  */
 export const proxyGoneSeenMs = (timing: Timing): Span => {
-  const { quick, periodMs, looksMs, fall, intervalMs } = checkRuns(timing)
+  const { isSubSecond, periodMs, attemptsMs, fall, intervalMs } = getCheckSchedule(timing)
   // Worst case: the proxy stops just after the last attempt of a run.
-  if (quick) {
+  if (isSubSecond) {
     return span(
       0,
-      periodMs - looksMs + askedMs,
+      periodMs - attemptsMs + systemctlMs,
       `refused at the next check, ${intervalMs} ms apart`,
     )
   }
 
-  const because = `${fall} refused checks ${intervalMs} ms apart`
-  return span((fall - 1) * periodMs, fall * periodMs, because)
+  const reason = `${fall} refused checks ${intervalMs} ms apart`
+  return span((fall - 1) * periodMs, fall * periodMs, reason)
 }
 
-/** The proxy is frozen: each attempt times out. */
+/** Time until the check of a frozen proxy has failed. Each attempt times out. */
 export const proxyFrozenSeenMs = (timing: Timing): Span => {
-  const { quick, periodMs, looksMs, fall, intervalMs } = checkRuns(timing)
+  const { isSubSecond, periodMs, attemptsMs, fall, intervalMs } = getCheckSchedule(timing)
   const { timeoutMs } = timing.vrrpCheck
-  const because = `${fall} checks without an answer in ${timeoutMs} ms`
+  const reason = `${fall} checks without a response in ${timeoutMs} ms`
 
   // Attempts start at fixed times. If one takes until its time limit, the next starts at once.
-  if (quick) {
+  if (isSubSecond) {
     return span(
       fall * timeoutMs,
-      periodMs - looksMs + timeoutMs + (fall - 1) * Math.max(timeoutMs, intervalMs),
-      because,
+      periodMs - attemptsMs + timeoutMs + (fall - 1) * Math.max(timeoutMs, intervalMs),
+      reason,
     )
   }
 
-  return span((fall - 1) * periodMs + timeoutMs, fall * periodMs + timeoutMs, because)
+  return span((fall - 1) * periodMs + timeoutMs, fall * periodMs + timeoutMs, reason)
 }

@@ -6,16 +6,16 @@ import { keepalivedConfigPath as config, withPeers } from './config.js'
 
 const unit = 'keepalived.service'
 
-const runs = ({ facts }: Balancer): boolean =>
+const isRunning = ({ facts }: Balancer): boolean =>
   facts.units[unit] === 'active' && facts.written.includes(config)
 
-const holds = ({ cluster }: Site, balancer: Balancer): boolean =>
+const holdsAddress = ({ cluster }: Site, balancer: Balancer): boolean =>
   heldBy(balancer, entryAddresses(cluster)).length > 0
 
 const start = (host: Host): Promise<void> => host.sh(`systemctl enable --now --quiet ${unit}`)
 
 /** Longer than three adverts and the first checks of the proxy, with every timing. */
-const electionMs = 60_000
+const electionTimeoutMs = 60_000
 
 /**
  * Waits until keepalived holds every address on one of these balancers. Returns those on which it
@@ -27,18 +27,22 @@ const waitForHolders = (
 ): Promise<Balancer[]> => {
   const addresses = entryAddresses(cluster)
 
-  const look = async (): Promise<Balancer[] | undefined> => {
-    const held = await Promise.all(
-      running.map(async (one) => (await one.run('virtual-ip/keepalived/held.sh')).split('\n')),
+  const pollHolders = async (): Promise<Balancer[] | undefined> => {
+    const heldAddresses = await Promise.all(
+      running.map(async (balancer) =>
+        (await balancer.run('virtual-ip/keepalived/held.sh')).split('\n'),
+      ),
     )
     const holders = running.filter((_, i) =>
-      addresses.some((address) => held[i]?.includes(address)),
+      addresses.some((address) => heldAddresses[i]?.includes(address)),
     )
 
-    return addresses.every((address) => held.flat().includes(address)) ? holders : undefined
+    return addresses.every((address) => heldAddresses.flat().includes(address))
+      ? holders
+      : undefined
   }
 
-  return until({ everyMs: 100, withinMs: electionMs, signal }, look, () => {
+  return until({ everyMs: 100, withinMs: electionTimeoutMs, signal }, pollHolders, () => {
     const stderr = `it does not take ${addresses.join(' and ')}`
     throw problemError(
       'balancer-start-failed',
@@ -48,15 +52,15 @@ const waitForHolders = (
   })
 }
 
-/** Those with an address stop last, so that it moves only once. */
-const retire: Changes['retire'] = async (site, all, keeping) => {
-  const turn = (one: Balancer): number =>
-    keeping.includes(one.name) ? 2 : Number(holds(site, one))
+/** Stops keepalived. Holders of an address stop last, so that it moves only once. */
+const retire: Changes['retire'] = async (site, retiring, keeping) => {
+  const getStopOrder = (balancer: Balancer): number =>
+    keeping.includes(balancer.name) ? 2 : Number(holdsAddress(site, balancer))
 
-  for (const one of [...all].sort((a, b) => turn(a) - turn(b))) {
-    await one.run('virtual-ip/keepalived/retire.sh', {
+  for (const balancer of [...retiring].sort((a, b) => getStopOrder(a) - getStopOrder(b))) {
+    await balancer.run('virtual-ip/keepalived/retire.sh', {
       config,
-      keep: keeping.includes(one.name) ? 'yes' : '',
+      keep: keeping.includes(balancer.name) ? 'yes' : '',
     })
   }
 }
@@ -73,28 +77,30 @@ export const changes: Changes = {
   leastStaying: 0,
 
   introduce: async (site) => {
-    const running = (await site.balancers()).filter(runs)
+    const running = (await site.balancers()).filter(isRunning)
     const specs = balancers(site.cluster)
-    const others = specs.filter(({ name }) => !running.some((one) => one.name === name))
-    if (running.length === 0 || others.length === 0) return undefined
+    const notRunning = specs.filter(
+      ({ name }) => !running.some((balancer) => balancer.name === name),
+    )
+    if (running.length === 0 || notRunning.length === 0) return undefined
 
-    const tell = async (one: Balancer): Promise<void> => {
-      const spec = specs.find(({ name }) => name === one.name)
-      if (spec) await one.amend(config, (text) => withPeers(text, site.cluster, spec))
+    const updatePeers = async (balancer: Balancer): Promise<void> => {
+      const spec = specs.find(({ name }) => name === balancer.name)
+      if (spec) await balancer.amend(config, (text) => withPeers(text, site.cluster, spec))
       // Also if the file is unchanged, because an earlier run may have ended before the reload.
-      await one.sh(`systemctl reload ${unit}`)
+      await balancer.sh(`systemctl reload ${unit}`)
     }
 
     return {
-      reason: `${namesOf(others)} not running; ${namesOf(running)} must know the address before the start`,
-      run: async () => void (await Promise.all(running.map(tell))),
+      reason: `${namesOf(notRunning)} not running; ${namesOf(running)} must know the address before the start`,
+      run: async () => void (await Promise.all(running.map(updatePeers))),
     }
   },
 
   release: async (site, previous) => {
-    const running = previous.filter(runs)
+    const running = previous.filter(isRunning)
     // Without another load balancer, clients still need these. They stop at the end of the change.
-    if (running.length === 0 || !(await site.balancers()).some(runs)) return undefined
+    if (running.length === 0 || !(await site.balancers()).some(isRunning)) return undefined
 
     return {
       reason: `${namesOf(running)} no longer a load balancer`,
@@ -108,22 +114,27 @@ export const changes: Changes = {
 
     return {
       reason: `keepalived does not run on ${namesOf(idle)}`,
-      run: async () => void (await Promise.all(idle.map((one) => start(one)))),
+      run: async () => void (await Promise.all(idle.map((balancer) => start(balancer)))),
     }
   },
 
   // keepalived removes the address when it starts. So it starts on a standby, and two balancers
   // serve until the other manager has stopped.
   claim: async (site, stepAside) => {
-    const all = await site.balancers()
-    const running = all.filter(runs)
-    const first =
-      running.length > 0
-        ? []
-        : [all.find((one) => !holds(site, one)) ?? all[0]].flatMap((one) => one ?? [])
+    const reachable = await site.balancers()
+    const running = reachable.filter(isRunning)
 
-    for (const one of first) await stepAside(one).then(() => start(one))
-    return (await waitForHolders(site, [...running, ...first])).map(({ name }) => name)
+    if (running.length === 0) {
+      const standby = reachable.find((balancer) => !holdsAddress(site, balancer)) ?? reachable[0]
+      if (standby) {
+        await stepAside(standby)
+        await start(standby)
+        running.push(standby)
+      }
+    }
+
+    const holders = await waitForHolders(site, running)
+    return holders.map(({ name }) => name)
   },
 
   // A standby adds no address while it hears the holder.

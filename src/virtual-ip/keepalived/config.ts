@@ -33,20 +33,20 @@ export const masterDownMs = (timing: Timing, priority: number): number =>
   3 * timing.vrrpAdvertMs + ((256 - priority) / 256) * timing.vrrpAdvertMs
 
 /** Seconds with as many decimals as needed: 0.1, 1. */
-const seconds = (ms: number): string => String(ms / 1000)
+const formatSeconds = (ms: number): string => String(ms / 1000)
 
 /** Addresses of the other balancers. */
-const peersOf = (cluster: Cluster, machine: MachineSpec): string[] =>
+const listPeers = (cluster: Cluster, machine: MachineSpec): string[] =>
   balancers(cluster)
     .filter((balancer) => balancer.name !== machine.name)
     .map((balancer) => balancer.address)
 
 /** Addresses that exchange messages with this machine. Without them, keepalived uses multicast. */
-const peerLines = (own: string, peers: readonly string[]): string[] =>
+const peerLines = (sourceAddress: string, peers: readonly string[]): string[] =>
   peers.length === 0
     ? []
     : [
-        `  unicast_src_ip ${own}`,
+        `  unicast_src_ip ${sourceAddress}`,
         '  unicast_peer {',
         ...peers.map((address) => `    ${address}`),
         '  }',
@@ -57,15 +57,15 @@ const peerLines = (own: string, peers: readonly string[]): string[] =>
  * earlier. Everything else stays.
  */
 export const withPeers = (config: string, cluster: Cluster, machine: MachineSpec): string => {
-  const desired = peersOf(cluster, machine)
-  const block =
+  const desired = listPeers(cluster, machine)
+  const peerBlockPattern =
     /(\n {2}advert_int .*)(?:\n {2}unicast_src_ip .*\n {2}unicast_peer \{((?:\n {4}.*)*)\n {2}\})?/g
 
-  return config.replace(block, (_, before: string, known = '') => {
-    const others = known
+  return config.replace(peerBlockPattern, (_, advertLine: string, existingPeers = '') => {
+    const otherPeers = existingPeers
       .split(/\s+/)
       .filter((address: string) => address !== '' && !desired.includes(address))
-    return [before, ...peerLines(machine.address, [...desired, ...others])].join('\n')
+    return [advertLine, ...peerLines(machine.address, [...desired, ...otherPeers])].join('\n')
   })
 }
 
@@ -82,7 +82,7 @@ const virtualAddress = ({ address }: RoutedEntry): string => `${address}/32`
  */
 const checkBlock = (cluster: Cluster, timing: Timing): string[] => {
   const check = timing.vrrpCheck
-  const quick = check.intervalMs < 1000
+  const isSubSecond = check.intervalMs < 1000
   return [
     '# Checks only the proxy on this machine, not the API servers: a slow API must not move the address.',
     'vrrp_script proxy {',
@@ -93,8 +93,8 @@ const checkBlock = (cluster: Cluster, timing: Timing): string[] => {
     `  timeout ${wholeSeconds(Math.max(1000, check.intervalMs) + check.restartMs)}`,
     '  # With weight 0, a failure leads to the state FAULT. With nopreempt, a lower priority would not move the address.',
     '  weight 0',
-    `  fall ${quick ? 1 : check.fall}`,
-    `  rise ${quick ? 1 : check.rise}`,
+    `  fall ${isSubSecond ? 1 : check.fall}`,
+    `  rise ${isSubSecond ? 1 : check.rise}`,
     '}',
   ]
 }
@@ -103,15 +103,15 @@ const checkBlock = (cluster: Cluster, timing: Timing): string[] => {
  * Adverts for IPv4 cannot list an IPv6 address. keepalived still moves and announces it with the
  * instance of the endpoint.
  */
-const ipv6Lines = ({ endpoint }: Cluster, iface: string, entry: RoutedEntry): string[] =>
-  endpoint.ipv6Address && entry.address === endpoint.address
+const ipv6Lines = ({ endpoint }: Cluster, iface: string, vip: RoutedEntry): string[] =>
+  endpoint.ipv6Address && vip.address === endpoint.address
     ? ['  virtual_ipaddress_excluded {', `    ${ipv6Of(endpoint)}/128 dev ${iface}`, '  }']
     : []
 
 /**
- * Each address has an instance of its own. Balancers reject adverts with other addresses than their
- * own, so if one instance had several, each balancer would take all of them while one after another
- * is changed. Its name contains the address, because a reload that gives an instance another
+ * Renders the VRRP instance of one address. Balancers reject adverts whose addresses differ from
+ * their own, so with a shared instance, every balancer would take all addresses during a rolling
+ * change. The instance name contains the address, because a reload that changes an instance's
  * address removes the previous one for seconds.
  */
 const instanceBlock = (
@@ -119,23 +119,23 @@ const instanceBlock = (
   machine: MachineSpec,
   timing: Timing,
   iface: string,
-  entry: RoutedEntry,
+  vip: RoutedEntry,
 ): string[] => {
   return [
-    `vrrp_instance api-${entry.address} {`,
+    `vrrp_instance api-${vip.address} {`,
     '  # The holder keeps the address, so a machine that recovers does not move it a second time.',
     '  state BACKUP',
     '  nopreempt',
     `  interface ${iface}`,
-    `  virtual_router_id ${entry.virtualRouterId}`,
+    `  virtual_router_id ${vip.virtualRouterId}`,
     `  priority ${priorityOf(cluster, machine)}`,
     '  version 3',
-    `  advert_int ${seconds(timing.vrrpAdvertMs)}`,
-    ...peerLines(machine.address, peersOf(cluster, machine)),
+    `  advert_int ${formatSeconds(timing.vrrpAdvertMs)}`,
+    ...peerLines(machine.address, listPeers(cluster, machine)),
     '  virtual_ipaddress {',
-    `    ${virtualAddress(entry)} dev ${iface}`,
+    `    ${virtualAddress(vip)} dev ${iface}`,
     '  }',
-    ...ipv6Lines(cluster, iface, entry),
+    ...ipv6Lines(cluster, iface, vip),
     '  track_script {',
     '    proxy',
     '  }',
@@ -174,11 +174,13 @@ export const renderKeepalived = (
     '}',
   ]
 
-  const entries = entriesOf(cluster)
-  const oneForEach = entries.filter(
-    ({ address }, i) => entries.findIndex((other) => other.address === address) === i,
+  const endpoints = entriesOf(cluster)
+  const distinctEndpoints = endpoints.filter(
+    ({ address }, i) => endpoints.findIndex((other) => other.address === address) === i,
   )
-  const instances = oneForEach.map((entry) => instanceBlock(cluster, machine, timing, iface, entry))
+  const instances = distinctEndpoints.map((vip) =>
+    instanceBlock(cluster, machine, timing, iface, vip),
+  )
   const blocks = [globals, checkBlock(cluster, timing), ...instances]
 
   return `# Written by quorate; changes here are overwritten.\n${blocks.map((lines) => lines.join('\n')).join('\n\n')}\n`

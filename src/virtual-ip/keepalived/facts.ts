@@ -1,7 +1,7 @@
 import type { Facts } from '../facts.js'
 
 /** keepalived starts its health check of the proxy every one or two seconds. */
-const silentS = 15
+const hungAfterSeconds = 15
 
 export const facts: Facts = {
   script: 'virtual-ip/keepalived/facts.sh',
@@ -14,18 +14,21 @@ export const facts: Facts = {
   // Scripts that an earlier version of quorate installed record neither the state nor the time of
   // the health check.
   parse: (lines, { holds }) => {
-    const [unit] = lines('keepalived')
-    const checkedS = Number(lines('checked')[0] ?? 0)
-    if (!unit) return {}
-    if (unit !== 'active' && unit !== 'reloading') {
-      return { standby: `keepalived is ${unit}`, vrrpState: 'STOP' }
+    const [unitState] = lines('keepalived')
+    const secondsSinceCheck = Number(lines('checked')[0] ?? 0)
+    if (!unitState) return {}
+    if (unitState !== 'active' && unitState !== 'reloading') {
+      return { standby: `keepalived is ${unitState}`, vrrpState: 'STOP' }
     }
     if (lines('fault').length > 0) {
       return { standby: 'keepalived is in the state FAULT', vrrpState: 'FAULT' }
     }
 
     return {
-      standby: checkedS > silentS ? `keepalived hangs since ${checkedS} s` : 'ready',
+      standby:
+        secondsSinceCheck > hungAfterSeconds
+          ? `keepalived hangs since ${secondsSinceCheck} s`
+          : 'ready',
       vrrpState: holds ? 'MASTER' : 'BACKUP',
     }
   },

@@ -1,6 +1,6 @@
 import type { Faults } from '../faults.js'
 
-const program = { component: 'keepalived', program: 'keepalived', unit: 'keepalived.service' }
+const target = { component: 'keepalived', program: 'keepalived', unit: 'keepalived.service' }
 
 export const faults: Faults = {
   programs: [
@@ -10,7 +10,7 @@ export const faults: Faults = {
       description: 'The machine keeps the address, while the other balancer also takes it.',
       how: 'kill',
       predicted: 'vrrp-killed',
-      ...program,
+      ...target,
     },
     {
       id: 'keepalived-freeze',
@@ -19,7 +19,7 @@ export const faults: Faults = {
       how: 'freeze',
       predicted: 'vrrp-split',
       holders: 'two',
-      ...program,
+      ...target,
     },
     {
       id: 'keepalived-stop',
@@ -27,7 +27,7 @@ export const faults: Faults = {
       description: 'It releases the address with an advertisement of priority 0.',
       how: 'stop',
       predicted: 'vrrp-stopped',
-      ...program,
+      ...target,
     },
   ],
   traffic: [

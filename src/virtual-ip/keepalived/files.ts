@@ -14,7 +14,7 @@ const restartMs = (timing: Timing): number => Math.ceil((masterDownMs(timing, 1)
  * restarted at once, it would remove the address before a standby takes over: measured with adverts
  * every 0.1 s, the address was missing for 0.16 s, and for 0.3 s if keepalived itself restarts its
  * child process. If it restarts after the takeover, there is no outage. So the restart is delayed,
- * and a killed child process ends keepalived.
+ * and a killed child process makes keepalived exit.
  */
 export const renderKeepalivedDropIn = (
   proxy: string,

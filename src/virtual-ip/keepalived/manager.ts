@@ -8,8 +8,8 @@ import { packages } from './packages.js'
 import { rules } from './rules.js'
 
 /**
- * Each balancer takes the address if it hears no other that has it. So one suffices, and a
- * partition leads to several holders.
+ * Manages the virtual IP with VRRP. A balancer takes the address when it receives no adverts from a
+ * holder, so a single balancer suffices, and a partition leads to several holders.
  */
 export const keepalived: VirtualIpManager = {
   id: 'keepalived',

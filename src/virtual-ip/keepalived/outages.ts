@@ -13,13 +13,13 @@ const announceMs = 50
  * A request that was in flight when the machine stopped responding fails too, and its outage counts
  * from its start. Measured up to 0.1 s under CPU contention.
  */
-const onItsWayMs = 100
+const inFlightMs = 100
 
 /**
  * Priorities of standbys start at 250 and decrease by 20: 230 for the standby of two balancers,
  * less for the last of more.
  */
-const priorityOfLast = (balancerCount: number): number =>
+const getLowestPriority = (balancerCount: number): number =>
   Math.max(1, 250 - 20 * (Math.max(2, balancerCount) - 1))
 
 /** What decides when a standby takes over. `priorities`: the range of the standby that does. */
@@ -29,10 +29,10 @@ export interface VrrpTimes {
   priorities: { highest: number; lowest: number }
 }
 
-const timesOf = (timing: Timing, balancerCount: number): VrrpTimes => ({
+const getVrrpTimes = (timing: Timing, balancerCount: number): VrrpTimes => ({
   advertMs: timing.vrrpAdvertMs,
   version: 3,
-  priorities: { highest: 250, lowest: priorityOfLast(balancerCount) },
+  priorities: { highest: 250, lowest: getLowestPriority(balancerCount) },
 })
 
 /** RFC 9568, 6.1: ((256 - priority) / 256) adverts in VRRP 3, of a second in VRRP 2. */
@@ -46,7 +46,7 @@ const skewMs = ({ advertMs, version }: VrrpTimes, priority: number): number =>
 export const missedAdvertsMs = (times: VrrpTimes): Span =>
   span(
     2 * times.advertMs + skewMs(times, times.priorities.highest),
-    onItsWayMs + 3 * times.advertMs + skewMs(times, times.priorities.lowest) + announceMs,
+    inFlightMs + 3 * times.advertMs + skewMs(times, times.priorities.lowest) + announceMs,
     `3 missed VRRP adverts of ${times.advertMs} ms`,
   )
 
@@ -57,17 +57,17 @@ export const missedAdvertsMs = (times: VrrpTimes): Span =>
 export const releasedMs = (times: VrrpTimes): Span =>
   span(
     0,
-    onItsWayMs + skewMs(times, times.priorities.lowest) + announceMs,
+    inFlightMs + skewMs(times, times.priorities.lowest) + announceMs,
     'released by its holder, so the other balancer waits only for the VRRP skew time',
   )
 
 /** The holder stops responding (power, network). */
 export const virtualIpMoveMs = (timing: Timing, balancerCount = 2): Span =>
-  missedAdvertsMs(timesOf(timing, balancerCount))
+  missedAdvertsMs(getVrrpTimes(timing, balancerCount))
 
 /** The holder stops cleanly. */
 export const virtualIpHandOverMs = (timing: Timing, balancerCount = 2): Span =>
-  releasedMs(timesOf(timing, balancerCount))
+  releasedMs(getVrrpTimes(timing, balancerCount))
 
 /**
  * Time until a `vrrp_script` has failed `fall` times, if each run takes `runMs`. keepalived starts
@@ -76,10 +76,10 @@ export const virtualIpHandOverMs = (timing: Timing, balancerCount = 2): Span =>
 export const failedChecksMs = (
   { intervalMs, fall }: { intervalMs: number; fall: number },
   runMs: number,
-  because: string,
+  reason: string,
 ): Span => {
   const periodMs = intervalMs * (Math.floor(runMs / intervalMs) + 1)
-  return span((fall - 1) * intervalMs + runMs, intervalMs + (fall - 1) * periodMs + runMs, because)
+  return span((fall - 1) * intervalMs + runMs, intervalMs + (fall - 1) * periodMs + runMs, reason)
 }
 
 /** How often the holder announces the address even without a conflict (config.ts). */
@@ -91,7 +91,7 @@ export const announceAgainMs = 1000
  * holder announces itself again. Without these repeated announcements, it would last until their
  * ARP tables expire.
  */
-const virtualIpClaimedMs = (): Span =>
+const addressConflictMs = (): Span =>
   span(0, 3000 + announceAgainMs, `the holder announces itself every ${announceAgainMs} ms`)
 
 /**
@@ -123,7 +123,7 @@ export const outages: Outages = {
   handOver: virtualIpHandOverMs,
   proxyStopped: proxyStoppedMs,
   proxyFrozen: proxyFrozenMs,
-  claimed: virtualIpClaimedMs,
+  claimed: addressConflictMs,
   own: {
     'vrrp-killed': vrrpKilledMs,
     'vrrp-split': splitMs,

@@ -14,23 +14,28 @@ import { join, keyOf, nextChange, reconfigure, runUntilNone, statesOf, tell } fr
 import { isSame } from './membership.js'
 import { corosyncConfigPath as config, proxyAttribute, turnAgentPath } from './names.js'
 
-const end = async (site: Site, host: Host, verb: 'aside' | 'end', keep = false): Promise<void> =>
+const retireHost = async (
+  site: Site,
+  host: Host,
+  command: 'aside' | 'end',
+  keep = false,
+): Promise<void> =>
   void (await host.run('virtual-ip/pacemaker/retire.sh', {
-    verb,
+    verb: command,
     keep: keep ? 'yes' : '',
     addresses: entryAddresses(site.cluster).join(' '),
   }))
 
-const queryCib = (
+const runCibScript = (
   site: Site,
   host: Host,
-  verb: 'await' | 'compare' | 'apply' | 'holders',
-  more = {},
+  command: 'await' | 'compare' | 'apply' | 'holders',
+  parameters = {},
 ): Promise<string> =>
   host.run('virtual-ip/pacemaker/cib.sh', {
-    verb,
+    verb: command,
     cib: renderCib(site.cluster, site.timing),
-    ...more,
+    ...parameters,
   })
 
 /** The states of these machines, and of the other members that they know. */
@@ -38,49 +43,45 @@ const withOtherMembers = async (
   site: Site,
   states: readonly MemberState[],
 ): Promise<MemberState[]> => {
-  const others = (referenceOf(states)?.present ?? []).filter(
+  const otherAddresses = (referenceOf(states)?.present ?? []).filter(
     (address) => !states.some(({ host }) => host.address === address),
   )
-  const hosts = await Promise.all(others.map((address) => site.hostAt(address)))
+  const hosts = await Promise.all(otherAddresses.map((address) => site.hostAt(address)))
+  const reachableHosts = hosts.filter((host) => host !== undefined)
 
-  return [
-    ...states,
-    ...(await statesOf(
-      site,
-      hosts.flatMap((host) => host ?? []),
-    )),
-  ]
+  return [...states, ...(await statesOf(site, reachableHosts))]
 }
 
-const joinedOf = <S extends MemberState>(states: readonly S[]): S[] =>
+const filterJoined = <S extends MemberState>(states: readonly S[]): S[] =>
   states.filter(({ host }) => referenceOf(states)?.present.includes(host.address))
 
 /**
- * The next task until the balancers of the cluster file are the members, run, and have their
- * configuration.
+ * Finds the next task towards the desired state, in which the balancers of the cluster file are the
+ * Corosync members, are running, and have their configuration.
  */
-const nextForMembers = async (site: Site): Promise<Task | undefined> => {
-  const all = await site.balancers()
-  if (all.length === 0) return undefined
+const findNextMemberTask = async (site: Site): Promise<Task | undefined> => {
+  const reachable = await site.balancers()
+  if (reachable.length === 0) return undefined
 
-  const states = await statesOf(site, all)
-  const joined = joinedOf(states)
+  const states = await statesOf(site, reachable)
+  const joined = filterJoined(states)
 
-  // No address has a holder that a new list could cost. Members without a key cannot share theirs.
+  // Start all members afresh: there is no address holder that a new member list could disrupt, and
+  // no running member has a key to share.
   if (joined.every(({ key }) => key === undefined)) {
     const run = async (): Promise<void> => {
       const key = await keyOf(site, states)
-      await Promise.all(all.map((one) => join(site, one, key)))
+      await Promise.all(reachable.map((member) => join(site, member, key)))
     }
 
-    return { reason: `Corosync does not run on ${namesOf(all)}`, run }
+    return { reason: `Corosync does not run on ${namesOf(reachable)}`, run }
   }
 
   const desired = balancers(site.cluster)
   const change = nextChange(site, await withOtherMembers(site, states), {
     desired,
-    startable: all,
-    retire: (host) => end(site, host, 'end'),
+    startable: reachable,
+    retire: (host) => retireHost(site, host, 'end'),
   })
   if (change) return change
 
@@ -92,10 +93,10 @@ const nextForMembers = async (site: Site): Promise<Task | undefined> => {
     }
   }
 
-  // The wanted file gives votes also to a new balancer that does not respond.
-  if (referenceOf(states)?.listed.filter(({ votes }) => votes > 0).length !== desired.length) {
-    return undefined
-  }
+  // The desired corosync.conf would also give a vote to a new balancer that is unreachable, so it
+  // is written only once all balancers vote.
+  const voters = referenceOf(states)?.listed.filter(({ votes }) => votes > 0)
+  if (voters?.length !== desired.length) return undefined
 
   const hosts = joined.map(({ host }) => host)
   const isOutdated = await Promise.all(hosts.map((host) => host.isOutdated()))
@@ -108,36 +109,40 @@ const nextForMembers = async (site: Site): Promise<Task | undefined> => {
   }
 }
 
-/** Waits until all balancers that respond take part. Returns them. */
-const startMembers = async (site: Site, ready = ''): Promise<Balancer[]> => {
-  await runUntilNone(site, () => nextForMembers(site))
-  const all = await site.balancers()
-  for (const one of all.slice(0, 1)) {
-    await queryCib(site, one, 'await', { members: all.map(({ name }) => name).join(' '), ready })
+/** Starts all reachable balancers, waits until they have joined, and returns them. */
+const startMembers = async (site: Site, readyAttribute = ''): Promise<Balancer[]> => {
+  await runUntilNone(site, () => findNextMemberTask(site))
+  const reachable = await site.balancers()
+  const [first] = reachable
+  if (first) {
+    await runCibScript(site, first, 'await', {
+      members: reachable.map(({ name }) => name).join(' '),
+      ready: readyAttribute,
+    })
   }
 
-  return all
+  return reachable
 }
 
-/** Takes one member out of the list, after those that have ended and will not return. */
+/** Removes a member from the node list, after any members that have stopped and will not return. */
 const leave = (site: Site, leaving: Host): Promise<void> => {
-  let known: readonly Host[] = [leaving]
+  let knownHosts: readonly Host[] = [leaving]
   return runUntilNone(site, async () => {
-    const states = await withOtherMembers(site, await statesOf(site, known))
-    known = states.map(({ host }) => host)
+    const states = await withOtherMembers(site, await statesOf(site, knownHosts))
+    knownHosts = states.map(({ host }) => host)
 
     const { listed = [], present = [] } = referenceOf(states) ?? {}
-    const stays = listed.filter(
-      (one) =>
-        present.includes(one.address) ||
-        balancers(site.cluster).some((other) => isSame(one, other)),
+    const staying = listed.filter(
+      (member) =>
+        present.includes(member.address) ||
+        balancers(site.cluster).some((other) => isSame(member, other)),
     )
 
-    const desired = stays.filter(({ address }) => address !== leaving.address)
+    const desired = staying.filter(({ address }) => address !== leaving.address)
     return nextChange(site, states, {
       desired,
       startable: [],
-      retire: (host) => end(site, host, 'end'),
+      retire: (host) => retireHost(site, host, 'end'),
     })
   })
 }
@@ -162,7 +167,7 @@ export const changes: Changes = {
     const start = `systemctl start ${site.units.join(' ')} || true`
     return {
       reason: `${namesOf(stopped)} stopped`,
-      run: async () => void (await Promise.all(stopped.map((one) => one.sh(start)))),
+      run: async () => void (await Promise.all(stopped.map((member) => member.sh(start)))),
     }
   },
 
@@ -170,11 +175,13 @@ export const changes: Changes = {
     const members = previous.filter(({ facts }) => isOn(facts))
     if (members.length === 0) return undefined
 
-    const holds = (one: Balancer): number => heldBy(one, entryAddresses(site.cluster)).length
+    const countHeldAddresses = (member: Balancer): number =>
+      heldBy(member, entryAddresses(site.cluster)).length
 
     const run = async (): Promise<void> => {
-      for (const member of members.sort((a, b) => holds(a) - holds(b))) {
-        await leave(site, member).then(() => end(site, member, 'end'))
+      for (const member of members.sort((a, b) => countHeldAddresses(a) - countHeldAddresses(b))) {
+        await leave(site, member)
+        await retireHost(site, member, 'end')
       }
     }
 
@@ -183,15 +190,15 @@ export const changes: Changes = {
 
   leave,
 
-  // A member that has lost its files. The next gate waits for it.
+  // Starts a member that has lost its files. The next gate waits for it.
   start: async (site, balancer) => {
     const states = await statesOf(site, await site.balancers())
     const { listed = [], present = [] } = referenceOf(states) ?? {}
-    const keyed = joinedOf(states).filter(({ key }) => key !== undefined)
+    const membersWithKey = filterJoined(states).filter(({ key }) => key !== undefined)
     if (present.includes(balancer.address)) {
       await tell(site, balancer, 'start')
-    } else if (keyed.length > 0 && listed.some((one) => isSame(one, balancer))) {
-      await join(site, balancer, await keyOf(site, keyed), listed)
+    } else if (membersWithKey.length > 0 && listed.some((member) => isSame(member, balancer))) {
+      await join(site, balancer, await keyOf(site, membersWithKey), listed)
     }
   },
 
@@ -200,52 +207,61 @@ export const changes: Changes = {
     if (!first) return undefined
 
     const reason =
-      (await nextForMembers(site))?.reason ?? (await queryCib(site, first, 'compare')).trim()
+      (await findNextMemberTask(site))?.reason ??
+      (await runCibScript(site, first, 'compare')).trim()
     if (!reason) return undefined
 
     return {
       reason,
-      run: () => startMembers(site).then(async () => void (await queryCib(site, first, 'apply'))),
+      run: async () => {
+        await startMembers(site)
+        await runCibScript(site, first, 'apply')
+      },
     }
   },
 
   // Pacemaker takes over the resources that it finds running. So the address stays where it is, and
   // no connection ends.
   claim: async (site) => {
-    const all = await startMembers(site, proxyAttribute)
+    const reachable = await startMembers(site, proxyAttribute)
     const holder =
-      all.find((one) => heldBy(one, [site.cluster.endpoint.address]).length > 0) ?? all[0]
+      reachable.find((member) => heldBy(member, [site.cluster.endpoint.address]).length > 0) ??
+      reachable[0]
     if (!holder) return []
 
-    for (const one of all) {
-      await one.run('virtual-ip/pacemaker/adopt.sh', {
+    for (const member of reachable) {
+      await member.run('virtual-ip/pacemaker/adopt.sh', {
         agent: turnAgentPath,
-        verb: one === holder ? 'start' : 'stop',
+        verb: member === holder ? 'start' : 'stop',
       })
     }
 
-    await queryCib(site, holder, 'apply')
-    return [...new Set((await queryCib(site, holder, 'holders')).split('\n').filter(Boolean))]
+    await runCibScript(site, holder, 'apply')
+    const output = await runCibScript(site, holder, 'holders')
+    return [...new Set(output.split('\n').filter(Boolean))]
   },
 
-  stepAside: (site, host) => end(site, host, 'aside', true),
+  stepAside: (site, host) => retireHost(site, host, 'aside', true),
 
   // The holder stops after the others, so the address does not move. Corosync stops last, because
   // the holder needs its quorum.
-  retire: async (site, all, keeping) => {
-    const keeps = ({ name }: Balancer): boolean => keeping.includes(name)
-    const holders = all.filter(
-      (one) => !keeps(one) && heldBy(one, entryAddresses(site.cluster)).length > 0,
+  retire: async (site, reachable, keeping) => {
+    const keepsAddress = ({ name }: Balancer): boolean => keeping.includes(name)
+    const holders = reachable.filter(
+      (member) => !keepsAddress(member) && heldBy(member, entryAddresses(site.cluster)).length > 0,
+    )
+    const standbys = reachable.filter(
+      (member) => !keepsAddress(member) && !holders.includes(member),
     )
 
-    for (const group of [
-      all.filter(keeps),
-      all.filter((one) => !keeps(one) && !holders.includes(one)),
-      holders,
-    ]) {
-      await Promise.all(group.map((one) => end(site, one, 'aside', keeps(one))))
+    for (const group of [reachable.filter(keepsAddress), standbys, holders]) {
+      await Promise.all(
+        group.map((member) => retireHost(site, member, 'aside', keepsAddress(member))),
+      )
     }
 
-    await Promise.all(all.map((one) => end(site, one, 'end', keeps(one))))
+    await Promise.all(
+      reachable.map((member) => retireHost(site, member, 'end', keepsAddress(member))),
+    )
   },
 }

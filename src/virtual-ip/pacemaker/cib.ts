@@ -16,23 +16,27 @@ type Values = Readonly<Record<string, string | number>>
 const duration = (ms: number): string => `${wholeSeconds(ms)}s`
 
 /** The values are addresses, numbers and fixed words, so none needs escaping. */
-const element = (tag: string, attributes: Values, children: readonly string[] = []): string => {
-  const start = [
+const renderElement = (
+  tag: string,
+  attributes: Values,
+  children: readonly string[] = [],
+): string => {
+  const startTag = [
     tag,
     ...Object.entries(attributes).map(([name, value]) => `${name}="${value}"`),
   ].join(' ')
 
   return children.length === 0
-    ? `<${start}/>`
-    : `<${start}>\n${children.join('\n').replace(/^/gm, '  ')}\n</${tag}>`
+    ? `<${startTag}/>`
+    : `<${startTag}>\n${children.join('\n').replace(/^/gm, '  ')}\n</${tag}>`
 }
 
-const pairs = (id: string, values: Values): string[] =>
+const renderNvpairs = (id: string, values: Values): string[] =>
   Object.entries(values).map(([name, value]) =>
-    element('nvpair', { id: `${id}-${name}`, name, value }),
+    renderElement('nvpair', { id: `${id}-${name}`, name, value }),
   )
 
-const object = (
+const buildCibObject = (
   section: CibObject['section'],
   tag: string,
   id: string,
@@ -41,16 +45,16 @@ const object = (
 ): CibObject => ({
   section,
   id,
-  xml: element(tag, { id, ...attributes }, children),
+  xml: renderElement(tag, { id, ...attributes }, children),
 })
 
-const options = (times: PacemakerTimes, id = `${idPrefix}options`): CibObject =>
-  object(
+const clusterOptions = (times: PacemakerTimes, id = `${idPrefix}options`): CibObject =>
+  buildCibObject(
     'crm_config',
     'cluster_property_set',
     id,
     {},
-    pairs(id, {
+    renderNvpairs(id, {
       'stonith-enabled': 'false',
       'no-quorum-policy': 'stop',
       'dc-deadtime': duration(times.deadtimeMs),
@@ -73,7 +77,7 @@ const primitive = (
   const timeout = duration(20_000 + times.marginMs)
 
   const operation = (name: string, intervalMs = 0): string =>
-    element('op', {
+    renderElement('op', {
       id: `${id}-${name}`,
       name,
       interval: intervalMs ? duration(intervalMs) : '0s',
@@ -88,12 +92,18 @@ const primitive = (
     'multiple-active': 'stop_unexpected',
   }
 
-  return object('resources', 'primitive', id, { class: 'ocf', ...agent }, [
+  return buildCibObject('resources', 'primitive', id, { class: 'ocf', ...agent }, [
     ...(parameters
-      ? [element('instance_attributes', { id: `${id}-parameters` }, pairs(id, parameters))]
+      ? [
+          renderElement(
+            'instance_attributes',
+            { id: `${id}-parameters` },
+            renderNvpairs(id, parameters),
+          ),
+        ]
       : []),
-    element('meta_attributes', { id: `${id}-meta` }, pairs(id, meta)),
-    element('operations', {}, [
+    renderElement('meta_attributes', { id: `${id}-meta` }, renderNvpairs(id, meta)),
+    renderElement('operations', {}, [
       operation('start'),
       operation('stop'),
       operation('monitor', times.monitorMs),
@@ -101,15 +111,15 @@ const primitive = (
   ])
 }
 
-const needsProxy = (id = `${turnId}-needs-proxy`): CibObject =>
-  object('constraints', 'rsc_location', id, { rsc: turnId }, [
-    element('rule', { id: `${id}-rule`, score: '-INFINITY', 'boolean-op': 'or' }, [
-      element('expression', {
+const proxyConstraint = (id = `${turnId}-needs-proxy`): CibObject =>
+  buildCibObject('constraints', 'rsc_location', id, { rsc: turnId }, [
+    renderElement('rule', { id: `${id}-rule`, score: '-INFINITY', 'boolean-op': 'or' }, [
+      renderElement('expression', {
         id: `${id}-unknown`,
         attribute: proxyAttribute,
         operation: 'not_defined',
       }),
-      element('expression', {
+      renderElement('expression', {
         id: `${id}-silent`,
         attribute: proxyAttribute,
         operation: 'ne',
@@ -127,14 +137,14 @@ const addressObjects = (address: string, times: PacemakerTimes): CibObject[] => 
   const parameters = { ip: address, cidr_netmask: 32, arp_count_refresh: 1 }
   return [
     primitive(id, { provider: 'heartbeat', type: 'IPaddr2' }, times, parameters),
-    object('constraints', 'rsc_colocation', `${id}-with-turn`, {
+    buildCibObject('constraints', 'rsc_colocation', `${id}-with-turn`, {
       rsc: id,
       'with-rsc': turnId,
       score: 'INFINITY',
     }),
-    // biome-ignore lint/suspicious/noThenProperty: an attribute of Pacemaker
-    object('constraints', 'rsc_order', `${id}-after-turn`, {
+    buildCibObject('constraints', 'rsc_order', `${id}-after-turn`, {
       first: turnId,
+      // biome-ignore lint/suspicious/noThenProperty: an attribute of Pacemaker
       then: id,
       kind: 'Mandatory',
     }),
@@ -142,32 +152,32 @@ const addressObjects = (address: string, times: PacemakerTimes): CibObject[] => 
 }
 
 /**
- * All that quorate has in the CIB. Apply it in one update: an address without its constraints would
+ * All of quorate's CIB objects. Apply them in one update: an address without its constraints would
  * start anywhere.
  */
 export const cibObjects = (cluster: Cluster, timing: Timing): CibObject[] => {
   const times = pacemakerTimes(timing)
   return [
-    options(times),
+    clusterOptions(times),
     primitive(turnId, { provider: 'quorate', type: 'turn' }, times),
-    needsProxy(),
+    proxyConstraint(),
     ...entryAddresses(cluster).flatMap((address) => addressObjects(address, times)),
   ]
 }
 
 /**
- * The same as input for `cibadmin --modify --scope configuration`, which adds and changes objects
- * and removes none.
+ * Renders `cibObjects` as input for `cibadmin --modify --scope configuration`, which adds and
+ * changes objects and removes none.
  */
 export const renderCib = (cluster: Cluster, timing: Timing): string => {
   const objects = cibObjects(cluster, timing)
   const sections = [...new Set(objects.map(({ section }) => section))].map((name) =>
-    element(
+    renderElement(
       name,
       {},
       objects.filter(({ section }) => section === name).map(({ xml }) => xml),
     ),
   )
 
-  return `${element('configuration', {}, sections)}\n`
+  return `${renderElement('configuration', {}, sections)}\n`
 }

@@ -11,7 +11,8 @@ export interface Member {
 }
 
 /**
- * The low 16 bits of the address, so it does not depend on the other members. Corosync rejects 0.
+ * The node ID is the low 16 bits of the address, so it does not depend on the other members.
+ * Corosync rejects 0.
  */
 export const nodeIdOf = (address: string): number =>
   address
@@ -36,7 +37,7 @@ export const renderCorosync = (
   members: readonly Member[] = balancers(cluster),
 ): string => {
   const { tokenMs, consensusMs } = pacemakerTimes(timing)
-  const sorted = [...members].sort((a, b) => nodeIdOf(a.address) - nodeIdOf(b.address))
+  const sortedMembers = [...members].sort((a, b) => nodeIdOf(a.address) - nodeIdOf(b.address))
   return `# Written by quorate; changes here are overwritten.
 totem {
   version: 2
@@ -74,6 +75,6 @@ quorum {
 }
 
 nodelist {
-${sorted.map(nodeBlock).join('')}}
+${sortedMembers.map(nodeBlock).join('')}}
 `
 }

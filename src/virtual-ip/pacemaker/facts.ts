@@ -11,26 +11,27 @@ const daemons = [
   'corosync',
   'pacemakerd',
   ...['based', 'fenced', 'execd', 'attrd', 'schedulerd', 'controld'].map(
-    (one) => `pacemaker-${one}`,
+    (name) => `pacemaker-${name}`,
   ),
 ]
 
-const statusOf = (lines: Lines, question: string): string | undefined =>
+const getExitCode = (lines: Lines, query: string): string | undefined =>
   lines('asked')
-    .find((line) => line.startsWith(`${question} `))
+    .find((line) => line.startsWith(`${query} `))
     ?.split(' ')[1]
 
 /**
- * From `corosync-quorumtool -s`, which exits with 2 without a quorum, and from `corosync-cmapctl`.
+ * Parses the quorum state from `corosync-quorumtool -s`, which exits with 2 without a quorum, and
+ * from `corosync-cmapctl`.
  */
-const voteIn = (lines: Lines): VoteFacts => {
+const parseVote = (lines: Lines): VoteFacts => {
   const text = lines('quorum').join('\n')
   const quorate = /^Quorate: +(Yes|No)/m.exec(text)?.[1]
-  if (!quorate || !['0', '2'].includes(statusOf(lines, 'quorum') ?? '')) {
-    return { quorate: false, error: 'Corosync does not answer' }
+  if (!quorate || !['0', '2'].includes(getExitCode(lines, 'quorum') ?? '')) {
+    return { quorate: false, error: 'Corosync does not respond' }
   }
 
-  const seen = [...text.matchAll(/^\d+ +\d+ +(?:\S+ +)??(\S+)(?: \(local\))?$/gm)].map(
+  const visibleMembers = [...text.matchAll(/^\d+ +\d+ +(?:\S+ +)??(\S+)(?: \(local\))?$/gm)].map(
     ([, name = '']) => name,
   )
   const members = lines('cmap').flatMap(
@@ -40,9 +41,9 @@ const voteIn = (lines: Lines): VoteFacts => {
 
   return {
     quorate: quorate === 'Yes',
-    seen,
+    seen: visibleMembers,
     expected,
-    ...(statusOf(lines, 'cmap') === '0' ? { members } : {}),
+    ...(getExitCode(lines, 'cmap') === '0' ? { members } : {}),
   }
 }
 
@@ -54,7 +55,7 @@ const isEncrypted = (lines: Lines): boolean =>
     ),
   )
 
-const stoppedProgram = (lines: Lines): string | undefined => {
+const describeStoppedDaemon = (lines: Lines): string | undefined => {
   const [unit, state] =
     lines('service')
       .map((line) => line.split(' '))
@@ -62,13 +63,14 @@ const stoppedProgram = (lines: Lines): string | undefined => {
   if (unit) return `${unit.replace(/\.service$/, '')} is ${state ?? 'unknown'}`
 
   for (const daemon of daemons) {
-    const states = lines('daemon').flatMap((line) =>
-      line.startsWith(`${daemon.slice(0, 15)} `) ? [line.at(-1)] : [],
-    )
-    if (states.some((candidate) => candidate === 'T' || candidate === 't')) {
+    // The kernel truncates process names to 15 characters.
+    const states = lines('daemon')
+      .filter((line) => line.startsWith(`${daemon.slice(0, 15)} `))
+      .map((line) => line.at(-1))
+    if (states.some((processState) => processState === 'T' || processState === 't')) {
       return `${daemon} is frozen`
     }
-    if (states.every((one) => one === 'Z')) return `${daemon} is not running`
+    if (states.every((processState) => processState === 'Z')) return `${daemon} is not running`
   }
 
   return undefined
@@ -84,9 +86,9 @@ export const facts: Facts = {
   parse: (lines, { cluster, machine }) => {
     if (lines('service').length === 0) return {}
 
-    const vote = voteIn(lines)
-    const responses = ['status', 'constraints', 'controller'].every(
-      (question) => statusOf(lines, question) === '0',
+    const vote = parseVote(lines)
+    const isResponsive = ['status', 'constraints', 'controller'].every(
+      (query) => getExitCode(lines, query) === '0',
     )
 
     const status = {
@@ -95,12 +97,12 @@ export const facts: Facts = {
       machine,
     }
 
-    const restrictions = responses ? restrictionsIn(status) : undefined
+    const restrictions = isResponsive ? restrictionsIn(status) : undefined
     const standby =
-      stoppedProgram(lines) ??
+      describeStoppedDaemon(lines) ??
       vote.error ??
       (vote.quorate ? undefined : 'Corosync has no quorum') ??
-      (responses ? undefined : 'Pacemaker does not answer') ??
+      (isResponsive ? undefined : 'Pacemaker does not respond') ??
       restrictions?.find(({ blocks }) => blocks)?.what ??
       obstacleIn(status) ??
       'ready'
@@ -109,7 +111,7 @@ export const facts: Facts = {
       standby,
       vote,
       ...(restrictions ? { restrictions } : {}),
-      ...(statusOf(lines, 'cmap') === '0' ? { encrypted: isEncrypted(lines) } : {}),
+      ...(getExitCode(lines, 'cmap') === '0' ? { encrypted: isEncrypted(lines) } : {}),
     }
   },
   ready: 'virtual-ip/pacemaker/ready.sh',

@@ -11,7 +11,7 @@ export const faults: Faults = {
     {
       id: 'corosync-kill',
       title: 'Corosync killed on the virtual IP holder',
-      description: 'Pacemaker ends with it. The machine must give the address up, and join again.',
+      description: 'Pacemaker exits with it. The machine must give the address up, and join again.',
       how: 'kill',
       predicted: 'membership-killed',
       ...corosync,
@@ -36,7 +36,7 @@ export const faults: Faults = {
     {
       id: 'pacemaker-kill',
       title: 'Pacemaker killed on the virtual IP holder',
-      description: 'All its daemons end at once. The address must not stay behind.',
+      description: 'All its daemons die at once. The address must not stay behind.',
       how: 'kill',
       predicted: 'resources-killed',
       ...pacemaker,
@@ -52,7 +52,7 @@ export const faults: Faults = {
     {
       id: 'pacemaker-stop',
       title: 'Pacemaker stopped cleanly on the virtual IP holder',
-      description: 'It hands the address over before it ends.',
+      description: 'It hands the address over before it exits.',
       how: 'stop',
       predicted: 'resources-stopped',
       ...pacemaker,
@@ -90,5 +90,6 @@ export const faults: Faults = {
   ],
   quick: 'pacemaker-stop',
   isExclusive: true,
-  // No `observedAs`: the Pacemaker of somebody else may fence a host, or manage other services.
+  // No `observedAs`: a Pacemaker that quorate did not set up may fence a host, or manage other
+  // services.
 }

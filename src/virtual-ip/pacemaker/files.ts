@@ -23,7 +23,7 @@ import { pacemakerTimes } from './times.js'
 
 const helpers = [quorumWatchUnit, proxyWatchUnit]
 
-const corosyncDropIn = (restartMs: number, protection: string): string => `[Unit]
+const corosyncDropIn = (restartMs: number, oomScoreLine: string): string => `[Unit]
 Wants=quorate-network.service
 After=quorate-network.service
 StartLimitIntervalSec=0
@@ -35,9 +35,9 @@ ExecStopPost=-${turnAgentPath} let-go
 Restart=always
 RestartSec=${restartMs}ms
 TimeoutStopSec=15
-${protection}`
+${oomScoreLine}`
 
-const pacemakerDropIn = (restartMs: number, protection: string): string => `[Unit]
+const pacemakerDropIn = (restartMs: number, oomScoreLine: string): string => `[Unit]
 Wants=${helpers.join(' ')}
 Upholds=${helpers.join(' ')}
 # At a shutdown, the address moves while haproxy still answers.
@@ -53,9 +53,9 @@ RestartSec=${restartMs}ms
 KillMode=mixed
 SendSIGKILL=yes
 TimeoutStopSec=60
-${protection}`
+${oomScoreLine}`
 
-const helperUnit = (description: string, command: string, protection: string): string => `[Unit]
+const helperUnit = (description: string, command: string, oomScoreLine: string): string => `[Unit]
 Description=${description}
 After=${corosyncUnit}
 PartOf=${pacemakerUnit}
@@ -66,13 +66,19 @@ ExecStart=${command}
 Restart=always
 RestartSec=200ms
 Nice=-20
-${protection}`
+${oomScoreLine}`
 
 const renderSettings = (cluster: Cluster, timing: Timing): string => {
-  const { lookMs, leaseMs, marginMs, consensusMs, outsiderConsensusMs } = pacemakerTimes(timing)
+  const {
+    lookMs: pollIntervalMs,
+    leaseMs,
+    marginMs,
+    consensusMs,
+    outsiderConsensusMs,
+  } = pacemakerTimes(timing)
   return `# Written by quorate.
 addresses='${entryAddresses(cluster).join(' ')}'
-look_ms=${lookMs}
+look_ms=${pollIntervalMs}
 lease_ms=${leaseMs}
 margin_ms=${marginMs}
 consensus_ms=${consensusMs}
@@ -87,16 +93,16 @@ outsider_consensus_ms=${outsiderConsensusMs}
 const proxyWatchCommand = (cluster: Cluster, timing: Timing): string => {
   const { intervalMs, restartMs, fall, rise } = timing.vrrpCheck
   const periodMs = Math.max(1000, intervalMs)
-  const counts = intervalMs < 1000 ? [1, 1] : [fall, rise]
-  const limit = wholeSeconds(periodMs + restartMs + 2 * timing.vrrpCheck.timeoutMs)
+  const thresholds = intervalMs < 1000 ? [1, 1] : [fall, rise]
+  const timeoutSeconds = wholeSeconds(periodMs + restartMs + 2 * timing.vrrpCheck.timeoutMs)
 
   return [
     proxyWatchScript,
     proxyAttribute,
     periodMs,
-    ...counts,
+    ...thresholds,
     'timeout',
-    limit,
+    timeoutSeconds,
     proxyHealthCheck,
     ...proxyHealthParameters(cluster, timing),
   ].join(' ')
@@ -111,11 +117,11 @@ const script = (path: string, name: string): ManagedFile => ({
 export const files: ManagerFiles = {
   render: (cluster, _machine, timing, { lab }) => {
     const { restartMs } = pacemakerTimes(timing)
-    const protection = lab ? '' : 'OOMScoreAdjust=-900\n'
+    const oomScoreLine = lab ? '' : 'OOMScoreAdjust=-900\n'
 
     const helper = (unit: string, description: string, command: string): ManagedFile => ({
       path: `/etc/systemd/system/${unit}`,
-      content: helperUnit(description, command, protection),
+      content: helperUnit(description, command, oomScoreLine),
       unit,
     })
 
@@ -128,12 +134,12 @@ export const files: ManagerFiles = {
       },
       {
         path: dropInPath(corosyncUnit),
-        content: corosyncDropIn(restartMs, protection),
+        content: corosyncDropIn(restartMs, oomScoreLine),
         unit: corosyncUnit,
       },
       {
         path: dropInPath(pacemakerUnit),
-        content: pacemakerDropIn(restartMs, protection),
+        content: pacemakerDropIn(restartMs, oomScoreLine),
         unit: pacemakerUnit,
       },
       { path: settingsPath, content: renderSettings(cluster, timing), unit: quorumWatchUnit },

@@ -1,7 +1,7 @@
 import type { Host } from '../changes.js'
 import type { Member, Membership } from './membership.js'
 
-/** What one machine knows. The lists are empty if its Corosync does not run. */
+/** One machine's view of the Corosync cluster. The lists are empty if its Corosync does not run. */
 export interface MemberState<H extends Host = Host> extends Membership {
   host: H
   /** Digest of its key. */
@@ -17,14 +17,14 @@ export interface MemberState<H extends Host = Host> extends Membership {
 
 /** Parses the output of `state` in guest/virtual-ip/pacemaker/member.sh. */
 export const parseMemberState = <H extends Host>(host: H, text: string): MemberState<H> => {
-  const all = (pattern: RegExp): string[] =>
+  const captureAll = (pattern: RegExp): string[] =>
     [...text.matchAll(pattern)].map(([, value = '']) => value)
 
   const cmap = new Map(
     [...text.matchAll(/^(\S+) \(\w+\) = (.*)$/gm)].map(([, key = '', value = '']) => [key, value]),
   )
 
-  const nodes = all(/^(nodelist\.node\.\d+)\.nodeid /gm).map((node) => ({
+  const nodes = captureAll(/^(nodelist\.node\.\d+)\.nodeid /gm).map((node) => ({
     member: {
       name: cmap.get(`${node}.name`) ?? '',
       address: cmap.get(`${node}.ring0_addr`) ?? '',
@@ -36,12 +36,12 @@ export const parseMemberState = <H extends Host>(host: H, text: string): MemberS
   return {
     host,
     listed: nodes.map(({ member }) => member),
-    present: nodes.flatMap(({ member, hasJoined }) => (hasJoined ? [member.address] : [])),
-    key: all(/^key (\w+)/gm)[0],
+    present: nodes.filter(({ hasJoined }) => hasJoined).map(({ member }) => member.address),
+    key: captureAll(/^key (\w+)/gm)[0],
     isChanged: /^changed$/m.test(text),
     isQuorate: /^Quorate: +Yes/m.test(text),
-    idle: all(/^idle (\S+)$/gm),
-    remembered: all(/<node (.*)>/g).map((node) => ({
+    idle: captureAll(/^idle (\S+)$/gm),
+    remembered: captureAll(/<node (.*)>/g).map((node) => ({
       id: Number(/\bid="(\d+)"/.exec(node)?.[1]),
       name: /\buname="(.*?)"/.exec(node)?.[1],
     })),
@@ -55,18 +55,18 @@ export const listText = (members: readonly Member[]): string =>
     .join()
 
 /**
- * The member whose view counts: one with a quorum, then one that sees the most members, then one
- * with the most common list.
+ * Picks the member whose view is authoritative: by quorum first, then by how many members it sees,
+ * then by how many share its node list.
  */
 export const referenceOf = <S extends MemberState>(states: readonly S[]): S | undefined => {
   const running = states.filter(({ present }) => present.length > 0)
-  const agreeing = (one: S): number =>
-    running.filter(({ listed }) => listText(listed) === listText(one.listed)).length
+  const countAgreeing = (state: S): number =>
+    running.filter(({ listed }) => listText(listed) === listText(state.listed)).length
 
   return running.sort(
     (a, b) =>
       Number(b.isQuorate) - Number(a.isQuorate) ||
       b.present.length - a.present.length ||
-      agreeing(b) - agreeing(a),
+      countAgreeing(b) - countAgreeing(a),
   )[0]
 }

@@ -8,15 +8,19 @@ import { listText, type MemberState, parseMemberState, referenceOf } from './mem
 import { type Member, type Named, nextMove } from './membership.js'
 import { corosyncConfigPath } from './names.js'
 
-type Verb = 'state' | 'key' | 'mark' | 'unmark' | 'reload' | 'stop' | 'start' | 'forget'
+type MemberCommand = 'state' | 'key' | 'mark' | 'unmark' | 'reload' | 'stop' | 'start' | 'forget'
 
 export const tell = (
   site: Site,
   host: Host,
-  verb: Verb,
-  more: Readonly<Record<string, string>> = {},
+  command: MemberCommand,
+  parameters: Readonly<Record<string, string>> = {},
 ): Promise<string> =>
-  host.run('virtual-ip/pacemaker/member.sh', { verb, units: site.units.join(' '), ...more })
+  host.run('virtual-ip/pacemaker/member.sh', {
+    verb: command,
+    units: site.units.join(' '),
+    ...parameters,
+  })
 
 export const statesOf = <H extends Host>(
   site: Site,
@@ -24,12 +28,14 @@ export const statesOf = <H extends Host>(
 ): Promise<MemberState<H>[]> =>
   Promise.all(hosts.map(async (host) => parseMemberState(host, await tell(site, host, 'state'))))
 
-const nodelist = /^nodelist \{$[\s\S]*?^\}$/m
+const nodelistPattern = /^nodelist \{$[\s\S]*?^\}$/m
 
-const writeList = (site: Site, host: Host, members: readonly Member[]): Promise<void> => {
-  const whole = renderCorosync(site.cluster, site.timing, members)
+const writeNodeList = (site: Site, host: Host, members: readonly Member[]): Promise<void> => {
+  const fullConfig = renderCorosync(site.cluster, site.timing, members)
   return host.amend(corosyncConfigPath, (text) =>
-    nodelist.test(text) ? text.replace(nodelist, () => nodelist.exec(whole)?.[0] ?? '') : whole,
+    nodelistPattern.test(text)
+      ? text.replace(nodelistPattern, () => nodelistPattern.exec(fullConfig)?.[0] ?? '')
+      : fullConfig,
   )
 }
 
@@ -40,7 +46,10 @@ export const reconfigure = async <H extends Host>(
   write: (host: H) => Promise<void>,
 ): Promise<void> => {
   await Promise.all(hosts.map((host) => tell(site, host, 'mark').then(() => write(host))))
-  for (const host of hosts.slice(0, 1)) await tell(site, host, 'reload')
+
+  const [first] = hosts
+  if (first) await tell(site, first, 'reload')
+
   await Promise.all(hosts.map((host) => tell(site, host, 'unmark')))
 }
 
@@ -49,8 +58,8 @@ export const reconfigure = async <H extends Host>(
  * In base64.
  */
 export const keyOf = async (site: Site, states: readonly MemberState[]): Promise<string> => {
-  const owner = states.find(({ key }) => key !== undefined)
-  return owner ? tell(site, owner.host, 'key') : randomBytes(256).toString('base64')
+  const keyHolder = states.find(({ key }) => key !== undefined)
+  return keyHolder ? tell(site, keyHolder.host, 'key') : randomBytes(256).toString('base64')
 }
 
 /**
@@ -65,21 +74,68 @@ export const join = async (
 ): Promise<void> => {
   await tell(site, balancer, 'stop')
   await balancer.configure()
-  if (members) await writeList(site, balancer, members)
+  if (members) await writeNodeList(site, balancer, members)
   await tell(site, balancer, 'start', { key, cib: renderCib(site.cluster, site.timing) })
 }
 
 export interface Goal {
   desired: readonly Named[]
-  /** Those of them that may be started. */
+  /** The desired members that may be started. */
   startable: readonly Balancer[]
   /** Stops a member for good. */
   retire: (host: Host) => Promise<void>
 }
 
+const buildStuckTask = (reason: string): Task => ({
+  reason,
+  run: () => Promise.reject(problemError('balancer-members-stuck', { reason })),
+})
+
+const buildUnreachableTask = ({ name, address }: Named): Task =>
+  buildStuckTask(`${name} takes part, but quorate cannot log in to ${address}`)
+
+/** Returns a task that copies the auth key to a running member that has lost it. */
+const findKeyRepair = (site: Site, joined: readonly MemberState[]): Task | undefined => {
+  const keyless = joined.find(({ key }) => key === undefined)
+  const isKeyAvailable = joined.some(({ key }) => key !== undefined)
+  if (!keyless || !isKeyAvailable) return undefined
+
+  return {
+    reason: `${keyless.host.name} has lost its key`,
+    run: async () => {
+      await tell(site, keyless.host, 'start', { key: await keyOf(site, joined) })
+    },
+  }
+}
+
+/** Returns a task that removes a node from Pacemaker that Corosync no longer lists. */
+const findStaleNodeRemoval = (
+  site: Site,
+  joined: readonly MemberState[],
+  listed: readonly Member[],
+): Task | undefined => {
+  for (const { host, remembered } of joined) {
+    const stale = remembered.find(
+      ({ id }) => !listed.some(({ address }) => nodeIdOf(address) === id),
+    )
+    if (!stale) continue
+
+    const isNameReused = listed.some(({ name }) => name === stale.name)
+    const node = stale.name && !isNameReused ? stale.name : String(stale.id)
+    return {
+      reason: `Pacemaker remembers the node ${node}`,
+      run: async () => {
+        await tell(site, host, 'forget', { node })
+      },
+    }
+  }
+
+  return undefined
+}
+
 /**
- * The next change of the running members. `states`: of all that respond. Undefined if there is
- * none, or if no member runs.
+ * Finds the next change to the running members: repairs first, then a move towards the goal.
+ * `states` covers all reachable machines. Undefined if nothing is left to do, or if no member runs.
  */
 export const nextChange = (
   site: Site,
@@ -92,72 +148,53 @@ export const nextChange = (
   const { listed, present } = reference
   const joined = states.filter(({ host }) => present.includes(host.address))
 
-  const refused = (reason: string): Task => ({
-    reason,
-    run: () => Promise.reject(problemError('balancer-members-stuck', { reason })),
-  })
+  const hosts = joined.map(({ host }) => host)
+  const findHost = ({ address }: Named): Host | undefined =>
+    hosts.find((host) => host.address === address)
 
-  const list = (reason: string, members: readonly Member[]): Task => {
-    const silent = listed.find(
-      ({ address }) =>
-        present.includes(address) && !joined.some(({ host }) => host.address === address),
+  const buildListTask = (reason: string, members: readonly Member[]): Task => {
+    const unreachable = listed.find(
+      (member) => present.includes(member.address) && !findHost(member),
     )
-    if (silent) {
-      return refused(`${silent.name} takes part, but quorate cannot log in to ${silent.address}`)
-    }
+    if (unreachable) return buildUnreachableTask(unreachable)
 
-    const hosts = joined.map(({ host }) => host)
-    return { reason, run: () => reconfigure(site, hosts, (host) => writeList(site, host, members)) }
-  }
-
-  const keyless = joined.find(({ key }) => key === undefined)
-  if (keyless && joined.some(({ key }) => key !== undefined)) {
     return {
-      reason: `${keyless.host.name} has lost its key`,
-      run: async () =>
-        void (await tell(site, keyless.host, 'start', { key: await keyOf(site, joined) })),
+      reason,
+      run: () => reconfigure(site, hosts, (host) => writeNodeList(site, host, members)),
     }
   }
 
-  const behind = joined.find((one) => one.isChanged || listText(one.listed) !== listText(listed))
-  if (behind) {
-    return list(`Corosync on ${behind.host.name} has another configuration than it should`, listed)
-  }
+  const keyRepair = findKeyRepair(site, joined)
+  if (keyRepair) return keyRepair
 
-  for (const { host, remembered } of joined) {
-    const stale = remembered.find(
-      ({ id }) => !listed.some(({ address }) => nodeIdOf(address) === id),
+  const outdated = joined.find(
+    (state) => state.isChanged || listText(state.listed) !== listText(listed),
+  )
+  if (outdated) {
+    return buildListTask(
+      `Corosync on ${outdated.host.name} does not have the expected configuration`,
+      listed,
     )
-    if (!stale) continue
-
-    // Its successor may have the same name.
-    const node =
-      stale.name && !listed.some(({ name }) => name === stale.name) ? stale.name : String(stale.id)
-    return {
-      reason: `Pacemaker remembers the node ${node}`,
-      run: async () => void (await tell(site, host, 'forget', { node })),
-    }
   }
+
+  const staleNodeRemoval = findStaleNodeRemoval(site, joined, listed)
+  if (staleNodeRemoval) return staleNodeRemoval
 
   const addresses = startable.map(({ address }) => address)
   const move = nextMove(reference, desired, addresses)
-  if (move?.kind === 'list') return list(move.reason, move.members)
-  if (move?.kind === 'stuck') return refused(move.reason)
-  if (move?.kind === 'stop') {
-    const host = joined.find((one) => one.host.address === move.member.address)?.host
-    if (!host) {
-      return refused(
-        `${move.member.name} takes part, but quorate cannot log in to ${move.member.address}`,
-      )
-    }
+  if (!move) return undefined
+  if (move.kind === 'list') return buildListTask(move.reason, move.members)
+  if (move.kind === 'stuck') return buildStuckTask(move.reason)
+
+  if (move.kind === 'stop') {
+    const host = findHost(move.member)
+    if (!host) return buildUnreachableTask(move.member)
 
     return { reason: move.reason, run: () => retire(host) }
   }
 
-  if (!move) return undefined
-
-  // One that runs with the right key and list is about to join. Pacemaker can miss a request to
-  // stop while it starts.
+  // A balancer that runs with the right key and list is about to join. It is not restarted, because
+  // Pacemaker can miss a stop request while it starts.
   const digest = joined.find(({ key }) => key !== undefined)?.key
 
   const isJoining = ({ address }: Host): boolean =>
@@ -169,19 +206,20 @@ export const nextChange = (
     )
 
   const starting = startable.filter(
-    (one) => move.members.some(({ address }) => address === one.address) && !isJoining(one),
+    (balancer) =>
+      move.members.some(({ address }) => address === balancer.address) && !isJoining(balancer),
   )
 
   const run = async (): Promise<void> => {
     const key = await keyOf(site, joined)
-    await Promise.all(starting.map((one) => join(site, one, key, listed)))
+    await Promise.all(starting.map((balancer) => join(site, balancer, key, listed)))
   }
 
   return { reason: move.reason, run }
 }
 
 /** Longer than Corosync needs for a new membership. */
-const effectMs = 60_000
+const effectTimeoutMs = 60_000
 
 /**
  * Runs one task after another, each when the previous one has had its effect. Throws
@@ -189,26 +227,30 @@ const effectMs = 60_000
  */
 export const runUntilNone = async (
   { signal }: Site,
-  next: () => Promise<Task | undefined>,
+  findNextTask: () => Promise<Task | undefined>,
 ): Promise<void> => {
   const reasons: string[] = []
-  for (let task = await next(); task; ) {
+  let task = await findNextTask()
+
+  while (task) {
     const { reason } = task
 
-    const stuck = (): never => {
+    const throwStuck = (): never => {
       throw problemError('balancer-members-stuck', { reason })
     }
 
     reasons.push(reason)
-    if (reasons.filter((candidate) => candidate === reason).length > 20) stuck()
+    if (reasons.filter((candidate) => candidate === reason).length > 20) throwStuck()
     signal?.throwIfAborted()
     await task.run()
 
-    const look = async (): Promise<{ task: Task | undefined } | undefined> => {
-      const found = await next()
-      return found?.reason === reason ? undefined : { task: found }
+    const pollNextTask = async (): Promise<{ task: Task | undefined } | undefined> => {
+      const nextTask = await findNextTask()
+      return nextTask?.reason === reason ? undefined : { task: nextTask }
     }
 
-    task = (await until({ everyMs: 300, withinMs: effectMs, signal }, look, stuck)).task
+    task = (
+      await until({ everyMs: 300, withinMs: effectTimeoutMs, signal }, pollNextTask, throwStuck)
+    ).task
   }
 }

@@ -31,7 +31,7 @@ export const isSame = (a: Named, b: Named): boolean => a.name === b.name && a.ad
 
 /**
  * The next move towards a list in which exactly `desired` vote. Undefined if nothing more can be
- * done. `startable`: addresses of the wanted machines that respond. Each move changes one vote at
+ * done. `startable`: addresses of the desired machines that respond. Each move changes one vote at
  * most. So the majorities of two consecutive lists overlap, also if only some members have got the
  * second one.
  */
@@ -40,60 +40,70 @@ export const nextMove = (
   desired: readonly Named[],
   startable: readonly string[],
 ): Move | undefined => {
-  const isDesired = (member: Member): boolean => desired.some((one) => isSame(one, member))
+  const isDesired = (member: Member): boolean => desired.some((other) => isSame(other, member))
   const isPresent = ({ address }: Named): boolean => present.includes(address)
   const voters = listed.filter(({ votes }) => votes > 0)
-  const votes = voters.filter(isPresent).length
+  const presentVotes = voters.filter(isPresent).length
 
-  // First, because it lowers the quorum, and its successor may need its name or address.
-  const gone = listed.find((one) => !isDesired(one) && !isPresent(one))
-  if (gone) {
+  // Departed members are removed first: that lowers the quorum, and a successor may need their name
+  // or address.
+  const departedMember = listed.find((member) => !isDesired(member) && !isPresent(member))
+  if (departedMember) {
     return {
       kind: 'list',
-      members: listed.filter((one) => one !== gone),
-      reason: `${gone.name} at ${gone.address} is still a member`,
+      members: listed.filter((member) => member !== departedMember),
+      reason: `${departedMember.name} at ${departedMember.address} is still a member`,
     }
   }
 
-  const idle = listed.filter(
-    (one) => isDesired(one) && !isPresent(one) && startable.includes(one.address),
+  const idleMembers = listed.filter(
+    (member) => isDesired(member) && !isPresent(member) && startable.includes(member.address),
   )
-  if (idle.length > 0) {
+  if (idleMembers.length > 0) {
     return {
       kind: 'start',
-      members: idle,
-      reason: `${idle.map(({ name }) => name).join(' and ')} not joined yet`,
+      members: idleMembers,
+      reason: `${idleMembers.map(({ name }) => name).join(' and ')} not joined yet`,
     }
   }
 
-  const isFree = (one: Named): boolean =>
-    !listed.some(({ name, address }) => name === one.name || address === one.address)
+  const isFree = (member: Named): boolean =>
+    !listed.some(({ name, address }) => name === member.name || address === member.address)
 
-  const added = desired.filter((one) => isFree(one) && startable.includes(one.address))
-  if (added.length > 0) {
-    const members = [...listed, ...added.map(({ name, address }) => ({ name, address, votes: 0 }))]
+  const newMembers = desired.filter(
+    (member) => isFree(member) && startable.includes(member.address),
+  )
+  if (newMembers.length > 0) {
+    const members = [
+      ...listed,
+      ...newMembers.map(({ name, address }) => ({ name, address, votes: 0 })),
+    ]
     return {
       kind: 'list',
       members,
-      reason: `${added.map(({ name }) => name).join(' and ')} not among the members yet`,
+      reason: `${newMembers.map(({ name }) => name).join(' and ')} not among the members yet`,
     }
   }
 
-  const learner = listed.find((one) => one.votes === 0 && isDesired(one) && isPresent(one))
+  const learner = listed.find(
+    (member) => member.votes === 0 && isDesired(member) && isPresent(member),
+  )
   // Corosync can count the higher quorum a moment before the new vote. A single voter cannot avoid
   // that.
-  if (learner && (votes >= quorumSize(voters.length + 1) || voters.length === 1)) {
-    const members = listed.map((one) => (one === learner ? { ...one, votes: 1 } : one))
+  if (learner && (presentVotes >= quorumSize(voters.length + 1) || voters.length === 1)) {
+    const members = listed.map((member) => (member === learner ? { ...member, votes: 1 } : member))
     return { kind: 'list', members, reason: `${learner.name} has no vote yet` }
   }
 
-  const leaving = listed.find((one) => !isDesired(one))
+  const leaving = listed.find((member) => !isDesired(member))
   if (!leaving) return undefined
 
-  return leaving.votes === 0 || votes - 1 >= quorumSize(voters.length)
-    ? { kind: 'stop', member: leaving, reason: `${leaving.name} is still a member` }
-    : {
-        kind: 'stuck',
-        reason: `without ${leaving.name}, only ${votes - 1} of ${voters.length} members would vote`,
-      }
+  const keepsQuorum = leaving.votes === 0 || presentVotes - 1 >= quorumSize(voters.length)
+  if (keepsQuorum)
+    return { kind: 'stop', member: leaving, reason: `${leaving.name} is still a member` }
+
+  return {
+    kind: 'stuck',
+    reason: `without ${leaving.name}, only ${presentVotes - 1} of ${voters.length} members would vote`,
+  }
 }

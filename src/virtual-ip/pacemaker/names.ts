@@ -2,13 +2,13 @@ import { libexec } from '../../model/managed-file.js'
 
 export const corosyncUnit = 'corosync.service'
 export const pacemakerUnit = 'pacemaker.service'
-/** Tells Pacemaker whether haproxy answers. */
+/** Tells Pacemaker whether haproxy responds. */
 export const proxyWatchUnit = 'quorate-proxy-watch.service'
 /** Removes the address from a holder that has lost the majority. */
 export const quorumWatchUnit = 'quorate-quorum-watch.service'
 
 export const corosyncConfigPath = '/etc/corosync/corosync.conf'
-/** Exists only on the balancers, and is no managed file. */
+/** Exists only on the balancers, and is not a managed file. */
 export const corosyncKeyPath = '/etc/corosync/authkey'
 export const corosyncPort = 5405
 export const dropInPath = (unit: string): string => `/etc/systemd/system/${unit}.d/quorate.conf`
@@ -23,5 +23,5 @@ export const idPrefix = 'quorate-'
 /** The resource that runs on the holder. The addresses start after it, on the same machine. */
 export const turnId = `${idPrefix}turn`
 export const addressId = (address: string): string => `${idPrefix}ip-${address}`
-/** Transient attribute of a node: 1 while its haproxy answers, otherwise 0 or absent. */
+/** Transient attribute of a node: 1 while its haproxy responds, otherwise 0 or absent. */
 export const proxyAttribute = `${idPrefix}proxy`

@@ -60,9 +60,9 @@ const resourcesKilled = (timing: Timing): Span => {
 
 /**
  * Another machine announces the address up to three times, one second apart. The holder does so
- * with each test of it.
+ * at each monitor operation.
  */
-const claimed = (timing: Timing): Span => {
+const addressConflict = (timing: Timing): Span => {
   const { monitorMs } = pacemakerTimes(timing)
   return span(0, 3000 + monitorMs, `the holder announces itself every ${monitorMs} ms`)
 }
@@ -73,7 +73,7 @@ export const outages: Outages = {
   handOver,
   proxyStopped: (timing) => inTurn(proxyGoneSeenMs(timing), handOver()),
   proxyFrozen: (timing) => inTurn(proxyFrozenSeenMs(timing), handOver()),
-  claimed,
+  claimed: addressConflict,
   own: {
     'membership-killed': holderLost,
     'membership-cut': membershipCut,

@@ -7,7 +7,7 @@ export const packages: Packages = {
     '/usr/sbin/cibadmin',
     '/usr/lib/ocf/resource.d/heartbeat/IPaddr2',
   ],
-  // Ubuntu has divided the resource agents.
+  // Ubuntu splits the resource agents into several packages.
   names: [
     'corosync',
     'pacemaker',
@@ -16,7 +16,7 @@ export const packages: Packages = {
     'pacemaker-resource-agents',
     'resource-agents-base|resource-agents',
   ],
-  // Most of their code is in libraries, and the programs do not require the same version of these.
+  // Most of their code is in libraries, and the binaries do not require the same version of these.
   sources: ['corosync', 'kronosnet', 'libqb', 'pacemaker', 'resource-agents'],
   unusedUnits: ['logd.service'],
   findsInterface: true,

@@ -10,15 +10,15 @@ export const rules: Rules = {
   movesIpv6: false,
   unusableAddresses: (balancers) => {
     // Other rules report addresses that are invalid or the same.
-    const valid = balancers.filter(({ address }) => parseAddress(address) !== undefined)
-    return valid.flatMap((machine, i) => {
+    const validBalancers = balancers.filter(({ address }) => parseAddress(address) !== undefined)
+    return validBalancers.flatMap((machine, i) => {
       const id = nodeIdOf(machine.address)
-      const twin = valid
+      const conflicting = validBalancers
         .slice(0, i)
         .find((other) => nodeIdOf(other.address) === id && other.address !== machine.address)
-      if (!twin && id !== 0) return []
+      if (!conflicting && id !== 0) return []
 
-      const why = twin ? `which ${twin.name} has too` : 'which Corosync reserves'
+      const reason = conflicting ? `which ${conflicting.name} has too` : 'which Corosync reserves'
       return [
         {
           machine,
@@ -26,7 +26,7 @@ export const rules: Rules = {
             name: machine.name,
             address: machine.address,
             id,
-            why,
+            why: reason,
           }),
         },
       ]

@@ -39,7 +39,7 @@ export interface PacemakerTimes {
   deadtimeMs: number
 }
 
-const tokens: Readonly<Record<Timing['name'], number>> = {
+const tokenTimeoutsMs: Readonly<Record<Timing['name'], number>> = {
   fast: 1000,
   standard: 3000,
   'wide-area': 6000,
@@ -55,7 +55,7 @@ const installMs = 300
  * `marginMs`. Both sums are equal, so there are never two holders.
  */
 export const pacemakerTimes = ({ name }: Pick<Timing, 'name'>): PacemakerTimes => {
-  const tokenMs = tokens[name]
+  const tokenMs = tokenTimeoutsMs[name]
   const consensusMs = (tokenMs * 6) / 5
   const leaseMs = tokenMs + consensusMs + installMs + lookMs
   const marginMs = lookMs + leaseMs - consensusMs
