@@ -7,45 +7,45 @@ export interface Release {
   revision: number
   /** Such as deployed, failed or pending-upgrade. */
   status: string
-  /** The objects of the chart, without hooks and the directory crds. */
+  /** The chart's objects, without hooks and the crds/ directory. */
   manifest: string
   isServerSide: boolean
   isRollback: boolean
-  /** Path of its Secret. */
+  /** The API path of the Secret that stores the revision. */
   path: string
 }
 
-interface Stored {
+interface ReleaseSecret {
   metadata: { name: string; labels: { version: string; status: string } }
   data: { release: string }
 }
 
 /** Helm encodes the compressed JSON in base64, and the API encodes it again. */
-const decode = (
+const decodeRelease = (
   data: string,
 ): { manifest?: string; apply_method?: string; info?: { description?: string } } =>
   JSON.parse(gunzipSync(Buffer.from(Buffer.from(data, 'base64').toString(), 'base64')).toString())
 
 /**
- * The last revision of a release and, if it has failed, the others back to the deployed one, whose
- * objects may exist too. The last comes first. Empty if the release is not installed. Needs no
- * helm.
+ * Reads a release from its Secrets, without running helm. Returns the latest revision first. If
+ * that has failed, the earlier ones back to the deployed revision follow, because their objects may
+ * exist too. Empty if the release is not installed.
  */
 export const findRelease = async (
   client: Pick<KubernetesClient, 'list'>,
   { name, namespace }: { name: string; namespace: string },
   call: CallOptions = {},
 ): Promise<Release[]> => {
-  const secrets = `/api/v1/namespaces/${namespace}/secrets`
-  const { items } = await client.list<Stored>(secrets, {
+  const secretsPath = `/api/v1/namespaces/${namespace}/secrets`
+  const { items } = await client.list<ReleaseSecret>(secretsPath, {
     ...call,
     labelSelector: `owner=helm,name=${name},status!=superseded`,
   })
 
   const revisions = items.map(({ metadata, data }): Release => {
-    const stored = decode(data.release)
+    const stored = decodeRelease(data.release)
     const { version, status } = metadata.labels
-    const path = `${secrets}/${metadata.name}`
+    const path = `${secretsPath}/${metadata.name}`
     const isRollback = stored.info?.description?.startsWith('Rollback') === true
 
     return {
@@ -61,18 +61,16 @@ export const findRelease = async (
   revisions.sort((a, b) => b.revision - a.revision)
   if (revisions[0]?.status === 'uninstalled') return []
 
-  return revisions.slice(
-    0,
-    revisions.findIndex(({ status }) => status === 'deployed') + 1 || undefined,
-  )
+  const deployedIndex = revisions.findIndex(({ status }) => status === 'deployed')
+  return deployedIndex === -1 ? revisions : revisions.slice(0, deployedIndex + 1)
 }
 
-/** Stores another status or manifest for a revision. */
+/** Overwrites the stored status and manifest of a revision. */
 export const amendRelease = async (
   client: Pick<KubernetesClient, 'get' | 'patch'>,
   { path, status, manifest }: Release,
 ): Promise<void> => {
-  const stored = decode((await client.get<Stored>(path)).data.release)
+  const stored = decodeRelease((await client.get<ReleaseSecret>(path)).data.release)
   const release = gzipSync(
     JSON.stringify({ ...stored, manifest, info: { ...stored.info, status } }),
   ).toString('base64')

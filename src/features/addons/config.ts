@@ -8,10 +8,14 @@ import type { Rule } from '../../config/rules/rule.js'
 import { isMapping } from '../../config/walk.js'
 import { addonDefaults, type Chart } from './settings.js'
 
-const at = (...path: FieldPath): FieldPath => ['spec', 'addons', ...path]
+const addonsPath = (...path: FieldPath): FieldPath => ['spec', 'addons', ...path]
 
 /** Reports what `parse` throws. `settingFiles` reports a file that cannot be read. */
-const parsing = (field: FieldPath, path: string, parse: (text: string) => Finding[]): Finding[] => {
+const validateFile = (
+  field: FieldPath,
+  path: string,
+  parse: (text: string) => Finding[],
+): Finding[] => {
   try {
     return parse(readFileSync(path, 'utf8'))
   } catch (error) {
@@ -27,21 +31,22 @@ const parsing = (field: FieldPath, path: string, parse: (text: string) => Findin
   }
 }
 
+/** Every manifest must be readable, and no object may be declared twice. */
 export const addonManifests: Rule = ({ cluster }) => {
-  const seen = new Set<string>()
+  const objectKeys = new Set<string>()
   return (cluster.addons?.manifests ?? []).flatMap((path, i) => {
-    const unusable = manifestFile(at('manifests', i), path)
-    if (unusable.length > 0) return unusable
+    const fileFindings = manifestFile(addonsPath('manifests', i), path)
+    if (fileFindings.length > 0) return fileFindings
 
-    return parsing(at('manifests', i), path, (text) =>
+    return validateFile(addonsPath('manifests', i), path, (text) =>
       addonObjects(text).flatMap(
         ({ apiVersion, kind, metadata: { name, namespace = addonDefaults.namespace } }) => {
           const key = `${apiVersion.replace(/[^/]*$/, '')}${kind} ${namespace}/${name}`
-          if (seen.has(key)) {
-            return [wrong('addon-repeated', at('manifests', i), { of: `${kind} ${name}` })]
+          if (objectKeys.has(key)) {
+            return [wrong('addon-repeated', addonsPath('manifests', i), { of: `${kind} ${name}` })]
           }
 
-          seen.add(key)
+          objectKeys.add(key)
           return []
         },
       ),
@@ -49,15 +54,15 @@ export const addonManifests: Rule = ({ cluster }) => {
   })
 }
 
-const sourceFault = ({ chart, path, repository, version }: Chart): string | undefined => {
+const findSourceError = ({ chart, path, repository, version }: Chart): string | undefined => {
   if (path !== undefined) {
     if (chart ?? repository ?? version) {
       return 'it has path, which excludes chart, repository and version'
     }
 
-    return existsSync(path) && !path.endsWith('.tgz') && !existsSync(`${path}/Chart.yaml`)
-      ? `${path} has no Chart.yaml`
-      : undefined
+    const isMissingChartYaml =
+      existsSync(path) && !path.endsWith('.tgz') && !existsSync(`${path}/Chart.yaml`)
+    return isMissingChartYaml ? `${path} has no Chart.yaml` : undefined
   }
 
   if (chart === undefined) return 'it has neither chart nor path'
@@ -67,9 +72,8 @@ const sourceFault = ({ chart, path, repository, version }: Chart): string | unde
       : `nothing says which repository has ${chart}`
   }
 
-  return /^v?\d+\.\d+\.\d+([-+][\w.+-]+)?$/.test(version ?? '')
-    ? undefined
-    : 'it has no exact version, such as 1.2.3'
+  const isExactVersion = /^v?\d+\.\d+\.\d+([-+][\w.+-]+)?$/.test(version ?? '')
+  return isExactVersion ? undefined : 'it has no exact version, such as 1.2.3'
 }
 
 const requireYaml = (text: string): Finding[] => {
@@ -82,10 +86,10 @@ const leadsIntoList = (values: unknown, [key, ...rest]: readonly string[]): bool
   (Array.isArray(values) || (isMapping(values) && leadsIntoList(values[key], rest)))
 
 /**
- * A chart ignores a value that it does not know, and uses its default password. So the further
- * syntax of helm --set is refused.
+ * Accepts only dotted names as keys of `secretValues`, not the rest of the `helm --set` syntax. A
+ * chart would ignore such a key as an unknown value, and use its default password.
  */
-const secretNames = (field: FieldPath, { values, secretValues = {} }: Chart): Finding[] =>
+const validateSecretKeys = (field: FieldPath, { values, secretValues = {} }: Chart): Finding[] =>
   Object.keys(secretValues)
     .filter((name) => /[[\]\\"'=,]/.test(name) || leadsIntoList(values, name.split('.')))
     .map((name) =>
@@ -104,23 +108,34 @@ export const addonCharts: Rule = ({ cluster }) => {
   )
 
   return charts.flatMap((chart, i) => {
-    const reason = sourceFault(chart)
-    return [
-      ...(reason
-        ? [wrong('chart-source-unclear', at('charts', i), { name: chart.name, reason })]
-        : []),
-      ...(names.indexOf(names[i] ?? '') < i
-        ? [wrong('addon-repeated', at('charts', i, 'name'), { of: `the release ${names[i]}` })]
-        : []),
-      ...secretNames(at('charts', i, 'secretValues'), chart),
-      ...(chart.valuesFiles ?? []).flatMap((path, n) =>
-        parsing(at('charts', i, 'valuesFiles', n), path, requireYaml),
-      ),
-    ]
+    const findings: Finding[] = []
+
+    const reason = findSourceError(chart)
+    if (reason) {
+      findings.push(
+        wrong('chart-source-unclear', addonsPath('charts', i), { name: chart.name, reason }),
+      )
+    }
+
+    const isDuplicate = names.indexOf(names[i] ?? '') < i
+    if (isDuplicate) {
+      findings.push(
+        wrong('addon-repeated', addonsPath('charts', i, 'name'), { of: `the release ${names[i]}` }),
+      )
+    }
+
+    findings.push(...validateSecretKeys(addonsPath('charts', i, 'secretValues'), chart))
+    for (const [fileIndex, path] of (chart.valuesFiles ?? []).entries()) {
+      findings.push(
+        ...validateFile(addonsPath('charts', i, 'valuesFiles', fileIndex), path, requireYaml),
+      )
+    }
+
+    return findings
   })
 }
 
 export const policiesNeedRouted: Rule = ({ cluster: { addons, network } }) =>
   addons?.networkPolicies && network.plugin.kind !== 'routed'
-    ? [wrong('policies-need-routed', at('networkPolicies'), {})]
+    ? [wrong('policies-need-routed', addonsPath('networkPolicies'), {})]
     : []

@@ -38,26 +38,26 @@ type Status = { conditions?: Condition[] } & Partial<
   >
 >
 
-const conditions: Readonly<Record<string, string>> = {
+const readyConditionByKind: Readonly<Record<string, string>> = {
   'CustomResourceDefinition.apiextensions.k8s.io': 'Established',
   'APIService.apiregistration.k8s.io': 'Available',
   Job: 'Complete',
 }
 
-const workloads = ['Deployment', 'StatefulSet', 'DaemonSet']
+const workloadKinds = ['Deployment', 'StatefulSet', 'DaemonSet']
 
 export const addonRecord = (name: 'built-in' | 'manifests' | 'charts'): RecordPlace => ({
   namespace: 'kube-system',
   name: `quorate-addons-${name}`,
 })
 
-/** Jobs and pods end, and Kubernetes may then delete them. */
+/** Jobs and pods finish, and Kubernetes may then delete them. */
 export const endsByItself = (object: KubernetesObject): boolean =>
   ['Job', 'Pod'].includes(fullKindOf(object))
 
 /**
- * Those of these declared objects that somebody has deleted. A record also has entries of quorate
- * that are no objects.
+ * Names the declared objects that somebody has deleted. Skips quorate's own record entries, which
+ * are not API objects.
  */
 export const deletedOf = (
   client: KubernetesClient,
@@ -72,7 +72,7 @@ export const deletedOf = (
 
 export const hasCondition = ({ status }: KubernetesObject, type: string): boolean =>
   (status as Status | undefined)?.conditions?.some(
-    (found) => found.type === type && found.status === 'True',
+    (condition) => condition.type === type && condition.status === 'True',
   ) === true
 
 /**
@@ -87,24 +87,26 @@ export const lastEvent = async (
 ): Promise<string | undefined> => {
   const fieldSelector = `involvedObject.uid=${metadata.uid},reason=${reason}`
   const path = `/api/v1/namespaces/${metadata.namespace ?? addonDefaults.namespace}/events`
-  return (await client.list<{ message?: string }>(path, { ...call, fieldSelector })).items.at(-1)
-    ?.message
+  const events = await client.list<{ message?: string }>(path, { ...call, fieldSelector })
+  return events.items.at(-1)?.message
 }
 
 /**
- * Why an object does not work yet, by the rules of `kubectl rollout status`. Undefined if it does,
- * and for kinds without such a state.
+ * Why an object is not ready, by the rules of `kubectl rollout status`. Undefined if it is ready,
+ * or if its kind has no readiness.
  */
 export const unreadyReason = (object: KubernetesObject): string | undefined => {
-  const [spec, status] = [(object.spec ?? {}) as Spec, (object.status ?? {}) as Status]
-  const condition = (type: string): Condition | undefined =>
-    status.conditions?.find((found) => found.type === type)
+  const spec = (object.spec ?? {}) as Spec
+  const status = (object.status ?? {}) as Status
+  const findCondition = (type: string): Condition | undefined =>
+    status.conditions?.find((condition) => condition.type === type)
 
-  const awaited = conditions[fullKindOf(object)]
-  if (awaited && !spec.suspend && condition(awaited)?.status !== 'True') {
-    return (condition('Failed') ?? condition(awaited))?.message ?? `not ${awaited}`
+  const readyType = readyConditionByKind[fullKindOf(object)]
+  if (readyType && !spec.suspend && findCondition(readyType)?.status !== 'True') {
+    return (findCondition('Failed') ?? findCondition(readyType))?.message ?? `not ${readyType}`
   }
-  if (object.apiVersion !== 'apps/v1' || !workloads.includes(object.kind)) return undefined
+
+  if (object.apiVersion !== 'apps/v1' || !workloadKinds.includes(object.kind)) return undefined
   if ((status.observedGeneration ?? 0) < Number(object.metadata.generation)) {
     return 'its controller has not seen it yet'
   }
@@ -115,12 +117,12 @@ export const unreadyReason = (object: KubernetesObject): string | undefined => {
       : [spec.replicas, status.updatedReplicas, status.readyReplicas]
   if (ready < desired) return `${ready} of ${desired} pods are ready`
 
-  const isManual =
+  const isManualRollout =
     spec.paused ||
     spec.updateStrategy?.type === 'OnDelete' ||
     spec.updateStrategy?.rollingUpdate?.partition
 
-  return !isManual && updated < Math.max(desired, status.replicas ?? 0)
+  return !isManualRollout && updated < Math.max(desired, status.replicas ?? 0)
     ? 'previous pods are not replaced yet'
     : undefined
 }
@@ -138,16 +140,16 @@ interface Pod extends KubernetesObject {
 }
 
 /** What keeps the pods of a workload from running. */
-const causeOf = async (
+const findPodFailure = async (
   client: Client,
   object: KubernetesObject,
   call: CallOptions,
 ): Promise<string | undefined> => {
-  const refusal = (object.status as Status | undefined)?.conditions?.find(
+  const replicaFailure = (object.status as Status | undefined)?.conditions?.find(
     ({ type }) => type === 'ReplicaFailure',
   )
   const labels = Object.entries((object.spec as Spec | undefined)?.selector?.matchLabels ?? {})
-  if (refusal || labels.length === 0) return refusal?.message
+  if (replicaFailure || labels.length === 0) return replicaFailure?.message
 
   const labelSelector = labels.map((pair) => pair.join('=')).join()
   const { items } = await client.list<Pod>(`/api/v1/namespaces/${object.metadata.namespace}/pods`, {
@@ -155,14 +157,14 @@ const causeOf = async (
     labelSelector,
   })
   const { metadata, status } = items.find((pod) => !isReady(pod)) ?? {}
-  const waiting = [
+  const waitingContainer = [
     ...(status?.initContainerStatuses ?? []),
     ...(status?.containerStatuses ?? []),
   ].find(({ state }) => state?.waiting)
 
   const cause =
-    waiting?.state?.waiting?.reason ??
-    status?.conditions?.find((found) => found.status === 'False')?.message
+    waitingContainer?.state?.waiting?.reason ??
+    status?.conditions?.find((condition) => condition.status === 'False')?.message
 
   // Only a Deployment has a condition for pods that cannot be created.
   return cause ? `${metadata?.name}: ${cause}` : lastEvent(client, object, 'FailedCreate', call)
@@ -180,10 +182,10 @@ export const describeUnready = async (
     if (!reason) continue
 
     const { name, namespace } = object.metadata
-    const cause = await causeOf(client, object, call)
-    lines.push(
-      `${object.kind} ${namespace ? `${namespace}/` : ''}${name}: ${reason}${cause ? ` (${cause})` : ''}`,
-    )
+    const cause = await findPodFailure(client, object, call)
+    const fullName = namespace ? `${namespace}/${name}` : name
+    const detail = cause ? ` (${cause})` : ''
+    lines.push(`${object.kind} ${fullName}: ${reason}${detail}`)
   }
 
   return lines
@@ -195,7 +197,7 @@ const listWorkloads = async (
   labelSelector: string,
   call: CallOptions,
 ): Promise<KubernetesObject[]> => {
-  const lists = workloads.map(async (kind) => {
+  const lists = workloadKinds.map(async (kind) => {
     const { items } = await client.list(`/apis/apps/v1${scope}/${kind.toLowerCase()}s`, {
       ...call,
       labelSelector,
@@ -207,54 +209,54 @@ const listWorkloads = async (
   return (await Promise.all(lists)).flat()
 }
 
-/** The workloads of a release in its own namespace that are not ready. */
+/** Describes the unready workloads of a release. Only searches the release's namespace. */
 export const unreadyOfRelease = async (
   client: Client,
   { name, namespace }: { name: string; namespace: string },
   call: CallOptions = {},
 ): Promise<string[]> => {
-  const found = await listWorkloads(
+  const helmWorkloads = await listWorkloads(
     client,
     `/namespaces/${namespace}`,
     'app.kubernetes.io/managed-by=Helm',
     call,
   )
 
-  const own = found.filter(
+  const releaseWorkloads = helmWorkloads.filter(
     ({ metadata }) => metadata.annotations?.['meta.helm.sh/release-name'] === name,
   )
-  return describeUnready(client, own, call)
+  return describeUnready(client, releaseWorkloads, call)
 }
 
-/** What is wrong with the add-ons of a cluster. */
+/** One line for each missing object, unready workload and undeployed release of the add-ons. */
 export const unreadyAddons = async (
   client: KubernetesClient,
   { addons }: Cluster,
   call: CallOptions,
 ): Promise<string[]> => {
-  const missing = async (objects: readonly KubernetesObject[]): Promise<string[]> =>
+  const describeMissing = async (objects: readonly KubernetesObject[]): Promise<string[]> =>
     (await deletedOf(client, objects, call)).map((name) => `${name}: missing`)
 
-  const charts = (addons?.charts ?? []).map(
+  const chartLines = (addons?.charts ?? []).map(
     async ({ name, namespace = addonDefaults.namespace }) => {
-      const [last] = await findRelease(client, { name, namespace }, call)
-      if (last?.status !== 'deployed') {
-        return [`release ${namespace}/${name}: ${last?.status ?? 'not installed'}`]
+      const [latest] = await findRelease(client, { name, namespace }, call)
+      if (latest?.status !== 'deployed') {
+        return [`release ${namespace}/${name}: ${latest?.status ?? 'not installed'}`]
       }
 
       return [
-        ...(await missing(chartObjects(last.manifest, namespace))),
+        ...(await describeMissing(chartObjects(latest.manifest, namespace))),
         ...(await unreadyOfRelease(client, { name, namespace }, call)),
       ]
     },
   )
 
-  const others = listWorkloads(client, '', addonLabel, call).then((found) =>
-    describeUnready(client, found, call),
+  const workloadLines = listWorkloads(client, '', addonLabel, call).then((objects) =>
+    describeUnready(client, objects, call),
   )
-  const deleted = readRecord(client, addonRecord('manifests'), call).then((record) =>
-    missing([...record.values()]),
+  const missingLines = readRecord(client, addonRecord('manifests'), call).then((record) =>
+    describeMissing([...record.values()]),
   )
 
-  return (await Promise.all([deleted, others, ...charts])).flat()
+  return (await Promise.all([missingLines, workloadLines, ...chartLines])).flat()
 }

@@ -1,7 +1,7 @@
 import { all, phase, type Stage } from '../../plan/phases.js'
 
 /** An add-on can be the network plugin, so it waits neither for Ready nodes nor for checks. */
-const api = [
+const apiPrerequisites = [
   all('control-plane/answer'),
   all('balancer/start'),
   all('balancer/external'),
@@ -24,7 +24,7 @@ export const addonStage: Stage = {
       all('cluster/objects'),
       all('cluster/nodes'),
     ]),
-    phase('addons/manifests', 'your manifests are applied and ready', 'cluster', api),
-    phase('addons/charts', 'your charts are installed and ready', 'cluster', api),
+    phase('addons/manifests', 'your manifests are applied and ready', 'cluster', apiPrerequisites),
+    phase('addons/charts', 'your charts are installed and ready', 'cluster', apiPrerequisites),
   ],
 }

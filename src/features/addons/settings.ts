@@ -10,24 +10,27 @@ import {
 
 export const addonDefaults = { namespace: 'default', timeoutSeconds: 300 } as const
 
-const label = (
+const dnsLabel = (
   description: string,
-  most: number,
-  more: Record<string, unknown> = {},
+  maxLength: number,
+  extraMeta: Record<string, unknown> = {},
 ): z.ZodString =>
   z
     .string()
     .regex(
-      new RegExp(`^[a-z0-9]([-a-z0-9]{0,${most - 2}}[a-z0-9])?$`),
-      `at most ${most} lower-case letters, digits and inner hyphens`,
+      new RegExp(`^[a-z0-9]([-a-z0-9]{0,${maxLength - 2}}[a-z0-9])?$`),
+      `at most ${maxLength} lower-case letters, digits and inner hyphens`,
     )
-    .meta({ description, ...more })
+    .meta({ description, ...extraMeta })
 
-/** An address must not contain a login, because it is recorded and becomes an argument of helm. */
+/**
+ * A chart URL must not contain credentials, because it is recorded and passed to helm as an
+ * argument.
+ */
 const chart = z
   .strictObject({
-    name: label('Name of the release.', 53),
-    namespace: label('Namespace of the release. It is created if it is missing.', 63, {
+    name: dnsLabel('Name of the release.', 53),
+    namespace: dnsLabel('Namespace of the release. It is created if it is missing.', 63, {
       default: addonDefaults.namespace,
     }).optional(),
     chart: z
@@ -101,7 +104,9 @@ export const addonSettings = {
         .optional(),
       manifests: z
         .array(localPath('A file of Kubernetes objects, relative to this file.'))
-        .meta({ description: 'Your own manifests. An object that leaves them is deleted.' })
+        .meta({
+          description: 'Your own manifests. An object that you remove from them is deleted.',
+        })
         .optional(),
       charts: z
         .array(chart)
@@ -119,7 +124,7 @@ export const addonSettings = {
     })
     .meta({
       description:
-        'Software that quorate installs in the cluster, and removes when it leaves this file.',
+        'Software that quorate installs in the cluster, and removes when it is no longer in this file.',
     })
     .optional(),
 }

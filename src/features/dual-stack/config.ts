@@ -11,8 +11,8 @@ import { type Ipv6Subnets, ipv6Of, ipv6Subnets, isDualStack } from './model.js'
 const sectionPath: FieldPath = ['spec', 'network', 'ipv6']
 const virtualIpPath: FieldPath = ['spec', 'endpoint', 'ipv6Address']
 
-const unusable = (path: FieldPath, why: string, remedy: string): Finding =>
-  wrong('invalid-ipv6-setting', path, { field: pathText(path), why, remedy })
+const invalidSetting = (path: FieldPath, reason: string, hint: string): Finding =>
+  wrong('invalid-ipv6-setting', path, { field: pathText(path), why: reason, remedy: hint })
 
 /**
  * Global and unique local addresses. Link-local ones are not valid for a node, and need the name of
@@ -20,39 +20,43 @@ const unusable = (path: FieldPath, why: string, remedy: string): Finding =>
  */
 const isRoutable = (address: bigint): boolean => address >> 125n === 1n || address >> 121n === 0x7en
 
-/** The limits of the controller manager and of kubeadm. */
+/** The prefix lengths that the controller manager and kubeadm accept. */
 const prefixLengths = { podSubnet: [48, 60], serviceSubnet: [108, 124] } as const
 const subnetFields = ['podSubnet', 'serviceSubnet'] as const
 
-const subnetFault = (field: keyof Ipv6Subnets, found: string): Finding | undefined => {
+const validateSubnet = (field: keyof Ipv6Subnets, text: string): Finding | undefined => {
   const path = [...sectionPath, field]
   const example = `write one such as ${defaultIpv6Subnets[field]}`
-  const subnet = parseIpv6Subnet(found)
+  const subnet = parseIpv6Subnet(text)
   if (!subnet || !isRoutable(subnet.first)) {
-    return unusable(path, `is "${found}", which is no global or unique local IPv6 subnet`, example)
-  }
-
-  const [shortest, longest] = prefixLengths[field]
-  if (subnet.length < shortest || subnet.length > longest) {
-    return unusable(
+    return invalidSetting(
       path,
-      `is ${found}, but must be between a /${shortest} and a /${longest}`,
+      `is "${text}", which is not a global or unique local IPv6 subnet`,
       example,
     )
   }
 
-  const hasHostBits = parseIpv6(found.replace(/\/.*/, '')) !== subnet.first
+  const [shortest, longest] = prefixLengths[field]
+  if (subnet.length < shortest || subnet.length > longest) {
+    return invalidSetting(
+      path,
+      `is ${text}, but must be between a /${shortest} and a /${longest}`,
+      example,
+    )
+  }
+
+  const hasHostBits = parseIpv6(text.replace(/\/.*/, '')) !== subnet.first
   return hasHostBits
-    ? unusable(path, `is ${found}, which has host bits set`, `write ${shortIpv6Subnet(found)}`)
+    ? invalidSetting(path, `is ${text}, which has host bits set`, `write ${shortIpv6Subnet(text)}`)
     : undefined
 }
 
-const validSubnet = (
+const parseValidSubnet = (
   { network: { ipv6 } }: Cluster,
   field: keyof Ipv6Subnets,
 ): Ipv6Subnet | undefined => {
-  const found = ipv6?.[field] ?? defaultIpv6Subnets[field]
-  return subnetFault(field, found) ? undefined : parseIpv6Subnet(found)
+  const text = ipv6?.[field] ?? defaultIpv6Subnets[field]
+  return validateSubnet(field, text) ? undefined : parseIpv6Subnet(text)
 }
 
 export const ipv6SubnetsUsable: Rule = ({ cluster, wire }) => {
@@ -61,100 +65,108 @@ export const ipv6SubnetsUsable: Rule = ({ cluster, wire }) => {
   if (wire.spec.controlPlane?.hosted) {
     return [
       {
-        ...unusable(sectionPath, 'is not supported with a hosted control plane', 'remove it'),
+        ...invalidSetting(sectionPath, 'is not supported with a hosted control plane', 'remove it'),
         atKey: true,
       },
     ]
   }
 
-  const [pods, services] = subnetFields.map((field) => validSubnet(cluster, field))
+  const [pods, services] = subnetFields.map((field) => parseValidSubnet(cluster, field))
   if (!pods || !services) {
     return subnetFields.flatMap(
-      (field) => subnetFault(field, ipv6[field] ?? defaultIpv6Subnets[field]) ?? [],
+      (field) => validateSubnet(field, ipv6[field] ?? defaultIpv6Subnets[field]) ?? [],
     )
   }
 
   if (pods.first <= services.last && services.first <= pods.last) {
     return [
-      unusable(sectionPath, 'has subnets of pods and Services that overlap', 'change one of them'),
+      invalidSetting(sectionPath, 'has pod and Service subnets that overlap', 'change one of them'),
     ]
   }
 
-  const room = 2 ** (64 - pods.length)
-  const without = nodes(cluster).find(
-    (machine, i) => (plugin.kind === 'routed' ? podSubnetNumber(cluster, machine) : i) >= room,
-  )
+  const nodeSubnetCount = 2 ** (64 - pods.length)
+  const nodeWithoutSubnet = nodes(cluster).find((machine, i) => {
+    const subnetNumber = plugin.kind === 'routed' ? podSubnetNumber(cluster, machine) : i
+    return subnetNumber >= nodeSubnetCount
+  })
+  if (!nodeWithoutSubnet) return []
 
-  return without
-    ? [
-        unusable(
-          [...sectionPath, 'podSubnet'],
-          `has no /64 left for ${without.name}`,
-          'write a shorter prefix, such as /48',
-        ),
-      ]
-    : []
+  return [
+    invalidSetting(
+      [...sectionPath, 'podSubnet'],
+      `has no /64 left for ${nodeWithoutSubnet.name}`,
+      'write a shorter prefix, such as /48',
+    ),
+  ]
 }
 
+/** IPv6 addresses must be routable, unique, and outside the pod and Service subnets. */
 export const ipv6AddressesUsable: Rule = ({ cluster }) => {
-  const owners = [
+  const fields = [
     ...cluster.machines.map((machine, i) => ({
       path: machinePath(i, 'ipv6Address'),
-      found: ipv6Of(machine),
+      text: ipv6Of(machine),
     })),
-    { path: virtualIpPath, found: ipv6Of(cluster.endpoint) },
+    { path: virtualIpPath, text: ipv6Of(cluster.endpoint) },
   ]
 
-  const given = owners.flatMap(({ path, found }) => (found ? [{ path, found }] : []))
+  const setFields = fields.flatMap(({ path, text }) => (text ? [{ path, text }] : []))
   if (!isDualStack(cluster)) {
-    return given
+    return setFields
       .slice(0, 1)
       .map(({ path }) =>
-        unusable(path, 'has no effect without spec.network.ipv6', 'add "ipv6: {}" to spec.network'),
+        invalidSetting(
+          path,
+          'has no effect without spec.network.ipv6',
+          'add "ipv6: {}" to spec.network',
+        ),
       )
   }
 
-  return given.flatMap(({ path, found }, i): Finding[] => {
-    const address = parseIpv6(found)
+  return setFields.flatMap(({ path, text }, i): Finding[] => {
+    const address = parseIpv6(text)
     if (address === undefined || !isRoutable(address)) {
       return [
-        unusable(
+        invalidSetting(
           path,
-          `is "${found}", which is no global or unique local IPv6 address`,
+          `is "${text}", which is not a global or unique local IPv6 address`,
           'write one such as fd00:10:99::21, without a prefix length',
         ),
       ]
     }
 
-    const twin = given.slice(0, i).find((other) => other.found === found)
-    if (twin) {
-      return [unusable(path, `is ${found}, as is ${pathText(twin.path)}`, 'choose another address')]
+    const duplicate = setFields.slice(0, i).find((other) => other.text === text)
+    if (duplicate) {
+      return [
+        invalidSetting(
+          path,
+          `is ${text}, as is ${pathText(duplicate.path)}`,
+          'choose another address',
+        ),
+      ]
     }
 
-    const around = subnetFields.find((field) => {
-      const subnet = validSubnet(cluster, field)
+    const enclosingField = subnetFields.find((field) => {
+      const subnet = parseValidSubnet(cluster, field)
       return subnet && subnet.first <= address && address <= subnet.last
     })
+    if (!enclosingField) return []
 
-    return around
-      ? [
-          unusable(
-            path,
-            `is ${found}, which is in ${pathText([...sectionPath, around])}`,
-            'change one of them',
-          ),
-        ]
-      : []
+    const subnetPath = pathText([...sectionPath, enclosingField])
+    return [invalidSetting(path, `is ${text}, which is in ${subnetPath}`, 'change one of them')]
   })
 }
 
+/**
+ * Every dual-stack node needs an IPv6 address. With an IPv6 virtual IP, so do the load balancers.
+ */
 export const ipv6AddressesPresent: Rule = ({ cluster, wire }) => {
   if (!isDualStack(cluster) || wire.spec.controlPlane?.hosted) return []
 
-  const hasSecond = cluster.endpoint.ipv6Address !== undefined
-  if (hasSecond && !getVipManager(cluster)?.rules.movesIpv6) {
+  const hasIpv6VirtualIp = cluster.endpoint.ipv6Address !== undefined
+  if (hasIpv6VirtualIp && !getVipManager(cluster)?.rules.movesIpv6) {
     return [
-      unusable(
+      invalidSetting(
         virtualIpPath,
         `is not supported with the balancer ${cluster.balancer}`,
         'remove it, or choose another balancer',
@@ -162,38 +174,43 @@ export const ipv6AddressesPresent: Rule = ({ cluster, wire }) => {
     ]
   }
 
-  const needing = [...nodes(cluster), ...(hasSecond ? balancers(cluster) : [])]
-  return cluster.machines.flatMap((machine, i) =>
-    needing.includes(machine) && !machine.ipv6Address
-      ? [
-          unusable(
-            machinePath(i),
-            'has no ipv6Address',
-            `add that of ${machine.name}. On a host, this lists them: ip -6 address show scope global`,
-          ),
-        ]
-      : [],
-  )
+  const machinesNeedingIpv6 = [...nodes(cluster), ...(hasIpv6VirtualIp ? balancers(cluster) : [])]
+  return cluster.machines.flatMap((machine, i) => {
+    if (!machinesNeedingIpv6.includes(machine) || machine.ipv6Address) return []
+
+    const hint = `add that of ${machine.name}. On a host, this lists them: ip -6 address show scope global`
+    return [invalidSetting(machinePath(i), 'has no ipv6Address', hint)]
+  })
 }
 
 /**
- * Kubernetes changes neither the pod subnets of a node nor the addresses of its pods, which include
- * those of the node.
+ * Rejects changes to the IPv6 subnets and node addresses. Kubernetes changes neither a node's pod
+ * subnets nor the addresses of its pods, which include the node's addresses.
  */
 export const fixedIpv6 = (applied: Cluster, desired: Cluster): Problem[] => {
-  const refusal = (field: FieldPath, was = 'absent', now = 'absent'): Problem[] =>
-    was === now ? [] : [problem('field-cannot-change', { field: pathText(field), was, now })]
+  const rejectChange = (field: FieldPath, previous = 'absent', next = 'absent'): Problem[] =>
+    previous === next
+      ? []
+      : [problem('field-cannot-change', { field: pathText(field), was: previous, now: next })]
 
-  const [was, now] = [ipv6Subnets(applied), ipv6Subnets(desired)]
-  if (!was || !now) return refusal(sectionPath, was && 'dual stack', now && 'dual stack')
+  const previous = ipv6Subnets(applied)
+  const next = ipv6Subnets(desired)
+  if (!previous || !next) {
+    return rejectChange(sectionPath, previous && 'dual stack', next && 'dual stack')
+  }
 
   return [
-    ...subnetFields.flatMap((field) => refusal([...sectionPath, field], was[field], now[field])),
+    ...subnetFields.flatMap((field) =>
+      rejectChange([...sectionPath, field], previous[field], next[field]),
+    ),
     ...desired.machines.flatMap((machine, i) => {
-      const before = applied.machines.find((other) => sameMachine(other, machine))
+      const appliedMachine = applied.machines.find((other) => sameMachine(other, machine))
       // A lab machine gets its addresses once.
-      const isFixed = before && (nodes(applied).includes(before) || !before.ssh)
-      return isFixed ? refusal(machinePath(i, 'ipv6Address'), ipv6Of(before), ipv6Of(machine)) : []
+      const isFixed =
+        appliedMachine && (nodes(applied).includes(appliedMachine) || !appliedMachine.ssh)
+      return isFixed
+        ? rejectChange(machinePath(i, 'ipv6Address'), ipv6Of(appliedMachine), ipv6Of(machine))
+        : []
     }),
   ]
 }

@@ -2,8 +2,8 @@ import { formatIpv6, parseIpv6, shortIpv6, shortIpv6Subnet } from '../../base/ip
 import { type Cluster, entryAddresses, type MachineSpec } from '../../model/cluster.js'
 import { defaultIpv6Subnets } from '../../model/settings/ipv6.js'
 
-// A file can spell an IPv6 address in several ways. These functions return the one that programs
-// print. Lists have IPv4 first, which makes it the primary family of Kubernetes.
+// An IPv6 address can be written in several ways. These functions return the short form that tools
+// print. Lists have IPv4 first, which makes it the primary IP family in Kubernetes.
 
 export type Ipv6Subnets = Record<keyof typeof defaultIpv6Subnets, string>
 
@@ -19,19 +19,18 @@ export const ipv6Subnets = ({
     serviceSubnet: shortIpv6Subnet(ipv6.serviceSubnet ?? defaultIpv6Subnets.serviceSubnet),
   }
 
-const inBothFamilies = (cluster: Cluster, field: keyof Ipv6Subnets): string[] =>
+const listSubnets = (cluster: Cluster, field: keyof Ipv6Subnets): string[] =>
   [cluster.network[field], ipv6Subnets(cluster)?.[field] ?? []].flat()
 
-export const podSubnets = (cluster: Cluster): string[] => inBothFamilies(cluster, 'podSubnet')
+export const podSubnets = (cluster: Cluster): string[] => listSubnets(cluster, 'podSubnet')
 
-export const serviceSubnets = (cluster: Cluster): string[] =>
-  inBothFamilies(cluster, 'serviceSubnet')
+export const serviceSubnets = (cluster: Cluster): string[] => listSubnets(cluster, 'serviceSubnet')
 
 /** The IPv6 address of a machine or of the endpoint. */
 export const ipv6Of = ({ ipv6Address }: { ipv6Address?: string }): string | undefined =>
   ipv6Address && shortIpv6(ipv6Address)
 
-/** Those of the machines or endpoints that have one. */
+/** The IPv6 addresses of these machines or endpoints, skipping any without one. */
 export const ipv6Addresses = (owners: readonly { ipv6Address?: string }[]): string[] =>
   owners.flatMap((owner) => ipv6Of(owner) ?? [])
 
@@ -46,20 +45,20 @@ export const nodeAddresses = (machine: MachineSpec): string[] => [
   ...ipv6Addresses([machine]),
 ]
 
-/** The /64 around each machine, each one once. */
+/** The distinct /64 subnets that the machines are in. */
 export const ipv6MachineSubnets = ({ machines }: Cluster): string[] => [
   ...new Set(ipv6Addresses(machines).map((address) => shortIpv6Subnet(`${address}/64`))),
 ]
 
 /**
- * For a new machine of a lab: the first free address after that of the last machine. Undefined
+ * Finds an address for a new lab machine: the first free one after the last machine's. Undefined
  * without dual stack.
  */
 export const freeIpv6Address = ({ machines, endpoint }: Cluster): string | undefined => {
-  const used = ipv6Addresses([endpoint, ...machines]).map(parseIpv6)
-  let next = used.at(-1)
+  const usedAddresses = ipv6Addresses([endpoint, ...machines]).map(parseIpv6)
+  let next = usedAddresses.at(-1)
   if (next === undefined) return undefined
 
-  while (used.includes(next)) next++
+  while (usedAddresses.includes(next)) next++
   return formatIpv6(next)
 }

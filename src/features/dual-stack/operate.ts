@@ -5,8 +5,8 @@ import type { Context } from '../../operate/change/context.js'
 import { ipv6Of } from './model.js'
 
 /**
- * Refuses a second virtual IP that another machine has, before the load balancers of a running
- * cluster take it. Preflight does so for a new one.
+ * Rejects an IPv6 virtual IP that another machine already uses, before the load balancers of a
+ * running cluster take it. For a new cluster, preflight checks this.
  */
 export const validateSecondVirtualIp = async ({
   baseline,
@@ -18,21 +18,22 @@ export const validateSecondVirtualIp = async ({
 
   const { ctx } = await session()
 
-  const query = async (name: string, own: string): Promise<string> => {
+  const queryHolder = async (name: string, machineAddress: string): Promise<string> => {
     if (!(await ctx.facts(name)).reachable) return ''
 
-    return (
-      await ctx.fleet
-        .machine(name)
-        .sh(guestScript('preflight/ipv6-holder.sh', { address, own }), { timeoutMs: 15_000 })
-    ).stdout.trim()
+    const { stdout } = await ctx.fleet
+      .machine(name)
+      .sh(guestScript('preflight/ipv6-holder.sh', { address, own: machineAddress }), {
+        timeoutMs: 15_000,
+      })
+    return stdout.trim()
   }
 
   const responses = await Promise.all(
-    balancers(cluster).map((machine) => query(machine.name, ipv6Of(machine) ?? '')),
+    balancers(cluster).map((machine) => queryHolder(machine.name, ipv6Of(machine) ?? '')),
   )
 
-  // After an interrupted change, a load balancer may have it already.
+  // After an interrupted change, a load balancer may hold the address already.
   const holder = responses.includes('has') ? undefined : responses.find(Boolean)
   return holder ? [problem('virtual-ip-in-use', { address, holder })] : []
 }

@@ -14,10 +14,11 @@ const isRouted = ({ network }: Cluster): boolean => network.plugin.kind === 'rou
 
 /** Variables of guest/services/network-ipv6.sh and firewall.sh. */
 export const ipv6Variables = (cluster: Cluster, machine: MachineSpec): Record<string, string> => {
-  const [subnets, address] = [ipv6Subnets(cluster), ipv6Of(machine)]
+  const subnets = ipv6Subnets(cluster)
+  const address = ipv6Of(machine)
   if (!subnets || !address) return {}
 
-  const ofNode = {
+  const nodeVariables = {
     PODS6: subnets.podSubnet,
     ...(isRouted(cluster) ? { POD_SUBNET6: subnets.podSubnet } : {}),
   }
@@ -25,15 +26,15 @@ export const ipv6Variables = (cluster: Cluster, machine: MachineSpec): Record<st
   return {
     ADDRESS6: address,
     MACHINES6: ipv6Addresses(cluster.machines).join(),
-    ...(forwardsIpv6(cluster, machine) ? ofNode : {}),
+    ...(forwardsIpv6(cluster, machine) ? nodeVariables : {}),
   }
 }
 
-/** `unit` is the service that runs the script. */
+/** A node's IPv6 network script and pod routes. `unit` is the service that runs the script. */
 export const ipv6Files = (cluster: Cluster, machine: MachineSpec, unit: string): ManagedFile[] => {
   if (!forwardsIpv6(cluster, machine)) return []
 
-  const routeTo = (node: MachineSpec): string =>
+  const renderRoute = (node: MachineSpec): string =>
     node.name === machine.name
       ? `unreachable ${ipv6PodCidrOf(cluster, node)} metric 2000\n`
       : `${ipv6PodCidrOf(cluster, node)} via ${ipv6Of(node)}\n`
@@ -41,7 +42,13 @@ export const ipv6Files = (cluster: Cluster, machine: MachineSpec, unit: string):
   return [
     { path: ipv6ScriptPath, content: guestFile('services/network-ipv6.sh'), mode: 0o755, unit },
     ...(isRouted(cluster)
-      ? [{ path: '/etc/quorate/pod-routes6', content: nodes(cluster).map(routeTo).join(''), unit }]
+      ? [
+          {
+            path: '/etc/quorate/pod-routes6',
+            content: nodes(cluster).map(renderRoute).join(''),
+            unit,
+          },
+        ]
       : []),
   ]
 }

@@ -16,16 +16,16 @@ import {
 } from './render.js'
 
 /**
- * Changes of the keys for Secrets. Switching encryption on, replacing the key and switching it off
- * are the same three phases:
+ * State changes of the Secret encryption keys. Enabling encryption, rotating the key and disabling
+ * encryption all go through the same three phases:
  *
  *   read     all API servers get the next key, and do not write with it
  *   write    they write with it; then all Secrets are written again
  *   forget   they lose the previous key
  *
- * An API server always can read what the servers of the phases before and after its own write. So a
- * phase can be interrupted, or rolled back on one machine. `writing` and `forgetting` require that
- * all API servers have started with the current state; the other changes are always safe.
+ * An API server can always read what servers in the previous and the next phase write. So a phase
+ * can be interrupted, or rolled back on one machine. `withWriteForm` and `withoutOldKeys` require
+ * that all API servers have started with the current state; the other changes are always safe.
  */
 
 export const makeKey = (): EncryptionKey => ({
@@ -33,7 +33,7 @@ export const makeKey = (): EncryptionKey => ({
   secret: randomBytes(32).toString('base64'),
 })
 
-const unique = (keys: readonly EncryptionKey[]): EncryptionKey[] => [
+const uniqueByName = (keys: readonly EncryptionKey[]): EncryptionKey[] => [
   ...new Map(keys.map((key) => [key.name, key])).values(),
 ]
 
@@ -43,46 +43,49 @@ export const knownKeys = ({ keys, retired = [] }: Encryption): EncryptionKey[] =
   ...retired,
 ]
 
-const changed = (
+const buildNextState = (
   from: Encryption,
   forms: readonly string[],
   next?: string,
-  added: readonly EncryptionKey[] = [],
+  addedKeys: readonly EncryptionKey[] = [],
 ): Encryption => {
-  const all = unique([...knownKeys(from), ...added])
+  const allKeys = uniqueByName([...knownKeys(from), ...addedKeys])
   return {
     serial: from.serial + 1,
     forms: [...new Set(forms)],
     ...(next === undefined ? {} : { next }),
-    keys: all.filter(({ name }) => forms.includes(name)),
-    retired: all.filter(({ name }) => !forms.includes(name)),
+    keys: allKeys.filter(({ name }) => forms.includes(name)),
+    retired: allKeys.filter(({ name }) => !forms.includes(name)),
     ...(from.rotates ? { rotates: true } : {}),
   }
 }
 
-/** For a cluster without data. */
+/** Writes with the key from the start. Only for a cluster without data. */
 export const beginningWith = (key: EncryptionKey, from = unencrypted): Encryption =>
-  changed(from, [key.name], undefined, [key])
+  buildNextState(from, [key.name], undefined, [key])
 
+/** The read phase: adds a key that the API servers do not write with yet. */
 export const reading = (from: Encryption, key: EncryptionKey): Encryption =>
-  changed(from, [...from.forms, key.name], key.name, [key])
+  buildNextState(from, [...from.forms, key.name], key.name, [key])
 
+/** The write phase: the API servers write with `form`, which is a key name or `identity`. */
 export const writing = (from: Encryption, form: string): Encryption =>
-  changed(from, [form, ...from.forms])
+  buildNextState(from, [form, ...from.forms])
 
-/** After all Secrets were written again. */
-export const forgetting = (from: Encryption): Encryption => changed(from, from.forms.slice(0, 1))
+/** The forget phase. Only safe after all Secrets were rewritten. */
+export const forgetting = (from: Encryption): Encryption =>
+  buildNextState(from, from.forms.slice(0, 1))
 
 /**
- * Also reads the data of a backup. The result is valid for the running cluster too, in case the
- * restore ends before it stops.
+ * Adds the keys that are needed to read a backup. The result is valid for the running cluster too,
+ * in case the restore is interrupted before the cluster stops.
  */
 export const alsoReading = (from: Encryption, other: Encryption): Encryption => {
   const serial = Math.max(from.serial, other.serial)
-  // `next` promises that no Secret has this key.
-  const next = other.forms.some((form) => form === from.next && form !== other.next)
-    ? undefined
-    : from.next
+
+  // `next` guarantees that no Secret is encrypted with that key.
+  const isNextInUse = other.forms.some((form) => form === from.next && form !== other.next)
+  const next = isNextInUse ? undefined : from.next
   const isKnown =
     serial === from.serial &&
     next === from.next &&
@@ -90,7 +93,7 @@ export const alsoReading = (from: Encryption, other: Encryption): Encryption => 
 
   return isKnown
     ? from
-    : changed({ ...from, serial }, [...from.forms, ...other.forms], next, other.keys)
+    : buildNextState({ ...from, serial }, [...from.forms, ...other.forms], next, other.keys)
 }
 
 export const writesPlain = ({ forms }: Encryption): boolean => forms[0] === plain
@@ -101,15 +104,15 @@ export const isSettled = ({ forms }: Encryption): boolean => forms.length === 1
 export const keepEncryption = (dir: string, encryption: Encryption): Promise<void> =>
   replaceFile(join(dir, encryptionName), JSON.stringify(encryption))
 
-/** Takes the state of a control plane. No key of this computer is lost. */
-export const adoptEncryption = async (dir: string, theirs: Encryption): Promise<void> => {
+/** Adopts the key state of a control plane machine. Other local keys are kept as retired. */
+export const adoptEncryption = async (dir: string, remoteState: Encryption): Promise<void> => {
   const retired = knownKeys((await readEncryption(dir)) ?? unencrypted).filter(
-    ({ name }) => !theirs.forms.includes(name),
+    ({ name }) => !remoteState.forms.includes(name),
   )
-  await keepEncryption(dir, { ...theirs, retired })
+  await keepEncryption(dir, { ...remoteState, retired })
 }
 
-/** The copy of a control plane. No program there reads it but that for backups. */
+/** The copy of the keys for a control plane machine. On the machine, only backups read it. */
 export const sharedKeyFiles = async (
   dir: string,
   cluster: Cluster,

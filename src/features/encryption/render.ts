@@ -7,37 +7,33 @@ import { parseRecord } from '../../config/record.js'
 import { problemError } from '../../model/problem.js'
 import { type PartFile, partPath } from '../../render/part.js'
 
-/**
- * The form of Secrets that are not encrypted. Kubernetes gives this name to the provider for them.
- */
+/** The form of unencrypted Secrets, named after the Kubernetes provider that stores them. */
 export const plain = 'identity'
 
-const key = z.strictObject({ name: z.string(), secret: z.string() })
-export type EncryptionKey = z.infer<typeof key>
+const keySchema = z.strictObject({ name: z.string(), secret: z.string() })
+export type EncryptionKey = z.infer<typeof keySchema>
 
-const shared = {
+const sharedFields = {
   /** Increases with each change. */
   serial: z.int(),
   /**
-   * The forms that stored Secrets can have: names of keys, or `plain`. API servers write the first.
+   * The forms that stored Secrets can have: key names, or `identity`. API servers write the first.
    */
   forms: z.array(z.string()).min(1),
   /** A key of `forms` that becomes the first when all API servers can read with it. */
   next: z.string().optional(),
-  keys: z.array(key),
+  keys: z.array(keySchema),
 }
 
 const schema = z.strictObject({
-  ...shared,
-  /** Only on this computer: former keys, for the snapshots of their time. */
-  retired: z.array(key).optional(),
-  /** Only on this computer: `secrets rotate-key` has begun and not ended. */
+  ...sharedFields,
+  /** Only on this computer: old keys, for the snapshots that were taken with them. */
+  retired: z.array(keySchema).optional(),
+  /** Only on this computer: `secrets rotate-key` has started and not finished. */
   rotates: z.boolean().optional(),
 })
 
-/**
- * The keys of Secrets, and how far their change has come. features/encryption/pki.ts changes them.
- */
+/** The Secret encryption keys and the progress of a key change. See features/encryption/pki.ts. */
 export type Encryption = z.infer<typeof schema>
 
 export const unencrypted: Encryption = { serial: 0, forms: [plain], keys: [] }
@@ -63,7 +59,7 @@ export const parseEncryption = (text: string, file: string, machine?: string): E
   return parseRecord(schema, text, file, machine)
 }
 
-/** What control planes and backups have. Undefined without keys. */
+/** The content of the key file on control plane machines and in backups. Undefined without keys. */
 export const sharedText = ({
   serial,
   forms,
@@ -73,8 +69,8 @@ export const sharedText = ({
   keys.length > 0 ? `${JSON.stringify({ serial, forms, next, keys })}\n` : undefined
 
 /**
- * From the directory of the cluster's keys on this computer. Undefined if the cluster never had
- * keys for Secrets.
+ * Reads the key state from the local PKI directory. Undefined if the cluster never had encryption
+ * keys.
  */
 export const readEncryption = async (dir: string): Promise<Encryption | undefined> => {
   const path = join(dir, encryptionName)
@@ -87,8 +83,8 @@ export const readEncryption = async (dir: string): Promise<Encryption | undefine
 }
 
 /**
- * Plain Secrets are always readable, so that writing them needs no preparation, and their end no
- * restart.
+ * Renders the API server's EncryptionConfiguration. It always includes the identity provider, so
+ * writing unencrypted Secrets needs no read phase, and no restart is needed once none are left.
  */
 export const renderEncryptionConfig = ({ forms, keys }: Encryption): string => {
   const providers = [...new Set([...forms, plain])].map((form) =>

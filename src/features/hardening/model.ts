@@ -3,10 +3,7 @@ import type { Cluster } from '../../model/cluster.js'
 export const isHardened = ({ security }: Pick<Cluster, 'security'>): boolean =>
   security?.profile === 'hardened'
 
-/**
- * The names of the flags that the cluster file sets for the API server. They win over those of the
- * profile.
- */
+/** The names of the API server flags that the cluster file sets. They override the profile's. */
 export const ownApiFlags = ({ extraArgs, controlPlane }: Cluster): string[] =>
   Object.keys({ ...extraArgs?.apiServer, ...controlPlane?.files?.apiServer })
 
@@ -15,7 +12,7 @@ export const encryptionFlag = 'encryption-provider-config'
 export const hasOwnEncryption = (cluster: Cluster): boolean =>
   ownApiFlags(cluster).includes(encryptionFlag)
 
-/** Whether quorate has the keys with which Secrets are encrypted. */
+/** Whether Secrets are encrypted with keys that quorate manages. */
 export const encryptsSecrets = (cluster: Cluster): boolean =>
   isHardened(cluster) && !hasOwnEncryption(cluster)
 
@@ -27,8 +24,8 @@ export const enforcesBaseline = (cluster: Cluster): boolean =>
   isHardened(cluster) && !hasOwnAdmission(cluster)
 
 /**
- * The user's flag with which the API server accepts no rule of quorate for anonymous requests. A
- * file of `controlPlane.files` can get one.
+ * Finds a flag in `extraArgs` that rules out quorate's restriction of anonymous requests. A
+ * configuration in `controlPlane.files` does not count, because the restriction can be added to it.
  */
 export const ownAuthentication = (cluster: Cluster): string | undefined =>
   Object.keys(cluster.extraArgs?.apiServer ?? {}).find((flag) =>

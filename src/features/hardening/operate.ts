@@ -11,8 +11,10 @@ export const hardening = async ({ cluster, state }: Session): Promise<Contributi
   const files = await possibleFiles(state)
   if (![cluster, ...files].some(isHardened)) return {}
 
-  const [running] = files
-  const { before, after } = exemptWorkloads(running !== undefined && !enforcesBaseline(running))
+  const [runningCluster] = files
+  const isNewlyEnforced = runningCluster !== undefined && !enforcesBaseline(runningCluster)
+  const { before, after } = exemptWorkloads(isNewlyEnforced)
+
   return {
     stages: [hardeningStage(cluster)],
     work: {

@@ -2,7 +2,7 @@ import { type Cluster, nodes } from '../../model/cluster.js'
 import { all, phase, type Stage, same } from '../../plan/phases.js'
 import { enforcesBaseline } from './model.js'
 
-/** Only for a cluster that has the hardened profile, or loses it. */
+/** Only for a cluster that has the hardened profile, or is switching it off. */
 export const hardeningStage = (cluster: Cluster): Stage => ({
   id: 'hardening',
   title: 'Security profile',

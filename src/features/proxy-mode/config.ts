@@ -6,16 +6,25 @@ import { proxyModeOf, proxyModes } from './model.js'
 
 export const knownProxyMode: Rule = ({ cluster }) => {
   const mode = cluster.kubeProxy?.config?.mode
-  if (mode === undefined || proxyModes.some((known) => known === mode)) return []
+  if (mode === undefined || proxyModes.some((knownMode) => knownMode === mode)) return []
   return [badValue(['spec', 'kubeProxy', 'config', 'mode'], mode, listed(proxyModes, 'or'))]
 }
 
 /**
- * In the other two modes, kube-proxy deletes the rules of nftables before it has its own, and each
- * of them leaves the rules of the other in force.
+ * Only allows the mode to change to nftables. In iptables and ipvs mode, kube-proxy deletes the
+ * nftables rules before it has its own, and each of the two leaves the other's rules in force.
  */
 export const fixedProxyMode = (applied: Cluster, desired: Cluster): Problem[] => {
-  const [was, now] = [proxyModeOf(applied), proxyModeOf(desired)]
-  if (!was || !now || was === now || now === 'nftables' || desired.keep?.kubeProxy) return []
-  return [problem('field-cannot-change', { field: 'spec.kubeProxy.config.mode', was, now })]
+  const previous = proxyModeOf(applied)
+  const next = proxyModeOf(desired)
+  if (!previous || !next || previous === next) return []
+  if (next === 'nftables' || desired.keep?.kubeProxy) return []
+
+  return [
+    problem('field-cannot-change', {
+      field: 'spec.kubeProxy.config.mode',
+      was: previous,
+      now: next,
+    }),
+  ]
 }

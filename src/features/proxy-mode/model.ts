@@ -4,20 +4,20 @@ import { hasKubeProxy } from '../../model/node.js'
 export const proxyModes = ['nftables', 'iptables', 'ipvs'] as const
 export type ProxyMode = (typeof proxyModes)[number]
 
-/** The mode in `spec.kubeProxy.config`. What an adopted cluster keeps comes before it. */
+/** The mode in `spec.kubeProxy.config`. A mode that an adopted cluster keeps overrides it. */
 export const chosenProxyMode = ({ kubeProxy }: Cluster): ProxyMode =>
   proxyModes.find((mode) => mode === kubeProxy?.config?.mode) ?? 'nftables'
 
-/** Undefined without kube-proxy. */
+/** The effective kube-proxy mode. Undefined without kube-proxy. */
 export const proxyModeOf = (cluster: Cluster): ProxyMode | undefined =>
   hasKubeProxy(cluster) ? (cluster.keep?.kubeProxy?.mode ?? chosenProxyMode(cluster)) : undefined
 
-/** The mode ipvs needs iptables too. */
+/** The ipvs mode needs iptables too. */
 export const usesIptables = (cluster: Cluster): boolean =>
   (proxyModeOf(cluster) ?? 'nftables') !== 'nftables'
 
 /**
- * Kernel modules for the mode ipvs, each with a path that exists if the module is loaded or built
+ * Kernel modules for the ipvs mode, each with a path that exists if the module is loaded or built
  * in.
  */
 export const proxyModules = (cluster: Cluster): Record<string, string> =>

@@ -5,8 +5,12 @@ import { proxyModeOf, usesIptables } from './model.js'
 import { proxyModeStage } from './plan.js'
 import { removePreviousProxyRules } from './steps.js'
 
-/** The phase after kube-proxy has changed to nftables. */
-export const previousProxyMode = async ({ cluster, state }: Session): Promise<Contribution> =>
-  proxyModeOf(cluster) === 'nftables' && (await possibleFiles(state)).some(usesIptables)
-    ? { stages: [proxyModeStage], work: { 'takeover/proxy-rules': removePreviousProxyRules } }
-    : {}
+/** Adds the phase that removes the old rules after kube-proxy has changed to nftables. */
+export const previousProxyMode = async ({ cluster, state }: Session): Promise<Contribution> => {
+  if (proxyModeOf(cluster) !== 'nftables') return {}
+
+  const files = await possibleFiles(state)
+  if (!files.some(usesIptables)) return {}
+
+  return { stages: [proxyModeStage], work: { 'takeover/proxy-rules': removePreviousProxyRules } }
+}

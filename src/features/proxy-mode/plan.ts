@@ -2,8 +2,8 @@ import { nodes } from '../../model/cluster.js'
 import { all, phase, type Stage } from '../../plan/phases.js'
 
 /**
- * The id of the phase is part of the output of earlier releases, in which only adopted clusters had
- * another mode.
+ * Cleans up after a change of the kube-proxy mode. The phase is not only for takeovers, but keeps
+ * its id for compatibility with the output of earlier releases.
  */
 export const proxyModeStage: Stage = {
   id: 'proxy-mode',

@@ -3,18 +3,22 @@ import type { StepContext } from '../../steps/context.js'
 import type { StepWork } from '../../steps/step.js'
 
 /** The DaemonSet replaces its pods one after another, so the last node waits for all others. */
-const patienceOf = ({ cluster }: StepContext): number => 120 + 20 * cluster.machines.length
+const getTimeoutSeconds = ({ cluster }: StepContext): number => 120 + 20 * cluster.machines.length
 
-const query = (
+const runRulesScript = (
   ctx: StepContext,
   machine: string,
-  verb: 'find' | 'remove',
+  command: 'find' | 'remove',
 ): Promise<{ stdout: string }> =>
-  ctx.fleet
-    .machine(machine)
-    .sh(guestScript('steps/former-proxy-rules.sh', { verb, patience: patienceOf(ctx) }), {
-      timeoutMs: (patienceOf(ctx) + 60) * 1000,
-    })
+  ctx.fleet.machine(machine).sh(
+    guestScript('steps/former-proxy-rules.sh', {
+      verb: command,
+      patience: getTimeoutSeconds(ctx),
+    }),
+    {
+      timeoutMs: (getTimeoutSeconds(ctx) + 60) * 1000,
+    },
+  )
 
 /**
  * The rules of kube-proxy's previous mode would keep sending requests to pods that no longer exist.
@@ -22,10 +26,10 @@ const query = (
  */
 export const removePreviousProxyRules: StepWork = {
   observe: async (ctx, machine) =>
-    (await query(ctx, machine, 'find')).stdout === ''
+    (await runRulesScript(ctx, machine, 'find')).stdout === ''
       ? { state: 'done' }
       : { state: 'todo', reason: 'kube-proxy changes to nftables' },
   run: async (ctx, machine) => {
-    await query(ctx, machine, 'remove')
+    await runRulesScript(ctx, machine, 'remove')
   },
 }

@@ -11,13 +11,13 @@ import { withSwitchedOff } from '../steps/switched-off.js'
 /** Only removes the components that the file switches off. */
 const switchOff = withSwitchedOff({ observe: async () => ({ state: 'done' }), run: async () => {} })
 
-const differenceOf = async (ctx: StepContext, work: StepWork): Promise<string[]> => {
+const describeDifference = async (ctx: StepContext, work: StepWork): Promise<string[]> => {
   try {
-    const seen = await work.observe(ctx, '')
-    return seen.state === 'todo' ? [seen.reason] : []
+    const status = await work.observe(ctx, '')
+    return status.state === 'todo' ? [status.reason] : []
   } catch (error) {
     ctx.signal?.throwIfAborted()
-    // The command has done its work, even if this computer lacks a manifest.
+    // The command has succeeded, even if a manifest is missing on this computer.
     return [`not compared: ${describeError(error)}`]
   }
 }
@@ -26,14 +26,16 @@ const differenceOf = async (ctx: StepContext, work: StepWork): Promise<string[]>
 export const warnOfOtherAddons = ({ target, options }: Context): Promise<void> =>
   withSession(target, options, async ({ ctx }) => {
     const plugin = target.cluster.network.plugin.kind === 'manifest' ? [declarePlugin] : []
-    const works = [switchOff, ...plugin, reconcileBuiltIn, reconcileManifests, reconcileCharts]
-    const differences = (await Promise.all(works.map((work) => differenceOf(ctx, work)))).flat()
+    const steps = [switchOff, ...plugin, reconcileBuiltIn, reconcileManifests, reconcileCharts]
+    const differences = (
+      await Promise.all(steps.map((work) => describeDifference(ctx, work)))
+    ).flat()
     if (differences.length === 0) return
 
-    const next = `To make them as in the files, read quorate plan and run quorate ${target.provider.applyCommand}`
+    const hint = `To make them match the files, read quorate plan and run quorate ${target.provider.applyCommand}`
     options.emit({
       type: 'note',
       level: 'warning',
-      text: `the add-ons were left as they are, and differ from the files: ${differences.join('; ')}. ${next}`,
+      text: `the add-ons were left as they are, and differ from the files: ${differences.join('; ')}. ${hint}`,
     })
   })

@@ -17,65 +17,66 @@ import { updateBuiltIn } from '../steps/sets.js'
 
 /**
  * Which add-ons a command changes.
- * - `all`: also the user's manifests and charts, and it deletes what has left the files. Only `up`
- *   and `apply` do that.
- * - `built-in`: those of quorate follow the machines, versions and CAs. Nothing is deleted.
- * - `none`: they stay as the data of etcd has them. Only the manifest of the network plugin is
- *   applied, because it can name addresses of machines.
+ * - `all`: includes the user's manifests and charts, and deletes what was removed from the files.
+ *   Only `up` and `apply` do that.
+ * - `built-in`: quorate's add-ons follow the machines, versions and CAs. Nothing is deleted.
+ * - `none`: the add-ons stay as they are stored in etcd. Only the network plugin's manifest is
+ *   applied, because it can contain machine addresses.
  */
 export type AddonScope = 'all' | 'built-in' | 'none'
 
 /**
- * Exists while add-ons have failed or were left out. Without it, a file without add-ons would count
- * as applied before their removal.
+ * A marker file that exists while add-ons have failed or were skipped. Without it, a cluster file
+ * without add-ons would count as applied before they are removed.
  */
 const unfinishedPath = ({ state }: Session): string => join(state.dir, 'addons-unfinished')
 
-const hasAddons = async (session: Session): Promise<boolean> =>
-  [session.cluster, ...(await possibleFiles(session.state))].some(
-    (one) => one.addons || hasMetrics(one),
-  ) || existsSync(unfinishedPath(session))
+const hasAddons = async (session: Session): Promise<boolean> => {
+  const clusters = [session.cluster, ...(await possibleFiles(session.state))]
+  const declaresAddons = clusters.some((cluster) => cluster.addons || hasMetrics(cluster))
+  return declaresAddons || existsSync(unfinishedPath(session))
+}
 
 /** Whether a manifest or a chart may provide the pod network, Services or DNS. */
 const podsMayNeedAddons = (cluster: Cluster): boolean => {
   const { manifests = [], charts = [] } = cluster.addons ?? {}
-  const hasOwn =
+  const hasBuiltInNetworking =
     cluster.network.plugin.kind !== 'none' && hasKubeProxy(cluster) && hasCoredns(cluster)
-  return !hasOwn && manifests.length + charts.length > 0
+  return !hasBuiltInNetworking && manifests.length + charts.length > 0
 }
 
-const leaveAlone: StepWork = { observe: async () => ({ state: 'done' }), run: async () => {} }
+const noWork: StepWork = { observe: async () => ({ state: 'done' }), run: async () => {} }
 
 /**
- * The phases of add-ons, if there can be something to install or to remove. With a `goal`, the next
- * round must not wait for one.
+ * Adds the add-on phases to a round, if there may be something to install or remove. A round with a
+ * `goal` gets none, because the next round must not wait for an add-on.
  */
 export const addons = async (
   session: Session,
   { addons: scope, goal }: { addons?: AddonScope | undefined; goal?: Cluster | undefined },
 ): Promise<Contribution> => {
-  const keepsSwitchedOff = { 'cluster/objects': declareObjects }
+  const withoutRemovals = { 'cluster/objects': declareObjects }
   // A network plugin among the add-ons may not work until `apply` gives it a new endpoint. Then
   // failed checks must not keep the change from being recorded, because `apply` refuses to leave
   // the recorded machines all at once.
   if (scope === 'none') {
     return {
-      work: keepsSwitchedOff,
+      work: withoutRemovals,
       mayFail: podsMayNeedAddons(session.cluster) ? ['claims/hold', 'dns/placement'] : [],
     }
   }
 
   // Any command can complete the first build, which may need an add-on for the pod network.
-  const isWhole = scope === 'all' || !(await readApplied(session.state))
+  const includesAll = scope === 'all' || !(await readApplied(session.state))
   // The replacement of a component comes with the add-ons, in the last round.
-  const ofWhole = goal ? keepsSwitchedOff : {}
-  const phases = addonStage.phases.filter(({ id }) => isWhole || id === 'addons/built-in')
+  const workForAll = goal ? withoutRemovals : {}
+  const phases = addonStage.phases.filter(({ id }) => includesAll || id === 'addons/built-in')
 
   return {
     stages: !goal && (await hasAddons(session)) ? [{ ...addonStage, phases }] : [],
-    work: isWhole
-      ? ofWhole
-      : { ...keepsSwitchedOff, 'cluster/plugin': leaveAlone, 'addons/built-in': updateBuiltIn },
+    work: includesAll
+      ? workForAll
+      : { ...withoutRemovals, 'cluster/plugin': noWork, 'addons/built-in': updateBuiltIn },
     mayFail: phases.map(({ id }) => id),
   }
 }
@@ -87,7 +88,7 @@ export const addons = async (
 export const expectAddons = (session: Session): Promise<void> =>
   replaceFile(unfinishedPath(session), '')
 
-/** Call this before the file is recorded as applied. */
+/** Updates the marker of unfinished add-ons. Call this before the file is recorded as applied. */
 export const noteAddons = async (session: Session, { ok, results }: RunOutcome): Promise<void> => {
   if (ok && results.some(({ step }) => step === 'addons/manifests')) {
     await rm(unfinishedPath(session), { force: true })

@@ -4,7 +4,7 @@ import { repellingTaints } from '../../../model/node.js'
 import { dnsTolerations } from '../../../render/coredns-scheduling.js'
 
 /**
- * Software that one switch of spec.addons installs. Its programs and images are those with `only:
+ * Software that a switch in spec.addons installs. Its binaries and images are marked with `only:
  * NAME` in bundle/bundle.yaml.
  */
 export interface Addon {
@@ -28,7 +28,7 @@ export const role = (name: string, rules: object[], namespace?: string): Kuberne
   rules,
 })
 
-/** Gives a role to a service account. */
+/** Binds a role to a service account. */
 export const binding = (
   account: KubernetesObject,
   { apiVersion, kind, metadata }: KubernetesObject,
@@ -44,8 +44,8 @@ export const binding = (
 /** A role and its binding. */
 export const permit = (
   account: KubernetesObject,
-  granted: KubernetesObject,
-): KubernetesObject[] => [granted, binding(account, granted)]
+  grantedRole: KubernetesObject,
+): KubernetesObject[] => [grantedRole, binding(account, grantedRole)]
 
 /**
  * Fields of a pod that passes the PodSecurity level `restricted`, and runs wherever CoreDNS may.
@@ -66,7 +66,7 @@ export const systemPod = (cluster: Cluster): object => ({
   },
 })
 
-/** Number of nodes on which such a pod can run. */
+/** The number of nodes on which a pod with `systemPodSpec` can run. */
 export const placesIn = (cluster: Cluster): number =>
   nodes(cluster).filter((machine) => repellingTaints(machine).length === 0).length ||
   nodes(cluster).length

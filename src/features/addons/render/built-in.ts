@@ -6,14 +6,14 @@ import { localStorage } from './local-storage.js'
 import { metricsServer } from './metrics-server.js'
 import { networkPolicies } from './network-policies.js'
 
-/** By their value of `only` in bundle/bundle.yaml. */
+/** The built-in add-ons, keyed by their `only` value in bundle/bundle.yaml. */
 export const builtInAddons: Readonly<Record<string, Addon>> = {
   'metrics-server': metricsServer,
   'local-path': localStorage,
   'network-policies': networkPolicies,
 }
 
-/** On every object of a built-in add-on or a manifest. The value is `built-in` or `manifests`. */
+/** Labels every object of a built-in add-on or a manifest, with `built-in` or `manifests`. */
 export const addonLabel = 'quorate.dev/addon'
 
 export const builtInObjects = (cluster: Cluster): KubernetesObject[] =>

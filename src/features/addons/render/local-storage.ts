@@ -2,12 +2,12 @@ import type { KubernetesObject } from '../../../client/kubernetes-object.js'
 import type { Cluster } from '../../../model/cluster.js'
 import { type Addon, permit, read, role, rule, systemContainer, systemPod } from './addon.js'
 
-// Names and directory are those of the official manifest, so that volumes from it stay usable.
+// The names and the directory match the upstream manifest, so that its volumes stay usable.
 const name = 'local-path-provisioner'
 const namespace = 'local-path-storage'
 const directory = '/opt/local-path-provisioner'
 const labels = { app: name }
-/** It also has sh, mkdir and rm, for the pods that create and delete the directories. */
+/** The image also has sh, mkdir and rm, for the pods that create and delete the directories. */
 const image = 'docker.io/rancher/local-path-provisioner:v0.0.37'
 
 export const defaultClassAnnotation = 'storageclass.kubernetes.io/is-default-class'
@@ -69,8 +69,11 @@ const config: KubernetesObject = {
   },
 }
 
-/** It has no leader election, so only one replica may run. Existing volumes work without it. */
-const deployment = (cluster: Cluster): KubernetesObject => ({
+/**
+ * The provisioner has no leader election, so only one replica may run. Existing volumes work
+ * without it.
+ */
+const renderDeployment = (cluster: Cluster): KubernetesObject => ({
   apiVersion: 'apps/v1',
   kind: 'Deployment',
   metadata: { name, namespace, labels },
@@ -110,6 +113,7 @@ const deployment = (cluster: Cluster): KubernetesObject => ({
   },
 })
 
+/** local-path-provisioner and its StorageClass: volumes in directories on the nodes. */
 export const localStorage: Addon = {
   isOn: ({ addons }) => addons?.localStorage === true,
   objects: (cluster) => [
@@ -117,17 +121,20 @@ export const localStorage: Addon = {
     {
       apiVersion: 'v1',
       kind: 'Namespace',
-      metadata: { name: namespace, labels: { 'pod-security.kubernetes.io/enforce': 'privileged' } },
+      metadata: {
+        name: namespace,
+        labels: { 'pod-security.kubernetes.io/enforce': 'privileged' },
+      },
     },
     account,
     ...permissions,
     config,
-    deployment(cluster),
+    renderDeployment(cluster),
     {
       apiVersion: 'storage.k8s.io/v1',
       kind: 'StorageClass',
-      // Unlike hostPath, a volume of the type local follows the fsGroup of a pod, and the kubelet
-      // never creates a missing one empty.
+      // Unlike hostPath, a `local` volume honours the pod's fsGroup, and the kubelet never
+      // replaces a missing one with an empty directory.
       metadata: {
         name: 'local-path',
         annotations: { [defaultClassAnnotation]: 'true', defaultVolumeType: 'local' },

@@ -2,17 +2,17 @@ import type { KubernetesObject } from '../../../client/kubernetes-object.js'
 
 const group = 'metallb.io'
 /** Fields that MetalLB validates itself. */
-const anything = { type: 'object', 'x-kubernetes-preserve-unknown-fields': true }
+const openSchema = { type: 'object', 'x-kubernetes-preserve-unknown-fields': true }
 
-interface Kind {
+interface CustomKind {
   kind: string
   plural: string
-  /** The first one is served, the last one is stored. */
+  /** All versions are served. The last is the storage version. */
   versions?: string[]
   spec?: object
 }
 
-const pool = {
+const poolSchema = {
   type: 'object',
   required: ['addresses'],
   properties: {
@@ -25,10 +25,10 @@ const pool = {
 
 /**
  * MetalLB's caches request every kind, and both versions of BGPPeer, even without BGP. If one is
- * missing, neither program starts.
+ * missing, neither the controller nor the speaker starts.
  */
-const kinds: readonly Kind[] = [
-  { kind: 'IPAddressPool', plural: 'ipaddresspools', spec: pool },
+const kinds: readonly CustomKind[] = [
+  { kind: 'IPAddressPool', plural: 'ipaddresspools', spec: poolSchema },
   { kind: 'L2Advertisement', plural: 'l2advertisements' },
   { kind: 'BGPAdvertisement', plural: 'bgpadvertisements' },
   { kind: 'BGPPeer', plural: 'bgppeers', versions: ['v1beta1', 'v1beta2'] },
@@ -38,12 +38,12 @@ const kinds: readonly Kind[] = [
   { kind: 'ServiceBGPStatus', plural: 'servicebgpstatuses' },
 ]
 
-const definition = ({
+const renderCrd = ({
   kind,
   plural,
   versions = ['v1beta1'],
-  spec = anything,
-}: Kind): KubernetesObject => ({
+  spec = openSchema,
+}: CustomKind): KubernetesObject => ({
   apiVersion: 'apiextensions.k8s.io/v1',
   kind: 'CustomResourceDefinition',
   metadata: { name: `${plural}.${group}` },
@@ -56,10 +56,10 @@ const definition = ({
       served: true,
       storage: i === versions.length - 1,
       subresources: { status: {} },
-      schema: { openAPIV3Schema: { type: 'object', properties: { spec, status: anything } } },
+      schema: { openAPIV3Schema: { type: 'object', properties: { spec, status: openSchema } } },
     })),
   },
 })
 
-/** The kinds of MetalLB v0.15, with minimal validation. */
-export const metallbKinds = (): KubernetesObject[] => kinds.map(definition)
+/** The CRDs of MetalLB v0.15, with minimal validation. */
+export const metallbKinds = (): KubernetesObject[] => kinds.map(renderCrd)

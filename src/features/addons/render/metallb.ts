@@ -15,12 +15,15 @@ export const gossipPort = 7946
 export const metricsPort = 7472
 
 const namespace = metallbNamespace
-const labelsOf = (component: string): Record<string, string> => ({ app: 'metallb', component })
+const componentLabels = (component: string): Record<string, string> => ({
+  app: 'metallb',
+  component,
+})
 
-const rbac = (
+const renderRbac = (
   component: string,
   clusterRules: object[],
-  ownRules: object[],
+  namespaceRules: object[],
 ): KubernetesObject[] => {
   const account = {
     apiVersion: 'v1',
@@ -31,12 +34,12 @@ const rbac = (
   return [
     account,
     ...permit(account, role(`${namespace}:${component}`, clusterRules)),
-    ...permit(account, role(component, ownRules, namespace)),
+    ...permit(account, role(component, namespaceRules, namespace)),
   ]
 }
 
-/** All configuration objects. The programs write only their status. */
-const configured = rule(
+/** Read access to all configuration objects. MetalLB writes only their status. */
+const readConfigRule = rule(
   'metallb.io',
   [
     'ipaddresspools',
@@ -49,39 +52,39 @@ const configured = rule(
   read,
 )
 
-const events = rule('', ['events'], ['create', 'patch'])
+const writeEventsRule = rule('', ['events'], ['create', 'patch'])
 
-const controllerRules = rbac(
+const controllerRbac = renderRbac(
   'controller',
   [
     rule('', ['services', 'namespaces'], read),
     rule('', ['nodes'], ['list', 'watch']),
     rule('', ['services/status'], ['update', 'patch']),
-    events,
+    writeEventsRule,
   ],
   [
-    configured,
+    readConfigRule,
     rule('metallb.io', ['ipaddresspools/status'], ['update', 'patch']),
     rule('', ['secrets', 'configmaps'], read),
   ],
 )
 
-const speakerRules = rbac(
+const speakerRbac = renderRbac(
   'speaker',
   [
     rule('', ['services', 'endpoints', 'nodes', 'namespaces'], read),
     rule('discovery.k8s.io', ['endpointslices'], read),
     rule('metallb.io', ['servicel2statuses', 'servicel2statuses/status'], ['*']),
-    events,
+    writeEventsRule,
   ],
   [
-    configured,
+    readConfigRule,
     rule('', ['pods', 'secrets', 'configmaps'], read),
     rule('metallb.io', ['servicebgpstatuses', 'servicebgpstatuses/status'], ['*']),
   ],
 )
 
-const probe = (periodSeconds: number, failureThreshold: number): object => ({
+const renderProbe = (periodSeconds: number, failureThreshold: number): object => ({
   httpGet: { path: '/metrics', port: 'metrics' },
   periodSeconds,
   timeoutSeconds: 2,
@@ -89,8 +92,8 @@ const probe = (periodSeconds: number, failureThreshold: number): object => ({
 })
 
 const probes = {
-  readinessProbe: probe(2, 3),
-  livenessProbe: { ...probe(10, 6), initialDelaySeconds: 30 },
+  readinessProbe: renderProbe(2, 3),
+  livenessProbe: { ...renderProbe(10, 6), initialDelaySeconds: 30 },
 }
 
 /**
@@ -102,13 +105,13 @@ const probes = {
 const controller: KubernetesObject = {
   apiVersion: 'apps/v1',
   kind: 'Deployment',
-  metadata: { name: 'controller', namespace, labels: labelsOf('controller') },
+  metadata: { name: 'controller', namespace, labels: componentLabels('controller') },
   spec: {
     replicas: 1,
     revisionHistoryLimit: 3,
-    selector: { matchLabels: labelsOf('controller') },
+    selector: { matchLabels: componentLabels('controller') },
     template: {
-      metadata: { labels: labelsOf('controller') },
+      metadata: { labels: componentLabels('controller') },
       spec: {
         priorityClassName: 'system-cluster-critical',
         serviceAccountName: 'controller',
@@ -140,7 +143,7 @@ const controller: KubernetesObject = {
   },
 }
 
-const fromField = (name: string, fieldPath: string): object => ({
+const envFromField = (name: string, fieldPath: string): object => ({
   name,
   valueFrom: { fieldRef: { fieldPath } },
 })
@@ -152,11 +155,11 @@ const fromField = (name: string, fieldPath: string): object => ({
 const speaker: KubernetesObject = {
   apiVersion: 'apps/v1',
   kind: 'DaemonSet',
-  metadata: { name: 'speaker', namespace, labels: labelsOf('speaker') },
+  metadata: { name: 'speaker', namespace, labels: componentLabels('speaker') },
   spec: {
-    selector: { matchLabels: labelsOf('speaker') },
+    selector: { matchLabels: componentLabels('speaker') },
     template: {
-      metadata: { labels: labelsOf('speaker') },
+      metadata: { labels: componentLabels('speaker') },
       spec: {
         priorityClassName: 'system-node-critical',
         serviceAccountName: 'speaker',
@@ -170,10 +173,10 @@ const speaker: KubernetesObject = {
             imagePullPolicy: 'IfNotPresent',
             args: [`--port=${metricsPort}`, '--log-level=info'],
             env: [
-              fromField('METALLB_NODE_NAME', 'spec.nodeName'),
-              fromField('METALLB_POD_NAME', 'metadata.name'),
-              fromField('METALLB_HOST', 'status.hostIP'),
-              fromField('METALLB_ML_BIND_ADDR', 'status.podIP'),
+              envFromField('METALLB_NODE_NAME', 'spec.nodeName'),
+              envFromField('METALLB_POD_NAME', 'metadata.name'),
+              envFromField('METALLB_HOST', 'status.hostIP'),
+              envFromField('METALLB_ML_BIND_ADDR', 'status.podIP'),
               { name: 'METALLB_ML_LABELS', value: 'app=metallb,component=speaker' },
               { name: 'METALLB_ML_SECRET_KEY_PATH', value: '/etc/ml_secret_key' },
             ],
@@ -204,7 +207,7 @@ const speaker: KubernetesObject = {
 }
 
 /** Interfaces of pods and other software, where outside clients cannot receive a response. */
-const exclude: KubernetesObject = {
+const excludedInterfaces: KubernetesObject = {
   apiVersion: 'v1',
   kind: 'ConfigMap',
   metadata: { name: 'metallb-excludel2', namespace },
@@ -228,7 +231,7 @@ const poolObjects = (addresses: readonly string[]): KubernetesObject[] => [
   },
 ]
 
-/** MetalLB in layer-2 mode with the pool of the file. Nothing without a pool. */
+/** MetalLB in layer-2 mode with the cluster file's address pool. Empty without a pool. */
 export const metallbObjects = (cluster: Cluster): KubernetesObject[] => {
   if (!cluster.loadBalancer) return []
 
@@ -236,9 +239,9 @@ export const metallbObjects = (cluster: Cluster): KubernetesObject[] => {
   return [
     { apiVersion: 'v1', kind: 'Namespace', metadata: { name: namespace, labels: privileged } },
     ...metallbKinds(),
-    ...controllerRules,
-    ...speakerRules,
-    exclude,
+    ...controllerRbac,
+    ...speakerRbac,
+    excludedInterfaces,
     controller,
     speaker,
     ...poolObjects(cluster.loadBalancer.addressPool),

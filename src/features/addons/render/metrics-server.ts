@@ -15,7 +15,7 @@ import {
   systemPod,
 } from './addon.js'
 
-// Names and selector are those of the official manifest, so that --overwrite can take over an
+// The names and the selector match the upstream manifest, so that --overwrite can take over an
 // installation from it.
 const name = 'metrics-server'
 const namespace = 'kube-system'
@@ -29,12 +29,15 @@ const account: KubernetesObject = {
   metadata: { name, namespace },
 }
 
-const reader = role('system:aggregated-metrics-reader', [
+const readerRole = role('system:aggregated-metrics-reader', [
   rule('metrics.k8s.io', ['pods', 'nodes'], read),
 ])
 
-const aggregated = Object.fromEntries(
-  ['view', 'edit', 'admin'].map((to) => [`rbac.authorization.k8s.io/aggregate-to-${to}`, 'true']),
+const aggregationLabels = Object.fromEntries(
+  ['view', 'edit', 'admin'].map((roleName) => [
+    `rbac.authorization.k8s.io/aggregate-to-${roleName}`,
+    'true',
+  ]),
 )
 
 const permissions = [
@@ -45,17 +48,17 @@ const permissions = [
       rule('', ['pods', 'nodes'], read),
     ]),
   ),
-  // An aggregated API asks the API server who a client is and what it may do.
+  // An aggregated API delegates authentication and authorization to the API server.
   binding(account, role('system:auth-delegator', []), `${name}:system:auth-delegator`),
   binding(
     account,
     role('extension-apiserver-authentication-reader', [], namespace),
     `${name}-auth-reader`,
   ),
-  { ...reader, metadata: { ...reader.metadata, labels: aggregated } },
+  { ...readerRole, metadata: { ...readerRole.metadata, labels: aggregationLabels } },
 ]
 
-const probe = (path: string): object => ({
+const renderProbe = (path: string): object => ({
   httpGet: { path, port: 'https', scheme: 'HTTPS' },
   timeoutSeconds: 3,
 })
@@ -64,7 +67,7 @@ const probe = (path: string): object => ({
  * While an aggregated API is down, no namespace can be deleted. So two replicas run on different
  * nodes.
  */
-const deployment = (cluster: Cluster): KubernetesObject => {
+const renderDeployment = (cluster: Cluster): KubernetesObject => {
   const spread = {
     maxSkew: 1,
     labelSelector: { matchLabels: labels },
@@ -101,8 +104,8 @@ const deployment = (cluster: Cluster): KubernetesObject => {
               name,
               image: 'registry.k8s.io/metrics-server/metrics-server:v0.8.1',
               ...systemContainer,
-              // The cluster's CA has issued the certificates of the kubelets for their addresses,
-              // so they are verified.
+              // The cluster CA issues the kubelet certificates for the node addresses, so TLS
+              // verification stays on.
               args: [
                 '--cert-dir=/tmp',
                 `--secure-port=${port}`,
@@ -112,10 +115,14 @@ const deployment = (cluster: Cluster): KubernetesObject => {
               ],
               env: environmentList(http2Environment(getTiming(cluster))),
               ports: [{ name: 'https', containerPort: port, protocol: 'TCP' }],
-              // The Service needs a moment to forget a pod that ends.
+              // The Service needs a moment to stop routing to a terminating pod.
               lifecycle: { preStop: { sleep: { seconds: 2 } } },
-              readinessProbe: { ...probe('/readyz'), periodSeconds: 2, failureThreshold: 3 },
-              livenessProbe: { ...probe('/livez'), initialDelaySeconds: 30, failureThreshold: 6 },
+              readinessProbe: { ...renderProbe('/readyz'), periodSeconds: 2, failureThreshold: 3 },
+              livenessProbe: {
+                ...renderProbe('/livez'),
+                initialDelaySeconds: 30,
+                failureThreshold: 6,
+              },
               resources: { requests: { cpu: '50m', memory: '100Mi' } },
               volumeMounts: [{ name: 'tmp', mountPath: '/tmp' }],
             },
@@ -127,12 +134,13 @@ const deployment = (cluster: Cluster): KubernetesObject => {
   }
 }
 
+/** metrics-server, for `kubectl top` and autoscalers. */
 export const metricsServer: Addon = {
   isOn: ({ addons }) => addons?.metricsServer === true,
   objects: (cluster) => [
     account,
     ...permissions,
-    deployment(cluster),
+    renderDeployment(cluster),
     {
       apiVersion: 'policy/v1',
       kind: 'PodDisruptionBudget',

@@ -5,15 +5,15 @@ import { environmentList } from '../../../render/environment.js'
 import { http2Environment } from '../../../render/systemd.js'
 import { type Addon, permit, role, rule, systemContainer } from './addon.js'
 
-// Names, selector and queue are those of the official manifest, so that --overwrite can take over
-// an installation from it.
+// The names, selector and queue match the upstream manifest, so that --overwrite can take over an
+// installation from it.
 const name = 'kube-network-policies'
 const namespace = 'kube-system'
 const labels = { app: name }
 
 /**
- * The program's table in the family inet of nftables, and the queue in which the kernel hands it
- * the first packet of a connection.
+ * The nftables table (family inet) of kube-network-policies, and the netfilter queue through which
+ * it receives the first packet of each connection.
  */
 export const policyRules = { table: name, queue: 98 } as const
 
@@ -30,10 +30,10 @@ const account: KubernetesObject = {
 }
 
 /**
- * The program keeps running if it gets no rules or no queue, and does not notice that a firewall
- * has flushed its rules.
+ * Checks that the rules and the queue exist. kube-network-policies keeps running without them, and
+ * does not notice when a firewall flushes its rules.
  */
-const enforces = {
+const enforcementProbe = {
   exec: {
     command: [
       '/bin/sh',
@@ -46,7 +46,7 @@ exit 1`,
   timeoutSeconds: 10,
 }
 
-const daemonSet = (cluster: Cluster): KubernetesObject => ({
+const renderDaemonSet = (cluster: Cluster): KubernetesObject => ({
   ...policyEnforcer,
   spec: {
     selector: { matchLabels: labels },
@@ -73,7 +73,7 @@ const daemonSet = (cluster: Cluster): KubernetesObject => ({
               '--hostname-override=$(NODE_NAME)',
               `--nfqueue-id=${policyRules.queue}`,
               // Otherwise, allowed connections also fail while the pod restarts, and until an API
-              // server answers it.
+              // server responds.
               '--fail-open',
               // The metrics cannot be switched off. Their default port, 9080, may belong to an
               // application.
@@ -83,9 +83,9 @@ const daemonSet = (cluster: Cluster): KubernetesObject => ({
               { name: 'NODE_NAME', valueFrom: { fieldRef: { fieldPath: 'spec.nodeName' } } },
               ...environmentList(http2Environment(getTiming(cluster))),
             ],
-            // The program waits for an API server before it writes its rules.
-            startupProbe: { ...enforces, periodSeconds: 2, failureThreshold: 300 },
-            livenessProbe: { ...enforces, periodSeconds: 10, failureThreshold: 3 },
+            // The process waits for an API server before it writes its rules.
+            startupProbe: { ...enforcementProbe, periodSeconds: 2, failureThreshold: 300 },
+            livenessProbe: { ...enforcementProbe, periodSeconds: 10, failureThreshold: 3 },
             resources: { requests: { cpu: '50m', memory: '50Mi' } },
           },
         ],
@@ -94,8 +94,9 @@ const daemonSet = (cluster: Cluster): KubernetesObject => ({
   },
 })
 
-const watch = ['list', 'watch']
+const watchVerbs = ['list', 'watch']
 
+/** kube-network-policies, which enforces NetworkPolicies for the `routed` network plugin. */
 export const networkPolicies: Addon = {
   isOn: ({ addons }) => addons?.networkPolicies === true,
   objects: (cluster) => [
@@ -103,10 +104,10 @@ export const networkPolicies: Addon = {
     ...permit(
       account,
       role(name, [
-        rule('', ['pods', 'namespaces'], watch),
-        rule('networking.k8s.io', ['networkpolicies'], watch),
+        rule('', ['pods', 'namespaces'], watchVerbs),
+        rule('networking.k8s.io', ['networkpolicies'], watchVerbs),
       ]),
     ),
-    daemonSet(cluster),
+    renderDaemonSet(cluster),
   ],
 }

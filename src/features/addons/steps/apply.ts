@@ -20,67 +20,70 @@ import { isReplaceable } from './kinds.js'
 export const timeoutSecondsOf = ({ cluster }: StepContext): number =>
   cluster.addons?.timeoutSeconds ?? addonDefaults.timeoutSeconds
 
-/** Kinds that others need come first, and kinds that need others last. */
-const order = [
+/** Kinds that others depend on are applied first. The empty wave is for all unlisted kinds. */
+const kindsByWave = [
   ['Namespace', 'CustomResourceDefinition'],
   [],
   ['Deployment', 'DaemonSet', 'StatefulSet', 'Job', 'Pod'],
   ['APIService'],
 ]
 
-const rankOf = (object: KubernetesObject): number => {
+const getWave = (object: KubernetesObject): number => {
   if (object.kind.endsWith('WebhookConfiguration')) return 3
-  return isAccountToken(object)
-    ? 2
-    : (order.findIndex((kinds) => kinds.includes(object.kind)) + 1 || 2) - 1
+  if (isAccountToken(object)) return 2
+
+  const index = kindsByWave.findIndex((kinds) => kinds.includes(object.kind))
+  return index === -1 ? 1 : index
 }
 
 /** The objects in groups that can be applied in parallel. */
 export const inWaves = (objects: readonly KubernetesObject[]): KubernetesObject[][] =>
-  order.map((_, rank) => objects.filter((object) => rankOf(object) === rank))
+  kindsByWave.map((_, wave) => objects.filter((object) => getWave(object) === wave))
 
 /**
  * A kind, a namespace or a service account may not exist yet, a namespace may still be terminating,
- * and a webhook may still start.
+ * and a webhook may still be starting.
  */
-const mayPass = (error: unknown): boolean =>
-  error instanceof ApiError && /failed to create typed patch object/.test(error.text)
-    ? false
-    : isTransient(error, 404, 409) ||
-      (error instanceof ApiError && /being terminated|not found/.test(error.text))
+const isRetryable = (error: unknown): boolean => {
+  const message = error instanceof ApiError ? error.text : ''
+  if (/failed to create typed patch object/.test(message)) return false
 
-export const kubectlFor = (verb: string, object: KubernetesObject): string => {
-  const { name, namespace } = object.metadata
-  return `quorate kubectl -- ${verb} ${namespace ? `-n ${namespace} ` : ''}${fullKindOf(object).toLowerCase()} ${name}`
+  return isTransient(error, 404, 409) || /being terminated|not found/.test(message)
 }
 
-/** The API server quotes the values that it rejects. */
-const reasonFor = (
+export const kubectlFor = (command: string, object: KubernetesObject): string => {
+  const { name, namespace } = object.metadata
+  return `quorate kubectl -- ${command} ${namespace ? `-n ${namespace} ` : ''}${fullKindOf(object).toLowerCase()} ${name}`
+}
+
+/** Describes an error without secrets. The API server quotes the values that it rejects. */
+const describeRejection = (
   object: KubernetesObject,
   error: unknown,
   secrets: readonly string[],
 ): string => {
   if (!(error instanceof ApiError)) return 'no API server has responded'
   if (object.kind === 'Secret' && error.status !== 404) {
-    return `HTTP ${error.status}; the answer is not shown, because it can quote a value`
+    return `HTTP ${error.status}; the response is not shown, because it can quote a value`
   }
 
-  // The cut in a long answer can divide a secret, whose parts would not be recognised.
+  // Truncating a long response can split a secret, whose parts would not be recognised.
   const text =
     secrets.length > 0
       ? withoutSecrets(error.text, secrets).replace(/["{].*….*["}]|[^"]*…[^"]*/s, '…')
       : error.text
-  const needsNew = /immutable/.test(text) && isReplaceable(object)
+  const needsRecreation = /immutable/.test(text) && isReplaceable(object)
 
-  return needsNew
+  return needsRecreation
     ? `${text}. Give it another name, or delete it first: ${kubectlFor('delete', object)}`
     : text
 }
 
 /**
- * Server-side apply keeps a default that the new declaration forbids, because no manager has that
- * field. So if the server rejects a field that is not declared, this gives it to the manager, also
- * in a dry run, and applies again. What other managers have set stays.
+ * Applies an object, even if it conflicts with a defaulted field. Server-side apply keeps such a
+ * field, because no manager owns it. So if the server rejects an undeclared field, this assigns the
+ * field to `manager` (even in a dry run) and applies again. Fields that other managers have set
+ * stay.
  */
 export const applyOverDefaults = async (
   client: KubernetesClient,
@@ -93,11 +96,16 @@ export const applyOverDefaults = async (
     const field =
       error instanceof ApiError ? /is invalid: \[?([\w.]+): /.exec(error.text)?.[1] : undefined
     const path = field?.split('.').map((name) => `f:${name}`) ?? []
-    const live = valueAt(object, path) === undefined ? await findObject(client, object) : undefined
-    let fields =
-      live && valueAt(live, path) !== undefined ? appliedBy(live, manager)?.fieldsV1 : undefined
-    if (!live || !fields) throw error
+    const isDeclared = valueAt(object, path) !== undefined
+    if (isDeclared) throw error
 
+    const live = await findObject(client, object)
+    if (!live || valueAt(live, path) === undefined) throw error
+
+    let fields = appliedBy(live, manager)?.fieldsV1
+    if (!fields) throw error
+
+    // Add the path to the managed fields of `live`, in place. Give up if it was there already.
     const before = JSON.stringify(live)
     for (const segment of path) fields = fields[segment] ??= {}
     if (JSON.stringify(live) === before) throw error
@@ -109,8 +117,8 @@ export const applyOverDefaults = async (
 }
 
 /**
- * Sends all objects, and tries those that the API server rejects again while they may pass: an
- * operator or a chart can bring their kind. Throws addon-not-applied for each of the rest.
+ * Sends all objects, and retries rejections that may be temporary: an operator or a chart can still
+ * install a missing CRD. Throws addon-not-applied for the objects that remain rejected.
  */
 export const applyAll = async (
   ctx: StepContext,
@@ -121,7 +129,7 @@ export const applyAll = async (
   const errors = new Map<KubernetesObject, unknown>()
   let pending = objects
 
-  const round = async (): Promise<true | undefined> => {
+  const applyPending = async (): Promise<true | undefined> => {
     const client = await requireApi(ctx)
     for (const wave of inWaves(pending)) {
       await mapFewAtOnce(wave, 8, (object) =>
@@ -133,26 +141,29 @@ export const applyAll = async (
     }
 
     pending = [...errors.keys()]
-    if (pending.length > 0) ctx.forgetApi()
+    if (pending.length === 0) return true
+    ctx.forgetApi()
 
-    // Objects that wait may wait for the one that was rejected.
-    return pending.length === 0 || ![...errors.values()].every(mayPass) || undefined
+    // Stop at a permanent rejection, because the other objects may be waiting for that one.
+    const canRetry = [...errors.values()].every(isRetryable)
+    return canRetry ? undefined : true
   }
 
   await until(
     { everyMs: 1000, withinMs: timeoutSecondsOf(ctx) * 1000, signal: ctx.signal },
-    round,
+    applyPending,
     () => true,
   )
 
   if (errors.size === 0) return
 
-  const rejected = [...errors].filter(([, error]) => !mayPass(error))
+  const permanentErrors = [...errors].filter(([, error]) => !isRetryable(error))
+  const reportedErrors = permanentErrors.length > 0 ? permanentErrors : [...errors]
   throw new AggregateError(
-    (rejected.length > 0 ? rejected : [...errors]).slice(0, 5).map(([object, error]) =>
+    reportedErrors.slice(0, 5).map(([object, error]) =>
       problemError('addon-not-applied', {
         of: nameOf(object),
-        reason: reasonFor(object, error, secrets),
+        reason: describeRejection(object, error, secrets),
       }),
     ),
   )

@@ -7,13 +7,13 @@ import { isMapping } from '../../../config/walk.js'
 import { hidden, hideSecrets } from '../../../steps/edits/hide-secrets.js'
 import type { Chart } from '../settings.js'
 
-/** What helm gets for a chart. */
+/** The arguments and values that are passed to helm for a chart. */
 export interface ChartInput {
   args: string[]
   stdin: string
-  /** Texts that no message may contain. */
+  /** Strings that no message may contain. */
   secrets: string[]
-  /** Changes with everything that decides the objects, but not with the place of the files. */
+  /** Covers everything that determines the objects, but not the location of the files. */
   digest: string
 }
 
@@ -23,27 +23,24 @@ const withValue = (values: unknown, [key, ...rest]: readonly string[], value: st
   return { ...parent, [key]: withValue(parent[key], rest, value) }
 }
 
-const digestsOf = async (path: string): Promise<unknown> => {
+const hashTree = async (path: string): Promise<unknown> => {
   if (!(await stat(path)).isDirectory()) return sha256(await readFile(path))
   const names = (await readdir(path)).filter((name) => !name.startsWith('.git')).sort()
-  return Promise.all(names.map(async (name) => [name, await digestsOf(join(path, name))]))
+  return Promise.all(names.map(async (name) => [name, await hashTree(join(path, name))]))
 }
 
-const textsIn = (value: unknown): string[] =>
-  typeof value === 'object'
-    ? Object.values(value ?? {}).flatMap(textsIn)
-    : typeof value === 'string'
-      ? [value]
-      : []
+const collectStrings = (value: unknown): string[] => {
+  if (typeof value === 'object') return Object.values(value ?? {}).flatMap(collectStrings)
+  return typeof value === 'string' ? [value] : []
+}
 
 /**
- * Any text in a file of values can be a secret. Hiding the short ones would make messages
- * unreadable.
+ * Any string in a values file can be a secret. Hiding short ones would make messages unreadable.
  */
-const possibleSecrets = (file: string): string[] =>
-  textsIn(looseDocuments(file).map((document) => document.toJS({ maxAliasCount: 10_000 }))).filter(
-    ({ length }) => length >= 6,
-  )
+const findPossibleSecrets = (file: string): string[] => {
+  const documents = looseDocuments(file).map((document) => document.toJS({ maxAliasCount: 10_000 }))
+  return collectStrings(documents).filter(({ length }) => length >= 6)
+}
 
 export const hasSecrets = ({ valuesFiles = [], secretValues = {} }: Chart): boolean =>
   valuesFiles.length + Object.keys(secretValues).length > 0
@@ -66,7 +63,10 @@ export const inputOf = async (entry: Chart): Promise<ChartInput> => {
       [key, readSecret(source, `secretValues.${key} of the chart ${name}`)] as const,
   )
   const stdin = JSON.stringify(
-    secrets.reduce<unknown>((all, [key, value]) => withValue(all, key.split('.'), value), values),
+    secrets.reduce<unknown>(
+      (mergedValues, [key, value]) => withValue(mergedValues, key.split('.'), value),
+      values,
+    ),
   )
   const files = await Promise.all(valuesFiles.map((file) => readFile(file, 'utf8')))
 
@@ -80,22 +80,22 @@ export const inputOf = async (entry: Chart): Promise<ChartInput> => {
       '--values=-',
     ],
     stdin,
-    secrets: [...secrets.map(([, value]) => value), ...files.flatMap(possibleSecrets)],
+    secrets: [...secrets.map(([, value]) => value), ...files.flatMap(findPossibleSecrets)],
     digest: sha256(
-      JSON.stringify([path ? await digestsOf(path) : [chart, repository, version], files, stdin]),
+      JSON.stringify([path ? await hashTree(path) : [chart, repository, version], files, stdin]),
     ),
   }
 }
 
 export const withoutSecrets = (text: string, secrets: readonly string[]): string => {
-  const forms = secrets.flatMap((secret) => [
+  const encodings = secrets.flatMap((secret) => [
     secret,
     JSON.stringify(secret).slice(1, -1),
     Buffer.from(secret).toString('base64'),
   ])
 
-  const shown = forms
+  const redactedText = encodings
     .sort((a, b) => b.length - a.length)
-    .reduce((rest, form) => rest.replaceAll(form, hidden), text)
-  return hideSecrets(shown).join('\n')
+    .reduce((rest, encoding) => rest.replaceAll(encoding, hidden), text)
+  return hideSecrets(redactedText).join('\n')
 }

@@ -21,7 +21,9 @@ import { managerFor, markedFor, type Owner, ownerOf } from './owners.js'
 import { changesOf, isForeign, objectsOf, type Recorded } from './releases.js'
 import { type Desired, renderChart } from './wanted.js'
 
-/** A release that the file or the record names. `chart` is absent if it has left the file. */
+/**
+ * A release in the cluster file or the record. `chart` is absent if it was removed from the file.
+ */
 export interface Subject {
   release: Recorded
   chart?: Chart
@@ -29,10 +31,10 @@ export interface Subject {
 }
 
 /** An object of the chart that exists already. */
-interface Existing {
+interface ExistingObject {
   declared: KubernetesObject
   live: KubernetesObject
-  /** It still belongs to another add-on. */
+  /** The object still belongs to another add-on. */
   arrives: boolean
   edits: Edit[]
 }
@@ -43,7 +45,7 @@ export interface Review extends Effects {
   revisions: Release[]
   input?: ChartInput
   desired?: Desired
-  existing?: Existing[]
+  existing?: ExistingObject[]
   departure?: Departure
 }
 
@@ -59,7 +61,7 @@ const howToKeep = (): string =>
  * What helm deletes to get from one set of objects to the other. `to` is absent for an
  * uninstallation.
  */
-const removalOf = async (
+const reviewRemoval = async (
   ctx: StepContext,
   client: KubernetesClient,
   {
@@ -69,17 +71,16 @@ const removalOf = async (
   }: { owner: Owner; from: readonly KubernetesObject[]; to?: readonly KubernetesObject[] },
 ): Promise<Required<Pick<Review, 'departure' | 'differences' | 'losses'>>> => {
   const keys = new Set(to?.map(keyOf))
-  const dropped = from.filter((object) => !keys.has(keyOf(object)))
-  const previous = (await mapFewAtOnce(dropped, 8, (object) => findObject(client, object))).flatMap(
-    (live) => live ?? [],
-  )
+  const droppedObjects = from.filter((object) => !keys.has(keyOf(object)))
+  const liveObjects = await mapFewAtOnce(droppedObjects, 8, (object) => findObject(client, object))
+  const previous = liveObjects.flatMap((live) => live ?? [])
   const departure = await departureOf(ctx, client, { owner, previous, remaining: to ?? [] })
 
   // An upgrade reads the annotation from the live object, an uninstallation from the stored
   // manifest.
-  const deleted = departure.leaving.filter(
-    (live) => !(to ? [live] : dropped.filter((object) => declares(object, live))).some(isKept),
-  )
+  const isKeptByHelm = (live: KubernetesObject): boolean =>
+    to ? isKept(live) : droppedObjects.some((object) => declares(object, live) && isKept(object))
+  const deleted = departure.leaving.filter((live) => !isKeptByHelm(live))
   const differences = deleted.map(
     (live): Difference => ({ of: nameOf(live), action: 'delete', lines: [] }),
   )
@@ -92,10 +93,10 @@ const removalOf = async (
 }
 
 /**
- * The dry run of helm sends no object. So helm would meet a field that somebody else has changed
- * only in the middle of its work.
+ * Finds fields that somebody else has changed. helm's dry run sends no objects, so helm itself
+ * would only hit these conflicts halfway through an upgrade.
  */
-const conflictsOf = async (
+const findConflicts = async (
   client: KubernetesClient,
   declared: KubernetesObject,
   manager: string,
@@ -106,52 +107,54 @@ const conflictsOf = async (
   } catch (error) {
     if (!(error instanceof ApiError)) throw error
 
-    // An earlier step may repair what else rejects the request. If not, the upgrade reports it.
-    return error.status === 409
-      ? [
-          {
-            of: nameOf(declared),
-            lines: error.text.split('\n').map((line) => `+${line}`),
-            field,
-            kept: false,
-          },
-        ]
-      : []
+    // An earlier step may fix any other cause of rejection. If not, the upgrade reports it.
+    if (error.status !== 409) return []
+
+    const lines = error.text.split('\n').map((line) => `+${line}`)
+    return [{ of: nameOf(declared), lines, field, kept: false }]
   }
 }
 
-const existingOf = async (
+const findExistingObjects = async (
   ctx: StepContext,
   client: KubernetesClient,
   owner: Owner,
   { objects }: Desired,
   isServerSide: boolean,
-): Promise<Existing[]> => {
+): Promise<ExistingObject[]> => {
   const isArriving = arrivalsAt(ctx, client, owner)
-  const found = await mapFewAtOnce(objects, 8, async (object): Promise<Existing[]> => {
+  const matches = await mapFewAtOnce(objects, 8, async (object): Promise<ExistingObject[]> => {
     const live = await findObject(client, object)
-    const present = live && ownerOf(live)
+    const currentOwner = live && ownerOf(live)
     const arrives = live !== undefined && (await isArriving(live))
-    if (!present || !(arrives || present === owner)) return []
+    if (!currentOwner || !(arrives || currentOwner === owner)) return []
 
     const edits = isServerSide
-      ? await conflictsOf(client, markedFor(present, object), managerFor(present))
+      ? await findConflicts(client, markedFor(currentOwner, object), managerFor(currentOwner))
       : []
 
     // The step of the previous owner can hand it over between the two requests.
     const hasMoved =
-      edits.length > 0 && ownerOf((await findObject(client, object)) ?? live) !== present
+      edits.length > 0 && ownerOf((await findObject(client, object)) ?? live) !== currentOwner
     return hasMoved
-      ? existingOf(ctx, client, owner, { objects: [object] }, true)
+      ? findExistingObjects(ctx, client, owner, { objects: [object] }, true)
       : [{ declared: markedFor(owner, object), live, arrives, edits }]
   })
 
-  return found.flat()
+  return matches.flat()
+}
+
+const describeReleaseState = (
+  latest: Release | undefined,
+  recorded: Recorded | undefined,
+): string => {
+  if (!latest) return 'is missing'
+  return recorded?.digest ? 'differs' : `is ${latest.status}, but not as in the file`
 }
 
 /**
- * Compares a release with the file. `isPlan`: a chart that helm cannot render is reported, not
- * thrown. An earlier step may bring what it needs.
+ * Compares a release with the cluster file. With `isPlan`, a chart that helm cannot render is
+ * reported instead of thrown, because an earlier step may install what it needs.
  */
 export const reviewRelease = async (
   ctx: StepContext,
@@ -159,80 +162,96 @@ export const reviewRelease = async (
   { release, chart, recorded }: Subject,
   isPlan: boolean,
 ): Promise<Review> => {
-  const of = nameOf(release)
+  const releaseName = nameOf(release)
   const revisions = await findRelease(client, release.metadata)
-  const [last] = revisions
+  const [latest] = revisions
   const from = objectsOf(revisions, release)
-  const own: Difference = { of, action: !chart ? 'delete' : last ? 'update' : 'create', lines: [] }
+  const installAction = latest ? 'update' : 'create'
+  const releaseDifference: Difference = {
+    of: releaseName,
+    action: chart ? installAction : 'delete',
+    lines: [],
+  }
 
   if (!chart) {
-    const removal = await removalOf(ctx, client, { owner: of, from })
+    const removal = await reviewRemoval(ctx, client, { owner: releaseName, from })
     return {
       ...removal,
-      reason: `${of} is no longer in the file`,
+      reason: `${releaseName} is no longer in the file`,
       revisions,
-      differences: [own, ...removal.differences],
+      differences: [releaseDifference, ...removal.differences],
     }
   }
 
   const input = await inputOf(chart)
-  const isEdited = last !== undefined && isForeign(last, recorded)
-  const edits = (kept: boolean): Edit[] =>
-    isEdited ? [{ of, lines: [`+revision ${last.revision}, made with helm`], field, kept }] : []
+  const isEdited = latest !== undefined && isForeign(latest, recorded)
+  const listEdits = (kept: boolean): Edit[] =>
+    isEdited
+      ? [{ of: releaseName, lines: [`+revision ${latest.revision}, made with helm`], field, kept }]
+      : []
 
-  const isSame = recorded?.digest === input.digest && last !== undefined
-  const wasTried = isSame || recorded?.attempt?.digest === input.digest
-  if (wasTried && isEdited && !ctx.overwrite) return { revisions, edits: edits(true) }
+  const hasSameInput = recorded?.digest === input.digest && latest !== undefined
+  const wasTried = hasSameInput || recorded?.attempt?.digest === input.digest
+  if (wasTried && isEdited && !ctx.overwrite) return { revisions, edits: listEdits(true) }
 
-  const [deleted] = isSame ? await deletedOf(client, from) : []
-  if (isSame && !isEdited && !deleted) return { revisions }
+  const [missingObject] = hasSameInput ? await deletedOf(client, from) : []
+  if (hasSameInput && !isEdited && !missingObject) return { revisions }
 
-  const reason = deleted
-    ? `${deleted} is missing`
-    : `${of} ${!last ? 'is missing' : recorded?.digest ? 'differs' : `is ${last.status}, but not as in the file`}`
-  const found = { reason, revisions, input, edits: edits(false), differences: [own] }
+  const reason = missingObject
+    ? `${missingObject} is missing`
+    : `${releaseName} ${describeReleaseState(latest, recorded)}`
+  const baseReview = {
+    reason,
+    revisions,
+    input,
+    edits: listEdits(false),
+    differences: [releaseDifference],
+  }
   let desired: Desired
 
   try {
     desired = await renderChart(ctx, chart, input)
   } catch (error) {
-    // A first installation deletes nothing, and may render only when helm has created its kinds.
-    if (
-      !(
-        error instanceof ProblemError &&
-        (isPlan || (!last && error.problem.code === problemCodes['helm-failed']))
-      )
-    ) {
-      throw error
-    }
+    if (!(error instanceof ProblemError)) throw error
 
-    const { said, reason: cause = said ?? 'helm is missing' } = error.problem.data
+    // A first installation deletes nothing, and may only render once helm has created its CRDs.
+    const mayNeedCrds = !latest && error.problem.code === problemCodes['helm-failed']
+    if (!isPlan && !mayNeedCrds) throw error
+
+    const { said: output, reason: cause = output ?? 'helm is missing' } = error.problem.data
     return {
-      ...found,
+      ...baseReview,
       reason: `${reason}; its objects are not known: ${String(cause).split('\n')[0]}`,
     }
   }
 
-  const removal = await removalOf(ctx, client, { owner: of, from, to: desired.objects })
-  const existing = await existingOf(ctx, client, of, desired, last?.isServerSide !== false)
+  const removal = await reviewRemoval(ctx, client, {
+    owner: releaseName,
+    from,
+    to: desired.objects,
+  })
+  const existing = await findExistingObjects(
+    ctx,
+    client,
+    releaseName,
+    desired,
+    latest?.isServerSide !== false,
+  )
 
   // An edit in the plan stops the whole command. If the file has nothing new for the chart, that
   // command may be a repair.
   const conflicts = isPlan && wasTried ? [] : existing.flatMap((object) => object.edits)
   const followsEdit = recorded !== undefined && isDeepStrictEqual(from, desired.objects)
-  const changes = changesOf(
-    from,
-    desired.objects,
-    !hasSecrets(chart) && !isEdited && !recorded?.hasSecrets,
-  )
+  const showsLines = !hasSecrets(chart) && !isEdited && !recorded?.hasSecrets
+  const changes = changesOf(from, desired.objects, showsLines)
 
-  const differences = [own, ...changes, ...removal.differences]
+  const differences = [releaseDifference, ...changes, ...removal.differences]
   return {
-    ...found,
+    ...baseReview,
     ...removal,
     desired,
     existing,
     differences,
-    edits: [...(followsEdit ? [] : found.edits), ...conflicts],
+    edits: [...(followsEdit ? [] : baseReview.edits), ...conflicts],
   }
 }

@@ -37,8 +37,11 @@ import {
 import { prepareRemovals } from './switched-off.js'
 import { readManifests, upgradeFlags } from './wanted.js'
 
-/** Releases that have left the file come last, the newest first: the others may replace them. */
-const subjectsOf = async (
+/**
+ * Lists the releases to reconcile. Those removed from the cluster file come last, newest first,
+ * because the others may replace them.
+ */
+const listManagedReleases = async (
   { cluster }: StepContext,
   client: KubernetesClient,
 ): Promise<Subject[]> => {
@@ -50,7 +53,7 @@ const subjectsOf = async (
   }))
 
   const previous = [...record.values()].filter(
-    (recorded) => !desired.some((subject) => subject.recorded === recorded),
+    (recorded) => !desired.some((managedRelease) => managedRelease.recorded === recorded),
   )
   return [
     ...desired,
@@ -58,7 +61,7 @@ const subjectsOf = async (
   ]
 }
 
-const save = async (
+const recordRelease = async (
   ctx: StepContext,
   release: Recorded,
   { isGone = false } = {},
@@ -75,23 +78,24 @@ const save = async (
 }
 
 /**
- * helm refuses to change a release whose last change was killed. The cluster is locked, so a change
- * of quorate no longer runs.
+ * helm refuses to change a release that a killed operation has left pending. This command holds the
+ * cluster lock, so an operation that quorate started is no longer running.
  */
-const forgetKilled = async (
+const markInterruptedAsFailed = async (
   client: KubernetesClient,
   { release, recorded }: Subject,
 ): Promise<void> => {
-  const [last] =
-    recorded && recorded.revision === undefined ? await findRelease(client, release.metadata) : []
-  if (last?.status.startsWith('pending-') && !isForeign(last, recorded)) {
-    await amendRelease(client, { ...last, status: 'failed' })
+  if (!recorded || recorded.revision !== undefined) return
+
+  const [latest] = await findRelease(client, release.metadata)
+  if (latest?.status.startsWith('pending-') && !isForeign(latest, recorded)) {
+    await amendRelease(client, { ...latest, status: 'failed' })
   }
 }
 
 /**
- * Stops an upgrade that would fail halfway. Its own hooks, kinds and webhooks can change the
- * answer, so helm decides the other cases.
+ * Stops an upgrade that would fail halfway on an invalid object. The chart's own hooks, CRDs and
+ * webhooks can change the API server's response, so all other cases are left to helm.
  */
 const requireValid = async (
   ctx: StepContext,
@@ -99,25 +103,25 @@ const requireValid = async (
 ): Promise<void> => {
   if (!revisions[0]?.isServerSide || desired?.hasHooks) return
 
-  const attempt = (client: KubernetesClient, object: KubernetesObject): Promise<unknown> =>
+  const dryRun = (client: KubernetesClient, object: KubernetesObject): Promise<unknown> =>
     applyOverDefaults(client, object, { manager: 'helm', dryRun: true }).catch((error: unknown) => {
       if (!(error instanceof ApiError) || error.status === 422) throw error
       discardError(error)
     })
 
-  const objects = existing.flatMap(({ declared, arrives }) =>
-    !arrives && isReplaceable(declared) ? [declared] : [],
-  )
-  await applyAll(ctx, objects, attempt, desired?.secrets)
+  const objects = existing
+    .filter(({ declared, arrives }) => !arrives && isReplaceable(declared))
+    .map(({ declared }) => declared)
+  await applyAll(ctx, objects, dryRun, desired?.secrets)
 }
 
 /**
- * helm would wait until its time is over for pods that cannot be created. Throws addon-not-ready
- * then, and leaves the release failed as helm would.
+ * Runs `helm upgrade`. If a policy rejects the pods, helm would wait until its timeout. This throws
+ * addon-not-ready early instead, and leaves the release failed, as helm would.
  */
 const upgrade = async (
   ctx: StepContext,
-  subject: Subject,
+  managedRelease: Subject,
   { desired, existing = [] }: Review,
   call: HelmCall,
 ): Promise<void> => {
@@ -130,24 +134,41 @@ const upgrade = async (
       ({ live }) => live.metadata.uid === uid && live.metadata.generation === generation,
     )
 
-  const awaited = subject.chart?.wait === false ? [] : (desired?.objects ?? [])
-  const reasons = await unlessRefused(ctx, awaited, isApplied, (signal) =>
+  const awaitedObjects = managedRelease.chart?.wait === false ? [] : (desired?.objects ?? [])
+  const reasons = await unlessRefused(ctx, awaitedObjects, isApplied, (signal) =>
     runHelm({ ...ctx, signal }, call),
   )
   if (!reasons) return
 
-  await queryApiServer(ctx, (client) => forgetKilled(client, subject))
+  await queryApiServer(ctx, (client) => markInterruptedAsFailed(client, managedRelease))
   throw problemError('addon-not-ready', {
     seconds: Math.round((performance.now() - startMs) / 1000),
     reasons,
   })
 }
 
-const reconcileRelease = async (ctx: StepContext, subject: Subject): Promise<void> => {
-  const { release, chart, recorded } = subject
-  await queryApiServer(ctx, (client) => forgetKilled(client, subject))
+/** Removes objects from the stored revisions of a release, so that helm does not delete them. */
+const protectFromDeletion = async (
+  ctx: StepContext,
+  release: Recorded,
+  revisions: Review['revisions'],
+  staying: readonly KubernetesObject[],
+): Promise<void> => {
+  const stays = (object: KubernetesObject): boolean =>
+    staying.some((live) => declares(object, live))
 
-  const review = await queryApiServer(ctx, (client) => reviewRelease(ctx, client, subject, false))
+  for (const revision of revisions) {
+    await queryApiServer(ctx, (client) => disown(client, release, revision, stays))
+  }
+}
+
+const reconcileRelease = async (ctx: StepContext, managedRelease: Subject): Promise<void> => {
+  const { release, chart, recorded } = managedRelease
+  await queryApiServer(ctx, (client) => markInterruptedAsFailed(client, managedRelease))
+
+  const review = await queryApiServer(ctx, (client) =>
+    reviewRelease(ctx, client, managedRelease, false),
+  )
   const {
     reason,
     revisions,
@@ -164,43 +185,37 @@ const reconcileRelease = async (ctx: StepContext, subject: Subject): Promise<voi
   requireOverwrite(ctx, edits)
   requireAccepted(ctx, losses)
   await requireValid(ctx, review)
+
   if (departure) await prepareDeparture(ctx, nameOf(release), departure, chart !== undefined)
   await takeOver(ctx, nameOf(release), {
     ...desired,
-    objects: existing.flatMap(({ declared, arrives }) => (arrives ? [declared] : [])),
+    objects: existing.filter(({ arrives }) => arrives).map(({ declared }) => declared),
   })
   await setAsideObjects(ctx, existing)
 
   const attempt = { revision: (revisions[0]?.revision ?? 0) + 1, digest: input?.digest ?? '' }
-  const begun = {
+  const pendingRecord = {
     ...release,
     attempt,
     hasSecrets: !chart || hasSecrets(chart) || edits.length > 0 || recorded?.hasSecrets === true,
   }
+  await recordRelease(ctx, pendingRecord)
 
-  await save(ctx, begun)
   const staying = departure?.staying ?? []
-  const stays = (object: KubernetesObject): boolean =>
-    staying.some((live) => declares(object, live))
-
-  if (staying.length > 0) {
-    for (const revision of revisions) {
-      await queryApiServer(ctx, (client) => disown(client, release, revision, stays))
-    }
-  }
+  if (staying.length > 0) await protectFromDeletion(ctx, release, revisions, staying)
 
   if (!chart || !input) {
-    // The hooks would clean up after an application that goes on running.
+    // The hooks would clean up after an application that keeps running.
     const args = staying.some(({ kind }) => kind !== 'Namespace') ? ['--no-hooks'] : []
     if (revisions.length > 0) {
       await runHelm(ctx, { verb: 'uninstall', release: release.metadata, args })
     }
-    return save(ctx, release, { isGone: true })
+    return recordRelease(ctx, release, { isGone: true })
   }
 
   const mayConflict =
     revisions[0]?.isServerSide || existing.some((object) => object.edits.length > 0)
-  await upgrade(ctx, { ...subject, recorded: begun }, review, {
+  await upgrade(ctx, { ...managedRelease, recorded: pendingRecord }, review, {
     ...input,
     verb: 'upgrade',
     release: release.metadata,
@@ -218,71 +233,66 @@ const reconcileRelease = async (ctx: StepContext, subject: Subject): Promise<voi
       ),
   })
 
-  const [last] = await queryApiServer(ctx, (client) => findRelease(client, release.metadata))
-  await save(ctx, {
+  const [latest] = await queryApiServer(ctx, (client) => findRelease(client, release.metadata))
+  await recordRelease(ctx, {
     ...release,
-    revision: last?.revision ?? 0,
+    revision: latest?.revision ?? 0,
     digest: input.digest,
     hasSecrets: hasSecrets(chart),
   })
 }
 
 /**
- * The manifests are applied at the same time. Their namespaces and kinds come first, and a chart
- * may need them. Their own step reports failures.
+ * The manifests are applied in parallel with the charts, which may need their namespaces and CRDs.
+ * Those are applied first. The manifests step reports any failure.
  */
-const waitForKinds = async (ctx: StepContext): Promise<void> => {
+const waitForNamespacesAndCrds = async (ctx: StepContext): Promise<void> => {
   const objects = await readManifests(ctx.cluster).catch(fallBackTo([]))
-  const needed = objects.filter(
+  const prerequisites = objects.filter(
     ({ kind }) => kind === 'Namespace' || kind === 'CustomResourceDefinition',
   )
 
-  const exist = async (client: KubernetesClient): Promise<true | undefined> =>
-    (await Promise.all(needed.map((object) => findObject(client, object)))).every(Boolean) ||
-    undefined
+  const allExist = async (client: KubernetesClient): Promise<true | undefined> => {
+    const liveObjects = await Promise.all(prerequisites.map((object) => findObject(client, object)))
+    return liveObjects.every(Boolean) || undefined
+  }
 
   await until(
     { everyMs: 500, withinMs: 30_000, signal: ctx.signal },
-    () => queryApiServer(ctx, exist),
+    () => queryApiServer(ctx, allExist),
     () => true,
   )
 }
 
 const observeCharts = async (ctx: StepContext, client: KubernetesClient): Promise<StepStatus> => {
   const reviews: Review[] = []
-  for (const subject of await subjectsOf(ctx, client)) {
+  for (const managedRelease of await listManagedReleases(ctx, client)) {
     reviews.push(
-      await reviewRelease(ctx, client, subject, true).catch((error: unknown) => {
+      await reviewRelease(ctx, client, managedRelease, true).catch((error: unknown) => {
         // A missing secret of one chart must not hide the losses of another.
-        if (
-          !(error instanceof ProblemError) ||
-          error.problem.code !== problemCodes['secret-missing']
-        ) {
-          throw error
-        }
+        if (!(error instanceof ProblemError)) throw error
+        if (error.problem.code !== problemCodes['secret-missing']) throw error
 
         return {
-          reason: `${nameOf(subject.release)} cannot be compared without ${error.problem.data.source}`,
+          reason: `${nameOf(managedRelease.release)} cannot be compared without ${error.problem.data.source}`,
           revisions: [],
         }
       }),
     )
   }
 
-  const edits = reviews.flatMap((found) => found.edits ?? [])
-  const reason = reviews.flatMap((found) => found.reason ?? []).join('; ')
+  const edits = reviews.flatMap((review) => review.edits ?? [])
+  const reason = reviews.flatMap((review) => review.reason ?? []).join('; ')
   if (!reason) return { state: 'done', edits }
 
-  const [differences, losses] = [
-    reviews.flatMap((found) => found.differences ?? []),
-    reviews.flatMap((found) => found.losses ?? []),
-  ]
+  const differences = reviews.flatMap((review) => review.differences ?? [])
+  const losses = reviews.flatMap((review) => review.losses ?? [])
 
   return { state: 'todo', reason, differences, edits, losses }
 }
 
 /**
- * Installs, upgrades and uninstalls releases, one after another. One that fails stops only the
+ * Installs, upgrades and uninstalls releases, one after another. A failed release stops only the
  * uninstallations.
  */
 export const reconcileCharts: StepWork = {
@@ -294,24 +304,26 @@ export const reconcileCharts: StepWork = {
       (chart): Difference => ({ of: nameOf(releaseOf(chart)), action: 'create', lines: [] }),
     )
 
-    return { state: 'todo', reason: 'no API server answers', differences }
+    return { state: 'todo', reason: 'no API server responds', differences }
   },
   run: async (ctx) => {
-    await waitForKinds(ctx)
-    // The step that removes them reports failures.
+    await waitForNamespacesAndCrds(ctx)
+    // The step that removes disabled components reports failures.
     await prepareRemovals(ctx, { deletes: false }).catch(fallBackTo(undefined))
 
     const errors: unknown[] = []
-    for (const subject of await queryApiServer(ctx, (client) => subjectsOf(ctx, client))) {
+    for (const managedRelease of await queryApiServer(ctx, (client) =>
+      listManagedReleases(ctx, client),
+    )) {
       ctx.signal?.throwIfAborted()
-      if (!subject.chart && errors.length > 0) {
+      if (!managedRelease.chart && errors.length > 0) {
         ctx.emit({
           type: 'note',
           level: 'warning',
-          text: `${nameOf(subject.release)} stays installed, because another release has failed`,
+          text: `${nameOf(managedRelease.release)} stays installed, because another release has failed`,
         })
       } else {
-        await reconcileRelease(ctx, subject).catch((error: unknown) => errors.push(error))
+        await reconcileRelease(ctx, managedRelease).catch((error: unknown) => errors.push(error))
       }
     }
 

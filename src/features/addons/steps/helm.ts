@@ -19,15 +19,15 @@ export interface HelmCall {
   release: { name: string; namespace: string }
   args: readonly string[]
   stdin?: string
-  /** Texts that no message may contain. */
+  /** Strings that no message may contain. */
   secrets?: readonly string[]
-  /** Further causes of a failure. */
+  /** Finds more details to add to the error message if helm fails. */
   explain?: () => Promise<string[]>
 }
 
-const base64 = (text = ''): string => Buffer.from(text).toString('base64')
+const toBase64 = (text = ''): string => Buffer.from(text).toString('base64')
 
-const kubeconfigFor = (
+const renderKubeconfig = (
   { tls, serverName = 'kubernetes' }: KubernetesTarget,
   port: number,
 ): string =>
@@ -42,21 +42,24 @@ const kubeconfigFor = (
         cluster: {
           server: `https://127.0.0.1:${port}`,
           'tls-server-name': serverName,
-          'certificate-authority-data': base64(tls.ca),
+          'certificate-authority-data': toBase64(tls.ca),
         },
       },
     ],
     users: [
       {
         name: 'quorate',
-        user: { 'client-certificate-data': base64(tls.cert), 'client-key-data': base64(tls.key) },
+        user: {
+          'client-certificate-data': toBase64(tls.cert),
+          'client-key-data': toBase64(tls.key),
+        },
       },
     ],
   })
 
 /**
- * A kubeconfig for the time of `use`. Its port leads to an API server as quorate reaches it: in a
- * lab, or behind a jump host.
+ * Runs `use` with a temporary kubeconfig. It points at a local port that relays to an API server
+ * over quorate's own route, such as into a lab or through a jump host.
  */
 const withKubeconfig = async <T>(
   ctx: StepContext,
@@ -88,13 +91,11 @@ const withKubeconfig = async <T>(
   const dir = await mkdtemp(join(tmpdir(), 'quorate-helm-'))
   try {
     await once(relay.listen(0, '127.0.0.1'), 'listening')
-    await writeFile(
-      join(dir, 'kubeconfig'),
-      kubeconfigFor(target, (relay.address() as AddressInfo).port),
-      { mode: 0o600 },
-    )
+    const { port } = relay.address() as AddressInfo
+    const path = join(dir, 'kubeconfig')
+    await writeFile(path, renderKubeconfig(target, port), { mode: 0o600 })
 
-    return await use(join(dir, 'kubeconfig'))
+    return await use(path)
   } finally {
     relay.close()
     await rm(dir, { recursive: true, force: true })
@@ -102,30 +103,32 @@ const withKubeconfig = async <T>(
 }
 
 /**
- * Runs the helm of this computer for one release, and returns its output. Throws helm-missing,
+ * Runs the local helm binary for one release, and returns its output. Throws helm-missing,
  * helm-failed.
  */
 export const runHelm = (
   ctx: StepContext,
-  { verb, release, args, stdin = '', secrets = [], explain }: HelmCall,
+  { verb: command, release, args, stdin = '', secrets = [], explain }: HelmCall,
 ): Promise<string> =>
   withKubeconfig(ctx, async (kubeconfig) => {
-    // These would select another cluster or another store, or print the values.
-    const unset = Object.keys(process.env).filter((name) => /^HELM_(KUBE|DRIVER|DEBUG)/.test(name))
+    // These would select another cluster or storage driver, or print the values.
+    const unsetVariables = Object.keys(process.env).filter((name) =>
+      /^HELM_(KUBE|DRIVER|DEBUG)/.test(name),
+    )
     const seconds = timeoutSecondsOf(ctx)
-    const common = [
+    const commonFlags = [
       `--kubeconfig=${kubeconfig}`,
       `--namespace=${release.namespace}`,
       `--timeout=${seconds}s`,
     ]
 
-    const words = verb === 'show' ? args : [release.name, ...args, ...common]
-    const { exit, stdout, stderr } = await runProcess(['helm', verb, ...words], {
-      env: Object.fromEntries(unset.map((name) => [name, undefined])),
+    const helmArgs = command === 'show' ? args : [release.name, ...args, ...commonFlags]
+    const { exit, stdout, stderr } = await runProcess(['helm', command, ...helmArgs], {
+      env: Object.fromEntries(unsetVariables.map((name) => [name, undefined])),
       allowMissing: true,
       stdin,
       allowFailure: true,
-      // helm's limit counts separately for the hooks before, the objects and the hooks after.
+      // helm's timeout applies separately to the pre-hooks, the objects and the post-hooks.
       timeoutMs: (3 * seconds + 300) * 1000,
       ...(ctx.signal ? { signal: ctx.signal } : {}),
     })
@@ -135,13 +138,11 @@ export const runHelm = (
     const name = `${release.namespace}/${release.name}`
     if (exit === 127) throw problemError('helm-missing', { release: name })
 
-    const output = clip(
-      withoutSecrets(stderr.slice(Math.max(0, stderr.search(/^Error: /m))).trim(), secrets),
-      800,
-    )
+    const errorStart = Math.max(0, stderr.search(/^Error: /m))
+    const output = clip(withoutSecrets(stderr.slice(errorStart).trim(), secrets), 800)
 
     throw problemError('helm-failed', {
-      verb,
+      verb: command,
       release: name,
       said: [output, ...((await explain?.()) ?? [])].join('\n'),
     })

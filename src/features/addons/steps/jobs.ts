@@ -7,8 +7,8 @@ import { asStored } from '../../../steps/edits/object-record.js'
 import { hasCondition, lastEvent } from '../observe.js'
 
 /**
- * In a record while its step has not finished, with the field `runs`. Without it, every recorded
- * Job is complete or suspended.
+ * A record contains this entry, with a `runs` field, until its step has finished. Without it, every
+ * recorded Job is complete or suspended.
  */
 export const unfinished: KubernetesObject = {
   apiVersion: 'quorate.dev/v1',
@@ -16,7 +16,7 @@ export const unfinished: KubernetesObject = {
   metadata: { name: 'change' },
 }
 
-/** By `runKeyOf`: true if the Job is complete, otherwise the uid that it got. */
+/** Keyed by `getJobRunKey`: true if the Job is complete, otherwise its UID. */
 export type Runs = Record<string, true | string>
 
 export const runKeyOf = (declared: KubernetesObject): string =>
@@ -24,10 +24,7 @@ export const runKeyOf = (declared: KubernetesObject): string =>
 
 export const isJob = (object: KubernetesObject): boolean => fullKindOf(object) === 'Job'
 
-/**
- * How far the Jobs in the record and among these declarations have got, even if they have deleted
- * themselves.
- */
+/** Reads the progress of the recorded and declared Jobs, even of those that deleted themselves. */
 export const runsOf = async (
   client: KubernetesClient,
   record: ReadonlyMap<string, KubernetesObject>,
@@ -47,14 +44,12 @@ export const runsOf = async (
     const uid = runs[runKeyOf(job)]
     if (typeof uid !== 'string') return false
 
-    // It can have ended after the command that started it.
+    // The Job may have finished after the command that started it exited.
     const live = await findObject(client, job)
     if (live) return live.metadata.uid === uid && hasCondition(live, 'Complete')
 
-    return (
-      (await lastEvent(client, { ...job, metadata: { ...job.metadata, uid } }, 'Completed')) !==
-      undefined
-    )
+    const deletedJob = { ...job, metadata: { ...job.metadata, uid } }
+    return (await lastEvent(client, deletedJob, 'Completed')) !== undefined
   }
 
   for (const job of [...record.values(), ...objects].filter(isJob).map(asStored)) {

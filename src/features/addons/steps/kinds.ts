@@ -1,7 +1,7 @@
 import { groupOf, type KubernetesObject } from '../../../client/kubernetes-object.js'
 
-/** By API group. */
-const withoutData: Readonly<Record<string, readonly string[]>> = {
+/** The kinds that can be recreated from their declaration, by API group. */
+const replaceableKinds: Readonly<Record<string, readonly string[]>> = {
   '': [
     'ConfigMap',
     'Endpoints',
@@ -38,4 +38,4 @@ const withoutData: Readonly<Record<string, readonly string[]>> = {
  * as holding data.
  */
 export const isReplaceable = (object: KubernetesObject): boolean =>
-  withoutData[groupOf(object)]?.includes(object.kind) === true
+  replaceableKinds[groupOf(object)]?.includes(object.kind) === true

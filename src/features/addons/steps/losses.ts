@@ -17,18 +17,18 @@ import { isReplaceable } from './kinds.js'
 
 type Client = Pick<KubernetesClient, 'list' | 'get'>
 
-/** Collections whose objects Kubernetes makes itself, or that only describe others. */
-const derived = ['events', 'endpoints', 'endpointslices', 'leases']
+/** Resources whose objects Kubernetes creates itself, or that only describe other objects. */
+const derivedResources = ['events', 'endpoints', 'endpointslices', 'leases']
 const inEveryNamespace = ['ConfigMap/kube-root-ca.crt', 'ServiceAccount/default']
 
-type Reference = { uid: string; kind: string }
-type Lost = [loses: Loss['loses'], what: string]
+type OwnerReference = { uid: string; kind: string }
+type LostData = [loses: Loss['loses'], description: string]
 
-const ownersOf = ({ metadata }: KubernetesObject): Reference[] =>
-  (metadata.ownerReferences ?? []) as Reference[]
+const getOwnerReferences = ({ metadata }: KubernetesObject): OwnerReference[] =>
+  (metadata.ownerReferences ?? []) as OwnerReference[]
 
-/** Another step can delete a kind meanwhile. */
-const ifDeleted = (error: unknown): undefined => {
+/** Another step can delete a CRD in the meantime. */
+const ignoreNotFound = (error: unknown): undefined => {
   if (!(error instanceof ApiError && error.status === 404)) throw error
   discardError(error)
 }
@@ -37,10 +37,10 @@ const ifDeleted = (error: unknown): undefined => {
  * The metadata of all objects in a namespace or in the cluster, and why some kinds could not be
  * listed.
  */
-const inventoryOf = async (
+const listAllObjects = async (
   client: Client,
   namespace: string | undefined,
-): Promise<{ all: KubernetesObject[]; failures: string[] }> => {
+): Promise<{ inventory: KubernetesObject[]; failures: string[] }> => {
   const { groups } = await client.get<{
     groups: { name: string; versions: { groupVersion: string }[] }[]
   }>('/apis')
@@ -49,104 +49,100 @@ const inventoryOf = async (
   >('/apis/apiregistration.k8s.io/v1/apiservices')
 
   // An aggregated API may be down.
-  const stored = groups.filter(
+  const nonAggregatedGroups = groups.filter(
     ({ name }) => !items.some(({ spec }) => spec.service && spec.group === name),
   )
-  const all = new Map<unknown, KubernetesObject>()
+  const objects = new Map<unknown, KubernetesObject>()
   const failures: string[] = []
 
   const listGroup = async (apiVersion: string): Promise<void> => {
     const group = groupPath(apiVersion)
-    const served = await client
+    const resourceList = await client
       .get<{ resources: { name: string; kind: string; namespaced: boolean; verbs: string[] }[] }>(
         group,
       )
-      .catch(ifDeleted)
+      .catch(ignoreNotFound)
 
-    for (const { name, kind, namespaced, verbs } of served?.resources ?? []) {
-      if (
-        (namespace && !namespaced) ||
-        !verbs.includes('list') ||
-        !verbs.includes('delete') ||
-        derived.includes(name)
-      ) {
-        continue
-      }
+    for (const { name, kind, namespaced, verbs } of resourceList?.resources ?? []) {
+      if (namespace && !namespaced) continue
+      if (!verbs.includes('list') || !verbs.includes('delete')) continue
+      if (derivedResources.includes(name)) continue
 
-      const found = await client
-        .list(`${group}${namespace ? `/namespaces/${namespace}` : ''}/${name}`, {
-          metadataOnly: true,
-        })
-        .catch(ifDeleted)
+      const scope = namespace ? `/namespaces/${namespace}` : ''
+      const list = await client
+        .list(`${group}${scope}/${name}`, { metadataOnly: true })
+        .catch(ignoreNotFound)
 
-      for (const { metadata } of found?.items ?? []) {
-        if (!metadata.deletionTimestamp) all.set(metadata.uid, { apiVersion, kind, metadata })
+      for (const { metadata } of list?.items ?? []) {
+        if (!metadata.deletionTimestamp) objects.set(metadata.uid, { apiVersion, kind, metadata })
       }
     }
   }
 
   // The preferred version of a group need not have all of its kinds.
-  await mapFewAtOnce(
-    ['v1', ...stored.flatMap(({ versions }) => versions.map(({ groupVersion }) => groupVersion))],
-    4,
-    (apiVersion) =>
-      listGroup(apiVersion).catch((error: unknown) => {
-        // The webhook that converts a kind can be down.
-        if (!(error instanceof ApiError && error.status === 500)) throw error
-        failures.push(`${apiVersion}: ${error.text}`)
-      }),
+  const apiVersions = nonAggregatedGroups.flatMap(({ versions }) =>
+    versions.map(({ groupVersion }) => groupVersion),
+  )
+  await mapFewAtOnce(['v1', ...apiVersions], 4, (apiVersion) =>
+    listGroup(apiVersion).catch((error: unknown) => {
+      // A conversion webhook can be down.
+      if (!(error instanceof ApiError && error.status === 500)) throw error
+      failures.push(`${apiVersion}: ${error.text}`)
+    }),
   )
 
-  return { all: [...all.values()], failures }
+  return { inventory: [...objects.values()], failures }
 }
 
 /**
- * Finds what Kubernetes deletes with an object, at any depth. Of what a pod owns, only claims
- * count: the rest goes with every new pod.
+ * Returns a function that finds everything Kubernetes deletes with an object, at any depth. Of the
+ * objects that a pod owns, only PVCs count: the rest is lost whenever the pod is replaced.
  */
-const dependentsIn = (
-  all: readonly KubernetesObject[],
+const createDependentsFinder = (
+  objects: readonly KubernetesObject[],
 ): ((object: KubernetesObject) => KubernetesObject[]) => {
-  const lasting = all.filter(
+  const durableObjects = objects.filter(
     (object) =>
       object.kind === 'PersistentVolumeClaim' ||
-      !ownersOf(object).some(({ kind }) => kind === 'Pod'),
+      !getOwnerReferences(object).some(({ kind }) => kind === 'Pod'),
   )
 
-  const owned = new Map<unknown, Set<KubernetesObject>>()
-  for (const object of lasting) {
-    for (const { uid } of ownersOf(object)) {
-      owned.set(uid, (owned.get(uid) ?? new Set<KubernetesObject>()).add(object))
+  const byOwnerUid = new Map<unknown, Set<KubernetesObject>>()
+  for (const object of durableObjects) {
+    for (const { uid } of getOwnerReferences(object)) {
+      byOwnerUid.set(uid, (byOwnerUid.get(uid) ?? new Set<KubernetesObject>()).add(object))
     }
   }
 
   return (object) => {
-    const found = new Set([object])
-    for (const { kind, metadata } of found) {
-      const inside =
+    const dependents = new Set([object])
+    for (const { kind, metadata } of dependents) {
+      const contents =
         kind === 'Namespace'
-          ? lasting.filter((other) => other.metadata.namespace === metadata.name)
+          ? durableObjects.filter((other) => other.metadata.namespace === metadata.name)
           : []
-      for (const other of [...inside, ...(owned.get(metadata.uid) ?? [])]) found.add(other)
+      for (const other of [...contents, ...(byOwnerUid.get(metadata.uid) ?? [])]) {
+        dependents.add(other)
+      }
     }
 
-    return [...found]
+    return [...dependents]
   }
 }
 
 /**
- * What is lost with this object alone. The controller manager only fills in tokens and the
- * certificate of the cluster.
+ * The data that is lost with this object itself, without its dependents. Fields set by the
+ * controller manager do not count: it only fills in tokens and the cluster's CA certificate.
  */
-const dataIn = (object: KubernetesObject, isKnown = false): Lost | undefined => {
+const findOwnData = (object: KubernetesObject, isKnown = false): LostData | undefined => {
   if (object.kind === 'PersistentVolumeClaim' || object.kind === 'PersistentVolume') {
     return ['volume', 'its volume']
   }
   if (object.kind === 'CustomResourceDefinition') return ['objects', 'all objects of this kind']
   if (!isKnown && !isReplaceable(object)) return ['objects', 'any data that this kind stands for']
 
-  const written = foreignFields(object, [fieldManager, 'helm', 'kube-controller-manager'])
-  return written.some(([field]) => field === 'f:data' || field === 'f:binaryData')
+  const fieldsSetByOthers = foreignFields(object, [fieldManager, 'helm', 'kube-controller-manager'])
+  return fieldsSetByOthers.some(([field]) => field === 'f:data' || field === 'f:binaryData')
     ? ['objects', 'what others have stored in it']
     : undefined
 }
@@ -156,45 +152,45 @@ const usesHostNetwork = ({ spec }: KubernetesObject): boolean =>
     ?.hostNetwork === true
 
 /**
- * What is lost if these live objects are deleted. `keep` tells how to keep one. `areKnown`: quorate
- * renders them, so it knows what they are for.
+ * Finds what is lost if these live objects are deleted. `howToKeep` returns the hint for keeping an
+ * object. `areKnown` means that quorate renders the objects, and so knows their purpose.
  */
 export const removalLosses = async (
   client: Client,
   cluster: Cluster,
   objects: readonly KubernetesObject[],
-  keep: (object: KubernetesObject) => string,
+  howToKeep: (object: KubernetesObject) => string,
   { areKnown = false } = {},
 ): Promise<Loss[]> => {
   if (objects.length === 0) return []
 
-  const leaving = new Set(objects.map(({ metadata }) => metadata.uid))
+  const leavingUids = new Set(objects.map(({ metadata }) => metadata.uid))
   const namespaces = [...new Set(objects.map(({ metadata }) => metadata.namespace))]
-  const { all, failures } = await inventoryOf(
+  const { inventory, failures } = await listAllObjects(
     client,
     namespaces.length === 1 ? namespaces[0] : undefined,
   )
-  const dependentsOf = dependentsIn(all)
+  const findDependents = createDependentsFinder(inventory)
 
-  const lossOf = (object: KubernetesObject): Lost | undefined => {
-    const dependents = dependentsOf(object).filter(({ metadata }) => !leaving.has(metadata.uid))
-    const claim = dependents.find(({ kind }) => kind === 'PersistentVolumeClaim')
-    if (claim) return ['volume', `the volume of the claim ${claim.metadata.name}`]
-
-    const own = dataIn(object, areKnown)
-    if (own) return own
-
-    // No file of the add-ons brings back what somebody else has put into a namespace.
-    const other = dependents.find(
-      (found) =>
-        !inEveryNamespace.includes(`${found.kind}/${found.metadata.name}`) &&
-        (ownersOf(found).length === 0 || dataIn(found)),
+  const findLostData = (object: KubernetesObject): LostData | undefined => {
+    const dependents = findDependents(object).filter(
+      ({ metadata }) => !leavingUids.has(metadata.uid),
     )
-    if (other) {
-      return [
-        'objects',
-        `everything ${object.kind === 'Namespace' ? 'in it' : 'that it owns'}, such as ${other.kind} ${other.metadata.name}`,
-      ]
+    const pvc = dependents.find(({ kind }) => kind === 'PersistentVolumeClaim')
+    if (pvc) return ['volume', `the volume of the claim ${pvc.metadata.name}`]
+
+    const ownData = findOwnData(object, areKnown)
+    if (ownData) return ownData
+
+    // The add-on files cannot restore what somebody else has put into a namespace.
+    const example = dependents.find(
+      (dependent) =>
+        !inEveryNamespace.includes(`${dependent.kind}/${dependent.metadata.name}`) &&
+        (getOwnerReferences(dependent).length === 0 || findOwnData(dependent)),
+    )
+    if (example) {
+      const relation = object.kind === 'Namespace' ? 'in it' : 'that it owns'
+      return ['objects', `everything ${relation}, such as ${example.kind} ${example.metadata.name}`]
     }
 
     if (failures.length > 0) {
@@ -209,13 +205,17 @@ export const removalLosses = async (
 
   const losses: Loss[] = []
   for (const object of objects) {
-    const [loses, what = ''] = lossOf(object) ?? []
+    const [loses, description = ''] = findLostData(object) ?? []
     const application = nameOf(object)
     if (loses) {
       losses.push({
         loses,
         application,
-        problem: problem('addon-removal-loses', { application, what, keep: keep(object) }),
+        problem: problem('addon-removal-loses', {
+          application,
+          what: description,
+          keep: howToKeep(object),
+        }),
       })
     }
   }

@@ -5,13 +5,12 @@ import type { KubernetesObject } from '../../../client/kubernetes-object.js'
 import { declare } from '../../../steps/declare.js'
 import { memberlistSecret, metallbNamespace } from '../render/metallb.js'
 
-const path = `/api/v1/namespaces/${metallbNamespace}/secrets/${memberlistSecret}`
+const secretPath = `/api/v1/namespaces/${metallbNamespace}/secrets/${memberlistSecret}`
 
 /**
- * Creates the key for the communication between MetalLB's speakers once, in the cluster, and never
- * replaces it. Speakers with different keys could not communicate, and both would announce an
- * address. Created and not applied, so that the first of two parallel runs determines the key.
- * `objects` contains the namespace.
+ * Creates the key that MetalLB's speakers communicate with, and never replaces it. Speakers with
+ * different keys could not communicate, and would both announce an address. The Secret is created,
+ * not applied, so that the first of two parallel runs wins. `objects` contains the namespace.
  */
 export const makeMemberlistKey = async (
   client: Pick<KubernetesClient, 'apply' | 'find' | 'create'>,
@@ -19,10 +18,10 @@ export const makeMemberlistKey = async (
   signal?: AbortSignal,
 ): Promise<void> => {
   const options = { deadlineMs: 15_000, ...(signal ? { signal } : {}) }
-  if (await client.find(path, options)) return
+  if (await client.find(secretPath, options)) return
 
   const namespace = objects.find(
-    (o) => o.kind === 'Namespace' && o.metadata.name === metallbNamespace,
+    (object) => object.kind === 'Namespace' && object.metadata.name === metallbNamespace,
   )
   if (namespace) await declare(client, namespace, signal)
 

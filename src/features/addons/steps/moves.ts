@@ -18,7 +18,10 @@ import { handOver, isRelease, managerFor, markedFor, type Owner, ownerOf } from 
 import { readReleases, releaseOf } from './releases.js'
 import { type Desired, ownObjects, wantedBy } from './wanted.js'
 
-/** A declaration can omit the default namespace, or have one that its kind ignores. */
+/**
+ * Whether both are the same object. A declaration can omit the default namespace, or have one that
+ * its kind ignores.
+ */
 export const declares = (declared: KubernetesObject, live: KubernetesObject): boolean =>
   declared.metadata.name === live.metadata.name &&
   fullKindOf(declared) === fullKindOf(live) &&
@@ -27,85 +30,75 @@ export const declares = (declared: KubernetesObject, live: KubernetesObject): bo
   )
 
 /** Whether the declared object would be deleted with the live one. */
-const needs = (declared: KubernetesObject, live: KubernetesObject): boolean => {
+const dependsOn = (declared: KubernetesObject, live: KubernetesObject): boolean => {
   const { group, names } = (live.spec ?? {}) as { group?: string; names?: { kind: string } }
-  if (
-    live.kind === 'CustomResourceDefinition' &&
-    fullKindOf(declared) === `${names?.kind}.${group}`
-  ) {
-    return true
-  }
+  const isItsCrd =
+    live.kind === 'CustomResourceDefinition' && fullKindOf(declared) === `${names?.kind}.${group}`
+  if (isItsCrd) return true
 
-  return (
-    (fullKindOf(live) === 'Namespace' && declared.metadata.namespace === live.metadata.name) ||
-    declares(declared, live)
-  )
+  const isItsNamespace =
+    fullKindOf(live) === 'Namespace' && declared.metadata.namespace === live.metadata.name
+  return isItsNamespace || declares(declared, live)
 }
 
 /**
- * What another add-on declares, or why that is not known. Its own step reports that problem, so it
- * stops nothing else but deleting.
+ * Returns what another add-on declares, or the problem that prevents reading it. That add-on's own
+ * step reports the problem, so here it only blocks deletions.
  */
-const declarationsOf = (
-  ...question: Parameters<typeof wantedBy>
+const tryReadDeclarations = (
+  ...args: Parameters<typeof wantedBy>
 ): Promise<Desired | ProblemError> =>
-  wantedBy(...question).catch((error: unknown) => {
+  wantedBy(...args).catch((error: unknown) => {
     if (error instanceof ProblemError && !isTransient(error)) return error
     throw error
   })
 
 /**
- * Returns a test whether a live object that `heir` declares belongs to another add-on, which no
- * longer declares it.
+ * Returns a predicate for the live objects that `newOwner` declares. It is true if the object is
+ * moving: it belongs to another add-on, which no longer declares it.
  */
 export const arrivalsAt = (
   ctx: StepContext,
   client: KubernetesClient,
-  heir: Owner,
+  newOwner: Owner,
 ): ((live: KubernetesObject) => Promise<boolean>) => {
-  const known = new Map<Owner, Promise<Desired | ProblemError>>()
+  const declarationsByOwner = new Map<Owner, Promise<Desired | ProblemError>>()
   return async (live) => {
     const owner = ownerOf(live)
-    if (
-      !owner ||
-      owner === heir ||
-      (isRelease(owner) && !(await readReleases(client)).has(owner))
-    ) {
-      return false
-    }
+    if (!owner || owner === newOwner) return false
+    if (isRelease(owner) && !(await readReleases(client)).has(owner)) return false
 
-    const asked = known.get(owner) ?? declarationsOf(ctx, client, owner)
-    known.set(owner, asked)
+    const declarations = declarationsByOwner.get(owner) ?? tryReadDeclarations(ctx, client, owner)
+    declarationsByOwner.set(owner, declarations)
 
-    const desired = await asked
-    return !(
-      desired instanceof ProblemError ||
-      desired.objects.some((declared) => declares(declared, live))
-    )
+    const desired = await declarations
+    if (desired instanceof ProblemError) return false
+
+    return !desired.objects.some((declared) => declares(declared, live))
   }
 }
 
 /**
- * Gives the live versions of these objects to `heir`, if the API accepts all of them. Throws
+ * Transfers the live objects to `newOwner`, if all of them pass a dry run. Throws
  * addon-not-applied.
  */
 export const takeOver = async (
   ctx: StepContext,
-  heir: Owner,
+  newOwner: Owner,
   { objects, secrets }: Desired,
 ): Promise<void> => {
-  const attempt = async (client: KubernetesClient, object: KubernetesObject): Promise<void> => {
+  const dryRun = async (client: KubernetesClient, object: KubernetesObject): Promise<void> => {
     const live = await findObject(client, object)
-    const owner = live && !appliedBy(live, managerFor(heir)) ? ownerOf(live) : heir
-    await applyOverDefaults(client, markedFor(heir, object), {
+    const owner = live && !appliedBy(live, managerFor(newOwner)) ? ownerOf(live) : newOwner
+    await applyOverDefaults(client, markedFor(newOwner, object), {
       manager: managerFor(owner),
       dryRun: true,
     })
   }
 
-  await applyAll(ctx, objects, attempt, secrets)
+  await applyAll(ctx, objects, dryRun, secrets)
   for (const object of objects) {
-    await queryApiServer(ctx, (client) => handOver(client, object, heir))
+    await queryApiServer(ctx, (client) => handOver(client, object, newOwner))
   }
 }
 
@@ -113,11 +106,16 @@ export const takeOver = async (
 export interface Departure {
   /** No add-on needs these. */
   leaving: KubernetesObject[]
+  /** These are still needed, or already have another owner. */
   staying: KubernetesObject[]
+  /** What each of the other add-ons declares. */
   others: Map<Owner, Desired | ProblemError>
 }
 
-/** `remaining`: what the owner still declares. Changes nothing. */
+/**
+ * Decides which of the `previous` objects can be deleted. `remaining` is what the owner still
+ * declares. Changes nothing.
+ */
 export const departureOf = async (
   ctx: StepContext,
   client: KubernetesClient,
@@ -135,27 +133,30 @@ export const departureOf = async (
   if (previous.length === 0) return { leaving: [], staying: [], others }
 
   const releases = (ctx.cluster.addons?.charts ?? []).map(releaseOf)
-  const withKinds = previous.some(({ kind }) => kind === 'CustomResourceDefinition')
-  for (const other of ['built-in', 'manifests', ...releases.map(nameOf)]) {
-    if (other !== owner) others.set(other, await declarationsOf(ctx, client, other, withKinds))
+  const includeCrds = previous.some(({ kind }) => kind === 'CustomResourceDefinition')
+  for (const otherOwner of ['built-in', 'manifests', ...releases.map(nameOf)]) {
+    if (otherOwner !== owner)
+      others.set(otherOwner, await tryReadDeclarations(ctx, client, otherOwner, includeCrds))
   }
 
-  const ofOthers = [...others.values()].flatMap((desired) =>
+  const otherOwnersObjects = [...others.values()].flatMap((desired) =>
     desired instanceof ProblemError ? [] : desired.objects,
   )
-  const declared = [...remaining, ...releases, ...ownObjects(ctx.cluster), ...ofOthers]
+  const declared = [...remaining, ...releases, ...ownObjects(ctx.cluster), ...otherOwnersObjects]
   const staying = previous.filter(
-    (live) => (ownerOf(live) ?? owner) !== owner || declared.some((object) => needs(object, live)),
+    (live) =>
+      (ownerOf(live) ?? owner) !== owner || declared.some((object) => dependsOn(object, live)),
   )
 
   return { leaving: previous.filter((live) => !staying.includes(live)), staying, others }
 }
 
 /**
- * Call this before deleting. Any new object of another add-on may be the replacement, so the API
- * must accept each in a dry run. Hands over the objects that move. `isUpgrade`: the others may need
- * the kinds and namespaces that the caller is about to bring, so it cannot wait for them. Throws
- * addon-not-applied, or the problem of an add-on whose objects are not known.
+ * Hands over the objects that move to another add-on. Call this before deleting: any new object of
+ * another add-on may replace a deleted one, so each must first pass a dry run.
+ *
+ * With `isUpgrade`, missing CRDs and namespaces are tolerated, because the caller may be about to
+ * create them. Throws addon-not-applied, or the problem of an add-on that cannot be read.
  */
 export const prepareDeparture = async (
   ctx: StepContext,
@@ -163,15 +164,16 @@ export const prepareDeparture = async (
   { leaving, staying, others }: Departure,
   isUpgrade = false,
 ): Promise<void> => {
-  const owned = staying.filter((live) => (ownerOf(live) ?? owner) === owner)
-  for (const [other, desired] of others) {
+  const ownedObjects = staying.filter((live) => (ownerOf(live) ?? owner) === owner)
+  for (const [otherOwner, desired] of others) {
     if (desired instanceof ProblemError) throw desired
 
-    const attempt = async (client: KubernetesClient, object: KubernetesObject): Promise<void> => {
-      if ((isUpgrade && !isReplaceable(object)) || (await findObject(client, object))) return
+    const dryRun = async (client: KubernetesClient, object: KubernetesObject): Promise<void> => {
+      if (isUpgrade && !isReplaceable(object)) return
+      if (await findObject(client, object)) return
 
-      await applyOverDefaults(client, markedFor(other, object), {
-        manager: managerFor(other),
+      await applyOverDefaults(client, markedFor(otherOwner, object), {
+        manager: managerFor(otherOwner),
         dryRun: true,
       }).catch((error: unknown) => {
         if (!(isUpgrade && error instanceof ApiError && error.status === 404)) throw error
@@ -179,10 +181,12 @@ export const prepareDeparture = async (
       })
     }
 
-    if (leaving.length > 0) await applyAll(ctx, desired.objects, attempt, desired.secrets)
-    await takeOver(ctx, other, {
+    if (leaving.length > 0) await applyAll(ctx, desired.objects, dryRun, desired.secrets)
+    await takeOver(ctx, otherOwner, {
       ...desired,
-      objects: desired.objects.filter((object) => owned.some((live) => declares(object, live))),
+      objects: desired.objects.filter((object) =>
+        ownedObjects.some((live) => declares(object, live)),
+      ),
     })
   }
 }

@@ -31,11 +31,11 @@ export const policyLosses = async (
   })
 }
 
-const patience = 45
+const timeoutSeconds = 45
 
 /**
- * The program leaves its table behind. That lets all packets pass, so a node that does not respond
- * only gets a warning.
+ * Removes the nftables table that kube-network-policies leaves behind. The leftover table lets all
+ * packets pass, so an unreachable node only causes a warning.
  */
 export const removePolicyRules = async (
   ctx: StepContext,
@@ -43,24 +43,26 @@ export const removePolicyRules = async (
 ): Promise<void> => {
   if (!hasEnforcer(previous)) return
 
-  const kept = await queryApiServer(ctx, (client) => findObject(client, policyEnforcer))
-  if (kept && !kept.metadata.deletionTimestamp) return
+  const enforcer = await queryApiServer(ctx, (client) => findObject(client, policyEnforcer))
+  if (enforcer && !enforcer.metadata.deletionTimestamp) return
 
-  const script = guestScript('steps/remove-policy-rules.sh', { ...policyRules, patience })
+  const script = guestScript('steps/remove-policy-rules.sh', {
+    ...policyRules,
+    patience: timeoutSeconds,
+  })
 
   const remove = async (machine: string): Promise<void> => {
     const reason = await ctx.fleet
       .machine(machine)
-      .sh(script, { timeoutMs: (patience + 30) * 1000, allowFailure: true })
-      .then(
-        ({ exit, stderr }) =>
-          exit === 0 ? undefined : exit === 3 ? 'its pod still runs there' : stderr.trim(),
-        describeError,
-      )
+      .sh(script, { timeoutMs: (timeoutSeconds + 30) * 1000, allowFailure: true })
+      .then(({ exit, stderr }) => {
+        if (exit === 0) return undefined
+        return exit === 3 ? 'its pod still runs there' : stderr.trim()
+      }, describeError)
 
     if (reason === undefined) return
 
-    const text = `the rules of ${policyRules.table} stay until a reboot, and block nothing once its pod has ended: ${reason}`
+    const text = `the rules of ${policyRules.table} stay until a reboot, and block nothing once its pod has terminated: ${reason}`
     ctx.emit({ type: 'note', level: 'warning', text, machine })
   }
 

@@ -40,15 +40,16 @@ import { handedOver, ownerOf, pruneLabel } from './owners.js'
 import { waitForReady } from './ready.js'
 import { releasesRecord } from './releases.js'
 
+/** Objects that are applied, recorded and pruned together. */
 export interface AddonObjects {
   name: 'built-in' | 'manifests'
   /**
-   * Objects that have left the set stay, also in the record, so that a later command deletes them.
+   * Objects removed from the set stay in the cluster and the record, for a later command to delete.
    */
-  keepsFormer?: true
-  /** `client` is absent while no API server answers. */
+  skipsPruning?: true
+  /** `client` is absent while no API server responds. */
   objects(ctx: StepContext, client?: KubernetesClient): Promise<KubernetesObject[]>
-  /** What a cluster in service loses through objects that it has never had. */
+  /** What a running cluster loses when these objects are added for the first time. */
   lossesThrough?(client: KubernetesClient, added: readonly KubernetesObject[]): Promise<Loss[]>
   /**
    * Removes what previous objects have left on the nodes. They are still recorded then, so an
@@ -57,14 +58,14 @@ export interface AddonObjects {
   cleanUp?(ctx: StepContext, previous: readonly KubernetesObject[]): Promise<void>
 }
 
-interface Discovery extends Departure {
+interface SetReview extends Departure {
   reviews: ObjectReview[]
   record: Map<string, KubernetesObject>
-  /** Recorded objects that are no longer wanted. */
+  /** Recorded objects that are no longer desired. */
   previous: KubernetesObject[]
-  /** The same with `keepsFormer`. */
+  /** With `skipsPruning`, those objects are listed here instead of in `previous`. */
   kept: KubernetesObject[]
-  /** Wanted objects that still belong to another add-on. */
+  /** Desired objects that still belong to another add-on. */
   arriving: KubernetesObject[]
   runs: Runs
   /** Jobs that are complete. They are only recorded. */
@@ -72,61 +73,66 @@ interface Discovery extends Departure {
   losses: Loss[]
 }
 
-const placeOf = ({ name }: AddonObjects): RecordPlace => addonRecord(name)
+const getRecordLocation = ({ name }: AddonObjects): RecordPlace => addonRecord(name)
 
 const withLabel = (object: KubernetesObject, key: string, value: string): KubernetesObject => ({
   ...object,
   metadata: { ...object.metadata, labels: { ...object.metadata.labels, [key]: value } },
 })
 
-const isOurs = ({ metadata }: KubernetesObject): boolean => metadata.labels?.[pruneLabel] === 'true'
+const isPrunable = ({ metadata }: KubernetesObject): boolean =>
+  metadata.labels?.[pruneLabel] === 'true'
 
 const howToKeep = (object: KubernetesObject): string =>
   `${kubectlFor('label', object)} ${pruneLabel}-`
 
-const discovery = async (
+const reviewSet = async (
   ctx: StepContext,
   client: KubernetesClient,
   set: AddonObjects,
-): Promise<Discovery> => {
-  const all = (await set.objects(ctx, client)).map((object) =>
+): Promise<SetReview> => {
+  const declaredObjects = (await set.objects(ctx, client)).map((object) =>
     withLabel(object, addonLabel, set.name),
   )
-  const record = await readRecord(client, placeOf(set))
-  const runs = await runsOf(client, record, all)
-  const complete = all.filter((object) => isJob(object) && runs[runKeyOf(object)] === true)
-  const objects = all.filter((object) => !complete.includes(object))
-  const arrives = arrivalsAt(ctx, client, set.name)
+  const record = await readRecord(client, getRecordLocation(set))
+  const runs = await runsOf(client, record, declaredObjects)
+  const complete = declaredObjects.filter(
+    (object) => isJob(object) && runs[runKeyOf(object)] === true,
+  )
+  const objects = declaredObjects.filter((object) => !complete.includes(object))
+  const isArriving = arrivalsAt(ctx, client, set.name)
   const arriving: KubernetesObject[] = []
 
   const asTakenOver = async (live: KubernetesObject): Promise<KubernetesObject> => {
-    if (!(await arrives(live))) return live
+    if (!(await isArriving(live))) return live
     arriving.push(...objects.filter((object) => declares(object, live)))
     return handedOver(live, set.name)
   }
 
-  const reviews = (
+  const unlabelledReviews =
     objects.length > 0
-      ? await reviewObjects(ctx, client, { record: placeOf(set), objects, asTakenOver })
+      ? await reviewObjects(ctx, client, { record: getRecordLocation(set), objects, asTakenOver })
       : []
-  ).map((review) =>
-    !review.live || isOurs(review.live)
+  const reviews = unlabelledReviews.map((review) =>
+    !review.live || isPrunable(review.live)
       ? { ...review, applied: withLabel(review.applied, pruneLabel, 'true') }
       : review,
   )
 
-  const keys = new Set([...all, unfinished].map(keyOf))
-  const unwanted = [...record.values()].filter((object) => !keys.has(keyOf(object)))
-  const [previous, kept] = set.keepsFormer ? [[], unwanted] : [unwanted, []]
-  const owned = (await mapFewAtOnce(previous, 8, (object) => findObject(client, object))).flatMap(
-    (live) =>
-      live && ownerOf(live) === set.name && !live.metadata.deletionTimestamp ? [live] : [],
-  )
+  const keys = new Set([...declaredObjects, unfinished].map(keyOf))
+  const obsoleteObjects = [...record.values()].filter((object) => !keys.has(keyOf(object)))
+  const previous = set.skipsPruning ? [] : obsoleteObjects
+  const kept = set.skipsPruning ? obsoleteObjects : []
+
+  const liveObjects = await mapFewAtOnce(previous, 8, (object) => findObject(client, object))
+  const owned = liveObjects
+    .flatMap((live) => live ?? [])
+    .filter((live) => ownerOf(live) === set.name && !live.metadata.deletionTimestamp)
 
   const departure = await departureOf(ctx, client, {
     owner: set.name,
     previous: owned,
-    remaining: all,
+    remaining: declaredObjects,
   })
 
   const losses = await removalLosses(client, ctx.cluster, departure.leaving, howToKeep)
@@ -138,14 +144,14 @@ const observeObjects = async (
   client: KubernetesClient,
   set: AddonObjects,
 ): Promise<StepStatus> => {
-  const { reviews, record, previous, leaving, arriving, losses } = await discovery(ctx, client, set)
-  const seen = await seenOf(client, reviews)
-  const deleted = leaving.map(
+  const { reviews, record, previous, leaving, arriving, losses } = await reviewSet(ctx, client, set)
+  const status = await seenOf(client, reviews)
+  const deletions = leaving.map(
     (object): Difference => ({ of: nameOf(object), action: 'delete', lines: [] }),
   )
 
-  const moved = arriving
-    .filter((object) => !seen.differences?.some(({ of }) => of === nameOf(object)))
+  const moves = arriving
+    .filter((object) => !status.differences?.some(({ of }) => of === nameOf(object)))
     .map(
       (object): Difference => ({
         of: nameOf(object),
@@ -154,53 +160,48 @@ const observeObjects = async (
       }),
     )
 
-  const added = reviews.flatMap(({ live, desired }) =>
-    live || record.has(keyOf(desired)) ? [] : [desired],
-  )
+  const added = reviews
+    .filter(({ live, desired }) => !live && !record.has(keyOf(desired)))
+    .map(({ desired }) => desired)
 
-  // Only the plan asks: while the step runs, the manifests of the same change add their objects.
+  // Only checked for the plan: while the step runs, the same change's manifests add their objects.
   if (set.lossesThrough && added.length > 0 && (await ctx.inService())) {
     losses.push(...(await set.lossesThrough(client, added)))
   }
 
-  const [first] = [...leaving, ...previous]
+  const [firstRemoved] = [...leaving, ...previous]
   const reason =
-    (seen.state === 'todo' && seen.reason) ||
-    (first && `${nameOf(first)} is no longer in the file`) ||
+    (status.state === 'todo' && status.reason) ||
+    (firstRemoved && `${nameOf(firstRemoved)} is no longer in the file`) ||
     (record.has(keyOf(unfinished)) && 'the last change has not finished')
+  if (!reason) return status
 
-  return reason
-    ? {
-        ...seen,
-        state: 'todo',
-        reason,
-        differences: [...(seen.differences ?? []), ...moved, ...deleted],
-        losses,
-      }
-    : seen
+  const differences = [...(status.differences ?? []), ...moves, ...deletions]
+  return { ...status, state: 'todo', reason, differences, losses }
 }
 
-/** The charts leave at the same time, and helm fails if the namespace of its release disappears. */
+/**
+ * Charts are uninstalled in parallel, and helm fails if the namespace of its release disappears.
+ */
 const waitForUninstalled = async (
   ctx: StepContext,
   leaving: readonly KubernetesObject[],
 ): Promise<void> => {
-  const namespaces = leaving.flatMap(({ kind, metadata }) =>
-    kind === 'Namespace' ? [metadata.name] : [],
-  )
+  const namespaces = leaving
+    .filter(({ kind }) => kind === 'Namespace')
+    .map(({ metadata }) => metadata.name)
 
-  const areFree = async (): Promise<true | undefined> => {
+  const areUninstalled = async (): Promise<true | undefined> => {
     const releases = await queryApiServer(ctx, (client) => readRecord(client, releasesRecord))
-    return (
-      [...releases.values()].every(
-        ({ metadata }) => !namespaces.includes(metadata.namespace ?? ''),
-      ) || undefined
+    const isInUse = [...releases.values()].some(({ metadata }) =>
+      namespaces.includes(metadata.namespace ?? ''),
     )
+    return isInUse ? undefined : true
   }
 
   await until(
     { everyMs: 500, withinMs: timeoutSecondsOf(ctx) * 1000, signal: ctx.signal },
-    areFree,
+    areUninstalled,
     () => {
       throw problemError('addon-not-ready', {
         seconds: timeoutSecondsOf(ctx),
@@ -210,17 +211,17 @@ const waitForUninstalled = async (
   )
 }
 
-/** In reverse order, so that nothing is left that needs a deleted object. */
+/** Deletes obsolete objects in reverse apply order, so that none outlives an object it needs. */
 const prune = async (ctx: StepContext, set: AddonObjects): Promise<void> => {
-  const found = await queryApiServer(ctx, (client) => discovery(ctx, client, set))
-  const { previous, leaving, losses } = found
+  const setReview = await queryApiServer(ctx, (client) => reviewSet(ctx, client, set))
+  const { previous, leaving, losses } = setReview
   requireAccepted(ctx, losses)
-  await prepareDeparture(ctx, set.name, found)
+  await prepareDeparture(ctx, set.name, setReview)
 
   const remove = async (objects: readonly KubernetesObject[]): Promise<void> => {
     for (const object of objects) {
       await queryApiServer(ctx, async (client) => {
-        // A chart can have taken it over meanwhile.
+        // A chart may have taken the object over in the meantime.
         const live = await findObject(client, object)
         if (live && ownerOf(live) === set.name) {
           await client.delete(await client.pathOf(live), { deadlineMs: 15_000 })
@@ -229,14 +230,15 @@ const prune = async (ctx: StepContext, set: AddonObjects): Promise<void> => {
     }
   }
 
-  const [basis = [], ...others] = inWaves(leaving)
-  await remove(others.reverse().flat())
-  await waitForUninstalled(ctx, basis)
-  await remove(basis)
+  const [namespacesAndCrds = [], ...laterWaves] = inWaves(leaving)
+  await remove(laterWaves.reverse().flat())
+  await waitForUninstalled(ctx, namespacesAndCrds)
+  await remove(namespacesAndCrds)
 
-  for (const object of previous.filter(
+  const sparedObjects = previous.filter(
     (recorded) => !leaving.some((live) => declares(recorded, live)),
-  )) {
+  )
+  for (const object of sparedObjects) {
     if (await queryApiServer(ctx, (client) => findObject(client, object))) {
       ctx.emit({
         type: 'note',
@@ -247,10 +249,7 @@ const prune = async (ctx: StepContext, set: AddonObjects): Promise<void> => {
   }
 }
 
-/**
- * Applies a set of objects, waits until they are ready, and then deletes those that have left the
- * set.
- */
+/** Applies a set of objects, waits until they are ready, and prunes those no longer in the set. */
 export const objectsWork = (set: AddonObjects): StepWork => ({
   observe: async (ctx) => {
     if (await ctx.api(1500)) return queryApi(ctx, (client) => observeObjects(ctx, client, set))
@@ -260,13 +259,13 @@ export const objectsWork = (set: AddonObjects): StepWork => ({
       (object): Difference => ({ of: nameOf(object), action: 'create', lines: [] }),
     )
 
-    return { state: 'todo', reason: 'no API server answers', differences }
+    return { state: 'todo', reason: 'no API server responds', differences }
   },
   run: async (ctx) => {
     const { reviews, record, previous, kept, arriving, runs, complete, losses } =
-      await queryApiServer(ctx, (client) => discovery(ctx, client, set))
-    const save = async (objects: KubernetesObject[]): Promise<void> =>
-      declare(await requireApi(ctx), recordObject(placeOf(set), objects), ctx.signal)
+      await queryApiServer(ctx, (client) => reviewSet(ctx, client, set))
+    const saveRecord = async (objects: KubernetesObject[]): Promise<void> =>
+      declare(await requireApi(ctx), recordObject(getRecordLocation(set), objects), ctx.signal)
 
     requireAccepted(ctx, losses)
     await setAsideObjects(ctx, reviews)
@@ -275,15 +274,15 @@ export const objectsWork = (set: AddonObjects): StepWork => ({
     const desired = [...reviews.map((review) => asRecorded(review.desired)), ...complete, ...kept]
     const applied = reviews.map((review) => review.applied)
 
-    const noteRun = (live: KubernetesObject): void => {
+    const trackJobRun = (live: KubernetesObject): void => {
       const job = isJob(live) && desired.find((object) => declares(object, live))
       if (job) runs[runKeyOf(job)] = hasCondition(live, 'Complete') || String(live.metadata.uid)
     }
 
     // New objects are recorded before they exist, so that a killed command leaves none behind.
-    let written = desired.map((object) => record.get(keyOf(object)) ?? object)
+    let recordedObjects = desired.map((object) => record.get(keyOf(object)) ?? object)
     const saveProgress = (): Promise<void> =>
-      save([...written, ...previous, { ...unfinished, runs }])
+      saveRecord([...recordedObjects, ...previous, { ...unfinished, runs }])
 
     await saveProgress()
     const results: KubernetesObject[] = []
@@ -291,21 +290,23 @@ export const objectsWork = (set: AddonObjects): StepWork => ({
       await applyAll(ctx, applied, async (client, object) =>
         results.push(await applyOverDefaults(client, object)),
       )
-      written = desired
+      recordedObjects = desired
     } finally {
-      results.forEach(noteRun)
+      results.forEach(trackJobRun)
       await saveProgress()
     }
 
-    await waitForReady(ctx, results, noteRun).finally(() => results.some(isJob) && saveProgress())
+    await waitForReady(ctx, results, trackJobRun).finally(
+      () => results.some(isJob) && saveProgress(),
+    )
     if (previous.length > 0) await prune(ctx, set)
     await set.cleanUp?.(ctx, previous)
 
     if (desired.length > 0) {
-      await save(desired)
+      await saveRecord(desired)
     } else {
       await queryApiServer(ctx, (client) =>
-        client.delete(`/api/v1/namespaces/kube-system/secrets/${placeOf(set).name}`),
+        client.delete(`/api/v1/namespaces/kube-system/secrets/${getRecordLocation(set).name}`),
       )
     }
   },

@@ -8,18 +8,19 @@ import { appliedBy, managedFieldsOf } from '../../../steps/edits/object-fields.j
 import { addonLabel } from '../render/built-in.js'
 
 /**
- * On the objects that quorate has created. Only these are ever deleted: a manifest can also add a
- * field to an object of somebody else.
+ * Labels the objects that quorate has created. Only these are ever deleted, because a manifest can
+ * also add a field to somebody else's object.
  */
 export const pruneLabel = 'quorate.dev/prune'
 
-/** What an object is deleted with: `built-in`, `manifests` or `Release NAMESPACE/NAME`. */
+/**
+ * The add-on that an object belongs to and is deleted with: `built-in`, `manifests` or `Release
+ * NAMESPACE/NAME`.
+ */
 export type Owner = string
 
-const [releaseName, releaseNamespace] = [
-  'meta.helm.sh/release-name',
-  'meta.helm.sh/release-namespace',
-]
+const releaseNameAnnotation = 'meta.helm.sh/release-name'
+const releaseNamespaceAnnotation = 'meta.helm.sh/release-namespace'
 
 export const isRelease = (owner: Owner): boolean => owner.startsWith('Release ')
 
@@ -33,8 +34,8 @@ export const ownerOf = ({
   if (labels[pruneLabel] === 'true') return labels[addonLabel]
 
   return (
-    annotations[releaseName] &&
-    `Release ${annotations[releaseNamespace]}/${annotations[releaseName]}`
+    annotations[releaseNameAnnotation] &&
+    `Release ${annotations[releaseNamespaceAnnotation]}/${annotations[releaseNameAnnotation]}`
   )
 }
 
@@ -42,55 +43,58 @@ export const ownerOf = ({
 export const markedFor = (owner: Owner, object: KubernetesObject): KubernetesObject => {
   const { [addonLabel]: _addon, [pruneLabel]: _prune, ...labels } = object.metadata.labels ?? {}
   const {
-    [releaseName]: _name,
-    [releaseNamespace]: _namespace,
+    [releaseNameAnnotation]: _name,
+    [releaseNamespaceAnnotation]: _namespace,
     ...annotations
   } = object.metadata.annotations ?? {}
 
-  const [, namespace, name] = owner.split(/[ /]/)
   if (isRelease(owner)) {
-    Object.assign(annotations, { [releaseName]: name, [releaseNamespace]: namespace })
+    const [, namespace, name] = owner.split(/[ /]/)
+    Object.assign(annotations, {
+      [releaseNameAnnotation]: name,
+      [releaseNamespaceAnnotation]: namespace,
+    })
+    Object.assign(labels, { 'app.kubernetes.io/managed-by': 'Helm' })
+  } else {
+    Object.assign(labels, { [addonLabel]: owner, [pruneLabel]: 'true' })
   }
-
-  Object.assign(
-    labels,
-    isRelease(owner)
-      ? { 'app.kubernetes.io/managed-by': 'Helm' }
-      : { [addonLabel]: owner, [pruneLabel]: 'true' },
-  )
 
   return { ...object, metadata: { ...object.metadata, labels, annotations } }
 }
 
 /**
- * A live object as if `heir` had created it. So the heir meets no conflicts, and its apply removes
- * the fields that it does not declare.
+ * Copies a live object as if `newOwner` had created it. The new owner's apply then has no
+ * conflicts, and removes the fields that it does not declare.
  */
-export const handedOver = (live: KubernetesObject, heir: Owner): KubernetesObject => {
-  const manager = managerFor(heir)
-  const [previous, own] = [appliedBy(live, managerFor(ownerOf(live))), appliedBy(live, manager)]
-  const managedFields = managedFieldsOf(live).flatMap((entry) =>
-    entry !== previous || entry === own ? [entry] : own ? [] : [{ ...entry, manager }],
-  )
+export const handedOver = (live: KubernetesObject, newOwner: Owner): KubernetesObject => {
+  const manager = managerFor(newOwner)
+  const previousEntry = appliedBy(live, managerFor(ownerOf(live)))
+  const newEntry = appliedBy(live, manager)
 
-  return markedFor(heir, { ...live, metadata: { ...live.metadata, managedFields } })
+  const managedFields = managedFieldsOf(live).flatMap((entry) => {
+    if (entry !== previousEntry || entry === newEntry) return [entry]
+    return newEntry ? [] : [{ ...entry, manager }]
+  })
+
+  return markedFor(newOwner, { ...live, metadata: { ...live.metadata, managedFields } })
 }
 
-/** Changes only metadata. The steps of both owners call it, because either can come first. */
+/**
+ * Transfers an object to `newOwner` by patching its metadata. The steps of both owners call this,
+ * because either can run first.
+ */
 export const handOver = async (
   client: KubernetesClient,
   object: KubernetesObject,
-  heir: Owner,
+  newOwner: Owner,
 ): Promise<void> => {
   const live = await findObject(client, object)
-  if (!live || ownerOf(live) === heir) return
+  if (!live || ownerOf(live) === newOwner) return
 
   // The value contains the resourceVersion, so the patch fails if the object has changed.
   await client.patch(
     await client.pathOf(live),
-    [{ op: 'replace', path: '/metadata', value: handedOver(live, heir).metadata }],
-    {
-      type: 'json',
-    },
+    [{ op: 'replace', path: '/metadata', value: handedOver(live, newOwner).metadata }],
+    { type: 'json' },
   )
 }

@@ -12,19 +12,20 @@ interface Service extends KubernetesObject {
   status?: { loadBalancer?: { ingress?: { ip?: string }[] } }
 }
 
-const rangesOf = (pool: KubernetesObject): string[] | undefined =>
+const getRanges = (pool: KubernetesObject): string[] | undefined =>
   (pool.spec as { addresses?: string[] } | undefined)?.addresses
 
 const hasAddress = (pool: KubernetesObject, address: string): boolean =>
-  (rangesOf(pool) ?? []).some((text) => {
-    const [range, number] = [parsePool(text), parseAddress(address)]
-    return range !== undefined && number !== undefined && within(number, range)
+  (getRanges(pool) ?? []).some((text) => {
+    const range = parsePool(text)
+    const ip = parseAddress(address)
+    return range !== undefined && ip !== undefined && within(ip, range)
   })
 
 type Client = Pick<KubernetesClient, 'list'>
 
-/** Throws the errors of the client. No pools if their kind was deleted. */
-const poolsIn = (client: Client): Promise<KubernetesObject[]> =>
+/** Empty if the IPAddressPool CRD was deleted. Throws any other client error. */
+const listPools = (client: Client): Promise<KubernetesObject[]> =>
   client.list(`/apis/metallb.io/v1beta1/namespaces/${metallbNamespace}/ipaddresspools`).then(
     ({ items }) => items,
     (error: unknown) => {
@@ -41,7 +42,7 @@ const poolsIn = (client: Client): Promise<KubernetesObject[]> =>
  * A loss for each address of a Service that is in one of the `previous` pools and in none of the
  * `remaining`.
  */
-const addressLosses = async (
+const findAddressLosses = async (
   client: Client,
   cause: 'address-leaves-pool' | 'address-loses-metallb',
   previous: readonly KubernetesObject[],
@@ -51,44 +52,38 @@ const addressLosses = async (
     fieldSelector: 'spec.type=LoadBalancer',
   })
 
-  return services.items.flatMap((service) =>
-    (service.status?.loadBalancer?.ingress ?? [])
-      .flatMap(({ ip }) => ip ?? [])
-      .filter(
-        (address) =>
-          previous.some((pool) => hasAddress(pool, address)) &&
-          !remaining.some((pool) => hasAddress(pool, address)),
-      )
-      .map((address): Loss => {
-        const application = nameOf({ ...service, kind: 'Service' })
-        return { loses: 'address', application, problem: problem(cause, { application, address }) }
-      }),
-  )
+  const isLost = (address: string): boolean =>
+    previous.some((pool) => hasAddress(pool, address)) &&
+    !remaining.some((pool) => hasAddress(pool, address))
+
+  return services.items.flatMap((service) => {
+    const addresses = (service.status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => ip ?? [])
+    return addresses.filter(isLost).map((address): Loss => {
+      const application = nameOf({ ...service, kind: 'Service' })
+      return { loses: 'address', application, problem: problem(cause, { application, address }) }
+    })
+  })
 }
 
 /**
- * The Services whose address MetalLB would take away, because it leaves quorate's pool and no pool
- * of the owner has it.
+ * Finds the Services whose address MetalLB would revoke, because it is removed from quorate's pool
+ * and is in none of the user's pools.
  */
 export const poolLosses = async (
   client: Client,
   reviews: readonly ObjectReview[],
 ): Promise<Loss[]> => {
   const { live, applied } = reviews.find(({ desired }) => desired.kind === 'IPAddressPool') ?? {}
-  // A kept edit of the addresses leaves them as they are.
-  if (
-    !live ||
-    !applied ||
-    !rangesOf(applied) ||
-    String(rangesOf(live)) === String(rangesOf(applied))
-  ) {
-    return []
-  }
+  if (!live || !applied) return []
 
-  const others = (await poolsIn(client)).filter(
+  // If a manual edit of the addresses is kept, they do not change.
+  const newRanges = getRanges(applied)
+  if (!newRanges || String(getRanges(live)) === String(newRanges)) return []
+
+  const otherPools = (await listPools(client)).filter(
     ({ metadata }) => metadata.name !== live.metadata.name,
   )
-  return addressLosses(client, 'address-leaves-pool', [live], [applied, ...others])
+  return findAddressLosses(client, 'address-leaves-pool', [live], [applied, ...otherPools])
 }
 
 /**
@@ -98,7 +93,12 @@ export const metallbLosses = async (
   client: Client,
   leaving: readonly KubernetesObject[],
 ): Promise<Loss[]> => {
-  const losses = await addressLosses(client, 'address-loses-metallb', await poolsIn(client), [])
+  const losses = await findAddressLosses(
+    client,
+    'address-loses-metallb',
+    await listPools(client),
+    [],
+  )
   return losses.filter(
     ({ application }) => !leaving.some((object) => nameOf(object) === application),
   )

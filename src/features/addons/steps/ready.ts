@@ -12,14 +12,14 @@ import { describeUnready, hasCondition, lastEvent, unreadyReason } from '../obse
 import { timeoutSecondsOf } from './apply.js'
 
 /**
- * A Job can end and delete itself between two looks. A watch from the version that was seen last
- * still shows how it has ended.
+ * A Job can finish and delete itself between two polls. A watch from the last seen resourceVersion
+ * still shows its final state.
  */
-const lastStateOf = async (
+const readFinalState = async (
   client: KubernetesClient,
-  seen: KubernetesObject,
+  lastSeen: KubernetesObject,
 ): Promise<KubernetesObject> => {
-  const { name, resourceVersion = '' } = seen.metadata
+  const { name, resourceVersion = '' } = lastSeen.metadata
   const options = {
     resourceVersion,
     fieldSelector: `metadata.name=${name}`,
@@ -27,10 +27,13 @@ const lastStateOf = async (
     idleMs: 15_000,
   }
 
-  for await (const { type, object } of client.watch(dirname(await client.pathOf(seen)), options)) {
+  for await (const { type, object } of client.watch(
+    dirname(await client.pathOf(lastSeen)),
+    options,
+  )) {
     if (type === 'DELETED') return object
   }
-  return seen
+  return lastSeen
 }
 
 interface Workload {
@@ -39,48 +42,50 @@ interface Workload {
 }
 
 /**
- * Why a policy refuses the pods of a workload. The report of its controller can be older than the
- * correction, so a dry run confirms it.
+ * Why an admission policy rejects a workload's pods. The controller's report may predate a fix, so
+ * a dry run confirms it.
  */
-const refusalFor = async (
+const findPolicyRejection = async (
   client: KubernetesClient,
   live: KubernetesObject,
 ): Promise<string | undefined> => {
   const { template, volumeClaimTemplates = [] } = (live.spec ?? {}) as Workload
-  if (
-    !template ||
-    !(hasCondition(live, 'ReplicaFailure') || (await lastEvent(client, live, 'FailedCreate')))
-  ) {
-    return undefined
-  }
+  if (!template) return undefined
 
-  const claims = volumeClaimTemplates.map(({ metadata: { name } }) => ({
+  const hasFailed =
+    hasCondition(live, 'ReplicaFailure') || (await lastEvent(client, live, 'FailedCreate'))
+  if (!hasFailed) return undefined
+
+  const pvcVolumes = volumeClaimTemplates.map(({ metadata: { name } }) => ({
     name,
     persistentVolumeClaim: { claimName: name },
   }))
-  const spec = { ...template.spec, volumes: [...(template.spec?.volumes ?? []), ...claims] }
+  const spec = { ...template.spec, volumes: [...(template.spec?.volumes ?? []), ...pvcVolumes] }
   const pod = { metadata: { ...template.metadata, generateName: `${live.metadata.name}-` }, spec }
 
-  const refusal = await refusalOf(
+  const rejection = await refusalOf(
     client,
     `/api/v1/namespaces/${live.metadata.namespace}/pods`,
     pod,
     { deadlineMs: 15_000 },
   )
 
-  // A quota becomes free when previous pods end.
-  return refusal && isByPolicy(refusal) && !refusal.text.includes('exceeded quota')
-    ? refusal.text
+  // Quota is freed when the old pods terminate.
+  return rejection && isByPolicy(rejection) && !rejection.text.includes('exceeded quota')
+    ? rejection.text
     : undefined
 }
 
-/** helm creates custom resources last, and one of them can be the exception from the policy. */
+/**
+ * How long a rejection is tolerated. helm creates custom resources last, and one of them may be a
+ * policy exception.
+ */
 const graceMs = 10_000
 
 /**
- * Runs `work`, which applies the `declared` objects and waits for them. If a policy keeps refusing
- * the pods of one, aborts it and returns why. `isApplied` tells whether `work` has come to a live
- * object.
+ * Runs `work`, which applies the `declared` objects and waits for them. If a policy keeps rejecting
+ * a workload's pods, aborts `work` and returns the reason. `isApplied` tells whether `work` has
+ * already updated a live object.
  */
 export const unlessRefused = async (
   ctx: StepContext,
@@ -91,92 +96,96 @@ export const unlessRefused = async (
   const stop = new AbortController()
   const signal = AbortSignal.any([stop.signal, ...(ctx.signal ? [ctx.signal] : [])])
   const workloads = declared.filter(({ spec }) => (spec as Workload | undefined)?.template)
-  const refusedSinceMs = new Map<KubernetesObject, number>()
+  const rejectedSinceMs = new Map<KubernetesObject, number>()
 
-  const look = async (client: KubernetesClient): Promise<string | undefined> => {
+  const poll = async (client: KubernetesClient): Promise<string | undefined> => {
     for (const object of workloads) {
       const live = await findObject(client, object)
-      const refusal =
+      const rejection =
         live &&
         unreadyReason(live) &&
         isApplied(live) &&
-        (await refusalFor(client, { ...live, spec: object.spec }))
+        (await findPolicyRejection(client, { ...live, spec: object.spec }))
+      if (!rejection) {
+        rejectedSinceMs.delete(object)
+        continue
+      }
 
-      const sinceMs = refusedSinceMs.get(object) ?? performance.now()
-      if (!refusal) refusedSinceMs.delete(object)
-      else if (performance.now() - sinceMs < graceMs) refusedSinceMs.set(object, sinceMs)
-      else return `${nameOf(object)}: ${refusal}`
+      const sinceMs = rejectedSinceMs.get(object) ?? performance.now()
+      if (performance.now() - sinceMs >= graceMs) return `${nameOf(object)}: ${rejection}`
+      rejectedSinceMs.set(object, sinceMs)
     }
 
     return undefined
   }
 
-  const patience = {
+  const retryOptions = {
     everyMs: 2000,
     withinMs: Number.POSITIVE_INFINITY,
     signal,
     passing: () => true,
   }
 
-  const watching = until(patience, () => queryApiServer({ ...ctx, signal }, look), String)
-  const working = work(signal).then(() => undefined)
+  const rejectionWatch = until(retryOptions, () => queryApiServer({ ...ctx, signal }, poll), String)
+  const completion = work(signal).then(() => undefined)
   try {
-    return await Promise.race([working, watching])
+    return await Promise.race([completion, rejectionWatch])
   } finally {
     stop.abort()
-    await Promise.allSettled([working, watching])
+    await Promise.allSettled([completion, rejectionWatch])
   }
 }
 
 /**
- * Waits until these live objects are ready, and tells `onSeen` their states. Throws
+ * Waits until these live objects are ready, and passes each state to `onState`. Throws
  * addon-not-ready, at once if waiting cannot help.
  */
 export const waitForReady = async (
   ctx: StepContext,
   objects: readonly KubernetesObject[],
-  onSeen: (live: KubernetesObject) => void,
+  onState: (live: KubernetesObject) => void,
 ): Promise<void> => {
   const startMs = performance.now()
   let pending = objects.filter(unreadyReason)
   const failed: KubernetesObject[] = []
 
-  const lookAt = async (
+  const pollObject = async (
     client: KubernetesClient,
-    seen: KubernetesObject,
+    lastSeen: KubernetesObject,
   ): Promise<KubernetesObject[]> => {
-    const live = await findObject(client, seen)
-    const state = live ?? (await lastStateOf(client, seen))
-    onSeen(state)
+    const live = await findObject(client, lastSeen)
+    const state = live ?? (await readFinalState(client, lastSeen))
+    onState(state)
     if (!unreadyReason(state)) return []
 
-    if (!live || hasCondition(live, 'Failed') || (await refusalFor(client, live))) {
+    if (!live || hasCondition(live, 'Failed') || (await findPolicyRejection(client, live))) {
       failed.push(state)
     }
     return [state]
   }
 
-  const look = async (): Promise<true | undefined> => {
-    pending = (
-      await mapFewAtOnce(pending, 8, (seen) =>
-        queryApiServer(ctx, (client) => lookAt(client, seen)),
-      )
-    ).flat()
+  const poll = async (): Promise<true | undefined> => {
+    const unreadyObjects = await mapFewAtOnce(pending, 8, (lastSeen) =>
+      queryApiServer(ctx, (client) => pollObject(client, lastSeen)),
+    )
+    pending = unreadyObjects.flat()
 
     return pending.length === 0 || failed.length > 0 || undefined
   }
 
-  const isEarly = await until(
+  const failedEarly = await until(
     { everyMs: 1000, withinMs: timeoutSecondsOf(ctx) * 1000, signal: ctx.signal },
-    look,
+    poll,
     () => false,
   )
 
   if (pending.length === 0) return
 
-  const seconds = isEarly ? Math.round((performance.now() - startMs) / 1000) : timeoutSecondsOf(ctx)
+  const seconds = failedEarly
+    ? Math.round((performance.now() - startMs) / 1000)
+    : timeoutSecondsOf(ctx)
   const reasons = await queryApiServer(ctx, (client) =>
-    describeUnready(client, (isEarly ? failed : pending).slice(0, 5)),
+    describeUnready(client, (failedEarly ? failed : pending).slice(0, 5)),
   )
 
   throw problemError('addon-not-ready', { seconds, reasons: reasons.join('; ') })

@@ -31,24 +31,22 @@ export const releaseOf = ({ name, namespace = addonDefaults.namespace }: Chart):
   metadata: { name, namespace },
 })
 
-/** By `nameOf`. */
-export const readReleases = async (client: KubernetesClient): Promise<Map<string, Recorded>> =>
-  new Map(
-    [...(await readRecord(client, releasesRecord)).values()].map((release) => [
-      nameOf(release),
-      release as Recorded,
-    ]),
-  )
+/** Reads the recorded releases, keyed by `Release NAMESPACE/NAME`. */
+export const readReleases = async (client: KubernetesClient): Promise<Map<string, Recorded>> => {
+  const record = await readRecord(client, releasesRecord)
+  return new Map([...record.values()].map((release) => [nameOf(release), release as Recorded]))
+}
 
-/** Whether somebody else has made this revision with helm. */
+/** Whether somebody else has created this revision with helm. */
 export const isForeign = (
   { revision, isRollback }: Release,
   recorded: Recorded | undefined,
-): boolean =>
-  !recorded ||
-  (recorded.revision === undefined
-    ? isRollback || revision > (recorded.attempt?.revision ?? revision)
-    : revision !== recorded.revision)
+): boolean => {
+  if (!recorded) return true
+  if (recorded.revision !== undefined) return revision !== recorded.revision
+
+  return isRollback || revision > (recorded.attempt?.revision ?? revision)
+}
 
 /** The objects that these revisions may have created. Throws addon-not-applied. */
 export const objectsOf = (
@@ -70,8 +68,8 @@ export const objectsOf = (
 }
 
 /**
- * Takes objects out of a stored revision. helm uninstall deletes whatever that names, even if it
- * belongs to something else by now.
+ * Removes objects from a stored revision. `helm uninstall` deletes every object in the revision,
+ * even one that has another owner by now.
  */
 export const disown = (
   client: KubernetesClient,
@@ -81,11 +79,11 @@ export const disown = (
 ): Promise<void> => {
   const documents = splitDocuments(revision.manifest).flatMap((manifest) => {
     const objects = objectsOf([{ manifest }], release)
-    return objects.some(stays)
-      ? objects
-          .filter((object) => !stays(object))
-          .map((object) => `---\n${JSON.stringify(object)}\n`)
-      : [manifest]
+    if (!objects.some(stays)) return [manifest]
+
+    return objects
+      .filter((object) => !stays(object))
+      .map((object) => `---\n${JSON.stringify(object)}\n`)
   })
 
   return amendRelease(client, { ...revision, manifest: documents.join('') })
@@ -100,13 +98,13 @@ export const changesOf = (
   to: readonly KubernetesObject[],
   showsLines: boolean,
 ): Difference[] => {
-  const before = new Map(from.map((object) => [keyOf(object), object]))
+  const previousByKey = new Map(from.map((object) => [keyOf(object), object]))
   return to.flatMap((object): Difference[] => {
-    const [of, previous] = [nameOf(object), before.get(keyOf(object))]
-    if (!previous) return [{ of, action: 'create', lines: [] }]
+    const name = nameOf(object)
+    const previous = previousByKey.get(keyOf(object))
+    if (!previous) return [{ of: name, action: 'create', lines: [] }]
+    if (isDeepStrictEqual(previous, object)) return []
 
-    return isDeepStrictEqual(previous, object)
-      ? []
-      : [{ of, action: 'update', lines: showsLines ? objectLines(previous, object) : [] }]
+    return [{ of: name, action: 'update', lines: showsLines ? objectLines(previous, object) : [] }]
   })
 }

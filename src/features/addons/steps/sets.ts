@@ -8,7 +8,7 @@ import { policyLosses, removePolicyRules } from './network-policies.js'
 import { type AddonObjects, objectsWork } from './objects.js'
 import { ownObjects, readManifests } from './wanted.js'
 
-/** The newest default StorageClass wins. A new one must not take that from the owner's. */
+/** The newest default StorageClass wins, so a new class must not displace the user's default. */
 const withoutSecondDefault = async (
   client: KubernetesClient,
   object: KubernetesObject,
@@ -19,12 +19,8 @@ const withoutSecondDefault = async (
   const defaults = items.filter(
     ({ metadata }) => metadata.annotations?.[defaultClassAnnotation] === 'true',
   )
-  if (
-    defaults.length === 0 ||
-    defaults.some(({ metadata }) => metadata.name === object.metadata.name)
-  ) {
-    return object
-  }
+  const isAlreadyDefault = defaults.some(({ metadata }) => metadata.name === object.metadata.name)
+  if (defaults.length === 0 || isAlreadyDefault) return object
 
   return {
     ...object,
@@ -50,19 +46,20 @@ const builtIn: AddonObjects = {
 }
 
 export const reconcileBuiltIn = objectsWork(builtIn)
-export const updateBuiltIn = objectsWork({ ...builtIn, keepsFormer: true })
+export const updateBuiltIn = objectsWork({ ...builtIn, skipsPruning: true })
 
+/** Applies the user's manifests, and prunes the objects that were removed from them. */
 export const reconcileManifests = objectsWork({
   name: 'manifests',
   objects: async ({ cluster }) => {
     const objects = await readManifests(cluster)
-    // Both would be applied by the same field manager, and each would remove the fields of the
-    // other.
-    const own = new Set([...ownObjects(cluster), ...builtInObjects(cluster)].map(keyOf))
-    const taken = objects.find((object) => own.has(keyOf(object)))
-    if (taken) {
+    // An object that quorate declares too would be applied twice by the same field manager, and
+    // each apply would remove the fields of the other.
+    const reservedKeys = new Set([...ownObjects(cluster), ...builtInObjects(cluster)].map(keyOf))
+    const duplicate = objects.find((object) => reservedKeys.has(keyOf(object)))
+    if (duplicate) {
       throw problemError('addon-not-applied', {
-        of: nameOf(taken),
+        of: nameOf(duplicate),
         reason: 'quorate declares it itself; remove it from the manifest',
       })
     }

@@ -23,23 +23,25 @@ import { removalLosses } from './losses.js'
 import { type Departure, departureOf, prepareDeparture } from './moves.js'
 import { metallbLosses } from './pool-losses.js'
 
-const patience = 45
+const timeoutSeconds = 45
 
-/** A node that does not respond must not keep the component in the cluster. */
+/**
+ * Removes kube-proxy's rules from the nodes. An unreachable node only causes a warning, because it
+ * must not block the removal.
+ */
 const removeServiceRules = async ({ cluster, fleet, emit }: StepContext): Promise<void> => {
   const script =
-    guestScript('steps/remove-service-rules.sh', { patience }) +
-    guestScript('steps/former-proxy-rules.sh', { verb: 'clear', patience })
+    guestScript('steps/remove-service-rules.sh', { patience: timeoutSeconds }) +
+    guestScript('steps/former-proxy-rules.sh', { verb: 'clear', patience: timeoutSeconds })
 
   const remove = async (machine: string): Promise<void> => {
     const reason = await fleet
       .machine(machine)
-      .sh(script, { timeoutMs: (patience + 30) * 1000, allowFailure: true })
-      .then(
-        ({ exit, stderr }) =>
-          exit === 0 ? undefined : exit === 3 ? 'a kube-proxy still runs there' : stderr.trim(),
-        describeError,
-      )
+      .sh(script, { timeoutMs: (timeoutSeconds + 30) * 1000, allowFailure: true })
+      .then(({ exit, stderr }) => {
+        if (exit === 0) return undefined
+        return exit === 3 ? 'a kube-proxy still runs there' : stderr.trim()
+      }, describeError)
 
     if (reason !== undefined) {
       emit({
@@ -63,11 +65,14 @@ interface Component {
   title: string
   isOn: (cluster: Cluster) => boolean
   objects: (cluster: Cluster) => KubernetesObject[]
-  /** Its own namespace. Without that, nothing else is looked for unless the record has it. */
+  /** The component's namespace. If neither it nor a record exists, no objects are looked up. */
   namespace?: string
   /** What quorate has created in that namespace without declaring it. */
   generated?: KubernetesObject
-  losses: (client: KubernetesClient, remains: readonly KubernetesObject[]) => Promise<Loss[]>
+  losses: (
+    client: KubernetesClient,
+    remainingObjects: readonly KubernetesObject[],
+  ) => Promise<Loss[]>
   /**
    * Runs when its pods are deleted. Its other objects still exist then, so an interrupted run
    * continues.
@@ -76,14 +81,14 @@ interface Component {
 }
 
 /** A component that every application depends on. */
-const essential = (
+const essentialComponent = (
   component: string,
   field: string,
   consequence: string,
 ): Pick<Component, 'title' | 'losses'> => ({
   title: component,
-  losses: async (_, remains) =>
-    remains.filter(runsPods).map((object) => ({
+  losses: async (_, remainingObjects) =>
+    remainingObjects.filter(runsPods).map((object) => ({
       loses: 'replica',
       application: nameOf(object),
       problem: problem('component-switched-off', { component, field, consequence }),
@@ -91,31 +96,31 @@ const essential = (
 })
 
 /**
- * What `loadBalancer` declares. Its CustomResourceDefinitions stay, because the owner's objects
+ * What `loadBalancer` declares. Its CustomResourceDefinitions stay, because the user's objects
  * would be deleted with them.
  */
 const removableMetallb = (cluster: Cluster): KubernetesObject[] => {
-  const pooled = { ...cluster, loadBalancer: { addressPool: [] } }
-  return [...metallbObjects(pooled), ...webObjects(pooled)].filter(
+  const clusterWithPool = { ...cluster, loadBalancer: { addressPool: [] } }
+  return [...metallbObjects(clusterWithPool), ...webObjects(clusterWithPool)].filter(
     ({ kind }) => kind !== 'CustomResourceDefinition',
   )
 }
 
 const components: readonly Component[] = [
   {
-    ...essential(
+    ...essentialComponent(
       'CoreDNS',
       'spec.dns.enabled',
-      'pods resolve no names until another cluster DNS answers',
+      'pods resolve no names until another cluster DNS responds',
     ),
     isOn: hasCoredns,
     objects: corednsObjects,
   },
   {
-    ...essential(
+    ...essentialComponent(
       'kube-proxy',
       'spec.kubeProxy.enabled',
-      'no Service works until another program provides them',
+      'no Service works until another component provides them',
     ),
     isOn: hasKubeProxy,
     objects: kubeProxyObjects,
@@ -135,14 +140,14 @@ const components: readonly Component[] = [
   },
 ]
 
-const switchedOff = (cluster: Cluster): Component[] =>
+const listDisabledComponents = (cluster: Cluster): Component[] =>
   components.filter(({ isOn }) => !isOn(cluster))
 
 /**
  * The objects of a component that quorate has declared and that still exist. A replacement may have
  * the same names, also as an add-on.
  */
-const remainsOf = async (
+const findRemainingObjects = async (
   ctx: StepContext,
   client: KubernetesClient,
   component: Component,
@@ -153,7 +158,7 @@ const remainsOf = async (
     return []
   }
 
-  const declared = async (object: KubernetesObject): Promise<KubernetesObject[]> => {
+  const findIfManaged = async (object: KubernetesObject): Promise<KubernetesObject[]> => {
     // Earlier versions of quorate kept no record.
     if (record.size > 0 && !record.has(keyOf(object))) return []
 
@@ -171,13 +176,15 @@ const remainsOf = async (
     return isBare || managers.includes(fieldManager) ? [live] : []
   }
 
-  const remains = (await Promise.all(objects(ctx.cluster).map(declared))).flat()
-  const key =
-    generated && remains.some(isNamespace) ? await findObject(client, generated) : undefined
-  return key ? [...remains, key] : remains
+  const remainingObjects = (await Promise.all(objects(ctx.cluster).map(findIfManaged))).flat()
+  const generatedObject =
+    generated && remainingObjects.some(isNamespace)
+      ? await findObject(client, generated)
+      : undefined
+  return generatedObject ? [...remainingObjects, generatedObject] : remainingObjects
 }
 
-/** Any name that no add-on has. */
+/** The owner of the components' objects. It can be any name that no add-on has. */
 const owner = 'components'
 
 const howToKeep = (object: KubernetesObject): string =>
@@ -189,26 +196,26 @@ interface Removal extends Departure {
 }
 
 /**
- * By the same rules as the removal of an add-on, but a namespace that holds something else stays.
- * Empty if nothing is left of any.
+ * Plans the removal of each disabled component that still has objects. The rules are the same as
+ * for add-ons, except that a namespace stays if it contains something else.
  */
-const removalsOf = async (ctx: StepContext, client: KubernetesClient): Promise<Removal[]> => {
+const planRemovals = async (ctx: StepContext, client: KubernetesClient): Promise<Removal[]> => {
   const removals: Removal[] = []
-  for (const component of switchedOff(ctx.cluster)) {
-    const previous = await remainsOf(ctx, client, component)
+  for (const component of listDisabledComponents(ctx.cluster)) {
+    const previous = await findRemainingObjects(ctx, client, component)
     if (previous.length === 0) continue
 
     const departure = await departureOf(ctx, client, { owner, previous, remaining: [] })
-    const found = await removalLosses(client, ctx.cluster, departure.leaving, howToKeep, {
+    const dataLosses = await removalLosses(client, ctx.cluster, departure.leaving, howToKeep, {
       areKnown: true,
     })
-    const lossesOf = (object: KubernetesObject): Loss[] =>
-      found.filter(({ application }) => application === nameOf(object))
+    const getLosses = (object: KubernetesObject): Loss[] =>
+      dataLosses.filter(({ application }) => application === nameOf(object))
 
     const leaving = departure.leaving.filter(
-      (object) => !isNamespace(object) || lossesOf(object).length === 0,
+      (object) => !isNamespace(object) || getLosses(object).length === 0,
     )
-    const losses = [...(await component.losses(client, previous)), ...leaving.flatMap(lossesOf)]
+    const losses = [...(await component.losses(client, previous)), ...leaving.flatMap(getLosses)]
     removals.push({ ...departure, component, leaving, losses })
   }
 
@@ -216,14 +223,14 @@ const removalsOf = async (ctx: StepContext, client: KubernetesClient): Promise<R
 }
 
 /**
- * Hands over what an add-on declares now, if the API accepts all add-ons. The step of the charts
- * calls it too, because either can come first.
+ * Hands over the component objects that an add-on now declares, if the API accepts all add-ons. The
+ * charts step calls this too, because either step can run first.
  */
 export const prepareRemovals = async (
   ctx: StepContext,
   { deletes }: { deletes: boolean },
 ): Promise<Removal[]> => {
-  const removals = await queryApiServer(ctx, (client) => removalsOf(ctx, client))
+  const removals = await queryApiServer(ctx, (client) => planRemovals(ctx, client))
   const [loss] = ctx.acceptLoss ? [] : removals.flatMap(({ losses }) => losses)
   if (loss) throw new ProblemError(loss.problem)
 
@@ -233,7 +240,7 @@ export const prepareRemovals = async (
   return removals
 }
 
-const remove = async (
+const removeComponent = async (
   ctx: StepContext,
   { component, leaving, staying }: Removal,
 ): Promise<void> => {
@@ -246,11 +253,11 @@ const remove = async (
   if (!staying.some(runsPods)) await component.cleanUp?.(ctx)
   await deleteAll(leaving)
 
-  const place = clusterSet(ctx).record
+  const recordLocation = clusterSet(ctx).record
   await queryApiServer(ctx, async (client) => {
-    const record = await readRecord(client, place)
+    const record = await readRecord(client, recordLocation)
     for (const object of component.objects(ctx.cluster)) record.delete(keyOf(object))
-    await client.apply(recordObject(place, [...record.values()]))
+    await client.apply(recordObject(recordLocation, [...record.values()]))
   })
 }
 
@@ -261,26 +268,27 @@ const remove = async (
 export const withSwitchedOff = (declare: StepWork): StepWork => ({
   observe: (ctx, machine) =>
     queryApi(ctx, async (client) => {
-      const seen = await declare.observe(ctx, machine)
-      if (seen.state === 'blocked') return seen
+      const status = await declare.observe(ctx, machine)
+      if (status.state === 'blocked') return status
 
-      const removals = await removalsOf(ctx, client)
-      if (removals.length === 0) return seen
+      const removals = await planRemovals(ctx, client)
+      if (removals.length === 0) return status
 
-      const deleted = removals
+      const deletions = removals
         .flatMap(({ leaving }) => leaving)
         .map((object): Difference => ({ of: nameOf(object), action: 'delete', lines: [] }))
 
       return {
-        ...seen,
+        ...status,
         state: 'todo',
         reason: `switched off: ${removals.map(({ component }) => component.title).join(', ')}`,
-        differences: [...deleted, ...(seen.differences ?? [])],
-        losses: [...removals.flatMap(({ losses }) => losses), ...(seen.losses ?? [])],
+        differences: [...deletions, ...(status.differences ?? [])],
+        losses: [...removals.flatMap(({ losses }) => losses), ...(status.losses ?? [])],
       }
     }),
   run: async (ctx, machine) => {
-    for (const removal of await prepareRemovals(ctx, { deletes: true })) await remove(ctx, removal)
+    for (const removal of await prepareRemovals(ctx, { deletes: true }))
+      await removeComponent(ctx, removal)
     await declare.run(ctx, machine)
   },
 })

@@ -19,14 +19,14 @@ import { objectsOf, readReleases, releaseOf } from './releases.js'
 /** What the files declare for one owner. */
 export interface Desired {
   objects: KubernetesObject[]
-  /** Texts that no message may contain. */
+  /** Strings that no message may contain. */
   secrets?: string[]
   /** Hooks change the cluster before the objects are applied. */
   hasHooks?: boolean
 }
 
 /**
- * The objects of the user's manifests. They can be Secrets, so they are no part of `Cluster`.
+ * The objects of the user's manifests. They can be Secrets, so they are not part of `Cluster`.
  * Throws unreadable-referenced-file.
  */
 export const readManifests = async ({ addons }: Cluster): Promise<KubernetesObject[]> => {
@@ -57,19 +57,19 @@ export const ownObjects = (cluster: Cluster): KubernetesObject[] => {
 // Without --reset-values, helm keeps the previous values if there are no new ones.
 export const upgradeFlags = ['--install', '--reset-values', '--create-namespace']
 
-const helmSaid = (error: unknown, words: RegExp): boolean =>
-  error instanceof ProblemError && words.test(String(error.problem.data.said))
+const matchesHelmError = (error: unknown, pattern: RegExp): boolean =>
+  error instanceof ProblemError && pattern.test(String(error.problem.data.said))
 
-/** The objects that helm prints without asking the cluster. */
-const printedBy = async (
+/** The objects that helm prints without querying the cluster. */
+const renderOffline = async (
   ctx: StepContext,
   chart: Chart,
   call: Omit<HelmCall, 'release'>,
-): Promise<KubernetesObject[]> =>
-  objectsOf(
-    [{ manifest: await runHelm(ctx, { ...call, release: releaseOf(chart).metadata }) }],
-    releaseOf(chart),
-  )
+): Promise<KubernetesObject[]> => {
+  const release = releaseOf(chart)
+  const manifest = await runHelm(ctx, { ...call, release: release.metadata })
+  return objectsOf([{ manifest }], release)
+}
 
 /** Renders a chart in a dry run. Throws helm-missing, helm-failed. */
 export const renderChart = async (
@@ -98,34 +98,38 @@ export const renderChart = async (
       hasHooks,
     }
   } catch (error) {
-    // The object may be moving here. The real run lacks this flag, so it takes only what was handed
-    // over.
-    if (flags.length === 0 && helmSaid(error, /cannot be imported/)) {
+    // The object may be moving to this release. The real run does not get this flag, so it only
+    // takes what was handed over.
+    if (flags.length === 0 && matchesHelmError(error, /cannot be imported/)) {
       discardError(error)
       return renderChart(ctx, chart, input, ['--take-ownership'])
     }
 
-    // The kinds of the chart do not exist yet, or its step is changing it right now.
-    if (!helmSaid(error, /no matches for kind|another operation|still in use/)) throw error
+    // The chart's CRDs do not exist yet, or the charts step is changing the release right now.
+    if (!matchesHelmError(error, /no matches for kind|another operation|still in use/)) throw error
 
     discardError(error)
-    const offline = [...input.args, '--no-hooks', `--kube-version=${ctx.cluster.kubernetesVersion}`]
+    const templateArgs = [
+      ...input.args,
+      '--no-hooks',
+      `--kube-version=${ctx.cluster.kubernetesVersion}`,
+    ]
     return {
-      objects: await printedBy(ctx, chart, { ...input, verb: 'template', args: offline }),
+      objects: await renderOffline(ctx, chart, { ...input, verb: 'template', args: templateArgs }),
       secrets: input.secrets,
     }
   }
 }
 
 /**
- * `withKinds`: also the directories crds of a chart, which a release does not list. Otherwise a
- * chart that has not changed needs no helm.
+ * Reads what the files declare for an add-on. `includeCrds` adds a chart's crds/ directories, which
+ * a release does not list. Without it, helm is not run for an unchanged chart.
  */
 export const wantedBy = async (
   ctx: StepContext,
   client: KubernetesClient,
   owner: Owner,
-  withKinds = false,
+  includeCrds = false,
 ): Promise<Desired> => {
   if (owner === 'built-in') return { objects: builtInObjects(ctx.cluster) }
   if (owner === 'manifests') return { objects: await readManifests(ctx.cluster) }
@@ -134,16 +138,17 @@ export const wantedBy = async (
   if (!chart) return { objects: [] }
 
   const input = await inputOf(chart)
-  const isSame = (await readReleases(client)).get(owner)?.digest === input.digest
-  const revisions = isSame ? await findRelease(client, releaseOf(chart).metadata) : []
+  const hasSameInput = (await readReleases(client)).get(owner)?.digest === input.digest
+  const revisions = hasSameInput ? await findRelease(client, releaseOf(chart).metadata) : []
   const objects =
     revisions.length > 0
       ? objectsOf(revisions, releaseOf(chart))
       : (await renderChart(ctx, chart, input)).objects
-  const source = input.args.filter((arg) => !arg.startsWith('--values='))
-  const kinds = withKinds
-    ? await printedBy(ctx, chart, { verb: 'show', args: ['crds', ...source] })
+
+  const sourceArgs = input.args.filter((arg) => !arg.startsWith('--values='))
+  const crds = includeCrds
+    ? await renderOffline(ctx, chart, { verb: 'show', args: ['crds', ...sourceArgs] })
     : []
 
-  return { objects: [...objects, ...kinds], secrets: input.secrets }
+  return { objects: [...objects, ...crds], secrets: input.secrets }
 }

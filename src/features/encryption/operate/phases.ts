@@ -19,34 +19,38 @@ import {
 import { type Encryption, plain, readEncryption, unencrypted } from '../render.js'
 import { rewriteSecrets } from '../steps/rewrite-secrets.js'
 
-type Place = Pick<Target, 'cluster' | 'state'>
+type ClusterAndState = Pick<Target, 'cluster' | 'state'>
 
-/** The first phase towards what the file says. The same object if there is nothing to begin. */
-const begin = (from: Encryption, { cluster, state }: Place): Encryption => {
+/**
+ * The key state of the first phase towards the cluster file. Returns `from` if there is no change
+ * to begin.
+ */
+const beginKeyChange = (from: Encryption, { cluster, state }: ClusterAndState): Encryption => {
   if (!encryptsSecrets(cluster)) {
     if (writesPlain(from) && from.next === undefined) return from
-    // No Secret has this key yet. The profile may be the reason why the last change failed, so it
-    // is not applied again.
-    return writesPlain(from) && from.forms.length === 2 ? forgetting(from) : writing(from, plain)
+
+    // A key that no Secret uses yet is dropped at once. The profile may be the reason why the last
+    // change failed, so it is not applied again.
+    const isKeyUnused = writesPlain(from) && from.forms.length === 2
+    return isKeyUnused ? forgetting(from) : writing(from, plain)
   }
 
   if (!writesPlain(from) || from.next !== undefined) return from
 
-  return from === unencrypted && !existsSync(state.served)
-    ? beginningWith(makeKey())
-    : reading(from, makeKey())
+  const isNewCluster = from === unencrypted && !existsSync(state.served)
+  return isNewCluster ? beginningWith(makeKey()) : reading(from, makeKey())
 }
 
 /**
- * A cluster keeps the profile until its Secrets are decrypted. So its records say that it needs the
- * keys.
+ * A cluster keeps the hardened profile until its Secrets are decrypted, so that its records show
+ * that it needs the keys.
  */
-const withKeys = (cluster: Cluster, { keys }: Encryption): Cluster =>
+const withProfileIfEncrypted = (cluster: Cluster, { keys }: Encryption): Cluster =>
   keys.length > 0 && !encryptsSecrets(cluster)
     ? { ...cluster, security: { ...cluster.security, profile: 'hardened' } }
     : cluster
 
-const keeping =
+const toKeyEdit =
   (encryption: Encryption): KeyEdit =>
   (pki) =>
     keepEncryption(pki, encryption)
@@ -70,12 +74,12 @@ const rewriteWork: StepWork = {
   },
 }
 
-const rewriting: Preparation = () => ({
+const prepareRewrite: Preparation = () => ({
   stages: [secretsStage],
   work: { 'secrets/rewrite': rewriteWork },
 })
 
-const aimOf = (from: Encryption, to: Encryption): string => {
+const describeAim = (from: Encryption, to: Encryption): string => {
   if (from.next !== undefined) return 'all API servers have the new key, and now write with it'
   return writesPlain(to)
     ? 'all Secrets are decrypted'
@@ -83,21 +87,21 @@ const aimOf = (from: Encryption, to: Encryption): string => {
 }
 
 /**
- * Lets the rounds that apply the file begin the change of keys that it asks for, and adds a round
- * for each further phase of features/encryption/pki.ts. These need all API servers, so without one
- * of them, the next change continues.
+ * Begins the key change that the cluster file requires in the rounds that apply the file, and adds
+ * a round for each further phase (see features/encryption/pki.ts). Those rounds need all API
+ * servers. If one is absent, they are left to the next change.
  */
 export const withKeysOfSecrets = async (
-  ofFile: readonly Round[],
+  fileRounds: readonly Round[],
   state: StateDir,
 ): Promise<Round[]> => {
   let keys = (await readEncryption(state.pki)) ?? unencrypted
 
-  const entering = (round: Round, next: Encryption): Round => {
-    const keyEdits = [...(round.keyEdits ?? []), ...(next === keys ? [] : [keeping(next)])]
+  const advanceKeys = (round: Round, next: Encryption): Round => {
+    const keyEdits = [...(round.keyEdits ?? []), ...(next === keys ? [] : [toKeyEdit(next)])]
     keys = next
 
-    const cluster = withKeys(round.cluster, keys)
+    const cluster = withProfileIfEncrypted(round.cluster, keys)
     return {
       ...round,
       keyEdits,
@@ -106,29 +110,25 @@ export const withKeysOfSecrets = async (
     }
   }
 
-  const rounds = ofFile.map((round) =>
-    entering(round, begin(keys, { cluster: round.cluster, state })),
+  const rounds = fileRounds.map((round) =>
+    advanceKeys(round, beginKeyChange(keys, { cluster: round.cluster, state })),
   )
 
-  const { cluster, absent = [], addons, measure } = ofFile.at(-1) as Round
+  const { cluster, absent = [], addons, measure } = fileRounds.at(-1) as Round
   const getsKeys = controlPlanes(cluster)
   if (getsKeys.some(({ name }) => absent.includes(name))) return rounds
 
   while (!isSettled(keys)) {
     const next = keys.next === undefined ? forgetting(keys) : writing(keys, keys.next)
-    const preparations = keys.next === undefined ? [rewriting] : []
+    const preparations = keys.next === undefined ? [prepareRewrite] : []
+    const aim = describeAim(keys, next)
     rounds.push(
-      entering(
-        { cluster, absent, addons, measure, aim: aimOf(keys, next), preparations, getsKeys },
-        next,
-      ),
+      advanceKeys({ cluster, absent, addons, measure, aim, preparations, getsKeys }, next),
     )
   }
 
-  return keys.rotates
-    ? rounds.with(-1, {
-        ...(rounds.at(-1) as Round),
-        conclude: keeping({ ...keys, rotates: false }),
-      })
-    : rounds
+  if (!keys.rotates) return rounds
+
+  const lastRound = rounds.at(-1) as Round
+  return rounds.with(-1, { ...lastRound, conclude: toKeyEdit({ ...keys, rotates: false }) })
 }

@@ -16,16 +16,16 @@ import {
   unencrypted,
 } from '../render.js'
 
-/** What a control plane has. */
+/** The encryption state of a control plane machine. */
 export interface MachineKeys {
   machine: string
   address: string
   encryption: Encryption | undefined
-  /** The configuration of its API server, if it is not quorate's. */
+  /** The path of its API server's encryption configuration, if that is not quorate's. */
   foreign: string | undefined
 }
 
-/** Asks the control planes of this cluster that have responded. */
+/** Reads the encryption state from this cluster's reachable control plane machines. */
 export const keysOnMachines = ({
   target: { cluster, fleet },
   baseline: { owners },
@@ -42,8 +42,8 @@ export const keysOnMachines = ({
         ),
       )
 
-      const paths = commandOf(manifest ?? '').flatMap((word) =>
-        word.split(`--${encryptionFlag}=`).slice(1),
+      const paths = commandOf(manifest ?? '').flatMap((argument) =>
+        argument.split(`--${encryptionFlag}=`).slice(1),
       )
       const encryption = keys ? parseEncryption(keys, sharedKeysPath, name) : undefined
 
@@ -57,22 +57,25 @@ export const keysOnMachines = ({
   )
 }
 
-const isAhead = (theirs: Encryption | undefined, own: Encryption): boolean =>
-  theirs !== undefined &&
-  (theirs.serial > own.serial ||
-    (theirs.serial === own.serial && sharedText(theirs) !== sharedText(own)))
+/** Whether a machine has a newer key state than this computer, or a conflicting one. */
+const isAhead = (remoteState: Encryption | undefined, localState: Encryption): boolean => {
+  if (remoteState === undefined) return false
+  if (remoteState.serial !== localState.serial) return remoteState.serial > localState.serial
+
+  return sharedText(remoteState) !== sharedText(localState)
+}
 
 /** Reasons why applying the file would leave Secrets that no API server can read. */
 export const validateEncryption = async (context: Context): Promise<Problem[]> => {
   const { cluster, state } = context.target
   const { files } = context.baseline
-  const own = await readEncryption(state.pki)
-  if (!own && ![cluster, ...files].some(encryptsSecrets)) return []
+  const localState = await readEncryption(state.pki)
+  if (!localState && ![cluster, ...files].some(encryptsSecrets)) return []
 
-  const hasKeys = (own?.keys.length ?? 0) > 0
+  const hasKeys = (localState?.keys.length ?? 0) > 0
   const machines = await keysOnMachines(context)
   const [newest] = machines
-    .filter(({ encryption }) => isAhead(encryption, own ?? unencrypted))
+    .filter(({ encryption }) => isAhead(encryption, localState ?? unencrypted))
     .sort((a, b) => (b.encryption?.serial ?? 0) - (a.encryption?.serial ?? 0))
   const path = join(state.pki, encryptionName)
 
@@ -86,16 +89,21 @@ export const validateEncryption = async (context: Context): Promise<Problem[]> =
     ]
   }
 
-  if (!own && files.some(encryptsSecrets)) return [problem('encryption-keys-missing', { path })]
+  if (!localState && files.some(encryptsSecrets))
+    return [problem('encryption-keys-missing', { path })]
   if (hasOwnEncryption(cluster)) return hasKeys ? [problem('encryption-keys-in-use')] : []
   if (!hasKeys && !encryptsSecrets(cluster)) return []
 
-  const other = machines.find(({ foreign }) => foreign)
-  if (other) {
-    return [problem('own-encryption-in-use', { where: `${other.foreign} on ${other.machine}` })]
+  const foreignMachine = machines.find(({ foreign }) => foreign)
+  if (foreignMachine) {
+    return [
+      problem('own-encryption-in-use', {
+        where: `${foreignMachine.foreign} on ${foreignMachine.machine}`,
+      }),
+    ]
   }
 
-  // Control planes that do not run cannot be asked.
+  // Stopped control plane machines cannot be queried, so the recorded files decide.
   return machines.length === 0 && files.some(hasOwnEncryption)
     ? [problem('own-encryption-in-use', { where: 'the last applied file' })]
     : []

@@ -14,21 +14,21 @@ import {
 } from '../render.js'
 import { keysOnMachines } from './refusals.js'
 
-const savedIn = ({ texts }: Unpacked): Encryption => {
+const readBackupKeys = ({ texts }: Unpacked): Encryption => {
   const text = texts[encryptionName]
   return text === undefined ? unencrypted : parseEncryption(text, encryptionName)
 }
 
 /**
- * An API server has either the user's configuration or quorate's, so it could not read the Secrets
- * of the other.
+ * Rejects a restore that mixes the user's encryption configuration with quorate's. An API server
+ * has only one of them, and could not read the Secrets written with the other.
  */
 export const validateSavedEncryption = async (
   { target: { cluster, state } }: Context,
   contents: Unpacked,
 ): Promise<Problem[]> => {
-  const hasKeys = [savedIn(contents), await readEncryption(state.pki)].some(
-    (one) => one && one.keys.length > 0,
+  const hasKeys = [readBackupKeys(contents), await readEncryption(state.pki)].some(
+    (encryption) => encryption && encryption.keys.length > 0,
   )
   if (hasOwnEncryption(cluster)) return hasKeys ? [problem('encryption-keys-in-use')] : []
   if (!hasKeys && !encryptsSecrets(cluster)) return []
@@ -49,20 +49,26 @@ export const takeSavedKeys = async (
   pki: string,
 ): Promise<void> => {
   const { cluster, state } = context.target
-  const [own, saved] = [await readEncryption(pki), savedIn(contents)]
+  const localState = await readEncryption(pki)
+  const backupState = readBackupKeys(contents)
   const isUsed =
-    own !== undefined ||
-    saved.keys.length > 0 ||
+    localState !== undefined ||
+    backupState.keys.length > 0 ||
     [cluster, ...context.baseline.files].some(encryptsSecrets)
   if (!isUsed) return
 
-  const found = (await keysOnMachines(context)).flatMap(({ encryption }) => encryption ?? [])
-  const newer = found
-    .filter(({ serial }) => serial > (own?.serial ?? 0))
+  const machineStates = (await keysOnMachines(context)).flatMap(
+    ({ encryption }) => encryption ?? [],
+  )
+  const newerStates = machineStates
+    .filter(({ serial }) => serial > (localState?.serial ?? 0))
     .sort((a, b) => b.serial - a.serial)
-  const onEmptyMachines = (): Encryption =>
-    saved.keys.length > 0 || !encryptsSecrets(cluster) ? saved : beginningWith(makeKey())
+  const createInitialState = (): Encryption =>
+    backupState.keys.length > 0 || !encryptsSecrets(cluster)
+      ? backupState
+      : beginningWith(makeKey())
 
-  const current = own ?? newer[0] ?? (existsSync(state.served) ? unencrypted : onEmptyMachines())
-  await keepEncryption(pki, [...newer, saved].reduce(alsoReading, current))
+  const current =
+    localState ?? newerStates[0] ?? (existsSync(state.served) ? unencrypted : createInitialState())
+  await keepEncryption(pki, [...newerStates, backupState].reduce(alsoReading, current))
 }

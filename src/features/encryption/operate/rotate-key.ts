@@ -14,7 +14,7 @@ import { readEncryption } from '../render.js'
 
 export interface KeyRotated {
   cluster: string
-  /** The name of the new key, with which the stored form of each Secret begins. */
+  /** The name of the new key, which is in the prefix of each stored Secret. */
   key: string
   ms: number
   clients: ClientFigures[]
@@ -22,9 +22,9 @@ export interface KeyRotated {
 }
 
 /**
- * Replaces the key of Secrets in the phases of features/encryption/pki.ts. After an interruption,
- * another call continues, and so does `apply`. Throws secrets-not-encrypted and cluster-unhealthy
- * before any change, and the errors of `apply`.
+ * Rotates the Secret encryption key in the phases of features/encryption/pki.ts. After an
+ * interruption, another call continues, and so does `apply`. Throws secrets-not-encrypted and
+ * cluster-unhealthy before any change, and the errors of `apply`.
  */
 export const rotateKey = async (
   file: string | undefined,
@@ -34,8 +34,8 @@ export const rotateKey = async (
   const { cluster, state } = target
   await requireRunning(target, 'secrets rotate-key NAME')
 
-  const from = encryptsSecrets(cluster) ? await readEncryption(state.pki) : undefined
-  const isBegun = from?.rotates === true || from?.next !== undefined
+  const currentKeys = encryptsSecrets(cluster) ? await readEncryption(state.pki) : undefined
+  const isResuming = currentKeys?.rotates === true || currentKeys?.next !== undefined
 
   const edit: KeyEdit = async (pki) => {
     const keys = encryptsSecrets(cluster) ? await readEncryption(pki) : undefined
@@ -46,19 +46,18 @@ export const rotateKey = async (
       throw problemError('secrets-not-encrypted', { cluster: cluster.name, reason })
     }
 
-    await keepEncryption(pki, {
-      ...(keys.rotates || keys.next !== undefined ? keys : reading(keys, makeKey())),
-      rotates: true,
-    })
+    const isInProgress = keys.rotates || keys.next !== undefined
+    const nextKeys = isInProgress ? keys : reading(keys, makeKey())
+    await keepEncryption(pki, { ...nextKeys, rotates: true })
   }
 
-  const aim = isBegun
-    ? 'continues the change of the key that was interrupted'
+  const aim = isResuming
+    ? 'continues the interrupted key rotation'
     : 'all API servers get the new key, only for reading'
 
   const command = applying(
     'secrets rotate-key',
-    { file, onlyKeys: true, needsHealth: encryptsSecrets(cluster) && !isBegun },
+    { file, onlyKeys: true, needsHealth: encryptsSecrets(cluster) && !isResuming },
     { edit, aim, measure: true },
   )
 

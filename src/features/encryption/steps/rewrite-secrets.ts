@@ -5,8 +5,8 @@ import { ApiError } from '../../../client/kubernetes-error.js'
 import { type ApiAccess, queryApiServer } from '../../../drain/access.js'
 import { problemError } from '../../../model/problem.js'
 
-/** Few enough that the requests of users do not wait behind them. */
-const atOnce = 4
+/** Low enough that users' requests do not queue behind the rewrites. */
+const concurrency = 4
 
 /**
  * Stores every Secret in the form that the API servers write now. An empty patch changes no field,
@@ -22,14 +22,14 @@ export const rewriteSecrets = async (
   )
   let done = 0
 
-  await mapFewAtOnce(items, atOnce, async ({ metadata: { namespace, name } }) => {
+  await mapFewAtOnce(items, concurrency, async ({ metadata: { namespace, name } }) => {
     access.signal?.throwIfAborted()
     const path = `/api/v1/namespaces/${namespace}/secrets/${name}`
     try {
       await queryApiServer(access, (client) => client.patch(path, {}, { deadlineMs: 30_000 }))
     } catch (cause) {
       access.signal?.throwIfAborted()
-      // A webhook can answer 404 too.
+      // A webhook can respond with 404 too.
       const isGone =
         cause instanceof ApiError &&
         cause.status === 404 &&

@@ -14,63 +14,60 @@ import { type Encryption, findDependent, gapsBetween, parseEncryption } from '..
 
 export const usersKeysPath = partPath(encryptionFlag)
 
-interface Configured {
+interface RunningConfig {
   path?: string | undefined
   text?: string | undefined
 }
 
-/** What the API server of a machine runs with. Undefined if it has none. */
-const configuredOn = async (machine: Machine): Promise<Configured | undefined> => {
+/** The encryption configuration of a machine's API server. Undefined without an API server. */
+const readRunningConfig = async (machine: Machine): Promise<RunningConfig | undefined> => {
   const manifest = await machine.read(manifestOf('kube-apiserver'))
   if (manifest === undefined) return undefined
 
   const flag = `--${encryptionFlag}=`
   const path = commandOf(manifest)
-    .findLast((word) => word.startsWith(flag))
+    .findLast((argument) => argument.startsWith(flag))
     ?.slice(flag.length)
   if (!path) return {}
 
-  return {
-    path,
-    text: await machine.read(
-      path.replace(`${partsDir}/`, `${hostPathOf(manifest, filesVolume) ?? partsDir}/`),
-    ),
-  }
+  const hostDir = hostPathOf(manifest, filesVolume) ?? partsDir
+  const text = await machine.read(path.replace(`${partsDir}/`, `${hostDir}/`))
+  return { path, text }
 }
 
-const unsafe = (reason: string, next: string): Problem =>
-  problem('encryption-change-unsafe', { reason, next })
+const unsafeChange = (reason: string, hint: string): Problem =>
+  problem('encryption-change-unsafe', { reason, next: hint })
 
-const evaluate = async (
+const validateTransition = async (
   ctx: StepContext,
   running: Encryption,
   desired: Encryption,
 ): Promise<Problem | undefined> => {
-  const dropped = gapsBetween(running, desired)
-  const inUse = dropped.find(({ writes }) => writes)
-  if (inUse) {
-    return unsafe(
-      `API servers could not read the ${inUse.resource} that they now write with ${inUse.cipher}`,
-      `keep ${inUse.cipher} unchanged in the list, until another provider is first and all objects are written again`,
+  const droppedCiphers = gapsBetween(running, desired)
+  const droppedWriter = droppedCiphers.find(({ writes }) => writes)
+  if (droppedWriter) {
+    return unsafeChange(
+      `API servers could not read the ${droppedWriter.resource} that they now write with ${droppedWriter.cipher}`,
+      `keep ${droppedWriter.cipher} unchanged in the list, until another provider is first and all objects are written again`,
     )
   }
 
-  const early =
+  const prematureWriter =
     controlPlanes(ctx.cluster).length > 1 &&
     gapsBetween(desired, running).find(({ writes }) => writes)
-  if (early) {
-    return unsafe(
-      `the first API server would write ${early.resource} with ${early.cipher}, which the others cannot read yet`,
-      `first apply a configuration with ${early.cipher} after the present provider, then move it to the first place`,
+  if (prematureWriter) {
+    return unsafeChange(
+      `the first API server would write ${prematureWriter.resource} with ${prematureWriter.cipher}, which the others cannot read yet`,
+      `first apply a configuration with ${prematureWriter.cipher} after the present provider, then move it to the first place`,
     )
   }
 
-  if (dropped.length === 0) return undefined
+  if (droppedCiphers.length === 0) return undefined
 
   const client = (await agreedWithin(ctx, 5000))?.client
   if (!client) {
-    return unsafe(
-      `${dropped[0]?.cipher} is missing, and etcd cannot be asked whether objects need it`,
+    return unsafeChange(
+      `${droppedCiphers[0]?.cipher} is missing, and etcd cannot be queried to see whether objects need it`,
       'keep it in the list until etcd has a quorum',
     )
   }
@@ -80,12 +77,12 @@ const evaluate = async (
     ctx.cluster.etcd.external?.prefix ??
     '/registry'
 
-  for (const gap of dropped) {
-    const key = await findDependent(client, `/${prefix.replace(/^\/|\/$/g, '')}`, gap)
+  for (const droppedCipher of droppedCiphers) {
+    const key = await findDependent(client, `/${prefix.replace(/^\/|\/$/g, '')}`, droppedCipher)
     if (key) {
-      return unsafe(
-        `API servers could not read ${key}, which is stored with ${gap.cipher}`,
-        `keep ${gap.cipher} in the list, or first write all ${gap.resource} again with kubectl replace`,
+      return unsafeChange(
+        `API servers could not read ${key}, which is stored with ${droppedCipher.cipher}`,
+        `keep ${droppedCipher.cipher} in the list, or first write all ${droppedCipher.resource} again with kubectl replace`,
       )
     }
   }
@@ -105,25 +102,28 @@ export const unsafeEncryption = async (
   if (!(await ctx.inService())) return undefined
 
   const path = partOf(ctx.cluster, 'apiServer').flags[encryptionFlag]
-  const seen = await Promise.all(
+  const machineFacts = await Promise.all(
     controlPlanes(ctx.cluster).map(({ name }) =>
       ctx.facts(name).then((facts) => ({ ...facts, name }), fallBackTo(undefined)),
     ),
   )
 
-  const planes = seen.flatMap((one) => (one?.reachable ? [one] : []))
-  if (path !== usersKeysPath && !planes.some(({ files }) => files[usersKeysPath] !== undefined)) {
+  const reachableMachines = machineFacts.flatMap((facts) => (facts?.reachable ? [facts] : []))
+  if (
+    path !== usersKeysPath &&
+    !reachableMachines.some(({ files }) => files[usersKeysPath] !== undefined)
+  ) {
     return undefined
   }
 
   const desired = await ctx.desired(machine)
   if (!desired) return undefined
 
-  const configured = await Promise.all(
-    planes.map(({ name }) => configuredOn(ctx.fleet.machine(name))),
+  const configs = await Promise.all(
+    reachableMachines.map(({ name }) => readRunningConfig(ctx.fleet.machine(name))),
   )
-  const running = configured.flatMap((one) =>
-    one && [path, one.path].includes(usersKeysPath) ? [one] : [],
+  const running = configs.flatMap((config) =>
+    config && [path, config.path].includes(usersKeysPath) ? [config] : [],
   )
   if (running.length === 0) return undefined
 
@@ -135,15 +135,17 @@ export const unsafeEncryption = async (
         '',
     )
 
-  // A file that somebody has deleted says nothing, and this change may put it back.
-  for (const text of new Set(
-    running.filter((one) => !one.path || one.text !== undefined).map((one) => one.text),
-  )) {
-    const found =
-      text === desiredText
-        ? undefined
-        : await evaluate(ctx, parseEncryption(text), parseEncryption(desiredText))
-    if (found) return found
+  // Skip a deleted file: its content is unknown, and this change may restore it.
+  const knownConfigs = running.filter((config) => !config.path || config.text !== undefined)
+  for (const text of new Set(knownConfigs.map((config) => config.text))) {
+    if (text === desiredText) continue
+
+    const rejection = await validateTransition(
+      ctx,
+      parseEncryption(text),
+      parseEncryption(desiredText),
+    )
+    if (rejection) return rejection
   }
 
   return undefined

@@ -2,14 +2,14 @@ import { stringify } from 'yaml'
 
 export const auditDir = '/var/log/kubernetes/audit'
 
-const reads = ['get', 'list', 'watch']
+const readVerbs = ['get', 'list', 'watch']
 const components = ['system:apiserver', 'system:kube-controller-manager', 'system:kube-scheduler']
-const ownAccounts = 'system:serviceaccounts:kube-system'
+const systemAccounts = 'system:serviceaccounts:kube-system'
 
 /**
- * Records who did what, without the content of requests: that of Secrets, ConfigMaps and pods can
- * contain credentials. The first matching rule counts. Routine requests would push everything else
- * out of the log within hours.
+ * The audit policy records who did what. It omits request bodies, except for RBAC changes, because
+ * Secrets, ConfigMaps and pods can contain credentials. Routine requests are not logged: they would
+ * push everything else out of the log within hours. The first matching rule applies.
  */
 export const renderAuditPolicy = (): string =>
   stringify(
@@ -28,8 +28,8 @@ export const renderAuditPolicy = (): string =>
           verbs: ['get', 'update'],
           resources: [{ group: 'coordination.k8s.io', resources: ['leases'] }],
         },
-        { level: 'None', verbs: reads, users: components },
-        { level: 'None', verbs: reads, userGroups: ['system:nodes', ownAccounts] },
+        { level: 'None', verbs: readVerbs, users: components },
+        { level: 'None', verbs: readVerbs, userGroups: ['system:nodes', systemAccounts] },
         {
           level: 'None',
           verbs: ['create', 'patch'],

@@ -28,8 +28,8 @@ export const anonymousAccess = (cluster: Cluster): object | undefined =>
     : undefined
 
 /**
- * The API server does not start with EventRateLimit and without its configuration, or with a plugin
- * that is also disabled.
+ * The value of --enable-admission-plugins. The API server does not start if EventRateLimit has no
+ * configuration, or if a plugin is both enabled and disabled.
  */
 export const admissionPlugins = (cluster: Cluster): string => {
   const { 'enable-admission-plugins': enabled, 'disable-admission-plugins': disabled = '' } =
@@ -47,7 +47,7 @@ export const admissionPlugins = (cluster: Cluster): string => {
 export const hardenedControlPlane = (cluster: Cluster): ControlPlanePart => {
   if (!isHardened(cluster)) return {}
 
-  const own = ownApiFlags(cluster)
+  const userFlags = ownApiFlags(cluster)
   const files = Object.entries<PartFile>({
     [encryptionFlag]: encryptionConfig,
     'audit-policy-file': { name: 'hardened-audit-policy.yaml', content: renderAuditPolicy() },
@@ -55,7 +55,7 @@ export const hardenedControlPlane = (cluster: Cluster): ControlPlanePart => {
       name: 'hardened-admission.yaml',
       content: renderAdmissionConfig(cluster),
     },
-  }).filter(([flag]) => !own.includes(flag))
+  }).filter(([flag]) => !userFlags.includes(flag))
 
   const profiling = 'false'
   return {
@@ -72,16 +72,19 @@ export const hardenedControlPlane = (cluster: Cluster): ControlPlanePart => {
         profiling,
       },
       files: files.map(([, file]) => file),
-      writes: own.includes('audit-log-path') ? [] : [auditDir],
+      writes: userFlags.includes('audit-log-path') ? [] : [auditDir],
     },
-    // The benchmark asks for an explicit threshold. This is the default, so the profile deletes no
-    // pod.
+    // The CIS benchmark requires an explicit threshold. This is the default value, so the profile
+    // causes no pod deletions.
     controllerManager: { flags: { profiling, 'terminated-pod-gc-threshold': '12500' } },
     scheduler: { flags: { profiling } },
   }
 }
 
-/** The limit counts threads too. It stops a fork bomb, and leaves room for large Java programs. */
+/**
+ * The profile's kubelet settings. The PID limit counts threads too. It stops a fork bomb, and
+ * leaves room for large Java applications.
+ */
 export const hardenedKubelet = (cluster: Cluster): { config?: Record<string, unknown> } =>
   isHardened(cluster)
     ? { config: { podPidsLimit: 16_384, seccompDefault: true, tlsCipherSuites: cipherSuites } }

@@ -1,4 +1,4 @@
-/** The parts of a pod that the level baseline of the Pod Security Standards restricts. */
+/** The parts of a pod that the baseline level of the Pod Security Standards restricts. */
 export interface PodTemplate {
   metadata?: { annotations?: Record<string, string> | undefined }
   spec?: PodSpec
@@ -34,13 +34,13 @@ interface Container
   lifecycle?: { postStart?: Handler; preStop?: Handler }
 }
 
-const capabilities =
+const allowedCapabilities =
   /^(AUDIT_WRITE|CHOWN|DAC_OVERRIDE|FOWNER|FSETID|KILL|MKNOD|NET_BIND_SERVICE|SET(FCAP|GID|PCAP|UID)|SYS_CHROOT)$/
 
-const seLinuxTypes = /^(container_(init_|kvm_|engine_)?t)?$/
+const allowedSeLinuxTypes = /^(container_(init_|kvm_|engine_)?t)?$/
 
-/** Those that all supported versions of Kubernetes allow. */
-const sysctls = [
+/** The sysctls that all supported Kubernetes versions allow. */
+const allowedSysctls = [
   'kernel.shm_rmid_forced',
   ...[
     'ip_local_port_range',
@@ -59,7 +59,7 @@ const sysctls = [
   ].map((name) => `net.ipv4.tcp_${name}`),
 ]
 
-const handlersOf = ({
+const listHandlers = ({
   livenessProbe,
   readinessProbe,
   startupProbe,
@@ -70,9 +70,9 @@ const handlersOf = ({
   )
 
 /**
- * Why the level baseline rejects a new pod. Empty if it does not. The API server can only judge
- * existing pods, and only before it enforces the level, so it misses a CronJob and a Deployment
- * without replicas. A test compares both.
+ * Lists the reasons why the baseline level would reject a new pod. The API server can only evaluate
+ * existing pods, and only before it enforces the level, so it would miss a CronJob or a Deployment
+ * without replicas. A test compares this function with the API server.
  */
 export const baselineViolations = ({ metadata, spec = {} }: PodTemplate): string[] => {
   const containers = [...(spec.initContainers ?? []), ...(spec.containers ?? [])]
@@ -83,29 +83,33 @@ export const baselineViolations = ({ metadata, spec = {} }: PodTemplate): string
       !/^(runtime\/default|localhost\/.*)?$/.test(value),
   )
 
-  const found = {
+  const violations = {
     'host namespaces': spec.hostNetwork || spec.hostPID || spec.hostIPC,
     'hostPath volumes': spec.volumes?.some(({ hostPath }) => hostPath),
     hostPort: containers.some(({ ports }) => ports?.some(({ hostPort }) => hostPort)),
     'probe or lifecycle host': containers
-      .flatMap(handlersOf)
+      .flatMap(listHandlers)
       .some(({ httpGet, tcpSocket }) => httpGet?.host || tcpSocket?.host),
     privileged: contexts.some(({ privileged }) => privileged),
     'non-default capabilities': contexts.some((context) =>
-      context.capabilities?.add?.some((name) => !capabilities.test(name)),
+      context.capabilities?.add?.some((name) => !allowedCapabilities.test(name)),
     ),
     procMount: contexts.some(({ procMount = 'Default' }) => procMount !== 'Default'),
-    'forbidden sysctls': spec.securityContext?.sysctls?.some(({ name }) => !sysctls.includes(name)),
+    'forbidden sysctls': spec.securityContext?.sysctls?.some(
+      ({ name }) => !allowedSysctls.includes(name),
+    ),
     seccompProfile: contexts.some(({ seccompProfile }) => seccompProfile?.type === 'Unconfined'),
     'forbidden AppArmor profile':
       hasAppArmorAnnotation ||
       contexts.some(({ appArmorProfile }) => appArmorProfile?.type === 'Unconfined'),
     seLinuxOptions: contexts.some(
       ({ seLinuxOptions: { type = '', user, role } = {} }) =>
-        user || role || !seLinuxTypes.test(type),
+        user || role || !allowedSeLinuxTypes.test(type),
     ),
     hostProcess: contexts.some(({ windowsOptions }) => windowsOptions?.hostProcess),
   }
 
-  return Object.entries(found).flatMap(([reason, applies]) => (applies ? [reason] : []))
+  return Object.entries(violations)
+    .filter(([, applies]) => applies)
+    .map(([reason]) => reason)
 }

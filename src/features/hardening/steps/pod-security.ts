@@ -11,15 +11,16 @@ import { admissionPlugins } from '../render/profile.js'
 import { enforceLabel, type RejectedWorkload, rejectedWorkloads } from './rejected-workloads.js'
 
 /**
- * `exempted` on a namespace that quorate has labelled. `reviewed` on kube-system after the switch:
- * from then on, a rejected workload stays rejected. The mark is part of the data, so the workloads
- * of a backup from before the switch are reviewed again.
+ * This annotation is `exempted` on a namespace that quorate has labelled. It is `reviewed` on
+ * kube-system once the profile is enabled: from then on, no more workloads are exempted. It is
+ * stored in etcd, so the workloads of an earlier backup are reviewed again after a restore.
  */
-const mark = 'quorate.dev/pod-security'
+const markAnnotation = 'quorate.dev/pod-security'
 const namespacePath = (name: string): string => `/api/v1/namespaces/${name}`
 
 const isReviewed = async (client: KubernetesClient): Promise<boolean> =>
-  (await client.find(namespacePath('kube-system')))?.metadata.annotations?.[mark] === 'reviewed'
+  (await client.find(namespacePath('kube-system')))?.metadata.annotations?.[markAnnotation] ===
+  'reviewed'
 
 const patchNamespace = (ctx: StepContext, name: string, metadata: object): Promise<unknown> =>
   queryApiServer(
@@ -28,10 +29,10 @@ const patchNamespace = (ctx: StepContext, name: string, metadata: object): Promi
       (await client.find(namespacePath(name))) && client.patch(namespacePath(name), { metadata }),
   )
 
-const namespacesOf = (workloads: readonly RejectedWorkload[]): string[] =>
+const listNamespaces = (workloads: readonly RejectedWorkload[]): string[] =>
   [...new Set(workloads.map(({ namespace }) => namespace))].sort()
 
-const describe = (workloads: readonly RejectedWorkload[]): string => {
+const describeExemptions = (workloads: readonly RejectedWorkload[]): string => {
   const names = workloads.map(({ name, reasons }) => `${name} (${reasons.join(', ')})`)
   return `Pod Security would reject the next pod of ${names.join('; ')}. To keep them running, their namespaces get the label ${enforceLabel}=privileged`
 }
@@ -42,44 +43,42 @@ const labelChange = (name: string, sign: '+' | '-'): Difference => ({
   lines: [`${sign}${enforceLabel}: privileged`],
 })
 
-const seenOf = (workloads: readonly RejectedWorkload[]): StepStatus =>
+const toStepStatus = (workloads: readonly RejectedWorkload[]): StepStatus =>
   workloads.length === 0
     ? { state: 'done' }
     : {
         state: 'todo',
-        reason: describe(workloads),
-        differences: namespacesOf(workloads).map((name) => labelChange(name, '+')),
+        reason: describeExemptions(workloads),
+        differences: listNamespaces(workloads).map((name) => labelChange(name, '+')),
       }
 
 /**
  * The namespaces with quorate's mark, and whether its label is to be removed. The user's own
  * default level may still need it.
  */
-const markedNamespaces = async (
+const listMarkedNamespaces = async (
   { cluster }: StepContext,
   client: KubernetesClient,
-): Promise<{ name: string; losesLabel: boolean }[]> =>
-  (await client.list('/api/v1/namespaces', { metadataOnly: true })).items.flatMap(
-    ({ metadata: { name, labels, annotations } }) =>
-      annotations?.[mark]
-        ? [
-            {
-              name,
-              losesLabel:
-                !hasOwnAdmission(cluster) &&
-                annotations[mark] === 'exempted' &&
-                labels?.[enforceLabel] === 'privileged',
-            },
-          ]
-        : [],
-  )
+): Promise<{ name: string; losesLabel: boolean }[]> => {
+  const { items } = await client.list('/api/v1/namespaces', { metadataOnly: true })
+
+  return items
+    .filter(({ metadata }) => metadata.annotations?.[markAnnotation])
+    .map(({ metadata: { name, labels, annotations } }) => {
+      const isExempted =
+        annotations?.[markAnnotation] === 'exempted' && labels?.[enforceLabel] === 'privileged'
+      return { name, losesLabel: !hasOwnAdmission(cluster) && isExempted }
+    })
+}
 
 const warnOfExternalIps = async (ctx: StepContext): Promise<void> => {
   if (!admissionPlugins(ctx.cluster).includes('DenyServiceExternalIPs')) return
 
   const { items } = await queryApiServer(ctx, (client) => client.list('/api/v1/services'))
-  const found = items.filter(({ spec }) => (spec as { externalIPs?: string[] }).externalIPs?.length)
-  const names = found
+  const services = items.filter(
+    ({ spec }) => (spec as { externalIPs?: string[] }).externalIPs?.length,
+  )
+  const names = services
     .map(({ metadata }) => `Service ${metadata.namespace}/${metadata.name}`)
     .join(', ')
   if (names) {
@@ -90,25 +89,24 @@ const warnOfExternalIps = async (ctx: StepContext): Promise<void> => {
   }
 }
 
-/** After the API servers have stopped enforcing the default. */
+/** Removes quorate's labels and annotations once the API servers no longer enforce the level. */
 export const removeExemptions: StepWork = {
   observe: (ctx) =>
     queryApi(ctx, async (client) => {
-      const marked = await markedNamespaces(ctx, client)
-      const differences = marked
+      const namespaces = await listMarkedNamespaces(ctx, client)
+      const differences = namespaces
         .filter(({ losesLabel }) => losesLabel)
         .map(({ name }) => labelChange(name, '-'))
 
-      return marked.length > 0
+      return namespaces.length > 0
         ? { state: 'todo', reason: 'the profile has left labels or annotations', differences }
         : { state: 'done' }
     }),
   run: async (ctx) => {
-    for (const { name, losesLabel } of await queryApiServer(ctx, (client) =>
-      markedNamespaces(ctx, client),
-    )) {
+    const namespaces = await queryApiServer(ctx, (client) => listMarkedNamespaces(ctx, client))
+    for (const { name, losesLabel } of namespaces) {
       await patchNamespace(ctx, name, {
-        annotations: { [mark]: null },
+        annotations: { [markAnnotation]: null },
         ...(losesLabel ? { labels: { [enforceLabel]: null } } : {}),
       })
     }
@@ -118,54 +116,60 @@ export const removeExemptions: StepWork = {
 /**
  * Labels the namespaces of existing workloads that the default level would reject: `before` the
  * first API server enforces it, and `after` the last one does, for workloads that were created or
- * restored in between. `isNew`: the last completed change did not enforce it.
+ * restored in between. `isNewlyEnforced` means that the last completed change did not enforce it.
  */
-export const exemptWorkloads = (isNew: boolean): Record<'before' | 'after', StepWork> => {
-  const toExempt = async (
+export const exemptWorkloads = (isNewlyEnforced: boolean): Record<'before' | 'after', StepWork> => {
+  const findWorkloadsToExempt = async (
     { cluster }: StepContext,
     client: KubernetesClient,
-  ): Promise<RejectedWorkload[]> =>
-    enforcesBaseline(cluster) && (isNew || !(await isReviewed(client)))
-      ? rejectedWorkloads(client, exemptNamespaces(cluster))
-      : []
+  ): Promise<RejectedWorkload[]> => {
+    if (!enforcesBaseline(cluster)) return []
+    if (!isNewlyEnforced && (await isReviewed(client))) return []
+
+    return rejectedWorkloads(client, exemptNamespaces(cluster))
+  }
 
   const exempt = async (ctx: StepContext): Promise<void> => {
-    const workloads = await queryApiServer(ctx, (client) => toExempt(ctx, client))
-    for (const name of namespacesOf(workloads)) {
+    const workloads = await queryApiServer(ctx, (client) => findWorkloadsToExempt(ctx, client))
+    for (const name of listNamespaces(workloads)) {
       await patchNamespace(ctx, name, {
         labels: { [enforceLabel]: 'privileged' },
-        annotations: { [mark]: 'exempted' },
+        annotations: { [markAnnotation]: 'exempted' },
       })
     }
 
     if (workloads.length > 0) {
-      ctx.emit({ type: 'note', level: 'warning', text: describe(workloads) })
+      ctx.emit({ type: 'note', level: 'warning', text: describeExemptions(workloads) })
     }
   }
 
   return {
     before: {
-      // Without an API server, the change may be the repair.
+      // Do not block if no API server responds: this change may be what repairs them.
       observe: async (ctx) => {
         if (!(await ctx.inService()) || !(await ctx.api(1500))) return { state: 'done' }
-        if (isNew) await warnOfExternalIps(ctx)
-        return seenOf(await queryApiServer(ctx, (client) => toExempt(ctx, client)))
+        if (isNewlyEnforced) await warnOfExternalIps(ctx)
+        return toStepStatus(
+          await queryApiServer(ctx, (client) => findWorkloadsToExempt(ctx, client)),
+        )
       },
       run: exempt,
     },
     after: {
       observe: (ctx) =>
-        queryApi(ctx, async (client) =>
-          (await isReviewed(client)) && (await toExempt(ctx, client)).length === 0
-            ? { state: 'done' }
-            : {
-                state: 'todo',
-                reason: 'workloads may appear before all API servers enforce the level',
-              },
-        ),
+        queryApi(ctx, async (client) => {
+          const isDone =
+            (await isReviewed(client)) && (await findWorkloadsToExempt(ctx, client)).length === 0
+          if (isDone) return { state: 'done' }
+
+          return {
+            state: 'todo',
+            reason: 'workloads may appear before all API servers enforce the level',
+          }
+        }),
       run: async (ctx) => {
         await exempt(ctx)
-        await patchNamespace(ctx, 'kube-system', { annotations: { [mark]: 'reviewed' } })
+        await patchNamespace(ctx, 'kube-system', { annotations: { [markAnnotation]: 'reviewed' } })
       },
     },
   }

@@ -7,8 +7,8 @@ import { sharedKeysPath } from '../../encryption/render.js'
 import { encryptsSecrets, isHardened } from '../model.js'
 
 /**
- * CIS 1.1.1 to 1.1.9, 4.1.1 and 4.1.9. kubeadm and the network plugin write some of them for
- * everybody.
+ * The files of CIS 1.1.1 to 1.1.9, 4.1.1 and 4.1.9. kubeadm and the network plugin create some of
+ * them world-readable.
  */
 const privatePatterns = [
   '/etc/kubernetes/manifests/*.yaml',
@@ -18,10 +18,10 @@ const privatePatterns = [
   kubeletConfigPath,
 ]
 
-const wrongFiles = async (
+const inspectFiles = async (
   { cluster, fleet }: StepContext,
   machine: string,
-  repairs: boolean,
+  { repairs }: { repairs: boolean },
 ): Promise<string[]> => {
   const parameters = {
     private: isHardened(cluster) ? privatePatterns.join(' ') : '',
@@ -35,16 +35,14 @@ const wrongFiles = async (
   return stdout.split('\n').filter(Boolean)
 }
 
-/**
- * Corrects the modes of files on a node. Removes the keys of Secrets when no API server uses them.
- */
+/** Corrects file modes on a node, and removes the encryption keys once no API server uses them. */
 export const protectFiles: StepWork = {
   observe: async (ctx, machine) => {
-    if (!(await ctx.facts(machine)).reachable) return { state: 'todo', reason: 'does not answer' }
-    const paths = await wrongFiles(ctx, machine, false)
+    if (!(await ctx.facts(machine)).reachable) return { state: 'todo', reason: 'does not respond' }
+    const paths = await inspectFiles(ctx, machine, { repairs: false })
     return paths.length > 0 ? { state: 'todo', reason: paths.join(', ') } : { state: 'done' }
   },
   run: async (ctx, machine) => {
-    await wrongFiles(ctx, machine, true)
+    await inspectFiles(ctx, machine, { repairs: true })
   },
 }

@@ -35,24 +35,26 @@ const collections = {
 }
 
 /** The kubelet starts a static pod without the API server. */
-const isMirror = ({ metadata }: Workload): boolean =>
+const isMirrorPod = ({ metadata }: Workload): boolean =>
   metadata.annotations?.['kubernetes.io/config.mirror'] !== undefined
 
 /**
- * The workloads whose next pod the default level baseline would reject. Pods count too, because
- * webhooks and operators add to them, and so do the ReplicaSets of a rollback. Each is named by its
- * topmost controller.
+ * Finds the workloads whose next pod the default baseline level would reject. Pods are checked too,
+ * because webhooks and operators modify them, and so are the ReplicaSets that a rollback would use.
+ * Each is reported under its top-level controller.
  */
 export const rejectedWorkloads = async (
   client: Pick<KubernetesClient, 'list'>,
-  exempt: readonly string[],
+  exemptNamespaces: readonly string[],
 ): Promise<RejectedWorkload[]> => {
   const { items: namespaces } = await client.list('/api/v1/namespaces', {
     labelSelector: `!${enforceLabel}`,
     metadataOnly: true,
   })
-  const affected = new Set(
-    namespaces.map(({ metadata }) => metadata.name).filter((name) => !exempt.includes(name)),
+  const affectedNamespaces = new Set(
+    namespaces
+      .map(({ metadata }) => metadata.name)
+      .filter((name) => !exemptNamespaces.includes(name)),
   )
   const lists = Object.entries(collections).map(async ([kind, path]) =>
     (await client.list<Workload>(path)).items.map((item) => ({ ...item, kind })),
@@ -60,32 +62,37 @@ export const rejectedWorkloads = async (
 
   const workloads = (await Promise.all(lists))
     .flat()
-    .filter((one) => affected.has(one.metadata.namespace) && !isMirror(one))
+    .filter(
+      (workload) => affectedNamespaces.has(workload.metadata.namespace) && !isMirrorPod(workload),
+    )
   const byUid = new Map(workloads.map((workload) => [workload.metadata.uid, workload]))
 
-  const nameOf = ({ kind, metadata }: Workload & { kind: string }, depth = 0): string => {
+  const getTopControllerName = (
+    { kind, metadata }: Workload & { kind: string },
+    depth = 0,
+  ): string => {
     const owner = metadata.ownerReferences?.find(({ controller }) => controller)
     // Owners can form a cycle.
-    const known = owner && depth < 5 ? byUid.get(owner.uid) : undefined
-    return known
-      ? nameOf(known, depth + 1)
+    const parent = owner && depth < 5 ? byUid.get(owner.uid) : undefined
+    return parent
+      ? getTopControllerName(parent, depth + 1)
       : `${owner?.kind ?? kind} ${metadata.namespace}/${owner?.name ?? metadata.name}`
   }
 
-  const found = new Map<string, RejectedWorkload>()
+  const rejectedByName = new Map<string, RejectedWorkload>()
   for (const workload of workloads) {
     const reasons = baselineViolations(
       workload.spec.jobTemplate?.spec.template ?? workload.spec.template ?? workload,
     )
     if (reasons.length === 0) continue
 
-    const name = nameOf(workload)
-    found.set(name, {
+    const name = getTopControllerName(workload)
+    rejectedByName.set(name, {
       namespace: workload.metadata.namespace,
       name,
-      reasons: [...new Set([...(found.get(name)?.reasons ?? []), ...reasons])],
+      reasons: [...new Set([...(rejectedByName.get(name)?.reasons ?? []), ...reasons])],
     })
   }
 
-  return [...found.values()].sort((a, b) => a.name.localeCompare(b.name))
+  return [...rejectedByName.values()].sort((a, b) => a.name.localeCompare(b.name))
 }
