@@ -9,11 +9,11 @@ import { problemError } from '../model/problem.js'
 export interface Listening {
   /** `http://127.0.0.1:8407` */
   origin: string
-  /** Also ends the open connections. */
+  /** Stops listening and closes all open connections. */
   close(): Promise<void>
 }
 
-const addressOf = (host: string, port: number): string =>
+const formatHostAndPort = (host: string, port: number): string =>
   `${isIPv6(host) ? `[${host}]` : host}:${port}`
 
 /**
@@ -30,7 +30,7 @@ export const listen = async (
   try {
     await once(server.listen(port, host), 'listening')
   } catch (cause) {
-    const address = addressOf(host, port)
+    const address = formatHostAndPort(host, port)
     if ((cause as NodeJS.ErrnoException).code === 'EADDRINUSE') {
       throw problemError('port-in-use-here', { address, port, flag }, { cause })
     }
@@ -38,10 +38,10 @@ export const listen = async (
   }
 
   return {
-    origin: `http://${addressOf(host, (server.address() as AddressInfo).port)}`,
+    origin: `http://${formatHostAndPort(host, (server.address() as AddressInfo).port)}`,
     close: () =>
-      new Promise((done) => {
-        server.close(() => done())
+      new Promise((resolve) => {
+        server.close(() => resolve())
         server.closeAllConnections()
       }),
   }

@@ -1,6 +1,6 @@
 import type { Instant } from '../base/clock.js'
 
-/** Time between two points, on the clock that advanced more. */
+/** The time between two instants, by the monotonic or the boot clock, whichever advanced more. */
 export const elapsedMs = (from: Instant, to: Instant): number =>
   Math.max(to.monoMs - from.monoMs, to.bootMs - from.bootMs)
 
@@ -9,6 +9,6 @@ export const after = (from: Instant, ms: number): Instant => ({
   bootMs: from.bootMs + ms,
 })
 
-/** Time left until a point, on the clock that advanced more. Negative after the point. */
-export const leftMs = (until: Instant, now: Instant): number =>
-  Math.min(until.monoMs - now.monoMs, until.bootMs - now.bootMs)
+/** The time until a deadline, by whichever clock advanced more. Negative once it has passed. */
+export const leftMs = (deadline: Instant, now: Instant): number =>
+  Math.min(deadline.monoMs - now.monoMs, deadline.bootMs - now.bootMs)

@@ -2,8 +2,8 @@ import { connect, type Socket } from 'node:net'
 import type { Dial } from '../client/transport.js'
 
 /**
- * Opens a TCP connection from this machine. The deadline, in milliseconds, includes the name
- * lookup. Rejects with the socket's error.
+ * Opens a TCP connection from this machine. The timeout includes the DNS lookup. Rejects with the
+ * socket's error.
  */
 export const dialTcp: Dial = (host, port, { timeoutMs, signal }) =>
   new Promise<Socket>((resolve, reject) => {
@@ -16,19 +16,19 @@ export const dialTcp: Dial = (host, port, { timeoutMs, signal }) =>
     const onAbort = () => socket.destroy(signal?.reason as Error)
     signal?.addEventListener('abort', onAbort, { once: true })
 
-    const settle = () => {
+    const cleanUp = () => {
       clearTimeout(timer)
       signal?.removeEventListener('abort', onAbort)
     }
 
     socket.once('connect', () => {
-      settle()
+      cleanUp()
       socket.removeListener('error', onError)
       resolve(socket)
     })
 
     const onError = (error: Error) => {
-      settle()
+      cleanUp()
       reject(error)
     }
 

@@ -23,32 +23,42 @@ export interface ElectOptions {
   stopTimeoutMs: number
   command: readonly string[]
   env: NodeJS.ProcessEnv
-  /** Return to standby after COMMAND ended by itself. */
+  /** Return to standby when COMMAND exits on its own. */
   keep: boolean
   hooks: HookCommands
   statusFile?: string
-  /** Aborted = release the lock and end. */
+  /** Abort to stop COMMAND, release the lock and return. */
   signal: AbortSignal
   emit: EmitElect
 }
 
 /** Interval for repeated warnings while the store is unreachable. */
-const reportAgainMs = 30_000
+const warningIntervalMs = 30_000
 
-/** Errors that a retry does not solve, if they are the first response. */
-const hopeless = (error: unknown): boolean =>
-  (error instanceof ApiError && [400, 401, 403, 404].includes(error.status)) ||
-  (error instanceof EtcdError &&
-    ['PERMISSION_DENIED', 'UNAUTHENTICATED', 'UNIMPLEMENTED', 'INVALID_ARGUMENT'].includes(
-      error.codeName,
-    )) ||
-  (error instanceof ProblemError && error.problem.code.startsWith('Q79'))
+const permanentHttpStatuses = [400, 401, 403, 404]
+const permanentEtcdCodes = [
+  'PERMISSION_DENIED',
+  'UNAUTHENTICATED',
+  'UNIMPLEMENTED',
+  'INVALID_ARGUMENT',
+]
+
+/** Whether retrying is pointless, provided that this error is the store's first response. */
+const isPermanentError = (error: unknown): boolean => {
+  if (error instanceof ApiError && permanentHttpStatuses.includes(error.status)) return true
+  if (error instanceof EtcdError && permanentEtcdCodes.includes(error.codeName)) return true
+
+  return error instanceof ProblemError && error.problem.code.startsWith('Q79')
+}
 
 /**
- * Takes part in an election until COMMAND has ended (or, with `keep`, forever), or until `signal`
- * aborts. Returns how COMMAND ended; undefined = it was not running. Throws
- * elected-command-not-started, lock-store-unsupported, status-file-not-written, and the first
- * response of the store if that is an error. If the store cannot be reached, it retries.
+ * Implements `quorate elect`: campaigns for a lock, and runs the user's command (COMMAND) only
+ * while holding it. Continues until COMMAND exits (with `keep`, forever) or `signal` aborts.
+ * Returns how COMMAND exited, or undefined if it was not running.
+ *
+ * Retries while the store is unreachable. Throws elected-command-not-started,
+ * lock-store-unsupported, status-file-not-written, or a permanent error in the store's first
+ * response.
  */
 export const elect = async (options: ElectOptions): Promise<Ending | undefined> =>
   new Elector(options).run()
@@ -57,10 +67,10 @@ class Elector {
   readonly #options: ElectOptions
   readonly #hooks: Hooks
   #guard: Guard | undefined
-  #holder = ''
-  #everAnswered = false
-  #everWritten = false
-  #warned = false
+  #lastHolderKey = ''
+  #hasStoreResponded = false
+  #hasWrittenStatus = false
+  #hasWarned = false
 
   constructor(options: ElectOptions) {
     const { env, hooks, emit } = options
@@ -70,31 +80,31 @@ class Elector {
 
   async run(): Promise<Ending | undefined> {
     const { signal, keep, lock } = this.#options
-    let restMs = 500
-    this.#report({})
-    this.#endOrphans()
+    let backoffMs = 500
+    this.#writeStatus({})
+    this.#killOrphans()
 
     try {
       while (!signal.aborted) {
         const term = await this.#campaign()
         if (!term) break
 
-        const begun = performance.now()
-        const { ending, byItself } = await this.#serve(term)
-        if (ending.failed && !ending.late) {
+        const termStartMs = performance.now()
+        const { ending: exit, byItself: exitedOnItsOwn } = await this.#lead(term)
+        if (exit.failed && !exit.late) {
           throw problemError('elected-command-not-started', {
             command: this.#options.command[0] ?? '',
-            reason: ending.failed,
+            reason: exit.failed,
           })
         }
 
-        if (signal.aborted) return ending
-        if (!byItself) continue
-        if (!keep) return ending
+        if (signal.aborted) return exit
+        if (!exitedOnItsOwn) continue
+        if (!keep) return exit
 
         // Gives other machines the chance to take over. If COMMAND keeps failing, the pause grows.
-        restMs = performance.now() - begun > 60_000 ? 500 : Math.min(30_000, restMs * 2)
-        await this.#rest(jittered(restMs))
+        backoffMs = performance.now() - termStartMs > 60_000 ? 500 : Math.min(30_000, backoffMs * 2)
+        await this.#sleep(jittered(backoffMs))
       }
 
       return undefined
@@ -109,161 +119,172 @@ class Elector {
    * standby, and again before COMMAND starts, because a process may have been exiting during the
    * first call.
    */
-  #endOrphans(): void {
+  #killOrphans(): void {
     const pids = endOrphans(this.#options.name)
     if (pids.length > 0) this.#options.emit({ type: 'orphans-ended', pids })
   }
 
-  #newGuard(): Guard {
+  #spawnGuard(): Guard {
     const guard = new Guard()
     guard.on('message', (message) => {
-      if (message.say !== 'ready' || message.deathSignal || this.#warned) return
-      this.#warned = true
+      if (message.say !== 'ready' || message.deathSignal || this.#hasWarned) return
+      this.#hasWarned = true
       this.#options.emit({ type: 'no-death-signal' })
     })
 
     return guard
   }
 
-  #rest(ms: number): Promise<void> {
+  #sleep(ms: number): Promise<void> {
     const { signal } = this.#options
     return new Promise((resolve) => {
-      const done = () => {
+      const finish = () => {
         clearTimeout(timer)
-        signal.removeEventListener('abort', done)
+        signal.removeEventListener('abort', finish)
         resolve()
       }
 
-      const timer = setTimeout(done, ms)
-      signal.addEventListener('abort', done, { once: true })
+      const timer = setTimeout(finish, ms)
+      signal.addEventListener('abort', finish, { once: true })
     })
   }
 
-  /** Waits until this process holds the lock. undefined = stopped. */
+  /** Waits until this process holds the lock. Returns undefined if it is stopped first. */
   async #campaign(): Promise<Term | undefined> {
     const { lock, signal, emit, ttlMs } = this.#options
-    let restMs = 50
+    let backoffMs = 50
     let reportedAt = Number.NEGATIVE_INFINITY
 
     while (!signal.aborted) {
       try {
-        // Started in advance, so that a takeover does not wait for the start of a process.
-        if (!this.#guard?.usable) this.#guard = this.#newGuard()
+        // Start the guard in advance, so that a failover does not wait for it to spawn.
+        if (!this.#guard?.usable) this.#guard = this.#spawnGuard()
         await this.#guard.ready
-        await lock.untilFree((holder) => this.#see(holder), signal)
+        await lock.untilFree((holder) => this.#observeHolder(holder), signal)
 
         const term = await lock.take()
-        this.#everAnswered = true
-        restMs = 50
+        this.#hasStoreResponded = true
+        backoffMs = 50
         reportedAt = Number.NEGATIVE_INFINITY
 
         if (!term) {
-          await this.#rest(jittered(10))
+          await this.#sleep(jittered(10))
+          continue
         }
-        // If half of the lease is already over, this machine was suspended: too late to start
-        // COMMAND.
-        else if (
-          leftMs(after(term.renewedAt, term.ttlMs / 2), readClock()) > 0 &&
-          !signal.aborted
-        ) {
-          return term
-        } else {
-          await lock.release(term)
-        }
+
+        // If half of the lease has already passed, this machine was suspended, and it is too late
+        // to start COMMAND.
+        const halfway = after(term.renewedAt, term.ttlMs / 2)
+        if (leftMs(halfway, readClock()) > 0 && !signal.aborted) return term
+
+        await lock.release(term)
       } catch (error) {
         if (signal.aborted) return undefined
-        if (hopeless(error) && !this.#everAnswered) throw error
+        if (isPermanentError(error) && !this.#hasStoreResponded) throw error
 
-        if (performance.now() - reportedAt > reportAgainMs) {
+        if (performance.now() - reportedAt > warningIntervalMs) {
           reportedAt = performance.now()
           emit({ type: 'unreachable', endpoint: lock.endpoint, reason: describeError(error) })
         }
 
-        await this.#rest(jittered(restMs))
-        restMs = Math.min(restMs * 2, ttlMs, 5000)
+        await this.#sleep(jittered(backoffMs))
+        backoffMs = Math.min(backoffMs * 2, ttlMs, 5000)
       }
     }
 
     return undefined
   }
 
-  #see(holder: Holder | undefined): void {
-    this.#everAnswered = true
+  #observeHolder(holder: Holder | undefined): void {
+    this.#hasStoreResponded = true
     // A Lease has its token only after the first renewal. Wait for it, to report the holder once
     // instead of twice.
     if (holder?.instance && !holder.token) return
 
-    const known = holder ? `${holder.instance ?? holder.identity} ${holder.token ?? ''}` : 'nobody'
-    if (known === this.#holder) return
+    const holderKey = holder
+      ? `${holder.instance ?? holder.identity} ${holder.token ?? ''}`
+      : 'nobody'
+    if (holderKey === this.#lastHolderKey) return
 
-    this.#holder = known
+    this.#lastHolderKey = holderKey
     this.#options.emit({ type: 'standing-by', ...(holder ? { holder } : {}) })
-    this.#report({
-      ...(holder
-        ? { holder: holder.identity, ...(holder.token ? { token: holder.token } : {}) }
-        : {}),
-    })
-
-    if (holder) {
-      void this.#hooks.run('on-change', this.#about('standby', holder.identity, holder.token ?? ''))
+    if (!holder) {
+      this.#writeStatus({})
+      return
     }
+
+    const { identity, token } = holder
+    this.#writeStatus({ holder: identity, ...(token ? { token } : {}) })
+    void this.#hooks.run('on-change', this.#buildElectionEnv('standby', identity, token ?? ''))
   }
 
-  #about(role: ElectStatus['role'], holder: string, token: string): Record<string, string> {
-    const { name, claimant } = this.#options
+  #buildElectionEnv(
+    role: ElectStatus['role'],
+    holder: string,
+    token: string,
+  ): Record<string, string> {
+    const { name, claimant: candidate } = this.#options
     return {
       QUORATE_LOCK: name,
-      QUORATE_IDENTITY: claimant.identity,
+      QUORATE_IDENTITY: candidate.identity,
       QUORATE_ROLE: role,
       QUORATE_HOLDER: holder,
       QUORATE_FENCING_TOKEN: token,
     }
   }
 
-  async #serve(term: Term): ReturnType<typeof runTerm> {
-    const { lock, claimant, command, env, stopTimeoutMs, signal, emit, statusFile, graceMs } =
-      this.#options
-    const about = this.#about('active', claimant.identity, term.token)
-    const guard = this.#guard?.usable ? this.#guard : this.#newGuard()
+  async #lead(term: Term): ReturnType<typeof runTerm> {
+    const {
+      lock,
+      claimant: candidate,
+      command,
+      env,
+      stopTimeoutMs,
+      signal,
+      emit,
+      statusFile,
+      graceMs,
+    } = this.#options
+    const electionEnv = this.#buildElectionEnv('active', candidate.identity, term.token)
+    const guard = this.#guard?.usable ? this.#guard : this.#spawnGuard()
     this.#guard = undefined
-    this.#holder = ''
+    this.#lastHolderKey = ''
 
     let pid: number | undefined
     let isOver = false
 
-    const active = (): void => {
-      // The message of the guard, or the answer to a renewal, can arrive after the end of a short
-      // term.
+    const writeActiveStatus = (): void => {
+      // A guard message or a renewal response can arrive after a short term has ended.
       if (isOver) return
 
       const { monoMs, bootMs } = after(term.renewedAt, term.ttlMs)
       const now = readClock()
       const leaseEnds = new Date(Date.now() + leftMs({ monoMs, bootMs }, now)).toISOString()
 
-      const more = {
-        holder: claimant.identity,
+      const fields = {
+        holder: candidate.identity,
         token: term.token,
         leaseEnds,
         leaseEndsBootMs: bootMs,
         ...(pid ? { pid } : {}),
       }
 
-      this.#report(more, 'active')
+      this.#writeStatus(fields, 'active')
     }
 
     guard.on('message', (message) => {
       if (message.say !== 'started') return
       pid = message.pid
-      active()
+      writeActiveStatus()
     })
 
-    this.#endOrphans()
+    this.#killOrphans()
     emit({ type: 'elected', token: term.token, ttlMs: term.ttlMs })
-    active()
-    void this.#hooks.run('on-elected', about)
-    void this.#hooks.run('on-change', about)
+    writeActiveStatus()
+    void this.#hooks.run('on-elected', electionEnv)
+    void this.#hooks.run('on-change', electionEnv)
 
-    const ends = after(term.renewedAt, term.ttlMs)
+    const leaseEnd = after(term.renewedAt, term.ttlMs)
     return runTerm({
       lock,
       term,
@@ -272,40 +293,44 @@ class Elector {
       command,
       env: {
         ...env,
-        ...about,
+        ...electionEnv,
         QUORATE_TTL_MS: String(term.ttlMs),
-        QUORATE_LEASE_EXPIRES: String(Math.floor(ends.bootMs)),
+        QUORATE_LEASE_EXPIRES: String(Math.floor(leaseEnd.bootMs)),
         ...(statusFile ? { QUORATE_STATUS_FILE: statusFile } : {}),
       },
       stopTimeoutMs,
       stop: signal,
       emit,
-      onRenewed: active,
+      onRenewed: writeActiveStatus,
       beforeRelease: async () => {
         isOver = true
-        this.#report({})
-        await this.#hooks.run('on-lost', { ...about, QUORATE_ROLE: 'standby', QUORATE_HOLDER: '' })
+        this.#writeStatus({})
+        await this.#hooks.run('on-lost', {
+          ...electionEnv,
+          QUORATE_ROLE: 'standby',
+          QUORATE_HOLDER: '',
+        })
       },
     })
   }
 
-  #report(more: Partial<ElectStatus>, role: ElectStatus['role'] = 'standby'): void {
-    const { statusFile, name, claimant, emit } = this.#options
+  #writeStatus(fields: Partial<ElectStatus>, role: ElectStatus['role'] = 'standby'): void {
+    const { statusFile, name, claimant: candidate, emit } = this.#options
     if (!statusFile) return
 
     try {
       writeStatus(statusFile, {
         lock: name,
-        identity: claimant.identity,
+        identity: candidate.identity,
         role,
-        ...more,
+        ...fields,
         updated: new Date().toISOString(),
       })
 
-      this.#everWritten = true
+      this.#hasWrittenStatus = true
     } catch (error) {
-      // An invalid path is an error at the start. Later, a full disk must not end COMMAND.
-      if (!this.#everWritten) throw error
+      // An invalid path is an error at the start. Later, a full disk must not stop COMMAND.
+      if (!this.#hasWrittenStatus) throw error
       emit({ type: 'status-failed', reason: describeError(error) })
     }
   }

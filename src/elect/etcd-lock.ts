@@ -19,7 +19,7 @@ import { watching } from './watching.js'
 
 export interface EtcdLockOptions {
   endpoints: readonly { host: string; port: number }[]
-  /** Absent = plain HTTP. */
+  /** Plain HTTP is used if this is absent. */
   tls?: TlsSource
   dial: Dial
   /** Key of the lock. */
@@ -34,29 +34,28 @@ interface EtcdTerm extends Term {
   leaseId: string
 }
 
-interface Value extends Holder {
+interface LockValue extends Holder {
   leaseId?: string
 }
 
-const holderOf = (kv: KeyValue): Value => {
+const parseLockValue = (kv: KeyValue): LockValue => {
   const token = String(kv.createRevision)
   try {
-    return { ...(JSON.parse(kv.value.toString('utf8')) as Value), token }
+    return { ...(JSON.parse(kv.value.toString('utf8')) as LockValue), token }
   } catch (error) {
     discardError(error)
     return { identity: kv.value.toString('utf8').slice(0, 200), token }
   }
 }
 
-const withoutLease = ({ leaseId: _, ...holder }: Value): Holder => holder
+const withoutLease = ({ leaseId: _, ...holder }: LockValue): Holder => holder
 
-const leaseLookMs = 200
+const leasePollMs = 200
 
 /**
- * A lock that is one key in etcd with a lease. The fencing token is the revision that created the
- * key, because etcd never reuses a revision. One transaction takes the lock, on the condition that
- * the key does not exist. Throws EtcdError and TransportError; after either, the next request uses
- * the next endpoint.
+ * A lock stored as a single etcd key with a lease. It is acquired in a transaction that requires
+ * the key not to exist. The fencing token is the key's create revision, which etcd never reuses.
+ * Throws EtcdError and TransportError; after either, the next request uses the next endpoint.
  */
 export class EtcdLock implements Lock {
   readonly kind = 'etcd'
@@ -64,25 +63,25 @@ export class EtcdLock implements Lock {
   #lastLeaseId: string | undefined
   readonly #clients: HttpClient[]
   readonly #options: EtcdLockOptions
-  readonly #requestMs: number
-  #at = 0
+  readonly #requestTimeoutMs: number
+  #clientIndex = 0
 
   constructor(options: EtcdLockOptions) {
     this.#options = options
-    this.#requestMs = options.requestMs ?? Math.min(5000, Math.max(500, options.ttlMs / 2))
+    this.#requestTimeoutMs = options.requestMs ?? Math.min(5000, Math.max(500, options.ttlMs / 2))
 
     const { tls, dial } = options
     this.#clients = options.endpoints.map(
       ({ host, port }) =>
-        new HttpClient({ host, port, dial, ...(tls ? { tls } : {}) }, this.#requestMs),
+        new HttpClient({ host, port, dial, ...(tls ? { tls } : {}) }, this.#requestTimeoutMs),
     )
 
     // Random, so that machines started together do not all use the first endpoint.
-    this.#at = Math.floor(Math.random() * this.#clients.length)
+    this.#clientIndex = Math.floor(Math.random() * this.#clients.length)
   }
 
   get #client(): HttpClient {
-    return this.#clients[this.#at % this.#clients.length] as HttpClient
+    return this.#clients[this.#clientIndex % this.#clients.length] as HttpClient
   }
 
   get endpoint(): string {
@@ -94,12 +93,12 @@ export class EtcdLock implements Lock {
   }
 
   /** Sends requests to one endpoint. After an error, later requests use the next endpoint. */
-  async #on<T>(work: (client: HttpClient) => Promise<T>): Promise<T> {
-    const at = this.#at
+  async #withClient<T>(send: (client: HttpClient) => Promise<T>): Promise<T> {
+    const index = this.#clientIndex
     try {
-      return await work(this.#client)
+      return await send(this.#client)
     } catch (error) {
-      if (this.#at === at) this.#at++
+      if (this.#clientIndex === index) this.#clientIndex++
       throw error
     }
   }
@@ -125,62 +124,72 @@ export class EtcdLock implements Lock {
     return JSON.parse(text) as T
   }
 
-  async #look(
+  async #readKey(
     client: HttpClient,
     deadlineMs: number,
   ): Promise<{ revision: number; kv: KeyValue | undefined }> {
     const { key } = this.#options
-    const raw = await this.#post<{ header?: { revision?: string }; kvs?: RawKeyValue[] }>(
+    const response = await this.#post<{ header?: { revision?: string }; kvs?: RawKeyValue[] }>(
       client,
       'kv/range',
       rangeBody(key, {}),
       deadlineMs,
     )
 
-    const [kv] = raw.kvs ?? []
-    return { revision: numberOf(raw.header?.revision), kv: kv ? keyValueOf(kv) : undefined }
+    const [kv] = response.kvs ?? []
+    return { revision: numberOf(response.header?.revision), kv: kv ? keyValueOf(kv) : undefined }
   }
 
   async read({ deadlineMs }: { deadlineMs: number }): Promise<Holder | undefined> {
-    const { kv } = await this.#on((client) => this.#look(client, deadlineMs))
-    return kv && withoutLease(holderOf(kv))
+    const { kv } = await this.#withClient((client) => this.#readKey(client, deadlineMs))
+    return kv && withoutLease(parseLockValue(kv))
   }
 
-  async #isAlive(leaseId: string): Promise<boolean> {
-    const response = await this.#on((client) =>
-      this.#post<{ TTL?: string }>(client, 'lease/timetolive', { ID: leaseId }, this.#requestMs),
+  async #isLeaseAlive(leaseId: string): Promise<boolean> {
+    const response = await this.#withClient((client) =>
+      this.#post<{ TTL?: string }>(
+        client,
+        'lease/timetolive',
+        { ID: leaseId },
+        this.#requestTimeoutMs,
+      ),
     )
 
-    // -1 for a lease that has ended. JSON omits 0, the last second of a lease.
+    // The TTL is -1 once the lease has expired. In its last second it is 0, which the JSON omits.
     return Number(response.TTL ?? 0) >= 0
   }
 
-  async untilFree(see: (holder: Holder | undefined) => void, signal: AbortSignal): Promise<void> {
-    const { claimant, ttlMs } = this.#options
+  async untilFree(
+    onHolder: (holder: Holder | undefined) => void,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { claimant: candidate, ttlMs } = this.#options
     for (;;) {
       signal.throwIfAborted()
-      const { revision, kv } = await this.#on((client) => this.#look(client, this.#requestMs))
-      const holder = kv && holderOf(kv)
-      if (holder && holder.instance === claimant.instance && holder.leaseId) {
-        // An earlier transaction of this process succeeded, but its response was lost. COMMAND does
-        // not run.
+      const { revision, kv } = await this.#withClient((client) =>
+        this.#readKey(client, this.#requestTimeoutMs),
+      )
+      const holder = kv && parseLockValue(kv)
+      if (holder && holder.instance === candidate.instance && holder.leaseId) {
+        // An earlier transaction of this process succeeded, but its response was lost. COMMAND is
+        // not running, so revoking is safe.
         await this.#revoke(holder.leaseId)
         continue
       }
 
-      // If somebody deleted only the key, its holder works until it notices that, and then ends its
-      // lease.
-      if (!holder && this.#lastLeaseId && (await this.#isAlive(this.#lastLeaseId))) {
-        await pause(leaseLookMs, signal)
+      // If someone deleted only the key, the holder keeps running until it notices and revokes its
+      // lease. Wait for that.
+      if (!holder && this.#lastLeaseId && (await this.#isLeaseAlive(this.#lastLeaseId))) {
+        await pause(leasePollMs, signal)
         continue
       }
 
       this.#lastLeaseId = holder?.leaseId
-      see(holder && withoutLease(holder))
+      onHolder(holder && withoutLease(holder))
       if (!holder) return
 
-      await this.#on((client) =>
-        this.#untilChanged(client, revision + 1, jittered(Math.max(ttlMs, 2000)), signal),
+      await this.#withClient((client) =>
+        this.#waitForChange(client, revision + 1, jittered(Math.max(ttlMs, 2000)), signal),
       )
     }
   }
@@ -189,33 +198,30 @@ export class EtcdLock implements Lock {
    * Waits for one change, or until the next check is due. The check is necessary because a watch on
    * a member that is cut off from the others reports nothing.
    */
-  async #untilChanged(
+  async #waitForChange(
     client: HttpClient,
     startRevision: number,
     recheckMs: number,
     signal: AbortSignal,
   ): Promise<void> {
-    await watching(recheckMs, signal, async (until) => {
-      for await (const message of watchKeys(client, this.#options.key, {
-        startRevision,
-        signal: until,
-        deadlineMs: this.#requestMs,
-      })) {
+    await watching(recheckMs, signal, async (watchSignal) => {
+      const options = { startRevision, signal: watchSignal, deadlineMs: this.#requestTimeoutMs }
+      for await (const message of watchKeys(client, this.#options.key, options)) {
         if (message.events.length > 0 || message.compactRevision || message.cancelReason) return
       }
     })
   }
 
   async take(): Promise<Term | undefined> {
-    const { key, claimant, ttlMs } = this.#options
-    return await this.#on(async (client) => {
+    const { key, claimant: candidate, ttlMs } = this.#options
+    return await this.#withClient(async (client) => {
       const renewedAt = readClock()
-      const query = { TTL: Math.ceil(ttlMs / 1000), ID: 0 }
+      const grantRequest = { TTL: Math.ceil(ttlMs / 1000), ID: 0 }
       const lease = await this.#post<{ ID?: string; TTL?: string; error?: string }>(
         client,
         'lease/grant',
-        query,
-        this.#requestMs,
+        grantRequest,
+        this.#requestTimeoutMs,
       )
 
       const leaseId = lease.ID ?? '0'
@@ -227,8 +233,8 @@ export class EtcdLock implements Lock {
         })
       }
 
-      const value: Value = {
-        ...claimant,
+      const value: LockValue = {
+        ...candidate,
         since: new Date().toISOString(),
         ttlMs: grantedMs,
         leaseId,
@@ -247,15 +253,21 @@ export class EtcdLock implements Lock {
         ],
       }
 
-      let taken = false
+      let isAcquired = false
       try {
-        type Response = { header?: { revision?: string }; succeeded?: boolean }
-        const raw = await this.#post<Response>(client, 'kv/txn', body, this.#requestMs, false)
-        if (!raw.succeeded) return undefined
+        type TxnResponse = { header?: { revision?: string }; succeeded?: boolean }
+        const response = await this.#post<TxnResponse>(
+          client,
+          'kv/txn',
+          body,
+          this.#requestTimeoutMs,
+          false,
+        )
+        if (!response.succeeded) return undefined
 
-        taken = true
+        isAcquired = true
         const term: EtcdTerm = {
-          token: String(numberOf(raw.header?.revision)),
+          token: String(numberOf(response.header?.revision)),
           renewedAt,
           ttlMs: grantedMs,
           leaseId,
@@ -263,32 +275,31 @@ export class EtcdLock implements Lock {
 
         return term
       } finally {
-        if (!taken) void this.#revoke(leaseId).catch(fallBackTo(undefined))
+        if (!isAcquired) void this.#revoke(leaseId).catch(fallBackTo(undefined))
       }
     })
   }
 
   async renew(term: Term, { deadlineMs }: { deadlineMs: number }): Promise<Instant | 'lost'> {
     const { leaseId } = term as EtcdTerm
-    return await this.#on(async (client) => {
+    return await this.#withClient(async (client) => {
       const startedAt = readClock()
-      const begun = performance.now()
-      const raw = await this.#post<{ result?: { TTL?: string }; error?: object }>(
+      const startMs = performance.now()
+      const response = await this.#post<{ result?: { TTL?: string }; error?: object }>(
         client,
         'lease/keepalive',
         { ID: leaseId },
         deadlineMs,
       )
-      if (!raw.result) throw etcdErrorOf(raw.error ?? {}, 200, client.endpoint, 'lease/keepalive')
-      if (numberOf(raw.result.TTL) <= 0) return 'lost'
+      if (!response.result)
+        throw etcdErrorOf(response.error ?? {}, 200, client.endpoint, 'lease/keepalive')
+      if (numberOf(response.result.TTL) <= 0) return 'lost'
 
       // A member that was the leader until a moment ago may renew a lease without a quorum (etcd
       // before 3.5.13, and 3.5.22 for revoked leases). Reading the key needs a quorum: a successful
       // response proves that the renewal is valid.
-      const { kv } = await this.#look(
-        client,
-        Math.max(1, Math.round(deadlineMs - (performance.now() - begun))),
-      )
+      const remainingMs = Math.max(1, Math.round(deadlineMs - (performance.now() - startMs)))
+      const { kv } = await this.#readKey(client, remainingMs)
 
       return kv && String(kv.createRevision) === term.token ? startedAt : 'lost'
     })
@@ -300,8 +311,8 @@ export class EtcdLock implements Lock {
 
   async #revoke(leaseId: string): Promise<void> {
     try {
-      await this.#on((client) =>
-        this.#post(client, 'lease/revoke', { ID: leaseId }, this.#requestMs),
+      await this.#withClient((client) =>
+        this.#post(client, 'lease/revoke', { ID: leaseId }, this.#requestTimeoutMs),
       )
     } catch (error) {
       // The lease does not exist any more, which is the desired result.

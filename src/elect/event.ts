@@ -1,13 +1,13 @@
 import type { Holder } from './lock.js'
 
-/** Events of an election. */
+/** The events that `quorate elect` reports. COMMAND is the user's command. */
 export type ElectEvent =
   /** Another process holds the lock, or no one does for a moment. Sent only after a change. */
   | { type: 'standing-by'; holder?: Holder }
   | { type: 'unreachable'; endpoint: string; reason: string }
   | { type: 'elected'; token: string; ttlMs: number }
   | { type: 'started'; pid: number }
-  /** `leftMs` until COMMAND gets SIGTERM. */
+  /** `leftMs` is the time until COMMAND gets SIGTERM. */
   | { type: 'renewal-failed'; endpoint: string; reason: string; leftMs: number }
   | {
       type: 'ending'

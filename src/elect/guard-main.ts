@@ -8,9 +8,9 @@ import { guardMark } from './orphans.js'
 import { askToEnd, type Family, familyOf, hasEnded, killAll, membersOf } from './processes.js'
 
 /**
- * The guard is a small process between the elector and COMMAND, in its own session. It starts
- * COMMAND and ends it if the lease expires, if the elector requests it, or if the elector ends. A
- * frozen elector cannot end anything, so the guard does not depend on it: it only needs the last
+ * The guard is a small watchdog process between the elector and the user's command (COMMAND), in
+ * its own session. It starts COMMAND, and stops it when the lease expires, the elector requests it,
+ * or the elector exits. A frozen elector cannot stop anything, so the guard relies only on the last
  * deadline, on a clock that both share. If the guard dies, the kernel kills COMMAND (PDEATHSIG).
  */
 
@@ -20,7 +20,7 @@ const send = (message: FromGuard): void => {
   if (!elector.destroyed) elector.write(lineOf(message))
 }
 
-const withDeathSignal = ['setpriv', '--pdeathsig', 'KILL', '--']
+const deathSignalPrefix = ['setpriv', '--pdeathsig', 'KILL', '--']
 
 /**
  * Maximum pause between two checks of the clock. Timers stop while the machine is suspended, but
@@ -29,67 +29,66 @@ const withDeathSignal = ['setpriv', '--pdeathsig', 'KILL', '--']
 const tickMs = 50
 
 /** Set when COMMAND has started. */
-let family: Family | undefined
+let processTree: Family | undefined
 let graceMs = 0
 let deadlines: Deadlines | undefined
-let alone = false
-let exited: { code: number | null; signal: NodeJS.Signals | null } | undefined
-let ended = false
+let isElectorGone = false
+let exitStatus: { code: number | null; signal: NodeJS.Signals | null } | undefined
+let isFinished = false
 let termSent = false
 let killAt: Instant | undefined
-let killed = false
-let byItself = false
-/** Pause between two searches through all processes, which take some milliseconds of CPU time. */
-let lookAgainMs = 5
+let killSent = false
+let exitedOnItsOwn = false
+/** The interval between scans of /proc. Each scan takes a few milliseconds of CPU time. */
+let scanIntervalMs = 5
 
-type Why = Extract<FromGuard, { say: 'signalled' }>['why']
+type SignalReason = Extract<FromGuard, { say: 'signalled' }>['why']
 
 /**
- * After COMMAND ended by itself, signals go only to the processes that it left behind, and the
+ * After COMMAND exited on its own, signals go only to the processes that it left behind, and the
  * reason is `leftover`.
  */
-const reportSignal = (signal: 'SIGTERM' | 'SIGKILL', why: Why): void =>
-  send({ say: 'signalled', signal, why: byItself ? 'leftover' : why })
+const reportSignal = (signal: 'SIGTERM' | 'SIGKILL', reason: SignalReason): void =>
+  send({ say: 'signalled', signal, why: exitedOnItsOwn ? 'leftover' : reason })
 
-const kill = (why: Why): void => {
-  if (!killed) reportSignal('SIGKILL', why)
-  killed = true
-  if (family) killAll(family)
+const kill = (reason: SignalReason): void => {
+  if (!killSent) reportSignal('SIGKILL', reason)
+  killSent = true
+  if (processTree) killAll(processTree)
 }
 
-/** Sends SIGTERM once; SIGKILL follows after `grace`. Another call can only make that earlier. */
-const terminate = (why: Why, grace: number): void => {
+/** Sends SIGTERM once and schedules SIGKILL. Another call can only bring SIGKILL forward. */
+const terminate = (reason: SignalReason, gracePeriodMs: number): void => {
   const now = readClock()
-  const latest = { monoMs: now.monoMs + grace, bootMs: now.bootMs + grace }
-  if (!killAt || leftMs(latest, now) < leftMs(killAt, now)) killAt = latest
+  const graceEnd = { monoMs: now.monoMs + gracePeriodMs, bootMs: now.bootMs + gracePeriodMs }
+  if (!killAt || leftMs(graceEnd, now) < leftMs(killAt, now)) killAt = graceEnd
   if (termSent) return
 
   termSent = true
-  reportSignal('SIGTERM', why)
+  reportSignal('SIGTERM', reason)
 
-  // Processes that left the group are searched only at the end, because this takes time that a
-  // cleanly ending COMMAND does not need.
-  if (family) askToEnd(family, why === 'leftover')
+  // Only scan for processes that left the group once COMMAND has exited, so that the scan does not
+  // delay a clean shutdown.
+  if (processTree) askToEnd(processTree, reason === 'leftover')
 }
 
-const finish = (): void => {
-  if (ended || !exited || !family) return
-  if (membersOf(family).length === 0) {
-    ended = true
-    send({ say: 'ended', ...exited })
-    if (alone) process.exit(0)
+const finishIfAllExited = (): void => {
+  if (isFinished || !exitStatus || !processTree) return
+  if (membersOf(processTree).length === 0) {
+    isFinished = true
+    send({ say: 'ended', ...exitStatus })
+    if (isElectorGone) process.exit(0)
     return
   }
 
-  // COMMAND is over when its first process ends. Processes that it left behind must not outlive the
-  // lock.
+  // COMMAND's main process has exited. Processes that it left behind must not outlive the lock.
   terminate('leftover', graceMs)
-  lookAgainMs = Math.min(100, lookAgainMs * 2)
+  scanIntervalMs = Math.min(100, scanIntervalMs * 2)
 }
 
 const tick = (): void => {
-  if (!family || ended) {
-    if (alone) process.exit(0)
+  if (!processTree || isFinished) {
+    if (isElectorGone) process.exit(0)
     return
   }
 
@@ -97,105 +96,107 @@ const tick = (): void => {
   if (deadlines && leftMs(deadlines.killAt, now) <= 0) {
     kill('deadline')
   } else if (killAt && leftMs(killAt, now) <= 0) {
-    kill(alone ? 'alone' : 'asked')
-  }
-  // Except if COMMAND has just ended by itself and its exit status is not known yet.
-  else if (deadlines && leftMs(deadlines.termAt, now) <= 0 && !hasEnded(family.leader)) {
+    kill(isElectorGone ? 'alone' : 'asked')
+  } else if (deadlines && leftMs(deadlines.termAt, now) <= 0 && !hasEnded(processTree.leader)) {
+    // Skipped if COMMAND has just exited on its own and its exit event is still pending.
     terminate('deadline', Math.max(0, leftMs(deadlines.killAt, now)))
   }
 
-  finish()
-  arm()
+  finishIfAllExited()
+  scheduleTick()
 }
 
 let timer: NodeJS.Timeout | undefined
 
-const arm = (): void => {
+const scheduleTick = (): void => {
   clearTimeout(timer)
   const now = readClock()
-  const next = [deadlines?.termAt, deadlines?.killAt, killAt]
-    .flatMap((at) => (at ? [leftMs(at, now)] : []))
+  const delays = [deadlines?.termAt, deadlines?.killAt, killAt]
+    .filter((deadline) => deadline !== undefined)
+    .map((deadline) => leftMs(deadline, now))
     .filter((ms) => ms > 0)
 
-  timer = setTimeout(tick, Math.max(1, Math.min(exited ? lookAgainMs : tickMs, ...next)))
+  timer = setTimeout(tick, Math.max(1, Math.min(exitStatus ? scanIntervalMs : tickMs, ...delays)))
 }
 
 const start = (message: Extract<ToGuard, { say: 'start' }>): void => {
   graceMs = message.graceMs
   deadlines = message.deadlines
   if (leftMs(deadlines.termAt, readClock()) <= 0) {
-    ended = true
+    isFinished = true
     send({ say: 'failed', reason: 'the lease was too old when the guard started', late: true })
     return
   }
 
-  const [program = '', ...args] = [
-    ...withUsualPriority,
-    ...(deathSignal ? withDeathSignal : []),
+  const [executable = '', ...args] = [
+    ...priorityPrefix,
+    ...(supportsDeathSignal ? deathSignalPrefix : []),
     ...message.command,
   ]
 
   const [name = '', value = ''] = guardMark().split('=')
-  const child = spawn(program, args, {
+  const child = spawn(executable, args, {
     detached: true,
     stdio: 'inherit',
     env: { ...message.env, [name]: value },
   })
 
   child.once('error', (error) => {
-    ended = true
+    isFinished = true
     send({ say: 'failed', reason: error.message })
   })
   if (child.pid === undefined) return
 
-  family = familyOf(child.pid, message.mark)
+  processTree = familyOf(child.pid, message.mark)
   send({ say: 'started', pid: child.pid })
   child.once('exit', (code, signal) => {
-    exited = { code, signal }
-    byItself = !termSent && !killed
+    exitStatus = { code, signal }
+    exitedOnItsOwn = !termSent && !killSent
     tick()
   })
 
   tick()
 }
 
-const obey = (line: string): void => {
+const handleMessage = (line: string): void => {
   const message = JSON.parse(line) as ToGuard
   if (message.say === 'start') start(message)
-  else if (message.say === 'feed') deadlines = message.deadlines
-  else if (family && !ended && message.say === 'stop') terminate('asked', message.graceMs)
-  else if (family && !ended && message.say === 'kill') kill('asked')
+  if (message.say === 'feed') deadlines = message.deadlines
+  if (!processTree || isFinished) return
 
-  if (family && !ended) tick()
+  if (message.say === 'stop') terminate('asked', message.graceMs)
+  if (message.say === 'kill') kill('asked')
+  tick()
 }
 
-const onAlone = (): void => {
-  if (alone) return
-  alone = true
-  if (family && !ended) terminate('alone', graceMs)
+const onElectorGone = (): void => {
+  if (isElectorGone) return
+  isElectorGone = true
+  if (processTree && !isFinished) terminate('alone', graceMs)
   tick()
 }
 
 // The guard must react in time even under CPU contention, so it gets a high priority if permitted.
 // COMMAND runs with the normal priority.
-const usual = getPriority()
-const withUsualPriority: string[] = []
+const originalPriority = getPriority()
+const priorityPrefix: string[] = []
 
 try {
   setPriority(-19)
-  withUsualPriority.push('nice', '-n', String(usual + 19))
+  priorityPrefix.push('nice', '-n', String(originalPriority + 19))
 } catch {
-  // Not root.
+  // Raising the priority requires root.
 }
 
-const deathSignal =
-  spawnSync('setpriv', [...withDeathSignal.slice(1), 'true'], { stdio: 'ignore' }).status === 0
+const supportsDeathSignal =
+  spawnSync('setpriv', [...deathSignalPrefix.slice(1), 'true'], { stdio: 'ignore' }).status === 0
 
-elector.on('data', eachLine(obey))
-elector.on('end', onAlone)
-elector.on('close', onAlone)
-elector.on('error', onAlone)
-// To end COMMAND, signal the elector. A signal to the whole process group must not end the guard
-// first.
+elector.on('data', eachLine(handleMessage))
+elector.on('end', onElectorGone)
+elector.on('close', onElectorGone)
+elector.on('error', onElectorGone)
+
+// COMMAND is stopped by signalling the elector. A signal to the whole process group must not
+// terminate the guard first.
 for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(name, () => {})
-send({ say: 'ready', deathSignal })
+send({ say: 'ready', deathSignal: supportsDeathSignal })

@@ -1,6 +1,6 @@
 import type { Instant } from '../base/clock.js'
 
-/** Limits for COMMAND, unless the elector extends them. */
+/** When the guard signals COMMAND, unless the elector extends the deadlines first. */
 export interface Deadlines {
   /** SIGTERM. */
   termAt: Instant
@@ -18,37 +18,38 @@ export type ToGuard =
       graceMs: number
       deadlines: Deadlines
     }
+  /** Extend the deadlines after a lease renewal. */
   | { say: 'feed'; deadlines: Deadlines }
-  /** End COMMAND: SIGTERM now, SIGKILL after `graceMs`. The deadlines still apply. */
+  /** Stop COMMAND: SIGTERM now, SIGKILL after `graceMs`. The deadlines still apply. */
   | { say: 'stop'; graceMs: number }
   | { say: 'kill' }
 
 /** Messages from the guard to the elector. */
 export type FromGuard =
   /**
-   * `deathSignal` = the kernel kills COMMAND if its guard dies. False if setpriv (util-linux) is
-   * not installed.
+   * `deathSignal` says whether the kernel kills COMMAND if its guard dies. False if setpriv
+   * (util-linux) is not installed.
    */
   | { say: 'ready'; deathSignal: boolean }
   | { say: 'started'; pid: number }
-  /** COMMAND was not started. `late` = only because the lease was already too old. */
+  /** COMMAND was not started. `late` is set if the only reason was that the lease was too old. */
   | { say: 'failed'; reason: string; late?: boolean }
   | {
       say: 'signalled'
       signal: 'SIGTERM' | 'SIGKILL'
       why: 'asked' | 'deadline' | 'alone' | 'leftover'
     }
-  /** No process of COMMAND runs any more. */
+  /** All of COMMAND's processes have exited. */
   | { say: 'ended'; code: number | null; signal: NodeJS.Signals | null }
 
 export const lineOf = (message: ToGuard | FromGuard): string => `${JSON.stringify(message)}\n`
 
-/** Calls `each` for each complete line of a stream, independent of its chunks. */
-export const eachLine = (each: (line: string) => void): ((chunk: Buffer | string) => void) => {
-  let held = ''
+/** Returns a stream data handler that calls `onLine` for each complete, non-empty line. */
+export const eachLine = (onLine: (line: string) => void): ((chunk: Buffer | string) => void) => {
+  let partialLine = ''
   return (chunk) => {
-    const parts = (held + chunk.toString()).split('\n')
-    held = parts.pop() ?? ''
-    for (const part of parts) if (part) each(part)
+    const lines = (partialLine + chunk.toString()).split('\n')
+    partialLine = lines.pop() ?? ''
+    for (const line of lines) if (line) onLine(line)
   }
 }

@@ -10,7 +10,7 @@ import { leftMs } from './clock.js'
 import { type Deadlines, eachLine, type FromGuard, lineOf, type ToGuard } from './guard-message.js'
 import { type Family, familyOf, killAll, membersOf, signalGroup } from './processes.js'
 
-/** How COMMAND ended: its exit code, or the signal that killed it. */
+/** How COMMAND exited: its exit code, or the signal that killed it. */
 export interface Ending {
   code: number | null
   signal: NodeJS.Signals | null
@@ -21,32 +21,32 @@ export interface Ending {
 }
 
 /**
- * Represents one guard process in the elector. One guard runs one COMMAND. If the guard dies or
- * hangs, the elector ends COMMAND itself. Emits 'message' for each FromGuard. `ended` resolves when
- * no process of COMMAND runs any more, for whatever reason.
+ * The elector's handle on a guard process (see guard-main.ts), which runs COMMAND once. If the
+ * guard dies or hangs, this class kills COMMAND itself. Emits 'message' for each guard message.
+ * `ended` resolves when all of COMMAND's processes have exited, for whatever reason.
  */
 export class Guard extends EventEmitter<{ message: [FromGuard] }> {
   readonly #process: ChildProcess
   readonly #channel: Duplex
   readonly #mark = `QUORATE_TERM=${randomUUID()}`
   #deadlines: Deadlines | undefined
-  #stopBy: number | undefined
-  #family: Family | undefined
-  #backstop: NodeJS.Timeout | undefined
+  #stopDeadlineMs: number | undefined
+  #processTree: Family | undefined
+  #deadlineTimer: NodeJS.Timeout | undefined
   readonly ended: Promise<Ending>
   /** Resolves when the guard is running, or has failed to start. */
   readonly ready: Promise<void>
-  #isReady: () => void = () => {}
-  #settle: (ending: Ending) => void = () => {}
-  #over = false
+  #resolveReady: () => void = () => {}
+  #resolveEnded: (exit: Ending) => void = () => {}
+  #isFinished = false
 
   constructor() {
     super()
     this.ended = new Promise((resolve) => {
-      this.#settle = resolve
+      this.#resolveEnded = resolve
     })
     this.ready = new Promise((resolve) => {
-      this.#isReady = resolve
+      this.#resolveReady = resolve
     })
 
     this.#process = spawn(
@@ -63,27 +63,27 @@ export class Guard extends EventEmitter<{ message: [FromGuard] }> {
     this.#channel.on('error', fallBackTo(undefined))
     this.#channel.on(
       'data',
-      eachLine((line) => this.#hear(JSON.parse(line) as FromGuard)),
+      eachLine((line) => this.#onMessage(JSON.parse(line) as FromGuard)),
     )
-    this.#process.once('error', (error) => void this.#guardGone(error.message))
+    this.#process.once('error', (error) => void this.#onGuardExit(error.message))
     this.#process.once(
       'exit',
-      (_code, signal) => void this.#guardGone(`the guard ended (${signal ?? 'by itself'})`),
+      (_code, signal) => void this.#onGuardExit(`the guard ended (${signal ?? 'by itself'})`),
     )
   }
 
-  /** False after COMMAND or the guard has ended. Then a new guard is needed. */
+  /** False after COMMAND or the guard has exited. Then a new guard is needed. */
   get usable(): boolean {
-    return !this.#over
+    return !this.#isFinished
   }
 
   get pid(): number | undefined {
     return this.#process.pid
   }
 
-  #hear(message: FromGuard): void {
-    if (message.say === 'ready') this.#isReady()
-    if (message.say === 'started') this.#family = familyOf(message.pid, this.#mark)
+  #onMessage(message: FromGuard): void {
+    if (message.say === 'ready') this.#resolveReady()
+    if (message.say === 'started') this.#processTree = familyOf(message.pid, this.#mark)
     if (message.say === 'ended') this.#finish({ code: message.code, signal: message.signal })
 
     if (message.say === 'failed') {
@@ -102,13 +102,13 @@ export class Guard extends EventEmitter<{ message: [FromGuard] }> {
     if (!this.#channel.destroyed) this.#channel.write(lineOf(message))
   }
 
-  #finish(ending: Ending): void {
-    if (this.#over) return
+  #finish(exit: Ending): void {
+    if (this.#isFinished) return
 
-    this.#over = true
-    clearInterval(this.#backstop)
-    this.#isReady()
-    this.#settle(ending)
+    this.#isFinished = true
+    clearInterval(this.#deadlineTimer)
+    this.#resolveReady()
+    this.#resolveEnded(exit)
   }
 
   start(
@@ -118,23 +118,21 @@ export class Guard extends EventEmitter<{ message: [FromGuard] }> {
     deadlines: Deadlines,
   ): void {
     const [name = '', value = ''] = this.#mark.split('=')
-    const all = Object.fromEntries(
-      Object.entries({ ...env, [name]: value }).flatMap(([k, v]) =>
-        v === undefined ? [] : [[k, v]],
-      ),
+    const variables = Object.entries({ ...env, [name]: value }).filter(
+      (entry): entry is [string, string] => entry[1] !== undefined,
     )
 
     this.#deadlines = deadlines
     this.#send({
       say: 'start',
       command: [...command],
-      env: all,
+      env: Object.fromEntries(variables),
       mark: this.#mark,
       graceMs,
       deadlines,
     })
 
-    this.#backstop = setInterval(() => this.#check(), 50)
+    this.#deadlineTimer = setInterval(() => this.#enforceDeadlines(), 50)
   }
 
   /** Extends the deadlines of COMMAND after a renewal of the lease. */
@@ -145,53 +143,55 @@ export class Guard extends EventEmitter<{ message: [FromGuard] }> {
 
   /** Sends SIGTERM, and SIGKILL after `graceMs`. */
   stop(graceMs: number): void {
-    this.#stopBy ??= performance.now() + graceMs
+    this.#stopDeadlineMs ??= performance.now() + graceMs
     this.#send({ say: 'stop', graceMs })
   }
 
   kill(): void {
     this.#send({ say: 'kill' })
-    if (this.#family) signalGroup(this.#family, 'SIGKILL')
-    // #check repeats the kill if the guard hangs.
+    if (this.#processTree) signalGroup(this.#processTree, 'SIGKILL')
+    // #enforceDeadlines repeats the kill if the guard hangs.
     this.#deadlines = { termAt: readClock(), killAt: readClock() }
   }
 
-  /** Ends a guard without COMMAND. */
+  /** Closes the channel, which makes an idle guard exit. */
   close(): void {
-    clearInterval(this.#backstop)
+    clearInterval(this.#deadlineTimer)
     this.#channel.destroy()
   }
 
-  /** Acts if the guard has missed a deadline. */
-  #check(): void {
-    const lateMs = this.#deadlines ? -leftMs(this.#deadlines.killAt, readClock()) : 0
-    const overStayMs = this.#stopBy === undefined ? 0 : performance.now() - this.#stopBy
+  /** Kills COMMAND if the guard has missed a deadline. */
+  #enforceDeadlines(): void {
+    const pastKillDeadlineMs = this.#deadlines ? -leftMs(this.#deadlines.killAt, readClock()) : 0
+    const pastStopDeadlineMs =
+      this.#stopDeadlineMs === undefined ? 0 : performance.now() - this.#stopDeadlineMs
 
     // Killing the group takes a single call. The search for other processes follows only if the
     // guard does not react.
-    if (this.#family && (lateMs > 0 || overStayMs > 200)) signalGroup(this.#family, 'SIGKILL')
-    if (Math.max(lateMs, overStayMs - 200) > 500) this.#killOurselves()
+    if (this.#processTree && (pastKillDeadlineMs > 0 || pastStopDeadlineMs > 200))
+      signalGroup(this.#processTree, 'SIGKILL')
+    if (Math.max(pastKillDeadlineMs, pastStopDeadlineMs - 200) > 500) this.#killWithoutGuard()
   }
 
-  #killOurselves(): void {
-    if (!this.#family || this.#over || killAll(this.#family).length > 0) return
+  #killWithoutGuard(): void {
+    if (!this.#processTree || this.#isFinished || killAll(this.#processTree).length > 0) return
 
     // COMMAND is dead, but the guard does not report it: it hangs.
     setTimeout(() => {
-      if (!this.#over) this.#process.kill('SIGKILL')
+      if (!this.#isFinished) this.#process.kill('SIGKILL')
     }, 300).unref()
   }
 
-  async #guardGone(reason: string): Promise<void> {
-    if (this.#over) return
+  async #onGuardExit(reason: string): Promise<void> {
+    if (this.#isFinished) return
 
-    const family = this.#family ?? familyOf(0, this.#mark)
+    const processTree = this.#processTree ?? familyOf(0, this.#mark)
     // The guard may have started COMMAND without reporting it.
-    const started = this.#family !== undefined || membersOf(family).length > 0
-    while (killAll(family).length > 0) await sleep(10)
+    const hasStarted = this.#processTree !== undefined || membersOf(processTree).length > 0
+    while (killAll(processTree).length > 0) await sleep(10)
 
     this.#finish(
-      started
+      hasStarted
         ? { code: null, signal: 'SIGKILL' }
         : { code: null, signal: null, failed: reason, late: true },
     )

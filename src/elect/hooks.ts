@@ -5,32 +5,33 @@ import type { EmitElect } from './event.js'
 export type HookName = 'on-elected' | 'on-lost' | 'on-change'
 export type HookCommands = Partial<Record<HookName, string>>
 
-const limitMs = 10_000
+const hookTimeoutMs = 10_000
 
 /**
  * Runs the user's hooks after changes: `sh -c`, in the order of the changes, at most 10 s each. A
  * failed hook is reported and has no effect on the election.
  */
 export class Hooks {
-  #last: Promise<void> = Promise.resolve()
+  #queue: Promise<void> = Promise.resolve()
+
   constructor(
     private readonly commands: HookCommands,
     private readonly env: NodeJS.ProcessEnv,
     private readonly emit: EmitElect,
   ) {}
 
-  /** Resolves when this hook and all earlier ones have ended. */
-  run(hook: HookName, about: Record<string, string>): Promise<void> {
+  /** Resolves when this hook and all earlier ones have finished. */
+  run(hook: HookName, electionEnv: Record<string, string>): Promise<void> {
     const command = this.commands[hook]
-    if (!command) return this.#last
+    if (!command) return this.#queue
 
-    this.#last = this.#last.then(() =>
-      this.#once(hook, command, { ...this.env, ...about, QUORATE_EVENT: hook }),
+    this.#queue = this.#queue.then(() =>
+      this.#execute(hook, command, { ...this.env, ...electionEnv, QUORATE_EVENT: hook }),
     )
-    return this.#last
+    return this.#queue
   }
 
-  #once(hook: HookName, command: string, env: NodeJS.ProcessEnv): Promise<void> {
+  #execute(hook: HookName, command: string, env: NodeJS.ProcessEnv): Promise<void> {
     return new Promise((resolve) => {
       const child = spawn('/bin/sh', ['-c', command], {
         detached: true,
@@ -38,28 +39,28 @@ export class Hooks {
         env,
       })
 
-      const fail = (reason: string) => this.emit({ type: 'hook-failed', hook, reason })
+      const reportFailure = (reason: string) => this.emit({ type: 'hook-failed', hook, reason })
       const timer = setTimeout(() => {
-        fail(`still running after ${limitMs} ms`)
-        if (child.pid) {
-          try {
-            process.kill(-child.pid, 'SIGKILL')
-          } catch (error) {
-            // The process has just ended.
-            discardError(error)
-          }
+        reportFailure(`still running after ${hookTimeoutMs} ms`)
+        if (!child.pid) return
+
+        try {
+          process.kill(-child.pid, 'SIGKILL')
+        } catch (error) {
+          // The process has just exited.
+          discardError(error)
         }
-      }, limitMs)
+      }, hookTimeoutMs)
 
       child.once('error', (error) => {
         clearTimeout(timer)
-        fail(error.message)
+        reportFailure(error.message)
         resolve()
       })
 
       child.once('exit', (code, signal) => {
         clearTimeout(timer)
-        if (code !== 0 && signal !== 'SIGKILL') fail(`exit status ${code ?? signal}`)
+        if (code !== 0 && signal !== 'SIGKILL') reportFailure(`exit status ${code ?? signal}`)
         resolve()
       })
     })

@@ -11,13 +11,13 @@ export interface KubernetesAccess {
   port: number
   serverName?: string
   tls?: TlsIdentity
-  /** Called for each request. */
+  /** Returns the bearer token. Called for each request. */
   bearer?: () => string
   /** Namespace of the context. */
   namespace?: string
 }
 
-const read = (path: string): string => {
+const readCredentialFile = (path: string): string => {
   try {
     return readFileSync(path, 'utf8')
   } catch (cause) {
@@ -29,8 +29,8 @@ const read = (path: string): string => {
   }
 }
 
-const chosenIn = (path: string, context: string | undefined): ReturnType<typeof contextIn> => {
-  const text = read(path)
+const readContext = (path: string, context: string | undefined): ReturnType<typeof contextIn> => {
+  const text = readCredentialFile(path)
   try {
     return contextIn(text, context)
   } catch (cause) {
@@ -43,15 +43,15 @@ const chosenIn = (path: string, context: string | undefined): ReturnType<typeof 
 }
 
 /** PEM text of a field: inline as base64, or from a file relative to the kubeconfig. */
-const pemOf = (fields: Fields, name: string, directory: string): string | undefined => {
+const readPemField = (fields: Fields, name: string, directory: string): string | undefined => {
   const { text, path } = pemField(fields, name)
-  return path === undefined ? text : read(resolve(directory, path))
+  return path === undefined ? text : readCredentialFile(resolve(directory, path))
 }
 
 /** Host and port of a URL such as https://10.0.0.10:6443. Throws lock-options-invalid. */
 export const serverOf = (
   url: string,
-  standardPort: number,
+  defaultPort: number,
 ): { host: string; port: number; secure: boolean } => {
   try {
     const { protocol, hostname, port } = new URL(url)
@@ -61,33 +61,33 @@ export const serverOf = (
 
     return {
       host: hostname.replace(/^\[|\]$/g, ''),
-      port: Number(port) || standardPort,
+      port: Number(port) || defaultPort,
       secure: protocol === 'https:',
     }
   } catch (cause) {
     throw problemError(
       'lock-options-invalid',
-      { what: `"${url}" is no address such as https://10.0.0.10:${standardPort}` },
+      { what: `"${url}" is not an address such as https://10.0.0.10:${defaultPort}` },
       { cause },
     )
   }
 }
 
-const bearerOf = (user: Fields, directory: string): (() => string) | undefined => {
+const createTokenReader = (user: Fields, directory: string): (() => string) | undefined => {
   const { token, tokenFile } = user
   if (typeof tokenFile === 'string' && tokenFile) {
-    return () => read(resolve(directory, tokenFile)).trim()
+    return () => readCredentialFile(resolve(directory, tokenFile)).trim()
   }
   return typeof token === 'string' && token ? () => token : undefined
 }
 
 /**
- * Reads a kubeconfig: certificates inline or in files, or a bearer token. Throws
- * lock-credentials-invalid if it cannot be read, needs a program to log in, or disables the
- * verification of the server: then an attacker on the network could grant the lock.
+ * Reads a kubeconfig with certificates (inline or in files) or a bearer token. Throws
+ * lock-credentials-invalid if it is unreadable, uses a credential plugin, or disables TLS
+ * verification, which would let an attacker on the network grant the lock.
  */
 export const readKubeconfig = (path: string, context?: string): KubernetesAccess => {
-  const { context: chosen, cluster, user } = chosenIn(path, context)
+  const { context: selectedContext, cluster, user } = readContext(path, context)
   if (cluster['insecure-skip-tls-verify']) {
     throw problemError('lock-credentials-invalid', {
       path,
@@ -98,16 +98,17 @@ export const readKubeconfig = (path: string, context?: string): KubernetesAccess
   if (user.exec || user['auth-provider']) {
     throw problemError('lock-credentials-invalid', {
       path,
-      reason: 'its user logs in through another program',
+      reason: 'its user logs in through a credential plugin',
     })
   }
 
   const directory = dirname(resolve(path))
   const server = serverOf(String(cluster.server ?? ''), 443)
-  const cert = pemOf(user, 'client-certificate', directory)
-  const key = pemOf(user, 'client-key', directory)
-  const ca = pemOf(cluster, 'certificate-authority', directory) ?? rootCertificates.join('\n')
-  const bearer = bearerOf(user, directory)
+  const cert = readPemField(user, 'client-certificate', directory)
+  const key = readPemField(user, 'client-key', directory)
+  const ca =
+    readPemField(cluster, 'certificate-authority', directory) ?? rootCertificates.join('\n')
+  const bearer = createTokenReader(user, directory)
   const serverName = cluster['tls-server-name']
 
   return {
@@ -116,13 +117,15 @@ export const readKubeconfig = (path: string, context?: string): KubernetesAccess
     ...(typeof serverName === 'string' && serverName ? { serverName } : {}),
     ...(server.secure ? { tls: { ca, ...(cert && key ? { cert, key } : {}) } } : {}),
     ...(bearer ? { bearer } : {}),
-    ...(typeof chosen.namespace === 'string' ? { namespace: chosen.namespace } : {}),
+    ...(typeof selectedContext.namespace === 'string'
+      ? { namespace: selectedContext.namespace }
+      : {}),
   }
 }
 
-const account = '/var/run/secrets/kubernetes.io/serviceaccount'
+const serviceAccountDir = '/var/run/secrets/kubernetes.io/serviceaccount'
 
-/** Access of a pod to its own cluster through its service account. Undefined outside of a pod. */
+/** Reads the in-cluster configuration from the service account. Undefined outside a pod. */
 export const podAccess = (
   env: Readonly<Record<string, string | undefined>>,
 ): KubernetesAccess | undefined => {
@@ -132,8 +135,8 @@ export const podAccess = (
   return {
     host,
     port: Number(port ?? 443),
-    tls: { ca: read(`${account}/ca.crt`) },
-    bearer: () => read(`${account}/token`).trim(),
-    namespace: read(`${account}/namespace`).trim(),
+    tls: { ca: readCredentialFile(`${serviceAccountDir}/ca.crt`) },
+    bearer: () => readCredentialFile(`${serviceAccountDir}/token`).trim(),
+    namespace: readCredentialFile(`${serviceAccountDir}/namespace`).trim(),
   }
 }

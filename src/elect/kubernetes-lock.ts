@@ -23,7 +23,7 @@ export interface KubernetesLockOptions {
   port: number
   serverName?: string
   tls?: TlsSource
-  /** Called for each request, because tokens of service accounts are renewed. */
+  /** Called for each request, because service account tokens are rotated. */
   bearer?: () => string
   dial: Dial
   namespace: string
@@ -37,32 +37,32 @@ interface LeaseTerm extends Term {
 }
 
 const isConflict = (error: unknown): boolean => error instanceof ApiError && error.status === 409
-const isGone = (error: unknown): boolean => error instanceof ApiError && error.status === 404
+const isNotFound = (error: unknown): boolean => error instanceof ApiError && error.status === 404
 
 /**
- * A lock that is a Kubernetes Lease. Times in the Lease are not used: it counts as expired when
- * this process has seen it unchanged for its `leaseDurationSeconds`, on the local clock. So does a
- * Lease that was deleted while it had a holder. Every write requires that the version is still the
- * one that was read. Throws ApiError and TransportError.
+ * A lock stored as a Kubernetes Lease. The Lease's timestamps are ignored: it counts as expired
+ * once this process has seen it unchanged for `leaseDurationSeconds` on the local clock. The same
+ * wait applies if it was deleted while held. Every write is conditional on the resourceVersion that
+ * was read. Throws ApiError and TransportError.
  */
 export class KubernetesLock implements Lock {
   readonly kind = 'kubernetes'
   readonly #http: HttpClient
   readonly #options: KubernetesLockOptions
   readonly #collection: string
-  readonly #requestMs: number
-  /** The last state of the Lease, and the time since which it is unchanged. */
-  #seen:
+  readonly #requestTimeoutMs: number
+  /** The last observed state of the Lease, and when that state was first seen. */
+  #observation:
     | { lease: LeaseObject | undefined; version: string; at: Instant; holder: Holder | undefined }
     | undefined
 
   constructor(options: KubernetesLockOptions) {
     const { host, port, serverName, tls, dial } = options
     this.#options = options
-    this.#requestMs = Math.min(5000, Math.max(500, options.ttlMs / 2))
+    this.#requestTimeoutMs = Math.min(5000, Math.max(500, options.ttlMs / 2))
     this.#http = new HttpClient(
       { host, port, dial, ...(tls ? { tls } : {}), ...(serverName ? { serverName } : {}) },
-      this.#requestMs,
+      this.#requestTimeoutMs,
     )
     this.#collection = `/apis/coordination.k8s.io/v1/namespaces/${encodeURIComponent(options.namespace)}/leases`
   }
@@ -87,7 +87,12 @@ export class KubernetesLock implements Lock {
     }
   }
 
-  #ask(method: string, path: string, deadlineMs: number, body?: unknown): Promise<HttpResponse> {
+  #request(
+    method: string,
+    path: string,
+    deadlineMs: number,
+    body?: unknown,
+  ): Promise<HttpResponse> {
     return this.#http.request({
       method,
       path,
@@ -100,60 +105,67 @@ export class KubernetesLock implements Lock {
   async #write(
     method: 'POST' | 'PUT',
     lease: LeaseObject,
-    deadlineMs = this.#requestMs,
+    deadlineMs = this.#requestTimeoutMs,
   ): Promise<LeaseObject> {
     const path = `${method === 'POST' ? this.#collection : this.#path}?fieldManager=quorate-elect`
     return jsonOf<LeaseObject>(
-      await this.#ask(method, path, deadlineMs, lease),
+      await this.#request(method, path, deadlineMs, lease),
       this.endpoint,
       `${method} ${this.#path}`,
     )
   }
 
   /** Reads the current state. Without a resourceVersion, the server makes a quorum read. */
-  async #look(deadlineMs = this.#requestMs): Promise<LeaseObject | undefined> {
-    const response = await this.#ask('GET', this.#path, deadlineMs)
+  async #readLease(deadlineMs = this.#requestTimeoutMs): Promise<LeaseObject | undefined> {
+    const response = await this.#request('GET', this.#path, deadlineMs)
     try {
       return jsonOf<LeaseObject>(response, this.endpoint, `GET ${this.#path}`)
     } catch (error) {
-      if (isGone(error)) return discardError(error)
+      if (isNotFound(error)) return discardError(error)
       throw error
     }
   }
 
   async read({ deadlineMs }: { deadlineMs: number }): Promise<Holder | undefined> {
-    return holderOfLease(await this.#look(deadlineMs))
+    return holderOfLease(await this.#readLease(deadlineMs))
   }
 
-  /** Stores the state of the Lease. If it is unchanged, the old time stays. */
-  #note(lease: LeaseObject | undefined): { holder: Holder | undefined; leftMs: number } {
+  /** Records an observation of the Lease. Returns its holder and the time until it expires. */
+  #observe(lease: LeaseObject | undefined): { holder: Holder | undefined; leftMs: number } {
     const version = lease ? `${lease.metadata.uid} ${lease.metadata.resourceVersion}` : ''
     const now = readClock()
-    if (this.#seen?.version !== version) {
-      // A holder that did not release the Lease itself, because somebody deleted or emptied it,
-      // works until it notices that.
-      const holder = holderOfLease(lease) ?? (isReleased(lease) ? undefined : this.#seen?.holder)
-      this.#seen = { lease, version, at: now, holder }
+    if (this.#observation?.version !== version) {
+      // If someone else deleted or cleared the Lease, the previous holder keeps running until it
+      // notices, so it still counts as the holder.
+      const holder =
+        holderOfLease(lease) ?? (isReleased(lease) ? undefined : this.#observation?.holder)
+      this.#observation = { lease, version, at: now, holder }
     }
 
-    const { holder } = this.#seen
-    // This process holds it without knowing: the response to a write was lost. COMMAND does not
-    // run.
+    const { holder } = this.#observation
+    // If this process is the holder, the response to its write was lost. COMMAND is not running, so
+    // the lock counts as free.
     if (!holder || holder.instance === this.#options.claimant.instance) {
       return { holder: undefined, leftMs: 0 }
     }
 
-    return { holder, leftMs: (holder.ttlMs ?? this.#options.ttlMs) - elapsedMs(this.#seen.at, now) }
+    return {
+      holder,
+      leftMs: (holder.ttlMs ?? this.#options.ttlMs) - elapsedMs(this.#observation.at, now),
+    }
   }
 
-  async untilFree(see: (holder: Holder | undefined) => void, signal: AbortSignal): Promise<void> {
+  async untilFree(
+    onHolder: (holder: Holder | undefined) => void,
+    signal: AbortSignal,
+  ): Promise<void> {
     for (;;) {
       signal.throwIfAborted()
-      const { holder, leftMs } = this.#note(await this.#look())
-      see(holder)
-      if (!holder || leftMs <= 0) return
+      const { holder, leftMs: remainingMs } = this.#observe(await this.#readLease())
+      onHolder(holder)
+      if (!holder || remainingMs <= 0) return
 
-      await this.#untilChanged(leftMs, see, signal)
+      await this.#watchUntilFree(remainingMs, onHolder, signal)
     }
   }
 
@@ -161,31 +173,31 @@ export class KubernetesLock implements Lock {
    * Watches the Lease until it is free, or unchanged for its duration. Each renewal restarts this
    * time.
    */
-  async #untilChanged(
-    firstLeftMs: number,
-    see: (holder: Holder | undefined) => void,
+  async #watchUntilFree(
+    initialRemainingMs: number,
+    onHolder: (holder: Holder | undefined) => void,
     signal: AbortSignal,
   ): Promise<void> {
     const query = new URLSearchParams({
       watch: '1',
       fieldSelector: `metadata.name=${this.#options.name}`,
-      resourceVersion: this.#seen?.lease?.metadata.resourceVersion ?? '',
+      resourceVersion: this.#observation?.lease?.metadata.resourceVersion ?? '',
     })
 
-    const quiet = new AbortController()
-    const onAbort = () => quiet.abort(signal.reason)
+    const expiry = new AbortController()
+    const onAbort = () => expiry.abort(signal.reason)
     signal.addEventListener('abort', onAbort, { once: true })
 
-    let timer = setTimeout(() => quiet.abort(), firstLeftMs + 1)
+    let timer = setTimeout(() => expiry.abort(), initialRemainingMs + 1)
     try {
-      await watching(jittered(600_000), quiet.signal, async (until) => {
+      await watching(jittered(600_000), expiry.signal, async (watchSignal) => {
         const path = `${this.#collection}?${query}`
         const stream = await this.#http.stream({
           method: 'GET',
           path,
           headers: this.#headers(),
-          signal: until,
-          deadlineMs: this.#requestMs,
+          signal: watchSignal,
+          deadlineMs: this.#requestTimeoutMs,
         })
 
         for await (const line of linesOf(stream.chunks())) {
@@ -201,16 +213,18 @@ export class KubernetesLock implements Lock {
           // The version is too old, or the server shuts down: list again.
           if (event.type === 'ERROR') return
 
-          const { holder, leftMs } = this.#note(event.type === 'DELETED' ? undefined : event.object)
-          see(holder)
-          if (!holder || leftMs <= 0) return
+          const { holder, leftMs: remainingMs } = this.#observe(
+            event.type === 'DELETED' ? undefined : event.object,
+          )
+          onHolder(holder)
+          if (!holder || remainingMs <= 0) return
 
           clearTimeout(timer)
-          timer = setTimeout(() => quiet.abort(), leftMs + 1)
+          timer = setTimeout(() => expiry.abort(), remainingMs + 1)
         }
       })
     } catch (error) {
-      if (!quiet.signal.aborted || signal.aborted) throw error
+      if (!expiry.signal.aborted || signal.aborted) throw error
       discardError(error)
     } finally {
       clearTimeout(timer)
@@ -219,36 +233,43 @@ export class KubernetesLock implements Lock {
   }
 
   async take(): Promise<Term | undefined> {
-    const { namespace, name, claimant, ttlMs } = this.#options
-    const before = this.#seen?.lease
+    const { namespace, name, claimant: candidate, ttlMs } = this.#options
+    const previous = this.#observation?.lease
     const renewedAt = readClock()
 
     try {
       const lease = await this.#write(
-        before ? 'PUT' : 'POST',
-        takenLease(before, { namespace, name }, claimant, ttlMs),
+        previous ? 'PUT' : 'POST',
+        takenLease(previous, { namespace, name }, candidate, ttlMs),
       )
-      this.#note(lease)
+      this.#observe(lease)
 
       const term: LeaseTerm = { token: tokenOfLease(lease, this.endpoint), renewedAt, ttlMs, lease }
       return term
     } catch (error) {
-      if (isConflict(error) || (before && isGone(error))) return discardError(error)
+      if (isConflict(error) || (previous && isNotFound(error))) return discardError(error)
       throw error
     }
   }
 
   async renew(term: Term, { deadlineMs }: { deadlineMs: number }): Promise<Instant | 'lost'> {
-    const held = term as LeaseTerm
-    const begun = performance.now()
+    const leaseTerm = term as LeaseTerm
+    const startMs = performance.now()
+    const getRemainingMs = (): number =>
+      Math.max(1, Math.round(deadlineMs - (performance.now() - startMs)))
+
     for (;;) {
       const startedAt = readClock()
-      const left = Math.max(1, Math.round(deadlineMs - (performance.now() - begun)))
+      const timeoutMs = getRemainingMs()
       try {
-        held.lease = await this.#write('PUT', renewedLease(held.lease, term.token), left)
+        leaseTerm.lease = await this.#write(
+          'PUT',
+          renewedLease(leaseTerm.lease, term.token),
+          timeoutMs,
+        )
         return startedAt
       } catch (error) {
-        if (isGone(error)) {
+        if (isNotFound(error)) {
           discardError(error)
           return 'lost'
         }
@@ -260,25 +281,27 @@ export class KubernetesLock implements Lock {
 
       // The Lease has changed: by a renewal of this process whose response was lost, by a change of
       // its labels, or by the next holder.
-      const now = await this.#look(
-        Math.max(1, Math.round(deadlineMs - (performance.now() - begun))),
-      )
-      if (!now || holderOfLease(now)?.instance !== this.#options.claimant.instance) return 'lost'
-      if (now.metadata.uid !== held.lease.metadata.uid) return 'lost'
+      const current = await this.#readLease(getRemainingMs())
+      if (!current || !this.#isHeldByThisProcess(current)) return 'lost'
+      if (current.metadata.uid !== leaseTerm.lease.metadata.uid) return 'lost'
 
-      held.lease = now
+      leaseTerm.lease = current
     }
   }
 
+  #isHeldByThisProcess(lease: LeaseObject): boolean {
+    return holderOfLease(lease)?.instance === this.#options.claimant.instance
+  }
+
   async release(): Promise<void> {
-    const now = await this.#look()
-    if (!now || holderOfLease(now)?.instance !== this.#options.claimant.instance) return
+    const current = await this.#readLease()
+    if (!current || !this.#isHeldByThisProcess(current)) return
 
     try {
-      await this.#write('PUT', releasedLease(now))
+      await this.#write('PUT', releasedLease(current))
     } catch (error) {
       // Another process has it, or it was deleted. In both cases it is released.
-      if (!isGone(error) && !isConflict(error)) throw error
+      if (!isNotFound(error) && !isConflict(error)) throw error
       discardError(error)
     }
   }

@@ -16,10 +16,10 @@ export interface LeaseObject extends KubernetesObject {
 export const instanceAnnotation = 'quorate.dev/instance'
 export const tokenAnnotation = 'quorate.dev/fencing-token'
 
-/** The MicroTime format of Kubernetes. */
-const microTime = (now: Date): string => now.toISOString().replace('Z', '000Z')
+/** Formats a time as a Kubernetes MicroTime. */
+const formatMicroTime = (now: Date): string => now.toISOString().replace('Z', '000Z')
 
-/** undefined = free: the Lease has no holder, for example after a release. */
+/** Returns undefined if the Lease has no holder, for example after a release. */
 export const holderOfLease = (lease: LeaseObject | undefined): Holder | undefined => {
   const { holderIdentity, acquireTime, leaseDurationSeconds } = lease?.spec ?? {}
   if (!lease || !holderIdentity) return undefined
@@ -42,43 +42,43 @@ const withAnnotations = (
   annotations: Record<string, string | undefined>,
 ): LeaseObject['metadata'] => {
   const { managedFields: _, ...metadata } = lease.metadata
-  const all = Object.entries({ ...metadata.annotations, ...annotations }).filter(
+  const entries = Object.entries({ ...metadata.annotations, ...annotations }).filter(
     (pair): pair is [string, string] => pair[1] !== undefined,
   )
 
-  return { ...metadata, annotations: Object.fromEntries(all) } as LeaseObject['metadata']
+  return { ...metadata, annotations: Object.fromEntries(entries) } as LeaseObject['metadata']
 }
 
 /**
- * The Lease after `claimant` takes it, from the previous one or from nothing. Its resourceVersion
- * makes the write fail if the Lease has changed.
+ * Builds the Lease that makes `candidate` the holder. It keeps the previous Lease's
+ * resourceVersion, so the write fails if the Lease has changed in the meantime.
  */
 export const takenLease = (
-  before: LeaseObject | undefined,
+  previous: LeaseObject | undefined,
   name: { namespace: string; name: string },
-  claimant: Claimant,
+  candidate: Claimant,
   ttlMs: number,
 ): LeaseObject => {
-  const base: LeaseObject = before ?? {
+  const base: LeaseObject = previous ?? {
     apiVersion: 'coordination.k8s.io/v1',
     kind: 'Lease',
     metadata: name,
   }
 
-  const now = microTime(new Date())
+  const now = formatMicroTime(new Date())
   return {
     ...base,
     metadata: withAnnotations(base, {
-      [instanceAnnotation]: claimant.instance,
+      [instanceAnnotation]: candidate.instance,
       [tokenAnnotation]: undefined,
     }),
     spec: {
       ...base.spec,
-      holderIdentity: claimant.identity,
+      holderIdentity: candidate.identity,
       leaseDurationSeconds: Math.ceil(ttlMs / 1000),
       acquireTime: now,
       renewTime: now,
-      leaseTransitions: (before?.spec?.leaseTransitions ?? -1) + 1,
+      leaseTransitions: (previous?.spec?.leaseTransitions ?? -1) + 1,
     },
   }
 }
@@ -86,7 +86,7 @@ export const takenLease = (
 export const renewedLease = (lease: LeaseObject, token: string): LeaseObject => ({
   ...lease,
   metadata: withAnnotations(lease, { [tokenAnnotation]: token }),
-  spec: { ...lease.spec, renewTime: microTime(new Date()) },
+  spec: { ...lease.spec, renewTime: formatMicroTime(new Date()) },
 })
 
 /** A released Lease: others can take it at once. client-go writes the same values. */
@@ -100,13 +100,13 @@ export const releasedLease = (lease: LeaseObject): LeaseObject => ({
     ...lease.spec,
     holderIdentity: '',
     leaseDurationSeconds: 1,
-    renewTime: microTime(new Date()),
+    renewTime: formatMicroTime(new Date()),
   },
 })
 
 /**
- * Whether a Lease without a holder was given up by its holder, which then also removes its
- * annotation.
+ * Whether a Lease without a holder was released properly, rather than cleared by someone else. A
+ * release also removes the instance annotation.
  */
 export const isReleased = (lease: LeaseObject | undefined): boolean =>
   lease !== undefined && !lease.metadata.annotations?.[instanceAnnotation]

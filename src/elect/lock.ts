@@ -1,6 +1,6 @@
 import type { Instant } from '../base/clock.js'
 
-/** A participant of the election. */
+/** A participant in the election. */
 export interface Claimant {
   /** Name for messages. */
   identity: string
@@ -13,18 +13,18 @@ export interface Holder {
   identity: string
   instance?: string
   /**
-   * Decimal; grows with each takeover. Absent until a Kubernetes Lease is renewed for the first
-   * time.
+   * The fencing token: a decimal number that grows with each new holder. Absent until a Kubernetes
+   * Lease is first renewed.
    */
   token?: string
-  /** Time of the takeover, on the clock of the holder. */
+  /** When the lock was acquired, by the holder's clock. */
   since?: string
   ttlMs?: number
 }
 
 /** One period of holding the lock. */
 export interface Term {
-  /** Decimal digits. Greater than the token of every earlier term on any machine. */
+  /** The fencing token, in decimal. Greater than that of every earlier term on any machine. */
   token: string
   /** Start of the request that took the lock, or of the last successful renewal. */
   renewedAt: Instant
@@ -40,22 +40,21 @@ export interface Lock {
   readonly kind: 'etcd' | 'kubernetes'
   /** Endpoint of the next request. */
   readonly endpoint: string
-  /** Returns the holder from a quorum read. undefined = free. */
+  /** Returns the holder from a quorum read, or undefined if the lock is free. */
   read(options: { deadlineMs: number }): Promise<Holder | undefined>
   /**
-   * Resolves when the lock appears to be free, notified by a watch. Calls `see` with the holder
-   * whenever it may have changed. Rejects with the signal's reason, or if the store does not
-   * respond.
+   * Watches the lock until it appears to be free. Calls `onHolder` whenever the holder may have
+   * changed. Rejects with the signal's reason, or if the store does not respond.
    */
-  untilFree(see: (holder: Holder | undefined) => void, signal: AbortSignal): Promise<void>
-  /** Takes the lock if it is free. undefined = another process was faster. */
+  untilFree(onHolder: (holder: Holder | undefined) => void, signal: AbortSignal): Promise<void>
+  /** Acquires the lock if it is free. Returns undefined if another process was faster. */
   take(): Promise<Term | undefined>
   /**
-   * Renews the lease. Returns the start of this renewal, or 'lost' if the lock certainly belongs to
-   * this process no longer.
+   * Renews the lease. Returns when this renewal started, or 'lost' if this process definitely no
+   * longer holds the lock.
    */
   renew(term: Term, options: { deadlineMs: number }): Promise<Instant | 'lost'>
-  /** Releases the lock at once. Call this only when no process of COMMAND runs any more. */
+  /** Releases the lock immediately. Only call this after all of COMMAND's processes have exited. */
   release(term: Term): Promise<void>
   close(): void
 }

@@ -12,7 +12,7 @@ import { KubernetesLock } from './kubernetes-lock.js'
 import type { Claimant, Lock } from './lock.js'
 import { renewed, renewedToken } from './renewed.js'
 
-/** Location of the lock, from the flags of the command line. */
+/** Where the lock is stored, as given by the command-line flags. */
 export interface LockPlace {
   name: string
   /** URLs, comma-separated. */
@@ -28,15 +28,15 @@ export interface LockPlace {
 }
 
 /**
- * Creates a claimant from host name, process id and a random part. Two processes never have the
- * same instance, even with the same identity.
+ * Creates this process's candidate. The identity defaults to the host name, pid and a random
+ * suffix. The instance is always unique, even if two processes share an identity.
  */
 export const newClaimant = (identity?: string): Claimant => {
   const instance = randomUUID()
   return { identity: identity || `${hostname()}-${process.pid}-${instance.slice(0, 6)}`, instance }
 }
 
-const pem = (path: string): string => {
+const readPem = (path: string): string => {
   try {
     return readFileSync(path, 'utf8')
   } catch (cause) {
@@ -48,46 +48,51 @@ const pem = (path: string): string => {
   }
 }
 
-const etcdLock = (place: LockPlace, claimant: Claimant, ttlMs: number): Lock => {
-  const servers = (place.etcd ?? '')
+const openEtcdLock = (location: LockPlace, candidate: Claimant, ttlMs: number): Lock => {
+  const servers = (location.etcd ?? '')
     .split(',')
-    .flatMap((url) => (url.trim() ? [serverOf(url.trim(), 2379)] : []))
+    .map((url) => url.trim())
+    .filter((url) => url !== '')
+    .map((url) => serverOf(url, 2379))
   const secure = servers.some((server) => server.secure)
+
   if (servers.length === 0) {
     throw problemError('lock-options-invalid', { what: '--etcd names no address' })
   }
   if (secure && servers.some((server) => !server.secure)) {
     throw problemError('lock-options-invalid', { what: '--etcd mixes http and https' })
   }
-  if (secure && !place.cacert) {
+  if (secure && !location.cacert) {
     throw problemError('lock-options-invalid', {
       what: '--cacert is missing; it is required to verify the identity of etcd',
     })
   }
 
-  if (!place.cert !== !place.key) {
+  if (!location.cert !== !location.key) {
     throw problemError('lock-options-invalid', { what: '--cert and --key go together' })
   }
 
-  const read = (): TlsIdentity => ({
-    ca: pem(place.cacert ?? '/dev/null'),
-    ...(place.cert && place.key ? { cert: pem(place.cert), key: pem(place.key) } : {}),
+  const readTls = (): TlsIdentity => ({
+    ca: readPem(location.cacert ?? '/dev/null'),
+    ...(location.cert && location.key
+      ? { cert: readPem(location.cert), key: readPem(location.key) }
+      : {}),
   })
 
   return new EtcdLock({
     endpoints: servers,
-    ...(secure ? { tls: renewed(read) } : {}),
+    ...(secure ? { tls: renewed(readTls) } : {}),
     dial: dialTcp,
-    key: `${place.prefix ?? '/quorate/elect/'}${place.name}`,
-    claimant,
+    key: `${location.prefix ?? '/quorate/elect/'}${location.name}`,
+    claimant: candidate,
     ttlMs,
   })
 }
 
-const kubernetesLock = (
-  place: LockPlace,
+const openKubernetesLock = (
+  location: LockPlace,
   readAccess: () => KubernetesAccess,
-  claimant: Claimant,
+  candidate: Claimant,
   ttlMs: number,
 ): Lock => {
   const { tls, bearer, ...access } = readAccess()
@@ -96,9 +101,9 @@ const kubernetesLock = (
     ...(bearer ? { bearer: renewedToken(() => readAccess().bearer?.()) } : {}),
     ...(tls ? { tls: renewed(() => readAccess().tls ?? tls) } : {}),
     dial: dialTcp,
-    namespace: place.namespace ?? access.namespace ?? 'default',
-    name: place.name,
-    claimant,
+    namespace: location.namespace ?? access.namespace ?? 'default',
+    name: location.name,
+    claimant: candidate,
     ttlMs,
   })
 }
@@ -108,54 +113,54 @@ const kubernetesLock = (
  * lock-credentials-invalid (files).
  */
 export const openLock = (
-  place: LockPlace,
-  claimant: Claimant,
+  location: LockPlace,
+  candidate: Claimant,
   ttlMs: number,
   env: Readonly<Record<string, string | undefined>> = {},
 ): Lock => {
   // Must be a valid name of a Kubernetes object, so that a lock can move from one store to the
   // other.
-  if (!/^[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?$/.test(place.name)) {
+  if (!/^[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?$/.test(location.name)) {
     throw problemError('lock-options-invalid', {
-      what: `"${place.name}" is no name for a lock: small letters, digits, "-" and "." inside`,
+      what: `"${location.name}" is not a valid lock name: use lowercase letters and digits, with "-" or "." between them`,
     })
   }
 
-  if (place.etcd && place.kubeconfig) {
+  if (location.etcd && location.kubeconfig) {
     throw problemError('lock-options-invalid', {
-      what: '--etcd and --kubeconfig are two places for one lock',
+      what: '--etcd and --kubeconfig cannot be used together',
     })
   }
 
-  if (place.etcd) return etcdLock(place, claimant, ttlMs)
+  if (location.etcd) return openEtcdLock(location, candidate, ttlMs)
 
-  const access = (): KubernetesAccess => {
-    const found = place.kubeconfig
-      ? readKubeconfig(place.kubeconfig, place.context)
+  const readAccess = (): KubernetesAccess => {
+    const access = location.kubeconfig
+      ? readKubeconfig(location.kubeconfig, location.context)
       : podAccess(env)
-    if (!found) {
+    if (!access) {
       throw problemError('lock-options-invalid', {
         what: 'no store is named: write --etcd URLS or --kubeconfig FILE',
       })
     }
 
-    return found
+    return access
   }
 
-  return kubernetesLock(place, access, claimant, ttlMs)
+  return openKubernetesLock(location, readAccess, candidate, ttlMs)
 }
 
 /** Checks that COMMAND exists before the election starts. Throws elected-command-not-started. */
 export const findProgram = (
-  program: string,
+  command: string,
   env: Readonly<Record<string, string | undefined>>,
   cwd: string,
 ): string => {
-  const places = program.includes('/')
-    ? [resolve(cwd, program)]
-    : (env.PATH ?? '').split(delimiter).map((one) => join(one || '.', program))
+  const paths = command.includes('/')
+    ? [resolve(cwd, command)]
+    : (env.PATH ?? '').split(delimiter).map((directory) => join(directory || '.', command))
 
-  for (const path of places) {
+  for (const path of paths) {
     try {
       accessSync(path, constants.X_OK)
       if (statSync(path).isFile()) return path
@@ -166,7 +171,7 @@ export const findProgram = (
   }
 
   throw problemError('elected-command-not-started', {
-    command: program,
-    reason: 'the program does not exist or is not executable',
+    command,
+    reason: 'the command does not exist or is not executable',
   })
 }

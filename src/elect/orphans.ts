@@ -2,23 +2,23 @@ import { allPids, environmentOf, isOver, send, statOf } from './processes.js'
 
 const guardVariable = 'QUORATE_GUARD='
 
-/** Environment variable that marks all processes of this guard, for `orphansOf`. */
+/** Builds the `NAME=value` environment entry that ties COMMAND's processes to this guard. */
 export const guardMark = (): string =>
   `${guardVariable}${process.pid}:${statOf(process.pid)?.startTime ?? ''}`
 
 /**
- * Processes of a lock whose guard on this machine no longer exists: it was killed together with its
- * elector, so COMMAND kept running.
+ * Finds local processes that were started under this lock and whose guard no longer exists. This
+ * happens when the guard is killed together with its elector.
  */
-export const orphansOf = (lock: string): number[] =>
+export const orphansOf = (lockName: string): number[] =>
   allPids().filter((pid) => {
     if (pid === process.pid || isOver(statOf(pid))) return false
 
     const environment = environmentOf(pid)
     const guard = environment
-      .find((one) => one.startsWith(guardVariable))
+      .find((variable) => variable.startsWith(guardVariable))
       ?.slice(guardVariable.length)
-    if (!guard || !environment.includes(`QUORATE_LOCK=${lock}`)) return false
+    if (!guard || !environment.includes(`QUORATE_LOCK=${lockName}`)) return false
 
     const [guardPid, startTime] = guard.split(':')
     const stat = statOf(Number(guardPid))
@@ -26,11 +26,10 @@ export const orphansOf = (lock: string): number[] =>
   })
 
 /**
- * Ends the processes that an earlier elector on this machine left running. Returns those that had
- * to be killed.
+ * Kills the processes that an earlier elector on this machine left running. Returns their pids.
  */
-export const endOrphans = (lock: string): number[] => {
-  const orphans = orphansOf(lock)
+export const endOrphans = (lockName: string): number[] => {
+  const orphans = orphansOf(lockName)
   for (const pid of orphans) send(pid, 'SIGKILL')
   return orphans
 }

@@ -1,7 +1,8 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { discardError } from '../base/trace.js'
 
-interface Stat {
+/** Selected fields of /proc/PID/stat. */
+interface ProcStat {
   state: string
   processGroup: number
   session: number
@@ -10,7 +11,7 @@ interface Stat {
   startTime: string
 }
 
-export const statOf = (pid: number): Stat | undefined => {
+export const statOf = (pid: number): ProcStat | undefined => {
   try {
     const text = readFileSync(`/proc/${pid}/stat`, 'utf8')
     // The name in parentheses may contain spaces and parentheses, so the fields start after the
@@ -45,20 +46,20 @@ export const allPids = (): number[] =>
     .filter((name) => /^\d+$/.test(name))
     .map(Number)
 
-/** Whether a process has ended: it does not exist any more, or is a zombie. */
+/** Whether a process has exited: it no longer exists, or is a zombie. */
 export const hasEnded = (pid: number): boolean => isOver(statOf(pid))
 
-/** A process whose first thread has ended appears as a zombie, although other threads still run. */
-export const isOver = (stat: Stat | undefined): boolean =>
+/** A zombie with several threads is still alive: only its main thread has exited. */
+export const isOver = (stat: ProcStat | undefined): boolean =>
   !stat || stat.state === 'X' || (stat.state === 'Z' && stat.threads <= 1)
 
 /** COMMAND and all processes that it started. */
 export interface Family {
-  /** Process id of COMMAND, which has its own process group and session. 0 = not known. */
+  /** The pid of COMMAND, which leads its own process group and session. 0 if unknown. */
   leader: number
   /** `NAME=value` in the environment of all these processes. */
   mark: string
-  /** Start time of COMMAND, see Stat. Older processes do not belong to it. */
+  /** COMMAND's start time, as in ProcStat. Older processes cannot belong to the tree. */
   since: number
 }
 
@@ -69,24 +70,23 @@ export const familyOf = (leader: number, mark: string): Family => ({
   since: Number(statOf(leader)?.startTime ?? 0),
 })
 
-const inGroup = ({ leader }: Family, stat: Stat): boolean =>
+const isInGroup = ({ leader }: Family, stat: ProcStat): boolean =>
   leader > 1 && stat.processGroup === leader
 
 /**
  * All running processes of COMMAND: its process group, its session, and processes that left both
  * but have the mark in their environment. Zombies do not count.
  */
-export const membersOf = (family: Family): number[] =>
+export const membersOf = (tree: Family): number[] =>
   allPids().filter((pid) => {
     const stat = statOf(pid)
-    if (!stat || isOver(stat) || pid === process.pid || Number(stat.startTime) < family.since) {
-      return false
-    }
+    if (!stat || isOver(stat) || pid === process.pid) return false
+    if (Number(stat.startTime) < tree.since) return false
 
     return (
-      inGroup(family, stat) ||
-      (family.leader > 1 && stat.session === family.leader) ||
-      environmentOf(pid).includes(family.mark)
+      isInGroup(tree, stat) ||
+      (tree.leader > 1 && stat.session === tree.leader) ||
+      environmentOf(pid).includes(tree.mark)
     )
   })
 
@@ -94,7 +94,7 @@ export const send = (pid: number, signal: NodeJS.Signals): void => {
   try {
     process.kill(pid, signal)
   } catch (error) {
-    // The process has just ended.
+    // The process has just exited.
     discardError(error)
   }
 }
@@ -107,19 +107,22 @@ export const signalGroup = ({ leader }: Family, signal: NodeJS.Signals): void =>
   if (leader > 1) send(-leader, signal)
 }
 
-/** Sends SIGTERM to all processes, and SIGCONT so that stopped ones can react. */
-export const askToEnd = (family: Family, strays: boolean): void => {
-  const pids = strays ? membersOf(family) : []
+/**
+ * Sends SIGTERM to the process group, then SIGCONT so that stopped processes can react. With
+ * `includeDetached`, also signals processes that left the group.
+ */
+export const askToEnd = (tree: Family, includeDetached: boolean): void => {
+  const pids = includeDetached ? membersOf(tree) : []
   for (const signal of ['SIGTERM', 'SIGCONT'] as const) {
-    signalGroup(family, signal)
+    signalGroup(tree, signal)
     for (const pid of pids) send(pid, signal)
   }
 }
 
 /** Sends SIGKILL to all processes, first to the group. Returns those that were still running. */
-export const killAll = (family: Family): number[] => {
-  signalGroup(family, 'SIGKILL')
-  const members = membersOf(family)
+export const killAll = (tree: Family): number[] => {
+  signalGroup(tree, 'SIGKILL')
+  const members = membersOf(tree)
   for (const pid of members) send(pid, 'SIGKILL')
   return members
 }

@@ -3,39 +3,44 @@ import { discardError } from '../base/trace.js'
 import type { TlsIdentity } from '../client/transport.js'
 
 /**
- * Credentials that are read again for each new connection, because certificates are renewed while a
- * lock is held. If the files cannot be read, or if certificate and key do not match, the previous
- * credentials stay in use. The first call throws what `read` throws.
+ * Returns a function that rereads the TLS credentials for each new connection, because certificates
+ * can be renewed while a lock is held. If the files are unreadable, or the certificate and key do
+ * not match, it keeps the previous credentials. Only the initial read can throw.
  */
 export const renewed = (read: () => TlsIdentity): (() => TlsIdentity) => {
-  let last = read()
+  let lastValid = read()
   return () => {
     try {
-      const now = read()
-      if (now.ca !== last.ca || now.cert !== last.cert || now.key !== last.key) {
-        createSecureContext(now)
-        last = now
+      const current = read()
+      if (
+        current.ca !== lastValid.ca ||
+        current.cert !== lastValid.cert ||
+        current.key !== lastValid.key
+      ) {
+        // Throws if the certificate and the key do not match.
+        createSecureContext(current)
+        lastValid = current
       }
     } catch (error) {
       // The files are being renewed.
       discardError(error)
     }
 
-    return last
+    return lastValid
   }
 }
 
-/** The same for a token in a file. It is read again for each request. */
+/** Returns a function that rereads a bearer token, and keeps the previous one if that fails. */
 export const renewedToken = (read: () => string | undefined): (() => string) => {
-  let last = read() ?? ''
+  let lastValid = read() ?? ''
   return () => {
     try {
-      last = read() ?? last
+      lastValid = read() ?? lastValid
     } catch (error) {
       // The file is being renewed.
       discardError(error)
     }
 
-    return last
+    return lastValid
   }
 }

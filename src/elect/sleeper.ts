@@ -1,6 +1,5 @@
 /**
- * A wait that can be ended early, repeatedly. Unlike `Promise.race`, it leaves no pending
- * listeners.
+ * An interruptible sleep for use in loops. Unlike `Promise.race`, it leaves no pending listeners.
  */
 export class Sleeper {
   #wake: (() => void) | undefined
@@ -16,14 +15,14 @@ export class Sleeper {
     if (this.#awake || ms <= 0) return Promise.resolve()
 
     return new Promise((resolve) => {
-      const done = () => {
+      const finish = () => {
         clearTimeout(timer)
         this.#wake = undefined
         resolve()
       }
 
-      const timer = setTimeout(done, ms)
-      this.#wake = done
+      const timer = setTimeout(finish, ms)
+      this.#wake = finish
     })
   }
 }

@@ -2,18 +2,18 @@ import { renameSync, rmSync, writeFileSync } from 'node:fs'
 import { problemError } from '../model/problem.js'
 
 /**
- * State of an elector, for COMMAND and for monitoring. Times of day are for people; programs
- * compare `leaseEndsBootMs`.
+ * The state of an elector, for COMMAND and for monitoring. The wall-clock times are for people;
+ * scripts should compare `leaseEndsBootMs`.
  */
 export interface ElectStatus {
   lock: string
   identity: string
   role: 'standby' | 'active'
-  /** Identity of the last known holder. Absent = none or unknown. */
+  /** Identity of the last known holder. Absent if there is none, or it is unknown. */
   holder?: string
   /** Token of the current term, of this process or of another holder. */
   token?: string
-  /** Time of day at which this process's lease ends unless it is renewed. */
+  /** Wall-clock time at which this process's lease expires unless it is renewed. */
   leaseEnds?: string
   /**
    * The same time on CLOCK_BOOTTIME, in milliseconds: compare with the first field of /proc/uptime
@@ -30,12 +30,12 @@ export interface ElectStatus {
  * status-file-not-written.
  */
 export const writeStatus = (path: string, status: ElectStatus): void => {
-  const beside = `${path}.${process.pid}.tmp`
+  const temporaryPath = `${path}.${process.pid}.tmp`
   try {
-    writeFileSync(beside, `${JSON.stringify(status)}\n`, { mode: 0o644 })
-    renameSync(beside, path)
+    writeFileSync(temporaryPath, `${JSON.stringify(status)}\n`, { mode: 0o644 })
+    renameSync(temporaryPath, path)
   } catch (cause) {
-    rmSync(beside, { force: true })
+    rmSync(temporaryPath, { force: true })
     throw problemError(
       'status-file-not-written',
       { path, reason: (cause as Error).message },

@@ -20,130 +20,140 @@ export interface TermWork {
    * meanwhile.
    */
   stopTimeoutMs: number
-  /** Aborted = end COMMAND and release the lock. */
+  /** Abort to stop COMMAND and release the lock. */
   stop: AbortSignal
   emit: EmitElect
   /** Called after each successful renewal. */
   onRenewed(term: Term): void
-  /** Runs after COMMAND has ended and before the lock is released. */
+  /** Runs after COMMAND has exited and before the lock is released. */
   beforeRelease(): Promise<void>
 }
 
 export interface TermResult {
   ending: Ending
   lost?: 'taken' | 'not renewed'
-  /** COMMAND ended by itself, without a signal from quorate. */
+  /** Whether COMMAND exited on its own, without a signal from quorate. */
   byItself: boolean
 }
 
-const deadlinesOf = (renewedAt: Instant, timing: ElectTiming): Deadlines => ({
+const calculateDeadlines = (renewedAt: Instant, timing: ElectTiming): Deadlines => ({
   termAt: after(renewedAt, timing.termMs),
   killAt: after(renewedAt, timing.killMs),
 })
 
 /**
- * One period of being active: the guard starts COMMAND, and the lock is renewed until no process of
- * COMMAND runs any more. Only then is it released. Every deadline counts from the start of the last
- * successful renewal: the store cannot end the lease earlier than `ttl` after that time, however
- * long the response took.
+ * Runs one term as the leader: the guard starts COMMAND, and the lock is renewed until all of
+ * COMMAND's processes have exited. Only then is it released. Every deadline counts from the start
+ * of the last successful renewal, because the store cannot expire the lease earlier than one TTL
+ * after that, however long the response took.
  */
-export const runTerm = async (work: TermWork): Promise<TermResult> => {
-  const { lock, term, timing, guard, emit, stop } = work
-  let lost: TermResult['lost']
-  let over = false
-  let down = false
-  let forced = false
+export const runTerm = async (options: TermWork): Promise<TermResult> => {
+  const { lock, term, timing, guard, emit, stop } = options
+  let lossReason: TermResult['lost']
+  let isTermOver = false
+  let hasCommandExited = false
+  let wasSignalled = false
 
   const kill = () => {
-    if (down) return
-    forced = true
+    if (hasCommandExited) return
+    wasSignalled = true
     guard.kill()
   }
 
   const sleeper = new Sleeper()
 
-  const hear = (message: FromGuard) => {
+  const onGuardMessage = (message: FromGuard) => {
     if (message.say === 'started') emit({ type: 'started', pid: message.pid })
     if (message.say === 'signalled') {
-      if (message.why !== 'leftover') forced = true
-      if (message.why === 'deadline') lost ??= 'not renewed'
+      if (message.why !== 'leftover') wasSignalled = true
+      if (message.why === 'deadline') lossReason ??= 'not renewed'
       emit({ type: 'ending', signal: message.signal, why: message.why })
     }
   }
 
-  const onStop = () => guard.stop(work.stopTimeoutMs)
-  guard.on('message', hear)
-  guard.start(work.command, work.env, timing.graceMs, deadlinesOf(term.renewedAt, timing))
+  const onStop = () => guard.stop(options.stopTimeoutMs)
+  guard.on('message', onGuardMessage)
+  guard.start(
+    options.command,
+    options.env,
+    timing.graceMs,
+    calculateDeadlines(term.renewedAt, timing),
+  )
   stop.addEventListener('abort', onStop, { once: true })
   if (stop.aborted) onStop()
 
-  const finished = guard.ended.then(async (ending) => {
-    down = true
-    if (!ending.failed) emit({ type: 'ended', code: ending.code, signal: ending.signal })
-    await work.beforeRelease()
-    over = true
+  const completion = guard.ended.then(async (exit) => {
+    hasCommandExited = true
+    if (!exit.failed) emit({ type: 'ended', code: exit.code, signal: exit.signal })
+    await options.beforeRelease()
+    isTermOver = true
     sleeper.wakeForGood()
 
-    return ending
+    return exit
   })
 
   let failedAt: Instant | undefined
-  while (!over) {
+  while (!isTermOver) {
     const waitMs = failedAt
       ? jittered(timing.renewEveryMs / 4)
       : timing.renewEveryMs - elapsedMs(term.renewedAt, readClock())
     await sleeper.sleep(waitMs)
-    if (over) break
+    if (isTermOver) break
 
-    const overMs = -leftMs(after(term.renewedAt, term.ttlMs), readClock())
-    if (lost === 'taken' || overMs > 0) {
-      lost ??= 'not renewed'
+    const pastExpiryMs = -leftMs(after(term.renewedAt, term.ttlMs), readClock())
+    if (lossReason === 'taken' || pastExpiryMs > 0) {
+      lossReason ??= 'not renewed'
       kill()
       await sleeper.sleep(1000)
-      if (!down) emit({ type: 'stuck', overMs: Math.max(0, overMs) })
+      if (!hasCommandExited) emit({ type: 'stuck', overMs: Math.max(0, pastExpiryMs) })
 
       continue
     }
 
     try {
-      const renewed = await lock.renew(term, { deadlineMs: timing.attemptMs })
+      const renewal = await lock.renew(term, { deadlineMs: timing.attemptMs })
       failedAt = undefined
-      if (renewed === 'lost') {
-        if (over) break
-        lost = 'taken'
+      if (renewal === 'lost') {
+        if (isTermOver) break
+        lossReason = 'taken'
         kill()
-      } else if (leftMs(renewed, term.renewedAt) > 0) {
-        term.renewedAt = renewed
-        guard.feed(deadlinesOf(renewed, timing))
-        work.onRenewed(term)
+      } else if (leftMs(renewal, term.renewedAt) > 0) {
+        term.renewedAt = renewal
+        guard.feed(calculateDeadlines(renewal, timing))
+        options.onRenewed(term)
       }
     } catch (error) {
       failedAt = readClock()
-      const left = leftMs(after(term.renewedAt, timing.termMs), failedAt)
+      const remainingMs = leftMs(after(term.renewedAt, timing.termMs), failedAt)
       emit({
         type: 'renewal-failed',
         endpoint: lock.endpoint,
         reason: describeError(error),
-        leftMs: Math.round(left),
+        leftMs: Math.round(remainingMs),
       })
     }
   }
 
-  const ending = await finished
+  const exit = await completion
   stop.removeEventListener('abort', onStop)
-  guard.off('message', hear)
+  guard.off('message', onGuardMessage)
   guard.close()
-  if (lost) emit({ type: 'lost', reason: lost })
-  if (lost !== 'taken') await giveUp(lock, term, lost ? () => {} : emit)
 
-  return { ending, byItself: !forced && !ending.failed, ...(lost ? { lost } : {}) }
+  if (lossReason) emit({ type: 'lost', reason: lossReason })
+  if (lossReason !== 'taken') await releaseWithRetries(lock, term, lossReason ? () => {} : emit)
+
+  return {
+    ending: exit,
+    byItself: !wasSignalled && !exit.failed,
+    ...(lossReason ? { lost: lossReason } : {}),
+  }
 }
 
 /**
- * No process of COMMAND runs any more, so other machines need not wait for the lease to expire. If
- * the store cannot be reached, the lease expires by itself.
+ * Releases the lock, so that other machines need not wait for the lease to expire. Retries until
+ * the lease would have expired anyway.
  */
-const giveUp = async (lock: Lock, term: Term, emit: EmitElect): Promise<void> => {
+const releaseWithRetries = async (lock: Lock, term: Term, emit: EmitElect): Promise<void> => {
   for (;;) {
     try {
       await lock.release(term)

@@ -8,12 +8,12 @@ export interface ElectTiming {
   ttlMs: number
   /** Interval between the starts of renewals. */
   renewEveryMs: number
-  /** Time limit of one renewal. Then the next endpoint is used. */
+  /** The timeout of a renewal, after which the next endpoint is used. */
   attemptMs: number
-  /** COMMAND gets SIGTERM. */
+  /** When COMMAND gets SIGTERM. */
   termMs: number
   /**
-   * COMMAND gets SIGKILL. The rest until `ttlMs` allows for different clock speeds and the time to
+   * When COMMAND gets SIGKILL. The margin until `ttlMs` allows for clock drift and the time to
    * kill.
    */
   killMs: number
@@ -21,16 +21,16 @@ export interface ElectTiming {
   graceMs: number
 }
 
-const shortestMs = 1000
-const longestMs = 3_600_000
+const minTtlMs = 1000
+const maxTtlMs = 3_600_000
 
 /**
- * Derives the times from the lease. For 5,000: renewal every 833, SIGTERM at 3,250, SIGKILL at
- * 4,500. Three renewals in a row may fail before COMMAND gets SIGTERM. Throws duration-invalid if
- * the lease is too short or the grace period too long.
+ * Derives all times from the lease TTL. With 5,000 ms, it renews every 833 ms, and sends SIGTERM at
+ * 3,250 ms and SIGKILL at 4,500 ms. Three renewals in a row may fail before SIGTERM. Throws
+ * duration-invalid if the TTL or the grace period is out of range.
  */
 export const electTiming = (ttlMs: number, graceMs?: number): ElectTiming => {
-  if (ttlMs < shortestMs || ttlMs > longestMs || ttlMs % 1000 !== 0) {
+  if (ttlMs < minTtlMs || ttlMs > maxTtlMs || ttlMs % 1000 !== 0) {
     throw problemError('duration-invalid', {
       what: `a lease of ${ttlMs} ms`,
       rule: 'it is a whole number of seconds, from 1s to 1h',
@@ -39,12 +39,12 @@ export const electTiming = (ttlMs: number, graceMs?: number): ElectTiming => {
 
   const marginMs = Math.min(ttlMs * 0.1, 5000)
   const killMs = ttlMs - marginMs
-  const grace = graceMs ?? Math.min(ttlMs * 0.25, 10_000)
-  const mostGraceMs = Math.floor(killMs - ttlMs * 0.5)
-  if (grace < 0 || grace > mostGraceMs) {
+  const gracePeriodMs = graceMs ?? Math.min(ttlMs * 0.25, 10_000)
+  const maxGraceMs = Math.floor(killMs - ttlMs * 0.5)
+  if (gracePeriodMs < 0 || gracePeriodMs > maxGraceMs) {
     throw problemError('duration-invalid', {
-      what: `a grace of ${grace} ms`,
-      rule: `with a lease of ${ttlMs} ms it is ${mostGraceMs} ms at most`,
+      what: `a grace of ${gracePeriodMs} ms`,
+      rule: `with a lease of ${ttlMs} ms it is ${maxGraceMs} ms at most`,
     })
   }
 
@@ -52,13 +52,13 @@ export const electTiming = (ttlMs: number, graceMs?: number): ElectTiming => {
     ttlMs,
     renewEveryMs: ttlMs / 6,
     attemptMs: ttlMs / 5,
-    termMs: killMs - grace,
+    termMs: killMs - gracePeriodMs,
     killMs,
-    graceMs: grace,
+    graceMs: gracePeriodMs,
   }
 }
 
-const units: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 }
+const msPerUnit: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 }
 
 /**
  * '5s', '1500ms', '1m', '1h', or seconds without a unit, as milliseconds. Throws duration-invalid.
@@ -72,7 +72,7 @@ export const parseDurationMs = (text: string, flag: string): number => {
     })
   }
 
-  return Number(match[1]) * (units[match[2] ?? 's'] ?? 1000)
+  return Number(match[1]) * (msPerUnit[match[2] ?? 's'] ?? 1000)
 }
 
 /**

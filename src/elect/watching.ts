@@ -1,31 +1,31 @@
 import { discardError } from '../base/trace.js'
 
 /**
- * Runs `work` with a signal that aborts after `limitMs`. That is not an error: the caller then
- * checks again. Rejects with other errors of `work`, and with the reason of `outer` if that aborts.
+ * Runs `watch` with a signal that aborts after `timeoutMs`. The timeout is not an error: the caller
+ * just checks again. Rejects if `watch` fails otherwise, or if `parentSignal` aborts.
  */
 export const watching = async (
-  limitMs: number,
-  outer: AbortSignal,
-  work: (until: AbortSignal) => Promise<void>,
+  timeoutMs: number,
+  parentSignal: AbortSignal,
+  watch: (signal: AbortSignal) => Promise<void>,
 ): Promise<void> => {
-  outer.throwIfAborted()
-  const both = new AbortController()
-  let inTime = true
+  parentSignal.throwIfAborted()
+  const controller = new AbortController()
+  let hasTimedOut = false
   const timer = setTimeout(() => {
-    inTime = false
-    both.abort()
-  }, limitMs)
+    hasTimedOut = true
+    controller.abort()
+  }, timeoutMs)
 
-  const onAbort = () => both.abort(outer.reason)
-  outer.addEventListener('abort', onAbort, { once: true })
+  const onAbort = () => controller.abort(parentSignal.reason)
+  parentSignal.addEventListener('abort', onAbort, { once: true })
   try {
-    await work(both.signal)
+    await watch(controller.signal)
   } catch (error) {
-    if (inTime || outer.aborted) throw error
+    if (!hasTimedOut || parentSignal.aborted) throw error
     discardError(error)
   } finally {
     clearTimeout(timer)
-    outer.removeEventListener('abort', onAbort)
+    parentSignal.removeEventListener('abort', onAbort)
   }
 }

@@ -7,8 +7,8 @@ import { type Listening, listen } from '../listen.js'
 import { type Metric, metricsOf } from './metrics.js'
 
 /**
- * A snapshot in the text format of Prometheus. Each call has its own registry, so nothing remains
- * of a machine that has left.
+ * Renders a snapshot in the Prometheus text format. Each call uses a new registry, so a removed
+ * machine leaves no series behind.
  */
 export const metricsText = (
   snapshot: Snapshot,
@@ -38,7 +38,7 @@ export const metricsText = (
 
 /**
  * Serves /metrics. A scrape only reads the snapshot, so scrapes cause no load on the cluster.
- * `lock` is that of the cluster on this computer. Throws the errors of `listen`.
+ * `lock` is the path of the local cluster lock. Throws the errors of `listen`.
  */
 export const serveExporter = (
   { current, lock }: { current: () => Snapshot; lock: string },
@@ -46,12 +46,15 @@ export const serveExporter = (
   port: number,
 ): Promise<Listening> => {
   const app = new Hono()
-  app.get('/metrics', async (c) =>
-    c.body(await metricsText(current(), Date.now(), await isProcessLockHeld(resolve(lock))), 200, {
-      'Content-Type': Registry.PROMETHEUS_CONTENT_TYPE,
-    }),
-  )
+  app.get('/metrics', async (context) => {
+    const snapshot = current()
+    const nowMs = Date.now()
+    const isLocked = await isProcessLockHeld(resolve(lock))
+    const text = await metricsText(snapshot, nowMs, isLocked)
 
-  app.get('/', (c) => c.text('quorate exporter: the metrics are at /metrics\n'))
+    return context.body(text, 200, { 'Content-Type': Registry.PROMETHEUS_CONTENT_TYPE })
+  })
+  app.get('/', (context) => context.text('quorate exporter: the metrics are at /metrics\n'))
+
   return listen(app, host, port, '--listen')
 }

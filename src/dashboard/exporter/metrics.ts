@@ -9,25 +9,27 @@ export interface Metric {
   rows: Row[]
 }
 
-/** The part in a list, or an empty list if it is unknown or stale. */
-type Fresh = <T extends Seen>(part: T | undefined) => T[]
+/** Returns `[part]`, or `[]` if that part of the snapshot is unknown or stale. */
+type FreshnessFilter = <T extends Seen>(part: T | undefined) => T[]
 
 const metric = (name: string, help: string, rows: Row[]): Metric => ({ name, help, rows })
 
-const statusOf = { True: 'pass', False: 'fail', Unknown: 'unknown' } as const
+const statusByVerdict = { True: 'pass', False: 'fail', Unknown: 'unknown' } as const
 
-const checkMetrics = ({ checks }: Snapshot, fresh: Fresh): Metric[] => {
-  const current = fresh(checks).flatMap(({ items }) => items)
+const buildCheckMetrics = ({ checks }: Snapshot, keepFresh: FreshnessFilter): Metric[] => {
+  const freshChecks = keepFresh(checks).flatMap(({ items }) => items)
   const statuses = (checks?.items ?? []).flatMap(({ id, verdict }) => {
     if (verdict === 'NotApplicable') return []
-    const now = current.length > 0 ? statusOf[verdict] : 'unknown'
-    return Object.values(statusOf).map((status): Row => [{ check: id, status }, status === now])
+    const currentStatus = freshChecks.length > 0 ? statusByVerdict[verdict] : 'unknown'
+    return Object.values(statusByVerdict).map(
+      (status): Row => [{ check: id, status }, status === currentStatus],
+    )
   })
 
-  const problems = current.flatMap(({ id, code, severity = 'error' }): Row[] =>
+  const problems = freshChecks.flatMap(({ id, code, severity = 'error' }): Row[] =>
     code ? [[{ check: id, code, severity }, 1]] : [],
   )
-  const times = current.flatMap(({ id, atMs }): Row[] =>
+  const times = freshChecks.flatMap(({ id, atMs }): Row[] =>
     atMs === undefined ? [] : [[{ check: id }, atMs / 1000]],
   )
 
@@ -46,24 +48,30 @@ const checkMetrics = ({ checks }: Snapshot, fresh: Fresh): Metric[] => {
   ]
 }
 
-const machineMetrics = ({ machines }: Snapshot, fresh: Fresh): Metric[] => {
-  const components = ({ name: machine, apiServer, etcd, proxy, node }: WatchedMachine): Row[] => [
-    ...fresh(apiServer).map(({ ready }): Row => [{ machine, component: 'api-server' }, ready]),
-    ...fresh(etcd).map(
+const buildMachineMetrics = ({ machines }: Snapshot, keepFresh: FreshnessFilter): Metric[] => {
+  const buildComponentRows = ({
+    name: machine,
+    apiServer,
+    etcd,
+    proxy,
+    node,
+  }: WatchedMachine): Row[] => [
+    ...keepFresh(apiServer).map(({ ready }): Row => [{ machine, component: 'api-server' }, ready]),
+    ...keepFresh(etcd).map(
       ({ state }): Row => [
         { machine, component: 'etcd' },
         state === 'leader' || state === 'follower',
       ],
     ),
-    ...fresh(proxy).map(({ running }): Row => [{ machine, component: 'proxy' }, running]),
-    ...fresh(node).map(({ ready }): Row => [{ machine, component: 'node' }, ready]),
+    ...keepFresh(proxy).map(({ running }): Row => [{ machine, component: 'proxy' }, running]),
+    ...keepFresh(node).map(({ ready }): Row => [{ machine, component: 'node' }, ready]),
   ]
 
   const reachable = machines.flatMap(({ name, zone = '', ssh }) =>
-    fresh(ssh).map((one): Row => [{ machine: name, zone }, one.reachable]),
+    keepFresh(ssh).map((status): Row => [{ machine: name, zone }, status.reachable]),
   )
   const leaders = machines.flatMap(({ name, etcd }) =>
-    fresh(etcd).map(({ state }): Row => [{ machine: name }, state === 'leader']),
+    keepFresh(etcd).map(({ state }): Row => [{ machine: name }, state === 'leader']),
   )
 
   return [
@@ -71,47 +79,53 @@ const machineMetrics = ({ machines }: Snapshot, fresh: Fresh): Metric[] => {
     metric(
       'component_ready',
       'Whether a component of the machine serves.',
-      machines.flatMap(components),
+      machines.flatMap(buildComponentRows),
     ),
     metric('etcd_leader', 'Whether the etcd member of the machine is the leader.', leaders),
   ]
 }
 
-const roleMetrics = ({ machines, virtualIp, leases }: Snapshot, fresh: Fresh): Metric[] => {
+const buildRoleMetrics = (
+  { machines, virtualIp, leases }: Snapshot,
+  keepFresh: FreshnessFilter,
+): Metric[] => {
   const balancers = machines
     .filter(({ roles }) => roles.includes('balancer'))
     .map(({ name }) => name)
 
-  const holding = fresh(virtualIp).flatMap(({ holders, silent }) =>
+  const holderRows = keepFresh(virtualIp).flatMap(({ holders, silent }) =>
     [...new Set([...balancers, ...holders])]
-      .filter((one) => !silent.includes(one))
+      .filter((machine) => !silent.includes(machine))
       .map((machine): Row => [{ machine }, holders.includes(machine)]),
   )
 
-  // If no other balancer has the address, a silent one may have it.
-  const counted = fresh(virtualIp).filter(
+  // Zero holders is inconclusive while a balancer is unreachable, since it may have the address.
+  const conclusiveObservations = keepFresh(virtualIp).filter(
     ({ holders, silent }) => holders.length > 0 || silent.length === 0,
   )
-  const leading = fresh(leases).flatMap(({ items }) =>
+  const leaseRows = keepFresh(leases).flatMap(({ items }) =>
     items.flatMap(({ name, holder }): Row[] => (holder ? [[{ lease: name, holder }, 1]] : [])),
   )
 
   return [
-    metric('virtual_ip_holder', 'Whether the balancer has the virtual IP.', holding),
+    metric('virtual_ip_holder', 'Whether the balancer has the virtual IP.', holderRows),
     metric(
       'virtual_ip_holders',
       'The number of balancers that have the virtual IP.',
-      counted.map(({ holders }) => [{}, holders.length]),
+      conclusiveObservations.map(({ holders }) => [{}, holders.length]),
     ),
-    metric('lease_holder', 'The leaders of kube-controller-manager and kube-scheduler.', leading),
+    metric('lease_holder', 'The leaders of kube-controller-manager and kube-scheduler.', leaseRows),
   ]
 }
 
-const serviceMetrics = ({ layers, endpoint }: Snapshot, fresh: Fresh): Metric[] => {
-  const ofLayers = (field: 'survives' | 'serving' | 'needed'): Row[] =>
-    layers.flatMap(fresh).map((one) => [{ layer: one.layer }, one[field]])
+const buildServiceMetrics = (
+  { layers, endpoint }: Snapshot,
+  keepFresh: FreshnessFilter,
+): Metric[] => {
+  const buildLayerRows = (field: 'survives' | 'serving' | 'needed'): Row[] =>
+    layers.flatMap(keepFresh).map((status) => [{ layer: status.layer }, status[field]])
 
-  const latency = fresh(endpoint).flatMap(({ latencyMs }): Row[] =>
+  const latency = keepFresh(endpoint).flatMap(({ latencyMs }): Row[] =>
     latencyMs === undefined ? [] : [[{}, latencyMs / 1000]],
   )
 
@@ -119,31 +133,34 @@ const serviceMetrics = ({ layers, endpoint }: Snapshot, fresh: Fresh): Metric[] 
     metric(
       'layer_failures_survived',
       'How many more instances of the layer may fail. Negative: it is lost or unreachable.',
-      ofLayers('survives'),
+      buildLayerRows('survives'),
     ),
     metric(
       'layer_serving',
       'The instances of the layer that were seen to serve.',
-      ofLayers('serving'),
+      buildLayerRows('serving'),
     ),
-    metric('layer_needed', 'The instances that the layer needs.', ofLayers('needed')),
+    metric('layer_needed', 'The instances that the layer needs.', buildLayerRows('needed')),
     metric(
       'endpoint_ready',
       'Whether /readyz succeeds through the endpoint.',
-      fresh(endpoint).map(({ ready }) => [{}, ready]),
+      keepFresh(endpoint).map(({ ready }) => [{}, ready]),
     ),
     metric('endpoint_latency_seconds', 'The duration of that request.', latency),
   ]
 }
 
-const upkeepMetrics = ({ drift, due }: Snapshot, fresh: Fresh): Metric[] => {
-  const items = fresh(due).flatMap((one) => one.items)
-  const kinds = [...new Set(items.map(({ kind }) => kind))].map((kind) => ({
+const buildMaintenanceMetrics = (
+  { drift, due }: Snapshot,
+  keepFresh: FreshnessFilter,
+): Metric[] => {
+  const dueItems = keepFresh(due).flatMap(({ items }) => items)
+  const kinds = [...new Set(dueItems.map(({ kind }) => kind))].map((kind) => ({
     kind,
-    all: items.filter((item) => item.kind === kind),
+    items: dueItems.filter((item) => item.kind === kind),
   }))
-  const deadlines = kinds.flatMap(({ kind, all }): Row[] => {
-    const times = all.flatMap(({ dueMs }) => dueMs ?? [])
+  const deadlines = kinds.flatMap(({ kind, items }): Row[] => {
+    const times = items.flatMap(({ dueMs }) => dueMs ?? [])
     return times.length > 0 ? [[{ kind }, Math.min(...times) / 1000]] : []
   })
 
@@ -151,23 +168,23 @@ const upkeepMetrics = ({ drift, due }: Snapshot, fresh: Fresh): Metric[] => {
     metric(
       'drift_steps',
       'The steps that quorate plan would list. 0: the cluster matches its file.',
-      fresh(drift).map(({ steps }) => [{}, steps]),
+      keepFresh(drift).map(({ steps }) => [{}, steps]),
     ),
     metric(
       'drift_edits',
       'The managed files and objects that a person has edited.',
-      fresh(drift).map(({ edits }) => [{}, edits]),
+      keepFresh(drift).map(({ edits }) => [{}, edits]),
     ),
     metric('due_timestamp_seconds', 'The earliest deadline of this kind.', deadlines),
     metric(
       'due_soon',
       'The things of this kind that need attention now.',
-      kinds.map(({ kind, all }) => [{ kind }, all.filter(({ soon }) => soon).length]),
+      kinds.map(({ kind, items }) => [{ kind }, items.filter(({ soon }) => soon).length]),
     ),
   ]
 }
 
-const ownMetrics = (
+const buildExporterMetrics = (
   { cluster, checks, endpoint, layers, virtualIp, leases, due, drift, troubles }: Snapshot,
   nowMs: number,
 ): Metric[] => {
@@ -186,11 +203,11 @@ const ownMetrics = (
     drift,
   })
 
-  const ages = parts.flatMap(([part, seen]): Row[] =>
-    seen ? [[{ part }, Math.max(0, nowMs - seen.atMs) / 1000]] : [],
+  const ages = parts.flatMap(([part, observation]): Row[] =>
+    observation ? [[{ part }, Math.max(0, nowMs - observation.atMs) / 1000]] : [],
   )
-  const stale = parts.flatMap(([part, seen]): Row[] =>
-    seen || part === 'checks' ? [[{ part }, !isCurrent(seen, nowMs)]] : [],
+  const stale = parts.flatMap(([part, observation]): Row[] =>
+    observation || part === 'checks' ? [[{ part }, !isCurrent(observation, nowMs)]] : [],
   )
 
   return [
@@ -212,7 +229,16 @@ const ownMetrics = (
  * looks healthy.
  */
 export const metricsOf = (snapshot: Snapshot, nowMs: number): Metric[] => {
-  const fresh: Fresh = (part) => (part && isCurrent(part, nowMs) ? [part] : [])
-  const groups = [checkMetrics, serviceMetrics, roleMetrics, machineMetrics, upkeepMetrics]
-  return [...groups.flatMap((group) => group(snapshot, fresh)), ...ownMetrics(snapshot, nowMs)]
+  const keepFresh: FreshnessFilter = (part) => (part && isCurrent(part, nowMs) ? [part] : [])
+  const builders = [
+    buildCheckMetrics,
+    buildServiceMetrics,
+    buildRoleMetrics,
+    buildMachineMetrics,
+    buildMaintenanceMetrics,
+  ]
+  return [
+    ...builders.flatMap((build) => build(snapshot, keepFresh)),
+    ...buildExporterMetrics(snapshot, nowMs),
+  ]
 }

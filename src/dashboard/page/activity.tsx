@@ -8,8 +8,15 @@ import { Badge, Card, Folded, Sign } from './parts.js'
 import { type Clock, roughly, when } from './time.js'
 
 const marks = { done: 'good', failed: 'bad', killed: 'bad', warning: 'warn' } as const
+const maxVisibleSteps = 4
 
-const Clients = ({ clients }: { clients: readonly ClientFigures[] }): VNode => (
+const describeOutage = (outageMs: number): string =>
+  outageMs > 0 ? `outage of ${milliseconds(outageMs)}` : 'no outage'
+
+const countFailedFaults = ({ faults }: Activity): number =>
+  faults.filter((fault) => fault.verdict === 'fail').length
+
+const ClientTable = ({ clients }: { clients: readonly ClientFigures[] }): VNode => (
   <table>
     <thead>
       <tr>
@@ -39,11 +46,7 @@ const History = ({ activity: { faults, log } }: { activity: Activity }): VNode =
         <Sign mark={markOfFault(verdict)} label={wordOfFault[verdict]} />
         <div>
           <p>{title}</p>
-          <p class="small">
-            {[outageMs > 0 ? `outage of ${milliseconds(outageMs)}` : 'no outage', ...reasons].join(
-              '; ',
-            )}
-          </p>
+          <p class="small">{[describeOutage(outageMs), ...reasons].join('; ')}</p>
         </div>
       </li>
     ))}
@@ -58,7 +61,7 @@ const History = ({ activity: { faults, log } }: { activity: Activity }): VNode =
   </ul>
 )
 
-const Now = ({ activity: { fault, running } }: { activity: Activity }): VNode | null => {
+const CurrentWork = ({ activity: { fault, running } }: { activity: Activity }): VNode | null => {
   if (fault === undefined && running.length === 0) return null
 
   return (
@@ -77,36 +80,41 @@ const Now = ({ activity: { fault, running } }: { activity: Activity }): VNode | 
           </span>
         </p>
       )}
-      {running.slice(0, 4).map(({ title, machine }) => (
+      {running.slice(0, maxVisibleSteps).map(({ title, machine }) => (
         <p key={`${machine} ${title}`}>
           {machine && <b>{machine} </b>}
           {title}
         </p>
       ))}
-      {running.length > 4 && <p class="small">and {running.length - 4} more</p>}
+      {running.length > maxVisibleSteps && (
+        <p class="small">and {running.length - maxVisibleSteps} more</p>
+      )}
     </div>
   )
 }
 
-/** The running change or drill, or the last one. */
-export const Run = ({ activity, clock }: { activity: Activity; clock: Clock }): VNode => {
-  const { verb, state, done, total, clients, requests, faults, log } = activity
-  const failed = faults.filter((fault) => fault.verdict === 'fail').length
-  const running = state === 'running'
+const StateBadge = ({ activity, clock }: { activity: Activity; clock: Clock }): VNode => {
+  const { state, startedAt, lastAt } = activity
+  if (state === 'running') {
+    if (clock.lost) return <Badge mark="open">stale</Badge>
 
-  const badge = running ? (
-    clock.lost ? (
-      <Badge mark="open">stale</Badge>
-    ) : (
-      <span class="badge live">
-        running for {roughly(clock.nowMs - Date.parse(activity.startedAt))}
-      </span>
-    )
-  ) : (
-    <Badge mark={state === 'done' && failed > 0 ? 'warn' : marks[state]}>
-      {state} {when(Date.parse(activity.lastAt), clock)}
+    const elapsedMs = clock.nowMs - Date.parse(startedAt)
+    return <span class="badge live">running for {roughly(elapsedMs)}</span>
+  }
+
+  const mark = state === 'done' && countFailedFaults(activity) > 0 ? 'warn' : marks[state]
+  return (
+    <Badge mark={mark}>
+      {state} {when(Date.parse(lastAt), clock)}
     </Badge>
   )
+}
+
+/** Shows the progress of the running change or drill, or the result of the last one. */
+export const Run = ({ activity, clock }: { activity: Activity; clock: Clock }): VNode => {
+  const { verb: command, state, done, total, clients, requests, faults, log } = activity
+  const failed = countFailedFaults(activity)
+  const running = state === 'running'
 
   const samples = requests.map((request) => ({
     atMs: Date.parse(request.at),
@@ -114,9 +122,9 @@ export const Run = ({ activity, clock }: { activity: Activity; clock: Clock }): 
     failed: request.failed > 0,
   }))
 
-  const measured = (
+  const measurements = (
     <>
-      {clients.length > 0 && <Clients clients={clients} />}
+      {clients.length > 0 && <ClientTable clients={clients} />}
       {samples.length > 1 && (
         <>
           <Chart samples={samples} label="Latency of new connections" />
@@ -127,27 +135,27 @@ export const Run = ({ activity, clock }: { activity: Activity; clock: Clock }): 
   )
 
   return (
-    <Card title={`quorate ${verb}`} aside={badge}>
+    <Card title={`quorate ${command}`} aside={<StateBadge activity={activity} clock={clock} />}>
       {running && (
         <progress
           value={done}
           max={Math.max(1, total)}
-          aria-label={`Progress of quorate ${verb}`}
+          aria-label={`Progress of quorate ${command}`}
         />
       )}
       {total > 0 && (
         <p class="small">
-          {done} of {plural(total, verb === 'drill' ? 'fault' : 'step')}
+          {done} of {plural(total, command === 'drill' ? 'fault' : 'step')}
           {failed > 0 && `, ${failed} failed`}
         </p>
       )}
-      {running && <Now activity={activity} />}
-      {running && measured}
+      {running && <CurrentWork activity={activity} />}
+      {running && measurements}
       {faults.length + log.length + clients.length > 0 && (
         <Folded summary="What happened">
           {() => (
             <>
-              {!running && measured}
+              {!running && measurements}
               <History activity={activity} />
             </>
           )}

@@ -10,6 +10,7 @@ import { Badge } from './parts.js'
 import { Drift, DueSoon, Latency, Leaders, Reports } from './side.js'
 import { timeOfDay } from './time.js'
 
+/** The root component of the dashboard. It is rendered again after every server message. */
 const Page = ({ view, samples, ...clock }: Received): VNode => {
   if (view === undefined) {
     return (
@@ -21,10 +22,10 @@ const Page = ({ view, samples, ...clock }: Received): VNode => {
 
   const { snapshot, activity, reports } = view
   const { name, version, balancer, observed, hostedBy } = snapshot.cluster
-  const response = answerOf(snapshot, clock)
+  const health = answerOf(snapshot, clock)
 
-  // A tab in the background shows the answer too.
-  const title = `${response.word}: ${name} · quorate`
+  // The title shows the health even while the tab is in the background.
+  const title = `${health.word}: ${name} · quorate`
   if (document.title !== title) document.title = title
 
   const facts = [
@@ -35,8 +36,8 @@ const Page = ({ view, samples, ...clock }: Received): VNode => {
     hostedBy && `hosted by ${hostedBy}`,
   ]
 
-  const run = activity && <Run activity={activity} clock={clock} />
-  const running = activity?.state === 'running'
+  const activityCard = activity && <Run activity={activity} clock={clock} />
+  const isRunning = activity?.state === 'running'
   return (
     <div class={clock.lost ? 'page lost' : 'page'}>
       <header class="top">
@@ -57,19 +58,19 @@ const Page = ({ view, samples, ...clock }: Received): VNode => {
             {text}
           </p>
         ))}
-        <Hero view={view} answer={response} clock={clock} />
-        <div class={running ? 'columns busy' : 'columns'}>
+        <Hero view={view} health={health} clock={clock} />
+        <div class={isRunning ? 'columns busy' : 'columns'}>
           <div class="wide">
             <Machines snapshot={snapshot} clock={clock} />
             <Checks snapshot={snapshot} clock={clock} />
           </div>
           <div class="side">
-            {running && run}
+            {isRunning && activityCard}
             <Latency snapshot={snapshot} clock={clock} samples={samples} />
             <Leaders snapshot={snapshot} clock={clock} />
             <DueSoon snapshot={snapshot} clock={clock} />
             <Drift snapshot={snapshot} clock={clock} />
-            {!running && run}
+            {!isRunning && activityCard}
             <Reports reports={reports} />
           </div>
         </div>
@@ -80,4 +81,4 @@ const Page = ({ view, samples, ...clock }: Received): VNode => {
 
 const root = document.getElementById('app') ?? document.body
 root.replaceChildren()
-connect((received) => render(<Page {...received} />, root))
+connect((state) => render(<Page {...state} />, root))

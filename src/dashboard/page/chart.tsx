@@ -7,17 +7,21 @@ import { timeOfDay } from './time.js'
 
 const height = 116
 
-const colour = (name: string) => (): string =>
+const createColourGetter = (name: string) => (): string =>
   getComputedStyle(document.body).getPropertyValue(`--${name}`)
 
-const axis = { stroke: colour('soft'), font: '11px system-ui, sans-serif', ticks: { show: false } }
+const axisDefaults = {
+  stroke: createColourGetter('soft'),
+  font: '11px system-ui, sans-serif',
+  ticks: { show: false },
+}
 
-const timeRange = (first: number, last: number): [number, number] => [
+const getTimeRange = (first: number, last: number): [number, number] => [
   Math.min(first, last - 30_000),
   last,
 ]
 
-const options = (width: number): uPlot.Options => ({
+const buildOptions = (width: number): uPlot.Options => ({
   width,
   height,
   ms: 1,
@@ -25,13 +29,13 @@ const options = (width: number): uPlot.Options => ({
   legend: { show: false },
   cursor: { show: false },
   scales: {
-    x: { range: ({ data: [times] }) => timeRange(times[0] ?? 0, times[times.length - 1] ?? 0) },
-    y: { range: (_, __, most) => [0, Math.max(4, (most ?? 0) * 1.2)] },
+    x: { range: ({ data: [times] }) => getTimeRange(times[0] ?? 0, times[times.length - 1] ?? 0) },
+    y: { range: (_, __, max) => [0, Math.max(4, (max ?? 0) * 1.2)] },
     failed: { range: [0, 1] },
   },
   axes: [
     {
-      ...axis,
+      ...axisDefaults,
       size: 22,
       space: 90,
       grid: { show: false },
@@ -39,24 +43,24 @@ const options = (width: number): uPlot.Options => ({
         times.map((ms) => (plot.valToPos(ms, 'x') > plot.width - 86 ? '' : timeOfDay(ms))),
     },
     {
-      ...axis,
+      ...axisDefaults,
       size: 56,
       space: 26,
-      grid: { stroke: colour('rule'), width: 1 },
-      values: (_, all) => all.map((ms) => (ms < 1000 ? `${ms} ms` : `${ms / 1000} s`)),
+      grid: { stroke: createColourGetter('rule'), width: 1 },
+      values: (_, ticks) => ticks.map((ms) => (ms < 1000 ? `${ms} ms` : `${ms / 1000} s`)),
     },
   ],
   series: [
     {},
     {
-      stroke: colour('accent-fill'),
-      fill: colour('accent-wash'),
+      stroke: createColourGetter('accent-fill'),
+      fill: createColourGetter('accent-wash'),
       width: 2,
-      points: { size: 4, space: 24, fill: colour('accent-fill') },
+      points: { size: 4, space: 24, fill: createColourGetter('accent-fill') },
     },
     {
       scale: 'failed',
-      fill: colour('bad-fill'),
+      fill: createColourGetter('bad-fill'),
       width: 0,
       points: { show: false },
       paths: uPlot.paths.bars?.({ size: [0.6, 4] }) ?? (() => null),
@@ -71,15 +75,15 @@ export const Chart = ({ samples, label }: { samples: readonly Sample[]; label: s
   useEffect(() => {
     if (!element.current || width === 0) return
 
-    const made = new uPlot(options(width), [[], [], []], element.current)
-    plot.current = made
+    const chart = new uPlot(buildOptions(width), [[], [], []], element.current)
+    plot.current = chart
 
     const scheme = matchMedia('(prefers-color-scheme: dark)')
-    const redraw = (): void => made.redraw()
+    const redraw = (): void => chart.redraw()
     scheme.addEventListener('change', redraw)
     return () => {
       scheme.removeEventListener('change', redraw)
-      made.destroy()
+      chart.destroy()
     }
   }, [width])
 

@@ -5,7 +5,7 @@ import { openChecks } from './answer.js'
 import { Age, Badge, Card, Folded, Remedy, Sign } from './parts.js'
 import { type Clock, isStale } from './time.js'
 
-const looks = {
+const verdictStyles = {
   True: { mark: 'good', word: 'passed' },
   False: { mark: 'bad', word: 'failed' },
   Unknown: { mark: 'open', word: 'unknown' },
@@ -13,7 +13,7 @@ const looks = {
 } as const
 
 const Check = ({ check }: { check: WatchedCheck }): VNode => {
-  const { mark, word } = looks[check.verdict]
+  const { mark, word } = verdictStyles[check.verdict]
   return (
     <li class={mark}>
       <Sign mark={mark} label={word} />
@@ -38,7 +38,7 @@ const Check = ({ check }: { check: WatchedCheck }): VNode => {
   )
 }
 
-const List = ({ checks }: { checks: readonly WatchedCheck[] }): VNode => (
+const CheckList = ({ checks }: { checks: readonly WatchedCheck[] }): VNode => (
   <ul class="rows">
     {checks.map((check) => (
       <Check key={check.id} check={check} />
@@ -46,20 +46,20 @@ const List = ({ checks }: { checks: readonly WatchedCheck[] }): VNode => (
   </ul>
 )
 
-/** One badge for each first part of the ids, with its worst verdict. */
+/** One badge per area (the check id up to its first slash), showing the worst verdict. */
 const Areas = ({ checks, stale }: { checks: readonly WatchedCheck[]; stale: boolean }): VNode => {
-  const areaOf = ({ id }: WatchedCheck): string => id.replace(/\/.*/, '')
+  const getArea = ({ id }: WatchedCheck): string => id.replace(/\/.*/, '')
   return (
     <p class="areas">
-      {[...new Set(checks.map(areaOf))].map((area) => {
+      {[...new Set(checks.map(getArea))].map((area) => {
         const verdicts = checks
-          .filter((check) => areaOf(check) === area)
+          .filter((check) => getArea(check) === area)
           .map((check) => check.verdict)
         const worst =
-          (['False', 'Unknown'] as const).find((one) => verdicts.includes(one)) ?? 'True'
+          (['False', 'Unknown'] as const).find((verdict) => verdicts.includes(verdict)) ?? 'True'
 
         return (
-          <Badge key={area} mark={stale ? 'plain' : looks[worst].mark}>
+          <Badge key={area} mark={stale ? 'plain' : verdictStyles[worst].mark}>
             {area} {verdicts.filter((verdict) => verdict === 'True').length}/{verdicts.length}
           </Badge>
         )
@@ -68,14 +68,15 @@ const Areas = ({ checks, stale }: { checks: readonly WatchedCheck[]; stale: bool
   )
 }
 
+/** Lists the failed checks, and collapses the rest. */
 export const Checks = ({ snapshot, clock }: { snapshot: Snapshot; clock: Clock }): VNode => {
   const { checks } = snapshot
-  const open = openChecks(snapshot)
+  const unpassedChecks = openChecks(snapshot)
 
-  // One failure makes many other checks unknown.
-  const shown = open.filter((one) => one.verdict === 'False').length || 3
-  const passed = checks?.items.filter((item) => item.verdict === 'True') ?? []
-  const others = checks?.items.filter((item) => item.verdict === 'NotApplicable') ?? []
+  // One failure makes many other checks unknown, so unknown checks only show if none has failed.
+  const visibleCount = unpassedChecks.filter((check) => check.verdict === 'False').length || 3
+  const passedChecks = checks?.items.filter((item) => item.verdict === 'True') ?? []
+  const inapplicableChecks = checks?.items.filter((item) => item.verdict === 'NotApplicable') ?? []
 
   return (
     <Card title="Checks" aside={<Age part={checks} clock={clock} />}>
@@ -84,20 +85,22 @@ export const Checks = ({ snapshot, clock }: { snapshot: Snapshot; clock: Clock }
         checks={checks?.items.filter((item) => item.verdict !== 'NotApplicable') ?? []}
         stale={isStale(checks, clock)}
       />
-      <List checks={open.slice(0, shown)} />
-      {open.length > shown && (
-        <Folded summary={`${plural(open.length - shown, 'check')} without a result`}>
-          {() => <List checks={open.slice(shown)} />}
+      <CheckList checks={unpassedChecks.slice(0, visibleCount)} />
+      {unpassedChecks.length > visibleCount && (
+        <Folded
+          summary={`${plural(unpassedChecks.length - visibleCount, 'check')} without a result`}
+        >
+          {() => <CheckList checks={unpassedChecks.slice(visibleCount)} />}
         </Folded>
       )}
-      {passed.length > 0 && (
-        <Folded summary={`${plural(passed.length, 'check')} passed`}>
-          {() => <List checks={passed} />}
+      {passedChecks.length > 0 && (
+        <Folded summary={`${plural(passedChecks.length, 'check')} passed`}>
+          {() => <CheckList checks={passedChecks} />}
         </Folded>
       )}
-      {others.length > 0 && (
-        <Folded summary={`${others.length} not applicable`}>
-          {() => <List checks={others} />}
+      {inapplicableChecks.length > 0 && (
+        <Folded summary={`${inapplicableChecks.length} not applicable`}>
+          {() => <CheckList checks={inapplicableChecks} />}
         </Folded>
       )}
     </Card>

@@ -18,7 +18,7 @@ export interface Received {
   samples: readonly Sample[]
 }
 
-const keptMs = 300_000
+const sampleRetentionMs = 300_000
 
 const withSample = (
   samples: readonly Sample[],
@@ -28,26 +28,26 @@ const withSample = (
 
   const { atMs, ready, latencyMs = null } = endpoint
   return [
-    ...samples.filter((sample) => sample.atMs > atMs - keptMs),
+    ...samples.filter((sample) => sample.atMs > atMs - sampleRetentionMs),
     { atMs, ms: ready ? latencyMs : null, failed: !ready },
   ]
 }
 
 /**
- * Calls `show` after each message of the server, and when the server is lost. The browser
- * reconnects by itself.
+ * Subscribes to the server's events. Calls `onUpdate` after each message, and when the connection
+ * is lost. The browser reconnects automatically.
  */
-export const connect = (show: (received: Received) => void): void => {
-  let received: Received = { nowMs: 0, lost: false, samples: [] }
-  let silence: ReturnType<typeof setTimeout> | undefined
+export const connect = (onUpdate: (state: Received) => void): void => {
+  let state: Received = { nowMs: 0, lost: false, samples: [] }
+  let heartbeatTimer: ReturnType<typeof setTimeout> | undefined
 
   const update = (change: Partial<Received>): void => {
-    received = { ...received, ...change }
-    clearTimeout(silence)
+    state = { ...state, ...change }
+    clearTimeout(heartbeatTimer)
 
     // A server that is frozen, or a tunnel that is cut, leaves the connection open.
-    if (!received.lost) silence = setTimeout(() => update({ lost: true }), 3 * heartbeatMs)
-    show(received)
+    if (!state.lost) heartbeatTimer = setTimeout(() => update({ lost: true }), 3 * heartbeatMs)
+    onUpdate(state)
   }
 
   const events = new EventSource('events')
@@ -60,7 +60,7 @@ export const connect = (show: (received: Received) => void): void => {
       view,
       nowMs: Date.parse(view.at),
       lost: false,
-      samples: withSample(received.samples, view),
+      samples: withSample(state.samples, view),
     })
   })
 

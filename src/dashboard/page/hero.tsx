@@ -1,25 +1,33 @@
 import type { VNode } from 'preact'
+import type { Mark } from '../../drill/report/html/marks.js'
 import type { WatchedLayer } from '../../model/snapshot.js'
 import type { View } from '../../model/view.js'
 import { layerWords, type Response } from './answer.js'
 import { Badge, Remedy, Sign } from './parts.js'
 import { type Clock, isStale } from './time.js'
 
+const getToleranceMark = (survives: number): Mark => {
+  if (survives > 0) return 'good'
+  return survives === 0 ? 'warn' : 'bad'
+}
+
 const Layer = ({ layer, clock }: { layer: WatchedLayer; clock: Clock }): VNode => {
   const { total, serving, needed, survives } = layer
   const stale = isStale(layer, clock)
-  const mark = stale ? 'plain' : survives > 0 ? 'good' : survives === 0 ? 'warn' : 'bad'
+  const mark = stale ? 'plain' : getToleranceMark(survives)
+  const tolerance = survives < 0 ? 'Lost' : survives
+  const getInstanceMark = (index: number): Mark => (index < serving ? 'good' : 'bad')
 
   return (
     <li class={`layer ${mark}`} data-layer={layer.layer}>
       <h2>{layerWords[layer.layer].title}</h2>
       <p class="figure">
-        <b>{stale ? '?' : survives < 0 ? 'Lost' : survives}</b>
+        <b>{stale ? '?' : tolerance}</b>
         {stale ? ' stale' : survives >= 0 && ' more may fail'}
       </p>
       <p class="pips">
         {Array.from({ length: total }, (_, i) => (
-          <Sign key={i} mark={stale ? 'plain' : i < serving ? 'good' : 'bad'} />
+          <Sign key={i} mark={stale ? 'plain' : getInstanceMark(i)} />
         ))}
       </p>
       <p class="small">
@@ -29,33 +37,37 @@ const Layer = ({ layer, clock }: { layer: WatchedLayer; clock: Clock }): VNode =
   )
 }
 
-const order = Object.keys(layerWords)
+const layerOrder = Object.keys(layerWords)
 
+/** The top card: the health summary, and how many more failures each layer survives. */
 export const Hero = ({
   view,
-  answer,
+  health,
   clock,
 }: {
   view: View
-  answer: Response
+  health: Response
   clock: Clock
 }): VNode => {
-  const busy = !clock.lost && view.activity?.state === 'running' ? view.activity.verb : undefined
+  const runningCommand =
+    !clock.lost && view.activity?.state === 'running' ? view.activity.verb : undefined
   const layers = view.snapshot.layers.toSorted(
-    (a, b) => order.indexOf(a.layer) - order.indexOf(b.layer),
+    (a, b) => layerOrder.indexOf(a.layer) - layerOrder.indexOf(b.layer),
   )
 
   return (
-    <section class={`card hero ${answer.mark}`}>
+    <section class={`card hero ${health.mark}`}>
       <div>
-        <Badge mark={answer.mark}>{answer.word}</Badge>
-        <h1 aria-live="polite">{answer.headline}</h1>
-        <p class="reason">{answer.reason}</p>
-        {answer.remedy !== undefined &&
-          (busy ? (
-            <p class="reason">Wait until quorate {busy} has ended before you repair.</p>
+        <Badge mark={health.mark}>{health.word}</Badge>
+        <h1 aria-live="polite">{health.headline}</h1>
+        <p class="reason">{health.reason}</p>
+        {health.remedy !== undefined &&
+          (runningCommand ? (
+            <p class="reason">
+              Wait until quorate {runningCommand} has finished before you repair.
+            </p>
           ) : (
-            <Remedy text={answer.remedy} />
+            <Remedy text={health.remedy} />
           ))}
       </div>
       <ul class="layers" aria-label="Failures that each layer survives">

@@ -11,7 +11,7 @@ interface Props {
   clock: Clock
 }
 
-const Table = ({ snapshot, clock }: Props): VNode => (
+const MachineTable = ({ snapshot, clock }: Props): VNode => (
   // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll it
   <div class="scroll" tabIndex={0}>
     <table>
@@ -47,16 +47,17 @@ const Table = ({ snapshot, clock }: Props): VNode => (
   </div>
 )
 
+/** The topology map, with the same data as a collapsible table. */
 export const Machines = ({ snapshot, clock }: Props): VNode => {
   const [element, width] = useWidth()
-  // The drawing is Markup, so all text in it is escaped. The browser gets it again only if it
-  // differs.
-  const drawn = width === 0 ? '' : drawMap({ ...drawingOf(snapshot, clock), width }).text
+  // The map is built as Markup, so all text in it is escaped. The DOM is only updated when the SVG
+  // changes.
+  const svg = width === 0 ? '' : drawMap({ ...drawingOf(snapshot, clock), width }).text
   return (
     <section class="card" aria-label="Topology">
-      <div ref={element} dangerouslySetInnerHTML={{ __html: drawn }} />
+      <div ref={element} dangerouslySetInnerHTML={{ __html: svg }} />
       <Folded summary={`${plural(snapshot.machines.length, 'machine')} as a table`}>
-        {() => <Table snapshot={snapshot} clock={clock} />}
+        {() => <MachineTable snapshot={snapshot} clock={clock} />}
       </Folded>
     </section>
   )

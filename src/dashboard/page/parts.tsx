@@ -5,7 +5,9 @@ import type { Seen } from '../../model/snapshot.js'
 import { partsOf } from './remedy.js'
 import { type Clock, isStale, when } from './time.js'
 
-/** Without a `label`, the words next to it must say the same. */
+/**
+ * Without a `label` the icon is hidden from screen readers, so adjacent text must give the status.
+ */
 export const Sign = ({ mark, label }: { mark: Mark; label?: string }): VNode => (
   <svg
     class={`sign ${mark}`}
@@ -86,7 +88,7 @@ export const Remedy = ({ text }: { text: string }): VNode => (
   </div>
 )
 
-/** Its content exists only while it is open, so that it costs nothing at rest. */
+/** A collapsible section. Its content is only rendered while it is open. */
 export const Folded = ({
   summary,
   children,

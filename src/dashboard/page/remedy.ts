@@ -1,19 +1,19 @@
 import type { WatchedCluster } from '../../model/snapshot.js'
 
 /**
- * A command starts a remedy or follows a colon. It ends with the sentence, but not within quotes.
- * "quorate only observes" is a sentence.
+ * Matches a quorate command at the start of a hint or after a colon, up to the first unquoted
+ * punctuation that ends the clause. "quorate only observes" is prose and does not match.
  */
-const command =
+const commandPattern =
   /(?:^|(?<=:) )(quorate (?!only )(?:"[^"\n]*"|'[^'\n]*'|(?![.,;)](?:\s|$)| \()[^\n])+)(?:[.,;](?:\s|$))?/
 
-/** Divides a remedy into sentences and commands, so that a command can be copied alone. */
-export const partsOf = (remedy: string): { text: string; isCommand: boolean }[] =>
-  remedy
-    .split(command)
+/** Splits a hint into sentences and commands, so that a command can be copied alone. */
+export const partsOf = (hint: string): { text: string; isCommand: boolean }[] =>
+  hint
+    .split(commandPattern)
     .map((text, i) => ({ text: text.trim(), isCommand: i % 2 === 1 }))
     .filter(({ text }) => text !== '')
 
 /** A command for the cluster file with which the dashboard was started. */
-export const commandFor = (verb: string, { argument }: WatchedCluster): string =>
-  `quorate ${verb} ${argument ?? ''}`.trim()
+export const commandFor = (subcommand: string, { argument }: WatchedCluster): string =>
+  `quorate ${subcommand} ${argument ?? ''}`.trim()

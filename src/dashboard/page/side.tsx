@@ -1,5 +1,6 @@
 import type { VNode } from 'preact'
 import { milliseconds, moment, plural } from '../../drill/report/format.js'
+import type { Mark } from '../../drill/report/html/marks.js'
 import type { Due, Snapshot } from '../../model/snapshot.js'
 import type { ReportLink } from '../../model/view.js'
 import { Chart } from './chart.js'
@@ -20,7 +21,7 @@ export const Latency = ({
 }: Props & { samples: readonly Sample[] }): VNode | null => {
   if (endpoint === undefined) return null
 
-  const now = endpoint.ready ? (
+  const currentLatency = endpoint.ready ? (
     <b>{milliseconds(Math.max(1, endpoint.latencyMs ?? 0))}</b>
   ) : (
     <Badge mark="bad">not ready</Badge>
@@ -29,7 +30,7 @@ export const Latency = ({
   return (
     <Card
       title="Endpoint latency"
-      aside={isStale(endpoint, clock) ? <Age part={endpoint} clock={clock} /> : now}
+      aside={isStale(endpoint, clock) ? <Age part={endpoint} clock={clock} /> : currentLatency}
     >
       <Chart samples={samples} label="Latency of /readyz through the endpoint" />
       {samples.some((sample) => sample.failed) && <p class="small">Bars are failed requests.</p>}
@@ -37,14 +38,14 @@ export const Latency = ({
   )
 }
 
-/** The drawing cannot show a leader that is missing, or that is a pod. */
+/** Lists the lease holders if the map cannot show them, because one is missing or is a pod. */
 export const Leaders = ({ snapshot: { leases, machines }, clock }: Props): VNode | null => {
-  if (
-    leases === undefined ||
-    leases.items.every(({ holder }) => machines.some((machine) => machine.name === holder))
-  ) {
-    return null
-  }
+  if (leases === undefined) return null
+
+  const areAllOnMap = leases.items.every(({ holder }) =>
+    machines.some((machine) => machine.name === holder),
+  )
+  if (areAllOnMap) return null
 
   return (
     <Card title="Leaders" aside={<Age part={leases} clock={clock} />}>
@@ -57,23 +58,27 @@ export const Leaders = ({ snapshot: { leases, machines }, clock }: Props): VNode
   )
 }
 
-const timesOf = ({ kind, lastMs, dueMs }: Due, clock: Clock): string => {
-  const expires = kind === 'certificate' || kind === 'authority'
-  const last =
-    lastMs === undefined
-      ? !expires && 'none yet'
-      : `${kind === 'set-aside' ? 'oldest' : 'last'} ${when(lastMs, clock)}`
-
-  if (dueMs === undefined) return last || ''
-
-  const left = dueMs - clock.nowMs
-  const next =
-    left < 0
-      ? `${expires ? 'expired' : 'was due'} ${roughly(-left)} ago`
-      : `${expires ? 'expires' : 'due'} in ${roughly(left)}`
-
-  return last ? `${last}, ${next}` : next
+const describeDeadline = (remainingMs: number, expires: boolean): string => {
+  if (remainingMs < 0) return `${expires ? 'expired' : 'was due'} ${roughly(-remainingMs)} ago`
+  return `${expires ? 'expires' : 'due'} in ${roughly(remainingMs)}`
 }
+
+const describeSchedule = ({ kind, lastMs, dueMs }: Due, clock: Clock): string => {
+  const expires = kind === 'certificate' || kind === 'authority'
+  const phrases: string[] = []
+
+  if (lastMs !== undefined) {
+    phrases.push(`${kind === 'set-aside' ? 'oldest' : 'last'} ${when(lastMs, clock)}`)
+  } else if (!expires) {
+    phrases.push('none yet')
+  }
+  if (dueMs !== undefined) phrases.push(describeDeadline(dueMs - clock.nowMs, expires))
+
+  return phrases.join(', ')
+}
+
+const needsAction = ({ soon, kind, lastMs }: Due): boolean =>
+  soon || (kind === 'drill' && lastMs === undefined)
 
 const DueList = ({ items, clock }: { items: readonly Due[]; clock: Clock }): VNode => (
   <ul class="rows">
@@ -82,10 +87,8 @@ const DueList = ({ items, clock }: { items: readonly Due[]; clock: Clock }): VNo
         <Sign mark={item.soon ? 'warn' : 'plain'} label={item.soon ? 'needs attention' : 'later'} />
         <div>
           <p>{item.what}</p>
-          <p class="small">{timesOf(item, clock)}</p>
-          {(item.soon || (item.kind === 'drill' && item.lastMs === undefined)) && item.command && (
-            <Command text={item.command} />
-          )}
+          <p class="small">{describeSchedule(item, clock)}</p>
+          {needsAction(item) && item.command && <Command text={item.command} />}
         </div>
       </li>
     ))}
@@ -98,15 +101,15 @@ export const DueSoon = ({ snapshot: { due }, clock }: Props): VNode | null => {
   const items = due.items.toSorted(
     (a, b) => Number(b.soon) - Number(a.soon) || (a.dueMs ?? Infinity) - (b.dueMs ?? Infinity) || 0,
   )
-  const shown = Math.max(2, Math.min(5, items.filter((item) => item.soon).length))
+  const visibleCount = Math.max(2, Math.min(5, items.filter((item) => item.soon).length))
 
   return (
     <Card title="Due next" aside={isStale(due, clock) && <Age part={due} clock={clock} />}>
       {items.length === 0 && <p class="small">Nothing is due.</p>}
-      <DueList items={items.slice(0, shown)} clock={clock} />
-      {items.length > shown && (
-        <Folded summary={`${items.length - shown} more`}>
-          {() => <DueList items={items.slice(shown)} clock={clock} />}
+      <DueList items={items.slice(0, visibleCount)} clock={clock} />
+      {items.length > visibleCount && (
+        <Folded summary={`${items.length - visibleCount} more`}>
+          {() => <DueList items={items.slice(visibleCount)} clock={clock} />}
         </Folded>
       )}
     </Card>
@@ -116,12 +119,14 @@ export const DueSoon = ({ snapshot: { due }, clock }: Props): VNode | null => {
 export const Drift = ({ snapshot: { drift, cluster }, clock }: Props): VNode | null => {
   if (drift === undefined) return null
 
-  const same = drift.steps + drift.edits === 0
+  const isInSync = drift.steps + drift.edits === 0
+  const mark = isInSync ? 'good' : 'warn'
+
   return (
     <Card title="Cluster file" aside={<Age part={drift} clock={clock} />}>
       <p>
-        <Sign mark={isStale(drift, clock) ? 'plain' : same ? 'good' : 'warn'} />{' '}
-        {same
+        <Sign mark={isStale(drift, clock) ? 'plain' : mark} />{' '}
+        {isInSync
           ? 'The cluster matches its file.'
           : `${plural(drift.steps, 'step')} to apply, ${plural(drift.edits, 'edit')} by hand.`}
       </p>
@@ -130,16 +135,21 @@ export const Drift = ({ snapshot: { drift, cluster }, clock }: Props): VNode | n
           {machine ? `${machine}: ${title}` : title}
         </p>
       ))}
-      {!same && <Command text={commandFor('plan', cluster)} />}
+      {!isInSync && <Command text={commandFor('plan', cluster)} />}
     </Card>
   )
+}
+
+const getReportMark = (passed: number, failed: number, notEvaluated: number): Mark => {
+  if (failed > 0) return 'bad'
+  return notEvaluated > 0 || passed === 0 ? 'open' : 'good'
 }
 
 const ReportList = ({ reports }: { reports: readonly ReportLink[] }): VNode => (
   <ul class="rows">
     {reports.map(({ id, startedAt, passed, failed, notEvaluated }) => (
       <li key={id}>
-        <Sign mark={failed > 0 ? 'bad' : notEvaluated > 0 || passed === 0 ? 'open' : 'good'} />
+        <Sign mark={getReportMark(passed, failed, notEvaluated)} />
         <p class="line">
           <a href={`reports/${encodeURIComponent(id)}`} target="_blank" rel="noreferrer">
             {moment(startedAt)}

@@ -4,8 +4,8 @@ import type { Chip, Tile } from '../../drill/report/html/map-tile.js'
 import type { Seen, Snapshot, WatchedMachine } from '../../model/snapshot.js'
 import { type Clock, isStale, timeOfDay } from './time.js'
 
-const either = (good: boolean, yes: string, no: string): Chip =>
-  good ? { text: yes, tone: 'good' } : { text: no, tone: 'bad' }
+const buildStatusChip = (isGood: boolean, goodText: string, badText: string): Chip =>
+  isGood ? { text: goodText, tone: 'good' } : { text: badText, tone: 'bad' }
 
 const memberChips = {
   leader: { text: 'etcd leader', tone: 'lead' },
@@ -15,93 +15,89 @@ const memberChips = {
   down: { text: 'etcd down', tone: 'bad' },
 } as const
 
-const proxyChips = (
+const dayMs = 86_400_000
+
+const getBackendsTone = (upCount: number, total: number): Chip['tone'] => {
+  if (upCount === total) return 'good'
+  return upCount === 0 ? 'bad' : 'warn'
+}
+
+const buildProxyChips = (
   { running, backends, standby }: NonNullable<WatchedMachine['proxy']>,
-  holds: boolean,
+  holdsVirtualIp: boolean,
 ): Chip[] => {
   if (!running) return [{ text: 'proxy down', tone: 'bad' }]
 
   const up = backends.filter((backend) => backend.up).length
   const text = backends.length === 0 ? 'proxy runs' : `${up}/${backends.length} backends`
-  const tone = up === backends.length ? 'good' : up === 0 ? 'bad' : 'warn'
+  const backendsChip: Chip = { text, tone: getBackendsTone(up, backends.length) }
+  if (standby === undefined || holdsVirtualIp) return [backendsChip]
 
-  return [
-    ...(standby === undefined || holds
-      ? []
-      : [either(standby === 'ready', 'standby', 'cannot take over')]),
-    { text, tone },
-  ]
+  return [buildStatusChip(standby === 'ready', 'standby', 'cannot take over'), backendsChip]
 }
 
-/**
- * What is known about a machine. Stale facts keep their words, but no longer count as good or bad.
- */
-const chipsOf = (
-  machine: WatchedMachine,
+/** Builds a chip for each observed fact. Stale facts keep their text, but get a neutral tone. */
+const buildObservedChips = (
+  { name, ssh, apiServer, etcd, proxy, node }: WatchedMachine,
   { virtualIp, leases }: Snapshot,
   clock: Clock,
 ): Chip[] => {
-  const { name, ssh, apiServer, etcd, proxy, node } = machine
-  const holds = virtualIp?.holders.includes(name) === true
+  const chips: Chip[] = []
+  const add = (source: Seen | undefined, ...newChips: Chip[]): void => {
+    for (const chip of newChips) {
+      chips.push(isStale(source, clock) ? { text: chip.text, tone: 'plain' } : chip)
+    }
+  }
 
-  // quorate misses the heartbeat of a balancer long before it tries SSH again.
-  const silent = virtualIp?.silent.includes(name) === true && !isStale(virtualIp, clock)
-  const led = leases?.items.filter((item) => item.holder === name) ?? []
-  const parts: [Seen | undefined, Chip[] | undefined][] = [
-    [
-      silent ? virtualIp : ssh,
-      silent || ssh?.reachable === false ? [{ text: 'unreachable', tone: 'bad' }] : [],
-    ],
-    [holds ? virtualIp : undefined, [{ text: 'virtual IP', tone: 'lead' }]],
-    [proxy, proxy && proxyChips(proxy, holds)],
-    [apiServer, apiServer && [either(apiServer.ready, 'API ready', 'API not ready')]],
-    [etcd, etcd && [memberChips[etcd.state]]],
-    [
-      node,
-      node &&
-        (node.ready && (apiServer || ssh?.reachable === false)
-          ? []
-          : [either(node.ready, 'node ready', 'node not ready')]),
-    ],
-    [node, node?.cordoned ? [{ text: 'cordoned', tone: 'warn' }] : []],
-    [
-      led.length > 0 ? leases : undefined,
-      led.map((one) => ({ text: one.name.replace(/^kube-/, ''), tone: 'lead' })),
-    ],
-  ]
+  // A balancer's missing heartbeat is noticed long before the next SSH attempt.
+  const missedHeartbeat = virtualIp?.silent.includes(name) === true && !isStale(virtualIp, clock)
+  const isSshDown = ssh?.reachable === false
+  if (missedHeartbeat || isSshDown) {
+    add(missedHeartbeat ? virtualIp : ssh, { text: 'unreachable', tone: 'bad' })
+  }
 
-  const chips = parts.flatMap(([part, some = []]): Chip[] =>
-    part === undefined
-      ? []
-      : isStale(part, clock)
-        ? some.map(({ text }) => ({ text, tone: 'plain' }))
-        : some,
-  )
+  const holdsVirtualIp = virtualIp?.holders.includes(name) === true
+  if (holdsVirtualIp) add(virtualIp, { text: 'virtual IP', tone: 'lead' })
+  if (proxy) add(proxy, ...buildProxyChips(proxy, holdsVirtualIp))
+  if (apiServer) add(apiServer, buildStatusChip(apiServer.ready, 'API ready', 'API not ready'))
+  if (etcd) add(etcd, memberChips[etcd.state])
 
+  if (node) {
+    const omitReadiness = node.ready && (apiServer || isSshDown)
+    if (!omitReadiness) add(node, buildStatusChip(node.ready, 'node ready', 'node not ready'))
+    if (node.cordoned) add(node, { text: 'cordoned', tone: 'warn' })
+  }
+
+  for (const lease of leases?.items ?? []) {
+    if (lease.holder === name) add(leases, { text: lease.name.replace(/^kube-/, ''), tone: 'lead' })
+  }
+
+  return chips
+}
+
+/** Builds all chips of a machine, including those that point out stale or missing data. */
+const buildChips = (machine: WatchedMachine, snapshot: Snapshot, clock: Clock): Chip[] => {
+  const chips = buildObservedChips(machine, snapshot, clock)
   if (chips.some((chip) => chip.tone === 'plain')) {
     return [{ text: 'stale', tone: 'open' }, ...chips]
   }
   if (chips.some((chip) => chip.tone === 'bad')) return chips
 
-  const ofRole = { balancer: proxy, 'control-plane': apiServer, etcd, worker: node }
-  const unseen = machine.roles.filter((role) => ofRole[role] === undefined)
-  const all = [
-    ...chips,
-    ...unseen.map((role): Chip => ({ text: `${role} not seen`, tone: 'open' })),
-  ]
-  if (all.length > 0) return all
+  const { ssh, apiServer, etcd, proxy, node } = machine
+  const componentByRole = { balancer: proxy, 'control-plane': apiServer, etcd, worker: node }
+  for (const role of machine.roles) {
+    if (componentByRole[role] === undefined) chips.push({ text: `${role} not seen`, tone: 'open' })
+  }
+  if (chips.length > 0) return chips
 
-  return [
-    ssh && !isStale(ssh, clock)
-      ? { text: 'responds', tone: 'good' }
-      : { text: 'not seen', tone: 'open' },
-  ]
+  if (ssh && !isStale(ssh, clock)) return [{ text: 'responds', tone: 'good' }]
+  return [{ text: 'not seen', tone: 'open' }]
 }
 
 export const versionOf = ({ apiServer, node }: WatchedMachine): string | undefined =>
   apiServer?.version ?? node?.version
 
-/** Why a machine is not well, in the words of its components. */
+/** The reasons that a machine's components give for being unhealthy. */
 export const reasonsOf = ({ ssh, apiServer, etcd, proxy }: WatchedMachine): string[] =>
   [
     ssh?.reason,
@@ -111,7 +107,7 @@ export const reasonsOf = ({ ssh, apiServer, etcd, proxy }: WatchedMachine): stri
     ...(proxy?.backends ?? []).map((backend) =>
       backend.up ? undefined : `backend ${backend.machine} is down`,
     ),
-  ].filter((one) => one !== undefined)
+  ].filter((reason) => reason !== undefined)
 
 export const tileOf = (
   machine: WatchedMachine,
@@ -119,14 +115,13 @@ export const tileOf = (
   clock: Clock,
 ): Tile & { chips: Chip[] } => {
   const { name, address, roles, zone = '' } = machine
-  const chips = chipsOf(machine, snapshot, clock)
+  const chips = buildChips(machine, snapshot, clock)
   const detail = [address, versionOf(machine)].filter(Boolean).join(' · ')
 
-  // A backend that is down is the trouble of another machine.
-  const own = chips.filter(({ text, tone }) => tone !== 'warn' || !text.endsWith('backends'))
-  const mark =
-    (['bad', 'open', 'warn'] as const).find((tone) => own.some((one) => one.tone === tone)) ??
-    'good'
+  // A backend that is down counts against that backend's machine, not against the balancer.
+  const localChips = chips.filter(({ text, tone }) => tone !== 'warn' || !text.endsWith('backends'))
+  const tones = localChips.map((chip) => chip.tone)
+  const mark = (['bad', 'open', 'warn'] as const).find((tone) => tones.includes(tone)) ?? 'good'
 
   const hint = [
     `${name} · ${detail}`,
@@ -134,58 +129,61 @@ export const tileOf = (
     ...reasonsOf(machine),
   ].join('\n')
 
-  const holds =
+  const holdsVirtualIp =
     snapshot.virtualIp?.holders.includes(name) === true && !isStale(snapshot.virtualIp, clock)
-  return { name, zone, roles, chips, detail, mark, hint, holds }
+  return { name, zone, roles, chips, detail, mark, hint, holds: holdsVirtualIp }
 }
 
 const isWorker = ({ roles }: Tile): boolean => roles.length === 1 && roles[0] === 'worker'
 
 /**
- * Many workers get small tiles. Those in trouble keep their size, unless their zone has many of
- * them.
+ * Uses small tiles when there are many workers. Unhealthy workers keep a full tile, unless their
+ * zone has more than three of them.
  */
-const compact = (tiles: readonly Tile[]): readonly Tile[] => {
+const shrinkWorkerTiles = (tiles: readonly Tile[]): readonly Tile[] => {
   const workers = tiles.filter(isWorker)
   if (workers.length <= 9) return tiles
 
-  const troubled = workers.filter((worker) => worker.mark !== 'good')
+  const unhealthyWorkers = workers.filter((worker) => worker.mark !== 'good')
   const isRare = (tile: Tile): boolean =>
-    troubled.includes(tile) && troubled.filter((one) => one.zone === tile.zone).length <= 3
+    unhealthyWorkers.includes(tile) &&
+    unhealthyWorkers.filter((other) => other.zone === tile.zone).length <= 3
 
   return tiles.map((tile) => (isWorker(tile) && !isRare(tile) ? { ...tile, small: true } : tile))
 }
 
-const endpointOf = (
+const buildEndpointBox = (
   { cluster, virtualIp, endpoint }: Snapshot,
   clock: Clock,
 ): Drawing['endpoint'] => {
   const text = cluster.endpoint
-  const down = endpoint?.ready === false && !isStale(endpoint, clock)
+  const isDown = endpoint?.ready === false && !isStale(endpoint, clock)
   if (virtualIp === undefined) {
     return {
       text,
-      caption: down ? 'does not respond' : `API endpoint: ${cluster.balancer}`,
-      mark: down ? 'bad' : 'good',
+      caption: isDown ? 'does not respond' : `API endpoint: ${cluster.balancer}`,
+      mark: isDown ? 'bad' : 'good',
     }
   }
 
   const { holders, silent, movedAtMs } = virtualIp
-  const where = `virtual IP on ${listed(holders) || (silent.length > 0 ? 'no responding machine' : 'no machine')}`
-  if (isStale(virtualIp, clock)) return { text, caption: `stale: ${where}`, mark: 'open' }
-  if (down) return { text, caption: `not ready; ${where}`, mark: 'bad' }
+  const noHolder = silent.length > 0 ? 'no responding machine' : 'no machine'
+  const location = `virtual IP on ${listed(holders) || noHolder}`
+  if (isStale(virtualIp, clock)) return { text, caption: `stale: ${location}`, mark: 'open' }
+  if (isDown) return { text, caption: `not ready; ${location}`, mark: 'bad' }
+  if (holders.length !== 1) return { text, caption: location, mark: 'bad' }
 
-  const since =
-    movedAtMs !== undefined && holders.length === 1 && clock.nowMs - movedAtMs < 86_400_000
-      ? ` since ${timeOfDay(movedAtMs)}`
-      : ''
-
-  return { text, caption: `${where}${since}`, mark: holders.length === 1 ? 'good' : 'bad' }
+  const movedRecently = movedAtMs !== undefined && clock.nowMs - movedAtMs < dayMs
+  const caption = movedRecently ? `${location} since ${timeOfDay(movedAtMs)}` : location
+  return { text, caption, mark: 'good' }
 }
 
+/** Converts a snapshot to the input of the topology map: the endpoint and a tile per machine. */
 export const drawingOf = (snapshot: Snapshot, clock: Clock): Drawing => {
-  const tiles = compact(snapshot.machines.map((machine) => tileOf(machine, snapshot, clock)))
-  const endpoint = endpointOf(snapshot, clock)
+  const tiles = shrinkWorkerTiles(
+    snapshot.machines.map((machine) => tileOf(machine, snapshot, clock)),
+  )
+  const endpoint = buildEndpointBox(snapshot, clock)
   return {
     label: `Topology of ${snapshot.cluster.name}: ${endpoint.caption}. The table below has the same facts.`,
     endpoint,

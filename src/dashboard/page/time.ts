@@ -12,21 +12,21 @@ export const roughly = (ms: number): string => {
   const seconds = Math.max(0, Math.round(ms / 1000))
   if (seconds < 100) return `${seconds} s`
   if (seconds < 6000) return `${Math.round(seconds / 60)} min`
+  if (seconds < 48 * 3600) return `${Math.round(seconds / 3600)} h`
 
-  return seconds < 48 * 3600
-    ? `${Math.round(seconds / 3600)} h`
-    : plural(Math.round(seconds / 86_400), 'day')
+  return plural(Math.round(seconds / 86_400), 'day')
 }
 
 export const timeOfDay = (ms: number): string => new Date(ms).toTimeString().slice(0, 8)
 
 /**
- * Without the server, the clock stands still, so an age would be wrong. Seconds would make the
- * browser paint all the time.
+ * Formats a past time as an age or a time of day. While disconnected the clock stands still, so an
+ * age would be wrong. Recent times are not shown in seconds, which would cause constant repaints.
  */
-export const when = (ms: number, { nowMs, lost }: Clock): string =>
-  lost && nowMs - ms < 86_400_000
-    ? `at ${timeOfDay(ms)}`
-    : nowMs - ms < 100_000
-      ? `at ${timeOfDay(ms).slice(0, 5)}`
-      : `${roughly(nowMs - ms)} ago`
+export const when = (ms: number, { nowMs, lost }: Clock): string => {
+  const ageMs = nowMs - ms
+  if (lost && ageMs < 86_400_000) return `at ${timeOfDay(ms)}`
+  if (ageMs < 100_000) return `at ${timeOfDay(ms).slice(0, 5)}`
+
+  return `${roughly(ageMs)} ago`
+}

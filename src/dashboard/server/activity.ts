@@ -7,11 +7,11 @@ import type { Activity } from '../../model/view.js'
  * Limits of the lists, so that a view stays small however long a run takes. `requests` covers five
  * minutes.
  */
-const most = { log: 30, faults: 100, requests: 150 }
+const limits = { log: 30, faults: 100, requests: 150 }
 
-/** An activity while its events are read. */
+/** The state of a run, accumulated from its journal events. */
 export interface Reduced extends Omit<Activity, 'running'> {
-  /** By step and machine. */
+  /** The running steps, keyed by step id and machine. */
   steps: Map<string, Activity['running'][number]>
 }
 
@@ -19,12 +19,13 @@ const append = <T>(list: T[], item: T, limit: number): void => {
   if (list.push(item) > limit) list.shift()
 }
 
-const on = (machine: string | undefined): { machine?: string } => (machine ? { machine } : {})
+const toMachineField = (machine: string | undefined): { machine?: string } =>
+  machine ? { machine } : {}
 
-const take = (state: Reduced, event: Event): void => {
+const applyEvent = (state: Reduced, event: Event): void => {
   const { at } = event
   const log = (entry: Omit<Activity['log'][number], 'at'>): void =>
-    append(state.log, { at, ...entry }, most.log)
+    append(state.log, { at, ...entry }, limits.log)
 
   switch (event.type) {
     case 'steps.planned':
@@ -34,13 +35,13 @@ const take = (state: Reduced, event: Event): void => {
       state.steps.set(`${event.step}\n${event.machine}`, {
         title: event.title,
         since: at,
-        ...on(event.machine),
+        ...toMachineField(event.machine),
       })
       break
     case 'step.done':
       state.steps.delete(`${event.step}\n${event.machine}`)
       if (state.verb !== 'drill') state.done++
-      if (event.changed) log({ level: 'done', text: event.title, ...on(event.machine) })
+      if (event.changed) log({ level: 'done', text: event.title, ...toMachineField(event.machine) })
       break
     case 'step.failed':
       state.steps.delete(`${event.step}\n${event.machine}`)
@@ -48,12 +49,12 @@ const take = (state: Reduced, event: Event): void => {
         level: 'failed',
         text: `${event.title}: ${describe(event.problem).message}`,
         code: event.problem.code,
-        ...on(event.machine),
+        ...toMachineField(event.machine),
       })
       break
     case 'note':
       if (event.level === 'warning') {
-        log({ level: 'warning', text: event.text, ...on(event.machine) })
+        log({ level: 'warning', text: event.text, ...toMachineField(event.machine) })
       }
       break
     case 'warned':
@@ -61,7 +62,7 @@ const take = (state: Reduced, event: Event): void => {
         level: 'warning',
         text: describe(event.problem).message,
         code: event.problem.code,
-        ...on(event.problem.machine),
+        ...toMachineField(event.problem.machine),
       })
       break
     case 'drill.fault.started':
@@ -77,7 +78,7 @@ const take = (state: Reduced, event: Event): void => {
       break
     case 'drill.fault.done': {
       const { n, title, victims, verdict, spanMs, reasons } = event
-      append(state.faults, { n, title, victims, verdict, outageMs: spanMs, reasons }, most.faults)
+      append(state.faults, { n, title, victims, verdict, outageMs: spanMs, reasons }, limits.faults)
       state.done++
       delete state.fault
 
@@ -85,7 +86,7 @@ const take = (state: Reduced, event: Event): void => {
     }
     case 'clients.sampled':
       state.clients = event.clients
-      append(state.requests, { at, ...event.recent }, most.requests)
+      append(state.requests, { at, ...event.recent }, limits.requests)
       break
     case 'clients.measured':
       state.clients = event.clients
@@ -99,8 +100,8 @@ const take = (state: Reduced, event: Event): void => {
 }
 
 /**
- * The latest run after one more event of the journal. It changes `state`, and ignores events that
- * it does not know.
+ * Applies a journal event and returns the state of the latest run. Mutates `state`, and ignores
+ * unknown events.
  */
 export const reduceActivity = (state: Reduced | undefined, event: Event): Reduced | undefined => {
   if (event.type === 'run.started') {
@@ -109,18 +110,22 @@ export const reduceActivity = (state: Reduced | undefined, event: Event): Reduce
     return { run, verb, state: 'running', startedAt: at, lastAt: at, done: 0, total, ...lists }
   }
 
-  if (state?.run === event.run) take(state, event)
+  if (state?.run === event.run) applyEvent(state, event)
   return state
 }
 
 /**
- * `isLocked`: whether a process has the lock of the cluster. Every run has it until its last event
- * is written.
+ * Converts the state to what the page shows. `isLocked` says whether a process holds the cluster
+ * lock. A run holds it until its last event is written, so an unfinished run without it was killed.
  */
-export const activityOf = ({ steps, ...reduced }: Reduced, isLocked: boolean): Activity => {
-  const { fault, ...rest } = structuredClone(reduced)
-  if (rest.state === 'running' && isLocked) {
-    return { ...rest, running: [...steps.values()], ...(fault ? { fault } : {}) }
+export const activityOf = ({ steps, ...state }: Reduced, isLocked: boolean): Activity => {
+  const { fault, ...activity } = structuredClone(state)
+  if (activity.state === 'running' && isLocked) {
+    return { ...activity, running: [...steps.values()], ...(fault ? { fault } : {}) }
   }
-  return { ...rest, running: [], state: rest.state === 'running' ? 'killed' : rest.state }
+  return {
+    ...activity,
+    running: [],
+    state: activity.state === 'running' ? 'killed' : activity.state,
+  }
 }

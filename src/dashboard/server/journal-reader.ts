@@ -4,9 +4,9 @@ import type { Event } from '../../model/event.js'
 
 const chunkBytes = 256 * 1024
 const newline = 0x0a
-/** JSON escapes quotes within a text, so only the event itself contains this. */
-const startMark = '"type":"run.started"'
-/** More than the fields before `type` take. */
+/** JSON escapes quotes inside strings, so this only matches an actual run.started event. */
+const runStartMarker = '"type":"run.started"'
+/** Chunks overlap by more than the length of the fields that precede `type` in a line. */
 const overlapBytes = 1024
 
 const readAt = async (file: FileHandle, position: number, length: number): Promise<Buffer> => {
@@ -15,20 +15,20 @@ const readAt = async (file: FileHandle, position: number, length: number): Promi
 }
 
 /** Searches backwards for the line with which the last run starts. */
-const startOfLastRun = async (file: FileHandle, size: number): Promise<number> => {
-  for (let from = size; from > 0; ) {
-    from = Math.max(0, from - chunkBytes)
-    const chunk = await readAt(file, from, chunkBytes + overlapBytes)
-    const mark = chunk.lastIndexOf(startMark)
-    const lineEnd = mark < 0 ? -1 : chunk.lastIndexOf(newline, mark)
-    if (lineEnd >= 0) return from + lineEnd + 1
+const findLastRunOffset = async (file: FileHandle, size: number): Promise<number> => {
+  for (let offset = size; offset > 0; ) {
+    offset = Math.max(0, offset - chunkBytes)
+    const chunk = await readAt(file, offset, chunkBytes + overlapBytes)
+    const markerIndex = chunk.lastIndexOf(runStartMarker)
+    const lineEnd = markerIndex < 0 ? -1 : chunk.lastIndexOf(newline, markerIndex)
+    if (lineEnd >= 0) return offset + lineEnd + 1
   }
 
   return 0
 }
 
-/** A power failure or a full disk can leave half a line. */
-const eventIn = (line: string): Event | undefined => {
+/** Returns undefined for an invalid line: a power failure or a full disk can truncate one. */
+const parseEvent = (line: string): Event | undefined => {
   try {
     const event = JSON.parse(line) as Event | null
     return event?.v === 1 ? event : undefined
@@ -39,30 +39,30 @@ const eventIn = (line: string): Event | undefined => {
 }
 
 /**
- * Follows a journal that other processes write. Each call of the result passes the new events to
- * `take`, and tells whether there were any. The first call starts with the last run, because a
- * journal grows for years. So does the first call after the file was replaced or cut.
+ * Follows a journal that other processes write. The returned function passes new events to
+ * `onEvent` and reports whether the file changed. A journal grows for years, so reading starts at
+ * the last run, both initially and after the file was replaced or truncated.
  */
 export const journalReader = (
   path: string,
-  take: (event: Event) => void,
+  onEvent: (event: Event) => void,
 ): (() => Promise<boolean>) => {
   let inode: number | undefined
   let position = 0
-  let rest: Buffer = Buffer.alloc(0)
+  let partialLine: Buffer = Buffer.alloc(0)
 
   return async () => {
-    const found = await stat(path).catch((error: NodeJS.ErrnoException) =>
+    const stats = await stat(path).catch((error: NodeJS.ErrnoException) =>
       error.code === 'ENOENT' ? discardError(error) : Promise.reject(error),
     )
-    if (!found || (found.ino === inode && found.size === position)) return false
+    if (!stats || (stats.ino === inode && stats.size === position)) return false
 
     const file = await open(path)
     try {
-      if (found.ino !== inode || found.size < position) {
-        position = await startOfLastRun(file, found.size)
-        inode = found.ino
-        rest = Buffer.alloc(0)
+      if (stats.ino !== inode || stats.size < position) {
+        position = await findLastRunOffset(file, stats.size)
+        inode = stats.ino
+        partialLine = Buffer.alloc(0)
       }
 
       for (;;) {
@@ -70,11 +70,13 @@ export const journalReader = (
         if (chunk.length === 0) return true
 
         position += chunk.length
-        const bytes = Buffer.concat([rest, chunk])
+        const bytes = Buffer.concat([partialLine, chunk])
         const end = bytes.lastIndexOf(newline) + 1
-        rest = bytes.subarray(end)
-        for (const event of bytes.toString('utf8', 0, end).split('\n').map(eventIn)) {
-          if (event) take(event)
+        partialLine = bytes.subarray(end)
+
+        const lines = bytes.toString('utf8', 0, end).split('\n')
+        for (const event of lines.map(parseEvent)) {
+          if (event) onEvent(event)
         }
       }
     } finally {

@@ -5,31 +5,31 @@ import { discardError } from '../../base/trace.js'
 import { parseReport } from '../../drill/report/json.js'
 import type { ReportLink } from '../../model/view.js'
 
-const mostReports = 20
+const maxReports = 20
 
 /**
- * A drill names its directory after its start. No such name leads out of the directory of the
- * drills.
+ * A report id is the name of a drill's directory, derived from its start time. The pattern rules
+ * out path traversal.
  */
-const isId = (name: string): boolean => /^\w[\w.-]{0,99}$/.test(name)
+const isReportId = (name: string): boolean => /^\w[\w.-]{0,99}$/.test(name)
 
-const unlessMissing = (error: NodeJS.ErrnoException): undefined => {
+const ignoreMissingFile = (error: NodeJS.ErrnoException): undefined => {
   if (error.code !== 'ENOENT' && error.code !== 'ENOTDIR') throw error
   discardError(error)
 }
 
-const linkOf = async (id: string, file: string): Promise<ReportLink> => {
+const readReportLink = async (id: string, file: string): Promise<ReportLink> => {
   const { startedAt, faults, applications = [] } = parseReport(await readFile(file, 'utf8'), file)
-  const evaluated = [...faults, ...applications.filter(({ verdict }) => verdict !== 'pass')]
-  const counted = (desired: string): number =>
-    evaluated.filter(({ verdict }) => verdict === desired).length
+  const results = [...faults, ...applications.filter(({ verdict }) => verdict !== 'pass')]
+  const countVerdicts = (expected: string): number =>
+    results.filter(({ verdict }) => verdict === expected).length
 
   return {
     id,
     startedAt,
-    passed: counted('pass'),
-    failed: counted('fail'),
-    notEvaluated: counted('not-evaluated'),
+    passed: countVerdicts('pass'),
+    failed: countVerdicts('fail'),
+    notEvaluated: countVerdicts('not-evaluated'),
   }
 }
 
@@ -40,38 +40,37 @@ const linkOf = async (id: string, file: string): Promise<ReportLink> => {
 export const reportLister = (
   directory: string,
 ): (() => Promise<{ reports: ReportLink[]; troubles: string[] }>) => {
-  let known = new Map<string, ReportLink | string>()
+  let cache = new Map<string, ReportLink | string>()
   return async () => {
-    const found = new Map<string, ReportLink | string>()
-    for (const id of ((await readdir(directory).catch(unlessMissing)) ?? [])
-      .filter(isId)
-      .sort()
-      .reverse()) {
-      if (found.size === mostReports) break
+    const entries = new Map<string, ReportLink | string>()
+    const names = (await readdir(directory).catch(ignoreMissingFile)) ?? []
+    const newestIds = names.filter(isReportId).sort().reverse()
+
+    for (const id of newestIds) {
+      if (entries.size === maxReports) break
 
       const file = join(directory, id, 'report.json')
-      const written = await stat(file).catch(unlessMissing)
-      if (!written) continue
+      const stats = await stat(file).catch(ignoreMissingFile)
+      if (!stats) continue
 
-      const key = `${id} ${written.mtimeMs}`
-      found.set(
-        key,
-        known.get(key) ??
-          (await linkOf(id, file).catch(
-            (error) => `the report ${file} cannot be read: ${describeError(error)}`,
-          )),
-      )
+      const key = `${id} ${stats.mtimeMs}`
+      const describeFailure = (error: unknown): string =>
+        `the report ${file} cannot be read: ${describeError(error)}`
+      const entry = cache.get(key) ?? (await readReportLink(id, file).catch(describeFailure))
+      entries.set(key, entry)
     }
 
-    known = found
-    const all = [...found.values()]
+    cache = entries
+    const linksAndErrors = [...entries.values()]
     return {
-      reports: all.filter((one) => typeof one !== 'string'),
-      troubles: all.filter((one) => typeof one === 'string'),
+      reports: linksAndErrors.filter((entry) => typeof entry !== 'string'),
+      troubles: linksAndErrors.filter((entry) => typeof entry === 'string'),
     }
   }
 }
 
-/** The page of a report. Undefined if there is none. */
+/** Reads the HTML version of a report. Returns undefined if it does not exist. */
 export const readReportPage = async (directory: string, id: string): Promise<string | undefined> =>
-  isId(id) ? readFile(join(directory, id, 'report.html'), 'utf8').catch(unlessMissing) : undefined
+  isReportId(id)
+    ? readFile(join(directory, id, 'report.html'), 'utf8').catch(ignoreMissingFile)
+    : undefined

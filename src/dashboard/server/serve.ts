@@ -13,26 +13,26 @@ export interface DashboardOptions {
   source: ViewSource
   /** 0 = any free port. */
   port: number
-  /** The directory of the drills. */
+  /** The directory that contains the drill reports. */
   reportsDir?: string
   /** The directory with app.js and app.css. */
   pageDir?: string
 }
 
 export interface Dashboard {
-  /** The address of the page, with the secret. */
+  /** The URL of the page, including the secret. */
   url: string
   /**
-   * An address that leads to the page once, within a minute. It is for the command line of a
-   * browser, which other users can read.
+   * Creates a URL that redirects to the page once, within a minute. Use it to launch a browser,
+   * because other users can read the browser's command line.
    */
   oneTimeUrl(): string
   close(): Promise<void>
 }
 
-const ticketMs = 60_000
+const ticketLifetimeMs = 60_000
 
-const shell = `<!doctype html>
+const indexHtml = `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width,initial-scale=1">
 <meta name="color-scheme" content="light dark"><title>quorate</title><link rel="icon" href="data:,">
 <link rel="stylesheet" href="app.css"><script type="module" src="app.js"></script></head>
@@ -46,8 +46,8 @@ export const serveDashboard = async ({
   reportsDir,
   pageDir = packageFile('dist/page'),
 }: DashboardOptions): Promise<Dashboard> => {
-  // They are read now, because an update of quorate can replace them with a page for another
-  // server.
+  // Read the assets at startup: upgrading quorate can replace them with a page that does not match
+  // this server.
   const script = await readFile(join(pageDir, 'app.js'), 'utf8')
   const style = await readFile(join(pageDir, 'app.css'), 'utf8')
   const secret = newSecret()
@@ -55,52 +55,53 @@ export const serveDashboard = async ({
 
   const app = new Hono()
   app.use(guards)
-  app.notFound((c) =>
-    c.text('Use the address that quorate dashboard printed. It changes with every start.\n', 404),
+  app.notFound((context) =>
+    context.text(
+      'Use the address that quorate dashboard printed. It changes with every start.\n',
+      404,
+    ),
   )
 
-  app.get('/open/:ticket', (c) => {
-    if (
-      !ticket ||
-      performance.now() > ticket.untilMs ||
-      !isSecret(c.req.param('ticket'), ticket.text)
-    ) {
-      return c.notFound()
-    }
+  app.get('/open/:ticket', (context) => {
+    if (!ticket || performance.now() > ticket.untilMs) return context.notFound()
+    if (!isSecret(context.req.param('ticket'), ticket.text)) return context.notFound()
 
     ticket = undefined
-    return c.redirect(`/${secret}/`)
+    return context.redirect(`/${secret}/`)
   })
 
-  app.use(async (c, next) =>
-    isSecret(c.req.path.split('/')[1] ?? '', secret) ? next() : c.notFound(),
-  )
-  app.get('/:secret/events', (c) =>
-    c.body(viewStream(source), 200, { 'Content-Type': 'text/event-stream' }),
+  // Every route below requires the secret as the first path segment.
+  app.use(async (context, next) => {
+    const firstSegment = context.req.path.split('/')[1] ?? ''
+    return isSecret(firstSegment, secret) ? next() : context.notFound()
+  })
+
+  app.get('/:secret/events', (context) =>
+    context.body(viewStream(source), 200, { 'Content-Type': 'text/event-stream' }),
   )
   app.use(compress())
-  app.get('/:secret', (c) => c.redirect(`/${secret}/`))
-  app.get('/:secret/', (c) => c.html(shell))
+  app.get('/:secret', (context) => context.redirect(`/${secret}/`))
+  app.get('/:secret/', (context) => context.html(indexHtml))
 
-  app.get('/:secret/app.js', (c) =>
-    c.body(script, 200, { 'Content-Type': 'text/javascript; charset=utf-8' }),
+  app.get('/:secret/app.js', (context) =>
+    context.body(script, 200, { 'Content-Type': 'text/javascript; charset=utf-8' }),
   )
-  app.get('/:secret/app.css', (c) =>
-    c.body(style, 200, { 'Content-Type': 'text/css; charset=utf-8' }),
+  app.get('/:secret/app.css', (context) =>
+    context.body(style, 200, { 'Content-Type': 'text/css; charset=utf-8' }),
   )
 
-  app.get('/:secret/reports/:id', async (c) => {
-    const page = reportsDir && (await readReportPage(reportsDir, c.req.param('id')))
+  app.get('/:secret/reports/:id', async (context) => {
+    const page = reportsDir && (await readReportPage(reportsDir, context.req.param('id')))
     return page
-      ? c.html(page, 200, { 'Content-Security-Policy': reportPolicy })
-      : c.text('There is no such report.\n', 404)
+      ? context.html(page, 200, { 'Content-Security-Policy': reportPolicy })
+      : context.text('There is no such report.\n', 404)
   })
 
   const { origin, close } = await listen(app, '127.0.0.1', port, '--port')
   return {
     url: `${origin}/${secret}/`,
     oneTimeUrl: () => {
-      ticket = { text: newSecret(), untilMs: performance.now() + ticketMs }
+      ticket = { text: newSecret(), untilMs: performance.now() + ticketLifetimeMs }
       return `${origin}/open/${ticket.text}`
     },
     close,

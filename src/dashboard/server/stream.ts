@@ -2,53 +2,54 @@ import { pause } from '../../base/clock.js'
 import { heartbeatMs, type View } from '../../model/view.js'
 import type { ViewSource } from './views.js'
 
-/** Changes that follow each other closely become one view. */
-const leastGapMs = 100
-/** After this time, a browser connects again. */
+/** Changes within this interval are sent as a single view. */
+const minIntervalMs = 100
+/** How long the browser waits before it reconnects. */
 const retryMs = 1000
 
 /**
- * The views as server-sent events. A view is made only when the connection accepts more data. So
- * nothing queues up for a slow browser: it skips views and gets the latest one.
+ * Streams views as server-sent events. A view is only built when the connection accepts more data,
+ * so nothing queues up for a slow browser: it skips to the latest view.
  */
 export const viewStream = (source: ViewSource): ReadableStream<Uint8Array> => {
-  let changed = true
-  let ended = false
+  let hasChanged = true
+  let isCancelled = false
   let sentMs = Number.NEGATIVE_INFINITY
   let wake = (): void => {}
-  const stop = source.listen(() => {
-    changed = true
+  const unsubscribe = source.listen(() => {
+    hasChanged = true
     wake()
   })
 
-  const changeOrHeartbeat = (): Promise<void> =>
-    new Promise((done) => {
-      const timer = setTimeout(done, heartbeatMs)
+  const waitForChangeOrHeartbeat = (): Promise<void> =>
+    new Promise((resolve) => {
+      const timer = setTimeout(resolve, heartbeatMs)
       wake = () => {
         clearTimeout(timer)
-        done()
+        resolve()
       }
     })
 
-  const next = (): string => {
+  const buildNextEvent = (): string => {
     const at = new Date().toISOString()
-    if (!changed) return `event: heartbeat\ndata: ${at}\n\n`
+    if (!hasChanged) return `event: heartbeat\ndata: ${at}\n\n`
 
-    changed = false
+    hasChanged = false
     sentMs = performance.now()
-    return `retry: ${retryMs}\ndata: ${JSON.stringify({ ...source.current(), at } satisfies View)}\n\n`
+    const view: View = { ...source.current(), at }
+    return `retry: ${retryMs}\ndata: ${JSON.stringify(view)}\n\n`
   }
 
   return new ReadableStream(
     {
       pull: async (controller) => {
-        if (!changed) await changeOrHeartbeat()
-        await pause(sentMs + leastGapMs - performance.now())
-        if (!ended) controller.enqueue(Buffer.from(next()))
+        if (!hasChanged) await waitForChangeOrHeartbeat()
+        await pause(sentMs + minIntervalMs - performance.now())
+        if (!isCancelled) controller.enqueue(Buffer.from(buildNextEvent()))
       },
       cancel: () => {
-        ended = true
-        stop()
+        isCancelled = true
+        unsubscribe()
         wake()
       },
     },

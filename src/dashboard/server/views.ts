@@ -10,23 +10,23 @@ import { reportLister } from './reports.js'
 
 export interface ViewSource {
   current(): Omit<View, 'at'>
-  /** Calls the function when the view has changed. Returns the function that ends it. */
+  /** Calls `listener` whenever the view changes. Returns a function that unsubscribes. */
   listen(listener: () => void): () => void
 }
 
-/** What other quorate processes on this computer write about the cluster. */
+/** Paths at which other local quorate processes record their runs on the cluster. */
 export interface RunFiles {
   journal: string
   lock: string
   drills: string
 }
 
-const journalEveryMs = 500
-const reportsEveryMs = 30_000
+const journalIntervalMs = 500
+const reportsIntervalMs = 30_000
 
 /**
- * Joins the snapshots of a watcher with the journal and the reports, until the signal aborts. A
- * file that cannot be read becomes a trouble.
+ * Combines a watcher's snapshots with the journal and the drill reports, until the signal aborts.
+ * Read errors are added to the snapshot's `troubles`.
  */
 export const followViews = async (
   watcher: Pick<Watcher, 'current' | 'listen'>,
@@ -34,88 +34,89 @@ export const followViews = async (
   signal: AbortSignal,
 ): Promise<ViewSource> => {
   const listeners = new Set<() => void>()
-  let reduced: Reduced | undefined
+  let runState: Reduced | undefined
   let activity: Activity | undefined
-  let listed: { reports: ReportLink[]; troubles: string[] } = { reports: [], troubles: [] }
-  let listedMs = Number.NEGATIVE_INFINITY
-  let trouble: string | undefined
+  let listing: { reports: ReportLink[]; troubles: string[] } = { reports: [], troubles: [] }
+  let listedAtMs = Number.NEGATIVE_INFINITY
+  let readError: string | undefined
   const readJournal = journalReader(files.journal, (event) => {
-    reduced = reduceActivity(reduced, event)
+    runState = reduceActivity(runState, event)
   })
 
   const listReports = reportLister(files.drills)
 
   /** Returns whether something has changed. */
-  const look = async (): Promise<boolean> => {
-    const before = activity
+  const poll = async (): Promise<boolean> => {
+    const previous = activity
     if ((await readJournal()) || activity?.state === 'running') {
-      const run = reduced?.run
+      const run = runState?.run
       const isLocked =
-        reduced?.state === 'running' && (await isProcessLockHeld(resolve(files.lock)))
+        runState?.state === 'running' && (await isProcessLockHeld(resolve(files.lock)))
 
       // The run may have ended, and another may have started, while the lock was tested.
-      const isNewer = !isLocked && (await readJournal()) && reduced?.run !== run
-      activity = reduced && activityOf(reduced, isLocked || isNewer)
+      const isNewer = !isLocked && (await readJournal()) && runState?.run !== run
+      activity = runState && activityOf(runState, isLocked || isNewer)
     }
 
-    if (
-      activity?.state === before?.state &&
-      activity?.run === before?.run &&
-      monotonicMs() < listedMs + reportsEveryMs
-    ) {
-      return JSON.stringify(activity) !== JSON.stringify(before)
+    const isSameRunState = activity?.state === previous?.state && activity?.run === previous?.run
+    if (isSameRunState && monotonicMs() < listedAtMs + reportsIntervalMs) {
+      return JSON.stringify(activity) !== JSON.stringify(previous)
     }
 
-    listedMs = monotonicMs()
-    listed = await listReports()
+    listedAtMs = monotonicMs()
+    listing = await listReports()
     return true
   }
 
-  const round = async (): Promise<void> => {
-    const before = trouble
-    const changed = await look().then(
+  const pollAndNotify = async (): Promise<void> => {
+    const previous = readError
+    const changed = await poll().then(
       (result) => {
-        trouble = undefined
+        readError = undefined
         return result
       },
       (error: unknown) => {
-        trouble = `the journal or the reports cannot be read: ${describeError(error)}`
-        listedMs = Number.NEGATIVE_INFINITY
+        readError = `the journal or the reports cannot be read: ${describeError(error)}`
+        listedAtMs = Number.NEGATIVE_INFINITY
       },
     )
 
-    if (changed || trouble !== before) for (const listener of listeners) listener()
-  }
-
-  const repeat = async (): Promise<void> => {
-    for (
-      await pause(journalEveryMs, signal);
-      !signal.aborted;
-      await pause(journalEveryMs, signal)
-    ) {
-      await round()
+    if (changed || readError !== previous) {
+      for (const listener of listeners) listener()
     }
   }
 
-  await round()
-  void repeat()
+  const pollUntilAborted = async (): Promise<void> => {
+    await pause(journalIntervalMs, signal)
+    while (!signal.aborted) {
+      await pollAndNotify()
+      await pause(journalIntervalMs, signal)
+    }
+  }
+
+  await pollAndNotify()
+  void pollUntilAborted()
 
   return {
     current: () => {
       const snapshot = watcher.current()
-      const troubles = [...snapshot.troubles, ...listed.troubles, ...(trouble ? [trouble] : [])]
+      const troubles = [
+        ...snapshot.troubles,
+        ...listing.troubles,
+        ...(readError ? [readError] : []),
+      ]
       return {
         snapshot: { ...snapshot, troubles },
-        reports: listed.reports,
+        reports: listing.reports,
         ...(activity ? { activity } : {}),
       }
     },
     listen: (listener) => {
       listeners.add(listener)
-      const stop = watcher.listen(listener)
+      const unsubscribe = watcher.listen(listener)
       return () => {
         listeners.delete(listener)
-        stop()
+        unsubscribe()
       }
     },
   }

@@ -3,7 +3,7 @@ import type { ProbeResult } from './drill-report.js'
 /** A pod that the Service of an application selects. */
 export interface Replica {
   pod: string
-  /** Absent = not scheduled. */
+  /** Absent if the pod is not scheduled. */
   machine?: string
   zone?: string
   ready: boolean
@@ -14,14 +14,14 @@ export interface Replica {
   localVolume?: string
 }
 
-/** What the objects of the cluster show about an application that `--probe` names. */
+/** What the Kubernetes objects show about an application given with `--probe`. */
 export interface ApplicationFacts {
   url: string
   /** `namespace/name` of the Service behind the address, if there is one. */
   service?: string
-  /** The machine that has the address itself. */
+  /** Set if the URL points directly at a machine's own address. */
   machine?: string
-  /** Absent = not known, because there is no Service with a selector. */
+  /** Absent if the replicas are unknown because there is no Service with a selector. */
   replicas?: Replica[]
 }
 
@@ -49,8 +49,8 @@ export interface ApplicationResult {
   /** The longest outage that this fault may cause. */
   limitMs: number
   /**
-   * Requests during the fault, and those that failed because of its revert. Of a Service, from the
-   * machine with the longest outage.
+   * The requests during the fault, followed by those that failed because of the revert. For a
+   * Service, the figures come from the machine that saw the longest outage.
    */
   measured: ProbeResult[]
   /** Empty if no request failed. */
@@ -61,6 +61,6 @@ export interface ApplicationResult {
 export interface ApplicationReport extends ApplicationFacts {
   verdict: ApplicationResult['verdict']
   says: string
-  /** What its objects showed at the start, whether or not a fault met it. */
+  /** Risks found in its objects at the start, whether or not a fault exposed them. */
   weaknesses: Cause[]
 }

@@ -9,40 +9,42 @@ import { count, listed, milliseconds, plural } from './format.js'
 import { returnedInTime, samplesOf } from './verdict.js'
 
 type Fault = Pick<FaultReport, 'control' | 'victim' | 'domains' | 'times' | 'effectProof'>
-type Evaluated = Pick<ApplicationResult, 'verdict' | 'says'>
+type Evaluation = Pick<ApplicationResult, 'verdict' | 'says'>
 
 const evaluateOutage = (
   facts: ApplicationFacts,
   fault: Fault,
   result: ProbeResult,
   limitMs: number,
-): Evaluated => {
-  const failed = `${count(result.failed)} of ${plural(result.total, 'request')} failed`
-  const during = `${failed} during ${milliseconds(result.spanMs)}`
-  const lostMachines = fault.domains.flatMap(({ kind, name }) => (kind === 'machine' ? [name] : []))
+): Evaluation => {
+  const failures = `${count(result.failed)} of ${plural(result.total, 'request')} failed`
+  const outage = `${failures} during ${milliseconds(result.spanMs)}`
+  const lostMachines = fault.domains
+    .filter(({ kind }) => kind === 'machine')
+    .map(({ name }) => name)
+
   if (fault.control === 'must-hold') {
-    return { verdict: 'not-evaluated', says: `${failed} without any fault` }
+    return { verdict: 'not-evaluated', says: `${failures} without any fault` }
   }
   if (result.returnedMs === undefined) {
-    return { verdict: 'fail', says: `${during}, and it did not recover` }
+    return { verdict: 'fail', says: `${outage}, and it did not recover` }
   }
   if (!returnedInTime(fault, result)) {
-    return { verdict: 'fail', says: `${during}, until the fault was reverted` }
+    return { verdict: 'fail', says: `${outage}, until the fault was reverted` }
   }
   if (dependsOn(facts, lostMachines)) {
-    return { verdict: 'fail', says: `${during}, until ${listed(lostMachines)} returned` }
+    return { verdict: 'fail', says: `${outage}, until ${listed(lostMachines)} returned` }
   }
 
   return {
     verdict: result.spanMs > limitMs + result.uncertaintyMs ? 'fail' : 'pass',
-    says: `${during}, limit ${milliseconds(limitMs)}`,
+    says: `${outage}, limit ${milliseconds(limitMs)}`,
   }
 }
 
 /**
- * The verdict of one application in one fault. It passes if it served again within the limit and
- * without what the fault took. The verdict of the fault itself is about the cluster and does not
- * depend on it.
+ * Evaluates one application during one fault. It passes if it recovered within the limit while the
+ * fault was still active. The fault's own verdict is about the cluster and is not affected.
  */
 export const evaluateApplication = (
   facts: ApplicationFacts,
@@ -50,8 +52,8 @@ export const evaluateApplication = (
   measured: ProbeResult[],
   limitMs: number,
 ): ApplicationResult => {
-  const [result, undo] = measured
-  const [tooFew] = samplesOf(result)
+  const [result, revertResult] = measured
+  const [sampleShortage] = samplesOf(result)
   const isDisturbed = fault.control !== 'must-hold' && measured.some(({ failed }) => failed > 0)
 
   const common = {
@@ -61,7 +63,8 @@ export const evaluateApplication = (
     causes: isDisturbed ? causesOf(facts, fault.victim.machines) : [],
   }
 
-  if (!result || tooFew) return { ...common, verdict: 'not-evaluated', says: tooFew?.says ?? '' }
+  if (!result || sampleShortage)
+    return { ...common, verdict: 'not-evaluated', says: sampleShortage?.says ?? '' }
   if (!fault.effectProof.proven) {
     return { ...common, verdict: 'not-evaluated', says: 'the fault did not take effect' }
   }
@@ -70,16 +73,16 @@ export const evaluateApplication = (
     result.failed > 0
       ? evaluateOutage(facts, fault, result, limitMs)
       : ({ verdict: 'pass', says: 'no request failed' } as const)
-  if (!undo) return { ...common, verdict, says }
+  if (!revertResult) return { ...common, verdict, says }
 
-  const after = `${says}; ${count(undo.failed)} failed after the revert`
-  return undo.returnedMs === undefined
-    ? {
-        ...common,
-        verdict: fault.control === 'must-hold' ? 'not-evaluated' : 'fail',
-        says: `${after}, and it did not recover`,
-      }
-    : { ...common, verdict, says: after }
+  const message = `${says}; ${count(revertResult.failed)} failed after the revert`
+  if (revertResult.returnedMs !== undefined) return { ...common, verdict, says: message }
+
+  return {
+    ...common,
+    verdict: fault.control === 'must-hold' ? 'not-evaluated' : 'fail',
+    says: `${message}, and it did not recover`,
+  }
 }
 
 /** The results of one application, each with its fault. */
@@ -99,9 +102,8 @@ export const resultsOf = (
  */
 export const worstLossOf = (url: string, faults: readonly FaultReport[]): string | undefined => {
   const [worst] = resultsOf(url, faults)
-    .flatMap(({ fault, result }) =>
-      result.measured.flatMap((probe) => (probe.failed > 0 ? [{ id: fault.id, ...probe }] : [])),
-    )
+    .flatMap(({ fault, result }) => result.measured.map((probe) => ({ id: fault.id, ...probe })))
+    .filter((probe) => probe.failed > 0)
     .sort((a, b) => b.spanMs - a.spanMs)
   if (!worst) return undefined
 
@@ -113,37 +115,42 @@ export const worstLossOf = (url: string, faults: readonly FaultReport[]): string
   return `${share} of its requests failed for ${milliseconds(worst.spanMs)} (${worst.id})`
 }
 
-const evaluateAll = (url: string, faults: readonly FaultReport[]): Evaluated => {
+const evaluateAcrossFaults = (url: string, faults: readonly FaultReport[]): Evaluation => {
   const results = resultsOf(url, faults)
-  const quiet = results.find(({ fault }) => fault.control === 'must-hold')?.result
-  if (quiet && quiet.verdict !== 'pass') {
-    return { verdict: 'not-evaluated', says: `was not evaluated: ${quiet.says}` }
+  const noFaultControl = results.find(({ fault }) => fault.control === 'must-hold')?.result
+  if (noFaultControl && noFaultControl.verdict !== 'pass') {
+    return { verdict: 'not-evaluated', says: `was not evaluated: ${noFaultControl.says}` }
   }
 
-  const tried = results.filter(({ fault }) => fault.control !== 'must-hold')
+  const faultResults = results.filter(({ fault }) => fault.control !== 'must-hold')
 
-  const having = (verdict: Evaluated['verdict']): string =>
-    listed([
-      ...new Set(
-        tried.flatMap(({ fault, result }) => (result.verdict === verdict ? [fault.id] : [])),
-      ),
-    ])
-
-  if (having('fail')) return { verdict: 'fail', says: `failed in ${having('fail')}` }
-  if (tried.length === 0) return { verdict: 'not-evaluated', says: 'met no fault' }
-  if (having('not-evaluated')) {
-    return { verdict: 'not-evaluated', says: `was not evaluated in ${having('not-evaluated')}` }
+  const formatFaultIds = (verdict: Evaluation['verdict']): string => {
+    const ids = faultResults
+      .filter(({ result }) => result.verdict === verdict)
+      .map(({ fault }) => fault.id)
+    return listed([...new Set(ids)])
   }
 
-  const faultCount = tried.filter(({ fault }) => fault.control === undefined).length
-  const of = `${plural(faultCount, 'fault')}${tried.some(({ fault }) => fault.id === 'quorum-lost') ? ' and without a quorum' : ''}`
+  const failedIds = formatFaultIds('fail')
+  if (failedIds) return { verdict: 'fail', says: `failed in ${failedIds}` }
+  if (faultResults.length === 0)
+    return { verdict: 'not-evaluated', says: 'was exposed to no fault' }
+
+  const unevaluatedIds = formatFaultIds('not-evaluated')
+  if (unevaluatedIds) {
+    return { verdict: 'not-evaluated', says: `was not evaluated in ${unevaluatedIds}` }
+  }
+
+  const faultCount = faultResults.filter(({ fault }) => fault.control === undefined).length
+  const lostQuorum = faultResults.some(({ fault }) => fault.id === 'quorum-lost')
+  const scope = `${plural(faultCount, 'fault')}${lostQuorum ? ' and without a quorum' : ''}`
   const worst = worstLossOf(url, faults)
 
   return {
     verdict: 'pass',
     says: worst
-      ? `recovered in time in ${of}; at worst, ${worst}`
-      : `answered every request in ${of}`,
+      ? `recovered in time in ${scope}; at worst, ${worst}`
+      : `answered every request in ${scope}`,
   }
 }
 
@@ -154,6 +161,6 @@ export const evaluateApplications = (
 ): ApplicationReport[] =>
   applications.map((facts) => ({
     ...facts,
-    ...evaluateAll(facts.url, faults),
+    ...evaluateAcrossFaults(facts.url, faults),
     weaknesses: weaknessesOf(facts),
   }))

@@ -14,26 +14,26 @@ export interface Drilled extends Omit<DrillReport, 'v' | 'domains' | 'score' | '
 
 /**
  * Creates the whole report: evaluates every failure domain, calculates the score, and compares with
- * another run if there is one. Each fault already has its verdict (judgeFault). `now` is
+ * another run if there is one. Each fault already has its verdict (`evaluateFault`). `now` is
  * milliseconds since the epoch.
  */
 export const assembleReport = (
-  { claims, components, ...drilled }: Drilled,
+  { claims: checks, components, ...results }: Drilled,
   {
     now,
     against,
     maxAgeDays,
   }: { now: number; against?: { report: DrillReport; name: string }; maxAgeDays?: number },
 ): DrillReport => {
-  const { faults, cluster, startedAt } = drilled
+  const { faults, cluster, startedAt } = results
   const domains = evaluateDomains(domainsOf(cluster, components), faults)
-  const score = scoreOf(domains, findingsOf(faults, claims, startedAt), {
+  const score = scoreOf(domains, findingsOf(faults, checks, startedAt), {
     now,
     controls: controlsOf(faults),
     ...(maxAgeDays === undefined ? {} : { maxAgeDays }),
   })
 
-  const report: DrillReport = { v: 1, ...drilled, domains, score }
+  const report: DrillReport = { v: 1, ...results, domains, score }
   return against
     ? { ...report, comparison: compareReports(report, against.report, against.name) }
     : report

@@ -12,7 +12,7 @@ interface Series {
   uncertaintyMs: number
 }
 
-const seriesOf = (fault: FaultReport): Series | undefined => {
+const buildSeries = (fault: FaultReport): Series | undefined => {
   const probe = headlineOf(fault)
   if (!probe || fault.verdict === 'not-evaluated') return undefined
 
@@ -39,43 +39,69 @@ const seriesOf = (fault: FaultReport): Series | undefined => {
  * of both measurements. The spread of a single run is unknown, so half of its own value is used
  * (the duration of an election is random within a factor of two).
  */
-const noiseOf = (now: Series, then: Series): number => {
-  const spread = (one: Series): number => (one.spans.length > 1 ? one.spreadMs : one.medianMs / 2)
-  return Math.hypot(spread(now), spread(then)) + now.uncertaintyMs + then.uncertaintyMs
+const estimateNoiseMs = (current: Series, previous: Series): number => {
+  const getSpread = (series: Series): number =>
+    series.spans.length > 1 ? series.spreadMs : series.medianMs / 2
+  return (
+    Math.hypot(getSpread(current), getSpread(previous)) +
+    current.uncertaintyMs +
+    previous.uncertaintyMs
+  )
 }
 
-const rank: Record<FaultReport['verdict'], number> = { fail: 0, 'not-evaluated': 1, pass: 2 }
+const verdictRank: Record<FaultReport['verdict'], number> = { fail: 0, 'not-evaluated': 1, pass: 2 }
 
-const rowOf = (
-  now: FaultReport | undefined,
-  then: FaultReport | undefined,
-): ComparisonRow | undefined => {
-  const one = now ?? then
-  if (!one) return undefined
+type Change = Pick<ComparisonRow, 'change' | 'because'>
 
-  const nowSeries = now && seriesOf(now)
-  const thenSeries = then && seriesOf(then)
-  const common = {
-    fault: one.id,
-    title: one.title,
-    probe: nowSeries?.probe ?? thenSeries?.probe ?? one.predicted.probe,
-    ...(nowSeries ? { nowMs: nowSeries.medianMs } : {}),
-    ...(thenSeries ? { thenMs: thenSeries.medianMs } : {}),
-    nowRuns: nowSeries?.spans.length ?? 0,
-    thenRuns: thenSeries?.spans.length ?? 0,
+/** Returns undefined if a median is within the measurement uncertainty. */
+const calculateRatio = (current: Series, previous: Series): number | undefined => {
+  const floorMs = Math.max(current.uncertaintyMs, previous.uncertaintyMs)
+  const areMeasurable = current.medianMs > floorMs && previous.medianMs > floorMs
+  return areMeasurable ? previous.medianMs / current.medianMs : undefined
+}
+
+const compareMedians = (current: Series, previous: Series, noiseMs: number): Change => {
+  const differenceMs = Math.abs(current.medianMs - previous.medianMs)
+  const noiseAndRuns = `${milliseconds(noiseMs)}; ${plural(current.spans.length, 'run')} against ${previous.spans.length}`
+  if (differenceMs <= noiseMs) {
+    const distance = differenceMs < 0.5 ? 'equal' : `${milliseconds(differenceMs)} apart`
+    return { change: 'same', because: `${distance}, within the noise of ${noiseAndRuns}` }
   }
 
-  if (!then) return { ...common, change: 'new', because: 'not drilled then' }
-  if (!now) return { ...common, change: 'gone', because: 'not drilled now' }
+  const isShorter = current.medianMs < previous.medianMs
+  const direction = isShorter ? 'shorter' : 'longer'
+  return {
+    change: isShorter ? 'better' : 'worse',
+    because: `${milliseconds(differenceMs)} ${direction}, noise ${noiseAndRuns}`,
+  }
+}
 
-  const verdicts = `${then.verdict} then, ${now.verdict} now`
-  const comparable = nowSeries && thenSeries && nowSeries.probe === thenSeries.probe
-  const noiseMs = comparable ? noiseOf(nowSeries, thenSeries) : undefined
-  const floorMs = comparable ? Math.max(nowSeries.uncertaintyMs, thenSeries.uncertaintyMs) : 0
-  const ratio =
-    comparable && nowSeries.medianMs > floorMs && thenSeries.medianMs > floorMs
-      ? thenSeries.medianMs / nowSeries.medianMs
-      : undefined
+const compareFault = (
+  current: FaultReport | undefined,
+  previous: FaultReport | undefined,
+): ComparisonRow | undefined => {
+  const fault = current ?? previous
+  if (!fault) return undefined
+
+  const currentSeries = current && buildSeries(current)
+  const previousSeries = previous && buildSeries(previous)
+  const common = {
+    fault: fault.id,
+    title: fault.title,
+    probe: currentSeries?.probe ?? previousSeries?.probe ?? fault.predicted.probe,
+    ...(currentSeries ? { nowMs: currentSeries.medianMs } : {}),
+    ...(previousSeries ? { thenMs: previousSeries.medianMs } : {}),
+    nowRuns: currentSeries?.spans.length ?? 0,
+    thenRuns: previousSeries?.spans.length ?? 0,
+  }
+
+  if (!previous) return { ...common, change: 'new', because: 'not drilled then' }
+  if (!current) return { ...common, change: 'gone', because: 'not drilled now' }
+
+  const verdicts = `${previous.verdict} then, ${current.verdict} now`
+  const comparable = currentSeries && previousSeries && currentSeries.probe === previousSeries.probe
+  const noiseMs = comparable ? estimateNoiseMs(currentSeries, previousSeries) : undefined
+  const ratio = comparable ? calculateRatio(currentSeries, previousSeries) : undefined
 
   const measured = {
     ...common,
@@ -85,10 +111,10 @@ const rowOf = (
 
   // A changed verdict is more important than any figure: a limit or an invariant is violated now,
   // or no longer.
-  if (rank[now.verdict] !== rank[then.verdict]) {
+  if (verdictRank[current.verdict] !== verdictRank[previous.verdict]) {
     return {
       ...measured,
-      change: rank[now.verdict] > rank[then.verdict] ? 'better' : 'worse',
+      change: verdictRank[current.verdict] > verdictRank[previous.verdict] ? 'better' : 'worse',
       because: verdicts,
     }
   }
@@ -98,51 +124,42 @@ const rowOf = (
       ...measured,
       change: 'same',
       because:
-        nowSeries && thenSeries
+        currentSeries && previousSeries
           ? 'measured on different classes of client'
           : `not measured, ${verdicts}`,
     }
   }
 
-  const change = nowSeries.medianMs - thenSeries.medianMs
-  const runs = `${plural(nowSeries.spans.length, 'run')} against ${thenSeries.spans.length}`
-  if (Math.abs(change) <= noiseMs) {
-    return {
-      ...measured,
-      change: 'same',
-      because: `${Math.abs(change) < 0.5 ? 'equal' : `${milliseconds(Math.abs(change))} apart`}, within the noise of ${milliseconds(noiseMs)}; ${runs}`,
-    }
-  }
-
-  return {
-    ...measured,
-    change: change < 0 ? 'better' : 'worse',
-    because: `${milliseconds(Math.abs(change))} ${change < 0 ? 'shorter' : 'longer'}, noise ${milliseconds(noiseMs)}; ${runs}`,
-  }
+  return { ...measured, ...compareMedians(currentSeries, previousSeries, noiseMs) }
 }
 
-const differencesOf = (now: DrillReport, then: DrillReport): string[] => {
+const listSetupDifferences = (current: DrillReport, previous: DrillReport): string[] => {
   const pairs: [string, unknown, unknown][] = [
-    ['quorate', now.quorate, then.quorate],
-    ['Kubernetes', now.cluster.kubernetesVersion, then.cluster.kubernetesVersion],
-    ['timing profile', now.timing.name, then.timing.name],
-    ['topology', now.cluster.topology, then.cluster.topology],
-    ['balancer', now.cluster.balancer, then.cluster.balancer],
-    ['number of machines', now.cluster.machines.length, then.cluster.machines.length],
-    ['processors', now.computer.cpus, then.computer.cpus],
-    ['processor', now.computer.cpuModel, then.computer.cpuModel],
-    ['lab', now.computer.lab, then.computer.lab],
+    ['quorate', current.quorate, previous.quorate],
+    ['Kubernetes', current.cluster.kubernetesVersion, previous.cluster.kubernetesVersion],
+    ['timing profile', current.timing.name, previous.timing.name],
+    ['topology', current.cluster.topology, previous.cluster.topology],
+    ['balancer', current.cluster.balancer, previous.cluster.balancer],
+    ['number of machines', current.cluster.machines.length, previous.cluster.machines.length],
+    ['CPUs', current.computer.cpus, previous.computer.cpus],
+    ['CPU model', current.computer.cpuModel, previous.computer.cpuModel],
+    ['lab', current.computer.lab, previous.computer.lab],
   ]
 
-  const found = pairs
-    .filter(([, a, b]) => a !== b)
-    .map(([what, a, b]) => `${what} ${a} now, ${b} then`)
-  const timing = (one: DrillReport): string => JSON.stringify({ ...one.timing, name: '' })
-  if (now.timing.name === then.timing.name && timing(now) !== timing(then)) {
-    found.push(`timing profile ${now.timing.name} has other values`)
+  const differences = pairs
+    .filter(([, current, previous]) => current !== previous)
+    .map(([label, current, previous]) => `${label} ${current} now, ${previous} then`)
+
+  const serializeTiming = ({ timing }: DrillReport): string =>
+    JSON.stringify({ ...timing, name: '' })
+  if (
+    current.timing.name === previous.timing.name &&
+    serializeTiming(current) !== serializeTiming(previous)
+  ) {
+    differences.push(`timing profile ${current.timing.name} has other values`)
   }
 
-  return found
+  return differences
 }
 
 /**
@@ -151,27 +168,27 @@ const differencesOf = (now: DrillReport, then: DrillReport): string[] => {
  * other run.
  */
 export const compareReports = (
-  now: DrillReport,
-  then: DrillReport,
+  current: DrillReport,
+  previous: DrillReport,
   against: string,
 ): Comparison => {
-  // By role, because the machine with a role changes from run to run.
-  const keyed = (report: DrillReport) =>
+  // Match faults by the victim's role, because the machine in that role changes between runs.
+  const indexFaults = (report: DrillReport) =>
     new Map(
       report.faults
         .filter((fault) => fault.control === undefined)
         .map((fault) => [`${fault.id} ${fault.victim.role}`, fault]),
     )
 
-  const earlier = keyed(then)
-  const current = keyed(now)
-  const ids = [...new Set([...current.keys(), ...earlier.keys()])]
+  const previousFaults = indexFaults(previous)
+  const currentFaults = indexFaults(current)
+  const ids = [...new Set([...currentFaults.keys(), ...previousFaults.keys()])]
 
   return {
     against,
-    differences: differencesOf(now, then),
+    differences: listSetupDifferences(current, previous),
     rows: ids
-      .map((id) => rowOf(current.get(id), earlier.get(id)))
-      .filter((one) => one !== undefined),
+      .map((id) => compareFault(currentFaults.get(id), previousFaults.get(id)))
+      .filter((row) => row !== undefined),
   }
 }

@@ -3,8 +3,7 @@ export interface Comparison {
   /** Name of the other run: "run of 2026-11-02", "profile guide, same run". */
   against: string
   /**
-   * Differences between the runs apart from the version of quorate. They make the comparison less
-   * reliable.
+   * Differences in versions, topology, timing or hardware. They make the comparison less reliable.
    */
   differences: string[]
   rows: ComparisonRow[]
@@ -15,8 +14,8 @@ export interface ComparisonRow {
   title: string
   probe: string
   /**
-   * Medians of the time from first to last failure, in milliseconds. Absent = not drilled in that
-   * run.
+   * Median time from the first to the last failure in this run (`nowMs`) and the other (`thenMs`).
+   * Absent if that run did not drill the fault.
    */
   nowMs?: number
   thenMs?: number

@@ -1,4 +1,4 @@
-import type { ClusterSummary, Domain, DomainReport, FaultReport } from './drill-report.js'
+import type { ClusterSummary, Domain, DomainReport, FaultReport, Reason } from './drill-report.js'
 import { controlsOf } from './verdict.js'
 
 /** Every machine, and every zone if there are two or more. The caller adds the components. */
@@ -23,63 +23,71 @@ export const domainsOf = (
  * Whether requests failed without a fault. Then an outage in this run may have another cause, but a
  * lost write is still a violation.
  */
-const disturbed = (faults: readonly FaultReport[]): boolean =>
+const hasBackgroundFailures = (faults: readonly FaultReport[]): boolean =>
   faults.some(
     (fault) =>
       fault.control === 'must-hold' &&
-      fault.reasons.some((why) => why.kind === 'control-disturbed'),
+      fault.reasons.some((reason) => reason.kind === 'control-disturbed'),
   )
 
-const label = (fault: FaultReport): string =>
+const formatFaultLabel = (fault: FaultReport): string =>
   `${fault.title} (${fault.victim.machines.join(', ') || fault.victim.role})`
 
+const describeFailure = (fault: FaultReport): string => {
+  const reasons = fault.reasons.map((reason) => reason.says).join('; ')
+  return `${formatFaultLabel(fault)}: ${reasons || fault.verdict}`
+}
+
+const evaluateDomain = (
+  domainFaults: readonly FaultReport[],
+  allFaults: readonly FaultReport[],
+): Pick<DomainReport, 'verdict' | 'because'> => {
+  if (domainFaults.length === 0) {
+    return { verdict: 'not proven', because: ['its loss was not tested in this drill'] }
+  }
+
+  const isNoisy = hasBackgroundFailures(allFaults)
+  const isFatal = ({ kind }: Reason): boolean =>
+    kind === 'safety-violated' || (kind === 'service-never-returned' && !isNoisy)
+  const fatalFaults = domainFaults.filter((fault) => fault.reasons.some(isFatal))
+  if (fatalFaults.length > 0) {
+    return { verdict: 'disproved', because: fatalFaults.map(describeFailure) }
+  }
+
+  const unpassedFaults = domainFaults.filter((fault) => fault.verdict !== 'pass')
+  if (unpassedFaults.length > 0) {
+    return { verdict: 'not proven', because: unpassedFaults.map(describeFailure) }
+  }
+  if (controlsOf(allFaults) === 'failed') {
+    return { verdict: 'not proven', because: ['a control failed'] }
+  }
+
+  return {
+    verdict: 'proven',
+    because: domainFaults.map((fault) => `${formatFaultLabel(fault)}: survived`),
+  }
+}
+
 /**
- * Whether the cluster survives the loss of each domain.
- * `disproved`: the service was down until the domain was back (in a run without failures in the
- * quiet control), or a write was lost. `proven`: the domain was lost at least once, and every fault
- * with this loss passed, and no control failed. `not proven`: anything else, such as late or not
- * tested. The loss of one machine proves nothing about another one.
+ * Evaluates whether the cluster survives the loss of each failure domain. Losing one machine says
+ * nothing about another.
+ *
+ * - `disproved`: a write was lost, or the service was down until the domain returned (and the
+ *   no-fault control had no failures).
+ * - `proven`: the domain was lost at least once, every such fault passed, and no control failed.
+ * - `not proven`: anything else, such as a late recovery or an untested domain.
  */
 export const evaluateDomains = (
   domains: readonly Domain[],
   faults: readonly FaultReport[],
-): DomainReport[] => {
-  const noisy = disturbed(faults)
-  return domains.map(({ kind, name }) => {
-    const own = faults.filter(
-      (fault) =>
-        fault.control === undefined &&
-        fault.domains.some((lost) => lost.kind === kind && lost.name === name),
-    )
-
-    const common = { domain: name, kind, faults: own.map((one) => one.id) }
-    const fatal = own.filter((one) =>
-      one.reasons.some(
-        (why) =>
-          (why.kind === 'service-never-returned' && !noisy) || why.kind === 'safety-violated',
-      ),
-    )
-
-    const saysOf = (some: readonly FaultReport[]): string[] =>
-      some.map(
-        (one) => `${label(one)}: ${one.reasons.map((why) => why.says).join('; ') || one.verdict}`,
+): DomainReport[] =>
+  domains.map(({ kind, name }) => {
+    const domainFaults = faults
+      .filter((fault) => fault.control === undefined)
+      .filter((fault) =>
+        fault.domains.some((domain) => domain.kind === kind && domain.name === name),
       )
+    const faultIds = domainFaults.map((fault) => fault.id)
 
-    if (fatal.length > 0) return { ...common, verdict: 'disproved', because: saysOf(fatal) }
-    if (own.length === 0) {
-      return {
-        ...common,
-        verdict: 'not proven',
-        because: ['its loss was not tested in this drill'],
-      }
-    }
-
-    const open = own.filter((one) => one.verdict !== 'pass')
-    if (open.length > 0) return { ...common, verdict: 'not proven', because: saysOf(open) }
-    if (controlsOf(faults) === 'failed') {
-      return { ...common, verdict: 'not proven', because: ['a control failed'] }
-    }
-
-    return { ...common, verdict: 'proven', because: own.map((one) => `${label(one)}: survived`) }
+    return { domain: name, kind, faults: faultIds, ...evaluateDomain(domainFaults, faults) }
   })
-}

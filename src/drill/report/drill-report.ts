@@ -20,7 +20,7 @@ export interface DrillReport {
   cluster: ClusterSummary
   timing: Timing & FixedTiming
   computer: ComputerFacts
-  /** Absent in records of releases that always sent the same requests. */
+  /** Absent in records from older releases, which always sent the same load. */
   load?: Load
   /** RFC 3339. */
   startedAt: string
@@ -31,7 +31,7 @@ export interface DrillReport {
   /** Present with `--probe`. */
   applications?: ApplicationReport[]
   untried?: Untried
-  /** The reason, if the drill could not go on. */
+  /** Why the drill stopped early, if it did. */
   ended?: string
   domains: DomainReport[]
   score: Score
@@ -53,7 +53,10 @@ export interface ClusterSummary {
   endpoint: string
   balancer: string
   topology: Topology
-  /** quorate did not build it. Its timing comes from its configuration, and has no profile. */
+  /**
+   * Set if quorate did not build the cluster. Its timing then comes from its configuration instead
+   * of a profile.
+   */
   observed?: true
   machines: { name: string; address: string; zone?: string; roles: Role[] }[]
 }
@@ -63,7 +66,7 @@ export interface ClusterSummary {
  * a data centre.
  */
 export interface ComputerFacts {
-  /** true = lab machines on this computer, false = hosts over SSH. */
+  /** True for lab machines on this computer, false for hosts reached over SSH. */
   lab: boolean
   cpus: number
   cpuModel: string
@@ -98,8 +101,8 @@ export interface FaultReport {
   domains: Domain[]
   predicted: Prediction
   /**
-   * What the fault itself does to the API: it takes all API servers or the endpoint away, or makes
-   * them slow. That violates no limit.
+   * The intended effect on the API: all API servers are lost, the endpoint is unreachable, or the
+   * servers are slow. This effect does not count as a violation.
    */
   apiExpected?: 'lost' | 'unreachable' | 'slow'
   measured: ProbeResult[]
@@ -111,7 +114,7 @@ export interface FaultReport {
   /** Present with `--probe`. `verdict` and `reasons` of the fault do not depend on them. */
   applications?: ApplicationResult[]
   times: FaultTimes
-  /** Proofs that the fault was active and that it is gone. */
+  /** Evidence that the fault took effect, and that it was reverted. */
   effectProof: Proof
   undoProof: Proof
   safety: {
@@ -124,14 +127,15 @@ export interface FaultReport {
   verdict: 'pass' | 'fail' | 'not-evaluated'
   reasons: Reason[]
   timeline: Timeline
-  /** One entry for each repetition, including this one. Empty = drilled once. */
+  /** One entry for each repetition, including this one. Empty if the fault ran once. */
   repeats: Repeat[]
 }
 
-/** Calculated from the timing profile before the drill. null = no limit. */
+/** The expected outage, calculated from the timing profile before the drill. */
 export interface Prediction {
   /** Class of clients that the prediction applies to. */
   probe: string
+  /** Null if there is no limit. */
   worstMs: number | null
   /** The formula with its values. */
   formula: string
@@ -141,8 +145,8 @@ export interface Prediction {
    */
   repeats?: true
   /**
-   * The fault can cause this many separate outages, at times that nothing predicts. `worstMs`
-   * limits each. Absent = one.
+   * How many separate outages the fault can cause, at unpredictable times. `worstMs` limits each of
+   * them. Defaults to 1.
    */
   outages?: number
   /** An outage of this length fails even if it was predicted. */
@@ -160,8 +164,8 @@ export interface ProbeResult {
   /** Number of separate outages. */
   count: number
   /**
-   * Time of the first success after the last failure, on the clock of the timeline. Absent = no
-   * failure, or no success afterwards.
+   * Timeline time of the first success after the last failure. Absent if nothing failed, or if
+   * nothing succeeded afterwards.
    */
   returnedMs?: number
   failed: number
@@ -179,14 +183,14 @@ export interface ProbeResult {
   budgetMs?: number
 }
 
-/** null = no samples. */
+/** Latency percentiles. They are null if there are no samples. */
 export interface Percentiles {
   p50: number | null
   p95: number | null
   p99: number | null
 }
 
-/** On the clock of the timeline. Absent = did not happen. */
+/** When each phase of a fault happened, on the timeline's clock. Absent if it did not. */
 export interface FaultTimes {
   plannedMs: number
   armedMs?: number
@@ -240,7 +244,7 @@ export interface DomainReport {
   kind: Domain['kind']
   verdict: 'proven' | 'disproved' | 'not proven'
   because: string[]
-  /** Ids of the faults that prove this. */
+  /** Ids of the faults that the verdict is based on. */
   faults: string[]
 }
 
@@ -262,9 +266,14 @@ export interface Lane {
 }
 
 /**
- * ok, failing, degraded: a probe. owner: the machine has the virtual IP. holder: `label` is the
- * leader or has the lease. open: a watch is connected. void: the load client had stalled. missing:
- * a redundant component is down.
+ * A period in a timeline lane. The kinds are:
+ *
+ * - `ok`, `failing`, `degraded`: the state of a probe.
+ * - `owner`: the machine holds the virtual IP.
+ * - `holder`: the machine in `label` is the leader or holds the lease.
+ * - `open`: a watch is connected.
+ * - `void`: the load client had stalled.
+ * - `missing`: a redundant component is down.
  */
 export interface Segment {
   fromMs: number

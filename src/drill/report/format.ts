@@ -15,26 +15,30 @@ export const milliseconds = (ms: number): string => {
   return `${Math.floor(seconds / 3600)} h ${Math.floor((seconds % 3600) / 60)} min`
 }
 
-/** 48210 as 48,210. */
-export const count = (n: number): string => String(Math.round(n)).replace(/\B(?=(\d{3})+$)/g, ',')
+/** Formats the length of an outage, or "none" if it rounds to zero. */
+export const formatOutageMs = (ms: number): string => (ms < 0.5 ? 'none' : milliseconds(ms))
 
-export const plural = (n: number, one: string, many = `${one}s`): string =>
-  `${count(n)} ${n === 1 ? one : many}`
+/** Rounds and adds thousands separators: 48,210. */
+export const count = (value: number): string =>
+  String(Math.round(value)).replace(/\B(?=(\d{3})+$)/g, ',')
 
-/** a, b and c. */
+export const plural = (value: number, singular: string, pluralForm = `${singular}s`): string =>
+  `${count(value)} ${value === 1 ? singular : pluralForm}`
+
+/** Joins names as in a sentence: "a, b and c". */
 export const listed = (names: readonly string[]): string =>
   names.length < 2
     ? (names[0] ?? '')
     : `${names.slice(0, -1).join(', ')} and ${names[names.length - 1]}`
 
-export const bytes = (n: number): string =>
-  n >= 2 ** 30 ? `${(n / 2 ** 30).toFixed(1)} GiB` : `${Math.round(n / 2 ** 20)} MiB`
+export const bytes = (value: number): string =>
+  value >= 2 ** 30 ? `${(value / 2 ** 30).toFixed(1)} GiB` : `${Math.round(value / 2 ** 20)} MiB`
 
-/** RFC 3339 as 2026-11-21 04:10 UTC. */
-export const moment = (at: string): string =>
-  Number.isNaN(Date.parse(at))
-    ? at
-    : `${new Date(at).toISOString().slice(0, 16).replace('T', ' ')} UTC`
+/** Formats an RFC 3339 timestamp as "2026-11-21 04:10 UTC". Returns invalid input unchanged. */
+export const moment = (timestamp: string): string =>
+  Number.isNaN(Date.parse(timestamp))
+    ? timestamp
+    : `${new Date(timestamp).toISOString().slice(0, 16).replace('T', ' ')} UTC`
 
 /** The middle value, or the mean of the two middle values. NaN without values. */
 export const median = (values: readonly number[]): number => {

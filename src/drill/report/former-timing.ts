@@ -1,6 +1,6 @@
 import type { Timing } from '../../model/timing.js'
 
-/** Settings that are the same in all profiles now. Reports of version 1 have them. */
+/** Settings that are the same in every timing profile, but are part of report format version 1. */
 export interface FixedTiming {
   vrrpVersion?: number
   redispatch?: boolean
@@ -8,7 +8,7 @@ export interface FixedTiming {
   backendCheck: { kind?: string; slowStartMs?: number }
 }
 
-/** The record of an earlier release keeps its own values. */
+/** Adds the fixed settings. Values recorded by an earlier release take precedence. */
 export const withFixedTiming = (timing: Timing): Timing & FixedTiming => ({
   vrrpVersion: 3,
   redispatch: true,

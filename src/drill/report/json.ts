@@ -9,7 +9,7 @@ export const reportVersion = 1
 export const reportJson = (report: DrillReport): string => `${JSON.stringify(report, null, 2)}\n`
 
 /**
- * Parses the output of reportJson. Throws record-damaged if the text is not a report,
+ * Parses a JSON report. Throws record-damaged if the text is not a report,
  * record-version-unsupported for another version.
  */
 export const parseReport = (text: string, file: string): DrillReport => {
@@ -24,11 +24,11 @@ export const parseReport = (text: string, file: string): DrillReport => {
     )
   }
 
-  const { v, faults } = (value ?? {}) as { v?: unknown; faults?: unknown }
-  if (v !== reportVersion) {
+  const { v: version, faults } = (value ?? {}) as { v?: unknown; faults?: unknown }
+  if (version !== reportVersion) {
     throw problemError('record-version-unsupported', {
       file,
-      found: String(v),
+      found: String(version),
       known: reportVersion,
     })
   }

@@ -4,16 +4,16 @@ import { milliseconds } from './format.js'
 import { headlineOf } from './verdict.js'
 
 /** Escapes text for XML 1.0 and replaces characters that XML forbids. */
-const xml = (text: string): string =>
+const escapeXml = (text: string): string =>
   text
     // XML does not allow lone surrogates and most control characters, even as references.
     .replace(/[^\t\n\r\u0020-\uD7FF\uE000-\uFFFD\u{10000}-\u{10FFFF}]/gu, '\uFFFD')
     .replace(/[&<>"']/g, (character) => `&#${character.charCodeAt(0)};`)
     .replace(/[\t\n\r]/g, (character) => `&#${character.charCodeAt(0)};`)
 
-const seconds = (ms: number): string => (Math.max(0, ms) / 1000).toFixed(3)
+const formatSeconds = (ms: number): string => (Math.max(0, ms) / 1000).toFixed(3)
 
-const propertiesOf = (fault: FaultReport): [string, string][] => {
+const listProperties = (fault: FaultReport): [string, string][] => {
   const probe = headlineOf(fault)
   const { worstMs, formula } = fault.predicted
   const entries: [string, string | undefined][] = [
@@ -38,105 +38,115 @@ const propertiesOf = (fault: FaultReport): [string, string][] => {
   return entries.filter((entry): entry is [string, string] => entry[1] !== undefined)
 }
 
-const messageOf = (fault: FaultReport): string =>
+const formatReasons = (fault: FaultReport): string =>
   fault.reasons.map((reason) => reason.says).join('; ') || fault.verdict
 
-const caseOf = (fault: FaultReport): string[] => {
+const describeFailure = (fault: FaultReport): string => {
+  const lines = fault.reasons.map((reason) => `${reason.kind}: ${reason.says}`)
+
+  const probe = headlineOf(fault)
+  if (probe) {
+    lines.push(
+      `measured: ${milliseconds(probe.spanMs)} from first to last failure, longest run ${milliseconds(probe.longestMs)}, on ${probe.probe}`,
+    )
+  }
+  for (const { witness } of fault.safety.properties) {
+    if (witness) lines.push(`witness: ${witness.says}`)
+  }
+
+  return lines.join('\n')
+}
+
+const renderFaultCase = (fault: FaultReport): string[] => {
   const machines = fault.victim.machines.join(', ')
   const name = `${fault.id} on ${fault.victim.role}${machines ? ` (${machines})` : ''}`
-  const time = seconds(fault.timeline.toMs - fault.timeline.fromMs)
-  const probe = headlineOf(fault)
-
-  const detail = [
-    ...fault.reasons.map((reason) => `${reason.kind}: ${reason.says}`),
-    ...(probe
-      ? [
-          `measured: ${milliseconds(probe.spanMs)} from first to last failure, longest run ${milliseconds(probe.longestMs)}, on ${probe.probe}`,
-        ]
-      : []),
-    ...fault.safety.properties.flatMap((property) =>
-      property.witness ? [`witness: ${property.witness.says}`] : [],
-    ),
-  ].join('\n')
+  const time = formatSeconds(fault.timeline.toMs - fault.timeline.fromMs)
+  const detail = describeFailure(fault)
 
   const lines = [
-    `    <testcase classname="quorate.drill.${xml(fault.category)}" name="${xml(name)}" time="${time}">`,
+    `    <testcase classname="quorate.drill.${escapeXml(fault.category)}" name="${escapeXml(name)}" time="${time}">`,
   ]
   lines.push('      <properties>')
-  for (const [key, value] of propertiesOf(fault)) {
-    lines.push(`        <property name="${xml(key)}" value="${xml(value)}"/>`)
+  for (const [key, value] of listProperties(fault)) {
+    lines.push(`        <property name="${escapeXml(key)}" value="${escapeXml(value)}"/>`)
   }
   lines.push('      </properties>')
+
   if (fault.verdict === 'fail') {
     lines.push(
-      `      <failure type="${xml(fault.reasons[0]?.kind ?? 'fail')}" message="${xml(messageOf(fault))}">${xml(detail)}</failure>`,
+      `      <failure type="${escapeXml(fault.reasons[0]?.kind ?? 'fail')}" message="${escapeXml(formatReasons(fault))}">${escapeXml(detail)}</failure>`,
     )
   }
 
   if (fault.verdict === 'not-evaluated') {
-    lines.push(`      <skipped message="${xml(messageOf(fault))}"/>`)
+    lines.push(`      <skipped message="${escapeXml(formatReasons(fault))}"/>`)
   }
+
   lines.push('    </testcase>')
   return lines
 }
 
-const applicationCase = (
+const renderApplicationCase = (
   fault: FaultReport,
   { url, verdict, says, causes }: ApplicationResult,
-): string[] => [
-  `    <testcase classname="quorate.drill.application" name="${xml(`${url} in ${fault.id} on ${fault.victim.role}`)}" time="0.000">`,
-  ...(verdict === 'fail'
-    ? [
-        `      <failure type="application" message="${xml(says)}">${xml(causes.map((cause) => cause.says).join('\n'))}</failure>`,
-      ]
-    : []),
-  ...(verdict === 'not-evaluated' ? [`      <skipped message="${xml(says)}"/>`] : []),
-  '    </testcase>',
-]
+): string[] => {
+  const name = escapeXml(`${url} in ${fault.id} on ${fault.victim.role}`)
+  const lines = [`    <testcase classname="quorate.drill.application" name="${name}" time="0.000">`]
+
+  if (verdict === 'fail') {
+    const detail = escapeXml(causes.map((cause) => cause.says).join('\n'))
+    lines.push(`      <failure type="application" message="${escapeXml(says)}">${detail}</failure>`)
+  }
+  if (verdict === 'not-evaluated') lines.push(`      <skipped message="${escapeXml(says)}"/>`)
+
+  return [...lines, '    </testcase>']
+}
+
+/** Renders the count and time attributes of a test suite. */
+const renderTotals = (
+  faults: readonly FaultReport[],
+  results: readonly ApplicationResult[] = [],
+): string => {
+  const cases = [...faults, ...results]
+  const failures = cases.filter(({ verdict }) => verdict === 'fail').length
+  const skipped = cases.filter(({ verdict }) => verdict === 'not-evaluated').length
+  const totalMs = faults.reduce((sum, { timeline }) => sum + timeline.toMs - timeline.fromMs, 0)
+
+  return `tests="${cases.length}" failures="${failures}" errors="0" skipped="${skipped}" time="${formatSeconds(totalMs)}"`
+}
 
 /**
- * JUnit XML: a suite for each category and one for the applications, a case for each fault and
- * machine, with prediction and result as properties. Not evaluated = skipped.
+ * Renders the report as JUnit XML, with a suite per fault category and one for the applications.
+ * Each fault and victim is a test case, with the prediction and result as properties. Cases that
+ * were not evaluated are marked as skipped.
  */
 export const reportJunit = (report: DrillReport): string => {
   const categories = [...new Set(report.faults.map((fault) => fault.category))]
-
-  const counts = (
-    faults: readonly FaultReport[],
-    results: readonly ApplicationResult[] = [],
-  ): string => {
-    const having = (verdict: string): number =>
-      [...faults, ...results].filter((one) => one.verdict === verdict).length
-
-    const time = seconds(
-      faults.reduce((sum, one) => sum + one.timeline.toMs - one.timeline.fromMs, 0),
-    )
-    return `tests="${faults.length + results.length}" failures="${having('fail')}" errors="0" skipped="${having('not-evaluated')}" time="${time}"`
-  }
 
   const results = report.faults.flatMap((fault) => fault.applications ?? [])
   const name = `quorate drill ${report.cluster.name}`
   const lines = [
     '<?xml version="1.0" encoding="UTF-8"?>',
-    `<testsuites name="${xml(name)}" ${counts(report.faults, results)}>`,
+    `<testsuites name="${escapeXml(name)}" ${renderTotals(report.faults, results)}>`,
   ]
 
   for (const category of categories) {
-    const own = report.faults.filter((fault) => fault.category === category)
+    const faults = report.faults.filter((fault) => fault.category === category)
+    const timestamp = escapeXml(report.startedAt.replace(/(\.\d+)?Z$/, ''))
     lines.push(
-      `  <testsuite name="${xml(category)}" timestamp="${xml(report.startedAt.replace(/(\.\d+)?Z$/, ''))}" ${counts(own)}>`,
+      `  <testsuite name="${escapeXml(category)}" timestamp="${timestamp}" ${renderTotals(faults)}>`,
+      ...faults.flatMap(renderFaultCase),
+      '  </testsuite>',
     )
-    for (const one of own) lines.push(...caseOf(one))
-    lines.push('  </testsuite>')
   }
 
   if (results.length > 0) {
     const cases = report.faults.flatMap((fault) =>
-      (fault.applications ?? []).flatMap((result) => applicationCase(fault, result)),
+      (fault.applications ?? []).flatMap((result) => renderApplicationCase(fault, result)),
     )
 
     lines.push(
-      `  <testsuite name="application" ${counts([], results)}>`,
+      `  <testsuite name="application" ${renderTotals([], results)}>`,
       ...cases,
       '  </testsuite>',
     )

@@ -1,6 +1,6 @@
-/** Groups the faults that were left out by their reason. */
-export const leftOutLines = (leftOut: readonly { id: string; because: string }[]): string[] =>
-  [...new Set(leftOut.map((one) => one.because))].map((reason) => {
-    const ids = leftOut.flatMap(({ id, because }) => (because === reason ? [id] : []))
+/** Returns one line per reason for skipping, with the ids of the faults that it applies to. */
+export const leftOutLines = (skippedFaults: readonly { id: string; because: string }[]): string[] =>
+  [...new Set(skippedFaults.map((fault) => fault.because))].map((reason) => {
+    const ids = skippedFaults.filter(({ because }) => because === reason).map(({ id }) => id)
     return `${reason}: ${ids.join(', ')}`
   })

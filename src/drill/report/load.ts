@@ -1,11 +1,14 @@
 import type { Load } from '../../model/event.js'
 import { milliseconds } from './format.js'
 
-const reasons: Record<NonNullable<Load['limitedBy']>, string> = {
+const limitReasons: Record<NonNullable<Load['limitedBy']>, string> = {
   processor: 'more would take CPU time that this computer does not have',
   cluster: 'the cluster answered more requests too slowly',
 }
 
-/** "120 requests per second, so outages are accurate to 20 ms". */
-export const loadInWords = ({ requestsPerSecond, resolutionMs, limitedBy }: Load): string =>
-  `${requestsPerSecond} requests per second, so outages are accurate to ${milliseconds(resolutionMs)}${limitedBy ? `; ${reasons[limitedBy]}` : ''}`
+/** Describes the load: "120 requests per second, so outages are accurate to 20 ms". */
+export const loadInWords = ({ requestsPerSecond, resolutionMs, limitedBy }: Load): string => {
+  const accuracy = `outages are accurate to ${milliseconds(resolutionMs)}`
+  const limit = limitedBy ? `; ${limitReasons[limitedBy]}` : ''
+  return `${requestsPerSecond} requests per second, so ${accuracy}${limit}`
+}

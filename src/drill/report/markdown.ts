@@ -9,105 +9,117 @@ import { headlineOf } from './verdict.js'
 import { holderLines } from './virtual-ip.js'
 
 /** Escapes text for Markdown, including table cells. */
-const md = (text: string): string =>
+const escapeText = (text: string): string =>
   text
     .replace(/\s+/g, ' ')
     .replace(/[\\`*_{}[\]<>#|~]/g, (character) => `\\${character}`)
     .replace(/^([-+]\s)/, '\\$1')
     .replace(/^(\d+)([.)]\s)/, '$1\\$2')
 
-const word: Record<FaultReport['verdict'], string> = {
+const verdictLabels: Record<FaultReport['verdict'], string> = {
   pass: 'pass',
   fail: '**FAIL**',
   'not-evaluated': 'not evaluated',
 }
 
-const table = (head: readonly string[], rows: readonly (readonly string[])[]): string[] => [
+const renderTable = (head: readonly string[], rows: readonly (readonly string[])[]): string[] => [
   `| ${head.join(' | ')} |`,
   `| ${head.map(() => '---').join(' | ')} |`,
   ...rows.map((row) => `| ${row.join(' | ')} |`),
 ]
 
-const faultRow = (fault: FaultReport): string[] => {
+const formatRedundancy = ({ back, tookMs }: FaultReport['redundancy']): string => {
+  if (!back) return '**not restored**'
+  return tookMs === undefined ? 'back' : milliseconds(tookMs)
+}
+
+const renderFaultRow = (fault: FaultReport): string[] => {
   const probe = headlineOf(fault)
   const { worstMs } = fault.predicted
   return [
-    md(fault.title) + (fault.control ? ' (control)' : ''),
-    md(fault.victim.machines.join(', ') || fault.victim.role),
+    escapeText(fault.title) + (fault.control ? ' (control)' : ''),
+    escapeText(fault.victim.machines.join(', ') || fault.victim.role),
     worstMs === null ? 'no bound' : milliseconds(worstMs),
     probe ? milliseconds(probe.spanMs) : '-',
     probe ? milliseconds(probe.longestMs) : '-',
     probe ? `${count(probe.failed)} of ${count(probe.total)}` : '-',
     fault.safety.verdict,
-    fault.redundancy.back
-      ? fault.redundancy.tookMs === undefined
-        ? 'back'
-        : milliseconds(fault.redundancy.tookMs)
-      : '**not restored**',
+    formatRedundancy(fault.redundancy),
     String(Math.max(1, fault.repeats.length)),
-    word[fault.verdict],
+    verdictLabels[fault.verdict],
   ]
 }
 
-const why = (fault: FaultReport): string[] => [
-  `### ${md(fault.title)}: ${fault.verdict === 'fail' ? 'failed' : 'not evaluated'}`,
+const renderReasons = (fault: FaultReport): string[] => [
+  `### ${escapeText(fault.title)}: ${fault.verdict === 'fail' ? 'failed' : 'not evaluated'}`,
   '',
-  ...fault.reasons.map((reason) => `- ${md(reason.says)}`),
+  ...fault.reasons.map((reason) => `- ${escapeText(reason.says)}`),
   ...fault.safety.properties.flatMap((property) =>
-    property.witness ? [`- Witness: ${md(property.witness.says)}`] : [],
+    property.witness ? [`- Witness: ${escapeText(property.witness.says)}`] : [],
   ),
   '',
 ]
 
-const applications = (report: DrillReport): string[] =>
+const renderApplications = (report: DrillReport): string[] =>
   (report.applications ?? []).flatMap(({ url, says, weaknesses }) => {
     const rows = resultsOf(url, report.faults).map(({ fault, result }) => [
-      md(fault.title),
-      word[result.verdict],
-      md(result.says),
-      md(result.causes.map((cause) => cause.says).join('; ')),
+      escapeText(fault.title),
+      verdictLabels[result.verdict],
+      escapeText(result.says),
+      escapeText(result.causes.map((cause) => cause.says).join('; ')),
     ])
 
-    const risks = weaknesses.map((weakness) => ` Risk: ${md(weakness.says)}.`).join('')
+    const risks = weaknesses.map((weakness) => ` Risk: ${escapeText(weakness.says)}.`).join('')
     return [
-      `## Application ${md(url)}`,
+      `## Application ${escapeText(url)}`,
       '',
-      `It ${md(says)}.${risks}`,
+      `It ${escapeText(says)}.${risks}`,
       '',
-      ...table(['Fault', 'Verdict', 'Observed', 'Cause'], rows),
+      ...renderTable(['Fault', 'Verdict', 'Observed', 'Cause'], rows),
       '',
     ]
   })
 
-/**
- * The report as Markdown with GitHub's tables, for pull requests and tickets. It has no timelines;
- * html.ts has them.
- */
-export const reportMarkdown = (report: DrillReport): string => {
-  const summary = summaryOf(report)
-  const { cluster, computer, score } = report
+const renderSummary = (report: DrillReport): string[] => {
+  const { sentence, basis, untried, controls } = summaryOf(report)
+  const { cluster, score } = report
+
+  const paragraphs = [
+    `# Failover drill: ${escapeText(cluster.name)}`,
+    `**${escapeText(sentence)}**`,
+    escapeText(basis),
+  ]
+  if (report.ended) paragraphs.push(`The drill ended early: ${escapeText(report.ended)}.`)
+  if (untried) {
+    paragraphs.push(
+      `Not tried: ${escapeText(untried.what)}. To try more, run: ${escapeText(untried.command)}`,
+    )
+  }
+
+  const scoreText = score.void ? 'No score' : `Score **${score.value}** of 100`
+  const deductions =
+    score.because.length > 0 ? ` (${score.because.map(escapeText).join('; ')})` : ''
+  paragraphs.push(`${scoreText}${deductions}. Controls: ${controls}.`)
+
+  const facts = [
+    moment(report.startedAt),
+    `quorate ${escapeText(report.quorate)}`,
+    `Kubernetes ${escapeText(cluster.kubernetesVersion)}`,
+    escapeText(cluster.topology),
+    escapeText(cluster.balancer),
+    escapeText(timingInWords(report)),
+    `took ${milliseconds(report.tookMs)}`,
+  ]
+  paragraphs.push(`${facts.join(', ')}.`)
+
+  return paragraphs.flatMap((paragraph) => [paragraph, ''])
+}
+
+const renderFaults = (report: DrillReport): string[] => {
   const lines = [
-    `# Failover drill: ${md(cluster.name)}`,
-    '',
-    `**${md(summary.sentence)}**`,
-    '',
-    md(summary.basis),
-    '',
-    ...(report.ended ? [`The drill ended early: ${md(report.ended)}.`, ''] : []),
-    ...(summary.untried
-      ? [
-          `Not tried: ${md(summary.untried.what)}. To try more, run: ${md(summary.untried.command)}`,
-          '',
-        ]
-      : []),
-    `${score.void ? 'No score' : `Score **${score.value}** of 100`}${score.because.length > 0 ? ` (${score.because.map(md).join('; ')})` : ''}. Controls: ${summary.controls}.`,
-    '',
-    `${moment(report.startedAt)}, quorate ${md(report.quorate)}, Kubernetes ${md(cluster.kubernetesVersion)}, ${md(cluster.topology)}, ${md(cluster.balancer)}, ${md(timingInWords(report))}, took ${milliseconds(report.tookMs)}.`,
-    '',
-    ...applications(report),
     '## Faults',
     '',
-    ...table(
+    ...renderTable(
       [
         'Fault',
         'Target',
@@ -120,7 +132,7 @@ export const reportMarkdown = (report: DrillReport): string => {
         'Runs',
         'Verdict',
       ],
-      report.faults.map(faultRow),
+      report.faults.map(renderFaultRow),
     ),
     '',
     'Span: from the first failed request to the last. Longest run: failures without a success between.',
@@ -128,66 +140,97 @@ export const reportMarkdown = (report: DrillReport): string => {
   ]
 
   lines.push(
-    ...holderLines(report.faults).flatMap((line) => [`The virtual IP was ${md(line)}.`, '']),
+    ...holderLines(report.faults).flatMap((line) => [
+      `The virtual IP was ${escapeText(line)}.`,
+      '',
+    ]),
   )
 
-  const open = report.faults.filter((fault) => fault.verdict !== 'pass')
-  if (open.length > 0) lines.push('## Faults that did not pass', '', ...open.flatMap(why))
+  const unpassedFaults = report.faults.filter((fault) => fault.verdict !== 'pass')
+  if (unpassedFaults.length > 0)
+    lines.push('## Faults that did not pass', '', ...unpassedFaults.flatMap(renderReasons))
 
-  const explained = report.faults.flatMap((fault) =>
-    explanationsOf(fault).map((text) => [md(fault.title), md(text)]),
+  const causeRows = report.faults.flatMap((fault) =>
+    explanationsOf(fault).map((text) => [escapeText(fault.title), escapeText(text)]),
   )
-  if (explained.length > 0) {
+  if (causeRows.length > 0) {
     lines.push(
       '## Causes of the outages',
       '',
-      ...table(['Fault', 'Finding of quorate doctor'], explained),
+      ...renderTable(['Fault', 'Finding of quorate doctor'], causeRows),
       '',
     )
   }
 
-  lines.push(
-    '## Failure domains',
+  return lines
+}
+
+const renderDomains = (report: DrillReport): string[] => [
+  '## Failure domains',
+  '',
+  ...renderTable(
+    ['Domain', 'Loss survived', 'Because'],
+    report.domains.map((domain) => [
+      `${domain.kind} ${escapeText(domain.domain)}`,
+      domain.verdict === 'disproved' ? '**disproved**' : domain.verdict,
+      escapeText(domain.because.join('; ')),
+    ]),
+  ),
+  '',
+]
+
+const renderComparison = ({ comparison }: DrillReport): string[] => {
+  if (!comparison) return []
+
+  return [
+    `## Compared with ${escapeText(comparison.against)}`,
     '',
-    ...table(
-      ['Domain', 'Loss survived', 'Because'],
-      report.domains.map((domain) => [
-        `${domain.kind} ${md(domain.domain)}`,
-        domain.verdict === 'disproved' ? '**disproved**' : domain.verdict,
-        md(domain.because.join('; ')),
+    ...(comparison.differences.length > 0
+      ? [`Not the same conditions: ${comparison.differences.map(escapeText).join('; ')}.`, '']
+      : []),
+    ...renderTable(
+      ['Fault', 'Now', 'Then', 'Change', 'Because'],
+      comparison.rows.map((row) => [
+        escapeText(row.title),
+        row.nowMs === undefined ? '-' : milliseconds(row.nowMs),
+        row.thenMs === undefined ? '-' : milliseconds(row.thenMs),
+        row.ratio === undefined ? row.change : `${row.change} (${row.ratio.toFixed(1)} times)`,
+        escapeText(row.because),
       ]),
     ),
     '',
-  )
+  ]
+}
 
-  const { comparison } = report
-  if (comparison) {
-    lines.push(
-      `## Compared with ${md(comparison.against)}`,
-      '',
-      ...(comparison.differences.length > 0
-        ? [`Not the same conditions: ${comparison.differences.map(md).join('; ')}.`, '']
-        : []),
-      ...table(
-        ['Fault', 'Now', 'Then', 'Change', 'Because'],
-        comparison.rows.map((row) => [
-          md(row.title),
-          row.nowMs === undefined ? '-' : milliseconds(row.nowMs),
-          row.thenMs === undefined ? '-' : milliseconds(row.thenMs),
-          row.ratio === undefined ? row.change : `${row.change} (${row.ratio.toFixed(1)} times)`,
-          md(row.because),
-        ]),
-      ),
-      '',
-    )
-  }
+const renderEnvironment = ({ computer, cluster, load }: DrillReport): string[] => {
+  const provider = computer.lab ? 'Lab on one computer' : 'Hosts over SSH'
+  const system = [
+    `${computer.cpus} x ${escapeText(computer.cpuModel)}`,
+    bytes(computer.memoryBytes),
+    escapeText(computer.os),
+    `Linux ${escapeText(computer.kernel)}`,
+  ].join(', ')
+  const machines = plural(cluster.machines.length, 'machine')
+  const loadNote = load ? ` Load: ${loadInWords(load)}.` : ''
 
-  lines.push(
+  return [
     '## Where it was measured',
     '',
-    `${computer.lab ? 'Lab on one computer' : 'Hosts over SSH'}; drill started from: ${computer.cpus} x ${md(computer.cpuModel)}, ${bytes(computer.memoryBytes)}, ${md(computer.os)}, Linux ${md(computer.kernel)}. ${plural(cluster.machines.length, 'machine')}.${report.load ? ` Load: ${loadInWords(report.load)}.` : ''}`,
+    `${provider}; drill started from: ${system}. ${machines}.${loadNote}`,
     '',
-  )
-
-  return lines.join('\n')
+  ]
 }
+
+/**
+ * Renders the report as GitHub-flavoured Markdown, for pull requests and tickets. Only the HTML
+ * report has timelines.
+ */
+export const reportMarkdown = (report: DrillReport): string =>
+  [
+    ...renderSummary(report),
+    ...renderApplications(report),
+    ...renderFaults(report),
+    ...renderDomains(report),
+    ...renderComparison(report),
+    ...renderEnvironment(report),
+  ].join('\n')

@@ -1,4 +1,4 @@
-const phases: Readonly<Record<string, string>> = {
+const phaseLabels: Readonly<Record<string, string>> = {
   prepare: 'preparing the revert timer',
   baseline: 'measuring before',
   break: 'injecting the fault',
@@ -8,5 +8,5 @@ const phases: Readonly<Record<string, string>> = {
   redundancy: 'waiting for recovery',
 }
 
-/** Short name of a phase of a fault. */
-export const phaseWords = (phase: string): string => phases[phase] ?? phase
+/** Returns the progress label for a fault phase, or the phase id if it has none. */
+export const phaseWords = (phase: string): string => phaseLabels[phase] ?? phase

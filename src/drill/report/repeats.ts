@@ -11,14 +11,29 @@ const severity: Record<ApplicationResult['verdict'], number> = {
 }
 
 /**
- * An application may have failed in another run than the one that is shown, because each run
- * chooses its own machine.
+ * Each run chooses its own victim, so an application may have failed in a run other than the one
+ * that the report shows.
  */
-const worstResult = (shown: ApplicationResult, runs: readonly FaultReport[]): ApplicationResult =>
-  resultsOf(shown.url, runs).reduce(
+const findWorstResult = (
+  representative: ApplicationResult,
+  runs: readonly FaultReport[],
+): ApplicationResult =>
+  resultsOf(representative.url, runs).reduce(
     (worst, { result }) => (severity[result.verdict] > severity[worst.verdict] ? result : worst),
-    shown,
+    representative,
   )
+
+const getSpanMs = (run: FaultReport): number => headlineOf(run)?.spanMs ?? 0
+
+const chooseRepresentativeRun = (runs: readonly FaultReport[]): FaultReport | undefined => {
+  const sortedRuns = runs.toSorted((a, b) => getSpanMs(a) - getSpanMs(b))
+  const worstFailure = sortedRuns.findLast((run) => run.verdict === 'fail')
+  if (worstFailure) return worstFailure
+
+  const evaluatedRuns = sortedRuns.filter((run) => run.verdict !== 'not-evaluated')
+  const candidates = evaluatedRuns.length > 0 ? evaluatedRuns : sortedRuns
+  return candidates[Math.floor(candidates.length / 2)]
+}
 
 /**
  * Merges several runs of one fault into one report. The figures and the timeline are those of a
@@ -27,33 +42,28 @@ const worstResult = (shown: ApplicationResult, runs: readonly FaultReport[]): Ap
  * runs.
  */
 export const mergeRepeats = (runs: readonly FaultReport[]): FaultReport => {
-  const span = (one: FaultReport): number => headlineOf(one)?.spanMs ?? 0
-  const failed = runs.filter((run) => run.verdict === 'fail')
-  const evaluated = runs.filter((run) => run.verdict !== 'not-evaluated')
-  const from = [...(failed.length > 0 ? failed : evaluated.length > 0 ? evaluated : runs)].sort(
-    (a, b) => span(a) - span(b),
-  )
-  const shown = from[failed.length > 0 ? from.length - 1 : from.length >> 1]
-  if (!shown) throw new RangeError('no runs to merge')
-  if (runs.length === 1) return shown
+  const representative = chooseRepresentativeRun(runs)
+  if (!representative) throw new RangeError('no runs to merge')
+  if (runs.length === 1) return representative
 
-  const reasons = [...shown.reasons]
-  if (failed.length > 0) {
+  const failedRuns = runs.filter((run) => run.verdict === 'fail')
+  const reasons = [...representative.reasons]
+  if (failedRuns.length > 0) {
     reasons.push({
       kind: 'repeat-failed',
-      says: `${failed.length} of ${plural(runs.length, 'run')} failed; the worst is shown`,
+      says: `${failedRuns.length} of ${plural(runs.length, 'run')} failed; the worst is shown`,
     })
   }
 
   return {
-    ...shown,
+    ...representative,
     safety: {
-      ...shown.safety,
-      acknowledgedWrites: runs.reduce((sum, one) => sum + one.safety.acknowledgedWrites, 0),
+      ...representative.safety,
+      acknowledgedWrites: runs.reduce((sum, run) => sum + run.safety.acknowledgedWrites, 0),
     },
     reasons,
-    ...(shown.applications
-      ? { applications: shown.applications.map((result) => worstResult(result, runs)) }
+    ...(representative.applications
+      ? { applications: representative.applications.map((result) => findWorstResult(result, runs)) }
       : {}),
     repeats: runs.map((run) => {
       const probe = headlineOf(run)

@@ -23,7 +23,7 @@ export interface Finding {
   attainable?: Evidence
   /** Time of the drill, RFC 3339. An old drill counts as `live`. */
   drilledAt?: string
-  /** If it does not hold: what was seen, and what to do next. */
+  /** Unless the verdict is `True`: what was observed, and what to do next. */
   says?: string
   next?: string
 }
@@ -35,7 +35,7 @@ export interface Score {
   void?: true
   /** The highest value that the domains and the controls allow. */
   cap: number
-  /** Weighted share before the limit. */
+  /** The weighted percentage before the cap is applied. */
   share: number
   because: string[]
   findings: Finding[]
@@ -50,34 +50,44 @@ export interface ScoreOptions {
   controls: 'passed' | 'failed' | 'not run'
 }
 
-const worth: Record<Evidence, number> = { declared: 0.25, static: 0.5, live: 0.75, drilled: 1 }
+const evidenceFactors: Record<Evidence, number> = {
+  declared: 0.25,
+  static: 0.5,
+  live: 0.75,
+  drilled: 1,
+}
 const dayMs = 86_400_000
 /** Maximum score with a single point of failure, because an average would hide it. */
-const capOfSinglePoint = 49
-const capOfUnproven = 79
+const singlePointCap = 49
+const unprovenCap = 79
 
 /**
  * The evidence that still counts today: old drills have less value, because the cluster changes.
  */
-const levelAt = (finding: Finding, now: number, maxAgeDays: number): Evidence => {
+const getCurrentEvidence = (finding: Finding, now: number, maxAgeDays: number): Evidence => {
   if (finding.evidence !== 'drilled') return finding.evidence
-  const at = finding.drilledAt === undefined ? Number.NaN : Date.parse(finding.drilledAt)
-  return now - at <= maxAgeDays * dayMs ? 'drilled' : 'live'
+  const drilledAtMs = finding.drilledAt === undefined ? Number.NaN : Date.parse(finding.drilledAt)
+  return now - drilledAtMs <= maxAgeDays * dayMs ? 'drilled' : 'live'
 }
 
-const shareOf = (finding: Finding): number => {
+const getEarnedWeight = (finding: Finding): number => {
   if (finding.verdict !== 'True') return 0
   return (
-    finding.weight * Math.min(1, worth[finding.evidence] / worth[finding.attainable ?? 'drilled'])
+    finding.weight *
+    Math.min(
+      1,
+      evidenceFactors[finding.evidence] / evidenceFactors[finding.attainable ?? 'drilled'],
+    )
   )
 }
 
-const lackOf = (
+const explainDeduction = (
   { verdict, says, next, evidence, drilledAt }: Finding,
   maxAgeDays: number,
 ): string => {
   if (verdict !== 'True') {
-    return `${says ?? (verdict === 'False' ? 'it failed' : 'its result is unknown')}${next ? `. Next: ${next}` : ''}`
+    const observation = says ?? (verdict === 'False' ? 'it failed' : 'its result is unknown')
+    return next ? `${observation}. Next: ${next}` : observation
   }
 
   return drilledAt
@@ -85,7 +95,7 @@ const lackOf = (
     : `its evidence is only ${evidence}`
 }
 
-const named = (domains: readonly DomainReport[]): string => {
+const formatDomains = (domains: readonly DomainReport[]): string => {
   const names = domains.map((domain) => `${domain.kind} ${domain.domain}`)
   return names.length > 4
     ? `${names.slice(0, 3).join(', ')} and ${names.length - 3} more`
@@ -93,10 +103,10 @@ const named = (domains: readonly DomainReport[]): string => {
 }
 
 /**
- * Score = min(limit, weighted share). A proven single point of failure limits it to 49; redundancy
- * that was not proven, or a missing control, to 79. A failed control makes it void. 100 requires
- * that every finding holds with the best possible evidence, and drills that are at most
- * `maxAgeDays` old. Unknown results count as false.
+ * Calculates the score: the weighted share of passing findings, up to a cap. A single point of
+ * failure caps it at 49; unproven redundancy or a missing control at 79. A failed control makes it
+ * void. 100 requires that every finding passes with the best possible evidence, from drills at most
+ * `maxAgeDays` old. Unknown results count as failures.
  */
 export const scoreOf = (
   domains: readonly DomainReport[],
@@ -105,38 +115,38 @@ export const scoreOf = (
 ): Score => {
   const { now, maxAgeDays = 30, controls } = options
   const because: string[] = []
-  const levels = findings.map((finding) => ({
+  const agedFindings = findings.map((finding) => ({
     ...finding,
-    evidence: levelAt(finding, now, maxAgeDays),
+    evidence: getCurrentEvidence(finding, now, maxAgeDays),
   }))
-  const total = levels.reduce((sum, one) => sum + one.weight, 0)
-  const held = levels.reduce((sum, one) => sum + shareOf(one), 0)
+  const totalWeight = agedFindings.reduce((sum, finding) => sum + finding.weight, 0)
+  const earnedWeight = agedFindings.reduce((sum, finding) => sum + getEarnedWeight(finding), 0)
 
   // Rounded down, so that 99.6 is never shown as 100.
-  const share = total > 0 ? Math.floor((held / total) * 100 + 1e-9) : 0
+  const share = totalWeight > 0 ? Math.floor((earnedWeight / totalWeight) * 100 + 1e-9) : 0
 
-  const lost = domains.filter((domain) => domain.verdict === 'disproved')
+  const disproved = domains.filter((domain) => domain.verdict === 'disproved')
   const unproven = domains.filter((domain) => domain.verdict === 'not proven')
   let cap = 100
 
-  const limit = (to: number, why: string): void => {
-    cap = Math.min(cap, to)
-    because.push(`at most ${to}: ${why}`)
+  const lowerCap = (maximum: number, reason: string): void => {
+    cap = Math.min(cap, maximum)
+    because.push(`at most ${maximum}: ${reason}`)
   }
 
-  if (lost.length > 0) {
-    limit(capOfSinglePoint, `the cluster does not survive the loss of ${named(lost)}`)
+  if (disproved.length > 0) {
+    lowerCap(singlePointCap, `the cluster does not survive the loss of ${formatDomains(disproved)}`)
   }
-  if (domains.length === 0) limit(capOfUnproven, 'no failure domain was drilled')
+  if (domains.length === 0) lowerCap(unprovenCap, 'no failure domain was drilled')
 
   if (unproven.length > 0) {
-    limit(
-      capOfUnproven,
-      `redundancy not proven for ${named(unproven)}. Next: a drill with all faults`,
+    lowerCap(
+      unprovenCap,
+      `redundancy not proven for ${formatDomains(unproven)}. Next: a drill with all faults`,
     )
   }
 
-  if (controls !== 'passed') limit(capOfUnproven, 'the controls were not run')
+  if (controls !== 'passed') lowerCap(unprovenCap, 'the controls were not run')
   if (controls === 'failed') {
     return {
       value: Math.min(cap, share),
@@ -144,28 +154,62 @@ export const scoreOf = (
       cap,
       share,
       because: ['a control failed'],
-      findings: levels,
+      findings: agedFindings,
     }
   }
 
-  for (const finding of levels) {
-    const points = ((finding.weight - shareOf(finding)) / total) * 100
+  for (const finding of agedFindings) {
+    const points = ((finding.weight - getEarnedWeight(finding)) / totalWeight) * 100
     if (points > 0) {
-      because.push(`${points.toFixed(1)} missing for ${finding.id}: ${lackOf(finding, maxAgeDays)}`)
+      because.push(
+        `${points.toFixed(1)} missing for ${finding.id}: ${explainDeduction(finding, maxAgeDays)}`,
+      )
     }
   }
 
   if (findings.length === 0) because.push('there are no findings')
-  return { value: Math.min(cap, share), cap, share, because, findings: levels }
+  return { value: Math.min(cap, share), cap, share, because, findings: agedFindings }
 }
 
-const nextAfter = ({ id, verdict, explainedBy = [] }: FaultReport): string => {
-  const again = `quorate drill --only ${id}`
+const suggestNextStep = ({ id, verdict, explainedBy = [] }: FaultReport): string => {
+  const rerunCommand = `quorate drill --only ${id}`
   if (explainedBy[0]) return `quorate explain ${explainedBy[0].rule}`
 
   return verdict === 'fail'
-    ? `read its timeline in the report, repair the cause, and run ${again}`
-    : again
+    ? `read its timeline in the report, repair the cause, and run ${rerunCommand}`
+    : rerunCommand
+}
+
+const findingVerdicts = { pass: 'True', fail: 'False', 'not-evaluated': 'Unknown' } as const
+
+const toFaultFinding = (fault: FaultReport, drilledAt: string): Finding => {
+  const finding: Finding = {
+    id: `fault/${fault.id}`,
+    title: fault.title,
+    weight: fault.category === 'machine' ? 2 : 1,
+    verdict: findingVerdicts[fault.verdict],
+    evidence: 'drilled',
+    drilledAt,
+  }
+  if (fault.verdict === 'pass') return finding
+
+  const reasons = fault.reasons.map((reason) => reason.says).join('; ')
+  return { ...finding, says: reasons, next: suggestNextStep(fault) }
+}
+
+const toCheckFinding = (check: CheckResult): Finding => {
+  const finding: Finding = {
+    id: check.id,
+    title: check.claim,
+    weight: 1,
+    verdict: check.verdict,
+    evidence: 'live',
+    attainable: 'live',
+  }
+  if (check.verdict === 'True') return finding
+
+  const next = check.problem ? `quorate explain ${check.problem.code}` : 'quorate check'
+  return { ...finding, says: `after the last fault, ${check.evidence}`, next }
 }
 
 /**
@@ -179,33 +223,6 @@ export const findingsOf = (
 ): Finding[] => [
   ...faults
     .filter((fault) => fault.control === undefined)
-    .map(
-      (fault): Finding => ({
-        id: `fault/${fault.id}`,
-        title: fault.title,
-        weight: fault.category === 'machine' ? 2 : 1,
-        verdict: fault.verdict === 'pass' ? 'True' : fault.verdict === 'fail' ? 'False' : 'Unknown',
-        evidence: 'drilled',
-        drilledAt,
-        ...(fault.verdict === 'pass'
-          ? {}
-          : { says: fault.reasons.map(({ says }) => says).join('; '), next: nextAfter(fault) }),
-      }),
-    ),
-  ...checks.map(
-    (check): Finding => ({
-      id: check.id,
-      title: check.claim,
-      weight: 1,
-      verdict: check.verdict,
-      evidence: 'live',
-      attainable: 'live',
-      ...(check.verdict === 'True'
-        ? {}
-        : {
-            says: `after the last fault, ${check.evidence}`,
-            next: check.problem ? `quorate explain ${check.problem.code}` : 'quorate check',
-          }),
-    }),
-  ),
+    .map((fault) => toFaultFinding(fault, drilledAt)),
+  ...checks.map(toCheckFinding),
 ]

@@ -6,7 +6,7 @@ import { controlsOf, headlineOf } from './verdict.js'
 
 export type Tone = 'good' | 'bad' | 'open'
 
-/** Content of the first screen. */
+/** The overall result of a drill, shown at the top of every report format. */
 export interface Summary {
   tone: Tone
   /** The verdict in two or three words. */
@@ -16,8 +16,8 @@ export interface Summary {
   /** The basis of the verdict in one sentence. */
   basis: string
   /**
-   * What the drill left out, and the command that tries it. Absent if nothing was, or if the drill
-   * has no result.
+   * What the drill did not test, and the command that tests it. Absent if it tested everything, or
+   * if a control failed.
    */
   untried?: { what: string; command: string }
   faults: { passed: number; failed: number; open: number; total: number }
@@ -27,60 +27,60 @@ export interface Summary {
   unsafe: number
   controls: ReturnType<typeof controlsOf>
   /**
-   * The longest outage of the main class of clients in any fault that leaves the cluster an
-   * endpoint.
+   * The longest outage of the primary probe, among the faults where a failover can help.
    */
   worst?: { fault: FaultReport; probe: ProbeResult }
 }
 
-const drilled = (report: DrillReport): FaultReport[] =>
+const listNonControlFaults = (report: DrillReport): FaultReport[] =>
   report.faults.filter((fault) => fault.control === undefined)
 
 /** No failover can help, so the outage lasts as long as the fault. */
-const meetsAll = ({ id, apiExpected }: FaultReport): boolean =>
+const affectsAllServers = ({ id, apiExpected }: FaultReport): boolean =>
   apiExpected === 'slow' || id === 'everything-power'
 
-const nameOf = (one: DomainReport): string =>
-  one.kind === 'component' ? one.domain : one.kind === 'zone' ? `zone ${one.domain}` : one.domain
+const formatDomain = ({ kind, domain }: DomainReport): string =>
+  kind === 'zone' ? `zone ${domain}` : domain
 
-const someOf = (names: readonly string[]): string =>
+const abbreviateList = (names: readonly string[]): string =>
   names.length > 4 ? listed([...names.slice(0, 3), `${names.length - 3} more`]) : listed(names)
 
-interface Told {
+interface Conclusion {
   tone: Tone
   label: string
   sentence: string
 }
 
-const faultsInWords = (passed: number): string =>
+const describePassedFaults = (passed: number): string =>
   passed === 1 ? 'the fault that was tried' : `all ${passed} faults that were tried`
 
-const applicationsWith = (
+const filterApplications = (
   { applications = [] }: DrillReport,
   verdict: ApplicationReport['verdict'],
 ): ApplicationReport[] => applications.filter((application) => application.verdict === verdict)
 
-const controlFailureOf = (faults: readonly FaultReport[]): string => {
+const describeControlFailure = (faults: readonly FaultReport[]): string => {
   const control = faults.find((fault) => fault.control !== undefined && fault.verdict === 'fail')
   return control?.control === 'must-hold'
     ? 'it also failed without a fault, so the measurements are not reliable'
     : 'the control with a real outage failed, so the measurements are not reliable'
 }
 
-/** Faults choose their machines by role, so even all of them may never take a certain machine. */
-const untriedOf = ({ domains, untried, cluster }: DrillReport): Summary['untried'] => {
-  const never = domains.filter(({ faults }) => faults.length === 0)
-  const more = untried?.faults.length ?? 0
-  const parts = [
-    ...(never.length > 0 ? [`the loss of ${someOf(never.map(nameOf))}`] : []),
-    ...(more > 0 ? [plural(more, 'other fault')] : []),
-  ]
+/** Faults choose their victims by role, so even a full drill may never hit a particular machine. */
+const describeUntried = ({ domains, untried, cluster }: DrillReport): Summary['untried'] => {
+  const untestedDomains = domains.filter(({ faults }) => faults.length === 0)
+  const untriedCount = untried?.faults.length ?? 0
+
+  const parts: string[] = []
+  if (untestedDomains.length > 0)
+    parts.push(`the loss of ${abbreviateList(untestedDomains.map(formatDomain))}`)
+  if (untriedCount > 0) parts.push(plural(untriedCount, 'other fault'))
   if (parts.length === 0) return undefined
 
-  // Only clusters that quorate manages have that command.
+  // `quorate machine reboot` only works on clusters that quorate manages.
   const machine =
-    more === 0 && untried && !cluster.observed
-      ? never.find(({ kind }) => kind === 'machine')
+    untriedCount === 0 && untried && !cluster.observed
+      ? untestedDomains.find(({ kind }) => kind === 'machine')
       : undefined
   const command = machine
     ? `quorate machine reboot ${machine.domain} ${cluster.name}`
@@ -89,18 +89,18 @@ const untriedOf = ({ domains, untried, cluster }: DrillReport): Summary['untried
   return { what: parts.join('; '), command }
 }
 
-const sentenceOf = (
+const buildConclusion = (
   report: DrillReport,
   faults: Summary['faults'],
   unsafe: number,
   controls: Summary['controls'],
-): Told => {
+): Conclusion => {
   const { name } = report.cluster
-  const of = (verdict: DomainReport['verdict']): DomainReport[] =>
+  const filterDomains = (verdict: DomainReport['verdict']): DomainReport[] =>
     report.domains.filter((domain) => domain.verdict === verdict)
 
-  const lost = of('disproved')
-  const open = of('not proven')
+  const disprovedDomains = filterDomains('disproved')
+  const unprovenDomains = filterDomains('not proven')
   if (unsafe > 0) {
     return {
       tone: 'bad',
@@ -109,20 +109,21 @@ const sentenceOf = (
     }
   }
 
-  if (lost.length === 0 && controls === 'failed') {
+  if (disprovedDomains.length === 0 && controls === 'failed') {
     return {
       tone: 'open',
       label: 'No result',
-      sentence: `Nothing is proven about ${name}: ${controlFailureOf(report.faults)}.`,
+      sentence: `Nothing is proven about ${name}: ${describeControlFailure(report.faults)}.`,
     }
   }
 
-  if (lost.length > 0) {
-    const what = lost.length === 1 ? 'a single point' : `${lost.length} single points`
+  if (disprovedDomains.length > 0) {
+    const points =
+      disprovedDomains.length === 1 ? 'a single point' : `${disprovedDomains.length} single points`
     return {
       tone: 'bad',
       label: 'Single point of failure',
-      sentence: `${name} has ${what} of failure: the API is not available without ${someOf(lost.map(nameOf))}.`,
+      sentence: `${name} has ${points} of failure: the API is not available without ${abbreviateList(disprovedDomains.map(formatDomain))}.`,
     }
   }
 
@@ -142,12 +143,12 @@ const sentenceOf = (
     }
   }
 
-  const [failing] = applicationsWith(report, 'fail')
-  if (failing) {
+  const [failedApplication] = filterApplications(report, 'fail')
+  if (failedApplication) {
     return {
       tone: 'bad',
       label: 'Application failed',
-      sentence: `${name} survived ${faultsInWords(faults.passed)}, but ${failing.url} ${failing.says}.`,
+      sentence: `${name} survived ${describePassedFaults(faults.passed)}, but ${failedApplication.url} ${failedApplication.says}.`,
     }
   }
 
@@ -167,96 +168,113 @@ const sentenceOf = (
     }
   }
 
-  const [unknown] = applicationsWith(report, 'not-evaluated')
-  if (unknown) {
+  const [unevaluatedApplication] = filterApplications(report, 'not-evaluated')
+  if (unevaluatedApplication) {
     return {
       tone: 'open',
       label: 'Not proven',
-      sentence: `${name} survived every fault, but ${unknown.url} ${unknown.says}.`,
+      sentence: `${name} survived every fault, but ${unevaluatedApplication.url} ${unevaluatedApplication.says}.`,
     }
   }
 
-  if (open.length > 0) {
+  if (unprovenDomains.length > 0) {
     return {
       tone: 'good',
       label: 'Passed',
-      sentence: `${name} survived ${faultsInWords(faults.passed)} without losing a write.`,
+      sentence: `${name} survived ${describePassedFaults(faults.passed)} without losing a write.`,
     }
   }
 
-  const zones = report.domains.some((domain) => domain.kind === 'zone')
+  const hasZones = report.domains.some((domain) => domain.kind === 'zone')
   return {
     tone: 'good',
     label: 'High availability proven',
-    sentence: `${name} survives the loss of any one machine${zones ? ' and of any one zone' : ''}, without losing a write.`,
+    sentence: `${name} survives the loss of any one machine${hasZones ? ' and of any one zone' : ''}, without losing a write.`,
   }
 }
 
-/** Data for the summaries of all formats. Results that were not evaluated never count as passed. */
-export const summaryOf = (report: DrillReport): Summary => {
-  const own = drilled(report)
-  const having = (verdict: FaultReport['verdict']): number =>
-    own.filter((one) => one.verdict === verdict).length
-
-  const faults = {
-    passed: having('pass'),
-    failed: having('fail'),
-    open: having('not-evaluated'),
-    total: own.length,
-  }
-
-  const domainsHaving = (verdict: DomainReport['verdict']): number =>
-    report.domains.filter((domain) => domain.verdict === verdict).length
-
-  const unsafe = report.faults.filter((fault) => fault.safety.verdict === 'violated').length
-  const acknowledgedWrites = report.faults.reduce(
-    (sum, one) => sum + one.safety.acknowledgedWrites,
-    0,
-  )
+const findWorstOutage = (faults: readonly FaultReport[]): Summary['worst'] => {
   let worst: Summary['worst']
+  for (const fault of faults) {
+    if (fault.apiExpected === 'unreachable' || affectsAllServers(fault)) continue
 
-  for (const fault of own.filter((one) => one.apiExpected !== 'unreachable' && !meetsAll(one))) {
     const probe = headlineOf(fault)
     if (probe && (!worst || probe.spanMs > worst.probe.spanMs)) worst = { fault, probe }
   }
 
-  const controls = controlsOf(report.faults)
+  return worst
+}
+
+const describeLongestOutage = (
+  { fault, probe }: NonNullable<Summary['worst']>,
+  faults: readonly FaultReport[],
+): string => {
   const clients =
-    worst?.probe.probe === 'new connection'
-      ? 'on a new connection'
-      : `of the class "${worst?.probe.probe}"`
-  const apart = own.some(meetsAll) ? 'where a failover can help, ' : ''
+    probe.probe === 'new connection' ? 'on a new connection' : `of the class "${probe.probe}"`
+  const caveat = faults.some(affectsAllServers) ? 'where a failover can help, ' : ''
+  if (probe.spanMs < 0.5) return `${caveat}no request ${clients} failed`
 
-  const longest = worst
-    ? worst.probe.spanMs < 0.5
-      ? `; ${apart}no request ${clients} failed`
-      : `; ${apart}the longest outage ${clients} was ${milliseconds(worst.probe.spanMs)} (${within(worst.fault.title)})`
-    : ''
+  const duration = milliseconds(probe.spanMs)
+  return `${caveat}the longest outage ${clients} was ${duration} (${within(fault.title)})`
+}
 
-  const uncertain = report.faults.filter((fault) => fault.safety.verdict === 'unknown').length
-  const safety =
-    unsafe > 0
-      ? `acknowledged writes were lost or corrupted in ${unsafe} of them`
-      : uncertain > 0
-        ? `no acknowledged write was seen to be lost, but in ${plural(uncertain, 'fault')} this is not certain`
-        : `none of ${count(acknowledgedWrites)} acknowledged writes was lost`
+const describeWriteSafety = (
+  report: DrillReport,
+  unsafeCount: number,
+  acknowledgedWrites: number,
+): string => {
+  if (unsafeCount > 0) return `acknowledged writes were lost or corrupted in ${unsafeCount} of them`
 
-  const applications = applicationsWith(report, 'pass').map(({ url }) => {
+  const unknownCount = report.faults.filter((fault) => fault.safety.verdict === 'unknown').length
+  if (unknownCount > 0) {
+    return `no acknowledged write was seen to be lost, but in ${plural(unknownCount, 'fault')} this is not certain`
+  }
+
+  return `none of ${count(acknowledgedWrites)} acknowledged writes was lost`
+}
+
+/** Data for the summaries of all formats. Results that were not evaluated never count as passed. */
+export const summaryOf = (report: DrillReport): Summary => {
+  const drilledFaults = listNonControlFaults(report)
+  const countFaults = (verdict: FaultReport['verdict']): number =>
+    drilledFaults.filter((fault) => fault.verdict === verdict).length
+
+  const faults = {
+    passed: countFaults('pass'),
+    failed: countFaults('fail'),
+    open: countFaults('not-evaluated'),
+    total: drilledFaults.length,
+  }
+
+  const countDomains = (verdict: DomainReport['verdict']): number =>
+    report.domains.filter((domain) => domain.verdict === verdict).length
+
+  const unsafe = report.faults.filter((fault) => fault.safety.verdict === 'violated').length
+  const acknowledgedWrites = report.faults.reduce(
+    (sum, fault) => sum + fault.safety.acknowledgedWrites,
+    0,
+  )
+  const worst = findWorstOutage(drilledFaults)
+  const controls = controlsOf(report.faults)
+
+  const longest = worst ? `; ${describeLongestOutage(worst, drilledFaults)}` : ''
+  const safety = describeWriteSafety(report, unsafe, acknowledgedWrites)
+  const applications = filterApplications(report, 'pass').map(({ url }) => {
     const worst = worstLossOf(url, report.faults)
     return worst ? ` ${url}: at worst, ${worst}.` : ` ${url} answered every request.`
   })
   const basis = `${faults.passed} of ${plural(faults.total, 'fault')} passed; ${safety}${longest}.${applications.join('')}`
-  const untried = controls === 'failed' ? undefined : untriedOf(report)
+  const untried = controls === 'failed' ? undefined : describeUntried(report)
 
   return {
     ...(untried ? { untried } : {}),
-    ...sentenceOf(report, faults, unsafe, controls),
+    ...buildConclusion(report, faults, unsafe, controls),
     basis,
     faults,
     domains: {
-      proven: domainsHaving('proven'),
-      disproved: domainsHaving('disproved'),
-      open: domainsHaving('not proven'),
+      proven: countDomains('proven'),
+      disproved: countDomains('disproved'),
+      open: countDomains('not proven'),
       total: report.domains.length,
     },
     acknowledgedWrites,

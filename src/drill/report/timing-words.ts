@@ -1,6 +1,6 @@
 import type { DrillReport } from './drill-report.js'
 
-/** Where the timing of a drill's cluster comes from. */
+/** Says whether the cluster's timing was observed or comes from a profile. */
 export const timingInWords = ({
   cluster,
   timing,

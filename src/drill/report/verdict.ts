@@ -6,12 +6,13 @@ import { milliseconds, plural } from './format.js'
  * either.
  */
 const splitLimitMs = 1000
-/** Maximum share of samples that may be void. */
-const voidLimit = 0.2
-/** A class with fewer samples proves nothing. */
-const leastSamples = 10
+/** Maximum share of samples that may be discarded because the load client stalled. */
+const maxVoidShare = 0.2
+/** A client class needs this many samples for a verdict. */
+const minSamples = 10
 
-const undecided: readonly ReasonKind[] = [
+/** Reasons that leave a fault not evaluated. Any other reason fails it. */
+const inconclusiveKinds: readonly ReasonKind[] = [
   'fault-not-effective',
   'not-run',
   'safety-unknown',
@@ -21,11 +22,11 @@ const undecided: readonly ReasonKind[] = [
 
 export type Unjudged = Omit<FaultReport, 'verdict' | 'reasons'>
 
-/** The class of clients that the prediction applies to. */
+/** Returns the result of the client class that the prediction applies to, or else the first. */
 export const headlineOf = (
   fault: Pick<FaultReport, 'predicted' | 'measured'>,
 ): ProbeResult | undefined =>
-  fault.measured.find((one) => one.probe === fault.predicted.probe) ?? fault.measured[0]
+  fault.measured.find((result) => result.probe === fault.predicted.probe) ?? fault.measured[0]
 
 /**
  * Whether clients were served again while the fault was still active. If the service recovered only
@@ -37,97 +38,99 @@ export const returnedInTime = (fault: Pick<FaultReport, 'times'>, probe: ProbeRe
   return fault.times.healedMs === undefined || probe.returnedMs < fault.times.healedMs
 }
 
-/** How many periods of this length contain all failures of a class of clients. */
-const periodsWithFailures = (
+/**
+ * Counts the periods of `lengthMs` needed to cover all failures of a client class. Returns infinity
+ * if a single outage is longer than that, or if the timeline shows none.
+ */
+const countFailurePeriods = (
   { timeline, victim }: Unjudged,
   { probe }: ProbeResult,
   lengthMs: number,
 ): number => {
-  // A class that several machines send has a lane for each.
+  // A probe that runs on several machines has a lane for each of them.
   const lanes = timeline.lanes.filter(({ group, name }) => {
-    const [ofClass, machine = ''] = name.split(': ')
-    return group === 'probe' && ofClass === probe && !victim?.machines.includes(machine)
+    const [clientClass, machine = ''] = name.split(': ')
+    return group === 'probe' && clientClass === probe && !victim?.machines.includes(machine)
   })
   const failing = lanes.flatMap(({ segments }) => segments.filter(({ kind }) => kind === 'failing'))
-  let [periods, untilMs] = [0, Number.NEGATIVE_INFINITY]
 
+  let periods = 0
+  let untilMs = Number.NEGATIVE_INFINITY
   for (const { fromMs, toMs } of failing.toSorted((a, b) => a.fromMs - b.fromMs)) {
     if (toMs - fromMs > lengthMs) return Number.POSITIVE_INFINITY
-    if (toMs > untilMs) [periods, untilMs] = [periods + 1, fromMs + lengthMs]
+    if (toMs > untilMs) {
+      periods++
+      untilMs = fromMs + lengthMs
+    }
   }
 
   return periods || Number.POSITIVE_INFINITY
 }
 
-const outageReasons = (fault: Unjudged, headline: ProbeResult): Reason[] => {
-  const reasons: Reason[] = []
+/** Like every `check*` function here, returns the reasons why the fault does not pass. */
+const checkOutage = (fault: Unjudged, primary: ProbeResult): Reason[] => {
   const { worstMs, seriousMs, repeats, outages = 1 } = fault.predicted
   const periods =
     outages > 1 && worstMs !== null
-      ? periodsWithFailures(fault, headline, worstMs + headline.uncertaintyMs)
+      ? countFailurePeriods(fault, primary, worstMs + primary.uncertaintyMs)
       : 1
-  const areSeparate = periods > 1 && periods <= outages
-  const [outageMs, what] =
-    repeats || areSeparate
-      ? [headline.longestMs, 'without a success']
-      : [headline.spanMs, 'from first to last failure']
+  const isIntermittent = repeats || (periods > 1 && periods <= outages)
 
-  // The last of the repeated outages may coincide with the revert.
-  const isByDesign = fault.apiExpected === 'unreachable' || repeats || areSeparate
-  if (
-    isByDesign
-      ? headline.failed > 0 && headline.returnedMs === undefined
-      : !returnedInTime(fault, headline)
-  ) {
-    const how =
-      headline.returnedMs === undefined
+  // The last of several outages may coincide with the revert.
+  const mayLastUntilRevert = fault.apiExpected === 'unreachable' || isIntermittent
+  const neverRecovered = primary.failed > 0 && primary.returnedMs === undefined
+  const hasRecovered = mayLastUntilRevert ? !neverRecovered : returnedInTime(fault, primary)
+  if (!hasRecovered) {
+    const outcome =
+      primary.returnedMs === undefined
         ? 'did not recover'
         : 'recovered only after the fault was reverted'
-    reasons.push({ kind: 'service-never-returned', says: `${headline.probe}: service ${how}` })
-  } else if (worstMs !== null && outageMs > worstMs + headline.uncertaintyMs) {
+    return [{ kind: 'service-never-returned', says: `${primary.probe}: service ${outcome}` }]
+  }
+
+  const outageMs = isIntermittent ? primary.longestMs : primary.spanMs
+  const measure = isIntermittent ? 'without a success' : 'from first to last failure'
+  const outage = `${primary.probe}: ${milliseconds(outageMs)} ${measure}`
+
+  if (worstMs !== null && outageMs > worstMs + primary.uncertaintyMs) {
+    const message = `${outage}, predicted at most ${milliseconds(worstMs)}`
+    return [{ kind: 'outage-over-budget', says: message }]
+  }
+  if (seriousMs !== undefined && outageMs >= seriousMs) {
+    const message = `${outage}; one fault must cause less than ${milliseconds(seriousMs)}`
+    return [{ kind: 'outage-serious', says: message }]
+  }
+
+  return []
+}
+
+/** Checks the other client classes against their own limits. */
+const checkBudgets = ({ measured }: Unjudged, primaries: readonly ProbeResult[]): Reason[] => {
+  const reasons: Reason[] = []
+  for (const result of measured) {
+    const { probe, budgetMs, spanMs, uncertaintyMs } = result
+    if (primaries.includes(result) || budgetMs === undefined) continue
+    if (spanMs <= budgetMs + uncertaintyMs) continue
+
     reasons.push({
       kind: 'outage-over-budget',
-      says: `${headline.probe}: ${milliseconds(outageMs)} ${what}, predicted at most ${milliseconds(worstMs)}`,
-    })
-  } else if (seriousMs !== undefined && outageMs >= seriousMs) {
-    reasons.push({
-      kind: 'outage-serious',
-      says: `${headline.probe}: ${milliseconds(outageMs)} ${what}; one fault must cause less than ${milliseconds(seriousMs)}`,
+      says: `${probe}: ${milliseconds(spanMs)} from first to last failure, limit ${milliseconds(budgetMs)}`,
     })
   }
 
   return reasons
 }
 
-const budgetReasons = ({ measured }: Unjudged, headlines: readonly ProbeResult[]): Reason[] =>
-  measured.flatMap((result): Reason[] => {
-    const { probe, budgetMs, spanMs, uncertaintyMs } = result
-    if (
-      headlines.includes(result) ||
-      budgetMs === undefined ||
-      spanMs <= budgetMs + uncertaintyMs
-    ) {
-      return []
-    }
+/** Checks what clients experienced. With dual stack, the prediction applies to both IP families. */
+const checkService = (fault: Unjudged, primary: ProbeResult): Reason[] => {
+  if (fault.apiExpected === 'slow') return checkOverload(fault, primary)
 
-    return [
-      {
-        kind: 'outage-over-budget',
-        says: `${probe}: ${milliseconds(spanMs)} from first to last failure, limit ${milliseconds(budgetMs)}`,
-      },
-    ]
-  })
-
-/** With dual stack, the prediction holds for both families. */
-const serviceReasons = (fault: Unjudged, headline: ProbeResult): Reason[] => {
-  if (fault.apiExpected === 'slow') return overloadReasons(fault, headline)
-
-  const twins = fault.measured.filter(({ probe }) => probe === `${headline.probe}, IPv6`)
-  const headlines = [headline, ...twins]
+  const ipv6Results = fault.measured.filter(({ probe }) => probe === `${primary.probe}, IPv6`)
+  const primaries = [primary, ...ipv6Results]
   return [
-    ...twins.flatMap(samplesOf),
-    ...headlines.flatMap((result) => outageReasons(fault, result)),
-    ...budgetReasons(fault, headlines),
+    ...ipv6Results.flatMap(samplesOf),
+    ...primaries.flatMap((result) => checkOutage(fault, result)),
+    ...checkBudgets(fault, primaries),
   ]
 }
 
@@ -135,18 +138,19 @@ const serviceReasons = (fault: Unjudged, headline: ProbeResult): Reason[] => {
  * Failures before a server could read the request: no API server was behind the endpoint, or the
  * endpoint itself was gone.
  */
-const isRejection = (why: string): boolean => /^(connect|TLS) (refused|reset|no route)$/.test(why)
+const isRejection = (error: string): boolean =>
+  /^(connect|TLS) (refused|reset|no route)$/.test(error)
 
 /**
- * Under overload, answers may be late or never come. But the balancers and health gates must not
- * turn slow servers into absent ones, and the service must return with the end of the overload.
+ * Under overload, responses may be late or never arrive. But the balancers and health gates must
+ * not take slow servers out of service, and the service must recover when the overload ends.
  */
-const overloadReasons = ({ measured }: Unjudged, headline: ProbeResult): Reason[] => {
+const checkOverload = ({ measured }: Unjudged, primary: ProbeResult): Reason[] => {
   const reasons: Reason[] = []
   const errors = Object.entries(
     measured.find(({ probe }) => probe === 'new connection')?.errors ?? {},
   )
-  const rejected = errors.reduce((sum, [why, times]) => sum + (isRejection(why) ? times : 0), 0)
+  const rejected = errors.reduce((sum, [error, times]) => sum + (isRejection(error) ? times : 0), 0)
   if (rejected > 0) {
     reasons.push({
       kind: 'connections-rejected',
@@ -154,22 +158,22 @@ const overloadReasons = ({ measured }: Unjudged, headline: ProbeResult): Reason[
     })
   }
 
-  if (headline.failed > 0 && headline.returnedMs === undefined) {
+  if (primary.failed > 0 && primary.returnedMs === undefined) {
     reasons.push({
       kind: 'service-never-returned',
-      says: `${headline.probe}: service did not recover after the overload`,
+      says: `${primary.probe}: service did not recover after the overload`,
     })
   }
 
   return reasons
 }
 
-const holderReasons = ({ virtualIp, apiExpected, effectProof }: Unjudged): Reason[] => {
+const checkVirtualIp = ({ virtualIp, apiExpected, effectProof }: Unjudged): Reason[] => {
   if (!virtualIp || virtualIp.splitExpected) return []
 
   const { gapMs, splitMs, possibleSplitMs, needlessMoves } = virtualIp
   if (needlessMoves !== undefined && (needlessMoves > 0 || gapMs > splitLimitMs)) {
-    const how =
+    const outcome =
       needlessMoves > 0
         ? `moved ${plural(needlessMoves, 'time')}`
         : `had no holder for ${milliseconds(gapMs)}`
@@ -177,12 +181,14 @@ const holderReasons = ({ virtualIp, apiExpected, effectProof }: Unjudged): Reaso
     return [
       {
         kind: 'virtual-ip-left',
-        says: `the virtual IP ${how}, although no other balancer could do better`,
+        says: `the virtual IP ${outcome}, although no other balancer could do better`,
       },
     ]
   }
 
-  if (splitMs > (possibleSplitMs === undefined ? (virtualIp.splitLimitMs ?? splitLimitMs) : 0)) {
+  const requiresSingleHolder = possibleSplitMs !== undefined
+  const allowedSplitMs = requiresSingleHolder ? 0 : (virtualIp.splitLimitMs ?? splitLimitMs)
+  if (splitMs > allowedSplitMs) {
     return [
       {
         kind: 'virtual-ip-split',
@@ -207,99 +213,87 @@ const holderReasons = ({ virtualIp, apiExpected, effectProof }: Unjudged): Reaso
   return []
 }
 
-const afterReasons = (fault: Unjudged): Reason[] => {
-  const reasons: Reason[] = []
-  const { safety, redundancy, undoProof } = fault
+const checkWriteSafety = ({ safety }: Unjudged): Reason[] => {
   if (safety.verdict === 'violated') {
-    const broken = safety.properties.filter((property) => property.verdict === 'violated')
-    reasons.push({
-      kind: 'safety-violated',
-      says:
-        broken
-          .map((one) => `violated: ${one.title.charAt(0).toLowerCase()}${one.title.slice(1)}`)
-          .join('; ') || 'write safety was violated',
-    })
-  } else if (safety.verdict === 'unknown') {
-    const open = safety.properties.filter((property) => property.verdict === 'unknown')
-    reasons.push({
-      kind: 'safety-unknown',
-      says:
-        open.map((one) => `${one.title}: ${one.because}`).join('; ') || 'write safety is unknown',
-    })
+    const message = safety.properties
+      .filter(({ verdict }) => verdict === 'violated')
+      .map(({ title }) => `violated: ${title.charAt(0).toLowerCase()}${title.slice(1)}`)
+      .join('; ')
+    return [{ kind: 'safety-violated', says: message || 'write safety was violated' }]
   }
 
-  reasons.push(...holderReasons(fault))
-  if (!undoProof.proven) {
-    reasons.push({
-      kind: 'fault-not-undone',
-      says: `the end of the fault was not confirmed: ${undoProof.says}`,
-    })
+  if (safety.verdict === 'unknown') {
+    const message = safety.properties
+      .filter(({ verdict }) => verdict === 'unknown')
+      .map(({ title, because }) => `${title}: ${because}`)
+      .join('; ')
+    return [{ kind: 'safety-unknown', says: message || 'write safety is unknown' }]
   }
 
+  return []
+}
+
+const checkRevert = ({ undoProof }: Unjudged): Reason[] => {
+  if (undoProof.proven) return []
+
+  const message = `the end of the fault was not confirmed: ${undoProof.says}`
+  return [{ kind: 'fault-not-undone', says: message }]
+}
+
+const checkRedundancy = ({ redundancy }: Unjudged): Reason[] => {
   if (!redundancy.back) {
-    const missing = redundancy.claims
+    const failures = redundancy.claims
       .filter((check) => check.verdict !== 'True')
       .map((check) => check.claim)
-
-    reasons.push({
-      kind: 'redundancy-not-back',
-      says:
-        missing.length > 0
-          ? `checks still fail: ${missing.join('; ')}`
-          : 'redundancy was not restored',
-    })
-  } else if (
-    redundancy.tookMs !== undefined &&
-    redundancy.limitMs !== undefined &&
-    redundancy.tookMs > redundancy.limitMs
-  ) {
-    reasons.push({
-      kind: 'redundancy-not-back',
-      says: `redundancy was restored after ${milliseconds(redundancy.tookMs)}, limit ${milliseconds(redundancy.limitMs)}`,
-    })
+    const message =
+      failures.length > 0
+        ? `checks still fail: ${failures.join('; ')}`
+        : 'redundancy was not restored'
+    return [{ kind: 'redundancy-not-back', says: message }]
   }
 
-  return reasons
-}
-
-/** The reason, if a class has too few samples for a verdict. */
-export const samplesOf = (headline: ProbeResult | undefined): Reason[] => {
-  if (!headline || headline.total < leastSamples) {
-    return [
-      {
-        kind: 'too-few-samples',
-        says: `${headline ? `${headline.probe} has ${headline.total} samples` : 'no requests were measured'}`,
-      },
-    ]
+  const { tookMs, limitMs } = redundancy
+  if (tookMs !== undefined && limitMs !== undefined && tookMs > limitMs) {
+    const message = `redundancy was restored after ${milliseconds(tookMs)}, limit ${milliseconds(limitMs)}`
+    return [{ kind: 'redundancy-not-back', says: message }]
   }
 
-  const sampled = headline.total + headline.voided
-  return headline.voided > sampled * voidLimit
-    ? [
-        {
-          kind: 'too-few-samples',
-          says: `${headline.voided} of ${sampled} samples were not counted, because the load client stalled`,
-        },
-      ]
-    : []
+  return []
 }
 
-/** Classes with a limit of which nothing was measured. Without requests, none can fail. */
-const unmeasured = (
+/** Returns a reason if the client class has too few usable samples for a verdict. */
+export const samplesOf = (result: ProbeResult | undefined): Reason[] => {
+  const kind = 'too-few-samples'
+  if (!result) return [{ kind, says: 'no requests were measured' }]
+
+  const { probe, total, voided } = result
+  if (total < minSamples) return [{ kind, says: `${probe} has ${total} samples` }]
+
+  const sampleCount = total + voided
+  if (voided > sampleCount * maxVoidShare) {
+    const message = `${voided} of ${sampleCount} samples were not counted, because the load client stalled`
+    return [{ kind, says: message }]
+  }
+
+  return []
+}
+
+/** Reports client classes that have a limit but no samples, and would otherwise pass trivially. */
+const checkUnmeasuredProbes = (
   measured: readonly ProbeResult[],
-  headline: ProbeResult | undefined,
+  primary: ProbeResult | undefined,
 ): Reason[] =>
   measured
-    .filter((one) => one !== headline && one.budgetMs !== undefined && one.total === 0)
+    .filter((result) => result !== primary && result.budgetMs !== undefined && result.total === 0)
     .map(({ probe }) => ({
       kind: 'too-few-samples',
       says: `${probe} has no samples, so its limit was not tested`,
     }))
 
 /**
- * Classes with failed requests, each with all its servers and machines. Names only the worst ones.
+ * Describes the client classes with the most failed requests, summed over servers and machines.
  */
-const disturbedIn = (measured: readonly ProbeResult[]): string | undefined => {
+const describeFailedRequests = (measured: readonly ProbeResult[]): string | undefined => {
   const classes = new Map<string, { failed: number; total: number; errors: string[] }>()
   for (const { probe, failed, total, errors } of measured) {
     const name = probe.replace(/ \(undo\)$/, '').split(': ')[0] ?? probe
@@ -311,22 +305,22 @@ const disturbedIn = (measured: readonly ProbeResult[]): string | undefined => {
     })
   }
 
-  const disturbed = [...classes]
-    .filter(([, one]) => one.failed > 0)
+  const failingClasses = [...classes]
+    .filter(([, result]) => result.failed > 0)
     .sort(([, a], [, b]) => b.failed - a.failed)
-  if (disturbed.length === 0) return undefined
+  if (failingClasses.length === 0) return undefined
 
-  const named = disturbed
+  const descriptions = failingClasses
     .slice(0, 4)
     .map(
       ([name, { failed, total, errors }]) =>
         `${failed} of ${total} requests of ${name} (${[...new Set(errors)].join(', ')})`,
     )
 
-  return [
-    ...named,
-    ...(disturbed.length > 4 ? [`requests of ${disturbed.length - 4} more classes`] : []),
-  ].join(', ')
+  if (failingClasses.length > 4)
+    descriptions.push(`requests of ${failingClasses.length - 4} more classes`)
+
+  return descriptions.join(', ')
 }
 
 /**
@@ -336,10 +330,10 @@ const disturbedIn = (measured: readonly ProbeResult[]): string | undefined => {
  * if nothing failed. Both also require that no write was lost.
  */
 export const evaluateFault = (fault: Unjudged): Pick<FaultReport, 'verdict' | 'reasons'> => {
-  const headline = headlineOf(fault)
+  const primary = headlineOf(fault)
   const reasons: Reason[] = []
   if (fault.control === 'must-hold') {
-    const failed = disturbedIn(fault.measured)
+    const failed = describeFailedRequests(fault.measured)
     if (failed !== undefined) {
       reasons.push({ kind: 'control-disturbed', says: `without any fault ${failed} failed` })
     }
@@ -352,24 +346,30 @@ export const evaluateFault = (fault: Unjudged): Pick<FaultReport, 'verdict' | 'r
     })
   }
 
-  reasons.push(...samplesOf(headline), ...unmeasured(fault.measured, headline))
-  if (headline && fault.control === undefined) reasons.push(...serviceReasons(fault, headline))
-  if (
-    headline &&
-    fault.control === 'must-fail' &&
-    returnedInTime(fault, headline) &&
-    reasons.length === 0
-  ) {
+  reasons.push(...samplesOf(primary), ...checkUnmeasuredProbes(fault.measured, primary))
+  if (primary && fault.control === undefined) reasons.push(...checkService(fault, primary))
+
+  const mustDetectOutage = fault.control === 'must-fail' && reasons.length === 0
+  if (primary && mustDetectOutage && returnedInTime(fault, primary)) {
     reasons.push({
       kind: 'control-missed',
-      says: `${headline.probe} measured no lasting outage during a real one, so the measurements are not reliable`,
+      says: `${primary.probe} measured no lasting outage during a real one, so the measurements are not reliable`,
     })
   }
 
   // Without a fault, there is nothing to recover from.
-  if (!reasons.some((reason) => reason.kind === 'not-run')) reasons.push(...afterReasons(fault))
-  const failed = reasons.some((reason) => !undecided.includes(reason.kind))
-  return { verdict: failed ? 'fail' : reasons.length > 0 ? 'not-evaluated' : 'pass', reasons }
+  if (!reasons.some((reason) => reason.kind === 'not-run')) {
+    reasons.push(
+      ...checkWriteSafety(fault),
+      ...checkVirtualIp(fault),
+      ...checkRevert(fault),
+      ...checkRedundancy(fault),
+    )
+  }
+  if (reasons.length === 0) return { verdict: 'pass', reasons }
+
+  const isInconclusive = reasons.every((reason) => inconclusiveKinds.includes(reason.kind))
+  return { verdict: isInconclusive ? 'not-evaluated' : 'fail', reasons }
 }
 
 /**
@@ -380,18 +380,20 @@ export const controlsOf = (faults: readonly FaultReport[]): 'passed' | 'failed' 
   const controls = faults.filter((fault) => fault.control !== undefined)
   if (controls.some((control) => control.verdict === 'fail')) return 'failed'
 
-  const passed = (kind: FaultReport['control']): boolean =>
+  const hasPassed = (kind: FaultReport['control']): boolean =>
     controls.some((control) => control.control === kind && control.verdict === 'pass')
 
-  return passed('must-fail') && passed('must-hold') ? 'passed' : 'not run'
+  return hasPassed('must-fail') && hasPassed('must-hold') ? 'passed' : 'not run'
 }
 
 /**
- * 0 = every fault and every application passed; 4 = a limit or an invariant is violated, or a
+ * Returns 0 if every fault and application passed, and 4 if a limit or invariant was violated or a
  * result is unknown.
  */
 export const exitStatusOf = ({
   faults,
   applications = [],
 }: Pick<DrillReport, 'faults' | 'applications'>): 0 | 4 =>
-  faults.length > 0 && [...faults, ...applications].every((one) => one.verdict === 'pass') ? 0 : 4
+  faults.length > 0 && [...faults, ...applications].every((result) => result.verdict === 'pass')
+    ? 0
+    : 4

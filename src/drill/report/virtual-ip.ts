@@ -10,8 +10,8 @@ export interface VirtualIpResult {
   /** Present if the victim needs time to notice that it is cut off: the limit of `splitMs`. */
   splitLimitMs?: number
   /**
-   * Present if there must never be two holders: the longest time with two that the samples cannot
-   * rule out. 0 is the proof.
+   * Present if there must never be two holders: the longest overlap that the samples cannot rule
+   * out. 0 means that there was none.
    */
   possibleSplitMs?: number
   /** Present if the address must stay on its machine: how often a balancer took it. */
@@ -20,7 +20,7 @@ export interface VirtualIpResult {
   afterThawMs?: number
 }
 
-/** Whether the address had two holders, in words. */
+/** Describes whether, and for how long, two machines held the virtual IP. */
 export const holdersInWords = ({
   splitMs,
   possibleSplitMs = 0,
@@ -37,25 +37,20 @@ export const holdersInWords = ({
 }
 
 /**
- * One line for each result of the faults in which a single holder was required or a holder thawed,
- * with the ids of the faults.
+ * Returns one line per outcome, with the ids of its faults. Only covers faults that required a
+ * single holder or thawed a frozen one.
  */
 export const holderLines = (
   faults: readonly { id: string; effectProof: { proven: boolean }; virtualIp?: VirtualIpResult }[],
 ): string[] => {
-  const ids = new Map<string, string[]>()
+  const idsByOutcome = new Map<string, string[]>()
   for (const { id, effectProof, virtualIp } of faults) {
-    if (
-      !effectProof.proven ||
-      !virtualIp ||
-      (virtualIp.possibleSplitMs ?? virtualIp.afterThawMs) === undefined
-    ) {
-      continue
-    }
+    if (!effectProof.proven || !virtualIp) continue
+    if ((virtualIp.possibleSplitMs ?? virtualIp.afterThawMs) === undefined) continue
 
-    const says = holdersInWords(virtualIp)
-    ids.set(says, [...(ids.get(says) ?? []), id])
+    const outcome = holdersInWords(virtualIp)
+    idsByOutcome.set(outcome, [...(idsByOutcome.get(outcome) ?? []), id])
   }
 
-  return [...ids].map(([says, named]) => `${says}: ${named.join(', ')}`)
+  return [...idsByOutcome].map(([outcome, faultIds]) => `${outcome}: ${faultIds.join(', ')}`)
 }

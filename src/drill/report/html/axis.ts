@@ -1,6 +1,6 @@
 import { html, type Markup, px } from './markup.js'
 
-/** Converts a period of time to pixels. Times are relative to the start of the fault's effect. */
+/** The period that a timeline shows, relative to when the fault took effect. */
 export interface Window {
   fromMs: number
   toMs: number
@@ -10,37 +10,43 @@ export const labelWidth = 168
 export const chartWidth = 1080
 export const plotRight = chartWidth - 14
 
-export const xAt = (atMs: number, { fromMs, toMs }: Window): number =>
-  labelWidth +
-  ((Math.min(toMs, Math.max(fromMs, atMs)) - fromMs) / (toMs - fromMs)) * (plotRight - labelWidth)
+/** Converts a time to an x coordinate, clamped to the plot area. */
+export const xAt = (atMs: number, { fromMs, toMs }: Window): number => {
+  const clampedMs = Math.min(toMs, Math.max(fromMs, atMs))
+  const fraction = (clampedMs - fromMs) / (toMs - fromMs)
+  return labelWidth + fraction * (plotRight - labelWidth)
+}
 
 export const overlaps = (from: number, to: number, window: Window): boolean =>
   to > window.fromMs && from < window.toMs
 
 /** Distance between ticks: 1, 2 or 5 times a power of ten, at most nine ticks. */
-const stepOf = ({ fromMs, toMs }: Window): number => {
-  const rough = (toMs - fromMs) / 9
-  const power = 10 ** Math.floor(Math.log10(rough))
-  return [1, 2, 5, 10].map((one) => one * power).find((one) => one >= rough) ?? 10 * power
+const chooseTickStep = ({ fromMs, toMs }: Window): number => {
+  const minStep = (toMs - fromMs) / 9
+  const power = 10 ** Math.floor(Math.log10(minStep))
+  const steps = [1, 2, 5, 10].map((factor) => factor * power)
+  return steps.find((step) => step >= minStep) ?? 10 * power
 }
 
-/** Seconds, with the precision that the distance requires. */
-const tickText = (ms: number, stepMs: number): string => {
-  const digits = stepMs >= 1000 ? 0 : stepMs >= 100 ? 1 : stepMs >= 10 ? 2 : 3
+/** Formats a tick in seconds, with as many decimals as the tick step needs. */
+const formatTick = (ms: number, stepMs: number): string => {
+  const digits = [1000, 100, 10].filter((threshold) => stepMs < threshold).length
   const text = (Math.abs(ms) / 1000).toFixed(digits)
   return ms === 0 ? '0 s' : `${ms < 0 ? '\u2212' : '+'}${text} s`
 }
 
 /** Vertical lines and times from `top` to `bottom`. */
 export const axis = (window: Window, top: number, bottom: number): Markup => {
-  const step = stepOf(window)
+  const step = chooseTickStep(window)
   const ticks: number[] = []
   for (let i = Math.ceil(window.fromMs / step); i * step <= window.toMs; i++) ticks.push(i * step)
 
   return html`${ticks.map((ms) => {
     const x = px(xAt(ms, window))
     const anchor = xAt(ms, window) > plotRight - 12 ? 'end' : 'middle'
-    return html`<path d="M${x} ${top}V${bottom}" stroke="var(--rule)"/><text x="${x}" y="${bottom + 14}" font-size="11" text-anchor="${anchor}" class="soft">${tickText(ms, step)}</text>`
+    return html`<path d="M${x} ${top}V${bottom}" stroke="var(--rule)"/>\
+<text x="${x}" y="${bottom + 14}" font-size="11" text-anchor="${anchor}" class="soft">\
+${formatTick(ms, step)}</text>`
   })}`
 }
 
@@ -51,38 +57,43 @@ export interface Moment {
 }
 
 /**
- * Labelled times above the lanes. Labels that would overlap move to another row. Returns the
- * height.
+ * Lays out the labelled markers above the lanes. A label that would overlap moves to another row.
+ * Returns the height of all rows and a function that draws them.
  */
 export const moments = (
-  all: readonly Moment[],
+  markers: readonly Moment[],
   window: Window,
 ): { height: number; draw: (offset: number, bottom: number) => Markup } => {
   const rowHeight = 16
-  const ends: number[] = []
-  const placed = all
-    .filter((one) => one.atMs >= window.fromMs && one.atMs <= window.toMs)
+  const rowEnds: number[] = []
+  const placedMarkers = markers
+    .filter((marker) => marker.atMs >= window.fromMs && marker.atMs <= window.toMs)
     .sort((a, b) => a.atMs - b.atMs)
-    .map((one) => {
-      const x = xAt(one.atMs, window)
-      const wide = one.text.length * 6.4 + 14
+    .map((marker) => {
+      const x = xAt(marker.atMs, window)
+      const width = marker.text.length * 6.4 + 14
 
       // Near the right edge, the label is to the left of its line.
-      const before = x + wide > plotRight + 10
-      const from = before ? x - wide : x
-      let row = ends.findIndex((end) => end <= from)
-      if (row < 0) row = ends.length
-      ends[row] = from + wide
+      const before = x + width > plotRight + 10
+      const from = before ? x - width : x
+      let row = rowEnds.findIndex((end) => end <= from)
+      if (row < 0) row = rowEnds.length
+      rowEnds[row] = from + width
 
-      return { ...one, x, before, row }
+      return { ...marker, x, before, row }
     })
 
   return {
-    height: Math.max(1, ends.length) * rowHeight + 4,
+    height: Math.max(1, rowEnds.length) * rowHeight + 4,
     draw: (offset, bottom) =>
-      html`${placed.map(({ x, row, before, text, strong }) => {
+      html`${placedMarkers.map(({ x, row, before, text, strong }) => {
         const y = offset + row * rowHeight + 11
-        return html`<path d="M${px(x)} ${y - 9}V${bottom}" stroke="var(--${strong ? 'ink' : 'faint'})" stroke-width="${strong ? 1.6 : 1}" ${strong ? '' : html`stroke-dasharray="3 3"`}/><text x="${px(before ? x - 5 : x + 5)}" y="${y}" font-size="11.5" ${strong ? html`font-weight="650"` : ''} text-anchor="${before ? 'end' : 'start'}">${text}</text>`
+        return html`<path d="M${px(x)} ${y - 9}V${bottom}" \
+stroke="var(--${strong ? 'ink' : 'faint'})" \
+stroke-width="${strong ? 1.6 : 1}" ${strong ? '' : html`stroke-dasharray="3 3"`}/>\
+<text x="${px(before ? x - 5 : x + 5)}" y="${y}" \
+font-size="11.5" ${strong ? html`font-weight="650"` : ''} \
+text-anchor="${before ? 'end' : 'start'}">${text}</text>`
       })}`,
   }
 }

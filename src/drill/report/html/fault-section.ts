@@ -1,6 +1,6 @@
 import type { FaultReport, Percentiles, ProbeResult } from '../drill-report.js'
 import { explanationsOf } from '../explanation.js'
-import { count, median, milliseconds, plural } from '../format.js'
+import { count, formatOutageMs, median, milliseconds, plural } from '../format.js'
 import { headlineOf } from '../verdict.js'
 import { holdersInWords } from '../virtual-ip.js'
 import { anchorOf } from './fault-table.js'
@@ -8,42 +8,112 @@ import { badge, markOfFault, markOfSafety, sign, wordOfFault } from './marks.js'
 import { html, type Markup } from './markup.js'
 import { timelines } from './timeline.js'
 
-const fact = (name: string, value: Markup | string, more?: Markup | string): Markup =>
-  html`<div><dt>${name}</dt><dd>${value}${more && html`<small>${more}</small>`}</dd></div>`
+const renderFigure = (name: string, value: Markup | string, detail?: Markup | string): Markup =>
+  html`<div><dt>${name}</dt><dd>${value}${detail && html`<small>${detail}</small>`}</dd></div>`
 
-const quick = (fault: FaultReport): Markup => {
+const controlNotes = {
+  'must-fail': 'Control: this outage must be detected.',
+  'must-hold': 'Control: nothing may fail here.',
+} as const
+
+const formatPrediction = (worstMs: number | null): string => {
+  if (worstMs === null) return 'no limit'
+  return worstMs < 0.5 ? 'nothing' : milliseconds(worstMs)
+}
+
+const renderMeasurement = (fault: FaultReport): Markup => {
   const probe = headlineOf(fault)
-  const { predicted, safety, redundancy, virtualIp } = fault
-  const broken = safety.properties.filter((property) => property.verdict === 'violated').length
+  const title = `Measured, ${probe?.probe ?? fault.predicted.probe}`
+  if (!probe) return renderFigure(title, 'not measured')
+
+  const uncertainty = `± ${milliseconds(probe.uncertaintyMs)}`
+  if (probe.spanMs < 0.5) {
+    return renderFigure(title, 'nothing failed', `${count(probe.total)} requests; ${uncertainty}`)
+  }
+
+  const failures = `${count(probe.failed)} of ${count(probe.total)} failed`
+  const detail = `longest run ${milliseconds(probe.longestMs)}; ${failures}; ${uncertainty}`
+  return renderFigure(title, milliseconds(probe.spanMs), detail)
+}
+
+const renderVirtualIp = ({ virtualIp }: FaultReport): Markup | undefined => {
+  if (!virtualIp) return undefined
+
+  const gap = virtualIp.gapMs < 0.5 ? 'no gap' : `${milliseconds(virtualIp.gapMs)} gap`
+  return renderFigure('Virtual IP', gap, holdersInWords(virtualIp))
+}
+
+const renderWriteSafety = ({ safety }: FaultReport): Markup => {
+  const countProperties = (verdict: FaultReport['safety']['verdict']): number =>
+    safety.properties.filter((property) => property.verdict === verdict).length
+
+  const textByVerdict = {
+    valid: `all ${count(safety.acknowledgedWrites)} safe`,
+    unknown: 'not certain',
+    violated: plural(countProperties('violated'), 'rule broken', 'rules broken'),
+  }
+  const detail = `${countProperties('valid')} of ${safety.properties.length} rules hold`
+  return renderFigure('Acknowledged writes', textByVerdict[safety.verdict], detail)
+}
+
+const renderRedundancy = ({ redundancy: { back, tookMs, limitMs } }: FaultReport): Markup => {
+  const duration = tookMs === undefined ? 'yes' : milliseconds(tookMs)
+  const limit = limitMs === undefined ? '' : `; limit ${milliseconds(limitMs)}`
+  return renderFigure(
+    'Redundancy restored',
+    back ? duration : 'no',
+    `after the fault was reverted${limit}`,
+  )
+}
+
+const renderKeyFigures = (fault: FaultReport): Markup => {
+  const { worstMs, formula } = fault.predicted
 
   return html`<dl class="quick">
-${fact('Predicted at most', predicted.worstMs === null ? 'no limit' : predicted.worstMs < 0.5 ? 'nothing' : milliseconds(predicted.worstMs), predicted.formula)}
-${fact(`Measured, ${probe?.probe ?? predicted.probe}`, probe ? (probe.spanMs < 0.5 ? 'nothing failed' : milliseconds(probe.spanMs)) : 'not measured', probe && probe.spanMs >= 0.5 ? `longest run ${milliseconds(probe.longestMs)}; ${count(probe.failed)} of ${count(probe.total)} failed; ± ${milliseconds(probe.uncertaintyMs)}` : probe && `${count(probe.total)} requests; ± ${milliseconds(probe.uncertaintyMs)}`)}
-${virtualIp && fact('Virtual IP', virtualIp.gapMs < 0.5 ? 'no gap' : `${milliseconds(virtualIp.gapMs)} gap`, holdersInWords(virtualIp))}
-${fact('Acknowledged writes', safety.verdict === 'valid' ? `all ${count(safety.acknowledgedWrites)} safe` : safety.verdict === 'unknown' ? 'not certain' : plural(broken, 'rule broken', 'rules broken'), `${safety.properties.filter((property) => property.verdict === 'valid').length} of ${safety.properties.length} rules hold`)}
-${fact('Redundancy restored', redundancy.back ? (redundancy.tookMs === undefined ? 'yes' : milliseconds(redundancy.tookMs)) : 'no', redundancy.limitMs === undefined ? 'after the fault was reverted' : `after the fault was reverted; limit ${milliseconds(redundancy.limitMs)}`)}
+${renderFigure('Predicted at most', formatPrediction(worstMs), formula)}
+${renderMeasurement(fault)}
+${renderVirtualIp(fault)}
+${renderWriteSafety(fault)}
+${renderRedundancy(fault)}
 </dl>`
 }
 
-const latency = ({ p50, p99 }: Percentiles): string => {
-  const part = (ms: number | null): string => (ms === null ? '-' : milliseconds(ms))
-  return p50 === null && p99 === null ? '-' : `${part(p50)} / ${part(p99)}`
+const formatLatency = ({ p50, p99 }: Percentiles): string => {
+  const formatPercentile = (ms: number | null): string => (ms === null ? '-' : milliseconds(ms))
+  return p50 === null && p99 === null ? '-' : `${formatPercentile(p50)} / ${formatPercentile(p99)}`
 }
 
-const errorsOf = (probe: ProbeResult): string =>
+const formatErrors = (probe: ProbeResult): string =>
   Object.entries(probe.errors)
     .sort((a, b) => b[1] - a[1])
-    .map(([what, times]) => `${what} ${count(times)}`)
+    .map(([error, times]) => `${error} ${count(times)}`)
     .join(', ')
 
-const probes = (fault: FaultReport): Markup => html`<h4>Outage for each class of clients</h4>
-<div class="scroll"><table><thead><tr><th scope="col">Client</th><th scope="col" class="n">Span</th><th scope="col" class="n">Longest run</th><th scope="col" class="n">Windows</th><th scope="col" class="n">Failed</th><th scope="col" class="n">Median / p99 before</th><th scope="col" class="n">during</th><th scope="col" class="n">after</th><th scope="col">Errors</th></tr></thead>
+const renderProbeTable = (
+  fault: FaultReport,
+): Markup => html`<h4>Outage for each class of clients</h4>
+<div class="scroll"><table><thead><tr><th scope="col">Client</th>\
+<th scope="col" class="n">Span</th><th scope="col" class="n">Longest run</th>\
+<th scope="col" class="n">Windows</th><th scope="col" class="n">Failed</th>\
+<th scope="col" class="n">Median / p99 before</th><th scope="col" class="n">during</th>\
+<th scope="col" class="n">after</th><th scope="col">Errors</th></tr></thead>
 <tbody>${fault.measured.map(
-  (one) =>
-    html`<tr><th scope="row">${one.probe}</th><td class="n">${one.spanMs < 0.5 ? 'none' : milliseconds(one.spanMs)}</td><td class="n">${one.longestMs < 0.5 ? 'none' : milliseconds(one.longestMs)}</td><td class="n">${one.count}</td><td class="n">${count(one.failed)} of ${count(one.total)}${one.voided > 0 && html`<br><span class="small">${count(one.voided)} void</span>`}</td><td class="n">${latency(one.latency.before)}</td><td class="n">${latency(one.latency.during)}</td><td class="n">${latency(one.latency.after)}</td><td>${errorsOf(one) || html`<span class="small">none</span>`}</td></tr>`,
+  (result) =>
+    html`<tr><th scope="row">${result.probe}</th>\
+<td class="n">${formatOutageMs(result.spanMs)}</td>\
+<td class="n">${formatOutageMs(result.longestMs)}</td><td class="n">${result.count}</td>\
+<td class="n">${count(result.failed)} of ${count(result.total)}${
+      result.voided > 0 &&
+      html`<br>\
+<span class="small">${count(result.voided)} void</span>`
+    }</td>\
+<td class="n">${formatLatency(result.latency.before)}</td>\
+<td class="n">${formatLatency(result.latency.during)}</td>\
+<td class="n">${formatLatency(result.latency.after)}</td>\
+<td>${formatErrors(result) || html`<span class="small">none</span>`}</td></tr>`,
 )}</tbody></table></div>`
 
-const repeats = (fault: FaultReport): Markup | undefined => {
+const renderRepeats = (fault: FaultReport): Markup | undefined => {
   if (fault.repeats.length < 2) return undefined
 
   const spans = fault.repeats.map((repeat) => repeat.spanMs)
@@ -55,22 +125,27 @@ const repeats = (fault: FaultReport): Markup | undefined => {
       ? `; no failure in ${spans.length} runs bounds the failure rate at ${Math.min(100, Math.round(300 / spans.length))} % (95 % confidence)`
       : `; ${failures} did not pass`
 
-  return html`<p class="small">${spans.length} runs: ${spans.map(milliseconds).join(', ')}; median ${milliseconds(median(spans))}, from ${milliseconds(Math.min(...spans))} to ${milliseconds(Math.max(...spans))}${bound}.</p>`
+  return html`<p class="small">${spans.length} runs: ${spans.map(milliseconds).join(', ')}; \
+median ${milliseconds(median(spans))}, from ${milliseconds(Math.min(...spans))} to ${milliseconds(Math.max(...spans))}\
+${bound}.</p>`
 }
 
-const witnesses = (fault: FaultReport): Markup =>
+const renderWitnesses = (fault: FaultReport): Markup =>
   html`${fault.safety.properties
     .filter((property) => property.verdict !== 'valid')
     .map(
       (property) =>
-        html`<div class="${property.verdict === 'violated' ? 'witness' : 'small'}"><b>${sign(markOfSafety(property.verdict), property.verdict)} ${property.title}</b><br>${property.because}.${property.witness && html`<br>${property.witness.says}`}</div>`,
+        html`<div class="${property.verdict === 'violated' ? 'witness' : 'small'}">\
+<b>${sign(markOfSafety(property.verdict), property.verdict)} ${property.title}</b>\
+<br>${property.because}.${property.witness && html`<br>${property.witness.says}`}</div>`,
     )}`
 
-const causes = (fault: FaultReport): Markup | undefined =>
+const renderCauses = (fault: FaultReport): Markup | undefined =>
   fault.explainedBy &&
-  html`<h4>Findings of quorate doctor that explain it</h4><ul>${explanationsOf(fault).map((text) => html`<li>${text}</li>`)}</ul>`
+  html`<h4>Findings of quorate doctor that explain it</h4>\
+<ul>${explanationsOf(fault).map((text) => html`<li>${text}</li>`)}</ul>`
 
-const proof = (name: string, { proven, says }: FaultReport['effectProof']): Markup =>
+const renderProof = (name: string, { proven, says }: FaultReport['effectProof']): Markup =>
   html`<dt>${name}</dt><dd>${badge(proven ? 'good' : 'open', proven ? 'seen' : 'not seen')} ${says}</dd>`
 
 /**
@@ -80,27 +155,36 @@ const proof = (name: string, { proven, says }: FaultReport['effectProof']): Mark
 export const faultSection = (
   fault: FaultReport,
   index: number,
-  names: readonly string[],
+  leaderCandidates: readonly string[],
 ): Markup => {
   const mark = markOfFault(fault.verdict)
   const machines = fault.victim.machines.join(', ')
-  const missing = fault.redundancy.claims.filter((check) => check.verdict !== 'True')
+  const unpassedChecks = fault.redundancy.claims.filter((check) => check.verdict !== 'True')
 
-  const expected =
-    fault.control === 'must-fail'
-      ? 'Control: this outage must be detected.'
-      : fault.control === 'must-hold'
-        ? 'Control: nothing may fail here.'
-        : ''
+  const controlNote = fault.control && controlNotes[fault.control]
 
-  return html`<section class="card fault ${mark}" id="${anchorOf(index)}" aria-labelledby="${anchorOf(index)}-title">
-<header><h3 id="${anchorOf(index)}-title">${fault.title}</h3>${badge(mark, wordOfFault[fault.verdict])}
-<div class="small">${expected} Target: ${fault.victim.role}${machines && machines !== fault.victim.role && ` (${machines})`}. <span class="mono">${fault.id}</span></div></header>
-${fault.reasons.length > 0 && html`<ul class="reasons">${fault.reasons.map((reason) => html`<li>${reason.says}</li>`)}</ul>`}
-${causes(fault)}${quick(fault)}${repeats(fault)}${witnesses(fault)}
-${timelines(fault, names)}
-${probes(fault)}
-<h4>Proof</h4><dl class="kv">${proof('in force', fault.effectProof)}${proof('undone', fault.undoProof)}
-${missing.map((one) => html`<dt>not back</dt><dd>${badge(one.verdict === 'False' ? 'bad' : 'open', one.verdict)} ${one.claim}: ${one.evidence}</dd>`)}</dl>
+  return html`<section class="card fault ${mark}" id="${anchorOf(index)}" \
+aria-labelledby="${anchorOf(index)}-title">
+<header><h3 id="${anchorOf(index)}-title">${fault.title}</h3>\
+${badge(mark, wordOfFault[fault.verdict])}
+<div class="small">${controlNote} Target: ${fault.victim.role}\
+${machines && machines !== fault.victim.role && ` (${machines})`}. <span class="mono">\
+${fault.id}</span></div></header>
+${
+  fault.reasons.length > 0 &&
+  html`<ul class="reasons">${fault.reasons.map(
+    (reason) => html`<li>\
+${reason.says}</li>`,
+  )}</ul>`
+}
+${renderCauses(fault)}${renderKeyFigures(fault)}${renderRepeats(fault)}${renderWitnesses(fault)}
+${timelines(fault, leaderCandidates)}
+${renderProbeTable(fault)}
+<h4>Proof</h4><dl class="kv">${renderProof('in force', fault.effectProof)}\
+${renderProof('undone', fault.undoProof)}
+${unpassedChecks.map(
+  (check) => html`<dt>not back</dt>\
+<dd>${badge(check.verdict === 'False' ? 'bad' : 'open', check.verdict)} ${check.claim}: ${check.evidence}</dd>`,
+)}</dl>
 </section>`
 }

@@ -3,7 +3,9 @@ import { milliseconds } from '../format.js'
 import { labelWidth, overlaps, plotRight, type Window, xAt } from './axis.js'
 import { html, type Markup, px } from './markup.js'
 
-/** The close-up has full size. The overview is lower, so that a fault fits on a printed page. */
+/**
+ * The close-up uses full-size lanes. The overview is compact, so a fault fits on a printed page.
+ */
 export interface LaneSize {
   height: number
   /** Scale of the drawing, whose original height is 24 pixels. */
@@ -24,7 +26,7 @@ export interface View {
   size: LaneSize
 }
 
-const words: Record<Segment['kind'], string> = {
+const segmentLabels: Record<Segment['kind'], string> = {
   ok: 'answered',
   failing: 'failing',
   degraded: 'slow',
@@ -42,50 +44,69 @@ const words: Record<Segment['kind'], string> = {
 export const hueOf = (name: string, names: readonly string[]): string =>
   `var(--h${Math.max(0, names.indexOf(name)) % 6})`
 
-const tooltip = (lane: Lane, segment: Segment, shiftMs: number): string =>
-  `${lane.name}: ${segment.label ? `${segment.label} ` : ''}${words[segment.kind]}, ${milliseconds(segment.toMs - segment.fromMs)} from ${((segment.fromMs - shiftMs) / 1000).toFixed(3)} s`
+const formatTooltip = (lane: Lane, segment: Segment, shiftMs: number): string => {
+  const subject = segment.label ? `${segment.label} ` : ''
+  const duration = milliseconds(segment.toMs - segment.fromMs)
+  const startSeconds = ((segment.fromMs - shiftMs) / 1000).toFixed(3)
+
+  return `${lane.name}: ${subject}${segmentLabels[segment.kind]}, ${duration} from ${startSeconds} s`
+}
 
 /**
  * One segment. Failures are tall and hatched, successes thin and plain, so that they differ without
  * colour.
  */
-const bar = (lane: Lane, segment: Segment, y: number, view: View): Markup | undefined => {
+const drawSegment = (lane: Lane, segment: Segment, y: number, view: View): Markup | undefined => {
   const { window, shiftMs, names, size } = view
-  const k = size.scale
+  const scale = size.scale
   const from = segment.fromMs - shiftMs
   const to = segment.toMs - shiftMs
   if (!overlaps(from, to, window)) return undefined
 
   const x = xAt(from, window)
-  const wide = Math.max(1.2, xAt(to, window) - x)
-  const title = html`<title>${tooltip(lane, segment, shiftMs)}</title>`
-  const box = (top: number, height: number, fill: string, more?: Markup): Markup =>
-    html`<rect x="${px(x)}" y="${px(y + top * k)}" width="${px(wide)}" height="${px(height * k)}" rx="1.5" fill="${fill}" ${more}>${title}</rect>`
+  const width = Math.max(1.2, xAt(to, window) - x)
+  const title = html`<title>${formatTooltip(lane, segment, shiftMs)}</title>`
+  const drawBox = (top: number, height: number, fill: string, attributes?: Markup): Markup =>
+    html`<rect x="${px(x)}" y="${px(y + top * scale)}" width="${px(width)}" \
+height="${px(height * scale)}" rx="1.5" fill="${fill}" ${attributes}>${title}</rect>`
 
-  const label = (text: string | undefined): Markup | undefined =>
-    text !== undefined && wide > text.length * size.font * 0.6 + 10
-      ? html`<text x="${px(x + 6)}" y="${px(y + 12 * k + size.font * 0.36)}" font-size="${size.font}" style="fill:#fff">${text}</text>`
+  const drawLabel = (text: string | undefined): Markup | undefined =>
+    text !== undefined && width > text.length * size.font * 0.6 + 10
+      ? html`<text x="${px(x + 6)}" y="${px(y + 12 * scale + size.font * 0.36)}" \
+font-size="${size.font}" style="fill:#fff">${text}</text>`
       : undefined
 
   switch (segment.kind) {
     case 'ok':
     case 'open':
-      return box(10, 4, 'var(--ok)')
+      return drawBox(10, 4, 'var(--ok)')
     case 'failing':
-      return html`${box(4, 16, 'var(--bad-fill)')}${wide > 5 && html`<rect x="${px(x)}" y="${px(y + 4 * k)}" width="${px(wide)}" height="${px(16 * k)}" fill="url(#hatch)" pointer-events="none"/>`}`
+      return html`${drawBox(4, 16, 'var(--bad-fill)')}${
+        width > 5 &&
+        html`<rect x="${px(x)}" \
+y="${px(y + 4 * scale)}" width="${px(width)}" height="${px(16 * scale)}" fill="url(#hatch)" \
+pointer-events="none"/>`
+      }`
     case 'missing':
-      return html`${box(6, 12, 'none', html`stroke="var(--bad-fill)" stroke-width="1.4" stroke-dasharray="4 2.5"`)}${
-        wide > 70 &&
-        html`<text x="${px(x + 6)}" y="${px(y + 12 * k + size.font * 0.36)}" font-size="${size.font}" class="soft">${segment.label ?? 'missing'}</text>`
+      return html`${drawBox(
+        6,
+        12,
+        'none',
+        html`stroke="var(--bad-fill)" stroke-width="1.4" \
+stroke-dasharray="4 2.5"`,
+      )}${
+        width > 70 &&
+        html`<text x="${px(x + 6)}" y="${px(y + 12 * scale + size.font * 0.36)}" \
+font-size="${size.font}" class="soft">${segment.label ?? 'missing'}</text>`
       }`
     case 'degraded':
-      return box(7, 10, 'var(--open-fill)')
+      return drawBox(7, 10, 'var(--open-fill)')
     case 'void':
-      return box(7, 10, 'var(--void)')
+      return drawBox(7, 10, 'var(--void)')
     case 'owner':
-      return html`${box(4, 16, 'var(--owner)')}${label(segment.label ?? 'holds the VIP')}`
+      return html`${drawBox(4, 16, 'var(--owner)')}${drawLabel(segment.label ?? 'holds the VIP')}`
     case 'holder':
-      return html`${box(4, 16, hueOf(segment.label ?? '', names))}${label(segment.label)}`
+      return html`${drawBox(4, 16, hueOf(segment.label ?? '', names))}${drawLabel(segment.label)}`
   }
 }
 
@@ -95,23 +116,28 @@ const bar = (lane: Lane, segment: Segment, y: number, view: View): Markup | unde
  */
 export const drawLane = (lane: Lane, y: number, view: View): Markup => {
   const { window, shiftMs, size } = view
-  const failed = lane.points
+  const visiblePoints = lane.points
     .map((point) => ({ ...point, atMs: point.atMs - shiftMs }))
-    .filter((one) => one.atMs >= window.fromMs && one.atMs <= window.toMs)
+    .filter((point) => point.atMs >= window.fromMs && point.atMs <= window.toMs)
 
   // Ticks on the same pixel are drawn once.
-  const pixels = new Map<number, (typeof failed)[number]>()
-  for (const point of failed) {
+  const pointsByPixel = new Map<number, (typeof visiblePoints)[number]>()
+  for (const point of visiblePoints) {
     const x = Math.round(xAt(point.atMs, window))
-    if (!pixels.has(x)) pixels.set(x, point)
+    if (!pointsByPixel.has(x)) pointsByPixel.set(x, point)
   }
 
-  return html`<g><text x="${labelWidth - 10}" y="${px(y + size.height / 2 + 4)}" font-size="${size === tall ? 12 : 10.5}" text-anchor="end">${lane.name.length > 25 ? `${lane.name.slice(0, 24)}…` : lane.name}</text>
+  const name = lane.name.length > 25 ? `${lane.name.slice(0, 24)}…` : lane.name
+  return html`<g><text x="${labelWidth - 10}" y="${px(y + size.height / 2 + 4)}" \
+font-size="${size === tall ? 12 : 10.5}" text-anchor="end">${name}</text>
 <path d="M${labelWidth} ${px(y + size.height - 0.5)}H${plotRight}" stroke="var(--rule)"/>
-${lane.segments.map((segment) => bar(lane, segment, y, view))}
-${[...pixels].map(([x, point]) =>
+${lane.segments.map((segment) => drawSegment(lane, segment, y, view))}
+${[...pointsByPixel].map(([x, point]) =>
   point.kind === 'failed'
-    ? html`<path d="M${x} ${px(y + 20 * size.scale)}v${px(3.5 * size.scale)}" stroke="var(--bad)" stroke-width="1.1"><title>failed${point.label ? `: ${point.label}` : ''}, ${(point.atMs / 1000).toFixed(3)} s</title></path>`
-    : html`<circle cx="${x}" cy="${px(y + size.height / 2)}" r="${px(3.5 * size.scale)}" fill="var(--accent-fill)"><title>${point.label ?? 'event'}, ${(point.atMs / 1000).toFixed(3)} s</title></circle>`,
+    ? html`<path d="M${x} ${px(y + 20 * size.scale)}v${px(3.5 * size.scale)}" stroke="var(--bad)" \
+stroke-width="1.1"><title>failed${point.label ? `: ${point.label}` : ''}, ${(point.atMs / 1000).toFixed(3)} s</title></path>`
+    : html`<circle cx="${x}" cy="${px(y + size.height / 2)}" r="${px(3.5 * size.scale)}" \
+fill="var(--accent-fill)"><title>\
+${point.label ?? 'event'}, ${(point.atMs / 1000).toFixed(3)} s</title></circle>`,
 )}</g>`
 }

@@ -1,14 +1,14 @@
 import { type Box, heightOf, kinds, letterWidth, shortName, type Tile } from './map-tile.js'
 
 export const pad = 14
-const usual = 178
+const tileWidth = 178
 const gap = 12
-const small = { height: 22, gap: 4 }
+const smallTile = { height: 22, gap: 4 }
 
 export interface PlacedZone extends Box {
   name: string
   tiles: { tile: Tile; box: Box }[]
-  /** It has machines of the top row, to which the endpoint leads. */
+  /** Whether the zone has machines in the top row, which the endpoint connects to. */
   serves: boolean
 }
 
@@ -16,90 +16,77 @@ export interface PlacedZone extends Box {
  * Nodes that run a hosted control plane have no role in the cluster. They are drawn below the
  * others.
  */
-const rowOf = (tile: Tile): number => {
+const getRow = (tile: Tile): number => {
   const row = kinds.findIndex((kind) => tile.roles.includes(kind.role))
   return row < 0 ? kinds.length : row
 }
 
-const fitting = (room: number, each: number, between: number): number =>
-  Math.max(1, Math.floor((room + between) / (each + between)))
+const countFitting = (availableWidth: number, itemWidth: number, spacing: number): number =>
+  Math.max(1, Math.floor((availableWidth + spacing) / (itemWidth + spacing)))
 
-const share = (room: number, count: number, between: number): number =>
-  (room + between) / count - between
+const divideWidth = (availableWidth: number, count: number, spacing: number): number =>
+  (availableWidth + spacing) / count - spacing
 
 /** The largest number of full tiles in one row. */
-const fullest = (tiles: readonly Tile[]): number =>
+const countWidestRow = (tiles: readonly Tile[]): number =>
   Math.max(
     1,
-    ...[...new Set(tiles.map(rowOf))].map(
-      (row) => tiles.filter((tile) => rowOf(tile) === row && !tile.small).length,
+    ...[...new Set(tiles.map(getRow))].map(
+      (row) => tiles.filter((tile) => getRow(tile) === row && !tile.small).length,
     ),
   )
 
 /** Adds tiles of one size to a zone, and returns where the next ones can start. */
-const fill = (
+const placeTiles = (
   zone: PlacedZone,
   tiles: readonly Tile[],
   top: number,
   columns: number,
   height: number,
-  between: number,
+  spacing: number,
 ): number => {
-  const width = share(zone.width - 2 * pad, columns, between)
+  const width = divideWidth(zone.width - 2 * pad, columns, spacing)
   for (const [i, tile] of tiles.entries()) {
-    const [x, y] = [
-      zone.x + pad + (i % columns) * (width + between),
-      top + Math.floor(i / columns) * (height + between),
-    ]
+    const x = zone.x + pad + (i % columns) * (width + spacing)
+    const y = top + Math.floor(i / columns) * (height + spacing)
     zone.tiles.push({ tile, box: { x, y, width, height } })
   }
 
   return tiles.length === 0
     ? top
-    : top + Math.ceil(tiles.length / columns) * (height + between) - between + gap
+    : top + Math.ceil(tiles.length / columns) * (height + spacing) - spacing + gap
 }
 
-/** Places zones side by side, with machines of one kind at the same height. */
-const placeBand = (band: readonly PlacedZone[], all: readonly Tile[], top: number): number => {
-  const smallWidth =
-    25 +
-    letterWidth *
-      Math.min(
-        13,
-        Math.max(4, ...all.filter((one) => one.small).map((one) => shortName(one).length)),
+/** Lays out a band of zones side by side, aligning machines by role. Returns its bottom edge. */
+const placeBand = (band: readonly PlacedZone[], allTiles: readonly Tile[], top: number): number => {
+  const nameLengths = allTiles.filter((tile) => tile.small).map((tile) => shortName(tile).length)
+  const smallWidth = 25 + letterWidth * Math.min(13, Math.max(4, ...nameLengths))
+
+  const tiles = allTiles.filter((tile) => band.some((zone) => zone.name === tile.zone))
+  let y = top + 34
+  for (const row of [...new Set(tiles.map(getRow))].sort()) {
+    const parts = band.map((zone) => {
+      const zoneTiles = tiles.filter((tile) => tile.zone === zone.name)
+      const availableWidth = zone.width - 2 * pad
+      const columns = Math.min(
+        countWidestRow(zoneTiles),
+        countFitting(availableWidth, tileWidth, gap),
+      )
+      const fullTiles = zoneTiles.filter((tile) => getRow(tile) === row && !tile.small)
+      const smallTiles = zoneTiles.filter((tile) => getRow(tile) === row && tile.small)
+      const smallColumns = countFitting(availableWidth, smallWidth, smallTile.gap)
+      const heights = fullTiles.map((tile) =>
+        heightOf(tile, divideWidth(availableWidth, columns, gap)),
       )
 
-  const tiles = all.filter((one) => band.some((zone) => zone.name === one.zone))
-  let y = top + 34
-  for (const row of [...new Set(tiles.map(rowOf))].sort()) {
-    const parts = band.map((zone) => {
-      const own = tiles.filter((tile) => tile.zone === zone.name)
-      const room = zone.width - 2 * pad
-      const columns = Math.min(fullest(own), fitting(room, usual, gap))
-      const full = own.filter((one) => rowOf(one) === row && !one.small)
-      const rest = own.filter((one) => rowOf(one) === row && one.small)
-
-      return {
-        zone,
-        room,
-        columns,
-        full,
-        rest,
-        heights: full.map((one) => heightOf(one, share(room, columns, gap))),
-      }
+      return { zone, columns, smallColumns, fullTiles, smallTiles, heights }
     })
 
     const height = Math.max(0, ...parts.flatMap((part) => part.heights))
-    const ends = parts.map(({ zone, room, columns, full, rest }) =>
-      fill(
-        zone,
-        rest,
-        fill(zone, full, y, columns, height, gap),
-        fitting(room, smallWidth, small.gap),
-        small.height,
-        small.gap,
-      ),
-    )
+    const ends = parts.map(({ zone, columns, smallColumns, fullTiles, smallTiles }) => {
+      const smallTop = placeTiles(zone, fullTiles, y, columns, height, gap)
+      return placeTiles(zone, smallTiles, smallTop, smallColumns, smallTile.height, smallTile.gap)
+    })
 
     y = Math.max(...ends) + 8
   }
@@ -108,42 +95,49 @@ const placeBand = (band: readonly PlacedZone[], all: readonly Tile[], top: numbe
   return y - 6
 }
 
+const getMaxColumns = (zoneCount: number): number => {
+  if (zoneCount === 1) return 4
+  return zoneCount >= 4 ? 1 : 2
+}
+
 /**
  * A column for each zone, from `top` downwards. With a `width`, the zones fill it, and those that
  * do not fit go below the others.
  */
 export const placeZones = (tiles: readonly Tile[], top: number, width?: number): PlacedZone[] => {
   const names = [...new Set(tiles.map((tile) => tile.zone))].sort()
-  const between = width === undefined ? 20 : gap
-  const bands =
-    width === undefined ? 1 : Math.ceil(names.length / fitting(width, usual + 2 * pad, between))
-  const beside = Math.ceil(names.length / bands)
-  const across = names.length >= 4 ? 1 : names.length === 1 ? 4 : 2
-  const first = Math.min(...tiles.map(rowOf))
+  const spacing = width === undefined ? 20 : gap
+  const bandCount =
+    width === undefined
+      ? 1
+      : Math.ceil(names.length / countFitting(width, tileWidth + 2 * pad, spacing))
+  const zonesPerBand = Math.ceil(names.length / bandCount)
+  const maxColumns = getMaxColumns(names.length)
+  const topRow = Math.min(...tiles.map(getRow))
   let right = 0
 
   const zones = names.map((name, i): PlacedZone => {
-    const own = tiles.filter((tile) => tile.zone === name)
-    const wide =
+    const zoneTiles = tiles.filter((tile) => tile.zone === name)
+    const zoneWidth =
       width === undefined
-        ? Math.min(across, fullest(own)) * (usual + gap) - gap + 2 * pad
-        : share(width, beside, between)
-    const x = i % beside === 0 ? 0 : right + between
+        ? Math.min(maxColumns, countWidestRow(zoneTiles)) * (tileWidth + gap) - gap + 2 * pad
+        : divideWidth(width, zonesPerBand, spacing)
+    const x = i % zonesPerBand === 0 ? 0 : right + spacing
 
-    right = x + wide
+    right = x + zoneWidth
     return {
       name,
       x,
       y: 0,
-      width: wide,
+      width: zoneWidth,
       height: 0,
       tiles: [],
-      serves: own.some((one) => rowOf(one) === first),
+      serves: zoneTiles.some((tile) => getRow(tile) === topRow),
     }
   })
 
-  for (let i = 0, y = top; i < zones.length; i += beside) {
-    y = placeBand(zones.slice(i, i + beside), tiles, y) + between
+  for (let i = 0, y = top; i < zones.length; i += zonesPerBand) {
+    y = placeBand(zones.slice(i, i + zonesPerBand), tiles, y) + spacing
   }
   return zones
 }

@@ -11,7 +11,7 @@ export class Markup {
 
 export type Content = Markup | string | number | undefined | null | false | readonly Content[]
 
-const escaped: Record<string, string> = {
+const entities: Record<string, string> = {
   '&': '&amp;',
   '<': '&lt;',
   '>': '&gt;',
@@ -23,25 +23,25 @@ const escaped: Record<string, string> = {
  * Control characters are invalid in HTML, and bidirectional overrides could make a name look like
  * another one.
  */
-export const printable = (text: string): string =>
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what is removed
-  text.replace(
-    /[\u0000-\u0008\u000B\u000C\u000E-\u001F\u007F\u202A-\u202E\u2066-\u2069]/g,
-    '\uFFFD',
-  )
+const unprintablePattern =
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: matching them is the purpose
+  /[\u0000-\u0008\u000B\u000C\u000E-\u001F\u007F\u202A-\u202E\u2066-\u2069]/g
 
-const textOf = (content: Content): string => {
+export const printable = (text: string): string => text.replace(unprintablePattern, '\uFFFD')
+
+const renderContent = (content: Content): string => {
   if (content === undefined || content === null || content === false) return ''
   if (content instanceof Markup) return content.text
-  if (typeof content === 'object') return content.map(textOf).join('')
-  return printable(String(content).replace(/[&<>"']/g, (character) => escaped[character] ?? ''))
+  if (typeof content === 'object') return content.map(renderContent).join('')
+  return printable(String(content).replace(/[&<>"']/g, (character) => entities[character] ?? ''))
 }
 
 /**
  * Template tag for HTML and SVG. Inserted strings are escaped, markup and lists of markup are not.
+ * Long templates are wrapped with a trailing backslash, which adds no whitespace to the output.
  */
 export const html = (parts: TemplateStringsArray, ...contents: Content[]): Markup =>
-  new Markup(parts.reduce((text, part, i) => `${text}${textOf(contents[i - 1])}${part}`))
+  new Markup(parts.reduce((text, part, i) => `${text}${renderContent(contents[i - 1])}${part}`))
 
 /** A number for an SVG attribute, with one decimal. */
 export const px = (value: number): string => String(Math.round(value * 10) / 10)

@@ -1,29 +1,29 @@
 /**
- * The only style sheet. Foreground and background colours have a contrast of at least 4.5 to 1 in
- * both modes, and every state also has a shape or a word. Dark mode changes only the variables at
- * the top, and printing uses the light ones.
+ * Both palettes have a contrast ratio of at least 4.5:1, and every state also has a shape or a
+ * label. Dark mode only changes these variables, and printing uses the light ones.
  */
-const light = `
+const lightPalette = `
 --page:#f6f7f9;--card:#fff;--ink:#16202c;--soft:#4d5b6b;--faint:#66727f;--line:#dfe4ea;--rule:#eef1f4;
 --good:#146c3f;--good-wash:#e2f3e9;--good-fill:#2f9e66;--bad:#b3261e;--bad-wash:#fce8e6;--bad-fill:#d93a30;
 --open:#7a5300;--open-wash:#fdf1d6;--open-fill:#c98a00;--accent:#1f5fbf;--accent-wash:#e5eefb;--accent-fill:#3b7dd8;
 --track:#dbe3ec;--ok:#9fd3b6;--force:#f3d9d6;--void:#b9c2cc;
 --owner:#4a5b70;--h0:#3b6fb5;--h1:#8a5cc7;--h2:#17808e;--h3:#a85a14;--h4:#5d6f2e;--h5:#a8447f`
 
-const dark = `
+const darkPalette = `
 --page:#10151b;--card:#182028;--ink:#e8edf2;--soft:#aab6c3;--faint:#93a0ae;--line:#2c3742;--rule:#222c36;
 --good:#6fd3a0;--good-wash:#16352a;--good-fill:#37a872;--bad:#ff938a;--bad-wash:#43201f;--bad-fill:#e4574d;
 --open:#f0c264;--open-wash:#3a2e14;--open-fill:#d09a2a;--accent:#8fbaf5;--accent-wash:#1b2c45;--accent-fill:#5592e6;
 --track:#33404d;--ok:#2d6a4b;--force:#4a2a2b;--void:#56616d;
 --owner:#5c7089;--h0:#3b6fb5;--h1:#8a5cc7;--h2:#17808e;--h3:#a85a14;--h4:#5d6f2e;--h5:#a8447f`
 
-/** The colours, which the page of the dashboard uses too. */
-export const colours = `:root{color-scheme:light dark;${light}}
-@media (prefers-color-scheme:dark){:root{${dark}}}`
+/** The CSS colour variables, shared with the dashboard. */
+export const colours = `:root{color-scheme:light dark;${lightPalette}}
+@media (prefers-color-scheme:dark){:root{${darkPalette}}}`
 
+/** The style sheet that is inlined in the HTML report. */
 export const style = `
 ${colours}
-@media print{:root{color-scheme:light;${light};--page:#fff}}
+@media print{:root{color-scheme:light;${lightPalette};--page:#fff}}
 *{box-sizing:border-box}
 html{-webkit-text-size-adjust:100%;scroll-behavior:smooth}
 body{margin:0;background:var(--page);color:var(--ink);font:15px/1.5 system-ui,-apple-system,"Segoe UI",Roboto,"Noto Sans","DejaVu Sans","Liberation Sans",sans-serif;font-variant-numeric:tabular-nums}

@@ -1,8 +1,8 @@
 import { getVipManager } from '../../../virtual-ip/managers.js'
 import { propertyIds } from '../../history/types.js'
 import type { Comparison, ComparisonRow } from '../comparison.js'
-import type { DrillReport } from '../drill-report.js'
-import { bytes, milliseconds, moment } from '../format.js'
+import type { DrillReport, FaultReport } from '../drill-report.js'
+import { bytes, formatOutageMs, milliseconds, moment } from '../format.js'
 import { loadInWords } from '../load.js'
 import { anchorOf } from './fault-table.js'
 import { badge, type Mark, markOfDomain, markOfSafety, sign } from './marks.js'
@@ -11,13 +11,16 @@ import { html, type Markup } from './markup.js'
 /** Each failure domain with its verdict and the faults that prove it. */
 export const domainTable = (
   report: DrillReport,
-): Markup => html`<div class="card scroll"><table><thead><tr><th scope="col">Failure domain</th><th scope="col">Loss survived</th><th scope="col">Because</th></tr></thead>
+): Markup => html`<div class="card scroll"><table><thead><tr><th scope="col">Failure domain</th>\
+<th scope="col">Loss survived</th><th scope="col">Because</th></tr></thead>
 <tbody>${report.domains.map(
   (domain) =>
-    html`<tr><th scope="row" class="w">${domain.kind} ${domain.domain}</th><td class="w">${badge(markOfDomain(domain.verdict), domain.verdict)}</td><td>${domain.because.join('; ')}</td></tr>`,
+    html`<tr><th scope="row" class="w">${domain.kind} ${domain.domain}</th>\
+<td class="w">${badge(markOfDomain(domain.verdict), domain.verdict)}</td>\
+<td>${domain.because.join('; ')}</td></tr>`,
 )}</tbody></table></div>`
 
-const shortNames: Record<(typeof propertyIds)[number], string> = {
+const propertyLabels: Record<(typeof propertyIds)[number], string> = {
   'acknowledged-writes-present': 'acknowledged, present',
   'refused-writes-absent': 'refused, absent',
   'writes-applied-once': 'applied once',
@@ -31,20 +34,38 @@ const shortNames: Record<(typeof propertyIds)[number], string> = {
   'hashes-equal': 'members equal',
 }
 
-/** Faults by safety property. */
+const renderSafetyRow = (fault: FaultReport, index: number): Markup => {
+  const cells = propertyIds.map((id) => {
+    const result = fault.safety.properties.find(({ property }) => property === id)
+    const icon = result
+      ? sign(markOfSafety(result.verdict), `${result.verdict}: ${result.because}`)
+      : sign('plain', 'not evaluated')
+    return html`<td>${icon}</td>`
+  })
+
+  return html`<tr><th scope="row">\
+<a href="#${anchorOf(index)}">${fault.title}</a></th>${cells}</tr>`
+}
+
+const renderLegendItem = (mark: Mark, text: string): Markup =>
+  html`<li>${sign(mark, '')}${text}</li>`
+
+const renderSafetyLegend = (): Markup[] => [
+  renderLegendItem('good', 'holds'),
+  renderLegendItem('bad', 'violated'),
+  renderLegendItem('open', 'unknown: no data, or the check timed out'),
+]
+
+/** Renders a matrix with a row per fault and a column per safety property. */
 export const safetyTable = (
   report: DrillReport,
-): Markup => html`<div class="card scroll"><table class="matrix"><thead><tr><th scope="col">Fault</th>${propertyIds.map((id) => html`<th scope="col">${shortNames[id]}</th>`)}</tr></thead>
-<tbody>${report.faults.map(
-  (fault, index) =>
-    html`<tr><th scope="row"><a href="#${anchorOf(index)}">${fault.title}</a></th>${propertyIds.map(
-      (id) => {
-        const one = fault.safety.properties.find((property) => property.property === id)
-        return html`<td>${one ? sign(markOfSafety(one.verdict), `${one.verdict}: ${one.because}`) : sign('plain', 'not evaluated')}</td>`
-      },
-    )}</tr>`,
-)}</tbody></table></div>
-<ul class="legend">${(['good', 'bad', 'open'] as Mark[]).map((mark, i) => html`<li>${sign(mark, '')}${['holds', 'violated', 'unknown: no data, or the check timed out'][i]}</li>`)}</ul>`
+): Markup => html`<div class="card scroll"><table class="matrix"><thead><tr>\
+<th scope="col">Fault</th>${propertyIds.map(
+  (id) => html`<th scope="col">\
+${propertyLabels[id]}</th>`,
+)}</tr></thead>
+<tbody>${report.faults.map(renderSafetyRow)}</tbody></table></div>
+<ul class="legend">${renderSafetyLegend()}</ul>`
 
 const changeMark: Record<ComparisonRow['change'], Mark> = {
   better: 'good',
@@ -55,39 +76,46 @@ const changeMark: Record<ComparisonRow['change'], Mark> = {
 }
 
 /** How many times shorter or longer. Omitted if it contradicts the direction of the change. */
-const changeInWords = ({ change, ratio }: ComparisonRow): string => {
-  if (
-    ratio === undefined ||
-    (change !== 'better' && change !== 'worse') ||
-    ratio >= 1 !== (change === 'better')
-  ) {
-    return change
-  }
+const describeChange = ({ change, ratio }: ComparisonRow): string => {
+  if (ratio === undefined) return change
+  if (change === 'better' && ratio >= 1) return `${change}, ${ratio.toFixed(1)} times shorter`
+  if (change === 'worse' && ratio < 1) return `${change}, ${(1 / ratio).toFixed(1)} times longer`
 
-  return ratio >= 1
-    ? `${change}, ${ratio.toFixed(1)} times shorter`
-    : `${change}, ${(1 / ratio).toFixed(1)} times longer`
+  return change
 }
 
+const formatMedian = (ms: number | undefined): string =>
+  ms === undefined ? '-' : formatOutageMs(ms)
+
 /** Comparison with another run, with the minimum difference that is not random. */
-export const comparisonTable = ({
-  differences,
-  rows,
-}: Comparison): Markup => html`${differences.length > 0 && html`<p class="note">The conditions were not the same: ${differences.join('; ')}.</p>`}
-<div class="card scroll"><table><thead><tr><th scope="col">Fault</th><th scope="col" class="n">Now</th><th scope="col" class="n">Then</th><th scope="col">Change</th><th scope="col">Because</th></tr></thead>
+export const comparisonTable = ({ differences, rows }: Comparison): Markup => html`${
+  differences.length > 0 &&
+  html`<p \
+class="note">The conditions were not the same: ${differences.join('; ')}.</p>`
+}
+<div class="card scroll"><table><thead><tr><th scope="col">Fault</th>\
+<th scope="col" class="n">Now</th><th scope="col" class="n">Then</th><th scope="col">Change</th>\
+<th scope="col">Because</th></tr></thead>
 <tbody>${rows.map(
   (row) =>
-    html`<tr><th scope="row">${row.title}</th><td class="n">${row.nowMs === undefined ? '-' : row.nowMs < 0.5 ? 'none' : milliseconds(row.nowMs)}</td><td class="n">${row.thenMs === undefined ? '-' : row.thenMs < 0.5 ? 'none' : milliseconds(row.thenMs)}</td><td class="w">${badge(changeMark[row.change], changeInWords(row))}</td><td>${row.because}</td></tr>`,
+    html`<tr><th scope="row">${row.title}</th><td class="n">${formatMedian(row.nowMs)}</td>\
+<td class="n">${formatMedian(row.thenMs)}</td>\
+<td class="w">${badge(changeMark[row.change], describeChange(row))}</td>\
+<td>${row.because}</td></tr>`,
 )}</tbody></table></div>`
 
-const pairs = (entries: readonly (readonly [string, string | number])[]): Markup =>
-  html`<dl class="kv">${entries.map(([name, value]) => html`<dt>${name}</dt><dd>${value}</dd>`)}</dl>`
+const renderDefinitionList = (entries: readonly (readonly [string, string | number])[]): Markup =>
+  html`<dl class="kv">${entries.map(
+    ([name, value]) => html`<dt>${name}</dt>\
+<dd>${value}</dd>`,
+  )}</dl>`
 
 /** The computer, the method, and the timings behind the predictions. */
 export const method = (report: DrillReport): Markup => {
   const { computer, cluster, timing } = report
   const detection = getVipManager(cluster)?.outages.detection(timing)
-  return html`<div class="card pad two"><div><h4>Where</h4>${pairs([
+
+  const environment = renderDefinitionList([
     [
       'machines',
       computer.lab
@@ -104,7 +132,9 @@ export const method = (report: DrillReport): Markup => {
     ...(report.load ? [['load', loadInWords(report.load)] as const] : []),
     ...(report.seed === undefined ? [] : [['seed', report.seed] as const]),
     ['quorate', report.quorate],
-  ])}</div><div><h4>Timing profile ${timing.name}</h4>${pairs([
+  ])
+
+  const timingProfile = renderDefinitionList([
     ...(detection ? [[detection.name, `${detection.ms} ms`] as const] : []),
     [
       'check of the local proxy',
@@ -120,13 +150,21 @@ export const method = (report: DrillReport): Markup => {
     ['node grace', milliseconds(timing.node.monitorGraceMs)],
     [
       'HTTP/2 ping',
-      `after ${timing.http2.readIdleMs} ms idle, ${timing.http2.pingMs} ms to answer`,
+      `after ${timing.http2.readIdleMs} ms idle, ${timing.http2.pingMs} ms to respond`,
     ],
-  ])}</div></div>
+  ])
+
+  return html`<div class="card pad two"><div><h4>Where</h4>${environment}</div>\
+<div><h4>Timing profile ${timing.name}</h4>${timingProfile}</div></div>
 <ul class="plain small" style="margin-top:14px">
-<li>Requests are sent on a schedule and do not wait for earlier responses. Their times are the scheduled ones. Requests that were due while the load client stalled are not counted.</li>
-<li>Span: from the first failed request to the last. Longest run: failures without a success between them. Both are accurate to one interval.</li>
-<li>A write is acknowledged if its response reported success. A write without a response may have been applied once or not at all; both are correct.</li>
+<li>Requests are sent on a schedule and do not wait for earlier responses. \
+Their times are the scheduled ones. \
+Requests that were due while the load client stalled are not counted.</li>
+<li>Span: from the first failed request to the last. Longest run: \
+failures without a success between them. Both are accurate to one interval.</li>
+<li>A write is acknowledged if its response reported success. \
+A write without a response may have been applied once or not at all; both are correct.</li>
 <li>Faults that were not injected or could not be evaluated do not count as passed.</li>
-<li>Predictions are calculated from the timing profile. They are an upper bound, not an average.</li></ul>`
+<li>Predictions are calculated from the timing profile. \
+They are an upper bound, not an average.</li></ul>`
 }

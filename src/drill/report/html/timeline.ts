@@ -1,4 +1,4 @@
-import type { FaultReport, Lane, LaneGroup } from '../drill-report.js'
+import type { FaultReport, Lane, LaneGroup, Segment } from '../drill-report.js'
 import { milliseconds } from '../format.js'
 import {
   axis,
@@ -14,7 +14,7 @@ import {
 import { drawLane, low, tall, type View } from './lanes.js'
 import { html, type Markup, px } from './markup.js'
 
-const groups: readonly LaneGroup[] = [
+const groupOrder: readonly LaneGroup[] = [
   'application',
   'probe',
   'watch',
@@ -25,22 +25,23 @@ const groups: readonly LaneGroup[] = [
 
 const groupGap = 7
 
-/**
- * Zero of the drawing: when the fault became active. If it never did, when its timer was started.
- */
-const zeroOf = ({ times }: FaultReport): number =>
+const isOutage = ({ kind }: Segment): boolean => kind === 'failing' || kind === 'missing'
+const isOwnership = ({ kind }: Segment): boolean => kind === 'owner' || kind === 'holder'
+
+/** Time zero is when the fault took effect or, if it never did, when its revert timer started. */
+const getOriginMs = ({ times }: FaultReport): number =>
   times.effectiveMs ?? times.armedMs ?? times.plannedMs
 
-const momentsOf = (fault: FaultReport, zero: number): Moment[] => {
+const listMarkers = (fault: FaultReport, originMs: number): Moment[] => {
   const { armedMs, effectiveMs, healedMs, redundancyBackMs } = fault.times
-  const at = (ms: number | undefined, text: string, strong: boolean): Moment[] =>
-    ms === undefined ? [] : [{ atMs: ms - zero, text, strong }]
+  const toMarker = (ms: number | undefined, text: string, strong: boolean): Moment[] =>
+    ms === undefined ? [] : [{ atMs: ms - originMs, text, strong }]
 
   return [
-    ...at(armedMs, 'undo armed', false),
-    ...at(effectiveMs, 'fault in force', true),
-    ...at(healedMs, 'reverted', true),
-    ...at(redundancyBackMs, 'redundancy back', false),
+    ...toMarker(armedMs, 'undo armed', false),
+    ...toMarker(effectiveMs, 'fault in force', true),
+    ...toMarker(healedMs, 'reverted', true),
+    ...toMarker(redundancyBackMs, 'redundancy back', false),
   ]
 }
 
@@ -48,108 +49,123 @@ const momentsOf = (fault: FaultReport, zero: number): Moment[] => {
  * The period around the fault, from just before it to just after the last disturbance, so that 50
  * ms are visible in a drill of a minute. Undefined if the whole drill is not much longer.
  */
-const closeUp = (fault: FaultReport, zero: number, whole: Window): Window | undefined => {
+const findCloseUpWindow = (
+  fault: FaultReport,
+  originMs: number,
+  fullWindow: Window,
+): Window | undefined => {
   if (fault.times.effectiveMs === undefined) return undefined
 
-  let last = 0
+  let lastDisturbanceMs = 0
   for (const lane of fault.timeline.lanes) {
     if (lane.group === 'redundancy') continue
 
     for (const segment of lane.segments) {
-      if (segment.kind === 'failing' || segment.kind === 'missing') {
-        last = Math.max(last, segment.toMs - zero)
-      }
-      // A change of owner or leader soon after the fault belongs to it. One after the revert does
-      // not.
-      else if (
-        (segment.kind === 'owner' || segment.kind === 'holder') &&
-        segment.fromMs - zero < 10_000
-      ) {
-        last = Math.max(last, segment.fromMs - zero)
+      if (isOutage(segment)) {
+        lastDisturbanceMs = Math.max(lastDisturbanceMs, segment.toMs - originMs)
+      } else if (isOwnership(segment) && segment.fromMs - originMs < 10_000) {
+        // Include a change of holder or leader soon after the fault, but not one after the revert.
+        lastDisturbanceMs = Math.max(lastDisturbanceMs, segment.fromMs - originMs)
       }
     }
 
     for (const point of lane.points) {
-      if (point.kind === 'failed') last = Math.max(last, point.atMs - zero)
+      if (point.kind === 'failed')
+        lastDisturbanceMs = Math.max(lastDisturbanceMs, point.atMs - originMs)
     }
   }
 
-  const width = Math.max(800, last * 1.25)
+  const width = Math.max(800, lastDisturbanceMs * 1.25)
   const window = {
-    fromMs: Math.max(whole.fromMs, -width * 0.12),
-    toMs: Math.min(whole.toMs, width),
+    fromMs: Math.max(fullWindow.fromMs, -width * 0.12),
+    toMs: Math.min(fullWindow.toMs, width),
   }
 
-  return (whole.toMs - whole.fromMs) / (window.toMs - window.fromMs) < 2 ? undefined : window
+  return (fullWindow.toMs - fullWindow.fromMs) / (window.toMs - window.fromMs) < 2
+    ? undefined
+    : window
 }
 
-const draw = (fault: FaultReport, view: View, caption: string, mark?: Window): Markup => {
-  const { window, shiftMs: zero, size } = view
-  const lanes = groups.flatMap((group) =>
+const drawTimeline = (
+  fault: FaultReport,
+  view: View,
+  caption: string,
+  highlight?: Window,
+): Markup => {
+  const { window, shiftMs: originMs, size } = view
+  const lanes = groupOrder.flatMap((group) =>
     fault.timeline.lanes.filter((lane) => lane.group === group),
   )
 
-  const bottomOf = (top: number): number =>
-    lanes.reduce(
-      (y, lane, i) =>
-        y + size.height + (i > 0 && lanes[i - 1]?.group !== lane.group ? groupGap : 0),
-      top,
-    )
+  const markers = moments(listMarkers(fault, originMs), window)
+  const top = markers.height
 
-  const above = moments(momentsOf(fault, zero), window)
-  const top = above.height
-  const bottom = bottomOf(top)
-  const { effectiveMs, healedMs } = fault.times
-  const force = effectiveMs !== undefined && {
-    fromMs: effectiveMs - zero,
-    toMs: (healedMs ?? fault.timeline.toMs) - zero,
+  const laneDrawings: Markup[] = []
+  let bottom = top
+  for (const [i, lane] of lanes.entries()) {
+    const startsGroup = i > 0 && lanes[i - 1]?.group !== lane.group
+    if (startsGroup) bottom += groupGap
+
+    laneDrawings.push(drawLane(lane, bottom, view))
+    bottom += size.height
   }
-  let y = top
 
-  let before: Lane | undefined
-  const drawn = lanes.map((lane) => {
-    if (before && before.group !== lane.group) y += groupGap
-    before = lane
+  const getLeft = (period: Window): number => xAt(period.fromMs, window)
+  const getWidth = (period: Window): number => xAt(period.toMs, window) - getLeft(period)
 
-    const piece = drawLane(lane, y, view)
-    y += size.height
-    return piece
-  })
+  const { effectiveMs, healedMs } = fault.times
+  const activePeriod = effectiveMs !== undefined && {
+    fromMs: effectiveMs - originMs,
+    toMs: (healedMs ?? fault.timeline.toMs) - originMs,
+  }
+  const shading =
+    activePeriod &&
+    overlaps(activePeriod.fromMs, activePeriod.toMs, window) &&
+    html`<rect x="${px(getLeft(activePeriod))}" y="${top}" \
+width="${px(Math.max(1, getWidth(activePeriod)))}" height="${px(bottom - top)}" \
+fill="var(--force)" opacity=".45"/>`
+  const frame =
+    highlight &&
+    html`<rect x="${px(getLeft(highlight))}" y="${top - 2}" \
+width="${px(Math.max(2, getWidth(highlight)))}" height="${px(bottom - top + 4)}" fill="none" \
+stroke="var(--accent)" stroke-width="1.3" stroke-dasharray="2 2"/>`
 
-  return html`<svg class="timeline" viewBox="0 0 ${chartWidth} ${px(bottom + 22)}" role="img" aria-label="${caption}"><title>${caption}</title><desc>${describe(fault, zero)}</desc>
-${force && overlaps(force.fromMs, force.toMs, window) && html`<rect x="${px(xAt(force.fromMs, window))}" y="${top}" width="${px(Math.max(1, xAt(force.toMs, window) - xAt(force.fromMs, window)))}" height="${px(bottom - top)}" fill="var(--force)" opacity=".45"/>`}
-${mark && html`<rect x="${px(xAt(mark.fromMs, window))}" y="${top - 2}" width="${px(Math.max(2, xAt(mark.toMs, window) - xAt(mark.fromMs, window)))}" height="${px(bottom - top + 4)}" fill="none" stroke="var(--accent)" stroke-width="1.3" stroke-dasharray="2 2"/>`}
-${axis(window, top, bottom)}<path d="M${labelWidth} ${px(top)}V${px(bottom)}M${labelWidth} ${px(bottom)}H${plotRight}" stroke="var(--line)" fill="none"/>
-${drawn}${above.draw(0, bottom)}</svg>`
+  return html`<svg class="timeline" viewBox="0 0 ${chartWidth} ${px(bottom + 22)}" role="img" \
+aria-label="${caption}"><title>${caption}</title><desc>${describeTimeline(fault, originMs)}</desc>
+${shading}
+${frame}
+${axis(window, top, bottom)}\
+<path d="M${labelWidth} ${px(top)}V${px(bottom)}M${labelWidth} ${px(bottom)}H${plotRight}" \
+stroke="var(--line)" fill="none"/>
+${laneDrawings}${markers.draw(0, bottom)}</svg>`
+}
+
+const describeLane = (lane: Lane, originMs: number): string => {
+  const formatStart = ({ fromMs }: Segment): string =>
+    `${((fromMs - originMs) / 1000).toFixed(2)} s`
+
+  const outages = lane.segments.filter(isOutage)
+  if (outages.length > 0) {
+    const descriptions = outages
+      .slice(0, 5)
+      .map(
+        (outage) => `${milliseconds(outage.toMs - outage.fromMs)} away from ${formatStart(outage)}`,
+      )
+    const remainder = outages.length > 5 ? ` and ${outages.length - 5} more times` : ''
+    return `${descriptions.join(', ')}${remainder}`
+  }
+
+  const terms = lane.segments.filter(isOwnership)
+  if (terms.length > 0) {
+    return terms.map((term) => `${term.label ?? 'held'} from ${formatStart(term)}`).join(', ')
+  }
+
+  return lane.group === 'virtual-ip' ? 'never held' : 'undisturbed'
 }
 
 /** The timeline as text, for screen readers. */
-const describe = (fault: FaultReport, zero: number): string => {
-  const parts = fault.timeline.lanes.map((lane) => {
-    const failing = lane.segments.filter(
-      (segment) => segment.kind === 'failing' || segment.kind === 'missing',
-    )
-    const held = lane.segments.filter(
-      (segment) => segment.kind === 'holder' || segment.kind === 'owner',
-    )
-
-    if (failing.length > 0) {
-      return `${lane.name}: ${failing
-        .slice(0, 5)
-        .map(
-          (one) =>
-            `${milliseconds(one.toMs - one.fromMs)} away from ${((one.fromMs - zero) / 1000).toFixed(2)} s`,
-        )
-        .join(', ')}${failing.length > 5 ? ` and ${failing.length - 5} more times` : ''}`
-    }
-
-    if (held.length > 0) {
-      return `${lane.name}: ${held.map((one) => `${one.label ?? 'held'} from ${((one.fromMs - zero) / 1000).toFixed(2)} s`).join(', ')}`
-    }
-
-    return `${lane.name}: ${lane.group === 'virtual-ip' ? 'never held' : 'undisturbed'}`
-  })
-
+const describeTimeline = (fault: FaultReport, originMs: number): string => {
+  const parts = fault.timeline.lanes.map((lane) => `${lane.name}: ${describeLane(lane, originMs)}`)
   return `${parts.join('. ')}.`
 }
 
@@ -158,15 +174,39 @@ const describe = (fault: FaultReport, zero: number): string => {
  * without scripts.
  */
 export const timelines = (fault: FaultReport, names: readonly string[]): Markup => {
-  const zero = zeroOf(fault)
-  const whole = { fromMs: fault.timeline.fromMs - zero, toMs: fault.timeline.toMs - zero }
-  if (whole.toMs <= whole.fromMs || fault.timeline.lanes.length === 0) {
+  const originMs = getOriginMs(fault)
+  const fullWindow = {
+    fromMs: fault.timeline.fromMs - originMs,
+    toMs: fault.timeline.toMs - originMs,
+  }
+  if (fullWindow.toMs <= fullWindow.fromMs || fault.timeline.lanes.length === 0) {
     return html`<p class="small">No timeline was recorded.</p>`
   }
 
-  const close = closeUp(fault, zero, whole)
-  const length = (window: Window): string => milliseconds(window.toMs - window.fromMs)
-  return html`${close && html`<h4>Around the fault: ${length(close)}</h4>${draw(fault, { window: close, shiftMs: zero, names, size: tall }, `Timeline around ${fault.title}`)}`}
-<h4>The whole drill: ${length(whole)}${close && html` <span class="small">(dashed frame: the part shown above)</span>`}</h4>
-${draw(fault, { window: whole, shiftMs: zero, names, size: close ? low : tall }, `Timeline of the whole drill of ${fault.title}`, close)}`
+  const closeUpWindow = findCloseUpWindow(fault, originMs, fullWindow)
+  const formatLength = (window: Window): string => milliseconds(window.toMs - window.fromMs)
+
+  const detail =
+    closeUpWindow &&
+    drawTimeline(
+      fault,
+      { window: closeUpWindow, shiftMs: originMs, names, size: tall },
+      `Timeline around ${fault.title}`,
+    )
+  const overview = drawTimeline(
+    fault,
+    { window: fullWindow, shiftMs: originMs, names, size: closeUpWindow ? low : tall },
+    `Timeline of the whole drill of ${fault.title}`,
+    closeUpWindow,
+  )
+  const frameNote =
+    closeUpWindow && html` <span class="small">(dashed frame: the part shown above)</span>`
+
+  return html`${
+    closeUpWindow &&
+    html`<h4>Around the fault: ${formatLength(closeUpWindow)}</h4>\
+${detail}`
+  }
+<h4>The whole drill: ${formatLength(fullWindow)}${frameNote}</h4>
+${overview}`
 }
