@@ -135,8 +135,9 @@ export const departureOf = async (
   const releases = (ctx.cluster.addons?.charts ?? []).map(releaseOf)
   const includeCrds = previous.some(({ kind }) => kind === 'CustomResourceDefinition')
   for (const otherOwner of ['built-in', 'manifests', ...releases.map(nameOf)]) {
-    if (otherOwner !== owner)
+    if (otherOwner !== owner) {
       others.set(otherOwner, await tryReadDeclarations(ctx, client, otherOwner, includeCrds))
+    }
   }
 
   const otherOwnersObjects = [...others.values()].flatMap((desired) =>

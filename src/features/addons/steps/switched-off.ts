@@ -287,8 +287,9 @@ export const withSwitchedOff = (declare: StepWork): StepWork => ({
       }
     }),
   run: async (ctx, machine) => {
-    for (const removal of await prepareRemovals(ctx, { deletes: true }))
+    for (const removal of await prepareRemovals(ctx, { deletes: true })) {
       await removeComponent(ctx, removal)
+    }
     await declare.run(ctx, machine)
   },
 })

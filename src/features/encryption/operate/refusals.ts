@@ -89,8 +89,9 @@ export const validateEncryption = async (context: Context): Promise<Problem[]> =
     ]
   }
 
-  if (!localState && files.some(encryptsSecrets))
+  if (!localState && files.some(encryptsSecrets)) {
     return [problem('encryption-keys-missing', { path })]
+  }
   if (hasOwnEncryption(cluster)) return hasKeys ? [problem('encryption-keys-in-use')] : []
   if (!hasKeys && !encryptsSecrets(cluster)) return []
 
