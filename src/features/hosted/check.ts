@@ -20,16 +20,16 @@ const isHosted = (cluster: Cluster): boolean => cluster.hosted !== undefined
 
 /** Endpoints with a ready API server, as the host cluster reports them. */
 export const servingEndpoints = (cluster: Cluster, facts: HostedFacts): string[] => {
-  const where = podsOf(facts, 'kube-apiserver').flatMap((pod) =>
+  const servingNodes = podsOf(facts, 'kube-apiserver').flatMap((pod) =>
     pod.ready && pod.node ? [pod.node] : [],
   )
   const endpoints = apiEndpoints(cluster).map((endpoint) => endpoint.name)
 
-  return cluster.hosted?.service.type === 'LoadBalancer'
-    ? where.length > 0
-      ? endpoints
-      : []
-    : endpoints.filter((name) => where.includes(name))
+  if (cluster.hosted?.service.type === 'LoadBalancer') {
+    return servingNodes.length > 0 ? endpoints : []
+  }
+
+  return endpoints.filter((name) => servingNodes.includes(name))
 }
 
 const replicas = defineCheck({
@@ -45,28 +45,29 @@ const replicas = defineCheck({
     const findings = hostedComponents.map((component): Finding => {
       const pods = podsOf(facts, component)
       const ready = pods.filter((pod) => pod.ready)
-      const on = [...new Set(ready.flatMap((pod) => (pod.node ? [pod.node] : [])))].sort()
-      const late = pods.find((pod) => !pod.ready)
+      const nodeNames = [...new Set(ready.flatMap((pod) => (pod.node ? [pod.node] : [])))].sort()
+      const notReadyPod = pods.find((pod) => !pod.ready)
 
       if (ready.length < desired) {
-        return wrong(
-          component,
-          `${ready.length} of ${desired} Ready${late ? `; ${late.name}: ${late.reason || late.phase || 'not ready'}` : ''}`,
-          {
-            machine: late?.node ?? hosted.host.name,
-          },
-        )
+        const detail = notReadyPod
+          ? `; ${notReadyPod.name}: ${notReadyPod.reason || notReadyPod.phase || 'not ready'}`
+          : ''
+        return wrong(component, `${ready.length} of ${desired} Ready${detail}`, {
+          machine: notReadyPod?.node ?? hosted.host.name,
+        })
       }
 
-      if (on.length < desired) {
-        return wrong(component, `on ${listed(on)} only`, { machine: on[0] ?? hosted.host.name })
+      if (nodeNames.length < desired) {
+        return wrong(component, `on ${listed(nodeNames)} only`, {
+          machine: nodeNames[0] ?? hosted.host.name,
+        })
       }
 
-      return fine(component, listed(on))
+      return fine(component, listed(nodeNames))
     })
 
-    return evaluateAll(findings, 'hosted-replicas-missing', (all) =>
-      all.map((one) => `${one.name} on ${one.text}`).join('; '),
+    return evaluateAll(findings, 'hosted-replicas-missing', (passed) =>
+      passed.map(({ name, text }) => `${name} on ${text}`).join('; '),
     )
   },
 })
@@ -75,15 +76,15 @@ const replicas = defineCheck({
  * One finding for each endpoint that should respond; those that the host cluster does not report
  * count as not checked.
  */
-const perEndpoint = (
+const evaluateEndpoints = (
   cluster: Cluster,
   observed: Observed,
   facts: HostedFacts,
-  look: (seen: ApiServerFacts) => Finding,
+  evaluateServer: (apiServer: ApiServerFacts) => Finding,
 ): Finding[] => {
   const endpoints = servingEndpoints(cluster, facts)
   const desired = Math.min(apiServerCount(cluster), apiEndpoints(cluster).length)
-  const few =
+  const shortfall =
     endpoints.length < desired
       ? [
           notSeen(
@@ -94,11 +95,11 @@ const perEndpoint = (
       : []
 
   const findings = endpoints.map((name) => {
-    const seen = observed.apiServers.find((server) => server.machine === name)
-    return seen ? look(seen) : notSeen(name)
+    const apiServer = observed.apiServers.find((server) => server.machine === name)
+    return apiServer ? evaluateServer(apiServer) : notSeen(name)
   })
 
-  return [...findings, ...few]
+  return [...findings, ...shortfall]
 }
 
 const reached = defineCheck({
@@ -110,7 +111,7 @@ const reached = defineCheck({
   judge: (cluster, observed, { hosted: facts }) => {
     if (!facts) return checkUnknown('the host cluster was not queried')
 
-    const findings = perEndpoint(
+    const findings = evaluateEndpoints(
       cluster,
       observed,
       facts,
@@ -121,7 +122,7 @@ const reached = defineCheck({
     return evaluateAll(
       findings,
       'hosted-api-server-unreachable',
-      (all) => `${listed(all.map((one) => one.name))} ready`,
+      (passed) => `${listed(passed.map(({ name }) => name))} ready`,
     )
   },
 })
@@ -136,7 +137,7 @@ const versions = defineCheck({
   judge: (cluster, observed, { hosted: facts }) => {
     if (!facts) return checkUnknown('the host cluster was not queried')
 
-    const findings = perEndpoint(cluster, observed, facts, ({ machine, version }) => {
+    const findings = evaluateEndpoints(cluster, observed, facts, ({ machine, version }) => {
       if (!version) return notSeen(machine, 'version unknown')
       return version === cluster.kubernetesVersion
         ? fine(machine)
@@ -164,8 +165,8 @@ const budgets = defineCheck({
         : wrong(name, 'has no PodDisruptionBudget', { machine }),
     )
 
-    return evaluateAll(findings, 'hosted-disruption-budget-missing', (all) =>
-      listed(all.map((one) => one.name)),
+    return evaluateAll(findings, 'hosted-disruption-budget-missing', (passed) =>
+      listed(passed.map(({ name }) => name)),
     )
   },
 })
@@ -182,9 +183,9 @@ const address = defineCheck({
     }
 
     const machine = cluster.hosted?.host.name ?? ''
-    const given = facts.addresses.includes(service.address)
+    const isAssigned = facts.addresses.includes(service.address)
     const findings = [
-      given
+      isAssigned
         ? fine(service.address)
         : wrong(service.address, `has ${listed(facts.addresses)}`, { machine }),
     ]
@@ -193,4 +194,5 @@ const address = defineCheck({
   },
 })
 
+/** Health checks for a control plane that runs as pods in a host cluster. */
 export const hostedChecks: readonly Check[] = [replicas, address, reached, versions, budgets]

@@ -24,7 +24,7 @@ const hostedPath = (...rest: readonly (string | number)[]): FieldPath => [
  * Ports that node components use on all addresses. A NodePort Service with such a port would break
  * them.
  */
-const portsOfNodes: readonly (readonly [number, string])[] = [
+const nodeComponentPorts: readonly (readonly [number, string])[] = [
   [22, 'sshd'],
   [2379, 'etcd'],
   [2380, 'etcd'],
@@ -41,13 +41,13 @@ export const nodePorts: Rule = ({ cluster }) => {
   const range = parsePortRange(text)
   if (!range) return [wrong('invalid-port-range', path, { found: text })]
 
-  const inside = portsOfNodes.filter(([port]) => port >= range.first && port <= range.last)
-  if (inside.length === 0) return []
+  const conflicts = nodeComponentPorts.filter(([port]) => port >= range.first && port <= range.last)
+  if (conflicts.length === 0) return []
 
   return [
     doubtful('node-port-range-holds-used-ports', path, {
       range: text,
-      ports: listed(inside.map(([port, who]) => `${port} (${who})`)),
+      ports: listed(conflicts.map(([port, component]) => `${port} (${component})`)),
     }),
   ]
 }
@@ -78,24 +78,31 @@ export const hostedMembers: Rule = ({ cluster, wire }): Finding[] => {
           }),
         ]
 
-  const also = cluster.endpoint.also
+  const extraEndpoints = cluster.endpoint.also
     ? [wrong('endpoint-fixed-when-hosted', ['spec', 'endpoint', 'also'])]
     : []
-  return [...balancer, ...also, ...roles]
+  return [...balancer, ...extraEndpoints, ...roles]
 }
 
-const poolHolds = (host: Cluster, address: string): boolean => {
-  const n = parseAddress(address)
+const isInAddressPool = (host: Cluster, address: string): boolean => {
+  const parsedAddress = parseAddress(address)
   return (host.loadBalancer?.addressPool ?? []).some((text) => {
     const range = parsePool(text)
-    return n !== undefined && range !== undefined && within(n, range)
+    return parsedAddress !== undefined && range !== undefined && within(parsedAddress, range)
   })
 }
 
+const explainAddressOutsidePool = (host: Cluster, address: string): string => {
+  if (address === '') return 'the file does not set an address'
+  if (!host.loadBalancer) return `${host.name} has no spec.loadBalancer`
+  return `${address} is not in ${host.loadBalancer.addressPool.join(', ')}`
+}
+
+/** The host cluster must be able to assign the node port or address of the API server Service. */
 export const hostedService: Rule = ({ cluster: { hosted }, wire }): Finding[] => {
-  const written = wire.spec.controlPlane?.hosted?.service ?? {}
-  const kind = written.type ?? 'NodePort'
-  if (kind === 'NodePort' && written.address !== undefined) {
+  const serviceSpec = wire.spec.controlPlane?.hosted?.service ?? {}
+  const kind = serviceSpec.type ?? 'NodePort'
+  if (kind === 'NodePort' && serviceSpec.address !== undefined) {
     return [
       wrong('field-of-other-service-type', hostedPath('service', 'address'), {
         field: 'address',
@@ -105,7 +112,7 @@ export const hostedService: Rule = ({ cluster: { hosted }, wire }): Finding[] =>
     ]
   }
 
-  if (kind === 'LoadBalancer' && written.port !== undefined) {
+  if (kind === 'LoadBalancer' && serviceSpec.port !== undefined) {
     return [
       wrong('field-of-other-service-type', hostedPath('service', 'port'), {
         field: 'port',
@@ -123,24 +130,22 @@ export const hostedService: Rule = ({ cluster: { hosted }, wire }): Finding[] =>
     const range = parsePortRange(text)
     if (!range || (service.port >= range.first && service.port <= range.last)) return []
 
-    const path = written.port === undefined ? hostedPath('cluster') : hostedPath('service', 'port')
+    const path =
+      serviceSpec.port === undefined ? hostedPath('cluster') : hostedPath('service', 'port')
     return [
       wrong('node-port-out-of-range', path, { port: service.port, range: text, host: host.name }),
     ]
   }
 
-  if (poolHolds(host, service.address)) return []
+  if (isInAddressPool(host, service.address)) return []
 
-  const why =
-    service.address === ''
-      ? 'the file does not set an address'
-      : host.loadBalancer
-        ? `${service.address} is not in ${host.loadBalancer.addressPool.join(', ')}`
-        : `${host.name} has no spec.loadBalancer`
-
+  const reason = explainAddressOutsidePool(host, service.address)
   return [
     {
-      ...wrong('service-address-outside-pool', hostedPath('service'), { host: host.name, why }),
+      ...wrong('service-address-outside-pool', hostedPath('service'), {
+        host: host.name,
+        why: reason,
+      }),
       atKey: true,
     },
   ]
@@ -154,34 +159,57 @@ export const endpointIsFree: Rule = ({ cluster: { hosted, machines, endpoint, ne
   if (!hosted) return []
 
   const path: FieldPath = ['spec', 'endpoint', 'address']
-  const owner = [...machines, ...hosted.host.machines].find((m) => m.address === endpoint.address)
-  const pooled = poolHolds(hosted.host, endpoint.address)
-  const whose = owner?.name ?? (pooled ? `the pool of ${hosted.host.name}` : undefined)
+  const owner = [...machines, ...hosted.host.machines].find(
+    (machine) => machine.address === endpoint.address,
+  )
+  const isPooled = isInAddressPool(hosted.host, endpoint.address)
+  const usedBy = owner?.name ?? (isPooled ? `the pool of ${hosted.host.name}` : undefined)
 
-  return whose === undefined
+  return usedBy === undefined
     ? []
     : [
         wrong('hosted-endpoint-taken', path, {
           address: endpoint.address,
-          whose,
+          whose: usedBy,
           subnet: network.machineSubnet,
         }),
       ]
 }
 
-const meet = (a: string, b: string): boolean => {
-  const [one, two] = [parseCidr(a), parseCidr(b)]
-  return one !== undefined && two !== undefined && overlaps(one, two)
+const subnetsOverlap = (a: string, b: string): boolean => {
+  const [first, second] = [parseCidr(a), parseCidr(b)]
+  return first !== undefined && second !== undefined && overlaps(first, second)
 }
 
-/** Both clusters share the network of the machines, and their machines need different names. */
+const runsInLab = (cluster: Cluster): boolean =>
+  cluster.machines.every((machine) => machine.ssh === undefined)
+
+/** Both clusters must use the same provider, and two labs must use the same machine subnet. */
+const validateColocation = (cluster: Cluster, host: Cluster): Finding[] => {
+  const reject = (reason: string): Finding[] => [
+    wrong('host-cluster-unsuitable', hostedPath('cluster'), { host: host.name, why: reason }),
+  ]
+
+  if (runsInLab(cluster) !== runsInLab(host)) {
+    return reject('one runs in a lab on this computer, the other on existing hosts')
+  }
+
+  const subnet = cluster.network.machineSubnet
+  const hostSubnet = host.network.machineSubnet
+  if (runsInLab(cluster) && subnet !== hostSubnet) {
+    return reject(`the machines are in ${subnet} and ${hostSubnet}`)
+  }
+
+  return []
+}
+
+/** Both clusters share the machine network, and their machines need different names. */
 export const hostedNetwork: Rule = ({ cluster }): Finding[] => {
   const { hosted } = cluster
   if (!hosted) return []
 
   const { host } = hosted
-  const here = (one: Cluster): boolean => one.machines.every((machine) => machine.ssh === undefined)
-  const names = cluster.machines.flatMap((machine, i) =>
+  const nameFindings = cluster.machines.flatMap((machine, i) =>
     host.machines.some((candidate) => candidate.name === machine.name)
       ? [
           wrong('machine-name-used-by-host-cluster', machinePath(i, 'name'), {
@@ -192,7 +220,7 @@ export const hostedNetwork: Rule = ({ cluster }): Finding[] => {
       : [],
   )
 
-  const services = meet(cluster.network.serviceSubnet, host.network.serviceSubnet)
+  const subnetFindings = subnetsOverlap(cluster.network.serviceSubnet, host.network.serviceSubnet)
     ? [
         wrong('service-subnet-overlaps-host-cluster', ['spec', 'network', 'serviceSubnet'], {
           subnet: cluster.network.serviceSubnet,
@@ -204,69 +232,61 @@ export const hostedNetwork: Rule = ({ cluster }): Finding[] => {
 
   // Conflicts in the host cluster's own file are reported here too, because this file chose the
   // host cluster.
-  const together = validateTogether([host, cluster]).map((one) =>
-    one.cluster === 1 ? one : { ...one, path: hostedPath('cluster') },
+  const sharedFindings = validateTogether([host, cluster]).map((finding) =>
+    finding.cluster === 1 ? finding : { ...finding, path: hostedPath('cluster') },
   )
 
-  const apart =
-    here(cluster) !== here(host)
-      ? [
-          wrong('host-cluster-unsuitable', hostedPath('cluster'), {
-            host: host.name,
-            why: 'one runs in a lab on this computer, the other on existing hosts',
-          }),
-        ]
-      : here(cluster) && cluster.network.machineSubnet !== host.network.machineSubnet
-        ? [
-            wrong('host-cluster-unsuitable', hostedPath('cluster'), {
-              host: host.name,
-              why: `the machines are in ${cluster.network.machineSubnet} and ${host.network.machineSubnet}`,
-            }),
-          ]
-        : []
-
-  return [...apart, ...names, ...services, ...together]
+  return [
+    ...validateColocation(cluster, host),
+    ...nameFindings,
+    ...subnetFindings,
+    ...sharedFindings,
+  ]
 }
 
 /**
  * Weaknesses that the hosted cluster inherits from a host cluster that is not highly available
  * itself.
  */
-const weaknesses = (hosted: Hosted): string[] => {
+const listWeaknesses = (hosted: Hosted): string[] => {
   const { host } = hosted
   const count = nodes(host).length
   const zones = new Set(nodes(host).flatMap((node) => (node.zone ? [node.zone] : [])))
 
-  return [
-    ...(controlPlanes(host).length < 2 ? ['one control plane'] : []),
-    ...(!host.etcd.external && etcdMachines(host).length < 3
-      ? [etcdMachines(host).length === 2 ? 'two etcd members' : 'one etcd member']
-      : []),
-    ...(hostedReplicas(hosted) < hosted.replicas
-      ? [`${count === 1 ? 'one node' : `${count} nodes`} for ${hosted.replicas} replicas`]
-      : []),
-    ...(hosted.replicas < 2 ? ['a single replica'] : []),
-    ...(zones.size === 1 ? ['a single zone'] : []),
-  ]
+  const descriptions: string[] = []
+  if (controlPlanes(host).length < 2) descriptions.push('one control plane')
+  if (!host.etcd.external && etcdMachines(host).length < 3) {
+    descriptions.push(etcdMachines(host).length === 2 ? 'two etcd members' : 'one etcd member')
+  }
+
+  if (hostedReplicas(hosted) < hosted.replicas) {
+    const nodeCount = count === 1 ? 'one node' : `${count} nodes`
+    descriptions.push(`${nodeCount} for ${hosted.replicas} replicas`)
+  }
+
+  if (hosted.replicas < 2) descriptions.push('a single replica')
+  if (zones.size === 1) descriptions.push('a single zone')
+
+  return descriptions
 }
 
 export const hostIsAvailable: Rule = ({ cluster: { hosted, machines } }) => {
   if (!hosted) return []
 
-  const weak = weaknesses(hosted)
+  const hostWeaknesses = listWeaknesses(hosted)
   if (
     machines.some((machine) => machine.zone) &&
     !hosted.host.machines.some((machine) => machine.zone)
   ) {
-    weak.push('no zones')
+    hostWeaknesses.push('no zones')
   }
 
-  return weak.length === 0
+  return hostWeaknesses.length === 0
     ? []
     : [
         doubtful('host-cluster-not-highly-available', hostedPath('cluster'), {
           host: hosted.host.name,
-          what: listed(weak),
+          what: listed(hostWeaknesses),
         }),
       ]
 }

@@ -28,6 +28,7 @@ interface Service {
 export const podsOf = (facts: HostedFacts, component: HostedComponent): PodFacts[] =>
   facts.pods.filter((pod) => pod.labels['app.kubernetes.io/name'] === component)
 
+/** Reads the pods, PodDisruptionBudgets and Services of a control plane from its host cluster. */
 export const observeHosted = async (
   cluster: Cluster,
   host: FirstResponse,
@@ -35,11 +36,11 @@ export const observeHosted = async (
 ): Promise<HostedFacts> => {
   const namespace = hostedNamespace(cluster.name)
   return host.ask(async (client, signal) => {
-    const call = { deadlineMs: options.deadlineMs, signal }
+    const requestOptions = { deadlineMs: options.deadlineMs, signal }
     const [pods, budgets, services] = await Promise.all([
-      client.list(`/api/v1/namespaces/${namespace}/pods`, call),
-      client.list(`/apis/policy/v1/namespaces/${namespace}/poddisruptionbudgets`, call),
-      client.list<Service>(`/api/v1/namespaces/${namespace}/services`, call),
+      client.list(`/api/v1/namespaces/${namespace}/pods`, requestOptions),
+      client.list(`/apis/policy/v1/namespaces/${namespace}/poddisruptionbudgets`, requestOptions),
+      client.list<Service>(`/api/v1/namespaces/${namespace}/services`, requestOptions),
     ])
 
     return {

@@ -11,11 +11,14 @@ import {
 import { userEtcdTls } from '../../pki/user-etcd.js'
 import { type HostedSecrets, hostedApiUrl } from './render/names.js'
 
-/** Nothing in the host cluster renews them. */
-const lasting = (subject: Subject): Subject => ({ ...subject, lasting: true })
+/**
+ * Certificates of a hosted control plane are long-lived, because nothing in the host cluster renews
+ * them.
+ */
+const toLongLived = (subject: Subject): Subject => ({ ...subject, lasting: true })
 
-/** Certificates for etcd: from the members' own CA, or those of the user. */
-const etcdFiles = async (
+/** The API server's etcd credentials: issued by the etcd CA, or the user's for external etcd. */
+const getEtcdClientFiles = async (
   cluster: Cluster,
   cas: CertificateAuthorities,
   leaves: Leaves,
@@ -30,7 +33,10 @@ const etcdFiles = async (
     }
   }
 
-  const pair = await leaves.get('hosted/apiserver-etcd-client', lasting(etcdClientSubject(cluster)))
+  const pair = await leaves.get(
+    'hosted/apiserver-etcd-client',
+    toLongLived(etcdClientSubject(cluster)),
+  )
   return {
     'etcd-ca.crt': trustedBy(cas.certificates['etcd/ca']),
     'apiserver-etcd-client.crt': pair.cert,
@@ -49,9 +55,9 @@ export const hostedSecrets = async (
 ): Promise<HostedSecrets> => {
   const { ca, 'front-proxy-ca': frontProxy } = cas.certificates
   const { serviceAccount } = cas
-  const served = await Promise.all(
+  const apiServerKeyPairs = await Promise.all(
     Object.entries(controlPlaneSubjects(cluster)).map(async ([name, subject]) => {
-      const pair = await leaves.get(`hosted/${name}`, lasting(subject))
+      const pair = await leaves.get(`hosted/${name}`, toLongLived(subject))
       return [
         [`${name}.crt`, pair.cert],
         [`${name}.key`, pair.key],
@@ -59,11 +65,11 @@ export const hostedSecrets = async (
     }),
   )
 
-  const kubeconfig = async (file: string): Promise<string> => {
+  const issueKubeconfig = async (file: string): Promise<string> => {
     const subject = kubeconfigSubjects[file]
     if (!subject) throw new Error(`no subject for ${file}`)
 
-    const credentials = await leaves.get(`hosted/${file}`, lasting(subject))
+    const credentials = await leaves.get(`hosted/${file}`, toLongLived(subject))
     return renderKubeconfig(cluster.name, hostedApiUrl(cluster), trustedBy(ca), {
       name: subject.commonName,
       credentials,
@@ -72,8 +78,8 @@ export const hostedSecrets = async (
 
   return {
     'kube-apiserver': {
-      ...(Object.fromEntries(served.flat()) as Record<string, string>),
-      ...(await etcdFiles(cluster, cas, leaves)),
+      ...(Object.fromEntries(apiServerKeyPairs.flat()) as Record<string, string>),
+      ...(await getEtcdClientFiles(cluster, cas, leaves)),
       'ca.crt': trustedBy(ca),
       'front-proxy-ca.crt': trustedBy(frontProxy),
       'sa.pub': serviceAccount.pub,
@@ -85,8 +91,8 @@ export const hostedSecrets = async (
       'ca.key': signingFiles(ca).key,
       'front-proxy-ca.crt': trustedBy(frontProxy),
       'sa.key': serviceAccount.key,
-      'controller-manager.conf': await kubeconfig('controller-manager.conf'),
+      'controller-manager.conf': await issueKubeconfig('controller-manager.conf'),
     },
-    'kube-scheduler': { 'scheduler.conf': await kubeconfig('scheduler.conf') },
+    'kube-scheduler': { 'scheduler.conf': await issueKubeconfig('scheduler.conf') },
   }
 }

@@ -21,17 +21,18 @@ export const followHostedPods = (
   host: FirstResponse,
   signal: AbortSignal,
 ): HostedPods => {
-  const nodes = new Map<string, string>()
-  let servers: string[] = []
+  const nodeByPod = new Map<string, string>()
+  let apiServerNodes: string[] = []
 
-  const follow = async (): Promise<void> => {
+  const poll = async (): Promise<void> => {
     while (!signal.aborted) {
       const facts = await observeHosted(cluster, host, { deadlineMs: everyMs, signal }).catch(
         fallBackTo(undefined),
       )
-      for (const { name, node } of facts?.pods ?? []) if (node !== undefined) nodes.set(name, node)
+      for (const { name, node } of facts?.pods ?? [])
+        if (node !== undefined) nodeByPod.set(name, node)
       if (facts) {
-        servers = podsOf(facts, 'kube-apiserver').flatMap(({ node, phase }) =>
+        apiServerNodes = podsOf(facts, 'kube-apiserver').flatMap(({ node, phase }) =>
           phase === 'Running' && node !== undefined ? [node] : [],
         )
       }
@@ -40,6 +41,9 @@ export const followHostedPods = (
     }
   }
 
-  void follow()
-  return { nodeOf: (pod) => nodes.get(pod), apiServers: () => [...new Set(servers)].sort() }
+  void poll()
+  return {
+    nodeOf: (pod) => nodeByPod.get(pod),
+    apiServers: () => [...new Set(apiServerNodes)].sort(),
+  }
 }

@@ -2,18 +2,19 @@ import { type Finding, pathText, wrong } from '../../config/finding.js'
 import type { Rule } from '../../config/rules/rule.js'
 import { hasMetrics, scrapeTargets } from './model.js'
 
-const impossible = (path: string[], reason: string, remedy: string): Finding => ({
-  ...wrong('metrics-not-possible', path, { field: pathText(path), reason, remedy }),
+const rejectField = (path: string[], reason: string, hint: string): Finding => ({
+  ...wrong('metrics-not-possible', path, { field: pathText(path), reason, remedy: hint }),
   atKey: true,
 })
 
+/** Rejects `spec.metrics` settings that cannot work in this cluster. */
 export const metricsPossible: Rule = ({ cluster, wire }) => {
   if (!hasMetrics(cluster)) return []
 
   const path = ['spec', 'metrics']
   if (wire.spec.controlPlane?.hosted) {
     return [
-      impossible(
+      rejectField(
         path,
         'the control plane runs as pods of another cluster',
         'remove spec.metrics, and use quorate exporter',
@@ -21,10 +22,10 @@ export const metricsPossible: Rule = ({ cluster, wire }) => {
     ]
   }
 
-  const found: Finding[] = []
+  const findings: Finding[] = []
   if (cluster.metrics?.statsPage && !scrapeTargets(cluster).some(({ job }) => job === 'haproxy')) {
-    found.push(
-      impossible(
+    findings.push(
+      rejectField(
         [...path, 'statsPage'],
         'no machine of this cluster runs haproxy',
         'remove statsPage',
@@ -33,8 +34,8 @@ export const metricsPossible: Rule = ({ cluster, wire }) => {
   }
 
   if (cluster.etcd.extraArgs?.['listen-metrics-urls']?.includes('127.0.0.1')) {
-    found.push(
-      impossible(
+    findings.push(
+      rejectField(
         path,
         'listen-metrics-urls in spec.etcd.extraArgs keeps the metrics of etcd on loopback',
         'remove that flag',
@@ -42,5 +43,5 @@ export const metricsPossible: Rule = ({ cluster, wire }) => {
     )
   }
 
-  return found
+  return findings
 }

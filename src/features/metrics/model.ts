@@ -28,8 +28,8 @@ export const metricsNamespace = 'kube-system'
 /** The ServiceAccount that may only get /metrics, and the Secret with its `token` and `ca.crt`. */
 export const metricsAccount = 'quorate-metrics'
 /**
- * On each Service, with the `jobName` as its value. Their port is named `metrics`, and the
- * `hostname` of an endpoint is its machine.
+ * The label on each Service, with the `jobName` as its value. Their port is named `metrics`, and
+ * the `hostname` of an endpoint is its machine.
  */
 export const metricsServiceLabel = 'quorate.dev/metrics'
 
@@ -38,8 +38,8 @@ export const machineMetrics = {
   /** With the label `name`, the path of the file. Includes the CAs. */
   certificateExpiry: 'quorate_certificate_expiry_timestamp_seconds',
   /**
-   * All of `backup` exist only on control planes with scheduled backups. This one is absent until
-   * the machine has made or found one.
+   * The backup gauges exist only on control planes with scheduled backups. This one is absent until
+   * the machine has created or found a backup.
    */
   backupLast: 'quorate_backup_last_timestamp_seconds',
   /** Absent until a backup has been restored as a test. */
@@ -48,9 +48,9 @@ export const machineMetrics = {
   backupConfigured: 'quorate_backup_configured_timestamp_seconds',
   backupInterval: 'quorate_backup_interval_seconds',
   backupFailed: 'quorate_backup_failed',
-  /** All of `balancer` exist only on balancers with a virtual IP. */
+  /** The balancer gauges exist only on balancers with a virtual IP. */
   balancerHolds: 'quorate_balancer_holds_virtual_ip',
-  /** It has the address or can take it. */
+  /** The balancer holds the virtual IP or can take it. */
   balancerReady: 'quorate_balancer_ready',
   balancersNeeded: 'quorate_balancers_needed',
 } as const
@@ -69,22 +69,23 @@ export const hasMetrics = ({ metrics }: Pick<Cluster, 'metrics'>): boolean =>
 
 /** The jobs that scrape a machine. Empty without `spec.metrics`. */
 export const jobsOn = (cluster: Cluster, { roles }: Pick<MachineSpec, 'roles'>): ScrapeJob[] => {
-  const is = (...some: Role[]): boolean => some.some((role) => roles.includes(role))
-  const isBalancer = hasVirtualIp(cluster) && is('balancer')
+  const hasRole = (...candidates: Role[]): boolean =>
+    candidates.some((role) => roles.includes(role))
+  const isBalancer = hasVirtualIp(cluster) && hasRole('balancer')
   const runs: Record<ScrapeJob, boolean> = {
-    apiserver: is('control-plane'),
-    etcd: is('etcd'),
+    apiserver: hasRole('control-plane'),
+    etcd: hasRole('etcd'),
     haproxy:
       cluster.balancer === 'node-local'
-        ? is('control-plane', 'worker')
+        ? hasRole('control-plane', 'worker')
         : isBalancer && proxyIn(cluster) === 'haproxy',
-    machine: isBalancer || is('control-plane', 'etcd'),
+    machine: isBalancer || hasRole('control-plane', 'etcd'),
   }
 
   return hasMetrics(cluster) ? scrapeJobs.filter((job) => runs[job]) : []
 }
 
-/** By job, then in the order of the machines. */
+/** All endpoints that Prometheus scrapes, ordered by job and then by machine. */
 export const scrapeTargets = (cluster: Cluster): ScrapeTarget[] =>
   scrapeJobs.flatMap((job) =>
     cluster.machines

@@ -32,21 +32,24 @@ export interface MetricsConfig {
   files: { name: string; about: string }[]
 }
 
-const refuse = (what: string, remedy: string): Error =>
-  problemError('invalid-usage', { command: 'metrics config', what, remedy })
+const usageError = (message: string, hint: string): Error =>
+  problemError('invalid-usage', { command: 'metrics config', what: message, remedy: hint })
 
-const runbookOf = (given: string | undefined): string => {
-  if (given === undefined) return pathToFileURL(packageFile('docs/reference/codes.md')).href
+const resolveRunbookUrl = (url: string | undefined): string => {
+  if (url === undefined) return pathToFileURL(packageFile('docs/reference/codes.md')).href
   // Prometheus would run what is in braces as a template.
-  if (/^https?:\/\/[^\s#{}]+$/.test(given)) return given
+  if (/^https?:\/\/[^\s#{}]+$/.test(url)) return url
 
-  throw refuse(
-    `--runbook-url ${given} is not the address of a page`,
+  throw usageError(
+    `--runbook-url ${url} is not the address of a page`,
     'give an http:// or https:// address without # and braces',
   )
 }
 
-const readLogin = async ({
+const isHostPort = (address: string): boolean =>
+  /^([\w.-]+|\[[\da-f:]+\]):\d+$/i.test(address) && URL.canParse(`http://${address}`)
+
+const readScrapeCredentials = async ({
   cluster,
   connections,
 }: Session): Promise<MonitoringOptions['login']> => {
@@ -65,16 +68,16 @@ const readLogin = async ({
 }
 
 /**
- * The other files have quorate in their names. This one may be the configuration of a Prometheus
- * that serves others.
+ * Protects a prometheus.yml that quorate did not write, which may configure a Prometheus with other
+ * targets. The other files have "quorate" in their names.
  */
-const refuseOwnersFile = async (file: string): Promise<void> => {
+const refuseUnmanagedFile = async (file: string): Promise<void> => {
   if (existsSync(file) && !(await readFile(file, 'utf8')).startsWith(writtenBy)) {
     throw problemError('prometheus-config-exists', { file })
   }
 }
 
-const write = async (directory: string, files: readonly MonitoringFile[]): Promise<void> => {
+const writeFiles = async (directory: string, files: readonly MonitoringFile[]): Promise<void> => {
   try {
     await mkdir(directory, { recursive: true })
     for (const { name, content, mode } of files) {
@@ -99,12 +102,9 @@ export const metricsConfig = async (
   options: CommandOptions,
 ): Promise<MetricsConfig> => {
   const { exporter } = request
-  const runbookUrl = runbookOf(request.runbookUrl)
-  if (
-    exporter !== undefined &&
-    !(/^([\w.-]+|\[[\da-f:]+\]):\d+$/i.test(exporter) && URL.canParse(`http://${exporter}`))
-  ) {
-    throw refuse(
+  const runbookUrl = resolveRunbookUrl(request.runbookUrl)
+  if (exporter !== undefined && !isHostPort(exporter)) {
+    throw usageError(
       `--exporter ${exporter} is not HOST:PORT`,
       'give the address that quorate exporter prints, without http:// and /metrics',
     )
@@ -116,11 +116,17 @@ export const metricsConfig = async (
     throw problemError('metrics-not-enabled', { cluster: cluster.name })
   }
 
-  const folder = resolve(request.out)
-  await refuseOwnersFile(join(folder, 'prometheus.yml'))
+  const directory = resolve(request.out)
+  await refuseUnmanagedFile(join(directory, 'prometheus.yml'))
 
-  const login = hasMetrics(cluster) ? await withSession(target, options, readLogin) : undefined
+  const login = hasMetrics(cluster)
+    ? await withSession(target, options, readScrapeCredentials)
+    : undefined
   const files = monitoringFiles(cluster, { runbookUrl, exporter, login })
-  await write(folder, files)
-  return { cluster: cluster.name, folder, files: files.map(({ name, about }) => ({ name, about })) }
+  await writeFiles(directory, files)
+  return {
+    cluster: cluster.name,
+    folder: directory,
+    files: files.map(({ name, about }) => ({ name, about })),
+  }
 }

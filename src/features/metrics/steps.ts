@@ -7,16 +7,19 @@ import type { StepContext } from '../../steps/context.js'
 import type { StepWork } from '../../steps/step.js'
 import { metricsFiles, metricsPaths, metricsUnitPath, metricsUnits } from './render/services.js'
 
-interface Work {
+interface MetricsServiceState {
   /** Units that the machine needs. */
   desired: string[]
-  /** Those of them that do not run. */
+  /** Desired units that are not active. */
   idle: string[]
-  /** Files that it no longer needs. */
+  /** Files that the machine no longer needs. */
   unused: string[]
 }
 
-const workOn = ({ cluster }: StepContext, { machine, files, units }: MachineFacts): Work => {
+const inspectMetricsServices = (
+  { cluster }: StepContext,
+  { machine, files, units }: MachineFacts,
+): MetricsServiceState => {
   const paths = metricsFiles(cluster, pick(cluster.machines, machine)).flatMap(
     ({ path, filled }) => [path, filled?.path],
   )
@@ -31,32 +34,30 @@ const workOn = ({ cluster }: StepContext, { machine, files, units }: MachineFact
 
 /**
  * Starts the services of `spec.metrics` after `configure` has written their files, and removes
- * those that are switched off. One that does not start is a warning, because it must not stop a
+ * those that are disabled. A service that does not start is a warning, because it must not stop a
  * repair.
  */
 export const withMetrics = (configure: StepWork): StepWork => ({
   observe: async (ctx, machine) => {
-    const seen = await configure.observe(ctx, machine)
-    if (seen.state === 'blocked') return seen
+    const status = await configure.observe(ctx, machine)
+    if (status.state === 'blocked') return status
 
-    const { idle, unused } = workOn(ctx, await ctx.facts(machine))
-    if (idle.length + unused.length === 0) return seen
+    const { idle, unused } = inspectMetricsServices(ctx, await ctx.facts(machine))
+    if (idle.length + unused.length === 0) return status
 
     const reason =
-      idle.length > 0
-        ? `${idle.join(' and ')} not running`
-        : 'files for metrics that are switched off are left'
-    const deleted = unused.map((of): Difference => ({ of, action: 'delete', lines: [] }))
+      idle.length > 0 ? `${idle.join(' and ')} not running` : 'files of disabled metrics remain'
+    const deleted = unused.map((path): Difference => ({ of: path, action: 'delete', lines: [] }))
 
     return {
       reason,
-      ...seen,
+      ...status,
       state: 'todo',
-      differences: [...(seen.differences ?? []), ...deleted],
+      differences: [...(status.differences ?? []), ...deleted],
     }
   },
   run: async (ctx, machine) => {
-    const { desired, idle, unused } = workOn(ctx, await ctx.facts(machine))
+    const { desired, idle, unused } = inspectMetricsServices(ctx, await ctx.facts(machine))
     await configure.run(ctx, machine)
     if (idle.length + unused.length === 0) return
 

@@ -1,11 +1,12 @@
 import { isMap, isNode, isScalar, isSeq, parseDocument, type YAMLMap } from 'yaml'
 
-type Cut = [from: number, to: number]
+type TextRange = [from: number, to: number]
 
 /**
- * The text of a field with its value. In a block it has whole lines, in a flow mapping one comma.
+ * Finds the text to delete in order to remove a field: whole lines in a block mapping, or the field
+ * and one comma in a flow mapping. Empty if the field is absent.
  */
-const cutOf = (text: string, map: YAMLMap, field: string): Cut[] => {
+const findFieldRange = (text: string, map: YAMLMap, field: string): TextRange[] => {
   const pair = map.items.find(({ key }) => isScalar(key) && key.value === field)
   if (!isScalar(pair?.key) || !pair.key.range || !isNode(pair.value) || !pair.value.range) return []
 
@@ -21,8 +22,8 @@ const cutOf = (text: string, map: YAMLMap, field: string): Cut[] => {
   return [first === from ? [from, next ?? to] : [text.lastIndexOf(',', from), to]]
 }
 
-const without = (text: string, cuts: readonly Cut[]): string =>
-  cuts
+const removeRanges = (text: string, ranges: readonly TextRange[]): string =>
+  ranges
     .toSorted((a, b) => b[0] - a[0])
     .reduce((rest, [from, to]) => rest.slice(0, from) + rest.slice(to), text)
 
@@ -32,13 +33,13 @@ const without = (text: string, cuts: readonly Cut[]): string =>
  */
 export const withoutMachineKeep = (text: string, names?: readonly string[]): string => {
   const list = parseDocument(text).getIn(['spec', 'machines'], true)
-  const rows = (isSeq(list) ? list.items.filter(isMap) : []).filter(
-    (row) => !names || names.includes(String(row.get('name'))),
+  const machines = (isSeq(list) ? list.items.filter(isMap) : []).filter(
+    (machine) => !names || names.includes(String(machine.get('name'))),
   )
 
-  return without(
+  return removeRanges(
     text,
-    rows.flatMap((row) => cutOf(text, row, 'keep')),
+    machines.flatMap((machine) => findFieldRange(text, machine, 'keep')),
   )
 }
 
@@ -48,16 +49,16 @@ const withoutField = (text: string, section: string, field: string): string => {
   const map = isMap(spec) ? spec.get(section, true) : undefined
   if (!isMap(spec) || !isMap(map) || !map.has(field)) return text
 
-  return without(
+  return removeRanges(
     text,
-    map.items.length === 1 ? cutOf(text, spec, section) : cutOf(text, map, field),
+    map.items.length === 1 ? findFieldRange(text, spec, section) : findFieldRange(text, map, field),
   )
 }
 
-/** Then the cluster has the default version of etcd. */
+/** Removes `spec.etcd.version`, so that the cluster gets the default etcd version. */
 export const withoutEtcdVersion = (text: string): string => withoutField(text, 'etcd', 'version')
 
-/** Gives the kept image of kube-proxy the tag of a version. */
+/** Sets the tag of the kept kube-proxy image to `version`. */
 const withProxyVersion = (text: string, version: string): string => {
   const image = parseDocument(text).getIn(['spec', 'keep', 'kubeProxy', 'image'], true)
   if (!isScalar(image) || !image.range || String(image.value).endsWith(`:${version}`)) return text
@@ -66,8 +67,9 @@ const withProxyVersion = (text: string, version: string): string => {
 }
 
 /**
- * Removes what an upgrade ends: the programs that the machines keep, the unverified kubelets, and
- * the mode of kube-proxy. With `proxyVersion`, kube-proxy keeps its mode and gets that version.
+ * Removes the `keep` settings that an upgrade clears: the machines' kept binaries, unverified
+ * kubelets and the kube-proxy mode. With `proxyVersion`, kube-proxy keeps its mode and gets that
+ * version.
  */
 export const withoutKeptPrograms = (text: string, proxyVersion?: string): string => {
   const rest = withoutField(withoutMachineKeep(text), 'keep', 'unverifiedKubelets')

@@ -2,7 +2,7 @@ import { overlaps, parseCidr } from '../../base/ipv4.js'
 import { type Cluster, type MachineSpec, sameMachine } from '../../model/cluster.js'
 import { hasKubeProxy } from '../../model/node.js'
 
-/** The machines that still run the containerd and the kubelet of the cluster's previous owner. */
+/** The machines that still run the containerd and the kubelet that they had before the takeover. */
 export const keptMachines = ({ machines }: Cluster): MachineSpec[] =>
   machines.filter(({ keep }) => keep !== undefined)
 
@@ -18,10 +18,8 @@ export const verifiesKubelets = (cluster: Cluster): boolean =>
  * machines in it could not reach each other.
  */
 export const needsKeptProxy = (cluster: Cluster): boolean => {
-  const [services, machines] = [
-    parseCidr(cluster.network.serviceSubnet),
-    parseCidr(cluster.network.machineSubnet),
-  ]
+  const services = parseCidr(cluster.network.serviceSubnet)
+  const machines = parseCidr(cluster.network.machineSubnet)
 
   return (
     hasKubeProxy(cluster) &&
@@ -31,7 +29,7 @@ export const needsKeptProxy = (cluster: Cluster): boolean => {
   )
 }
 
-/** Whether the cluster keeps something that `quorate upgrade` ends. */
+/** Whether the cluster has `keep` settings that `quorate upgrade` clears. */
 export const keepsPrograms = (cluster: Cluster): boolean =>
   !verifiesKubelets(cluster) || (cluster.keep?.kubeProxy !== undefined && !needsKeptProxy(cluster))
 

@@ -20,8 +20,12 @@ export const backupStage: Stage = {
   phases: [phase('takeover/backup', 'a backup is saved, and etcd starts with it', 'cluster')],
 }
 
+/**
+ * The phases that bring kubeadm's machines under quorate's management, and the regular phases that
+ * must wait for them.
+ */
 export const takeoverStage = ({ machines, releasesPort, renamed = [] }: TakeoverNeeds): Stage => {
-  const isOpen = (): boolean => machines.length > 0
+  const hasPendingMachines = (): boolean => machines.length > 0
   return {
     id: 'takeover',
     title: 'Takeover',
@@ -45,7 +49,7 @@ export const takeoverStage = ({ machines, releasesPort, renamed = [] }: Takeover
         'cluster',
         [all('machines/upload')],
         {
-          applies: (cluster) => isOpen() && hasVirtualIp(cluster),
+          applies: (cluster) => hasPendingMachines() && hasVirtualIp(cluster),
           risk: 'failover',
         },
       ),

@@ -6,8 +6,8 @@ import { apiServerPort, isColocated } from '../../render/endpoint.js'
 import type { KubeletPart } from '../../render/kubelet-parts.js'
 
 /**
- * Without files for its serving certificate, the kubelet continues with the one that it has signed
- * itself, or has requested.
+ * Kubelet settings for a machine with `keep`. Without serving certificate files, the kubelet
+ * continues to use its self-signed or requested certificate.
  */
 export const keptKubelet = (cluster: Cluster, { keep, roles }: MachineSpec): KubeletPart =>
   keep
@@ -17,12 +17,11 @@ export const keptKubelet = (cluster: Cluster, { keep, roles }: MachineSpec): Kub
           serverTLSBootstrap: keep.serverTLSBootstrap ?? false,
           tlsCertFile: '',
           tlsPrivateKeyFile: '',
-          // Otherwise, a reboot would end the pods of applications after 20 s, and leave them
+          // Otherwise, a reboot would terminate application pods after 20 s, and leave them
           // failed.
           shutdownGracePeriod: '0s',
           shutdownGracePeriodCriticalPods: '0s',
-          // The default of Kubernetes. Only static pods of the control plane need quorate's short
-          // pause.
+          // The Kubernetes default. Only control plane static pods need quorate's short back-off.
           ...(roles.includes('control-plane') || !limitsBackOff(cluster)
             ? {}
             : { crashLoopBackOff: { maxContainerRestartPeriod: '5m0s' } }),
@@ -32,7 +31,7 @@ export const keptKubelet = (cluster: Cluster, { keep, roles }: MachineSpec): Kub
 
 /**
  * The script of guest/services/network.sh for a machine. On a kept worker, connections of
- * applications keep the owner's limit of retries.
+ * applications keep the user's TCP retry limit.
  */
 export const withKeptRetries = (script: string, { keep, roles }: MachineSpec): string =>
   keep && roles.every((role) => role === 'worker')
@@ -50,17 +49,20 @@ export const listensEverywhere = (cluster: Cluster, machine: MachineSpec): boole
 const { compare } = new Intl.Collator('en', { numeric: true })
 
 /**
- * The image of etcd's static pods. A member never returns to an older version, so a kept image
- * counts until quorate has a newer one.
+ * The image of etcd's static pods. A member is never downgraded, so a kept image
+ * is used until quorate has a newer one.
  */
 export const etcdImageOf = ({
   keep,
   etcd,
 }: Pick<Cluster, 'keep' | 'etcd'>): { reference: string; tag: string; version: string } => {
   const part = etcdPartOf(etcdMinorOf({ etcd }))
-  const own = { ...imageOfProgram('etcd', part), version: versionOfProgram('etcd', part) ?? '' }
+  const bundledImage = {
+    ...imageOfProgram('etcd', part),
+    version: versionOfProgram('etcd', part) ?? '',
+  }
   const reference = keep?.etcdImage ?? ''
   const [, tag = '', version = ''] = /:(v?(\d+\.\d+\.\d+)[\w.-]*)$/.exec(reference) ?? []
 
-  return compare(version, own.version) > 0 ? { reference, tag, version } : own
+  return compare(version, bundledImage.version) > 0 ? { reference, tag, version } : bundledImage
 }

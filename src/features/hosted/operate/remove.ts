@@ -12,24 +12,24 @@ import { type Place, stateOf, stateRoot } from '../../../operate/state/state.js'
 import { guestRoutesRemoval } from '../render/guest-routes.js'
 import { hostedNamespace } from '../render/names.js'
 
-const callMs = 5000
+const requestTimeoutMs = 5000
 /**
- * The machines of the hosted cluster no longer exist, so its programs need no time for running
+ * The machines of the hosted cluster no longer exist, so its components need no time for in-flight
  * requests.
  */
 const graceMs = 1000
 /**
- * The kubelet of a failed node cannot confirm the end of its pods, so they are deleted after this
- * time.
+ * The kubelet of a failed node cannot confirm that its pods have terminated, so they are
+ * force-deleted after this time.
  */
 const forceAfterMs = 12_000
-const goneMs = 60_000
+const deletionTimeoutMs = 60_000
 
 /**
  * The host cluster of a hosted cluster on this computer, even if its file is lost or it was never
  * started.
  */
-const hostOf = async (guest: string): Promise<Cluster | undefined> => {
+const findHostCluster = async (guest: string): Promise<Cluster | undefined> => {
   const applied = await readApplied(stateOf(guest, 'lab'))
   if (applied?.cluster.hosted) return applied.cluster.hosted.host
   const name = await hostLabOf(guest, stateRoot())
@@ -37,51 +37,53 @@ const hostOf = async (guest: string): Promise<Cluster | undefined> => {
 }
 
 /**
- * Deletes the programs first. Otherwise the namespace controller would check their pods again only
- * after half of their termination time.
+ * Deletes the workloads before the namespace. Otherwise the namespace controller would check their
+ * pods again only after half of their termination grace period.
  */
 const removeNamespace = async (client: KubernetesClient, guest: string): Promise<void> => {
   const namespace = hostedNamespace(guest)
   const path = `/api/v1/namespaces/${namespace}`
-  const call = { deadlineMs: callMs }
-  if (!(await client.find(path, call))) return
+  const requestOptions = { deadlineMs: requestTimeoutMs }
+  if (!(await client.find(path, requestOptions))) return
 
   for (const kind of ['deployments', 'replicasets']) {
-    await client.raw('DELETE', `/apis/apps/v1/namespaces/${namespace}/${kind}`, call)
+    await client.raw('DELETE', `/apis/apps/v1/namespaces/${namespace}/${kind}`, requestOptions)
   }
 
   const startedMs = performance.now()
 
-  const wait = (isGone: () => Promise<boolean>): Promise<true> =>
+  const waitUntilGone = (isGone: () => Promise<boolean>): Promise<true> =>
     until(
-      { everyMs: 300, withinMs: startedMs + goneMs - performance.now() },
+      { everyMs: 300, withinMs: startedMs + deletionTimeoutMs - performance.now() },
       async () => (await isGone()) || undefined,
       () => {
-        throw new Error(`the namespace ${namespace} was not deleted within ${goneMs / 1000} s`)
+        throw new Error(
+          `the namespace ${namespace} was not deleted within ${deletionTimeoutMs / 1000} s`,
+        )
       },
     )
 
-  await wait(async () => {
-    const { items } = await client.list(`${path}/pods`, call)
+  await waitUntilGone(async () => {
+    const { items } = await client.list(`${path}/pods`, requestOptions)
     const grace = performance.now() - startedMs > forceAfterMs ? 0 : graceMs
     await Promise.all(
       items.map((pod) =>
-        client.delete(`${path}/pods/${pod.metadata.name}`, { ...call, graceMs: grace }),
+        client.delete(`${path}/pods/${pod.metadata.name}`, { ...requestOptions, graceMs: grace }),
       ),
     )
 
     return items.length === 0
   })
 
-  await client.delete(path, call)
-  await wait(async () => !(await client.find(path, call)))
+  await client.delete(path, requestOptions)
+  await waitUntilGone(async () => !(await client.find(path, requestOptions)))
 }
 
 /** Returns the clusters whose control plane runs as pods in this cluster. */
 export const guestsOf = async (client: KubernetesClient): Promise<string[]> => {
   const { items } = await client.list('/apis/apps/v1/deployments', {
     fieldSelector: 'metadata.name=kube-apiserver',
-    deadlineMs: callMs,
+    deadlineMs: requestTimeoutMs,
   })
 
   return items.map((item) => (item.metadata.namespace ?? '').replace('quorate-', ''))
@@ -89,42 +91,44 @@ export const guestsOf = async (client: KubernetesClient): Promise<string[]> => {
 
 /**
  * Removes a hosted control plane from its host cluster, and its routes from the nodes. If the host
- * cluster does not respond, the hosted cluster is removed anyway, and the remains are reported as a
- * warning.
+ * cluster does not respond, the hosted cluster is removed anyway, and the leftovers are reported as
+ * a warning.
  */
 export const removeHosted = async (
   guest: string,
   emit: Emit,
-  on: { place: Place; host?: Cluster } = { place: 'lab' },
+  location: { place: Place; host?: Cluster } = { place: 'lab' },
 ): Promise<void> => {
-  const host = on.host ?? (await hostOf(guest))
+  const host = location.host ?? (await findHostCluster(guest))
   if (!host) return
 
-  const open = await openHost(host, on.place)
+  const connection = await openHost(host, location.place)
   try {
-    const client = await open.access.api(5000)
-    const onNodes = nodes(host).map(async ({ name }) => {
+    const client = await connection.access.api(5000)
+    const nodeCleanups = nodes(host).map(async ({ name }) => {
       for (const script of [guestRoutesRemoval(guest), hostedImagesRelease(guest)]) {
-        await open.access.fleet.machine(name).sh(script, { timeoutMs: 15_000, allowFailure: true })
+        await connection.access.fleet
+          .machine(name)
+          .sh(script, { timeoutMs: 15_000, allowFailure: true })
       }
     })
-    const pods = client
+    const namespaceRemoval = client
       ? removeNamespace(client, guest)
-      : Promise.reject(new Error('its API does not answer'))
-    const failed = (await Promise.allSettled([pods, ...onNodes])).find(
-      (one) => one.status === 'rejected',
+      : Promise.reject(new Error('its API does not respond'))
+    const failure = (await Promise.allSettled([namespaceRemoval, ...nodeCleanups])).find(
+      (result) => result.status === 'rejected',
     )
-    if (!failed) return
+    if (!failure) return
 
     const data = {
       guest,
       host: host.name,
       namespace: hostedNamespace(guest),
-      reason: describeError(failed.reason),
+      reason: describeError(failure.reason),
     }
 
     emit({ type: 'warned', problem: problem('hosted-objects-left', data, { severity: 'warning' }) })
   } finally {
-    await open.close()
+    await connection.close()
   }
 }

@@ -16,9 +16,9 @@ const file = (name: string): string => `${hostedFilesDir}/${name}`
 export const controllerManagerPort = 10_257
 export const schedulerPort = 10_259
 
-const apiServer = (cluster: Cluster, timing: Timing): Flags => ({
-  // On the loopback interface of every node: the Service `kubernetes` sends each pod to the proxy
-  // on its own node.
+const apiServerFlags = (cluster: Cluster, timing: Timing): Flags => ({
+  // This address is on the loopback interface of every node, so the Service `kubernetes` sends each
+  // pod to the proxy on its own node.
   'advertise-address': cluster.endpoint.address,
   'endpoint-reconciler-type': endpointReconciler(cluster),
   'secure-port': cluster.endpoint.port,
@@ -64,15 +64,15 @@ const apiServer = (cluster: Cluster, timing: Timing): Flags => ({
   'default-unreachable-toleration-seconds': Math.round(timing.node.tolerationMs / 1000),
 })
 
-const leaderElection = (timing: Timing): Flags => ({
+const leaderElectionFlags = (timing: Timing): Flags => ({
   'leader-elect': true,
   'leader-elect-lease-duration': duration(timing.lease.durationMs),
   'leader-elect-renew-deadline': duration(timing.lease.renewMs),
   'leader-elect-retry-period': duration(timing.lease.retryMs),
 })
 
-const controllerManager = (cluster: Cluster, timing: Timing): Flags => ({
-  ...leaderElection(timing),
+const controllerManagerFlags = (cluster: Cluster, timing: Timing): Flags => ({
+  ...leaderElectionFlags(timing),
   // As on machines (kubeadm.ts): with the default, a new leader needs seconds for the tokens of its
   // controllers.
   'kube-api-qps': 200,
@@ -97,18 +97,18 @@ const controllerManager = (cluster: Cluster, timing: Timing): Flags => ({
   'use-service-account-credentials': true,
 })
 
-const scheduler = (_: Cluster, timing: Timing): Flags => ({
-  ...leaderElection(timing),
+const schedulerFlags = (_: Cluster, timing: Timing): Flags => ({
+  ...leaderElectionFlags(timing),
   'authentication-kubeconfig': file('scheduler.conf'),
   'authorization-kubeconfig': file('scheduler.conf'),
   kubeconfig: file('scheduler.conf'),
   'secure-port': schedulerPort,
 })
 
-const flagsOf: Record<HostedComponent, (cluster: Cluster, timing: Timing) => Flags> = {
-  'kube-apiserver': apiServer,
-  'kube-controller-manager': controllerManager,
-  'kube-scheduler': scheduler,
+const flagBuilders: Record<HostedComponent, (cluster: Cluster, timing: Timing) => Flags> = {
+  'kube-apiserver': apiServerFlags,
+  'kube-controller-manager': controllerManagerFlags,
+  'kube-scheduler': schedulerFlags,
 }
 
 /**
@@ -122,7 +122,7 @@ export const hostedCommand = (
 ): string[] => [
   component,
   ...Object.entries({
-    ...flagsOf[component](cluster, timing),
+    ...flagBuilders[component](cluster, timing),
     ...partOf(cluster, componentOfProgram[component]).flags,
   })
     .flatMap(([name, value]) => (value === undefined ? [] : [`--${name}=${value}`]))

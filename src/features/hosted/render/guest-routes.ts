@@ -7,25 +7,26 @@ import { guestFile } from '../../../package.js'
 import { networkUnit } from '../../../render/routes.js'
 
 export const guestUnit = (guest: string): string => `quorate-guest-${guest}.service`
-const program = (guest: string): string => `${libexec}/guest-${guest}`
+const scriptPath = (guest: string): string => `${libexec}/guest-${guest}`
 const routesPath = (guest: string): string => `/etc/quorate/guest-${guest}-pod-routes`
 
 /**
- * Required if both clusters are on the same network segment, and the hosted cluster's pods have
- * routable addresses there. Otherwise, the user's network must route them.
+ * Whether the host nodes need routes to the hosted ("guest") cluster's pods. They do if both
+ * clusters are on the same network segment, and the hosted cluster's pods have routable addresses
+ * there. Otherwise, the user's network must route them.
  */
 export const needsGuestRoutes = (cluster: Cluster, { host }: Hosted): boolean => {
   const subnet = parseCidr(host.network.machineSubnet)
 
-  const inside = (address: string): boolean => {
-    const n = parseAddress(address)
-    return n !== undefined && subnet !== undefined && within(n, subnet)
+  const isInHostSubnet = (address: string): boolean => {
+    const parsedAddress = parseAddress(address)
+    return parsedAddress !== undefined && subnet !== undefined && within(parsedAddress, subnet)
   }
 
   return (
     cluster.network.plugin.kind === 'routed' &&
     !host.network.zoneSubnets &&
-    nodes(cluster).every((node) => inside(node.address))
+    nodes(cluster).every((node) => isInHostSubnet(node.address))
   )
 }
 
@@ -41,7 +42,12 @@ export const guestRouteFiles = (cluster: Cluster): ManagedFile[] => {
   const routes = nodes(cluster).map((node) => `${podCidrOf(cluster, node)} via ${node.address}\n`)
 
   return [
-    { path: program(name), mode: 0o755, unit, content: guestFile('services/hosted-pod-routes.sh') },
+    {
+      path: scriptPath(name),
+      mode: 0o755,
+      unit,
+      content: guestFile('services/hosted-pod-routes.sh'),
+    },
     { path: routesPath(name), unit, content: routes.join('') },
     {
       path: `/etc/systemd/system/${unit}`,
@@ -55,9 +61,9 @@ Type=oneshot
 RemainAfterExit=yes
 Environment=POD_SUBNET=${network.podSubnet}
 Environment=ROUTES=${routesPath(name)}
-ExecStart=${program(name)} up
-ExecReload=${program(name)} up
-ExecStop=${program(name)} down
+ExecStart=${scriptPath(name)} up
+ExecReload=${scriptPath(name)} up
+ExecStop=${scriptPath(name)} down
 
 [Install]
 WantedBy=multi-user.target
@@ -66,22 +72,22 @@ WantedBy=multi-user.target
   ]
 }
 
-/** Prints `in-place` if files and routes are up to date. Changes nothing. */
+/** A script that prints `in-place` if files and routes are up to date. Changes nothing. */
 export const guestRoutesQuestion = (
   cluster: Cluster,
-  sums: readonly { path: string; sum: string }[],
+  checksums: readonly { path: string; sum: string }[],
 ): string =>
   guestScript('observe/hosted-pod-routes.sh', {
-    sums: sums.map(({ path, sum }) => `${sum}  ${path}`).join('\n'),
+    sums: checksums.map(({ path, sum }) => `${sum}  ${path}`).join('\n'),
     unit: guestUnit(cluster.name),
     pod_subnet: cluster.network.podSubnet,
     nodes: nodes(cluster).length,
   })
 
-/** Removes routes, unit and files. Does nothing if there are none. */
+/** A script that removes the routes, unit and files. Does nothing if there are none. */
 export const guestRoutesRemoval = (guest: string): string =>
   guestScript('steps/remove-hosted-pod-routes.sh', {
     unit: guestUnit(guest),
-    program: program(guest),
+    program: scriptPath(guest),
     routes: routesPath(guest),
   })

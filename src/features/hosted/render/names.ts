@@ -11,7 +11,7 @@ export type HostedComponent = (typeof hostedComponents)[number]
 
 /**
  * Images of the control plane. Each node of the host cluster needs them, because its registry may
- * be out of reach.
+ * be unreachable.
  */
 export const hostedImages = ({
   kubernetesVersion,
@@ -37,8 +37,13 @@ export const hostedService = 'kube-apiserver'
 
 /** DNS names of that Service for pods of the host cluster. */
 export const hostedApiNames = (cluster: Cluster, { host }: Hosted): string[] => {
-  const full = `${hostedService}.${hostedNamespace(cluster.name)}`
-  return [hostedService, full, `${full}.svc`, `${full}.svc.${host.network.dnsDomain}`]
+  const qualifiedName = `${hostedService}.${hostedNamespace(cluster.name)}`
+  return [
+    hostedService,
+    qualifiedName,
+    `${qualifiedName}.svc`,
+    `${qualifiedName}.svc.${host.network.dnsDomain}`,
+  ]
 }
 
 /** URL of the API for controller-manager and scheduler. */

@@ -26,9 +26,9 @@ import {
 export const hostedDigest = 'quorate.dev/digest'
 
 /** The user `nobody` of the images. Its group can read the files. */
-const user = 65_532
+const userId = 65_532
 
-const labelsOf = (component: HostedComponent): Record<string, string> => ({
+const componentLabels = (component: HostedComponent): Record<string, string> => ({
   'app.kubernetes.io/name': component,
 })
 
@@ -37,27 +37,43 @@ const ownerLabels = (cluster: Cluster): Record<string, string> => ({
   'app.kubernetes.io/part-of': cluster.name,
 })
 
-const portOf = (component: HostedComponent, cluster: Cluster): number =>
+const getSecurePort = (component: HostedComponent, cluster: Cluster): number =>
   ({
     'kube-apiserver': cluster.endpoint.port,
     'kube-controller-manager': controllerManagerPort,
     'kube-scheduler': schedulerPort,
   })[component]
 
-const probesOf = (component: HostedComponent): object => {
-  const get = (path: string) => ({ httpGet: { path, port: 'https', scheme: 'HTTPS' } })
-  const [live, ready] =
+const renderProbes = (component: HostedComponent): object => {
+  const httpProbe = (path: string) => ({ httpGet: { path, port: 'https', scheme: 'HTTPS' } })
+  const [livenessPath, readinessPath] =
     component === 'kube-apiserver' ? ['/livez', '/readyz'] : ['/healthz', '/healthz']
 
   return {
-    // Allows a slow first start on a busy machine, with frequent probes so that it ends soon.
-    startupProbe: { ...get(live), periodSeconds: 1, timeoutSeconds: 5, failureThreshold: 240 },
-    livenessProbe: { ...get(live), periodSeconds: 10, timeoutSeconds: 15, failureThreshold: 8 },
-    readinessProbe: { ...get(ready), periodSeconds: 1, timeoutSeconds: 5, failureThreshold: 3 },
+    // Allows a slow first start on a busy machine, with frequent probes so that a fast start is
+    // noticed soon.
+    startupProbe: {
+      ...httpProbe(livenessPath),
+      periodSeconds: 1,
+      timeoutSeconds: 5,
+      failureThreshold: 240,
+    },
+    livenessProbe: {
+      ...httpProbe(livenessPath),
+      periodSeconds: 10,
+      timeoutSeconds: 15,
+      failureThreshold: 8,
+    },
+    readinessProbe: {
+      ...httpProbe(readinessPath),
+      periodSeconds: 1,
+      timeoutSeconds: 5,
+      failureThreshold: 3,
+    },
   }
 }
 
-const cpuOf: Record<HostedComponent, string> = {
+const cpuRequests: Record<HostedComponent, string> = {
   'kube-apiserver': '250m',
   'kube-controller-manager': '200m',
   'kube-scheduler': '100m',
@@ -67,8 +83,8 @@ const cpuOf: Record<HostedComponent, string> = {
  * Never two pods of one component on a node. Spread over zones if possible, but a failed zone must
  * not prevent a pod from starting.
  */
-const placement = (component: HostedComponent): object => {
-  const labelSelector = { matchLabels: labelsOf(component) }
+const renderPlacement = (component: HostedComponent): object => {
+  const labelSelector = { matchLabels: componentLabels(component) }
   return {
     affinity: {
       podAntiAffinity: {
@@ -115,14 +131,14 @@ export const hostedProgram = (component: HostedComponent, cluster: Cluster, timi
   command: hostedCommand(component, cluster, timing),
 })
 
-const deployment = (
+const renderDeployment = (
   component: HostedComponent,
   cluster: Cluster,
   hosted: Hosted,
   timing: Timing,
   files: HostedFiles,
 ): KubernetesObject => {
-  const isServer = component === 'kube-apiserver'
+  const isApiServer = component === 'kube-apiserver'
   const { environment, writes } = partOf(cluster, componentOfProgram[component])
   return {
     apiVersion: 'apps/v1',
@@ -130,18 +146,18 @@ const deployment = (
     metadata: {
       name: component,
       namespace: hostedNamespace(cluster.name),
-      labels: { ...labelsOf(component), ...ownerLabels(cluster) },
+      labels: { ...componentLabels(component), ...ownerLabels(cluster) },
     },
     spec: {
       replicas: hostedReplicas(hosted),
       revisionHistoryLimit: 3,
       // Every proxy must have detected a new API server before the next one is stopped.
-      minReadySeconds: isServer ? 5 : 0,
-      selector: { matchLabels: labelsOf(component) },
+      minReadySeconds: isApiServer ? 5 : 0,
+      selector: { matchLabels: componentLabels(component) },
       strategy: { type: 'RollingUpdate', rollingUpdate: { maxUnavailable: 1, maxSurge: 0 } },
       template: {
         metadata: {
-          labels: { ...labelsOf(component), ...ownerLabels(cluster) },
+          labels: { ...componentLabels(component), ...ownerLabels(cluster) },
           // Components read their keys only at start, so new keys replace the pods, one after
           // another.
           annotations: filesAnnotation(files),
@@ -150,26 +166,30 @@ const deployment = (
           automountServiceAccountToken: false,
           enableServiceLinks: false,
           priorityClassName: 'system-cluster-critical',
-          terminationGracePeriodSeconds: isServer
+          terminationGracePeriodSeconds: isApiServer
             ? Math.ceil(timing.apiShutdownDelayMs / 1000) + drainSeconds
             : 10,
           securityContext: {
             runAsNonRoot: true,
-            runAsUser: user,
-            runAsGroup: user,
-            fsGroup: user,
+            runAsUser: userId,
+            runAsGroup: userId,
+            fsGroup: userId,
             seccompProfile: { type: 'RuntimeDefault' },
           },
-          ...placement(component),
+          ...renderPlacement(component),
           containers: [
             {
               ...hostedProgram(component, cluster, timing),
               env: environmentList({ ...http2Environment(timing), ...environment }),
               ports: [
-                { name: 'https', containerPort: portOf(component, cluster), protocol: 'TCP' },
+                {
+                  name: 'https',
+                  containerPort: getSecurePort(component, cluster),
+                  protocol: 'TCP',
+                },
               ],
-              ...probesOf(component),
-              resources: { requests: { cpu: cpuOf[component] } },
+              ...renderProbes(component),
+              resources: { requests: { cpu: cpuRequests[component] } },
               securityContext: {
                 allowPrivilegeEscalation: false,
                 capabilities: { drop: ['ALL'] },
@@ -191,7 +211,10 @@ const deployment = (
   }
 }
 
-const budget = (component: HostedComponent, cluster: Cluster): KubernetesObject => ({
+const renderDisruptionBudget = (
+  component: HostedComponent,
+  cluster: Cluster,
+): KubernetesObject => ({
   apiVersion: 'policy/v1',
   kind: 'PodDisruptionBudget',
   metadata: {
@@ -199,10 +222,10 @@ const budget = (component: HostedComponent, cluster: Cluster): KubernetesObject 
     namespace: hostedNamespace(cluster.name),
     labels: ownerLabels(cluster),
   },
-  spec: { maxUnavailable: 1, selector: { matchLabels: labelsOf(component) } },
+  spec: { maxUnavailable: 1, selector: { matchLabels: componentLabels(component) } },
 })
 
-const secret = (
+const renderSecret = (
   component: HostedComponent,
   cluster: Cluster,
   files: HostedFiles,
@@ -226,10 +249,10 @@ const secret = (
  * detects the failure, which takes 40 s by default. With Local, the proxies' checks of /readyz on
  * each node decide, with the timing profile of the hosted cluster.
  */
-const service = (cluster: Cluster, { service: desired }: Hosted): KubernetesObject => {
+const renderService = (cluster: Cluster, { service: desired }: Hosted): KubernetesObject => {
   const { port } = cluster.endpoint
   const https = { name: 'https', protocol: 'TCP', port, targetPort: 'https' }
-  const common = { selector: labelsOf('kube-apiserver'), externalTrafficPolicy: 'Local' }
+  const common = { selector: componentLabels('kube-apiserver'), externalTrafficPolicy: 'Local' }
 
   return {
     apiVersion: 'v1',
@@ -249,14 +272,14 @@ const service = (cluster: Cluster, { service: desired }: Hosted): KubernetesObje
   }
 }
 
-const stamped = (object: KubernetesObject): KubernetesObject => {
+const withDigest = (object: KubernetesObject): KubernetesObject => {
   const annotations = { ...object.metadata.annotations, [hostedDigest]: digestOf(object) }
   return { ...object, metadata: { ...object.metadata, annotations } }
 }
 
 /**
  * All objects of one hosted cluster in the host cluster, in an order in which they can be applied.
- * Contains keys.
+ * Contains private keys.
  */
 export const hostedObjects = (
   cluster: Cluster,
@@ -270,10 +293,10 @@ export const hostedObjects = (
       kind: 'Namespace',
       metadata: { name: hostedNamespace(cluster.name), labels: ownerLabels(cluster) },
     },
-    ...hostedComponents.map((component) => secret(component, cluster, secrets[component])),
-    service(cluster, hosted),
-    ...hostedComponents.map((component) => budget(component, cluster)),
+    ...hostedComponents.map((component) => renderSecret(component, cluster, secrets[component])),
+    renderService(cluster, hosted),
+    ...hostedComponents.map((component) => renderDisruptionBudget(component, cluster)),
     ...hostedComponents.map((component) =>
-      deployment(component, cluster, hosted, timing, secrets[component]),
+      renderDeployment(component, cluster, hosted, timing, secrets[component]),
     ),
-  ].map(stamped)
+  ].map(withDigest)

@@ -18,10 +18,13 @@ import { hostedObjects } from '../render/objects.js'
 import { hostOf, onHostNodes } from './host-nodes.js'
 
 const queryTimeoutMs = 5000
-/** API servers that shut down have one minute for running requests. */
-const leavingMs = 150_000
+/** Long enough for terminating API servers, which have one minute for in-flight requests. */
+const namespaceDeletionMs = 150_000
 
-const hostApi = async (ctx: StepContext, deadlineMs: number): Promise<KubernetesClient> => {
+const connectToHostApi = async (
+  ctx: StepContext,
+  deadlineMs: number,
+): Promise<KubernetesClient> => {
   const host = hostOf(ctx)
   const client = await host.api(deadlineMs)
   if (!client) {
@@ -34,7 +37,7 @@ const hostApi = async (ctx: StepContext, deadlineMs: number): Promise<Kubernetes
   return client
 }
 
-/** Checked before any change, because a hosted cluster needs its host cluster. */
+/** Verifies before any change that the host cluster's credentials exist and its API responds. */
 export const findHost: StepWork = {
   observe: async (ctx): Promise<StepStatus> => {
     const host = hostOf(ctx)
@@ -65,27 +68,27 @@ export const findHost: StepWork = {
 export const leadToGuest: StepWork = {
   observe: async (ctx): Promise<StepStatus> => {
     const { cluster, fleet } = hostOf(ctx)
-    const sums = guestRouteFiles(ctx.cluster).map(({ path, content }) => ({
+    const checksums = guestRouteFiles(ctx.cluster).map(({ path, content }) => ({
       path,
       sum: sha256(content),
     }))
-    const question = guestRoutesQuestion(ctx.cluster, sums)
+    const script = guestRoutesQuestion(ctx.cluster, checksums)
 
-    const asked = await Promise.all(
+    const results = await Promise.all(
       nodes(cluster).map(async ({ name }) => {
         const { stdout } = await fleet
           .machine(name)
-          .sh(question, { timeoutMs: 15_000, allowFailure: true })
+          .sh(script, { timeoutMs: 15_000, allowFailure: true })
           .catch(fallBackTo({ stdout: '' }))
 
         return stdout.trim() === 'in-place' ? [] : [name]
       }),
     )
 
-    const without = asked.flat()
-    return without.length === 0
+    const outdatedNodes = results.flat()
+    return outdatedNodes.length === 0
       ? { state: 'done' }
-      : { state: 'todo', reason: `not on ${without.join(', ')}` }
+      : { state: 'todo', reason: `not on ${outdatedNodes.join(', ')}` }
   },
   run: async (ctx) => {
     const names = nodes(hostOf(ctx).cluster).map(({ name }) => name)
@@ -124,11 +127,11 @@ export const hostedSet = async (ctx: StepContext): Promise<ObjectSet | undefined
   }
 }
 
-const isLeaving = (object: { metadata: object } | undefined): boolean =>
+const isTerminating = (object: { metadata: object } | undefined): boolean =>
   object !== undefined && 'deletionTimestamp' in object.metadata
 
-/** Errors of the host cluster that the user can fix. */
-const refusal = (ctx: StepContext, error: unknown): unknown => {
+/** Turns a rejected Service port or address into a problem that the user can fix. */
+const translateServiceError = (ctx: StepContext, error: unknown): unknown => {
   if (
     !(error instanceof ApiError) ||
     error.status !== 422 ||
@@ -145,43 +148,49 @@ const refusal = (ctx: StepContext, error: unknown): unknown => {
 }
 
 /**
- * Declares all objects of the control plane, which can be repeated. Changed keys replace the pods,
+ * Applies all control plane objects. Idempotent. Changed keys replace the pods,
  * one after another.
  */
 export const declareHosted: StepWork = {
   observe: async (ctx): Promise<StepStatus> => {
     const client = await hostOf(ctx).api(2000)
-    if (!client) return { state: 'todo', reason: 'the host cluster does not answer' }
+    if (!client) return { state: 'todo', reason: 'the host cluster does not respond' }
 
-    const set = await hostedSet(ctx)
-    if (!set) return { state: 'todo', reason: 'certificates are not issued yet' }
+    const objectSet = await hostedSet(ctx)
+    if (!objectSet) return { state: 'todo', reason: 'certificates are not issued yet' }
 
-    const reviews = await reviewObjects(ctx, client, set)
-    return reviews.some(({ live }) => isLeaving(live))
+    const reviews = await reviewObjects(ctx, client, objectSet)
+    return reviews.some(({ live }) => isTerminating(live))
       ? { state: 'todo', reason: 'its objects are being deleted' }
       : seenOf(client, reviews)
   },
   run: async (ctx) => {
-    const client = await hostApi(ctx, 30_000)
-    const set = await hostedSet(ctx)
-    if (!set) throw problemError('unexpected-step-error', { reason: 'no certificates were issued' })
+    const client = await connectToHostApi(ctx, 30_000)
+    const objectSet = await hostedSet(ctx)
+    if (!objectSet)
+      throw problemError('unexpected-step-error', { reason: 'no certificates were issued' })
 
     const path = `/api/v1/namespaces/${hostedNamespace(ctx.cluster.name)}`
     const isFree = async (): Promise<true | undefined> =>
-      isLeaving(await client.find(path, { deadlineMs: queryTimeoutMs })) ? undefined : true
+      isTerminating(await client.find(path, { deadlineMs: queryTimeoutMs })) ? undefined : true
 
-    await until({ everyMs: 500, withinMs: leavingMs, signal: ctx.signal }, isFree, () => {
+    await until({ everyMs: 500, withinMs: namespaceDeletionMs, signal: ctx.signal }, isFree, () => {
       throw problemError('hosted-namespace-terminating', {
         host: hostOf(ctx).cluster.name,
         namespace: hostedNamespace(ctx.cluster.name),
-        seconds: leavingMs / 1000,
+        seconds: namespaceDeletionMs / 1000,
       })
     })
 
     try {
-      await declareReviewed(ctx, client, set.record, await reviewObjects(ctx, client, set))
+      await declareReviewed(
+        ctx,
+        client,
+        objectSet.record,
+        await reviewObjects(ctx, client, objectSet),
+      )
     } catch (error) {
-      throw refusal(ctx, error)
+      throw translateServiceError(ctx, error)
     }
   },
 }

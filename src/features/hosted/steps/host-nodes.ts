@@ -16,11 +16,11 @@ export const hostOf = (ctx: StepContext): HostAccess => {
 /** Nodes of the host cluster that can run pods. */
 export const readyNodes = async (client: KubernetesClient): Promise<Set<string>> => {
   const { items } = await client.list('/api/v1/nodes')
-  return new Set(items.map(nodeFactsOf).flatMap((one) => (one.ready ? [one.name] : [])))
+  return new Set(items.map(nodeFactsOf).flatMap((node) => (node.ready ? [node.name] : [])))
 }
 
 /** Kubernetes reports a failed node as NotReady after 40 s by default. */
-const patience = { everyMs: 1000, withinMs: 60_000, passing: isSilence }
+const retryOptions = { everyMs: 1000, withinMs: 60_000, passing: isSilence }
 
 /**
  * Changes these nodes of the host cluster, in parallel. Skips a failed node, because the hosted
@@ -34,35 +34,35 @@ export const onHostNodes = async (
 ): Promise<void> => {
   const { cluster, fleet, api } = hostOf(ctx)
 
-  const mayServe = async (name: string): Promise<boolean> => {
+  const mayRunPods = async (name: string): Promise<boolean> => {
     const ready = await api(5000).then(
       (client) => client && readyNodes(client).catch(fallBackTo(undefined)),
     )
     return !ready || ready.has(name)
   }
 
-  const changed = names.map((name) =>
+  const attempts = names.map((name) =>
     until<{ name: string; error?: unknown }>(
-      { ...patience, signal: ctx.signal },
+      { ...retryOptions, signal: ctx.signal },
       async () => {
         try {
           await change(fleet.machine(name))
           return { name }
         } catch (error) {
-          if (!isSilence(error) || (await mayServe(name))) throw error
+          if (!isSilence(error) || (await mayRunPods(name))) throw error
           return { name, error }
         }
       },
-      (last) => {
-        throw last
+      (lastError) => {
+        throw lastError
       },
     ),
   )
 
-  const failed = (await Promise.all(changed)).filter(({ error }) => error !== undefined)
-  if (failed.length === 0) return
-  if (failed.length === nodes(cluster).length) throw failed[0]?.error
+  const skippedNodes = (await Promise.all(attempts)).filter(({ error }) => error !== undefined)
+  if (skippedNodes.length === 0) return
+  if (skippedNodes.length === nodes(cluster).length) throw skippedNodes[0]?.error
 
-  const text = `skipped ${failed.map(({ name }) => name).join(', ')} of the host cluster ${cluster.name}: no answer, and not Ready. Run the same command again after the repair`
+  const text = `skipped ${skippedNodes.map(({ name }) => name).join(', ')} of the host cluster ${cluster.name}: no answer, and not Ready. Run the same command again after the repair`
   ctx.emit({ type: 'note', level: 'warning', text })
 }

@@ -14,24 +14,24 @@ import { hostOf, onHostNodes, readyNodes } from './host-nodes.js'
 export const hostedImageOwner = (guest: string): string => `quorate-${guest}`
 
 /**
- * Nodes of the host cluster without all images. A node that is not Ready runs no pods and gets them
- * later. Undefined without an API.
+ * Nodes of the host cluster that are missing an image. A node that is not Ready runs no pods and
+ * gets them later. Undefined if the API is unreachable.
  */
-const nodesWithout = async (ctx: StepContext): Promise<string[] | undefined> => {
+const findNodesMissingImages = async (ctx: StepContext): Promise<string[] | undefined> => {
   const { cluster, fleet, api } = hostOf(ctx)
   const client = await api(5000)
   if (!client) return undefined
 
   const ready = await readyNodes(client)
-  const question = `ctr --namespace k8s.io images ls -q 'labels."${hostedImageOwner(ctx.cluster.name)}"==bundle'`
-  const desired = Object.values(hostedImages(ctx.cluster))
+  const listCommand = `ctr --namespace k8s.io images ls -q 'labels."${hostedImageOwner(ctx.cluster.name)}"==bundle'`
+  const requiredImages = Object.values(hostedImages(ctx.cluster))
 
-  const asked = nodes(cluster)
+  const queries = nodes(cluster)
     .filter(({ name }) => ready.has(name))
     .map(async ({ name }) => {
       const { stdout } = await fleet
         .machine(name)
-        .sh(question, { timeoutMs: 30_000, allowFailure: true })
+        .sh(listCommand, { timeoutMs: 30_000, allowFailure: true })
         .catch((error: unknown) => {
           // A node that has just failed is still Ready.
           if (isSilence(error)) {
@@ -42,33 +42,34 @@ const nodesWithout = async (ctx: StepContext): Promise<string[] | undefined> => 
           throw error
         })
 
-      const found = stdout.split('\n')
-      return desired.every((image) => found.includes(image)) ? [] : [name]
+      const presentImages = stdout.split('\n')
+      return requiredImages.every((image) => presentImages.includes(image)) ? [] : [name]
     })
 
-  return (await Promise.all(asked)).flat()
+  return (await Promise.all(queries)).flat()
 }
 
 /**
- * Workers of the host cluster do not have these images, and the host cluster may run another
- * version of Kubernetes.
+ * Uploads the control plane images to the host cluster. Its workers do not have them, and the host
+ * cluster may run another version of Kubernetes.
  */
 export const sendHostedImages: StepWork = {
   observe: async (ctx) => {
-    const without = await nodesWithout(ctx)
-    if (!without) return { state: 'todo', reason: 'the host cluster does not answer' }
+    const nodeNames = await findNodesMissingImages(ctx)
+    if (!nodeNames) return { state: 'todo', reason: 'the host cluster does not respond' }
 
-    return without.length === 0
+    return nodeNames.length === 0
       ? { state: 'done' }
-      : { state: 'todo', reason: `not on ${without.join(', ')}` }
+      : { state: 'todo', reason: `not on ${nodeNames.join(', ')}` }
   },
   run: async (ctx) => {
     const { cluster } = hostOf(ctx)
     const { uploadToHost } = ctx
-    const without = await nodesWithout(ctx)
-    if (!without) throw problemError('host-cluster-unreachable', { host: cluster.name, seconds: 5 })
-    if (!uploadToHost) throw problemError('programs-missing', {}, { machine: without.join(', ') })
+    const nodeNames = await findNodesMissingImages(ctx)
+    if (!nodeNames)
+      throw problemError('host-cluster-unreachable', { host: cluster.name, seconds: 5 })
+    if (!uploadToHost) throw problemError('programs-missing', {}, { machine: nodeNames.join(', ') })
 
-    await onHostNodes(ctx, without, uploadToHost)
+    await onHostNodes(ctx, nodeNames, uploadToHost)
   },
 }

@@ -14,36 +14,36 @@ import { hostedDigest, hostedProgram } from '../render/objects.js'
 import { hostedSet } from './declare.js'
 import { hostOf, readyNodes } from './host-nodes.js'
 
-/** One pod needs up to a minute to end its requests, and up to four to start. */
+/** One pod needs up to a minute to finish its requests, and up to four to start. */
 const timeoutMs = 360_000
 /** The API servers of the host cluster may restart meanwhile. */
-const hostMs = 60_000
+const hostTimeoutMs = 60_000
 const everyMs = 1000
 
 /**
- * Asks the host cluster, repeatedly if no API server answers. Throws host-cluster-unreachable, or
- * the error of the last answer.
+ * Queries the host cluster, and retries while no API server responds. Throws
+ * host-cluster-unreachable, or the error of the last response.
  */
 const queryHost = <T extends object>(
   ctx: StepContext,
-  question: (client: KubernetesClient) => Promise<T>,
+  request: (client: KubernetesClient) => Promise<T>,
 ): Promise<T> => {
   const host = hostOf(ctx)
 
   const query = async (): Promise<T | undefined> => {
     const client = await host.api(5000)
-    return client && question(client)
+    return client && request(client)
   }
 
   return until(
-    { everyMs, withinMs: hostMs, signal: ctx.signal, passing: isTransient },
+    { everyMs, withinMs: hostTimeoutMs, signal: ctx.signal, passing: isTransient },
     query,
-    (last) => {
+    (lastError) => {
       throw (
-        last ??
+        lastError ??
         problemError('host-cluster-unreachable', {
           host: host.cluster.name,
-          seconds: hostMs / 1000,
+          seconds: hostTimeoutMs / 1000,
         })
       )
     },
@@ -58,8 +58,8 @@ interface HostedPod {
   reason: string
 }
 
-/** The pods of the control plane, without those that are ending. */
-const podsNow = async (ctx: StepContext, client: KubernetesClient): Promise<HostedPod[]> => {
+/** Lists the control plane pods that are not terminating. */
+const listHostedPods = async (ctx: StepContext, client: KubernetesClient): Promise<HostedPod[]> => {
   const { items } = await client.list(
     `/api/v1/namespaces/${hostedNamespace(ctx.cluster.name)}/pods`,
   )
@@ -78,30 +78,35 @@ const podsNow = async (ctx: StepContext, client: KubernetesClient): Promise<Host
 }
 
 /**
- * How many pods of one component may be missing at once. The changed digest lets `hosted/declare`
- * restore the usual number after a kill.
+ * Sets how many pods of a component may be unavailable at once. It also changes the digest, so that
+ * `hosted/declare` restores the usual value if this command is killed.
  */
-const mayMiss = (maxUnavailable: number): object => ({
+const buildMaxUnavailablePatch = (maxUnavailable: number): object => ({
   metadata: { annotations: { [hostedDigest]: 'changing' } },
   spec: { strategy: { rollingUpdate: { maxUnavailable } } },
 })
 
 /**
- * The image and the flags of a component, without what a person has edited and may keep. Sets other
- * edits of these fields aside.
+ * Returns the image and command of a component, without the fields whose manual edits are kept.
+ * Other manual edits of these fields are set aside.
  */
-const programOf = async (ctx: StepContext, component: HostedComponent): Promise<object> => {
-  const program = hostedProgram(component, ctx.cluster, ctx.timing)
-  const set = await hostedSet(ctx)
-  const objects = set?.objects.filter(
+const prepareContainerPatch = async (
+  ctx: StepContext,
+  component: HostedComponent,
+): Promise<object> => {
+  const fields = hostedProgram(component, ctx.cluster, ctx.timing)
+  const objectSet = await hostedSet(ctx)
+  const objects = objectSet?.objects.filter(
     ({ kind, metadata }) => kind === 'Deployment' && metadata.name === component,
   )
-  if (!set || !objects) return program
+  if (!objectSet || !objects) return fields
 
-  const reviews = await queryHost(ctx, (client) => reviewObjects(ctx, client, { ...set, objects }))
+  const reviews = await queryHost(ctx, (client) =>
+    reviewObjects(ctx, client, { ...objectSet, objects }),
+  )
   await setAsideObjects(ctx, reviews)
 
-  const container = [
+  const containerPath = [
     'f:spec',
     'f:template',
     'f:spec',
@@ -110,74 +115,83 @@ const programOf = async (ctx: StepContext, component: HostedComponent): Promise<
   ]
 
   return Object.fromEntries(
-    Object.entries(program).filter(
-      ([field]) => valueAt(reviews[0]?.applied, [...container, `f:${field}`]) !== undefined,
+    Object.entries(fields).filter(
+      ([field]) => valueAt(reviews[0]?.applied, [...containerPath, `f:${field}`]) !== undefined,
     ),
   )
 }
 
 /**
- * Gives the pods of one component the version in the file. The Deployment replaces one after
+ * Updates the pods of one component to the desired version. The Deployment replaces one after
  * another, each when the previous one is ready.
  *
- * A failed node of the host cluster can leave one pod without a place. It counts as the one that
- * may be missing, so the Deployment would wait for the node. If the new version has already started
+ * A failed node of the host cluster can leave one pod unschedulable. It counts as the one that may
+ * be unavailable, so the Deployment would wait for the node. If the new version has already started
  * elsewhere, the Deployment may replace one of the others, and at least one continues to serve.
  */
 const replacePods = async (ctx: StepContext, component: HostedComponent): Promise<void> => {
   const { name, kubernetesVersion: version } = ctx.cluster
   const path = `/apis/apps/v1/namespaces/${hostedNamespace(name)}/deployments/${component}`
-  const containers = [await programOf(ctx, component)]
+  const containers = [await prepareContainerPatch(ctx, component)]
 
   const patch = (body: object) =>
     queryHost(ctx, (client) =>
       client.patch<{ spec: { replicas: number } }>(path, body, { type: 'strategic' }),
     )
 
-  // An interrupted command may have left another number.
+  // An interrupted command may have left a different maxUnavailable.
   const strategy = { rollingUpdate: { maxUnavailable: 1 } }
   const { spec } = await patch({ spec: { strategy, template: { spec: { containers } } } })
-  let ready = -1
-  let possible = spec.replicas
-  let missing = 1
+  let updatedCount = -1
+  let schedulableCount = spec.replicas
+  let maxUnavailable = 1
 
-  const allow = async (desired: number): Promise<void> => {
-    if (desired !== missing) await patch(mayMiss(desired))
-    missing = desired
+  const setMaxUnavailable = async (desired: number): Promise<void> => {
+    if (desired !== maxUnavailable) await patch(buildMaxUnavailablePatch(desired))
+    maxUnavailable = desired
   }
 
-  while (ready < possible) {
-    let late: HostedPod | undefined
+  while (updatedCount < schedulableCount) {
+    let notReadyPod: HostedPod | undefined
 
-    const another = async (): Promise<number | undefined> => {
-      const [all, nodes] = await queryHost(ctx, (client) =>
-        Promise.all([podsNow(ctx, client), readyNodes(client)]),
+    const pollProgress = async (): Promise<number | undefined> => {
+      const [hostedPods, nodes] = await queryHost(ctx, (client) =>
+        Promise.all([listHostedPods(ctx, client), readyNodes(client)]),
       )
-      const pods = all.filter((pod) => pod.component === component)
-      late = pods.find((pod) => !pod.ready)
+      const pods = hostedPods.filter((pod) => pod.component === component)
+      notReadyPod = pods.find((pod) => !pod.ready)
 
       const count = pods.filter((pod) => pod.ready && pod.version === version).length
-      possible = Math.max(1, Math.min(spec.replicas, nodes.size))
-      await allow(count > 0 && count < possible ? 1 + spec.replicas - possible : 1)
-      return count > ready || count >= possible ? count : undefined
+      schedulableCount = Math.max(1, Math.min(spec.replicas, nodes.size))
+      const isPartlyUpdated = count > 0 && count < schedulableCount
+      const unschedulableCount = spec.replicas - schedulableCount
+      await setMaxUnavailable(isPartlyUpdated ? 1 + unschedulableCount : 1)
+
+      return count > updatedCount || count >= schedulableCount ? count : undefined
     }
 
-    ready = await until({ everyMs, withinMs: timeoutMs, signal: ctx.signal }, another, () => {
-      const reason = late ? `${late.name}: ${late.reason || 'not ready'}` : 'no pod was replaced'
-      const host = hostOf(ctx).cluster.name
-      throw problemError('hosted-pods-not-replaced', {
-        component,
-        version,
-        host,
-        reason,
-        seconds: timeoutMs / 1000,
-      })
-    })
+    updatedCount = await until(
+      { everyMs, withinMs: timeoutMs, signal: ctx.signal },
+      pollProgress,
+      () => {
+        const reason = notReadyPod
+          ? `${notReadyPod.name}: ${notReadyPod.reason || 'not ready'}`
+          : 'no pod was replaced'
+        const host = hostOf(ctx).cluster.name
+        throw problemError('hosted-pods-not-replaced', {
+          component,
+          version,
+          host,
+          reason,
+          seconds: timeoutMs / 1000,
+        })
+      },
+    )
 
     ctx.emit({
       type: 'step.progress',
       step: 'hosted/version',
-      done: ready,
+      done: updatedCount,
       total: spec.replicas,
       unit: 'pods',
       note: component,
@@ -189,35 +203,37 @@ const [apiServer, ...clients] = hostedComponents
 
 /**
  * Changes only the version and the flags of a control plane in service. The API servers must not be
- * older than the other components, so they change first in an upgrade, and last in a return to an
- * older version.
+ * older than the other components, so they change first in an upgrade, and last in a downgrade.
  */
 export const changeHostedVersion: StepWork = {
   observe: async (ctx) => {
     if (!(await ctx.inService())) return { state: 'done' }
 
     const client = await hostOf(ctx).api(5000)
-    if (!client) return { state: 'todo', reason: 'the host cluster does not answer' }
+    if (!client) return { state: 'todo', reason: 'the host cluster does not respond' }
 
     const desired = ctx.cluster.kubernetesVersion
-    const other = (await podsNow(ctx, client)).find((pod) => pod.version !== desired)
-    return other
-      ? { state: 'todo', reason: `${other.component} ${other.version} becomes ${desired}` }
+    const outdatedPod = (await listHostedPods(ctx, client)).find((pod) => pod.version !== desired)
+    return outdatedPod
+      ? {
+          state: 'todo',
+          reason: `${outdatedPod.component} ${outdatedPod.version} becomes ${desired}`,
+        }
       : { state: 'done' }
   },
   run: async (ctx) => {
-    const pods = await queryHost(ctx, (client) => podsNow(ctx, client))
-    const isReturn = pods.some(
+    const pods = await queryHost(ctx, (client) => listHostedPods(ctx, client))
+    const isDowngrade = pods.some(
       (pod) => compareVersions(pod.version, ctx.cluster.kubernetesVersion) > 0,
     )
 
     // A missing component is created later, with the new version.
-    const isThere = (component: HostedComponent): boolean =>
+    const hasPods = (component: HostedComponent): boolean =>
       pods.some((pod) => pod.component === component)
 
-    const order: HostedComponent[][] = isReturn ? [clients, [apiServer]] : [[apiServer], clients]
+    const order: HostedComponent[][] = isDowngrade ? [clients, [apiServer]] : [[apiServer], clients]
     for (const components of order) {
-      await Promise.all(components.filter(isThere).map((component) => replacePods(ctx, component)))
+      await Promise.all(components.filter(hasPods).map((component) => replacePods(ctx, component)))
     }
   },
 }

@@ -1,6 +1,6 @@
 import type { ProblemName } from '../../../model/problem-codes.js'
 
-/** An alert, before it becomes a rule. Texts are templates of Prometheus. */
+/** An alert, before it becomes a rule. Texts are Prometheus templates. */
 export interface Alert {
   name: string
   /**
@@ -8,15 +8,17 @@ export interface Alert {
    * failure.
    */
   severity: 'critical' | 'warning' | 'info'
-  /** PromQL. The result has the label `cluster`, and only such others as tell two causes apart. */
+  /**
+   * PromQL. The result has the label `cluster`, and other labels only if they distinguish causes.
+   */
   when: string
   /** Conditions that have their own alert and cause this one too: `on (LABELS) EXPRESSION`. */
   unless?: readonly string[]
   for: string
   summary: string
-  /** What to type. */
+  /** The command that the operator should run. */
   command: string
-  /** Its page explains the alert. */
+  /** The problem whose documentation page explains the alert. */
   problem: ProblemName
 }
 

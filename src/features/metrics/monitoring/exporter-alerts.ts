@@ -2,8 +2,11 @@ import { type Alert, cluster, forEach, machine } from './alert.js'
 import { instanceAlerts, lostInstanceFor, outageAlerts, outageFor } from './machine-alerts.js'
 import { recorded } from './recording.js'
 
-/** Pending or firing. They come earlier in the group, so they have been evaluated. */
-const active = (alerts: readonly Alert[]): string =>
+/**
+ * Selects these alerts while they are pending or firing. They come earlier in the group, so they
+ * have been evaluated.
+ */
+const selectActiveAlerts = (alerts: readonly Alert[]): string =>
   `ALERTS{alertname=~"${alerts.map(({ name }) => name).join('|')}"}`
 
 const endpointDown = 'max by (cluster) (quorate_endpoint_ready) == 0'
@@ -11,33 +14,34 @@ const endpointDown = 'max by (cluster) (quorate_endpoint_ready) == 0'
 const unhealthy =
   'min by (cluster, machine) (quorate_machine_reachable or quorate_component_ready) == 0'
 
-const outage = [`on (cluster) ${active(outageAlerts)}`, `on (cluster) ${endpointDown}`]
+const outage = [`on (cluster) ${selectActiveAlerts(outageAlerts)}`, `on (cluster) ${endpointDown}`]
 
 /** Many checks fail while a machine is down, and during a change or drill. */
 const anythingDown = [
   ...outage,
-  `on (cluster) ${active(instanceAlerts)}`,
+  `on (cluster) ${selectActiveAlerts(instanceAlerts)}`,
   `on (cluster) ${unhealthy}`,
   'on (cluster) quorate_operation_running == 1',
 ]
 
-const failing = (matcher: string): string => `quorate_check_status{status="fail", ${matcher}} == 1`
+const selectFailingChecks = (matcher: string): string =>
+  `quorate_check_status{status="fail", ${matcher}} == 1`
 /**
- * Versions differ during the whole of an upgrade. QuorateDrift reports one that was not completed.
+ * Versions differ throughout an upgrade. QuorateDrift reports one that was not completed.
  */
-const versions = '.*/versions'
-const withOwnAlert = 'backup/recent|certificates/valid|certificates/authorities|etcd/space'
+const versionChecks = '.*/versions'
+const checksWithOwnAlert = 'backup/recent|certificates/valid|certificates/authorities|etcd/space'
 
 /**
- * Alerts on what `quorate exporter` publishes. They are silent about what the alerts of
- * `spec.metrics` report.
+ * Alerts on the metrics of `quorate exporter`. They do not fire for failures that the
+ * `spec.metrics` alerts already report.
  */
 export const exporterAlerts: readonly Alert[] = [
   {
     name: 'QuorateEndpointDown',
     severity: 'critical',
     when: endpointDown,
-    unless: [`on (cluster) ${active(outageAlerts)}`],
+    unless: [`on (cluster) ${selectActiveAlerts(outageAlerts)}`],
     for: outageFor,
     summary: `quorate exporter does not reach the API of ${cluster} through its endpoint.`,
     command: `quorate status ${cluster}`,
@@ -47,7 +51,7 @@ export const exporterAlerts: readonly Alert[] = [
     name: 'QuorateMachineUnhealthy',
     severity: 'warning',
     when: unhealthy,
-    unless: [...outage, `on (cluster, machine) ${active(instanceAlerts)}`],
+    unless: [...outage, `on (cluster, machine) ${selectActiveAlerts(instanceAlerts)}`],
     for: lostInstanceFor,
     summary: `The machine ${machine} of ${cluster} does not answer over SSH, or one of its components is not ready.`,
     command: `quorate check ${cluster}`,
@@ -58,8 +62,8 @@ export const exporterAlerts: readonly Alert[] = [
     severity: 'warning',
     when: [
       'count by (cluster) (',
-      `  ${failing(`check!~"${versions}"`)}`,
-      `  unless (${failing(`check=~"${withOwnAlert}"`)} and on (cluster) ${recorded.answers})`,
+      `  ${selectFailingChecks(`check!~"${versionChecks}"`)}`,
+      `  unless (${selectFailingChecks(`check=~"${checksWithOwnAlert}"`)} and on (cluster) ${recorded.answers})`,
       ')',
     ].join('\n'),
     unless: anythingDown,

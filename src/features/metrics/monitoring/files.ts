@@ -13,13 +13,13 @@ export interface MonitoringFile {
 }
 
 export interface MonitoringOptions {
-  /** The address of docs/reference/codes.md. */
+  /** The URL of docs/reference/codes.md. */
   runbookUrl: string
   /** HOST:PORT of `quorate exporter`. */
   exporter?: string | undefined
   /**
-   * For the API servers. Absent for a cluster without `spec.metrics`, of which only the exporter is
-   * scraped.
+   * Credentials for the API servers. Absent for a cluster without `spec.metrics`, of which only the
+   * exporter is scraped.
    */
   login?: { token: string; ca: string } | undefined
 }
@@ -28,7 +28,7 @@ export interface MonitoringOptions {
 export const writtenBy = '# Written by quorate metrics config, which replaces this file.\n'
 
 /** Prometheus reads YAML 1.1, in which a zone `no` or `y` needs quotes. */
-const yaml = (...documents: object[]): string =>
+const renderYaml = (...documents: object[]): string =>
   writtenBy +
   documents
     .map((document) =>
@@ -36,12 +36,12 @@ const yaml = (...documents: object[]): string =>
     )
     .join('---\n')
 
-/** All files of `quorate metrics config`. Each comes after those that it names. */
+/** All files of `quorate metrics config`. Each comes after the files that it references. */
 export const monitoringFiles = (
   cluster: Cluster,
   { runbookUrl, exporter, login }: MonitoringOptions,
 ): MonitoringFile[] => {
-  const all = rules(runbookUrl)
+  const ruleFile = rules(runbookUrl)
   const dashboard = `${JSON.stringify(grafanaDashboard, undefined, 2)}\n`
 
   const file = (name: string, about: string, content: string, mode = 0o644): MonitoringFile => ({
@@ -51,20 +51,20 @@ export const monitoringFiles = (
     mode,
   })
 
-  const ofMachines = login && [
+  const machineMetricsFiles = login && [
     file(tokenFile(cluster), 'secret: may get /metrics of the API servers', login.token, 0o600),
     file(caFile(cluster), 'verifies the API servers', login.ca, 0o600),
     file('quorate-dashboard.json', 'dashboard for Grafana', dashboard),
     file(
       'quorate-kube-prometheus.yaml',
       'objects for a Prometheus in the cluster',
-      yaml(...kubePrometheusObjects(cluster, all, dashboard)),
+      renderYaml(...kubePrometheusObjects(cluster, ruleFile, dashboard)),
     ),
   ]
 
   return [
-    ...(ofMachines ?? []),
-    file(rulesFile, 'recording rules and alerts', yaml(all)),
-    file('prometheus.yml', 'scrape configuration', yaml(prometheusConfig(cluster, exporter))),
+    ...(machineMetricsFiles ?? []),
+    file(rulesFile, 'recording rules and alerts', renderYaml(ruleFile)),
+    file('prometheus.yml', 'scrape configuration', renderYaml(prometheusConfig(cluster, exporter))),
   ]
 }

@@ -5,31 +5,31 @@ import { recorded } from './recording.js'
 interface Panel {
   title: string
   type: 'stat' | 'timeseries' | 'state-timeline'
-  /** Of 24 columns. */
+  /** In grid columns, out of 24. */
   width: number
-  /** PromQL by its legend. */
+  /** PromQL queries, keyed by legend. */
   queries: Record<string, string>
   unit?: string
   /** The colour of low values, then the values at which other colours begin. */
   colours?: [string, ...[number, string][]]
-  /** Words for 0 and 1. */
+  /** Labels for the values 0 and 1. */
   states?: [string, string]
 }
 
-const of = (metric: string, ...more: string[]): string =>
-  `${metric}{${['cluster="$cluster"', ...more].join(', ')}}`
+const select = (metric: string, ...matchers: string[]): string =>
+  `${metric}{${['cluster="$cluster"', ...matchers].join(', ')}}`
 
 const job = (name: ScrapeJob): string => `job="${jobName(name)}"`
-const etcd = (metric: string): string => of(metric, job('etcd'))
+const etcd = (metric: string): string => select(metric, job('etcd'))
 
 const rate = (series: string, by = 'machine'): string =>
   `sum by (${by}) (rate(${series}[$__rate_interval]))`
 
-const requests = (...more: string[]): string =>
-  rate(of('apiserver_request_total', job('apiserver'), ...more))
+const requests = (...matchers: string[]): string =>
+  rate(select('apiserver_request_total', job('apiserver'), ...matchers))
 
 const byMachine = (expr: string): Panel['queries'] => ({ '{{machine}}': expr })
-const day = 86_400
+const daySeconds = 86_400
 
 const timeline = (
   title: string,
@@ -60,7 +60,7 @@ const rows: Panel[][] = [
       title: 'Further failures survived',
       type: 'stat',
       width: 10,
-      queries: { '{{layer}}': of(recorded.survived) },
+      queries: { '{{layer}}': select(recorded.survived) },
       colours: ['red', [0, 'orange'], [1, 'green']],
     },
     {
@@ -68,7 +68,7 @@ const rows: Panel[][] = [
       type: 'stat',
       width: 3,
       queries: {
-        firing: `count(${of('ALERTS', 'alertname=~"Quorate.*"', 'alertstate="firing"')}) or vector(0)`,
+        firing: `count(${select('ALERTS', 'alertname=~"Quorate.*"', 'alertstate="firing"')}) or vector(0)`,
       },
       colours: ['green', [1, 'red']],
     },
@@ -77,8 +77,8 @@ const rows: Panel[][] = [
       type: 'stat',
       width: 5,
       unit: 's',
-      queries: { certificate: `min(${of(gauge.certificateExpiry)}) - time()` },
-      colours: ['red', [15 * day, 'green']],
+      queries: { certificate: `min(${select(gauge.certificateExpiry)}) - time()` },
+      colours: ['red', [15 * daySeconds, 'green']],
     },
     {
       title: 'Age of backups',
@@ -86,22 +86,22 @@ const rows: Panel[][] = [
       width: 6,
       unit: 's',
       queries: {
-        newest: `time() - max(${of(gauge.backupLast)})`,
-        'test restore': `time() - max(${of(gauge.backupProven)})`,
+        newest: `time() - max(${select(gauge.backupLast)})`,
+        'test restore': `time() - max(${select(gauge.backupProven)})`,
       },
     },
   ],
   [
     timeline(
       'Instances',
-      { '{{layer}} {{machine}}': of(recorded.working) },
+      { '{{layer}} {{machine}}': select(recorded.working) },
       ['down', 'works'],
       'red',
     ),
-    timeline('Machines', byMachine(of(recorded.answers)), ['silent', 'answers'], 'red'),
+    timeline('Machines', byMachine(select(recorded.answers)), ['silent', 'answers'], 'red'),
   ],
   [
-    timeline('Virtual IP', byMachine(of(gauge.balancerHolds)), ['standby', 'holder']),
+    timeline('Virtual IP', byMachine(select(gauge.balancerHolds)), ['standby', 'holder']),
     timeline('Leader of etcd', byMachine(etcd('etcd_server_is_leader')), ['follower', 'leader']),
   ],
   [
@@ -114,7 +114,7 @@ const rows: Panel[][] = [
     graph(
       'Connections through haproxy',
       'short',
-      of('haproxy_backend_current_sessions', job('haproxy'), `proxy="${haproxyBackend}"`),
+      select('haproxy_backend_current_sessions', job('haproxy'), `proxy="${haproxyBackend}"`),
     ),
   ],
   [
@@ -139,9 +139,9 @@ const rows: Panel[][] = [
 const datasource = { type: 'prometheus', uid: '$datasource' }
 const height = 7
 
-const fieldsOf = ({ type, unit, colours = ['text'], states }: Panel): object => {
+const renderFieldDefaults = ({ type, unit, colours = ['text'], states }: Panel): object => {
   const [low, ...steps] = colours
-  const words = states?.map((text, value) => [
+  const stateMappings = states?.map((text, value) => [
     value,
     { text, color: value === 0 ? low : steps[0]?.[1] },
   ])
@@ -154,7 +154,7 @@ const fieldsOf = ({ type, unit, colours = ['text'], states }: Panel): object => 
       mode: 'absolute',
       steps: [{ value: null, color: low }, ...steps.map(([value, color]) => ({ value, color }))],
     },
-    mappings: words ? [{ type: 'value', options: Object.fromEntries(words) }] : [],
+    mappings: stateMappings ? [{ type: 'value', options: Object.fromEntries(stateMappings) }] : [],
   }
 }
 
@@ -168,25 +168,25 @@ const options: Record<Panel['type'], object> = {
   timeseries: { tooltip: { mode: 'multi' } },
 }
 
-const panels = rows.flatMap((row, y) =>
+const panels = rows.flatMap((row, rowIndex) =>
   row.map((panel, i) => ({
-    id: 10 * y + i + 1,
+    id: 10 * rowIndex + i + 1,
     title: panel.title,
     type: panel.type,
     datasource,
     gridPos: {
-      x: row.slice(0, i).reduce((sum, one) => sum + one.width, 0),
-      y: y * height,
+      x: row.slice(0, i).reduce((sum, preceding) => sum + preceding.width, 0),
+      y: rowIndex * height,
       w: panel.width,
       h: height,
     },
-    fieldConfig: { defaults: fieldsOf(panel), overrides: [] },
+    fieldConfig: { defaults: renderFieldDefaults(panel), overrides: [] },
     options: options[panel.type],
-    targets: Object.entries(panel.queries).map(([legendFormat, expr], n) => ({
-      refId: String.fromCharCode(65 + n),
+    targets: Object.entries(panel.queries).map(([legendFormat, expr], queryIndex) => ({
+      refId: String.fromCharCode(65 + queryIndex),
       expr,
       legendFormat,
-      // A number shows the present, and not the last value of a series that has ended.
+      // A stat panel shows the current value, not the last value of a series that has ended.
       instant: panel.type === 'stat',
       range: panel.type !== 'stat',
     })),
@@ -194,7 +194,7 @@ const panels = rows.flatMap((row, y) =>
 )
 
 /**
- * A dashboard in the JSON model of Grafana, the same for all clusters. It needs the recording
+ * A dashboard in Grafana's JSON model, the same for all clusters. It needs the recording
  * rules.
  */
 export const grafanaDashboard = {

@@ -12,16 +12,16 @@ import type { Rules } from './rules.js'
 
 const apiVersion = 'monitoring.coreos.com/v1'
 const labels = { 'app.kubernetes.io/part-of': 'quorate' }
-const account = '/var/run/secrets/kubernetes.io/serviceaccount'
+const serviceAccountDir = '/var/run/secrets/kubernetes.io/serviceaccount'
 
 /**
- * Prometheus uses its own account, which kube-prometheus allows to get /metrics. So the objects
- * contain no secret.
+ * Prometheus uses its own ServiceAccount, which kube-prometheus allows to get /metrics. So the
+ * objects contain no secret.
  */
-const login = {
+const apiServerAuth = {
   scheme: 'https',
-  bearerTokenFile: `${account}/token`,
-  tlsConfig: { caFile: `${account}/ca.crt`, serverName },
+  bearerTokenFile: `${serviceAccountDir}/token`,
+  tlsConfig: { caFile: `${serviceAccountDir}/ca.crt`, serverName },
 }
 
 /**
@@ -45,7 +45,7 @@ const relabelings = (cluster: Cluster): object[] => [
 ]
 
 /** The label `job` is the name of the Service. */
-const monitorOf = (cluster: Cluster, job: ScrapeJob): object => ({
+const renderServiceMonitor = (cluster: Cluster, job: ScrapeJob): object => ({
   apiVersion,
   kind: 'ServiceMonitor',
   metadata: { name: jobName(job), labels },
@@ -56,7 +56,7 @@ const monitorOf = (cluster: Cluster, job: ScrapeJob): object => ({
       {
         port: 'metrics',
         interval: scrapeInterval,
-        ...(job === 'apiserver' ? login : {}),
+        ...(job === 'apiserver' ? apiServerAuth : {}),
         relabelings: relabelings(cluster),
       },
     ],
@@ -74,7 +74,7 @@ export const kubePrometheusObjects = (
 ): object[] => [
   ...scrapeJobs
     .filter((job) => scrapeTargets(cluster).some((target) => target.job === job))
-    .map((job) => monitorOf(cluster, job)),
+    .map((job) => renderServiceMonitor(cluster, job)),
   { apiVersion, kind: 'PrometheusRule', metadata: { name: 'quorate', labels }, spec: rules },
   {
     apiVersion: 'v1',

@@ -4,26 +4,29 @@ import { perMachine, recorded, survived, up, working } from './recording.js'
 
 /**
  * Longer than quorate waits for a reboot and the node after it (src/steps/reboot.ts). Alerts are
- * per machine, so turns do not add up.
+ * per machine, so the reboots of successive machines do not add up.
  */
 export const lostInstanceFor = '20m'
 /** Longer than a failover, and than the restart of the only instance of a layer. */
 export const outageFor = '3m'
 
-const apply = 'quorate apply FILE (in a lab: quorate up FILE)'
-const unseen = `max by (cluster) (${recorded.answers}) == 0`
-/** A worker has only its proxy, whose silence says nothing about the machine. */
+const applyCommand = 'quorate apply FILE (in a lab: quorate up FILE)'
+const clusterUnreachable = `max by (cluster) (${recorded.answers}) == 0`
+/**
+ * Excludes workers: their only scrape target is haproxy, whose failure does not mean that the
+ * machine is down.
+ */
 const machineDown = `${recorded.answers} == 0 and on (cluster, machine) ${up('machine')}`
 const proxyDown = `${perMachine(up('haproxy'))} == 0`
 const holders = `sum by (cluster) (${gauge.balancerHolds})`
 
-const because = {
-  unseen: `on (cluster) ${unseen}`,
+const causedBy = {
+  clusterUnreachable: `on (cluster) ${clusterUnreachable}`,
   machineDown: `on (cluster, machine) (${machineDown})`,
   noQuorum: `on (cluster) ${survived('etcd')} < 0`,
 }
 
-/** The machine answers, but not with its own gauges. */
+/** Some target on the machine responds, but its `machine` job does not. */
 const gaugesMissing = `${up('machine')} == 0 and on (cluster, machine) ${recorded.answers} == 1`
 
 /** The cluster does not serve its clients. */
@@ -31,7 +34,7 @@ export const outageAlerts: readonly Alert[] = [
   {
     name: 'QuorateClusterUnreachable',
     severity: 'critical',
-    when: unseen,
+    when: clusterUnreachable,
     for: outageFor,
     summary: `Prometheus reaches no machine of ${cluster}.`,
     command: `quorate status ${cluster}`,
@@ -41,7 +44,7 @@ export const outageAlerts: readonly Alert[] = [
     name: 'QuorateEtcdQuorumLost',
     severity: 'critical',
     when: `max by (cluster) (${survived('etcd')}) < 0`,
-    unless: [because.unseen],
+    unless: [causedBy.clusterUnreachable],
     for: outageFor,
     summary: `etcd of ${cluster} has no quorum, so the cluster accepts no changes.`,
     command: `quorate etcd status ${cluster}`,
@@ -51,7 +54,7 @@ export const outageAlerts: readonly Alert[] = [
     name: 'QuorateApiDown',
     severity: 'critical',
     when: `max by (cluster) (${survived('api-server')}) < 0`,
-    unless: [because.unseen, because.noQuorum],
+    unless: [causedBy.clusterUnreachable, causedBy.noQuorum],
     for: outageFor,
     summary: `No API server of ${cluster} is ready.`,
     command: `quorate status ${cluster}`,
@@ -83,56 +86,56 @@ export const outageAlerts: readonly Alert[] = [
   },
 ]
 
-const lost = { severity: 'warning', for: lostInstanceFor } as const
+const lostInstance = { severity: 'warning', for: lostInstanceFor } as const
 
 /** The cluster has lost redundancy. */
 export const instanceAlerts: readonly Alert[] = [
   {
-    ...lost,
+    ...lostInstance,
     name: 'QuorateMachineDown',
     when: machineDown,
-    unless: [because.unseen],
+    unless: [causedBy.clusterUnreachable],
     summary: `The machine ${machine} of ${cluster} does not answer.`,
     command: `quorate status ${cluster}`,
     problem: 'machine-not-answering',
   },
   {
-    ...lost,
+    ...lostInstance,
     name: 'QuorateEtcdMemberDown',
     when: `${perMachine(working('etcd'))} == 0`,
     // Without a quorum, the remaining members have no leader.
     unless: [
-      because.machineDown,
-      `on (cluster, machine) (${up('etcd')} == 1 and ${because.noQuorum})`,
+      causedBy.machineDown,
+      `on (cluster, machine) (${up('etcd')} == 1 and ${causedBy.noQuorum})`,
     ],
     summary: `The etcd member on ${machine} of ${cluster} is down, has no leader or does not vote.`,
-    command: apply,
+    command: applyCommand,
     problem: 'etcd-member-not-running',
   },
   {
-    ...lost,
+    ...lostInstance,
     name: 'QuorateApiServerDown',
     when: `${perMachine(working('api-server'))} == 0`,
     unless: [
-      because.machineDown,
+      causedBy.machineDown,
       `on (cluster, machine) ${working('etcd')} == 0`,
       `on (cluster) ${survived('api-server')} < 0`,
     ],
     summary: `The API server on ${machine} of ${cluster} is not ready.`,
-    command: apply,
+    command: applyCommand,
     problem: 'api-server-not-ready',
   },
   {
-    ...lost,
+    ...lostInstance,
     name: 'QuorateProxyDown',
     when: proxyDown,
-    unless: [because.unseen, because.machineDown],
+    unless: [causedBy.clusterUnreachable, causedBy.machineDown],
     summary: `haproxy on ${machine} of ${cluster} does not answer.`,
-    command: apply,
+    command: applyCommand,
     problem: 'balancer-not-running',
   },
   {
-    ...lost,
+    ...lostInstance,
     name: 'QuorateBalancerCannotTakeOver',
     when: `${perMachine(working('balancer'))} == 0`,
     unless: [`on (cluster, machine) ${proxyDown}`, `on (cluster) ${holders} == 0`],
@@ -141,7 +144,7 @@ export const instanceAlerts: readonly Alert[] = [
     problem: 'balancer-cannot-take-over',
   },
   {
-    ...lost,
+    ...lostInstance,
     name: 'QuorateBackendDown',
     when: `count by (cluster, server) (${recorded.backend} == 0) and max by (cluster, server) (${recorded.backend}) == 1`,
     summary: `The API server on {{ $labels.server }} of ${cluster} is ready, but haproxy on {{ $value }} of the machines does not reach it.`,
@@ -150,9 +153,9 @@ export const instanceAlerts: readonly Alert[] = [
   },
 ]
 
-/** A target does not answer, although its program works. */
+/** A target cannot be scraped, although its component works. */
 export const metricsMissing: Alert = {
-  ...lost,
+  ...lostInstance,
   name: 'QuorateMetricsMissing',
   when: [
     'count by (cluster, job) (',

@@ -2,24 +2,24 @@ import type { Cluster } from '../../../model/cluster.js'
 import { jobName, type ScrapeJob, scrapeJobs, scrapeTargets } from '../model.js'
 
 /**
- * Paths are relative to prometheus.yml. They and the names of jobs contain the cluster, so one
- * Prometheus can scrape several.
+ * Paths are relative to prometheus.yml. Credential file names and job names contain the cluster
+ * name, so one Prometheus can scrape several.
  */
 export const rulesFile = 'quorate-rules.yml'
 export const tokenFile = ({ name }: Cluster): string => `quorate-${name}.token`
 export const caFile = ({ name }: Cluster): string => `quorate-${name}-ca.crt`
 
-/** In the certificate of each API server. */
+/** A name that is in every API server certificate. */
 export const serverName = 'kubernetes'
 export const scrapeInterval = '30s'
 
-const login = (cluster: Cluster): object => ({
+const apiServerAuth = (cluster: Cluster): object => ({
   scheme: 'https',
   authorization: { credentials_file: tokenFile(cluster) },
   tls_config: { ca_file: caFile(cluster), server_name: serverName },
 })
 
-const jobOf = (cluster: Cluster, job: ScrapeJob): object[] => {
+const renderScrapeConfigs = (cluster: Cluster, job: ScrapeJob): object[] => {
   const targets = scrapeTargets(cluster)
     .filter((target) => target.job === job)
     .map(({ address, port, machine, zone }) => ({
@@ -31,7 +31,7 @@ const jobOf = (cluster: Cluster, job: ScrapeJob): object[] => {
   return [
     {
       job_name: `${jobName(job)}-${cluster.name}`,
-      ...(job === 'apiserver' ? login(cluster) : {}),
+      ...(job === 'apiserver' ? apiServerAuth(cluster) : {}),
       static_configs: targets,
     },
   ]
@@ -39,7 +39,7 @@ const jobOf = (cluster: Cluster, job: ScrapeJob): object[] => {
 
 const exporterJob = ({ name }: Cluster, address: string): object => ({
   job_name: `${jobName('exporter')}-${name}`,
-  // Its series name their cluster themselves.
+  // The exporter sets the `cluster` label itself.
   honor_labels: true,
   static_configs: [{ targets: [address], labels: { job: jobName('exporter'), cluster: name } }],
 })
@@ -53,7 +53,7 @@ export const prometheusConfig = (cluster: Cluster, exporter?: string): object =>
   alerting: { alertmanagers: [{ static_configs: [{ targets: ['127.0.0.1:9093'] }] }] },
   rule_files: [rulesFile],
   scrape_configs: [
-    ...scrapeJobs.flatMap((job) => jobOf(cluster, job)),
+    ...scrapeJobs.flatMap((job) => renderScrapeConfigs(cluster, job)),
     ...(exporter ? [exporterJob(cluster, exporter)] : []),
   ],
 })

@@ -2,14 +2,15 @@ import { haproxyChecks } from '../../../render/haproxy.js'
 import { jobName, machineMetrics, type ScrapeJob, scrapeJobs } from '../model.js'
 
 /**
- * Selects the series of some jobs. Other jobs of the same Prometheus can scrape the same programs.
+ * Selects the series of some jobs. Other jobs of the same Prometheus can scrape the same
+ * components.
  */
 export const ofJobs = (...jobs: (ScrapeJob | 'exporter')[]): string =>
   `job${jobs.length > 1 ? '=~' : '='}"${jobs.map(jobName).join('|')}"`
 
 /** Names of the recorded series. */
 export const recorded = {
-  /** 1 if any target on a machine answers, otherwise 0. */
+  /** 1 if any target on a machine responds, otherwise 0. */
   answers: 'quorate:machine_answers',
   /** 1 if the balancer `machine` finds the API server `server` ready, otherwise 0. */
   backend: 'quorate:backend_up',
@@ -38,7 +39,7 @@ const rule = (record: string, layer: Layer, ...lines: string[]): RecordingRule =
   labels: { layer },
 })
 
-const needed = `max by (cluster) (${machineMetrics.balancersNeeded})`
+const balancersNeeded = `max by (cluster) (${machineMetrics.balancersNeeded})`
 
 /** Later rules use earlier ones, so all belong in one group, in this order. */
 export const recordingRules: readonly RecordingRule[] = [
@@ -53,9 +54,9 @@ export const recordingRules: readonly RecordingRule[] = [
     perMachine(`${ofEtcd('etcd_server_has_leader')} * (1 - ${ofEtcd('etcd_server_is_learner')})`),
     `or ${perMachine(up('etcd'))} * 0`,
   ),
-  // An API server that is not ready still answers /metrics, and one that rejects the token can be
-  // ready. So the checks of haproxy decide. Without haproxy: it answers, and so does the member on
-  // its machine, which is the only one that it uses.
+  // An API server that is not ready still serves /metrics, and one that rejects the token can be
+  // ready, so haproxy's health checks decide. Without haproxy, an API server counts as working if
+  // it responds and its local etcd member, the only one that it uses, works.
   rule(
     recorded.working,
     'api-server',
@@ -76,7 +77,7 @@ export const recordingRules: readonly RecordingRule[] = [
   rule(
     recorded.survived,
     'balancer',
-    `sum by (cluster) (${working('balancer')}) - ${needed}`,
-    `or 0 - ${needed}`,
+    `sum by (cluster) (${working('balancer')}) - ${balancersNeeded}`,
+    `or 0 - ${balancersNeeded}`,
   ),
 ]

@@ -26,14 +26,14 @@ const alerts = [
   ...exporterAlerts,
 ]
 
-/** The anchor of a heading in docs/reference/codes.md, as GitHub and GitLab make it. */
-const anchorOf = (code: string): string =>
+/** The anchor of a heading in docs/reference/codes.md, as GitHub and GitLab generate it. */
+const toHeadingAnchor = (code: string): string =>
   `${code} ${codes[code]?.title}`
     .toLowerCase()
     .replace(/[^\w -]/g, '')
     .replaceAll(' ', '-')
 
-const ruleOf = (alert: Alert, runbookUrl: string): AlertingRule => {
+const toAlertingRule = (alert: Alert, runbookUrl: string): AlertingRule => {
   const code = problemCodes[alert.problem]
   return {
     alert: alert.name,
@@ -43,13 +43,13 @@ const ruleOf = (alert: Alert, runbookUrl: string): AlertingRule => {
     annotations: {
       summary: alert.summary,
       description: `Next: ${alert.command}\nBackground: quorate explain ${code}`,
-      runbook_url: `${runbookUrl}#${anchorOf(code)}`,
+      runbook_url: `${runbookUrl}#${toHeadingAnchor(code)}`,
     },
   }
 }
 
 /**
- * A rule file of Prometheus, the same for all clusters. `runbookUrl` is the address of
+ * The Prometheus rule file, the same for all clusters. `runbookUrl` is the address of
  * docs/reference/codes.md. There is one group, so each alert sees the series that were recorded in
  * the same evaluation.
  */
@@ -57,7 +57,7 @@ export const rules = (runbookUrl: string): Rules => ({
   groups: [
     {
       name: 'quorate',
-      rules: [...recordingRules, ...alerts.map((alert) => ruleOf(alert, runbookUrl))],
+      rules: [...recordingRules, ...alerts.map((alert) => toAlertingRule(alert, runbookUrl))],
     },
   ],
 })

@@ -3,21 +3,22 @@ import { type Alert, cluster, forEach } from './alert.js'
 import { ofEtcd } from './recording.js'
 
 const backupFailed = `max by (cluster) (${gauge.backupFailed}) == 1`
-const cas = '".*[/-]ca[.]crt"'
+const caFilePattern = '".*[/-]ca[.]crt"'
 
 const daysLeft = (match: '=~' | '!~'): string =>
-  `(min by (cluster) (${gauge.certificateExpiry}{name${match}${cas}}) - time()) / 86400`
+  `(min by (cluster) (${gauge.certificateExpiry}{name${match}${caFilePattern}}) - time()) / 86400`
 
 const days = '{{ $value | printf "%.0f" }} days'
-const slow = { severity: 'warning', for: '15m' } as const
+const delayedWarning = { severity: 'warning', for: '15m' } as const
 
 /**
- * The limits are those of the checks backup/recent, certificates/* and etcd/space. All machines
- * share the cause, so there is one alert.
+ * Alerts on backups, certificates and the etcd quota. The thresholds are those of the checks
+ * backup/recent, certificates/* and etcd/space. All machines share the cause, so there is one
+ * alert.
  */
 export const upkeepAlerts: readonly Alert[] = [
   {
-    ...slow,
+    ...delayedWarning,
     name: 'QuorateBackupFailed',
     when: backupFailed,
     summary: `The last scheduled backup of ${cluster} failed.`,
@@ -28,7 +29,7 @@ export const upkeepAlerts: readonly Alert[] = [
     problem: 'backup-overdue',
   },
   {
-    ...slow,
+    ...delayedWarning,
     name: 'QuorateBackupOverdue',
     when: [
       `time() - (max by (cluster) (${gauge.backupLast}) or max by (cluster) (${gauge.backupConfigured}))`,
@@ -42,7 +43,7 @@ export const upkeepAlerts: readonly Alert[] = [
     problem: 'backup-overdue',
   },
   {
-    ...slow,
+    ...delayedWarning,
     name: 'QuorateCertificateExpiring',
     when: `${daysLeft('!~')} < 15`,
     // No certificate outlives its CA.
@@ -52,7 +53,7 @@ export const upkeepAlerts: readonly Alert[] = [
     problem: 'certificate-expiring',
   },
   {
-    ...slow,
+    ...delayedWarning,
     name: 'QuorateAuthorityExpiring',
     when: `${daysLeft('=~')} < 365`,
     summary: `A certificate authority of ${cluster} expires in ${days}.`,
@@ -60,7 +61,7 @@ export const upkeepAlerts: readonly Alert[] = [
     problem: 'authority-expiring',
   },
   {
-    ...slow,
+    ...delayedWarning,
     name: 'QuorateEtcdNearlyFull',
     when: `max by (cluster) (${ofEtcd('etcd_mvcc_db_total_size_in_bytes')} / ${ofEtcd('etcd_server_quota_backend_bytes')}) > 0.8`,
     summary: `An etcd database of ${cluster} has {{ $value | humanizePercentage }} of its quota.`,

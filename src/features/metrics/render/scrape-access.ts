@@ -34,14 +34,14 @@ const token: KubernetesObject = {
 }
 
 /** Kubernetes accepts only one DNS label here. */
-const hostnameOf = ({ machine }: ScrapeTarget): object =>
+const hostnameField = ({ machine }: ScrapeTarget): object =>
   machine.includes('.') ? {} : { hostname: machine }
 
 /**
  * Prometheus reads Endpoints or EndpointSlices. A dead machine stays in both, so that its scrape
  * fails.
  */
-const serviceOf = (job: ScrapeJob, targets: readonly ScrapeTarget[]): KubernetesObject[] => {
+const renderJobService = (job: ScrapeJob, targets: readonly ScrapeTarget[]): KubernetesObject[] => {
   if (targets.length === 0) return []
 
   const name = jobName(job)
@@ -66,7 +66,7 @@ const serviceOf = (job: ScrapeJob, targets: readonly ScrapeTarget[]): Kubernetes
       endpoints: targets.map((target) => ({
         addresses: [target.address],
         conditions: { ready: true },
-        ...hostnameOf(target),
+        ...hostnameField(target),
         ...(target.zone && { zone: target.zone }),
       })),
       ports,
@@ -77,7 +77,7 @@ const serviceOf = (job: ScrapeJob, targets: readonly ScrapeTarget[]): Kubernetes
       metadata: metadata({ 'endpointslice.kubernetes.io/skip-mirror': 'true' }),
       subsets: [
         {
-          addresses: targets.map((target) => ({ ip: target.address, ...hostnameOf(target) })),
+          addresses: targets.map((target) => ({ ip: target.address, ...hostnameField(target) })),
           ports,
         },
       ],
@@ -96,7 +96,7 @@ export const scrapeAccess: Addon = {
     token,
     ...permit(account, role(metricsAccount, [{ nonResourceURLs: ['/metrics'], verbs: ['get'] }])),
     ...scrapeJobs.flatMap((job) =>
-      serviceOf(
+      renderJobService(
         job,
         scrapeTargets(cluster).filter((target) => target.job === job),
       ),

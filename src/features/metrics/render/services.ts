@@ -12,7 +12,7 @@ import { defaultStatsUser } from '../settings.js'
 
 const serveUnit = 'quorate-metrics.service'
 const collectUnit = 'quorate-metrics-collect.service'
-/** In the order of their start. */
+/** The systemd units, in start order. */
 export const metricsUnits = [collectUnit, serveUnit]
 export const metricsUnitPath = (unit: string): string => `/etc/systemd/system/${unit}`
 
@@ -36,10 +36,10 @@ const runtimeDirectory = 'quorate-metrics'
 const METRICS = `/run/${runtimeDirectory}/machine.prom`
 
 /**
- * `settings` are further lines for the service. The limits keep it from competing with the programs
- * of the cluster.
+ * `settings` are extra lines for the [Service] section. The resource limits keep the service from
+ * competing with the cluster components.
  */
-const service = (
+const renderUnit = (
   unit: string,
   description: string,
   path: string,
@@ -72,10 +72,10 @@ WantedBy=multi-user.target
 `,
 })
 
-const collectFiles = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => {
+const renderCollectorFiles = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => {
   const manager = getVipManager(cluster)
-  const ready = machine.roles.includes('balancer') ? manager?.facts.ready : undefined
-  const ofBalancer = {
+  const readyScript = machine.roles.includes('balancer') ? manager?.facts.ready : undefined
+  const balancerVariables = {
     MACHINE: machine.name,
     VIRTUAL_IP: cluster.endpoint.address,
     PROXY_PORT: proxyAlivePort,
@@ -86,7 +86,7 @@ const collectFiles = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => 
   const variables = {
     METRICS,
     ...(manager && { NEEDED: manager.needed(balancers(cluster).length) }),
-    ...(ready && ofBalancer),
+    ...(readyScript && balancerVariables),
   }
 
   return [
@@ -96,8 +96,8 @@ const collectFiles = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => 
       mode: 0o755,
       unit: collectUnit,
     },
-    ...(ready ? [{ path: readyPath, content: guestFile(ready), mode: 0o755 }] : []),
-    service(collectUnit, 'Collects the metrics of this machine', collectPath, variables, [
+    ...(readyScript ? [{ path: readyPath, content: guestFile(readyScript), mode: 0o755 }] : []),
+    renderUnit(collectUnit, 'Collects the metrics of this machine', collectPath, variables, [
       `RuntimeDirectory=${runtimeDirectory}`,
       // A scrape succeeds while the service restarts.
       'RuntimeDirectoryPreserve=restart',
@@ -107,7 +107,7 @@ const collectFiles = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => 
 }
 
 /** The salt is not random, so that the same password gives the same file. */
-const loginFiles = ({ name, metrics }: Cluster, { address }: MachineSpec): ManagedFile[] => {
+const renderLoginFiles = ({ name, metrics }: Cluster, { address }: MachineSpec): ManagedFile[] => {
   if (!metrics?.statsPage) return []
 
   const { user = defaultStatsUser, password } = metrics.statsPage
@@ -131,10 +131,11 @@ const loginFiles = ({ name, metrics }: Cluster, { address }: MachineSpec): Manag
  */
 export const metricsFiles = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => {
   const jobs = jobsOn(cluster, machine)
-  const [collects, relays] = [jobs.includes('machine'), jobs.includes('haproxy')]
+  const collects = jobs.includes('machine')
+  const relays = jobs.includes('haproxy')
   if (!collects && !relays) return []
 
-  const login = relays ? loginFiles(cluster, machine) : []
+  const login = relays ? renderLoginFiles(cluster, machine) : []
   const variables = {
     ADDRESS: machine.address,
     ...(collects && { MACHINE_PORT: metricsPorts.machine, METRICS }),
@@ -142,7 +143,7 @@ export const metricsFiles = (cluster: Cluster, machine: MachineSpec): ManagedFil
   }
 
   return [
-    ...(collects ? collectFiles(cluster, machine) : []),
+    ...(collects ? renderCollectorFiles(cluster, machine) : []),
     ...login,
     {
       path: servePath,
@@ -150,7 +151,7 @@ export const metricsFiles = (cluster: Cluster, machine: MachineSpec): ManagedFil
       mode: 0o755,
       unit: serveUnit,
     },
-    service(serveUnit, 'Serves metrics to Prometheus', servePath, variables, [
+    renderUnit(serveUnit, 'Serves metrics to Prometheus', servePath, variables, [
       'Type=forking',
       'DynamicUser=yes',
       ...(relays ? ['SupplementaryGroups=haproxy'] : []),

@@ -9,30 +9,33 @@ import { compact, type Draft, mappingIn, withoutDefaults } from './draft.js'
 import { isOwned } from './kubelet.js'
 import type { Network } from './network.js'
 
-const inSystem = (
+const findInKubeSystem = (
   objects: readonly DiscoveredObject[] = [],
   name: string,
 ): DiscoveredObject | undefined =>
   objects.find(({ metadata }) => metadata.name === name && metadata.namespace === 'kube-system')
 
-/** quorate replaces these fields of the pods. Others, such as variables and volumes, stay. */
-const requireUsual = (
+/**
+ * Reports an obstacle if the user changed pod fields that quorate replaces. Other fields, such as
+ * environment variables and volumes, are preserved.
+ */
+const requireKubeadmDefaults = (
   draft: Draft,
   name: string,
   { spec }: DiscoveredObject,
-  usual: Mapping,
+  expected: Mapping,
 ): void => {
   const pod = spec.template.spec
   const { command, args } = pod.containers[0]
-  const found: Mapping = {
+  const actual: Mapping = {
     command,
     args,
     nodeSelector: pod.nodeSelector,
     tolerations: pod.tolerations,
   }
 
-  const changed = Object.keys(found).filter(
-    (field) => !isDeepStrictEqual(found[field], usual[field]),
+  const changed = Object.keys(actual).filter(
+    (field) => !isDeepStrictEqual(actual[field], expected[field]),
   )
   if (changed.length === 0) return
 
@@ -45,22 +48,22 @@ const requireUsual = (
 const nodeSelector = { 'kubernetes.io/os': 'linux' }
 
 /**
- * kubeadm writes every field of KubeProxyConfiguration, with the zero of its type. For these, zero
- * and false are settings.
+ * kubeadm writes every KubeProxyConfiguration field with its zero value, which usually means
+ * "unset". For these fields, 0 and false are real settings.
  */
-const zeroCounts =
+const fieldsWithMeaningfulZero =
   /^(conntrack\.(maxPerCore|min|tcp\w+Timeout)|oomScoreAdj|\w+\.(masqueradeBit|localhostNodePorts)|featureGates\..*)$/
 
-/** `spec.kubeProxy`, and what stays of it. */
+/** Derives `spec.kubeProxy` and `spec.keep.kubeProxy` from the running kube-proxy. */
 export const kubeProxySettings = (
   draft: Draft,
   { podSubnet }: Network,
 ): { kubeProxy: Mapping | undefined; keep?: Mapping } => {
   const { api } = draft.discovery
-  const daemonSet = inSystem(api?.daemonSets, 'kube-proxy')
+  const daemonSet = findInKubeSystem(api?.daemonSets, 'kube-proxy')
   if (!daemonSet) return { kubeProxy: { enabled: false } }
 
-  requireUsual(draft, 'DaemonSet kube-proxy', daemonSet, {
+  requireKubeadmDefaults(draft, 'DaemonSet kube-proxy', daemonSet, {
     command: [
       '/usr/local/bin/kube-proxy',
       '--config=/var/lib/kube-proxy/config.conf',
@@ -70,15 +73,15 @@ export const kubeProxySettings = (
     tolerations: [{ operator: 'Exists' }],
   })
 
-  const given = mappingIn(api?.configMaps['kube-proxy']?.['config.conf'])
-  if (!given) {
+  const currentConfig = mappingIn(api?.configMaps['kube-proxy']?.['config.conf'])
+  if (!currentConfig) {
     draft.obstacles.push({
       what: 'the ConfigMap kube-proxy has no valid config.conf',
       next: 'kubeadm init phase addon kube-proxy writes it again',
     })
   }
 
-  const { mode, clusterCIDR, ...rest } = given ?? {}
+  const { mode, clusterCIDR, ...rest } = currentConfig ?? {}
   if (!clusterCIDR) {
     draft.notes.push(`kube-proxy gets clusterCIDR ${podSubnet}, instead of none.`)
   } else if (!isDeepStrictEqual(parseCidr(String(clusterCIDR)), parseCidr(podSubnet))) {
@@ -91,7 +94,8 @@ export const kubeProxySettings = (
   const config = withoutDefaults(
     rest,
     (path, value) =>
-      (!zeroCounts.test(path) && ['', '0', '0s', 0, false].includes(value as string)) ||
+      (!fieldsWithMeaningfulZero.test(path) &&
+        ['', '0', '0s', 0, false].includes(value as string)) ||
       (path === 'bindAddress' && value === '0.0.0.0') ||
       isOwned(
         draft,
@@ -103,25 +107,25 @@ export const kubeProxySettings = (
   )
 
   const keep = { mode: mode || 'iptables', image: daemonSet.spec.template.spec.containers[0].image }
-  // With quorate's default, a large node would have a smaller connection table after its next boot.
-  const table =
+  // With quorate's default, a large node would have a smaller conntrack table after its next boot.
+  const conntrackDefaults =
     (config.conntrack as Mapping | undefined)?.maxPerCore === 0
       ? {}
       : { conntrack: { maxPerCore: 32_768, min: 131_072 } }
 
   return {
-    kubeProxy: compact({ config: mergeDeeply(table, config) }),
+    kubeProxy: compact({ config: mergeDeeply(conntrackDefaults, config) }),
     ...(mode === 'nftables' ? {} : { keep }),
   }
 }
 
-const usualResources = { limits: { memory: '170Mi' }, requests: { cpu: '100m', memory: '70Mi' } }
+const kubeadmResources = { limits: { memory: '170Mi' }, requests: { cpu: '100m', memory: '70Mi' } }
 
 /**
- * Why quorate's objects for CoreDNS would do harm. `image`: that of a Corefile which may need
- * further plugins.
+ * Returns why it would be harmful to apply quorate's CoreDNS objects, if it would. `image` is
+ * passed only with a custom Corefile, which may need additional plugins.
  */
-const reasonToLeave = (
+const findReasonToLeaveCoreDns = (
   { discovery: { api } }: Draft,
   { spec }: DiscoveredObject,
   image: string | undefined,
@@ -148,33 +152,34 @@ const reasonToLeave = (
   )
 }
 
-/** `spec.dns`. `keepsCorefile` if its fields cannot express the Corefile. */
+/**
+ * Derives `spec.dns` from the running CoreDNS. `keepsCorefile` is true if those fields cannot
+ * express the Corefile.
+ */
 export const dnsSettings = (
   draft: Draft,
   { serviceSubnet, dnsDomain }: Network,
 ): { dns: Mapping; keepsCorefile: boolean } => {
   const { api } = draft.discovery
-  const [deployment, service] = [
-    inSystem(api?.deployments, 'coredns'),
-    inSystem(api?.services, 'kube-dns'),
-  ]
-  const isKubeadms =
+  const deployment = findInKubeSystem(api?.deployments, 'coredns')
+  const service = findInKubeSystem(api?.services, 'kube-dns')
+  const isFromKubeadm =
     deployment &&
     isDeepStrictEqual(deployment.spec.selector?.matchLabels, { 'k8s-app': 'kube-dns' })
-  if (!isKubeadms || service?.spec.clusterIP !== dnsServiceIp(serviceSubnet)) {
+  if (!isFromKubeadm || service?.spec.clusterIP !== dnsServiceIp(serviceSubnet)) {
     draft.notes.push("The cluster DNS is not kubeadm's CoreDNS, so it stays yours.")
     return { dns: { enabled: false }, keepsCorefile: false }
   }
 
   const { resources, image } = deployment.spec.template.spec.containers[0]
   const corefile = corefileSettings(api?.configMaps.coredns?.Corefile ?? '', dnsDomain)
-  const obstacle = reasonToLeave(draft, deployment, corefile ? undefined : image)
+  const obstacle = findReasonToLeaveCoreDns(draft, deployment, corefile ? undefined : image)
   if (obstacle) {
     draft.notes.push(`CoreDNS stays yours, because ${obstacle}.`)
     return { dns: { enabled: false }, keepsCorefile: false }
   }
 
-  requireUsual(draft, 'Deployment coredns', deployment, {
+  requireKubeadmDefaults(draft, 'Deployment coredns', deployment, {
     args: ['-conf', '/etc/coredns/Corefile'],
     nodeSelector,
     tolerations: [
@@ -187,7 +192,7 @@ export const dnsSettings = (
     dns: {
       replicas: Math.max(2, deployment.spec.replicas ?? 0),
       ...corefile,
-      ...(isDeepStrictEqual(resources, usualResources) ? {} : { resources }),
+      ...(isDeepStrictEqual(resources, kubeadmResources) ? {} : { resources }),
     },
     keepsCorefile: !corefile,
   }

@@ -15,24 +15,24 @@ const allows = ({ to = [], ports = [] }: EgressRule, { address, port }: ApiEntry
     return block !== undefined && within(parseAddress(address) ?? -1, block)
   }
 
+  const allowsAddress =
+    to.length === 0 ||
+    to.some(({ ipBlock }) => ipBlock && contains(ipBlock.cidr) && !ipBlock.except?.some(contains))
+  if (!allowsAddress) return false
+
   return (
-    (to.length === 0 ||
-      to.some(
-        ({ ipBlock }) => ipBlock && contains(ipBlock.cidr) && !ipBlock.except?.some(contains),
-      )) &&
-    (ports.length === 0 ||
-      ports.some(
-        ({ port: first = port, endPort = first }) =>
-          Number(first) <= port && port <= Number(endPort),
-      ))
+    ports.length === 0 ||
+    ports.some(
+      ({ port: first = port, endPort = first }) => Number(first) <= port && port <= Number(endPort),
+    )
   )
 }
 
 /**
- * The NetworkPolicies that let pods reach an API server, but not the endpoint. They see the address
- * behind the Service kubernetes.
+ * The NetworkPolicies that let pods reach an API server, but not the endpoint. Policies match on
+ * the address behind the Service kubernetes.
  */
-const policiesInTheWay = (
+const findBlockingPolicies = (
   draft: Draft,
   { address = '', port = apiServerPort }: Entry['endpoint'],
 ): string[] => {
@@ -42,8 +42,8 @@ const policiesInTheWay = (
   }))
 
   return (draft.discovery.api?.networkPolicies ?? []).flatMap(({ metadata, spec }) => {
-    const reaches = (entry: ApiEntry): boolean =>
-      (spec?.egress ?? []).some((rule: EgressRule) => allows(rule, entry))
+    const reaches = (destination: ApiEntry): boolean =>
+      (spec?.egress ?? []).some((rule: EgressRule) => allows(rule, destination))
 
     return servers.some(reaches) && !reaches({ address, port })
       ? [`${metadata.namespace}/${metadata.name}`]
@@ -55,7 +55,7 @@ const policiesInTheWay = (
  * Policies of Calico and Cilium that limit where pods connect to. quorate does not interpret their
  * selectors, sets and entities.
  */
-const unreadPolicies = ({ discovery }: Draft): string[] =>
+const listPluginEgressPolicies = ({ discovery }: Draft): string[] =>
   (discovery.api?.pluginPolicies ?? []).flatMap(
     ({ metadata: { namespace, name }, spec, specs = [] }) =>
       [spec, ...specs].some((rules) => rules?.egress || rules?.egressDeny)
@@ -64,13 +64,13 @@ const unreadPolicies = ({ discovery }: Draft): string[] =>
   )
 
 /**
- * Whether pods must continue to reach the API servers directly. Of the owner's load balancer,
- * quorate does not know whether it is redundant, keeps idle connections, or lets a control plane
+ * Whether pods must continue to reach the API servers directly. quorate cannot tell whether a
+ * user-managed load balancer is redundant, keeps idle connections open, or lets a control plane
  * reach itself.
  */
 export const podsBypassBalancer = (draft: Draft, { balancer, endpoint }: Entry): boolean => {
   if (hostsWith(draft, 'control-plane').length === 1) {
-    const names = [...policiesInTheWay(draft, {}), ...unreadPolicies(draft)]
+    const names = [...findBlockingPolicies(draft, {}), ...listPluginEgressPolicies(draft)]
     if (names.length > 0) {
       draft.notes.push(
         `Before you add control planes, allow the new endpoint in the NetworkPolicies ${names.join(', ')}.`,
@@ -82,19 +82,19 @@ export const podsBypassBalancer = (draft: Draft, { balancer, endpoint }: Entry):
 
   if (!balancer.endsWith('-keepalived')) return true
 
-  const names = policiesInTheWay(draft, endpoint)
+  const names = findBlockingPolicies(draft, endpoint)
   if (names.length > 0) {
     draft.notes.push(
       `Pods do not use the virtual IP, because the NetworkPolicies ${names.join(', ')} allow only the API servers.`,
     )
   }
 
-  const unread = unreadPolicies(draft)
-  if (unread.length > 0) {
+  const pluginPolicies = listPluginEgressPolicies(draft)
+  if (pluginPolicies.length > 0) {
     draft.notes.push(
-      `Pods do not use the virtual IP, because the policies ${unread.join(', ')} may forbid it. If they allow it, remove keep.podsBypassBalancer.`,
+      `Pods do not use the virtual IP, because the policies ${pluginPolicies.join(', ')} may forbid it. If they allow it, remove keep.podsBypassBalancer.`,
     )
   }
 
-  return names.length + unread.length > 0
+  return names.length + pluginPolicies.length > 0
 }

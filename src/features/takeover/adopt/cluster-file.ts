@@ -25,7 +25,7 @@ import { nodeSettings, noteRuntimeSettings } from './nodes.js'
 export interface Wishes {
   name: string
   folders: Directories
-  /** The load balancers stay the owner's. */
+  /** Leaves the load balancers under the user's management. */
   keepBalancers?: boolean | undefined
 }
 
@@ -46,21 +46,22 @@ export const hostsOf = (discovery: Discovery): Host[] =>
 const isNode = ({ machine: { roles } }: Host): boolean =>
   roles.includes('control-plane') || roles.includes('worker')
 
-const without = (all: Mapping = {}, common: Mapping): Mapping =>
-  Object.fromEntries(Object.entries(all).filter(([key]) => !(key in common)))
+const omitCommon = (settings: Mapping = {}, common: Mapping): Mapping =>
+  Object.fromEntries(Object.entries(settings).filter(([key]) => !(key in common)))
 
 /**
- * Describes a cluster of kubeadm as a cluster file, with all that its owner has changed. The survey
- * must have the whole texts of `flagFilesOn`, and `otherKind` must find nothing in it.
+ * Generates the cluster file for a kubeadm cluster, including all of the user's customisations. The
+ * discovery must contain the full text of the files from `listFlagFiles`, and
+ * `findInstallerObstacles` must report nothing for it.
  */
 export const describeCluster = (
   discovery: Discovery,
-  { name, folders, keepBalancers = false }: Wishes,
+  { name, folders: directories, keepBalancers = false }: Wishes,
 ): Described => {
   const draft: Draft = {
     discovery,
     hosts: hostsOf(discovery),
-    folders,
+    folders: directories,
     obstacles: [],
     notes: [],
     files: [],
@@ -69,28 +70,29 @@ export const describeCluster = (
   const kubernetesVersion = checkFoundation(draft)
   const { network, nodePortRange, controlPlane, etcd, metrics, etcdImage, listensEverywhere } =
     controlPlaneOf(draft, name)
-  const entry = entryOf(draft, network, keepBalancers)
+  const endpointSettings = entryOf(draft, network, keepBalancers)
   const { kubeProxy, keep: keptProxy } = kubeProxySettings(draft, network)
   const { dns, keepsCorefile } = dnsSettings(draft, network)
 
   noteRuntimeSettings(draft)
-  const bypasses = podsBypassBalancer(draft, entry)
+  const bypassesBalancer = podsBypassBalancer(draft, endpointSettings)
 
-  // An upgrade ends `keep` of the machines, but clients still use the further addresses.
+  // This goes into the cluster-wide `keep`: an upgrade clears each machine's `keep`, but clients
+  // still use the additional addresses.
   const allListenEverywhere = listensEverywhere.length === hostsWith(draft, 'control-plane').length
 
   const kubelets = new Map(
     draft.hosts.filter(isNode).map((host) => [host, kubeletSettings(draft, host, network)]),
   )
-  const all = [...kubelets.values()]
+  const kubeletList = [...kubelets.values()]
   const kubelet = {
-    config: commonOf(all.map(({ config }) => config)),
-    extraArgs: commonOf(all.map(({ extraArgs }) => extraArgs)),
+    config: commonOf(kubeletList.map(({ config }) => config)),
+    extraArgs: commonOf(kubeletList.map(({ extraArgs }) => extraArgs)),
   }
-  const hasCloud = all.some((one) => one.hasCloud)
+  const hasCloud = kubeletList.some((settings) => settings.hasCloud)
 
-  for (const [host, one] of kubelets) {
-    if (one.hasCloud !== hasCloud) {
+  for (const [host, settings] of kubelets) {
+    if (settings.hasCloud !== hasCloud) {
       draft.obstacles.push({
         machine: host.name,
         what: 'its kubelet lacks --cloud-provider=external, which others have',
@@ -102,29 +104,32 @@ export const describeCluster = (
   const ssh = commonOf(draft.hosts.map(({ machine }) => ({ ...machine.ssh, address: undefined })))
   const machines = draft.hosts.flatMap((host) => {
     const { takesPods, ...node } = nodeSettings(draft, host)
-    const own = kubelets.get(host)
-    const has: Record<Role, boolean> = {
-      'control-plane': host.machine.roles.includes('control-plane'),
-      etcd: host.machine.roles.includes('control-plane') && !etcd.external,
-      worker: own !== undefined && (takesPods || !host.machine.roles.includes('control-plane')),
-      balancer: host.machine.roles.includes('balancer') && entry.balancer.endsWith('-keepalived'),
+    const hostKubelet = kubelets.get(host)
+    const isControlPlane = host.machine.roles.includes('control-plane')
+    const hasRole: Record<Role, boolean> = {
+      'control-plane': isControlPlane,
+      etcd: isControlPlane && !etcd.external,
+      worker: hostKubelet !== undefined && (takesPods || !isControlPlane),
+      balancer:
+        host.machine.roles.includes('balancer') &&
+        endpointSettings.balancer.endsWith('-keepalived'),
     }
 
-    const roles = (Object.keys(has) as Role[]).filter((role) => has[role])
+    const roles = (Object.keys(hasRole) as Role[]).filter((role) => hasRole[role])
     if (roles.length === 0) return []
 
     const fields = compact({
       ...node,
       ssh: {
-        ...without({ ...host.machine.ssh }, ssh),
+        ...omitCommon({ ...host.machine.ssh }, ssh),
         ...compact({ address: host.machine.ssh?.address }),
       },
       kubelet: compact({
-        config: without(own?.config, kubelet.config),
-        extraArgs: without(own?.extraArgs, kubelet.extraArgs),
+        config: omitCommon(hostKubelet?.config, kubelet.config),
+        extraArgs: omitCommon(hostKubelet?.extraArgs, kubelet.extraArgs),
       }),
-      keep: own && {
-        ...own.keep,
+      keep: hostKubelet && {
+        ...hostKubelet.keep,
         ...(!allListenEverywhere && listensEverywhere.includes(host.name)
           ? { apiOnAllAddresses: true }
           : {}),
@@ -147,23 +152,23 @@ export const describeCluster = (
     )
   }
 
-  const inFile = draft.hosts.filter((host) =>
+  const includedHosts = draft.hosts.filter((host) =>
     machines.some((machine) => machine.name === host.name),
   )
-  const subnets = machineSubnets(inFile, machines)
-  const overlapping =
+  const subnets = machineSubnets(includedHosts, machines)
+  const overlappingSubnet =
     'machineSubnet' in subnets ? overlapOf(network, subnets.machineSubnet) : undefined
-  if (overlapping) {
+  if (overlappingSubnet) {
     draft.notes.push(
-      `${overlapping} overlaps the subnet of the machines. A Service or pod with the address of a machine hides it.`,
+      `${overlappingSubnet} overlaps the subnet of the machines. A Service or pod with the address of a machine hides it.`,
     )
   }
 
   const spec = {
     ...compact({
       kubernetesVersion,
-      ...entry,
-      // The times of etcd and of nodes that the cluster is known to bear.
+      ...endpointSettings,
+      // The etcd and node timeouts that the cluster is known to work with.
       timing: 'standard',
       network: compact({ ...network, ...subnets, nodePortRange, plugin: 'none' }),
       etcd,
@@ -176,20 +181,20 @@ export const describeCluster = (
       keep: compact({
         kubeProxy: keptProxy,
         etcdImage,
-        overlappingSubnets: overlapping ? true : undefined,
+        overlappingSubnets: overlappingSubnet ? true : undefined,
         apiOnAllAddresses: allListenEverywhere || undefined,
-        podsBypassBalancer: bypasses || undefined,
+        podsBypassBalancer: bypassesBalancer || undefined,
         corefile: keepsCorefile || undefined,
       }),
     }),
-    // Also if it is empty, because it means existing hosts.
+    // Written even if empty, because its presence selects existing hosts.
     ssh: compact(ssh) ?? {},
     machines,
   }
 
   const notes = [...new Set(draft.notes)]
   return {
-    text: fileText(name, spec, notes, folders),
+    text: fileText(name, spec, notes, directories),
     files: draft.files,
     notes,
     obstacles: draft.obstacles,

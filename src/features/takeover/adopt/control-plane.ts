@@ -26,13 +26,15 @@ export interface ControlPlane {
 
 const checkApiServers = (draft: Draft, apiServers: readonly Manifest[]): void => {
   for (const server of apiServers) {
-    const refuse = (what: string, next: string): void =>
-      void draft.obstacles.push({ machine: server.host.name, what: `kube-apiserver ${what}`, next })
+    const refuse = (description: string, hint: string): void =>
+      void draft.obstacles.push({
+        machine: server.host.name,
+        what: `kube-apiserver ${description}`,
+        next: hint,
+      })
 
-    const [bind = '0.0.0.0', suites = 'ECDSA'] = [
-      flagOf(server, 'bind-address'),
-      flagOf(server, 'tls-cipher-suites'),
-    ]
+    const bind = flagOf(server, 'bind-address') ?? '0.0.0.0'
+    const suites = flagOf(server, 'tls-cipher-suites') ?? 'ECDSA'
     if (!['0.0.0.0', server.host.machine.address].includes(bind)) {
       refuse(`listens on ${bind}`, `set --bind-address=${server.host.machine.address}`)
     }
@@ -44,22 +46,18 @@ const checkApiServers = (draft: Draft, apiServers: readonly Manifest[]): void =>
       )
     }
 
-    const [prefix = '/registry', reconciler = 'lease'] = [
-      flagOf(server, 'etcd-prefix'),
-      flagOf(server, 'endpoint-reconciler-type'),
-    ]
-    if (
-      prefix !==
-      (manifestOn(server.host, 'etcd')
-        ? '/registry'
-        : (flagOf(apiServers[0], 'etcd-prefix') ?? '/registry'))
-    ) {
+    const prefix = flagOf(server, 'etcd-prefix') ?? '/registry'
+    const expectedPrefix = manifestOn(server.host, 'etcd')
+      ? '/registry'
+      : (flagOf(apiServers[0], 'etcd-prefix') ?? '/registry')
+    if (prefix !== expectedPrefix) {
       refuse(
-        `keeps its objects under ${prefix} in etcd, which a cluster file cannot say for this machine`,
+        `keeps its objects under ${prefix} in etcd, which a cluster file cannot express for this machine`,
         'go on with kubeadm',
       )
     }
 
+    const reconciler = flagOf(server, 'endpoint-reconciler-type') ?? 'lease'
     if (reconciler !== 'lease') {
       draft.notes.push(
         `quorate maintains the Service kubernetes, so --endpoint-reconciler-type=${reconciler} is left out.`,
@@ -77,7 +75,34 @@ const checkApiServers = (draft: Draft, apiServers: readonly Manifest[]): void =>
   }
 }
 
-/** Those that show in no static pod. */
+/** With stacked etcd, every API server needs a local member and may use only stacked members. */
+const checkStackedEtcdClients = (
+  draft: Draft,
+  apiServers: readonly Manifest[],
+  members: readonly Manifest[],
+): void => {
+  const addresses = hostsWith(draft, 'control-plane').map(({ machine }) => machine.address)
+  const stackedUrls = ['127.0.0.1', 'localhost', ...addresses].map(
+    (address) => `https://${address}:2379`,
+  )
+
+  for (const apiServer of apiServers) {
+    const servers = flagOf(apiServer, 'etcd-servers')?.split(',') ?? []
+    const hasLocalMember = members.some(({ host }) => host === apiServer.host)
+
+    if (!hasLocalMember || !servers.every((url) => stackedUrls.includes(url))) {
+      draft.obstacles.push({
+        machine: apiServer.host.name,
+        what: `its API server uses etcd at ${servers.join(', ')}, and only a part of that is in static pods of all control planes`,
+        next: 'run etcd on every control plane, or on none',
+      })
+    } else if (servers.length > 1) {
+      draft.notes.push('Each API server will use only the etcd member on its own machine.')
+    }
+  }
+}
+
+/** Checks the kubeadm settings that do not appear in any static pod manifest. */
 const checkKubeadmSettings = ({ discovery, notes, obstacles }: Draft): void => {
   const {
     certificateValidityPeriod = '8760h0m0s',
@@ -109,61 +134,43 @@ const checkKubeadmSettings = ({ discovery, notes, obstacles }: Draft): void => {
 }
 
 /**
- * The settings in the static pods of all control planes. `name` is that of the cluster in its file.
+ * Derives cluster file settings from the static pods of all control planes. `name` is the cluster
+ * name in the new file.
  */
 export const controlPlaneOf = (draft: Draft, name: string): ControlPlane => {
-  const planes = hostsWith(draft, 'control-plane')
-  const manifests = (pod: StaticPod): Manifest[] =>
-    planes.flatMap((host) => manifestOn(host, pod) ?? [])
+  const controlPlaneHosts = hostsWith(draft, 'control-plane')
+  const listManifests = (pod: StaticPod): Manifest[] =>
+    controlPlaneHosts.flatMap((host) => manifestOn(host, pod) ?? [])
 
-  const [apiServers, members, [controllers]] = [
-    manifests('apiServer'),
-    manifests('etcd'),
-    manifests('controllerManager'),
-  ]
+  const apiServers = listManifests('apiServer')
+  const members = listManifests('etcd')
+  const [controllerManager] = listManifests('controllerManager')
 
-  const [domain] = planes.map(
+  const [domain] = controlPlaneHosts.map(
     (host) =>
       processOf(host, 'kubelet')?.flags['cluster-domain'] ?? kubeletConfigOf(host)?.clusterDomain,
   )
-  const network = networkOf(draft, apiServers, controllers, domain)
+  const network = networkOf(draft, apiServers, controllerManager, domain)
 
   checkApiServers(draft, apiServers)
   checkKubeadmSettings(draft)
 
   const isStacked = members.length > 0
-  for (const one of isStacked ? apiServers : []) {
-    const own = ['127.0.0.1', 'localhost', ...planes.map(({ machine }) => machine.address)].map(
-      (address) => `https://${address}:2379`,
-    )
-    const servers = flagOf(one, 'etcd-servers')?.split(',') ?? []
-    if (
-      !members.some(({ host }) => host === one.host) ||
-      !servers.every((url) => own.includes(url))
-    ) {
-      const what = `its API server uses etcd at ${servers.join(', ')}, and only a part of that is in static pods of all control planes`
-      draft.obstacles.push({
-        machine: one.host.name,
-        what,
-        next: 'run etcd on every control plane, or on none',
-      })
-    } else if (servers.length > 1) {
-      draft.notes.push('Each API server will use only the etcd member on its own machine.')
-    }
-  }
+  if (isStacked) checkStackedEtcdClients(draft, apiServers, members)
 
   const etcd = podSettings(draft, 'etcd', members, network.dnsDomain)
   const parts = flaggedComponents.map((component) => ({
     component,
-    ...podSettings(draft, component, manifests(component), network.dnsDomain),
+    ...podSettings(draft, component, listManifests(component), network.dnsDomain),
   }))
 
-  // Cloud resources have the previous in their names. kubeadm derives both from the cluster file.
-  const clusterName = flagOf(controllers, 'cluster-name') ?? 'kubernetes'
+  // kubeadm would derive both flags from the cluster file, so their current values are pinned.
+  // Cloud resources have the previous cluster name in their names.
+  const clusterName = flagOf(controllerManager, 'cluster-name') ?? 'kubernetes'
   const derived = compact({
     'cluster-name': clusterName === name ? undefined : clusterName,
     'allocate-node-cidrs':
-      flagOf(controllers, 'allocate-node-cidrs') === 'true' ? undefined : 'false',
+      flagOf(controllerManager, 'allocate-node-cidrs') === 'true' ? undefined : 'false',
   })
 
   const hasMetrics = members.some(offersOwnMetrics)

@@ -1,14 +1,14 @@
 const servers = String.raw`(\d[\d.: ]*\d)`
 const limit = String.raw`(?: \{ max_concurrent 1000 \})?`
 
-/** A block for one domain, as in the documentation of Kubernetes. */
+/** A stub domain block, as in the Kubernetes documentation. */
 const stubBlock = new RegExp(
   String.raw`(?<=^|\} )([a-z][\w.-]*):53 \{ errors cache 30 forward \. ${servers} \} ?`,
   'g',
 )
 
 /** kubeadm's Corefile. Clusters from earlier releases have no block after `cache`. */
-const usual = new RegExp(
+const kubeadmCorefile = new RegExp(
   [
     String.raw`^\.:53 \{ errors health \{ lameduck 5s \} ready`,
     String.raw`kubernetes (\S+) in-addr\.arpa ip6\.arpa \{ pods insecure fallthrough in-addr\.arpa ip6\.arpa ttl 30 \}`,
@@ -22,12 +22,12 @@ export const corefileSettings = (
   text: string,
   dnsDomain: string,
 ): { upstreams?: string[]; stubDomains?: Record<string, string[]> } | undefined => {
-  const words = text.replace(/#.*/g, '').replace(/\s+/g, ' ').trim()
-  const stubs = [...words.matchAll(stubBlock)].map(([, domain = '', addresses = '']) => [
+  const normalized = text.replace(/#.*/g, '').replace(/\s+/g, ' ').trim()
+  const stubs = [...normalized.matchAll(stubBlock)].map(([, domain = '', addresses = '']) => [
     domain,
     addresses.split(' '),
   ])
-  const [, domain, upstreams] = usual.exec(words.replace(stubBlock, '').trim()) ?? []
+  const [, domain, upstreams] = kubeadmCorefile.exec(normalized.replace(stubBlock, '').trim()) ?? []
   if (domain !== dnsDomain) return undefined
 
   return {

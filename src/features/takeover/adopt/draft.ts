@@ -5,14 +5,14 @@ import { discardError } from '../../../base/trace.js'
 import type { MachineSpec } from '../../../model/cluster.js'
 import type { DiscoveredHost, Discovery, LiveHost } from '../../../model/survey.js'
 
-/** Something that a cluster file cannot express, and what the owner can do about it. */
+/** Something that a cluster file cannot express, and what the user can do about it. */
 export interface Obstacle {
   machine?: string
   what: string
   next: string
 }
 
-/** A file that the cluster file names. */
+/** A file that the cluster file references. */
 export interface SideFile {
   path: string
   text: string
@@ -24,19 +24,22 @@ export interface Directories {
   secret: string
 }
 
-/** A machine with what was read from it. */
+/** A machine with its discovered state. */
 export interface Host extends DiscoveredHost {
   live: LiveHost
   machine: MachineSpec
 }
 
-/** The facts for a cluster file, and what its parts collect besides their fields. */
+/**
+ * A cluster file in progress: the discovered facts, and the obstacles, notes and side files
+ * collected so far.
+ */
 export interface Draft {
   discovery: Discovery
   hosts: readonly Host[]
   folders: Directories
   obstacles: Obstacle[]
-  /** What the owner must know: settings that stay on the machines, or that quorate replaces. */
+  /** What the user must know: settings that stay on the machines, or that quorate replaces. */
   notes: string[]
   files: SideFile[]
 }
@@ -44,7 +47,7 @@ export interface Draft {
 export const hostsWith = ({ hosts }: Draft, role: MachineSpec['roles'][number]): Host[] =>
   hosts.filter((host) => host.machine.roles.includes(role))
 
-/** Undefined if the text is no YAML mapping. Kubernetes reads YAML 1.1. */
+/** Undefined if the text is not a YAML mapping. Kubernetes reads YAML 1.1. */
 export const mappingIn = (text: string | undefined): Mapping | undefined => {
   try {
     const content: unknown = parse(text ?? '', {
@@ -60,52 +63,52 @@ export const mappingIn = (text: string | undefined): Mapping | undefined => {
   }
 }
 
-/** Without the members that are undefined or empty. Undefined if none is left. */
-export const compact = <T extends object>(given: T): Partial<T> | undefined => {
+/** Drops the properties that are undefined or empty. Undefined if none is left. */
+export const compact = <T extends object>(object: T): Partial<T> | undefined => {
   const isEmpty = (value: unknown): boolean =>
     value === undefined || (typeof value === 'object' && Object.keys(value ?? {}).length === 0)
-  const entries = Object.entries(given).filter(([, value]) => !isEmpty(value))
+  const entries = Object.entries(object).filter(([, value]) => !isEmpty(value))
   return entries.length > 0 ? (Object.fromEntries(entries) as Partial<T>) : undefined
 }
 
-/** The fields for which `isDefault` is false, at every depth. It gets their paths with dots. */
+/** Recursively drops the fields for which `isDefault` is true. It receives their dotted paths. */
 export const withoutDefaults = (
-  given: Mapping,
+  mapping: Mapping,
   isDefault: (path: string, value: unknown) => boolean,
-  above = '',
+  prefix = '',
 ): Mapping => {
-  const entries = Object.entries(given).flatMap(([key, value]) => {
-    if (value === null || isDefault(above + key, value)) return []
-    const left = isMapping(value) ? withoutDefaults(value, isDefault, `${above}${key}.`) : value
-    return isMapping(left) && Object.keys(left).length === 0 ? [] : [[key, left]]
+  const entries = Object.entries(mapping).flatMap(([key, value]) => {
+    if (value === null || isDefault(prefix + key, value)) return []
+    const remainder = isMapping(value)
+      ? withoutDefaults(value, isDefault, `${prefix}${key}.`)
+      : value
+    return isMapping(remainder) && Object.keys(remainder).length === 0 ? [] : [[key, remainder]]
   })
 
   return Object.fromEntries(entries)
 }
 
-/** The members that all have, with the same value. */
+/** The entries that all records have, with the same value. */
 export const commonOf = <Value>([first = {}, ...rest]: readonly Record<string, Value>[]): Record<
   string,
   Value
 > =>
   Object.fromEntries(
     Object.entries(first).filter(([key, value]) =>
-      rest.every((one) => isDeepStrictEqual(one[key], value)),
+      rest.every((record) => isDeepStrictEqual(record[key], value)),
     ),
   )
 
 /** All values of each flag, in their order. */
-export const flagsIn = (words: readonly string[]): Record<string, string[]> => {
+export const flagsIn = (args: readonly string[]): Record<string, string[]> => {
   const flags: Record<string, string[]> = {}
-  for (const [i, word] of words.entries()) {
-    const [, name, value] = /^--?([a-z][\w.-]*)(?:=(.*))?$/s.exec(word) ?? []
-    const next = words[i + 1]
-    if (name) {
-      flags[name] = [
-        ...(flags[name] ?? []),
-        value ?? (next === undefined || next.startsWith('-') ? 'true' : next),
-      ]
-    }
+  for (const [i, arg] of args.entries()) {
+    const [, name, value] = /^--?([a-z][\w.-]*)(?:=(.*))?$/s.exec(arg) ?? []
+    if (!name) continue
+
+    const nextArg = args[i + 1]
+    const separateValue = nextArg === undefined || nextArg.startsWith('-') ? 'true' : nextArg
+    flags[name] = [...(flags[name] ?? []), value ?? separateValue]
   }
 
   return flags

@@ -15,11 +15,11 @@ export interface Entry {
   virtualRouterId?: number
 }
 
-/** The names in the certificates of the API servers that quorate would not write itself. */
-const extraNamesOf = (draft: Draft, { serviceSubnet, dnsDomain }: Network): string[] => {
-  const planes = hostsWith(draft, 'control-plane')
+/** The SANs in the API server certificates that quorate would not write itself. */
+const findExtraSans = (draft: Draft, { serviceSubnet, dnsDomain }: Network): string[] => {
+  const controlPlaneHosts = hostsWith(draft, 'control-plane')
   const { host, address } = draft.discovery.endpoint ?? {}
-  const service = [
+  const serviceNames = [
     'kubernetes',
     'kubernetes.default',
     'kubernetes.default.svc',
@@ -27,84 +27,88 @@ const extraNamesOf = (draft: Draft, { serviceSubnet, dnsDomain }: Network): stri
     kubernetesServiceIp(serviceSubnet),
   ]
 
-  const usual = [
-    ...service,
+  const defaultNames = [
+    ...serviceNames,
     'localhost',
     '127.0.0.1',
     host,
     address,
-    ...planes.flatMap(({ machine }) => [machine.name, machine.address]),
+    ...controlPlaneHosts.flatMap(({ machine }) => [machine.name, machine.address]),
   ]
 
-  const names = planes.flatMap(
+  const names = controlPlaneHosts.flatMap(
     ({ live }) =>
       live.certificates.find(({ path }) => path === `${pkiDir}/apiserver.crt`)?.names ?? [],
   )
 
   return [...new Set(names.map((name) => name.toLowerCase()))]
-    .filter((name) => !usual.includes(name))
+    .filter((name) => !defaultNames.includes(name))
     .sort()
 }
 
-const keep = 'or leave the load balancers as they are: --keep-balancers'
+const keepBalancersHint = 'or leave the load balancers as they are: --keep-balancers'
 
 /**
- * The kind of the load balancers if quorate can take their place. Undefined for others, such as
+ * The kind of the load balancers if quorate can take them over. Undefined for others, such as
  * static pods, Pacemaker and appliances.
  */
-const ownBalancers = (
+const adoptBalancers = (
   draft: Draft,
   balancers: readonly Host[],
 ): Omit<Entry, 'endpoint'> | undefined => {
   const { discovery, obstacles } = draft
-  const found = balancers.map((host) => ({
+  const setups = balancers.map((host) => ({
     host,
     instance: instanceOn(discovery, host),
     proxy: proxyOn(discovery, host),
   }))
 
-  const [first] = found
-  const areServices = found.every(
+  const [first] = setups
+  const areServices = setups.every(
     ({ host, proxy }) =>
-      proxy && [proxy.program, 'keepalived' as const].every((one) => programOf(host, one)?.unit),
+      proxy &&
+      [proxy.program, 'keepalived' as const].every((component) => programOf(host, component)?.unit),
   )
   if (!first?.proxy || !areServices || balancers.some((host) => programOf(host, 'pacemaker'))) {
     return undefined
   }
 
-  for (const { name, address, reason } of discovery.unreached?.filter(({ roles }) =>
-    roles.includes('balancer'),
-  ) ?? []) {
+  const unreachable = discovery.unreached?.filter(({ roles }) => roles.includes('balancer')) ?? []
+  for (const { name, address, reason } of unreachable) {
     obstacles.push({
       machine: name,
       what: `quorate cannot log in at ${address}: ${reason}`,
-      next: `allow the same login there, ${keep}`,
+      next: `allow the same login there, ${keepBalancersHint}`,
     })
   }
 
   // A load balancer that quorate does not know would take the virtual IP too.
-  const isAlone = found.length === 1 && first.instance?.peers.length === 0
+  const isAlone = setups.length === 1 && first.instance?.peers.length === 0
   if (isAlone || !balancers.some((host) => hasAddress(host, discovery.endpoint?.address ?? ''))) {
     obstacles.push({
       what: `further load balancers than ${balancers.map(({ name }) => name).join(', ')} may share the virtual IP`,
-      next: `name each of them as a further USER@HOST, ${keep}`,
+      next: `name each of them as a further USER@HOST, ${keepBalancersHint}`,
     })
   }
 
-  for (const { host, proxy } of found) {
+  for (const { host, proxy } of setups) {
     if (proxy?.program !== first.proxy.program) {
       obstacles.push({
         machine: host.name,
         what: `its proxy is ${proxy?.program}, and that of ${first.host.name} is ${first.proxy.program}`,
-        next: `use the same on all, ${keep}`,
+        next: `use the same on all, ${keepBalancersHint}`,
       })
     }
   }
 
   const { address = '', port = 0 } = discovery.endpoint ?? {}
   for (const host of balancers) {
-    for (const what of otherUsesOf(host, { address, port })) {
-      obstacles.push({ machine: host.name, what, next: `move that to other machines, ${keep}` })
+    for (const otherUse of otherUsesOf(host, { address, port })) {
+      obstacles.push({
+        machine: host.name,
+        what: otherUse,
+        next: `move that to other machines, ${keepBalancersHint}`,
+      })
     }
   }
 
@@ -115,14 +119,17 @@ const ownBalancers = (
   }
 }
 
-/** Where clients reach the API. With `keepsBalancers`, the load balancers stay the owner's. */
+/**
+ * Derives the API endpoint and the balancer kind. With `keepsBalancers`, the user continues to
+ * manage the load balancers.
+ */
 export const entryOf = (draft: Draft, network: Network, keepsBalancers: boolean): Entry => {
   const { host = '', address, port } = draft.discovery.endpoint ?? {}
   const endpoint = compact({
     address,
     name: isIP(host) ? undefined : host,
     port,
-    extraNames: extraNamesOf(draft, network),
+    extraNames: findExtraSans(draft, network),
   }) as Entry['endpoint']
 
   const disagreement = endpointDisagreement(draft.discovery)
@@ -134,8 +141,8 @@ export const entryOf = (draft: Draft, network: Network, keepsBalancers: boolean)
       `${host} has several addresses, so it stays yours, and each node gets a proxy of its own to the API servers.`,
     )
 
-    const { address: _, ...named } = endpoint
-    return { endpoint: named, balancer: 'external' }
+    const { address: _, ...endpointByName } = endpoint
+    return { endpoint: endpointByName, balancer: 'external' }
   }
 
   // Nodes get their own proxies, which need no further address.
@@ -146,18 +153,20 @@ export const entryOf = (draft: Draft, network: Network, keepsBalancers: boolean)
     return { endpoint, balancer: 'node-local' }
   }
 
-  const own = keepsBalancers ? undefined : ownBalancers(draft, hostsWith(draft, 'balancer'))
-  if (!own) {
+  const managedBalancers = keepsBalancers
+    ? undefined
+    : adoptBalancers(draft, hostsWith(draft, 'balancer'))
+  if (!managedBalancers) {
     draft.notes.push(
       `The load balancer at ${host} stays yours: quorate does not configure it, also when control planes change.`,
     )
   }
 
-  if (!own && endpoint.name) {
+  if (!managedBalancers && endpoint.name) {
     draft.notes.push(
       `Nodes will use ${address}, instead of ${host}. If that address can change, remove endpoint.address.`,
     )
   }
 
-  return { endpoint, ...(own ?? { balancer: 'external' }) }
+  return { endpoint, ...(managedBalancers ?? { balancer: 'external' }) }
 }

@@ -10,39 +10,38 @@ import type { Draft } from './draft.js'
 import { fileOfFlag } from './flag-files.js'
 import { flagOf, type Manifest } from './manifest.js'
 
-/** The first one with /livez and /readyz. */
-const oldest = '3.5.11'
+/** The first etcd version with /livez and /readyz. */
+const oldestSupported = '3.5.11'
 
 const compare = (a: string, b: string): number => a.localeCompare(b, 'en', { numeric: true })
-const minorOf = (version: string): string => version.split('.').slice(0, 2).join('.')
+const toMinor = (version: string): string => version.split('.').slice(0, 2).join('.')
 
 export interface StackedEtcd {
   /** Undefined for the default. */
   version: EtcdMinor | undefined
-  /** That of the members if it is newer than quorate's, because etcd never goes back. */
+  /** The members' image if it is newer than quorate's, because etcd is never downgraded. */
   image: string | undefined
 }
 
-/** Checks the members on the control planes. */
-export const stackedEtcd = (
-  { discovery, obstacles }: Draft,
-  manifests: readonly Manifest[],
-): StackedEtcd => {
-  const newestMinor = etcdMinors.at(-1) ?? ''
-  const members = discovery.etcd?.find((one) => one.members)?.members ?? []
+/** Every member must vote, and have the name and address of a control plane. */
+const checkMembership = ({ discovery, obstacles }: Draft, manifests: readonly Manifest[]): void => {
+  const members = discovery.etcd?.find((memberFacts) => memberFacts.members)?.members ?? []
   for (const { name, peerUrls, isLearner } of members) {
     const machine = manifests.find(({ host }) => host.name === name)?.host.machine
     if (machine && peerUrls.join() === etcdPeerUrl(machine) && !isLearner) continue
 
-    const what = `the etcd member ${name || '(not started)'} at ${peerUrls.join(', ')} is a learner, or does not have the name and the address of a control plane`
+    const description = `the etcd member ${name || '(not started)'} at ${peerUrls.join(', ')} is a learner, or does not have the name and the address of a control plane`
     obstacles.push({
-      what,
+      what: description,
       next: 'remove the member with etcdctl, or join its machine again with kubeadm',
     })
   }
+}
 
+/** The certificates that quorate issues for etcd have no custom SANs. */
+const checkCertificateNames = ({ obstacles }: Draft, manifests: readonly Manifest[]): void => {
   for (const { host } of manifests) {
-    const usual = [
+    const defaultNames = [
       host.name,
       host.machine.address,
       'localhost',
@@ -54,43 +53,51 @@ export const stackedEtcd = (
     const names = host.live.certificates.flatMap(({ path, names }) =>
       /\/pki\/etcd\/(server|peer)\.crt$/.test(path) ? names : [],
     )
-    const further = [...new Set(names)].filter((name) => !usual.includes(name)).join(', ')
-    const next =
+    const extraNames = [...new Set(names)].filter((name) => !defaultNames.includes(name)).join(', ')
+    const hint =
       'let its clients use the addresses of the members, and issue server.crt and peer.crt again without serverCertSANs and peerCertSANs'
 
-    if (further) {
+    if (extraNames) {
       obstacles.push({
         machine: host.name,
-        what: `the certificates of etcd are also valid for ${further}, and quorate's would not be`,
-        next,
+        what: `the certificates of etcd are also valid for ${extraNames}, and quorate's would not be`,
+        next: hint,
       })
     }
   }
+}
 
+/** Checks the etcd members on the control planes, and derives the etcd version to run. */
+export const stackedEtcd = (draft: Draft, manifests: readonly Manifest[]): StackedEtcd => {
+  checkMembership(draft, manifests)
+  checkCertificateNames(draft, manifests)
+
+  const { discovery, obstacles } = draft
+  const newestMinor = etcdMinors.at(-1) ?? ''
   const versions = manifests.flatMap(({ host: { name: machine }, container: { image = '' } }) => {
-    const facts = discovery.etcd?.find((one) => one.machine === machine)
+    const facts = discovery.etcd?.find((memberFacts) => memberFacts.machine === machine)
     const version = facts?.version
 
-    const refuse = (what: string, next: string): [] => {
-      obstacles.push({ machine, what, next })
+    const refuse = (description: string, hint: string): [] => {
+      obstacles.push({ machine, what: description, next: hint })
       return []
     }
 
     if (!version) {
       return refuse(
-        `its etcd member does not answer${facts?.error ? `: ${facts.error}` : ''}`,
+        `its etcd member does not respond${facts?.error ? `: ${facts.error}` : ''}`,
         'repair the member',
       )
     }
 
-    if (compare(version, oldest) < 0) {
+    if (compare(version, oldestSupported) < 0) {
       return refuse(
-        `it runs etcd ${version}, and quorate continues from ${oldest}`,
-        `update etcd to ${oldest} or later`,
+        `it runs etcd ${version}, and quorate continues from ${oldestSupported}`,
+        `update etcd to ${oldestSupported} or later`,
       )
     }
 
-    if (compare(minorOf(version), newestMinor) > 0) {
+    if (compare(toMinor(version), newestMinor) > 0) {
       return refuse(
         `it runs etcd ${version}, and quorate operates etcd up to ${newestMinor}`,
         'quorate adopt --observe checks it, drills it and saves backups',
@@ -102,7 +109,7 @@ export const stackedEtcd = (
 
   const newest = versions.sort((a, b) => compare(a.version, b.version)).at(-1)
   const minor =
-    etcdMinors.find((candidate) => candidate === minorOf(newest?.version ?? '')) ?? defaultEtcdMinor
+    etcdMinors.find((candidate) => candidate === toMinor(newest?.version ?? '')) ?? defaultEtcdMinor
   const isNewer =
     newest && compare(newest.version, versionOfProgram('etcd', etcdPartOf(minor)) ?? '') > 0
 
@@ -112,7 +119,10 @@ export const stackedEtcd = (
   }
 }
 
-/** An etcd that is no static pod of the control planes stays the owner's. */
+/**
+ * Derives `spec.etcd.external`. The user continues to manage an etcd that does not run as static
+ * pods on the control planes.
+ */
 export const ownersEtcd = (
   draft: Draft,
   apiServers: readonly Manifest[],
@@ -122,11 +132,9 @@ export const ownersEtcd = (
     ...new Set(apiServers.flatMap((server) => flagOf(server, 'etcd-servers')?.split(',') ?? [])),
   ]
 
-  const copy = (flag: string, name: string): string => {
-    const [path, text] = [
-      posix.join(draft.folders.secret, name),
-      first && textOf(first.host, fileOfFlag(first, flag)),
-    ]
+  const copyFlagFile = (flag: string, name: string): string => {
+    const path = posix.join(draft.folders.secret, name)
+    const text = first && textOf(first.host, fileOfFlag(first, flag))
     if (text) {
       draft.files.push({ path, text })
     } else {
@@ -146,11 +154,12 @@ export const ownersEtcd = (
     })
   }
 
-  for (const host of draft.hosts.filter(
-    (candidate) => programOf(candidate, 'kubelet') && programOf(candidate, 'etcd')?.unit,
-  )) {
-    const refuse = (what: string, next: string): void =>
-      void draft.obstacles.push({ machine: host.name, what, next })
+  const nodesWithEtcdUnit = draft.hosts.filter(
+    (host) => programOf(host, 'kubelet') && programOf(host, 'etcd')?.unit,
+  )
+  for (const host of nodesWithEtcdUnit) {
+    const refuse = (description: string, hint: string): void =>
+      void draft.obstacles.push({ machine: host.name, what: description, next: hint })
 
     if (programOf(host, 'etcd')?.executable.startsWith('/usr/local/bin/')) {
       refuse(
@@ -175,8 +184,8 @@ export const ownersEtcd = (
   return {
     endpoints,
     ...(prefix ? { prefix } : {}),
-    caFile: copy('etcd-cafile', 'etcd-ca.crt'),
-    certFile: copy('etcd-certfile', 'etcd-client.crt'),
-    keyFile: copy('etcd-keyfile', 'etcd-client.key'),
+    caFile: copyFlagFile('etcd-cafile', 'etcd-ca.crt'),
+    certFile: copyFlagFile('etcd-certfile', 'etcd-client.crt'),
+    keyFile: copyFlagFile('etcd-keyfile', 'etcd-client.key'),
   }
 }

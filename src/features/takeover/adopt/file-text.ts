@@ -3,7 +3,7 @@ import { Document, isMap, isScalar, visit } from 'yaml'
 import type { Mapping } from '../../../base/merge.js'
 import type { Directories } from './draft.js'
 
-const comments: Readonly<Record<string, string>> = {
+const fieldComments: Readonly<Record<string, string>> = {
   kubernetesVersion: 'The version that runs. quorate upgrade changes it.',
   timing:
     "etcd and nodes keep kubeadm's times, but new pods leave a silent node after two minutes, instead of six.\nWith fast disks and machines in one room, fast shortens outages further.",
@@ -15,7 +15,7 @@ const comments: Readonly<Record<string, string>> = {
     'keep: the container runtime and the kubelet program stay until quorate upgrade drains the node.',
 }
 
-const oneHost = [
+const singleEndpointComment = [
   'Clients reach the API at one machine. To survive its loss:',
   '  1. set address to a free address in the subnet of the machines, and balancer to haproxy-keepalived;',
   '  2. have three machines with roles: [control-plane, etcd, balancer].',
@@ -24,7 +24,7 @@ const oneHost = [
 const asComment = (text: string): string => text.replace(/^/gm, ' ')
 
 /**
- * The text of a cluster file, with comments. It names the files in `folders.plain` relative to
+ * The text of a cluster file, with comments. It names the files in `directories.plain` relative to
  * itself, so that both can move.
  */
 export const fileText = (
@@ -48,8 +48,8 @@ export const fileText = (
 
     const comment =
       key.value === 'endpoint' && spec.balancer === 'node-local'
-        ? oneHost
-        : comments[String(key.value)]
+        ? singleEndpointComment
+        : fieldComments[String(key.value)]
     if (comment) key.commentBefore = asComment(comment)
   }
 

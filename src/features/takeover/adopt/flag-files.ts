@@ -23,7 +23,7 @@ export const fileOfFlag = (manifest: Manifest, flag: string): string | undefined
   placeOnHost(manifest, flagOf(manifest, flag) ?? '')?.hostPath
 
 /**
- * The paths of the files on a control plane that a cluster file needs in full. A survey has them
+ * The paths of the files on a control plane that a cluster file needs in full. Discovery reads them
  * without their secrets, or not at all.
  */
 export const flagFilesOn = (host: Host): string[] =>
@@ -34,10 +34,10 @@ export const flagFilesOn = (host: Host): string[] =>
   })
 
 /**
- * A copy in another directory would not find these files. An AuthenticationConfiguration has paths
- * of URLs.
+ * Whether a configuration file references other files, which a copy in another directory would not
+ * find. The paths in an AuthenticationConfiguration are URL paths.
  */
-const namesFiles = (flag: string, text: string): boolean =>
+const referencesOtherFiles = (flag: string, text: string): boolean =>
   flag !== 'authentication-config' &&
   /^[\s-]*"?(path|\w+File|caBundle|client(Key|Cert)|certificate-authority|client-(certificate|key))"?: *["']?[^\s"']/m.test(
     text,
@@ -53,14 +53,14 @@ export const copyFlagFiles = (
   manifests: readonly Manifest[],
 ): Record<string, string> => {
   const copies = fileFlags(component).flatMap(([flag, isSecret]) => {
-    const found = manifests
+    const sources = manifests
       .filter((manifest) => flagOf(manifest, flag))
       .map((manifest) => ({ ...manifest, text: textOf(manifest.host, fileOfFlag(manifest, flag)) }))
-    const [first] = found
+    const [first] = sources
     if (!first) return []
 
     const name = `${flagOf(first, flag)} (--${flag} of ${staticPods[component]})`
-    for (const { host, text } of found) {
+    for (const { host, text } of sources) {
       if (text === undefined) {
         draft.obstacles.push({
           machine: host.name,
@@ -76,9 +76,10 @@ export const copyFlagFiles = (
       }
     }
 
-    if (first.text === undefined || namesFiles(flag, first.text)) return []
+    if (first.text === undefined || referencesOtherFiles(flag, first.text)) return []
 
-    const file = `${flag === 'config' ? 'scheduler-config' : flag.replace(/-file$/, '')}${posix.extname(flagOf(first, flag) ?? '')}`
+    const baseName = flag === 'config' ? 'scheduler-config' : flag.replace(/-file$/, '')
+    const file = `${baseName}${posix.extname(flagOf(first, flag) ?? '')}`
     const path = posix.join(isSecret ? draft.folders.secret : draft.folders.plain, file)
     draft.files.push({ path, text: first.text })
     return [[flag, path]]

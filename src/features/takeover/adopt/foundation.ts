@@ -11,14 +11,14 @@ import { pacemakerRuns } from '../../../doctor/pacemaker/hosts.js'
 import { pkiDir } from '../../../model/managed-file.js'
 import { type DiscoveredHost, type Discovery, processOf, programOf } from '../../../model/survey.js'
 import { oldestReleases } from '../../../preflight/rules/system.js'
-import { type Draft, hostsWith, type Obstacle } from './draft.js'
+import { type Draft, type Host, hostsWith, type Obstacle } from './draft.js'
 import { flaggedComponents } from './flag-files.js'
 import { staticPods } from './kubeadm-defaults.js'
 import { kubeletConfigOf, kubeletVersionOf } from './kubelet.js'
 import { manifestOn, manifestPath } from './manifest.js'
 
-const stay = 'go on with its own tools'
-const observe = 'As it is, quorate adopt --observe checks it, drills it and saves backups'
+const keepToolsHint = 'go on with its own tools'
+const observeHint = 'As it is, quorate adopt --observe checks it, drills it and saves backups'
 
 const distributions: readonly [name: string, sign: RegExp][] = [
   ['k3s', /k3s/],
@@ -29,8 +29,8 @@ const distributions: readonly [name: string, sign: RegExp][] = [
   ['Kubespray', /\/etc\/kubernetes\/(kubelet-config\.yaml|ssl\/)/],
 ]
 
-/** The name of what has installed a host, if it is known and not plain kubeadm. */
-const distributionOf = ({ live }: DiscoveredHost): string | undefined => {
+/** The Kubernetes distribution on a host, if it is known and not plain kubeadm. */
+const detectDistribution = ({ live }: DiscoveredHost): string | undefined => {
   const texts = [
     live?.os ?? '',
     ...(live?.processes ?? []).flatMap(({ program, executable, flags }) => [
@@ -45,21 +45,21 @@ const distributionOf = ({ live }: DiscoveredHost): string | undefined => {
 }
 
 /**
- * Why this is no kubeadm cluster whose settings could be read. The other obstacles would only
- * follow from these.
+ * Returns why this is not a kubeadm cluster with readable settings. Any other obstacle would only
+ * be a consequence of these.
  */
 export const otherKind = (discovery: Discovery): Obstacle[] => {
-  const [name] = discovery.hosts.flatMap((host) => distributionOf(host) ?? [])
-  const next =
+  const [name] = discovery.hosts.flatMap((host) => detectDistribution(host) ?? [])
+  const hint =
     name === 'Kubespray'
-      ? `build a new cluster with quorate init, and move the workloads there. ${observe}`
-      : stay
+      ? `build a new cluster with quorate init, and move the workloads there. ${observeHint}`
+      : keepToolsHint
 
   if (name) {
     return [
       {
         what: `the cluster was installed with ${name}, and quorate takes over only clusters of plain kubeadm`,
-        next,
+        next: hint,
       },
     ]
   }
@@ -68,15 +68,17 @@ export const otherKind = (discovery: Discovery): Obstacle[] => {
   if (servers.length > 0 && servers.every(({ manifest }) => !manifest)) {
     return [
       {
-        what: 'the cluster was installed from binaries: its API servers are no static pods of kubeadm',
-        next: stay,
+        what: 'the cluster was installed from binaries: its API servers are not kubeadm static pods',
+        next: keepToolsHint,
       },
     ]
   }
 
   const { nodes, daemonSets, deployments, services, configMaps } = discovery.api ?? {}
   if (servers.length === 0 || !(nodes && daemonSets && deployments && services)) {
-    const reasons = discovery.unexamined.map(({ what, reason }) => `${what}: ${reason}`).join('; ')
+    const reasons = discovery.unexamined
+      .map(({ what: description, reason }) => `${description}: ${reason}`)
+      .join('; ')
     return [
       {
         what: `its API cannot be read${reasons ? ` (${reasons})` : ''}`,
@@ -90,127 +92,141 @@ export const otherKind = (discovery: Discovery): Obstacle[] => {
     : [
         {
           what: 'kubeadm did not install the cluster: there is no ConfigMap kubeadm-config',
-          next: stay,
+          next: keepToolsHint,
         },
       ]
 }
 
-const runtimes: Readonly<Record<string, string>> = { 'cri-o': 'CRI-O', docker: 'Docker Engine' }
+const runtimeNames: Readonly<Record<string, string>> = { 'cri-o': 'CRI-O', docker: 'Docker Engine' }
 
-/** Checks machines, versions, runtimes and CAs. Returns the version of Kubernetes. */
-export const checkFoundation = (draft: Draft): string => {
-  const { discovery, hosts, obstacles } = draft
-  const version = discovery.api?.version ?? ''
+const checkVersion = ({ obstacles }: Draft, version: string): void => {
   if (!isSupported(version)) {
     obstacles.push({
       what: `the cluster runs Kubernetes ${version}, and quorate installs ${supportedVersions}`,
       next:
         parseVersion(version).minor < Math.min(...supportedMinors)
-          ? `upgrade it with kubeadm to v1.${supportedMinors[0]} first. ${observe}`
-          : observe,
+          ? `upgrade it with kubeadm to v1.${supportedMinors[0]} first. ${observeHint}`
+          : observeHint,
     })
   }
+}
 
-  for (const { name, address, reason } of discovery.unreached?.filter(
+const checkNodesReachable = ({ discovery, obstacles }: Draft): void => {
+  const unreachableNodes = discovery.unreached?.filter(
     ({ roles }) => roles.includes('worker') || roles.includes('control-plane'),
-  ) ?? []) {
+  )
+
+  for (const { name, address, reason } of unreachableNodes ?? []) {
     obstacles.push({
       machine: name,
       what: `quorate cannot log in at ${address}: ${reason}`,
       next: 'allow the same login there, or remove the machine from the cluster',
     })
   }
+}
 
-  for (const host of hosts) {
-    const refuse = (what: string, next: string): void =>
-      void obstacles.push({ machine: host.name, what, next })
+/** Returns a function that records an obstacle on this host. */
+const createObstacleReporter =
+  ({ obstacles }: Draft, host: Host) =>
+  (description: string, hint: string): void =>
+    void obstacles.push({ machine: host.name, what: description, next: hint })
 
-    const node = discovery.api?.nodes?.find(({ metadata }) => metadata.name === host.name)
-    const { containerRuntimeVersion = 'containerd' } = node?.status?.nodeInfo ?? {}
-    const [runtime] = containerRuntimeVersion.split(':')
-    const { os, processor } = host.live
-    const [system = '', release = ''] = os.split(' ')
-    const oldest = oldestReleases[system]
-    if (!oldest) {
-      refuse(
-        `it runs ${os}, and quorate takes over Debian, Ubuntu and the RHEL family`,
-        'join such a machine with kubeadm, and remove this one',
-      )
-    } else if (Number.parseFloat(release) < Number(oldest)) {
-      refuse(`it runs ${os}, and quorate needs ${oldest} or later`, 'upgrade its operating system')
-    }
+const checkPlatform = (draft: Draft, host: Host): void => {
+  const refuse = createObstacleReporter(draft, host)
 
-    if (!supportedProcessors.includes(processor)) {
-      refuse(
-        `its CPU is ${processor}, and quorate has programs for ${supportedProcessors.join(' and ')}`,
-        'remove this machine',
-      )
-    }
-
-    if (runtime !== 'containerd') {
-      refuse(
-        `its container runtime is ${runtimes[runtime] ?? runtime}, and quorate supports only containerd`,
-        'migrate the node to containerd',
-      )
-    }
-
-    const { kubeletVersion, lag } = kubeletVersionOf(draft, host)
-    if (lag < 0 || lag > kubeletSkew) {
-      refuse(
-        `its kubelet has ${kubeletVersion}, which Kubernetes does not support with an API server of ${version}`,
-        lag < 0
-          ? 'complete the upgrade of the control plane with kubeadm'
-          : 'drain the node, and upgrade its kubelet',
-      )
-    }
-
-    if (!node) continue
-
-    const address = nodeAddressOf(node)
-    if (address && address !== host.machine.address) {
-      draft.notes.push(
-        `The node ${host.name} gets the InternalIP ${host.machine.address}, instead of ${address}. Your network plugin may need a restart there.`,
-      )
-    }
-
-    for (const program of ['kubelet', 'containerd', 'etcd'].filter((one) =>
-      pacemakerRuns(host, one),
-    )) {
-      refuse(
-        `Pacemaker starts and stops its ${program}, which quorate has to restart`,
-        'remove that resource from Pacemaker, and enable the service',
-      )
-    }
-
-    if (programOf(host, 'pacemaker')) {
-      draft.notes.push(
-        'Pacemaker stays yours. quorate does not know its majority or its fencing when it reboots or removes a machine.',
-      )
-    }
-
-    const config = kubeletConfigOf(host)
-    const socket =
-      processOf(host, 'kubelet')?.flags['container-runtime-endpoint'] ??
-      config?.containerRuntimeEndpoint
-
-    if (!config) {
-      refuse(
-        'its kubelet does not run, or has no configuration file',
-        'start the kubelet, or delete the node',
-      )
-    } else if (
-      runtime === 'containerd' &&
-      socket &&
-      !/^(unix:\/\/)?(\/var)?\/run\/containerd\/containerd\.sock$/.test(String(socket))
-    ) {
-      refuse(`containerd listens at ${socket}`, 'move it to /run/containerd/containerd.sock')
-    }
+  const { os, processor: architecture } = host.live
+  const [system = '', release = ''] = os.split(' ')
+  const oldest = oldestReleases[system]
+  if (!oldest) {
+    refuse(
+      `it runs ${os}, and quorate takes over Debian, Ubuntu and the RHEL family`,
+      'join such a machine with kubeadm, and remove this one',
+    )
+  } else if (Number.parseFloat(release) < Number(oldest)) {
+    refuse(`it runs ${os}, and quorate needs ${oldest} or later`, 'upgrade its operating system')
   }
 
-  const planes = hostsWith(draft, 'control-plane')
-  for (const host of planes) {
-    const refuse = (what: string, next: string): void =>
-      void obstacles.push({ machine: host.name, what, next })
+  if (!supportedProcessors.includes(architecture)) {
+    refuse(
+      `its CPU is ${architecture}, and quorate has binaries for ${supportedProcessors.join(' and ')}`,
+      'remove this machine',
+    )
+  }
+}
+
+/** Checks the container runtime and the kubelet. `version` is that of the API servers. */
+const checkNode = (draft: Draft, host: Host, version: string): void => {
+  const refuse = createObstacleReporter(draft, host)
+
+  const node = draft.discovery.api?.nodes?.find(({ metadata }) => metadata.name === host.name)
+  const { containerRuntimeVersion = 'containerd' } = node?.status?.nodeInfo ?? {}
+  const [runtime] = containerRuntimeVersion.split(':')
+  if (runtime !== 'containerd') {
+    refuse(
+      `its container runtime is ${runtimeNames[runtime] ?? runtime}, and quorate supports only containerd`,
+      'migrate the node to containerd',
+    )
+  }
+
+  const { kubeletVersion, lag } = kubeletVersionOf(draft, host)
+  if (lag < 0 || lag > kubeletSkew) {
+    refuse(
+      `its kubelet has ${kubeletVersion}, which Kubernetes does not support with an API server of ${version}`,
+      lag < 0
+        ? 'complete the upgrade of the control plane with kubeadm'
+        : 'drain the node, and upgrade its kubelet',
+    )
+  }
+
+  if (!node) return
+
+  const address = nodeAddressOf(node)
+  if (address && address !== host.machine.address) {
+    draft.notes.push(
+      `The node ${host.name} gets the InternalIP ${host.machine.address}, instead of ${address}. Your network plugin may need a restart there.`,
+    )
+  }
+
+  const pacemakerServices = ['kubelet', 'containerd', 'etcd'].filter((service) =>
+    pacemakerRuns(host, service),
+  )
+  for (const service of pacemakerServices) {
+    refuse(
+      `Pacemaker starts and stops its ${service}, which quorate has to restart`,
+      'remove that resource from Pacemaker, and enable the service',
+    )
+  }
+
+  if (programOf(host, 'pacemaker')) {
+    draft.notes.push(
+      'Pacemaker stays yours. quorate does not know its majority or its fencing when it reboots or removes a machine.',
+    )
+  }
+
+  const config = kubeletConfigOf(host)
+  const socket =
+    processOf(host, 'kubelet')?.flags['container-runtime-endpoint'] ??
+    config?.containerRuntimeEndpoint
+
+  if (!config) {
+    refuse(
+      'its kubelet does not run, or has no configuration file',
+      'start the kubelet, or delete the node',
+    )
+  } else if (
+    runtime === 'containerd' &&
+    socket &&
+    !/^(unix:\/\/)?(\/var)?\/run\/containerd\/containerd\.sock$/.test(String(socket))
+  ) {
+    refuse(`containerd listens at ${socket}`, 'move it to /run/containerd/containerd.sock')
+  }
+}
+
+/** All control planes must run the same version, and share their CAs and service account key. */
+const checkControlPlanes = (draft: Draft, version: string): void => {
+  const controlPlaneHosts = hostsWith(draft, 'control-plane')
+  for (const host of controlPlaneHosts) {
+    const refuse = createObstacleReporter(draft, host)
 
     for (const pod of flaggedComponents) {
       const image = manifestOn(host, pod)?.container.image
@@ -228,17 +244,34 @@ export const checkFoundation = (draft: Draft): string => {
       }
     }
 
-    const digests = ['ca.crt', 'front-proxy-ca.crt', 'sa.pub'].filter(
+    const differingFiles = ['ca.crt', 'front-proxy-ca.crt', 'sa.pub'].filter(
       (name) =>
-        host.live.digests[`${pkiDir}/${name}`] !== planes[0]?.live.digests[`${pkiDir}/${name}`],
+        host.live.digests[`${pkiDir}/${name}`] !==
+        controlPlaneHosts[0]?.live.digests[`${pkiDir}/${name}`],
     )
-    if (digests.length > 0) {
+    if (differingFiles.length > 0) {
       refuse(
-        `${digests.join(' and ')} in ${pkiDir} is not the same as on ${planes[0]?.name}`,
+        `${differingFiles.join(' and ')} in ${pkiDir} is not the same as on ${controlPlaneHosts[0]?.name}`,
         'give all control planes the same CAs and keys',
       )
     }
   }
+}
 
+/**
+ * Checks machines, versions, container runtimes and CAs, and adds obstacles to the draft. Returns
+ * the Kubernetes version.
+ */
+export const checkFoundation = (draft: Draft): string => {
+  const version = draft.discovery.api?.version ?? ''
+  checkVersion(draft, version)
+  checkNodesReachable(draft)
+
+  for (const host of draft.hosts) {
+    checkPlatform(draft, host)
+    checkNode(draft, host, version)
+  }
+
+  checkControlPlanes(draft, version)
   return version
 }

@@ -1,5 +1,5 @@
 /**
- * What kubeadm 1.34 to 1.37 writes into static pods without settings of the owner (kubeadm:
+ * What kubeadm 1.34 to 1.37 writes into static pods by default (kubeadm:
  * phases/controlplane, phases/etcd).
  */
 
@@ -17,16 +17,16 @@ export type StaticPod = keyof typeof staticPods
 export interface KubeadmFlags {
   /** quorate depends on these values. */
   fixed: Record<string, string>
-  /** The cluster file can have other values. */
+  /** The cluster file may override these values. */
   free: Record<string, string>
   /** Flags that follow from other fields of the cluster file. */
   derived: string[]
 }
 
-const inPki = (names: Record<string, string>): Record<string, string> =>
+const pkiFlags = (names: Record<string, string>): Record<string, string> =>
   Object.fromEntries(Object.entries(names).map(([flag, name]) => [flag, `${pkiDir}/${name}`]))
 
-const kubeconfigs = (name: string): Record<string, string> =>
+const kubeconfigFlags = (name: string): Record<string, string> =>
   Object.fromEntries(
     ['kubeconfig', 'authentication-kubeconfig', 'authorization-kubeconfig'].map((flag) => [
       flag,
@@ -34,7 +34,7 @@ const kubeconfigs = (name: string): Record<string, string> =>
     ]),
   )
 
-export const etcdClientFiles = inPki({
+export const etcdClientFiles = pkiFlags({
   'etcd-cafile': 'etcd/ca.crt',
   'etcd-certfile': 'apiserver-etcd-client.crt',
   'etcd-keyfile': 'apiserver-etcd-client.key',
@@ -50,7 +50,7 @@ export const kubeadmFlags = (
       fixed: {
         'advertise-address': address,
         'secure-port': '6443',
-        ...inPki({
+        ...pkiFlags({
           'client-ca-file': 'ca.crt',
           'kubelet-client-certificate': 'apiserver-kubelet-client.crt',
           'kubelet-client-key': 'apiserver-kubelet-client.key',
@@ -87,9 +87,9 @@ export const kubeadmFlags = (
     },
     controllerManager: {
       fixed: {
-        ...kubeconfigs('controller-manager'),
+        ...kubeconfigFlags('controller-manager'),
         'leader-elect': 'true',
-        ...inPki({
+        ...pkiFlags({
           'client-ca-file': 'ca.crt',
           'cluster-signing-cert-file': 'ca.crt',
           'cluster-signing-key-file': 'ca.key',
@@ -106,7 +106,7 @@ export const kubeadmFlags = (
       derived: ['allocate-node-cidrs', 'cluster-cidr', 'cluster-name', 'service-cluster-ip-range'],
     },
     scheduler: {
-      fixed: { ...kubeconfigs('scheduler'), 'leader-elect': 'true' },
+      fixed: { ...kubeconfigFlags('scheduler'), 'leader-elect': 'true' },
       free: { 'bind-address': '127.0.0.1' },
       derived: [],
     },
@@ -120,7 +120,7 @@ export const kubeadmFlags = (
         'listen-peer-urls': `https://${address}:2380`,
         'client-cert-auth': 'true',
         'peer-client-cert-auth': 'true',
-        ...inPki({
+        ...pkiFlags({
           'cert-file': 'etcd/server.crt',
           'key-file': 'etcd/server.key',
           'peer-cert-file': 'etcd/peer.crt',
@@ -134,7 +134,7 @@ export const kubeadmFlags = (
         'snapshot-count': '10000',
         'feature-gates': 'InitialCorruptCheck=true',
         'watch-progress-notify-interval': '5s',
-        // The same with etcd 3.5.
+        // The etcd 3.5 names of the previous two flags.
         'experimental-initial-corrupt-check': 'true',
         'experimental-watch-progress-notify-interval': '5s',
       },
@@ -149,20 +149,23 @@ export const isKubeadmVolume = (name: string): boolean =>
 
 const slowProbe = { initialDelaySeconds: 10, periodSeconds: 10, timeoutSeconds: 15 }
 
-/** The other fields, by their paths in the pod. `container` stands for the first container. */
+/**
+ * kubeadm's defaults other than flags, keyed by their paths in the pod. `container` stands for the
+ * first container.
+ */
 export const kubeadmFields = (pod: StaticPod): Record<string, unknown> => {
   const probe = (
     name: string,
     path: string,
-    numbers: Record<string, number>,
+    timings: Record<string, number>,
   ): [string, unknown][] =>
     Object.entries({
-      ...numbers,
+      ...timings,
       'httpGet.path': path,
       'httpGet.scheme': pod === 'etcd' ? 'HTTP' : 'HTTPS',
     }).map(([field, value]) => [`container.${name}Probe.${field}`, value])
 
-  const live = pod === 'controllerManager' ? '/healthz' : '/livez'
+  const livenessPath = pod === 'controllerManager' ? '/healthz' : '/livez'
   return {
     'metadata.name': staticPods[pod],
     'metadata.namespace': 'kube-system',
@@ -180,8 +183,8 @@ export const kubeadmFields = (pod: StaticPod): Record<string, unknown> => {
     }[pod],
     ...(pod === 'etcd' ? { 'container.resources.requests.memory': '100Mi' } : {}),
     ...Object.fromEntries([
-      ...probe('liveness', live, { ...slowProbe, failureThreshold: 8 }),
-      ...probe('startup', pod === 'etcd' ? '/readyz' : live, {
+      ...probe('liveness', livenessPath, { ...slowProbe, failureThreshold: 8 }),
+      ...probe('startup', pod === 'etcd' ? '/readyz' : livenessPath, {
         ...slowProbe,
         failureThreshold: 24,
       }),

@@ -18,27 +18,27 @@ export interface KubeletSettings {
 export const kubeletConfigOf = (host: Host): Mapping | undefined =>
   mappingIn(textOf(host, processOf(host, 'kubelet')?.flags.config))
 
-/** `lag`: by how many minor versions it is older than the API server. */
+/** `lag` is the number of minor versions by which the kubelet is older than the API server. */
 export const kubeletVersionOf = (
   { discovery: { api } }: Draft,
   { name }: Host,
 ): { kubeletVersion: string; lag: number } => {
   const { nodes = [], version = '' } = api ?? {}
-  const reported =
+  const reportedVersion =
     nodes.find(({ metadata }) => metadata.name === name)?.status?.nodeInfo?.kubeletVersion ??
     version
 
   return {
-    kubeletVersion: reported.replace(/[-+].*/, ''),
-    lag: parseVersion(version).minor - parseVersion(reported).minor,
+    kubeletVersion: reportedVersion.replace(/[-+].*/, ''),
+    lag: parseVersion(version).minor - parseVersion(reportedVersion).minor,
   }
 }
 
 /**
- * Those of kubeadm (componentconfigs/kubelet.go). quorate finds the file of systemd-resolved
- * itself.
+ * kubeadm's kubelet defaults (componentconfigs/kubelet.go). quorate detects systemd-resolved's
+ * resolv.conf itself.
  */
-const usualFields = ({ serviceSubnet, dnsDomain }: Network): Mapping => ({
+const kubeadmDefaultFields = ({ serviceSubnet, dnsDomain }: Network): Mapping => ({
   'authentication.anonymous.enabled': false,
   'authentication.webhook.enabled': true,
   'authorization.mode': 'Webhook',
@@ -50,7 +50,7 @@ const usualFields = ({ serviceSubnet, dnsDomain }: Network): Mapping => ({
   resolvConf: '/run/systemd/resolve/resolv.conf',
 })
 
-const usualFlags = (
+const kubeadmDefaultFlags = (
   { name, address }: MachineSpec,
   { dnsDomain }: Network,
 ): Record<string, string> => ({
@@ -66,19 +66,19 @@ const usualFlags = (
 })
 
 /**
- * They have other fields of the cluster file, or are checked elsewhere. Labels and taints are read
- * from the node.
+ * Settings that map to other cluster file fields, or are checked elsewhere. Labels and taints are
+ * read from the node.
  */
-const elsewhere =
+const handledElsewhere =
   /^(cgroupDriver|cgroup-driver|serverTLSBootstrap|rotate-server-certificates|containerRuntimeEndpoint|container-runtime-endpoint|registerWithTaints|register-with-taints|node-labels|pod-infra-container-image)$/
 
 /**
- * Whether quorate sets this field or flag itself. Another value than its own is an obstacle, or a
- * note if only times change.
+ * Whether quorate sets this field or flag itself. If the value differs from quorate's, this records
+ * an obstacle, or only a note for a timing setting.
  */
 export const isOwned = (
   draft: Draft,
-  place: { machine?: string; program: string },
+  source: { machine?: string; program: string },
   owned: OwnedField | undefined,
   name: string,
   value: unknown,
@@ -86,53 +86,54 @@ export const isOwned = (
   if (!owned) return false
   if (owned.same !== undefined && String(owned.same) === String(value)) return true
 
-  const found = `${place.program} has ${name}: ${JSON.stringify(value)}`
-  const next =
+  const description = `${source.program} has ${name}: ${JSON.stringify(value)}`
+  const hint =
     owned.same === undefined ? 'remove the setting' : `set it to ${owned.same}, or remove it`
 
   if (owned.instead.includes('spec.timing')) {
-    draft.notes.push(`${found}. From now on ${owned.instead}.`)
+    draft.notes.push(`${description}. From now on ${owned.instead}.`)
   } else {
     draft.obstacles.push({
-      ...(place.machine ? { machine: place.machine } : {}),
-      what: `${found}, which quorate sets itself`,
-      next,
+      ...(source.machine ? { machine: source.machine } : {}),
+      what: `${description}, which quorate sets itself`,
+      next: hint,
     })
   }
 
   return true
 }
 
-/** The owner's settings of a running kubelet, from its configuration file and its command line. */
+/** The user's settings of a running kubelet, from its configuration file and its command line. */
 export const kubeletSettings = (draft: Draft, host: Host, network: Network): KubeletSettings => {
   const { argv = [], executable = '' } = processOf(host, 'kubelet') ?? {}
-  const given = kubeletConfigOf(host) ?? {}
+  const currentConfig = kubeletConfigOf(host) ?? {}
   const flags = Object.fromEntries(
-    Object.entries(flagsIn(argv)).map(([name, all]) => [
+    Object.entries(flagsIn(argv)).map(([name, values]) => [
       name,
-      name === 'feature-gates' ? all.join() : (all.at(-1) ?? ''),
+      name === 'feature-gates' ? values.join() : (values.at(-1) ?? ''),
     ]),
   )
 
-  const place = { machine: host.name, program: 'the kubelet' }
-  const [fields, usual] = [usualFields(network), usualFlags(host.machine, network)]
+  const source = { machine: host.name, program: 'the kubelet' }
+  const defaultFields = kubeadmDefaultFields(network)
+  const defaultFlags = kubeadmDefaultFlags(host.machine, network)
   const config = withoutDefaults(
-    given,
+    currentConfig,
     (path, value) =>
       value === '0s' ||
-      elsewhere.test(path) ||
-      isDeepStrictEqual(fields[path], value) ||
+      handledElsewhere.test(path) ||
+      isDeepStrictEqual(defaultFields[path], value) ||
       isOwned(
         draft,
-        place,
+        source,
         ownedByKubelet.find(({ field }) => field === path),
         path,
         value,
       ),
   )
 
-  const isOwners = ([name, value]: [string, string]): boolean => {
-    if (elsewhere.test(name) || usual[name] === value) return false
+  const isUserFlag = ([name, value]: [string, string]): boolean => {
+    if (handledElsewhere.test(name) || defaultFlags[name] === value) return false
 
     if (isSecret(name, value)) {
       draft.obstacles.push({
@@ -140,27 +141,20 @@ export const kubeletSettings = (draft: Draft, host: Host, network: Network): Kub
         what: `the kubelet has a secret in --${name}`,
         next: 'remove the flag',
       })
+      return false
     }
 
-    return (
-      !isSecret(name, value) &&
-      !isOwned(
-        draft,
-        place,
-        ownedByKubelet.find(({ flag }) => flag === name),
-        `--${name}`,
-        value,
-      )
-    )
+    const ownedField = ownedByKubelet.find(({ flag }) => flag === name)
+    return !isOwned(draft, source, ownedField, `--${name}`, value)
   }
 
   const { kubeletVersion, lag } = kubeletVersionOf(draft, host)
-  const bootstraps =
-    String(flags['rotate-server-certificates'] ?? given.serverTLSBootstrap) === 'true'
+  const usesServerTlsBootstrap =
+    String(flags['rotate-server-certificates'] ?? currentConfig.serverTLSBootstrap) === 'true'
 
   return {
     config: {
-      // quorate's defaults would add thresholds that evict running pods, or contradict the owner's
+      // quorate's defaults would add thresholds that evict running pods, or contradict the user's
       // setting.
       ...(config.evictionHard ? { mergeDefaultEvictionSettings: false } : {}),
       ...(Object.keys(config).some((field) => field.startsWith('shutdownGracePeriod'))
@@ -169,13 +163,15 @@ export const kubeletSettings = (draft: Draft, host: Host, network: Network): Kub
       ...(config.serializeImagePulls === true ? { maxParallelImagePulls: 1 } : {}),
       ...config,
     },
-    extraArgs: Object.fromEntries(Object.entries(flags).filter(isOwners)),
+    extraArgs: Object.fromEntries(Object.entries(flags).filter(isUserFlag)),
     keep: {
       kubelet: executable.replace(/ \(deleted\)$/, ''),
       ...(lag > 0 ? { kubeletVersion } : {}),
       cgroupDriver:
-        (flags['cgroup-driver'] ?? given.cgroupDriver) === 'systemd' ? 'systemd' : 'cgroupfs',
-      ...(bootstraps ? { serverTLSBootstrap: true } : {}),
+        (flags['cgroup-driver'] ?? currentConfig.cgroupDriver) === 'systemd'
+          ? 'systemd'
+          : 'cgroupfs',
+      ...(usesServerTlsBootstrap ? { serverTLSBootstrap: true } : {}),
     },
     hasCloud: flags['cloud-provider'] === 'external',
   }

@@ -22,7 +22,7 @@ export interface Manifest {
     containers: Container[]
     volumes?: { name: string; hostPath?: { path: string } }[]
   }
-  /** The one that runs the program. */
+  /** The container that runs the component. */
   container: Container
   flags: Record<string, string[]>
 }
@@ -30,7 +30,10 @@ export interface Manifest {
 export const manifestPath = (pod: StaticPod): string =>
   `/etc/kubernetes/manifests/${staticPods[pod]}.yaml`
 
-/** Undefined if the machine has no such file, or not one with a container of kubeadm's name. */
+/**
+ * Undefined if the machine has no such file, or the file has no container with the name that
+ * kubeadm uses.
+ */
 export const manifestOn = (host: Host, pod: StaticPod): Manifest | undefined => {
   const path = manifestPath(pod)
   const { metadata = {}, spec } = (mappingIn(textOf(host, path)) ?? {}) as Partial<Manifest>
@@ -49,11 +52,11 @@ export const manifestOn = (host: Host, pod: StaticPod): Manifest | undefined => 
   }
 }
 
-/** The value that counts. */
+/** The effective value of a flag: the last one on the command line. */
 export const flagOf = (manifest: Manifest | undefined, name: string): string | undefined =>
   manifest?.flags[name]?.at(-1)
 
-/** The volume that has a path of the container, and the path on the machine. */
+/** Maps a path in the container to its hostPath volume and to the path on the machine. */
 export const placeOnHost = (
   { container, spec }: Manifest,
   path: string,

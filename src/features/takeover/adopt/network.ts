@@ -16,21 +16,24 @@ export interface Network {
   dnsDomain: string
 }
 
-/** Programs accept a CIDR with host bits. */
-const aligned = (text: string): string => {
+/** Clears the host bits of a CIDR, which Kubernetes components tolerate. */
+const normalizeCidr = (text: string): string => {
   const block = parseCidr(text)
   return block ? `${formatAddress(block.first)}/${block.length}` : text
 }
 
-/** The network plugin has the subnet if kubeadm was not told. */
-const podSubnetOf = ({ discovery: { api } }: Draft, controllers: Manifest | undefined): unknown => {
+/** Falls back to the network plugin's configuration if kubeadm was given no pod subnet. */
+const findPodSubnet = (
+  { discovery: { api } }: Draft,
+  controllerManager: Manifest | undefined,
+): unknown => {
   const { networking } = (mappingIn(api?.configMaps['kubeadm-config']?.ClusterConfiguration) ??
     {}) as { networking?: Partial<Network> }
   const containers: { env?: { name: string; value?: string }[] }[] =
-    api?.daemonSets?.flatMap((set) => set.spec?.template?.spec?.containers ?? []) ?? []
+    api?.daemonSets?.flatMap((daemonSet) => daemonSet.spec?.template?.spec?.containers ?? []) ?? []
 
   return (
-    flagOf(controllers, 'cluster-cidr') ||
+    flagOf(controllerManager, 'cluster-cidr') ||
     networking?.podSubnet ||
     mappingIn(api?.configMaps['kube-proxy']?.['config.conf'])?.clusterCIDR ||
     api?.configMaps['cilium-config']?.['cluster-pool-ipv4-cidr'] ||
@@ -40,26 +43,26 @@ const podSubnetOf = ({ discovery: { api } }: Draft, controllers: Manifest | unde
 }
 
 /**
- * The subnets that the programs use. After an obstacle, a default takes their place, so that the
- * other settings can be examined.
+ * Derives the subnets that the components use. An unusable subnet is recorded as an obstacle and
+ * replaced by the default, so that the other settings can still be validated.
  */
 export const networkOf = (
   draft: Draft,
   apiServers: readonly Manifest[],
-  controllers: Manifest | undefined,
+  controllerManager: Manifest | undefined,
   dnsDomain: unknown,
 ): Network => {
-  const subnet = (field: 'podSubnet' | 'serviceSubnet', found: unknown): string => {
-    if (typeof found === 'string' && parseCidr(found)) return aligned(found)
+  const resolveSubnet = (field: 'podSubnet' | 'serviceSubnet', value: unknown): string => {
+    if (typeof value === 'string' && parseCidr(value)) return normalizeCidr(value)
 
     draft.obstacles.push(
-      found
+      value
         ? {
-            what: `${field} is ${found}, and quorate supports one IPv4 subnet`,
+            what: `${field} is ${value}, and quorate supports one IPv4 subnet`,
             next: 'go on with kubeadm',
           }
         : {
-            what: `no program names the ${field}`,
+            what: `no component specifies the ${field}`,
             next: `add networking.${field} with the range in use: kubectl -n kube-system edit configmap kubeadm-config`,
           },
     )
@@ -67,19 +70,21 @@ export const networkOf = (
     return defaults[field]
   }
 
-  const services = new Set(apiServers.map((server) => flagOf(server, 'service-cluster-ip-range')))
+  const serviceSubnets = new Set(
+    apiServers.map((server) => flagOf(server, 'service-cluster-ip-range')),
+  )
   return {
-    podSubnet: subnet('podSubnet', podSubnetOf(draft, controllers)),
-    serviceSubnet: subnet('serviceSubnet', [...services].join(' and ')),
+    podSubnet: resolveSubnet('podSubnet', findPodSubnet(draft, controllerManager)),
+    serviceSubnet: resolveSubnet('serviceSubnet', [...serviceSubnets].join(' and ')),
     dnsDomain: typeof dnsDomain === 'string' && dnsDomain ? dnsDomain : defaults.dnsDomain,
   }
 }
 
-const subnetOf = ({ live, machine }: Host): string =>
-  aligned(
+const getHostSubnet = ({ live, machine }: Host): string =>
+  normalizeCidr(
     Object.values(live.addresses)
       .flat()
-      .find((one) => one.startsWith(`${machine.address}/`) && !one.endsWith('/32')) ??
+      .find((cidr) => cidr.startsWith(`${machine.address}/`) && !cidr.endsWith('/32')) ??
       `${machine.address}/24`,
   )
 
@@ -91,21 +96,18 @@ export const machineSubnets = (
   hosts: readonly Host[],
   machines: readonly MachineSpec[],
 ): { machineSubnet: string } | { zoneSubnets: Record<string, string> } => {
-  const subnets = hosts.map(subnetOf)
+  const subnets = hosts.map(getHostSubnet)
   const zones = hosts.map(
     ({ name }) => machines.find((machine) => machine.name === name)?.zone ?? '',
   )
   const zoneSubnets = Object.fromEntries(zones.map((zone, i) => [zone, subnets[i] ?? '']))
-  if (
-    new Set(subnets).size > 1 &&
-    zones.every((zone, i) => zone && zoneSubnets[zone] === subnets[i])
-  ) {
-    return { zoneSubnets }
-  }
+  const hasSubnetPerZone =
+    new Set(subnets).size > 1 && zones.every((zone, i) => zone && zoneSubnets[zone] === subnets[i])
+  if (hasSubnetPerZone) return { zoneSubnets }
 
   const [address, length = '24'] = (subnets[0] ?? '').split('/')
   const candidates = Array.from({ length: Number(length) + 1 }, (_, i) =>
-    aligned(`${address}/${Number(length) - i}`),
+    normalizeCidr(`${address}/${Number(length) - i}`),
   )
 
   const containsAll = (subnet: string): boolean => {
@@ -119,9 +121,9 @@ export const machineSubnets = (
   return { machineSubnet: candidates.find(containsAll) ?? subnets[0] ?? '' }
 }
 
-/** kubeadm accepts a subnet that overlaps that of the machines. */
+/** Finds a pod or Service subnet that overlaps the machine subnet, which kubeadm allows. */
 export const overlapOf = (
   { podSubnet, serviceSubnet }: Network,
   machineSubnet: string,
 ): string | undefined =>
-  [podSubnet, serviceSubnet].find((one) => subnetsOverlap(one, machineSubnet))
+  [podSubnet, serviceSubnet].find((cidr) => subnetsOverlap(cidr, machineSubnet))

@@ -3,13 +3,13 @@ import { type DeclaredTaint, taintText } from '../../../model/node.js'
 import { compact, type Draft, type Host } from './draft.js'
 
 const zoneLabel = 'topology.kubernetes.io/zone'
-const controlPlane = 'node-role.kubernetes.io/control-plane'
+const controlPlaneTaint = 'node-role.kubernetes.io/control-plane'
 
 /**
- * The kubelet, kubeadm and controllers write these. They stay on the node, and in the file they
- * would no longer follow their source.
+ * Labels and taints that the kubelet, kubeadm and controllers write. They stay on the node, and in
+ * the file they would no longer follow their source.
  */
-const writtenByPrograms =
+const systemManagedKeys =
   /^((beta\.)?kubernetes\.io\/(hostname|os|arch|instance-type)$|node-role\.kubernetes\.io\/control-plane$|topology\.kubernetes\.io\/zone$|([\w-]+\.)*node\.(cloudprovider\.)?kubernetes\.io\/|failure-domain\.beta\.|[\w.-]*csi[\w.-]*\/|nvidia\.com\/gpu\.|(ToBeDeleted|DeletionCandidate)\w+Autoscaler$|node\.cilium\.io\/)/
 
 /**
@@ -23,23 +23,26 @@ export const nodeSettings = (
   const labels = node?.metadata.labels ?? {}
   const taints: DeclaredTaint[] = node?.spec?.taints ?? []
 
-  const own = compact({
+  const userSettings = compact({
     zone: labels[zoneLabel],
     labels: Object.fromEntries(
-      Object.entries(labels).filter(([key]) => !writtenByPrograms.test(key)),
+      Object.entries(labels).filter(([key]) => !systemManagedKeys.test(key)),
     ),
-    taints: taints.filter(({ key }) => !writtenByPrograms.test(key)).map(taintText),
+    taints: taints.filter(({ key }) => !systemManagedKeys.test(key)).map(taintText),
   }) as Pick<MachineSpec, 'zone' | 'labels' | 'taints'> | undefined
 
   return {
-    ...own,
+    ...userSettings,
     takesPods: !taints.some(
-      ({ key, effect }) => key === controlPlane && effect !== 'PreferNoSchedule',
+      ({ key, effect }) => key === controlPlaneTaint && effect !== 'PreferNoSchedule',
     ),
   }
 }
 
-/** containerd keeps its configuration. New machines get quorate's, which has none of this. */
+/**
+ * Notes containerd's registry and proxy settings. Adopted machines keep them, but new machines get
+ * quorate's configuration, which does not have them.
+ */
 export const noteRuntimeSettings = ({ hosts, notes }: Draft): void => {
   const files = hosts.flatMap((host) => host.files)
   const registries = files.flatMap(({ path, text }) => [
@@ -57,11 +60,10 @@ export const noteRuntimeSettings = ({ hosts, notes }: Draft): void => {
     )
   }
 
-  if (
-    files.some(
-      ({ path, text }) => path.includes('containerd.service') && /^[^#]*https?_proxy=/im.test(text),
-    )
-  ) {
+  const hasProxy = files.some(
+    ({ path, text }) => path.includes('containerd.service') && /^[^#]*https?_proxy=/im.test(text),
+  )
+  if (hasProxy) {
     notes.push('containerd keeps its HTTP proxy. For new machines, write it in spec.proxy.')
   }
 }

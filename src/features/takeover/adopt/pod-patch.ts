@@ -5,23 +5,23 @@ import { compact, type Draft, isSecret, withoutDefaults } from './draft.js'
 import { isKubeadmVolume, kubeadmFields, type StaticPod } from './kubeadm-defaults.js'
 import type { Manifest } from './manifest.js'
 
-/** These follow from the flags and from the version, or have their own comparison. */
-const derived =
+/** Fields that follow from the flags and the version, or that are compared separately. */
+const derivedFields =
   /^(metadata\.annotations\.kubeadm\.kubernetes\.io\/.*|spec\.(containers|volumes)|container\.(name|image|imagePullPolicy|command|args|ports|volumeMounts|\w+Probe\.httpGet\.(host|port)))$/
 
 /**
- * What the owner has changed in a static pod besides its flags, as a strategic merge patch.
- * `replaced`: volumes for which quorate has its own.
+ * Returns the user's changes to a static pod, other than flags, as a strategic merge patch. Omits
+ * `replacedVolumes`, for which quorate mounts its own.
  */
 export const ownersPatch = (
   draft: Draft,
   pod: StaticPod,
   manifest: Manifest,
-  replaced: ReadonlySet<string>,
+  replacedVolumes: ReadonlySet<string>,
 ): Mapping | undefined => {
   const { host, path, metadata, spec, container } = manifest
-  const refuse = (what: string, next: string): void =>
-    void draft.obstacles.push({ machine: host.name, what: `${path} ${what}`, next })
+  const refuse = (description: string, hint: string): void =>
+    void draft.obstacles.push({ machine: host.name, what: `${path} ${description}`, next: hint })
 
   for (const { name, value = '' } of spec.containers.flatMap(({ env = [] }) => env)) {
     if (isSecret(name, String(value)) || String(value).includes(hiddenValue)) {
@@ -38,36 +38,36 @@ export const ownersPatch = (
     }
   }
 
-  const data = spec.volumes?.find(({ name }) => name === 'etcd-data')?.hostPath?.path
-  if (pod === 'etcd' && data !== '/var/lib/etcd') {
+  const dataDirectory = spec.volumes?.find(({ name }) => name === 'etcd-data')?.hostPath?.path
+  if (pod === 'etcd' && dataDirectory !== '/var/lib/etcd') {
     refuse(
-      `has its data in ${data ?? 'another volume'}, and quorate needs it in /var/lib/etcd`,
+      `has its data in ${dataDirectory ?? 'another volume'}, and quorate needs it in /var/lib/etcd`,
       'mount that directory at /var/lib/etcd, and name it in the manifest',
     )
   }
 
-  const usual = kubeadmFields(pod)
+  const defaultFields = kubeadmFields(pod)
   const isDefault = (field: string, value: unknown): boolean =>
-    derived.test(field) || isDeepStrictEqual(usual[field], value)
+    derivedFields.test(field) || isDeepStrictEqual(defaultFields[field], value)
 
-  const own = withoutDefaults({ metadata, spec, container }, isDefault) as Record<
+  const userFields = withoutDefaults({ metadata, spec, container }, isDefault) as Record<
     string,
     Mapping | undefined
   >
-  const isOwn = ({ name }: { name: string }): boolean =>
-    !isKubeadmVolume(name) && !replaced.has(name)
+  const isUserVolume = ({ name }: { name: string }): boolean =>
+    !isKubeadmVolume(name) && !replacedVolumes.has(name)
 
-  const first = compact({
-    ...own.container,
-    ...compact({ volumeMounts: container.volumeMounts?.filter(isOwn) }),
+  const mainContainer = compact({
+    ...userFields.container,
+    ...compact({ volumeMounts: container.volumeMounts?.filter(isUserVolume) }),
   })
   const containers = [
-    ...(first ? [{ name: container.name, ...first }] : []),
+    ...(mainContainer ? [{ name: container.name, ...mainContainer }] : []),
     ...spec.containers.filter((candidate) => candidate !== container),
   ]
 
   return compact({
-    metadata: own.metadata,
-    spec: compact({ ...own.spec, containers, volumes: spec.volumes?.filter(isOwn) }),
+    metadata: userFields.metadata,
+    spec: compact({ ...userFields.spec, containers, volumes: spec.volumes?.filter(isUserVolume) }),
   })
 }

@@ -9,7 +9,7 @@ import { flagOf, type Manifest, placeOnHost } from './manifest.js'
 import { ownersFlags } from './pod-flags.js'
 import { ownersPatch } from './pod-patch.js'
 
-/** The owner's settings of one program of the control plane, as fields of the cluster file. */
+/** The user's settings of one control plane component, as fields of the cluster file. */
 export interface PodSettings {
   extraArgs: Record<string, string>
   files: Record<string, string>
@@ -20,11 +20,11 @@ export interface PodSettings {
  * The volumes of single files that were copied, and that of the audit log, which quorate mounts at
  * the same path.
  */
-const replacedVolumes = (manifest: Manifest, files: Record<string, string>): Set<string> => {
-  const log = files['audit-policy-file'] ? flagOf(manifest, 'audit-log-path') : undefined
+const findReplacedVolumes = (manifest: Manifest, files: Record<string, string>): Set<string> => {
+  const auditLogPath = files['audit-policy-file'] ? flagOf(manifest, 'audit-log-path') : undefined
   const paths = [
     ...Object.keys(files).map((flag) => flagOf(manifest, flag)),
-    ...(log?.startsWith('/') ? [log, posix.dirname(log)] : []),
+    ...(auditLogPath?.startsWith('/') ? [auditLogPath, posix.dirname(auditLogPath)] : []),
   ]
 
   return new Set(
@@ -34,29 +34,29 @@ const replacedVolumes = (manifest: Manifest, files: Record<string, string>): Set
   )
 }
 
-const requireSame = (
+const requireSameOnAllHosts = (
   draft: Draft,
   pod: StaticPod,
-  found: readonly { manifest: Manifest; flags: Mapping; patch: Mapping | undefined }[],
+  customisations: readonly { manifest: Manifest; flags: Mapping; patch: Mapping | undefined }[],
 ): void => {
-  const [first, ...others] = found
+  const [first, ...others] = customisations
   if (!first) return
 
   for (const { manifest, flags, patch } of others) {
     const common = commonOf([first.flags, flags])
-    const names = Object.keys({ ...first.flags, ...flags }).flatMap((name) =>
-      name in common ? [] : [`--${name}`],
-    )
-    const parts = [
+    const names = Object.keys({ ...first.flags, ...flags })
+      .filter((name) => !(name in common))
+      .map((name) => `--${name}`)
+    const differences = [
       ...names,
       ...(isDeepStrictEqual(patch, first.patch) ? [] : ['volumes, variables, resources or probes']),
     ]
-    if (parts.length === 0) continue
+    if (differences.length === 0) continue
 
-    const what = `${staticPods[pod]} differs from that on ${first.manifest.host.name} in ${parts.join(', ')}, and a cluster file has one setting for all`
+    const description = `${staticPods[pod]} differs from that on ${first.manifest.host.name} in ${differences.join(', ')}, and a cluster file has one setting for all`
     draft.obstacles.push({
       machine: manifest.host.name,
-      what,
+      what: description,
       next: `make ${manifest.path} the same on all control planes`,
     })
   }
@@ -70,54 +70,54 @@ export const podSettings = (
   dnsDomain: string,
 ): PodSettings => {
   const files = pod === 'etcd' ? {} : copyFlagFiles(draft, pod, manifests)
-  const found = manifests.map((manifest) => ({
+  const customisations = manifests.map((manifest) => ({
     manifest,
     flags: ownersFlags(draft, pod, manifest, dnsDomain),
-    patch: ownersPatch(draft, pod, manifest, replacedVolumes(manifest, files)),
+    patch: ownersPatch(draft, pod, manifest, findReplacedVolumes(manifest, files)),
   }))
 
-  requireSame(draft, pod, found)
-  const [first] = found
+  requireSameOnAllHosts(draft, pod, customisations)
+  const [first] = customisations
   if (!first) return { extraArgs: {}, files, patches: [] }
 
   const { manifest, patch } = first
   const flags = Object.entries(first.flags).filter(([name]) => !(name in files))
 
-  const log = files['audit-policy-file'] ? flagOf(manifest, 'audit-log-path') : undefined
-  const logOnHost = log && placeOnHost(manifest, log)?.hostPath
-  if (logOnHost && logOnHost !== log) {
+  const auditLogPath = files['audit-policy-file'] ? flagOf(manifest, 'audit-log-path') : undefined
+  const logOnHost = auditLogPath && placeOnHost(manifest, auditLogPath)?.hostPath
+  if (logOnHost && logOnHost !== auditLogPath) {
     draft.notes.push(
-      `The audit log continues in ${log} on the control planes, instead of ${logOnHost}.`,
+      `The audit log continues in ${auditLogPath} on the control planes, instead of ${logOnHost}.`,
     )
   }
 
   // quorate would keep only ten older logs.
-  if (log?.startsWith('/') && !first.flags['audit-log-maxbackup']) {
+  if (auditLogPath?.startsWith('/') && !first.flags['audit-log-maxbackup']) {
     flags.push(['audit-log-maxbackup', ['0']])
   }
 
-  const replaced = replacedVolumes(manifest, files)
-  const mounted = manifest.spec.volumes?.flatMap(({ name, hostPath }) =>
+  const replaced = findReplacedVolumes(manifest, files)
+  const mountedPaths = manifest.spec.volumes?.flatMap(({ name, hostPath }) =>
     hostPath && !isKubeadmVolume(name) && !replaced.has(name) ? [hostPath.path] : [],
   )
 
-  const named = flags.flatMap(([name, values]) =>
+  const flagPaths = flags.flatMap(([name, values]) =>
     name === 'audit-log-path'
       ? []
       : values.flatMap((value) => placeOnHost(manifest, value)?.hostPath ?? []),
   )
 
-  const staying = [...new Set([...(mounted ?? []), ...named])].filter(
+  const hostOnlyPaths = [...new Set([...(mountedPaths ?? []), ...flagPaths])].filter(
     (path) => !/^\/etc\/kubernetes\/pki\/(ca\.crt|sa\.pub)$/.test(path),
   )
-  if (staying.length > 0) {
+  if (hostOnlyPaths.length > 0) {
     draft.notes.push(
-      `${staticPods[pod]} uses ${staying.join(', ')} on its machine. Copy these to a new control plane before you add it.`,
+      `${staticPods[pod]} uses ${hostOnlyPaths.join(', ')} on its machine. Copy these to a new control plane before you add it.`,
     )
   }
 
-  // A mapping has each flag once, so a patch appends further values.
-  const repeated = flags.flatMap(([name, values]) =>
+  // extraArgs holds one value per flag, so a JSON patch appends the other values.
+  const appendOperations = flags.flatMap(([name, values]) =>
     values.slice(1).map((value) => ({
       op: 'add',
       path: '/spec/containers/0/command/-',
@@ -127,7 +127,7 @@ export const podSettings = (
 
   const patches = Object.entries({
     strategic: patch,
-    json: repeated.length > 0 ? repeated : undefined,
+    json: appendOperations.length > 0 ? appendOperations : undefined,
   }).flatMap(([type, content]) => {
     if (!content) return []
 

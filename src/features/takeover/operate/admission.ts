@@ -15,27 +15,31 @@ const dryRun = { dryRun: true, deadlineMs: 12_000 }
 
 /**
  * Admission needs a namespace that exists. Until quorate's does, `default` stands in for it, but
- * its quotas say nothing.
+ * its quotas are irrelevant.
  */
-const rejections = async (
+const findRejections = async (
   client: KubernetesClient,
   objects: readonly KubernetesObject[],
 ): Promise<string[]> => {
-  const exists = (await client.find(`/api/v1/namespaces/${probeNamespace}`)) !== undefined
+  const namespaceExists = (await client.find(`/api/v1/namespaces/${probeNamespace}`)) !== undefined
   const responses = objects.map(async (object) => {
-    const standsIn = !exists && object.metadata.namespace !== undefined
-    const metadata = standsIn ? { ...object.metadata, namespace: 'default' } : object.metadata
+    const usesDefaultNamespace = !namespaceExists && object.metadata.namespace !== undefined
+    const metadata = usesDefaultNamespace
+      ? { ...object.metadata, namespace: 'default' }
+      : object.metadata
     try {
       await client.apply({ ...object, metadata }, dryRun)
       return []
     } catch (error) {
       if (!(error instanceof ApiError)) throw error
 
-      const counts =
+      const isRejection =
         /failed calling webhook|denied (the )?request/.test(error.text) ||
-        (!standsIn && isByPolicy(error))
-      return counts
-        ? [`${object.kind}${standsIn ? ' (tried in the namespace default)' : ''}: ${error.text}`]
+        (!usesDefaultNamespace && isByPolicy(error))
+      return isRejection
+        ? [
+            `${object.kind}${usesDefaultNamespace ? ' (tried in the namespace default)' : ''}: ${error.text}`,
+          ]
         : []
     }
   })
@@ -44,8 +48,9 @@ const rejections = async (
 }
 
 /**
- * The takeover declares the objects of the test pods after it has changed the machines, so dry runs
- * try them before it begins. A policy that only refuses the pods stops nothing: the checks note it.
+ * Dry-runs the objects for the test pods before the takeover begins, because it applies them only
+ * after it has changed the machines. A policy that rejects only the pods does not block the
+ * takeover: the checks report it.
  */
 export const validateAdmission = async ({
   baseline: { cluster, takeover, intended },
@@ -57,6 +62,10 @@ export const validateAdmission = async ({
   // Without an API server, a check refuses the takeover.
   if (!(await ctx.api(2000))) return []
 
-  const found = await queryApiServer(ctx, (client) => rejections(client, probeObjects(cluster)))
-  return found.length > 0 ? [problem('test-objects-rejected', { reasons: found.join('; ') })] : []
+  const rejectionMessages = await queryApiServer(ctx, (client) =>
+    findRejections(client, probeObjects(cluster)),
+  )
+  return rejectionMessages.length > 0
+    ? [problem('test-objects-rejected', { reasons: rejectionMessages.join('; ') })]
+    : []
 }

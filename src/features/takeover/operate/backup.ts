@@ -8,12 +8,12 @@ import { backupStage } from '../plan.js'
 import { keepTakeover, type Takeover } from './record.js'
 
 /** Throws backup-not-proven and the errors of `saveBackup`. */
-const saveAndProve = async (
+const saveVerifiedBackup = async (
   session: Session,
   takeover: Takeover,
-  withWorkplace: WithWorkplace,
+  withRunner: WithWorkplace,
 ): Promise<void> => {
-  const backup = await provenBackup(session, 'before-takeover', withWorkplace)
+  const backup = await provenBackup(session, 'before-takeover', withRunner)
   await keepTakeover(session.state, { ...takeover, backup })
   session.ctx.emit({
     type: 'note',
@@ -23,8 +23,8 @@ const saveAndProve = async (
 }
 
 /**
- * Before the first change of an adopted cluster. A takeover that continues keeps that backup. A
- * restore needs none: it replaces the data.
+ * Saves a backup before the first change to an adopted cluster. A resumed takeover keeps that
+ * backup. A restore needs none, because it replaces the data.
  */
 export const backupBeforeTakeover = ({
   baseline: { takeover, intended },
@@ -34,7 +34,7 @@ export const backupBeforeTakeover = ({
   const preparation: Preparation = (session, bundles) => {
     const save: StepWork = {
       observe: async () => ({ state: 'todo', reason: 'before the first change' }),
-      run: async () => saveAndProve(session, takeover, await bundles.workplace()),
+      run: async () => saveVerifiedBackup(session, takeover, await bundles.workplace()),
     }
 
     return { stages: [backupStage], work: { 'takeover/backup': save } }

@@ -22,29 +22,33 @@ import { isUnfinished } from './record.js'
 import { adoptedIn } from './tree.js'
 
 /**
- * Only a machine that `quorate adopt` found has programs to keep, and only until it has got
- * quorate's.
+ * `keep` is valid only for a machine that `quorate adopt` found, and only until it has received
+ * quorate's binaries.
  */
-const keptWithoutReason = ({ cluster, files }: Baseline): Problem[] => {
-  const last = files.at(-1)
+const validateKeptMachines = ({ cluster, files }: Baseline): Problem[] => {
+  const latestFile = files.at(-1)
   const isKept = (machine: (typeof cluster.machines)[number]): boolean =>
-    last !== undefined && keptMachines(last).some((candidate) => sameMachine(candidate, machine))
+    latestFile !== undefined &&
+    keptMachines(latestFile).some((candidate) => sameMachine(candidate, machine))
 
-  const reason = 'quorate adopt did not find it, or it has got the programs of quorate since'
+  const reason = "quorate adopt did not find it, or it has since received quorate's binaries"
   return keptMachines(cluster).flatMap((machine) =>
     isKept(machine) ? [] : [problem('nothing-to-keep', { reason }, { machine: machine.name })],
   )
 }
 
 /**
- * Whether a running node gets quorate's programs. A host that was installed again also loses
+ * Whether a running node gets quorate's binaries. A reinstalled host also loses
  * `keep`, but that is a repair.
  */
-const releases = ({ cluster, owners }: Baseline, running: Cluster): boolean =>
+const replacesKeptBinaries = ({ cluster, owners }: Baseline, running: Cluster): boolean =>
   releasedMachines(running, cluster).some(({ name }) => owners.get(name)?.kubeletRuns)
 
-/** The takeover changes nothing that makes pods restart, and the kept programs have one version. */
-const wrongOrder = (baseline: Baseline): Problem[] => {
+/**
+ * Changes that restart pods must wait until the takeover has finished, and the Kubernetes version
+ * cannot change while components of the old version are kept.
+ */
+const validateChangeOrder = (baseline: Baseline): Problem[] => {
   const { cluster, files, takeover, intent } = baseline
   const [running] = files
   if (!running) return []
@@ -52,19 +56,22 @@ const wrongOrder = (baseline: Baseline): Problem[] => {
   const version = versionsIn(baseline)
   const changesProxy =
     running.keep?.kubeProxy !== undefined && cluster.keep?.kubeProxy === undefined
-  if (isUnfinished(takeover) && (version || releases(baseline, running) || changesProxy)) {
+  if (
+    isUnfinished(takeover) &&
+    (version || replacesKeptBinaries(baseline, running) || changesProxy)
+  ) {
     return [
       problem('takeover-unfinished', {
         cluster: cluster.name,
-        what: 'another version, or the end of a field keep',
+        what: 'another version, or the removal of a keep field',
       }),
     ]
   }
 
-  const keeps =
+  const keepsOldVersion =
     keptMachines(cluster).length > 0 ||
     cluster.keep?.kubeProxy?.image.endsWith(`:${cluster.kubernetesVersion}`) === false
-  return version && keeps
+  return version && keepsOldVersion
     ? [problem('kept-programs-outdated', { to: version.to, file: intent.file ?? 'FILE' })]
     : []
 }
@@ -73,7 +80,7 @@ const wrongOrder = (baseline: Baseline): Problem[] => {
  * Every machine restarts something, so a change begins only while the cluster can do without any
  * one of them.
  */
-const unhealthy = (baseline: Baseline): Problem[] => {
+const validateHealth = (baseline: Baseline): Problem[] => {
   const { files, takeover, intended, checks } = baseline
   const [running] = files
   if (intended || !running) return []
@@ -84,14 +91,14 @@ const unhealthy = (baseline: Baseline): Problem[] => {
     })
   }
 
-  return releases(baseline, running) ? failedChecks(baseline) : []
+  return replacesKeptBinaries(baseline, running) ? failedChecks(baseline) : []
 }
 
 /**
- * The tag of an image need not be the version of its program, so the members are asked. One that
- * does not answer fails a check.
+ * Rejects an etcd downgrade. An image tag need not match the version of its binary, so the members
+ * are queried. An unresponsive member fails a health check instead.
  */
-const olderEtcd = async ({
+const validateEtcdVersion = async ({
   baseline: { cluster, takeover, files },
   session,
 }: Context): Promise<Problem[]> => {
@@ -103,19 +110,22 @@ const olderEtcd = async ({
   }
 
   const to = etcdImageOf(cluster).version
-  const asked = (await session()).ctx.etcd.map(
+  const queries = (await session()).ctx.etcd.map(
     async ({ client }) => (await client.status({ deadlineMs: 3000 })).version,
   )
-  const versions = (await Promise.allSettled(asked)).flatMap((one) =>
-    one.status === 'fulfilled' ? [one.value] : [],
+  const versions = (await Promise.allSettled(queries)).flatMap((result) =>
+    result.status === 'fulfilled' ? [result.value] : [],
   )
   const from = versions.find((version) => isNewer(version, to))
 
   return from ? [problem('etcd-would-be-older', { from, to })] : []
 }
 
-/** Adopted nodes have had no preflight, and their kube-proxy would not start with nftables. */
-const olderKernels = async ({
+/**
+ * Adopted nodes have had no preflight, and kube-proxy does not start in nftables mode on an old
+ * kernel.
+ */
+const validateKernels = async ({
   baseline: { cluster, files, absent },
   session,
 }: Context): Promise<Problem[]> => {
@@ -123,28 +133,34 @@ const olderKernels = async ({
   if (!running?.keep?.kubeProxy || cluster.keep?.kubeProxy) return []
 
   const { ctx } = await session()
-  const seen = await Promise.all(
+  const nodeFacts = await Promise.all(
     nodes(withoutMachines(running, absent)).map(({ name }) => ctx.facts(name)),
   )
 
-  return seen
+  return nodeFacts
     .filter(({ reachable, kernel }) => reachable && isOlderKernel(kernel, oldestKernel))
     .map(({ machine, kernel }) =>
       problem('kernel-too-old', { kernel, needs: oldestKernel.join('.') }, { machine }),
     )
 }
 
-/** What the preflight would have refused, and quorate's containerd and kubelet need. */
-const unfitNodes = async ({
+/**
+ * Runs the preflight rules for quorate's containerd and kubelet on the nodes that will get them.
+ */
+const validateReleasedNodes = async ({
   baseline: { cluster, files, absent },
   target: { fleet },
   options,
 }: Context<PlanOptions>): Promise<Problem[]> => {
   const [running] = files
   const released = running ? releasedMachines(running, withoutMachines(cluster, absent)) : []
-  const found = released.map(async (spec): Promise<Problem[]> => {
-    const look = { programs: packagedPrograms(cluster, spec), isNew: false, signal: options.signal }
-    const facts = await lookAtHost(cluster, spec, fleet.machine(spec.name), look)
+  const results = released.map(async (spec): Promise<Problem[]> => {
+    const inspectOptions = {
+      programs: packagedPrograms(cluster, spec),
+      isNew: false,
+      signal: options.signal,
+    }
+    const facts = await lookAtHost(cluster, spec, fleet.machine(spec.name), inspectOptions)
     const subject = {
       cluster,
       machine: pick(cluster.machines, spec.name),
@@ -156,10 +172,10 @@ const unfitNodes = async ({
     return [cgroups, containerdDirectories].flatMap((rule) => rule(subject))
   })
 
-  return (await Promise.all(found)).flat()
+  return (await Promise.all(results)).flat()
 }
 
-const changedByHand = async ({
+const findManualEdits = async ({
   baseline: { cluster, takeover, owners },
   target: { fleet },
   options,
@@ -172,31 +188,30 @@ const changedByHand = async ({
     overwrite: options.overwrite === true,
   }
 
-  const found = await Promise.all(
+  const results = await Promise.all(
     [...owners.keys()].map((machine) => changedSinceAdoption(ctx, machine)),
   )
-  return found.flatMap((one) => one ?? [])
+  return results.flatMap((result) => result ?? [])
 }
 
-/** Reasons against a change of a cluster that kubeadm built, or of a file that says so. */
+/**
+ * Returns the problems that block a change to a cluster that was adopted from kubeadm, or whose
+ * file has `keep` settings.
+ */
 export const validateTakeover = async (context: Context<PlanOptions>): Promise<Problem[]> => {
   const { baseline } = context
-  if (
-    !baseline.takeover &&
-    ![baseline.cluster, ...baseline.files].some((one) => keepsPrograms(one) || one.keep)
-  ) {
-    return []
-  }
+  const hasKeepSettings = (cluster: Cluster) => keepsPrograms(cluster) || cluster.keep
+  if (!baseline.takeover && ![baseline.cluster, ...baseline.files].some(hasKeepSettings)) return []
 
   return [
-    ...keptWithoutReason(baseline),
-    ...wrongOrder(baseline),
-    ...unhealthy(baseline),
-    ...(await olderEtcd(context)),
+    ...validateKeptMachines(baseline),
+    ...validateChangeOrder(baseline),
+    ...validateHealth(baseline),
+    ...(await validateEtcdVersion(context)),
     ...(await validatePodsReach(context)),
     ...(await validateAdmission(context)),
-    ...(await olderKernels(context)),
-    ...(await unfitNodes(context)),
-    ...(await changedByHand(context)),
+    ...(await validateKernels(context)),
+    ...(await validateReleasedNodes(context)),
+    ...(await findManualEdits(context)),
   ]
 }

@@ -4,16 +4,19 @@ import { keptMachines } from '../model.js'
 import { isUnfinished } from './record.js'
 
 /**
- * These commands rely on what the takeover installs. Those that apply the file, and a restore, take
- * the cluster over on their way.
+ * Until the takeover has finished, refuses commands that rely on what it installs. Commands that
+ * apply the file, and a restore, perform the takeover themselves.
  */
 export const unfinishedTakeover = ({ cluster, takeover, intent }: Identified): Problem[] =>
   isUnfinished(takeover) && (intent.kind !== 'apply' || intent.needsHealth)
     ? [problem('takeover-unfinished', { cluster: cluster.name, what: 'this command' })]
     : []
 
-/** To the owner of an adopted cluster, `leave` may mean that only quorate leaves. */
+/**
+ * Refuses `leave` while machines have `keep`: the user of an adopted cluster may expect it to
+ * remove only quorate, and not the cluster.
+ */
 export const keptByOwner = ({ cluster, files }: Identified): Problem[] =>
-  [cluster, ...files].some((one) => keptMachines(one).length > 0)
+  [cluster, ...files].some((file) => keptMachines(file).length > 0)
     ? [problem('adopted-cluster-stays', { cluster: cluster.name })]
     : []

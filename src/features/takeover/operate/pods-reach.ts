@@ -8,14 +8,17 @@ import { isUnfinished } from './record.js'
 
 /**
  * The takeover sends pods to the virtual IP. If their network plugin does not masquerade, a load
- * balancer that is no node may have no route back to them. A NetworkPolicy can stop any one pod, so
- * a node counts only if none of its pods gets through.
+ * balancer that is not a node may have no route back to them. A NetworkPolicy can stop any one pod,
+ * so a node counts only if none of its pods gets through.
  */
 export const validatePodsReach = async ({
   baseline: { cluster, files, takeover, owners },
   target: { fleet },
 }: Context): Promise<Problem[]> => {
-  const [{ endpoint }, [running], [server]] = [cluster, files, controlPlanes(cluster)]
+  const { endpoint } = cluster
+  const [running] = files
+  const [server] = controlPlanes(cluster)
+
   const isServed =
     running !== undefined && hasVirtualIp(running) && sameEntry(running.endpoint, endpoint)
   if (!isUnfinished(takeover) || !podsUseBalancer(cluster) || !isServed || !server) return []
@@ -24,18 +27,18 @@ export const validatePodsReach = async ({
     endpoint: `${endpoint.address}/${endpoint.port}`,
     server: `${server.address}/${apiServerPort}`,
   })
-  const asked = keptMachines(cluster).filter(({ name }) => owners.has(name))
+  const testedNodes = keptMachines(cluster).filter(({ name }) => owners.has(name))
   const responses = await Promise.all(
-    asked.map(({ name }) => fleet.machine(name).sh(script, { timeoutMs: 60_000 })),
+    testedNodes.map(({ name }) => fleet.machine(name).sh(script, { timeoutMs: 60_000 })),
   )
-  const cut = asked.filter(
+  const cutOffNodes = testedNodes.filter(
     (_, i) => responses[i]?.stdout.includes('server') && !responses[i]?.stdout.includes('endpoint'),
   )
 
-  return cut.length > 0
+  return cutOffNodes.length > 0
     ? [
         problem('pods-cannot-reach-endpoint', {
-          nodes: cut.map(({ name }) => name).join(', '),
+          nodes: cutOffNodes.map(({ name }) => name).join(', '),
           address: endpoint.address,
         }),
       ]

@@ -15,20 +15,20 @@ import { ownersObjects } from '../steps/owners-objects.js'
 import { keepTakeover, type Takeover } from './record.js'
 
 /**
- * Records a cluster of kubeadm as the running one, so that `quorate apply` takes it over. Its CAs
+ * Records a kubeadm cluster as the running one, so that `quorate apply` takes it over. Its CAs
  * must be in the state directory. Issues the certificates of all machines on this computer, because
  * a plan issues none. Only reads the hosts and the API. Throws if the API, or a machine that is not
  * only a worker, does not respond.
  */
 export const prepareTakeover = async (
-  found: Cluster,
+  adoptedCluster: Cluster,
   { emit, signal }: CommandOptions,
 ): Promise<void> => {
-  const target = targetOf(found, 'hosts')
+  const target = targetOf(adoptedCluster, 'hosts')
   const session = await openSession(target, { emit, signal, bundleDigest: '', readOnly: false })
   const { cluster, ctx, fleet, pki, state } = session
 
-  const look = async (machine: MachineSpec): Promise<Takeover['machines'][number]> => {
+  const inspectMachine = async (machine: MachineSpec): Promise<Takeover['machines'][number]> => {
     const { name, address } = machine
     await pki?.filesFor(cluster, machine)
     try {
@@ -41,7 +41,7 @@ export const prepareTakeover = async (
   }
 
   try {
-    const machines = await Promise.all(cluster.machines.map(look))
+    const machines = await Promise.all(cluster.machines.map(inspectMachine))
     await keepTakeover(state, {
       v: 1,
       machines,
@@ -53,7 +53,8 @@ export const prepareTakeover = async (
     await replaceFile(state.served, `${at}\n`)
     await rm(state.intended, { force: true })
 
-    // No CAs match these, so the takeover is recorded as a change even if the file stays as it is.
+    // No CAs match these empty digests, so the takeover is recorded as a change even if the file
+    // stays as it is.
     await keepApplied(state, {
       v: 1,
       generation: 0,

@@ -6,17 +6,15 @@ import { requireApi } from '../../../steps/ask-api.js'
 import { needsKeptProxy } from '../model.js'
 
 /**
- * Calico supports the mode nftables of kube-proxy only with its own data plane of that name, which
- * its owner has to choose.
+ * Calico supports kube-proxy's nftables mode only with its own nftables data plane, which the user
+ * has to enable.
  */
 export const hasCalico = async (client: Pick<KubernetesClient, 'list'>): Promise<boolean> => {
   const { items } = await client.list('/apis/apps/v1/daemonsets')
   return items.some(({ metadata }) => ['calico-node', 'canal'].includes(metadata.name))
 }
 
-/**
- * Whether an upgrade leaves the owner's mode of kube-proxy as it is. Throws the errors of the API.
- */
+/** Whether an upgrade preserves the user's kube-proxy mode. Throws API errors. */
 export const keepsProxyMode = async (target: Target, options: CommandOptions): Promise<boolean> => {
   if (!target.cluster.keep?.kubeProxy) return false
   if (needsKeptProxy(target.cluster)) return true

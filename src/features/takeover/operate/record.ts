@@ -8,17 +8,17 @@ import { parseRecord, record } from '../../../config/record.js'
 import type { StateDir } from '../../../operate/state/layout.js'
 
 /**
- * What `quorate adopt` found in a cluster of kubeadm. It exists until `quorate apply` has taken
+ * What `quorate adopt` found in a kubeadm cluster. It exists until `quorate apply` has taken
  * over the last machine.
  */
 export interface Takeover {
   v: 1
   /**
-   * The machines that are left. `files`: digests of the owner's files by path; absent if the
-   * machine did not respond.
+   * The machines that are not taken over yet. `files`: digests of the user's files by path; absent
+   * if the machine did not respond.
    */
   machines: { name: string; address: string; files?: Record<string, string> }[]
-  /** The objects that quorate declares, as the owner had them. */
+  /** The objects that quorate declares, as the user had them. */
   objects: KubernetesObject[]
   /** Path of the backup from before the first change. */
   backup?: string
@@ -40,22 +40,25 @@ const schema = record<Takeover>({
   ended: z.literal(true).optional(),
 })
 
-const pathOf = ({ dir }: Pick<StateDir, 'dir'>): string => join(dir, 'takeover.json')
+const getRecordPath = ({ dir }: Pick<StateDir, 'dir'>): string => join(dir, 'takeover.json')
 
 /** Undefined if there is nothing to take over. Throws the errors of `parseRecord`. */
 export const readTakeover = async (state: Pick<StateDir, 'dir'>): Promise<Takeover | undefined> => {
-  const text = await readFile(pathOf(state), 'utf8').catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return discardError(error)
-    throw error
-  })
+  const text = await readFile(getRecordPath(state), 'utf8').catch(
+    (error: NodeJS.ErrnoException) => {
+      if (error.code === 'ENOENT') return discardError(error)
+      throw error
+    },
+  )
 
-  return text === undefined ? undefined : parseRecord(schema, text, pathOf(state))
+  return text === undefined ? undefined : parseRecord(schema, text, getRecordPath(state))
 }
 
+/** Writes the record, or deletes it when no machine remains. */
 export const keepTakeover = (state: Pick<StateDir, 'dir'>, takeover: Takeover): Promise<void> =>
   takeover.machines.length > 0
-    ? replaceFile(pathOf(state), JSON.stringify(takeover), { mode: 0o600 })
-    : rm(pathOf(state), { force: true })
+    ? replaceFile(getRecordPath(state), JSON.stringify(takeover), { mode: 0o600 })
+    : rm(getRecordPath(state), { force: true })
 
 /** Whether the cluster as a whole still waits for `quorate apply`. */
 export const isUnfinished = (takeover: Takeover | undefined): takeover is Takeover =>

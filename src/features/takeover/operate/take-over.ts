@@ -45,16 +45,16 @@ export interface TakeoverRequest extends ChangeOptions, CommonLogin {
   /** A control plane: USER@HOST, HOST, or either with :PORT. */
   host: string
   /**
-   * For a cluster of kubeadm: machines that cannot be found from the others, such as load
+   * For a kubeadm cluster: machines that cannot be found from the others, such as load
    * balancers.
    */
   furtherHosts?: readonly string[]
   /**
-   * For a cluster of kubeadm. Default: the name under which it is observed, otherwise kubeadm's
+   * For a kubeadm cluster. Default: the name under which it is observed, otherwise kubeadm's
    * clusterName.
    */
   name?: string
-  /** For a cluster of kubeadm: its load balancers stay the owner's. */
+  /** For a kubeadm cluster: the user continues to manage its load balancers. */
   keepBalancers?: boolean
 }
 
@@ -63,10 +63,10 @@ export interface TakenOver extends Pick<Applied, 'cluster' | 'by' | 'at' | 'gene
   takeover: Pick<Described, 'notes'>
 }
 
-type Hosts = Pick<Reach, 'hosts' | 'machineOf'>
+type HostAccess = Pick<Reach, 'hosts' | 'machineOf'>
 
-const read = async (
-  { hosts, machineOf }: Hosts,
+const readHostFile = async (
+  { hosts, machineOf }: HostAccess,
   name: string,
   path: string,
 ): Promise<string | undefined> => {
@@ -74,55 +74,67 @@ const read = async (
   return host && machineOf(host).read(path)
 }
 
-/** The result has secrets, unlike other surveys. */
-const withFlagFiles = async (discovery: Discovery, reach: Hosts): Promise<Discovery> => {
+/**
+ * Adds the full text of the files that control plane flags reference. Unlike other discovery
+ * results, this one contains secrets.
+ */
+const withFlagFiles = async (discovery: Discovery, access: HostAccess): Promise<Discovery> => {
   const paths = new Map(hostsOf(discovery).map((host) => [host.name, flagFilesOn(host)]))
   const hosts = discovery.hosts.map(async (host) => {
-    const desired = paths.get(host.name) ?? []
-    const texts = await Promise.all(desired.map((path) => read(reach, host.name, path)))
-    const whole = desired.flatMap((path, i) =>
+    const flagPaths = paths.get(host.name) ?? []
+    const texts = await Promise.all(flagPaths.map((path) => readHostFile(access, host.name, path)))
+    const fullFiles = flagPaths.flatMap((path, i) =>
       texts[i] === undefined ? [] : [{ path, text: texts[i] }],
     )
 
     return {
       ...host,
-      files: [...host.files.filter(({ path }) => !desired.includes(path)), ...whole],
+      files: [...host.files.filter(({ path }) => !flagPaths.includes(path)), ...fullFiles],
     }
   })
 
   return { ...discovery, hosts: await Promise.all(hosts) }
 }
 
-/** With the owner's etcd, a CA that nothing uses takes the place of that for etcd. */
-const casOf = async (
+/**
+ * Reads the CAs from a control plane. With external etcd, generates an unused placeholder for the
+ * etcd CA.
+ */
+const collectCAs = async (
   discovery: Discovery,
-  reach: Hosts,
+  access: HostAccess,
 ): Promise<{ files: Record<string, string>; obstacles: Obstacle[] }> => {
-  const planes = hostsOf(discovery).filter(({ machine }) => machine.roles.includes('control-plane'))
+  const controlPlaneHosts = hostsOf(discovery).filter(({ machine }) =>
+    machine.roles.includes('control-plane'),
+  )
   const machine =
-    (planes.find(({ live }) => live.digests[`${pkiDir}/ca.key`]) ?? planes[0])?.name ?? ''
-  const isStacked = planes.some((host) => manifestOn(host, 'etcd'))
+    (controlPlaneHosts.find(({ live }) => live.digests[`${pkiDir}/ca.key`]) ?? controlPlaneHosts[0])
+      ?.name ?? ''
+  const isStacked = controlPlaneHosts.some((host) => manifestOn(host, 'etcd'))
   const texts = await Promise.all(
-    caFileNames.map(async (name) => [name, await read(reach, machine, `${pkiDir}/${name}`)]),
+    caFileNames.map(async (name) => [
+      name,
+      await readHostFile(access, machine, `${pkiDir}/${name}`),
+    ]),
   )
   const { files, unusable } = await foreignCAs(
     Object.fromEntries(texts),
     caNames.filter((name) => isStacked || name !== 'etcd/ca'),
   )
 
-  const next = `give the control planes a certificate and a key in ${pkiDir} that can sign for all their names`
+  const hint = `give the control planes a certificate and a key in ${pkiDir} that can sign for all their names`
   return {
     files: { ...files, ...(isStacked ? {} : await makeCaFiles('etcd/ca')) },
     obstacles: unusable.map(({ name, reason }) => ({
       machine,
       what: `quorate cannot sign with ${pkiDir}/${name}: ${reason}`,
-      next,
+      next: hint,
     })),
   }
 }
 
 /** The cluster file comes last, so that it never names a missing file. */
-const write = async (
+const writeClusterFiles = async (
   file: string,
   { text, files }: Described,
   secretDirectory: string,
@@ -136,93 +148,88 @@ const write = async (
   await replaceFile(file, text)
 }
 
-/** The addresses of the survey count, also if DNS has others. */
-const findIn =
+/** Resolves host names to their discovered addresses, even if DNS returns others. */
+const createHostResolver =
   (discovery: Discovery): FindHost =>
   async (_, host) => ({
     address:
       hostsOf(discovery).find(({ machine }) => machine.hostName === host)?.machine.address ?? '',
   })
 
-/** What the rules for cluster files refuse in a trial copy. */
-const refusedByRules = async (
+/**
+ * Generates the cluster file in a temporary directory, and returns its obstacles and validation
+ * errors.
+ */
+const findClusterFileObstacles = async (
   discovery: Discovery,
-  wishes: Omit<Wishes, 'folders'>,
+  options: Omit<Wishes, 'folders'>,
 ): Promise<Obstacle[]> => {
   const directory = await mkdtemp(join(tmpdir(), 'quorate-adopt-'))
   try {
-    const [file, folders] = [
-      join(directory, 'cluster.yaml'),
-      { plain: join(directory, 'files'), secret: join(directory, 'secret') },
-    ]
-    const described = describeCluster(discovery, { ...wishes, folders })
+    const file = join(directory, 'cluster.yaml')
+    const directories = { plain: join(directory, 'files'), secret: join(directory, 'secret') }
+    const clusterFile = describeCluster(discovery, { ...options, folders: directories })
 
-    await write(file, described, folders.secret)
-    const { problems } = await loadClusterFile(file, findIn(discovery))
+    await writeClusterFiles(file, clusterFile, directories.secret)
+    const { problems } = await loadClusterFile(file, createHostResolver(discovery))
 
-    // An obstacle has said this in better words.
+    // An unsupported version is already reported as an obstacle, with a clearer message.
     const errors = problems.filter(
       ({ severity, code }) =>
         severity === 'error' && code !== problemCodes['unknown-kubernetes-version'],
     )
 
-    const refused = errors.map((error): Obstacle => {
+    const stripDirectory = (text: string): string => text.replaceAll(`${directory}/`, '')
+    const ruleObstacles = errors.map((error): Obstacle => {
       const { message, remedy } = describe(error)
-      const what = `a cluster file cannot have this (${error.code}): ${message}`.replaceAll(
-        `${directory}/`,
-        '',
-      )
-
       return {
-        what,
-        next: `change the cluster accordingly. For a cluster file: ${remedy}`.replaceAll(
-          `${directory}/`,
-          '',
-        ),
+        what: stripDirectory(`a cluster file cannot have this (${error.code}): ${message}`),
+        next: stripDirectory(`change the cluster accordingly. For a cluster file: ${remedy}`),
       }
     })
 
-    return [...described.obstacles, ...refused]
+    return [...clusterFile.obstacles, ...ruleObstacles]
   } finally {
     await rm(directory, { recursive: true, force: true })
   }
 }
 
-const isFreeFor = async ({ path, text }: SideFile): Promise<boolean> =>
+const isAbsentOrIdentical = async ({ path, text }: SideFile): Promise<boolean> =>
   !existsSync(path) || (await readFile(path, 'utf8').catch(fallBackTo(undefined))) === text
 
-/** Adds a number to the name until no file with another content would be replaced. */
-const placeFor = async (
+/** Adds a number to the name until no file with different content would be replaced. */
+const chooseFileNames = async (
   discovery: Discovery,
-  wishes: Omit<Wishes, 'folders'>,
+  options: Omit<Wishes, 'folders'>,
   state: StateDir,
 ): Promise<Described & { file: string; secret: string }> => {
-  for (let n = 1; ; n++) {
-    const base = n === 1 ? wishes.name : `${wishes.name}-${n}`
-    const [file, folders] = [
-      resolve(`${base}.yaml`),
-      { plain: resolve(`${base}-files`), secret: join(state.dir, `${base}-files`) },
-    ]
-    const described = describeCluster(discovery, { ...wishes, folders })
-    const free = await Promise.all(
-      [{ path: file, text: described.text }, ...described.files].map(isFreeFor),
+  for (let suffix = 1; ; suffix++) {
+    const base = suffix === 1 ? options.name : `${options.name}-${suffix}`
+    const file = resolve(`${base}.yaml`)
+    const directories = {
+      plain: resolve(`${base}-files`),
+      secret: join(state.dir, `${base}-files`),
+    }
+    const clusterFile = describeCluster(discovery, { ...options, folders: directories })
+    const availability = await Promise.all(
+      [{ path: file, text: clusterFile.text }, ...clusterFile.files].map(isAbsentOrIdentical),
     )
-    if (!free.includes(false)) return { ...described, file, secret: folders.secret }
+    if (!availability.includes(false)) return { ...clusterFile, file, secret: directories.secret }
   }
 }
 
-/** `takeOver` for a cluster that was surveyed. */
+/** The part of `takeOver` that follows discovery. */
 export const takeOverDiscovered = async (
-  found: Discovery,
-  reach: Hosts,
+  initialDiscovery: Discovery,
+  access: HostAccess,
   request: TakeoverRequest,
 ): Promise<TakenOver> => {
-  const { host, name = nameOf(found), keepBalancers } = request
-  const fault = labelFault(name)
-  if (fault) {
+  const { host, name = nameOf(initialDiscovery), keepBalancers } = request
+  const nameError = labelFault(name)
+  if (nameError) {
     throw problemError('invalid-usage', {
       command: 'adopt',
-      what: `the cluster cannot have the name "${name}": ${fault}`,
+      what: `the cluster cannot have the name "${name}": ${nameError}`,
       remedy: 'choose another with --name',
     })
   }
@@ -234,34 +241,46 @@ export const takeOverDiscovered = async (
     if (problems.length > 0) requireNone([...problems, problem('takeover-refused', { host })])
   }
 
-  const unusable = (reason: string): Error =>
+  const notAdoptableError = (reason: string): Error =>
     problemError('adopt-not-possible', { address: host, reason })
 
-  if (found.hosts.some(({ live }) => live?.managed)) {
-    throw unusable('it has no record, but quorate manages other machines of its cluster')
+  if (initialDiscovery.hosts.some(({ live }) => live?.managed)) {
+    throw notAdoptableError('it has no record, but quorate manages other machines of its cluster')
   }
-  if (found.hosts.every(({ live }) => !live?.processes.length && !live?.stopped.length)) {
-    throw unusable('it runs no part of a Kubernetes cluster')
+  if (
+    initialDiscovery.hosts.every(({ live }) => !live?.processes.length && !live?.stopped.length)
+  ) {
+    throw notAdoptableError('it runs no part of a Kubernetes cluster')
   }
 
-  refuse(otherKind(found))
-  const [discovery, cas] = await Promise.all([withFlagFiles(found, reach), casOf(found, reach)])
-  refuse([...cas.obstacles, ...(await refusedByRules(discovery, { name, keepBalancers }))])
+  refuse(otherKind(initialDiscovery))
+  const [discovery, cas] = await Promise.all([
+    withFlagFiles(initialDiscovery, access),
+    collectCAs(initialDiscovery, access),
+  ])
+  refuse([
+    ...cas.obstacles,
+    ...(await findClusterFileObstacles(discovery, { name, keepBalancers })),
+  ])
 
   const state = stateOf(name, 'hosts')
 
-  const take = async (): Promise<TakenOver> => {
-    const known =
+  const adopt = async (): Promise<TakenOver> => {
+    const knownCA =
       (await readCertificate(state.pki)) ?? (await readObserved(state))?.credentials.api.ca
-    if (known && !sameKey(known, cas.files['ca.crt'] ?? '')) {
+    if (knownCA && !sameKey(knownCA, cas.files['ca.crt'] ?? '')) {
       throw problemError('cluster-name-taken', { cluster: name, host })
     }
 
-    const { file, secret, ...described } = await placeFor(discovery, { name, keepBalancers }, state)
+    const { file, secret, ...clusterFile } = await chooseFileNames(
+      discovery,
+      { name, keepBalancers },
+      state,
+    )
     await mkdir(state.dir, { recursive: true, mode: 0o700 })
-    await write(file, described, secret)
+    await writeClusterFiles(file, clusterFile, secret)
 
-    const { cluster, problems } = await loadClusterFile(file, findIn(discovery))
+    const { cluster, problems } = await loadClusterFile(file, createHostResolver(discovery))
     requireNone(problems.filter(({ severity }) => severity === 'error'))
     if (!(await adoptCAs(state.pki, cas.files))) await replaceCAs(state.pki, cas.files)
     await prepareTakeover(cluster as Cluster, request)
@@ -274,18 +293,18 @@ export const takeOverDiscovered = async (
       by,
       at,
       generation,
-      takeover: { notes: described.notes },
+      takeover: { notes: clusterFile.notes },
     }
   }
 
-  return changing('adopt', [{ cluster: { name }, state }], request, take, () => ({
+  return changing('adopt', [{ cluster: { name }, state }], request, adopt, () => ({
     ok: true,
     changed: 0,
   }))
 }
 
 /**
- * Prepares this computer to take over a cluster of kubeadm: writes its cluster file to the current
+ * Prepares this computer to take over a kubeadm cluster: writes its cluster file to the current
  * directory, and its CAs and secret files to the state directory. Changes nothing on the cluster.
  * Throws all of takeover-obstacle with takeover-refused, or cluster-name-taken.
  */
@@ -298,15 +317,15 @@ export const takeOver = async (request: TakeoverRequest): Promise<TakenOver> => 
     ),
   )
 
-  const asked = {
+  const discoveryRequest = {
     ...request,
     hosts: [host, ...furtherHosts],
     known: balancersIn(observed),
     command: 'adopt',
   }
 
-  return withDiscovery(asked, (discovery, reach) =>
-    takeOverDiscovered(discovery, reach, {
+  return withDiscovery(discoveryRequest, (discovery, access) =>
+    takeOverDiscovered(discovery, access, {
       ...(observed ? { name: observed.cluster.name } : {}),
       ...request,
     }),

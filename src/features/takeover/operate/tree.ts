@@ -15,12 +15,14 @@ import { setOwnersFilesAside } from '../steps/owners-files.js'
 import { readyPodsWork } from '../steps/ready-pods.js'
 import { keepTakeover, readTakeover, type Takeover } from './record.js'
 
-/** A machine with another address is another host, which the owner never had. */
-const machinesIn = (cluster: Cluster, { machines }: Takeover): Takeover['machines'] =>
-  machines.filter((found) => cluster.machines.some((machine) => sameMachine(found, machine)))
+/** A machine with another address is a different host, which was never adopted. */
+const listAdoptedMachines = (cluster: Cluster, { machines }: Takeover): Takeover['machines'] =>
+  machines.filter((adoptedMachine) =>
+    cluster.machines.some((machine) => sameMachine(adoptedMachine, machine)),
+  )
 
 export const adoptedIn = (cluster: Cluster, takeover: Takeover): Adopted => ({
-  machines: new Map(machinesIn(cluster, takeover).map(({ name, files }) => [name, files])),
+  machines: new Map(listAdoptedMachines(cluster, takeover).map(({ name, files }) => [name, files])),
   objects: takeover.objects,
 })
 
@@ -38,12 +40,12 @@ const releasesPort = (running: Cluster, desired: Cluster): boolean =>
       isColocated(desired, machine) &&
       !listensEverywhere(desired, machine) &&
       running.machines.some(
-        (before) => sameMachine(before, machine) && listensEverywhere(running, before),
+        (previous) => sameMachine(previous, machine) && listensEverywhere(running, previous),
       ),
   )
 
 /**
- * The phases of the takeover, and of the end of what was kept, for a cluster that kubeadm built.
+ * The phases that take over a kubeadm cluster, and those needed when `keep` settings are removed.
  */
 export const takeoverOfKubeadm = async (session: Session): Promise<Contribution> => {
   const { cluster, ctx, connections, state } = session
@@ -58,7 +60,9 @@ export const takeoverOfKubeadm = async (session: Session): Promise<Contribution>
   }
 
   const pods = readyPodsWork(
-    nodes(cluster).flatMap(({ name }) => (needs.machines.includes(name) ? [name] : [])),
+    nodes(cluster)
+      .map(({ name }) => name)
+      .filter((name) => needs.machines.includes(name)),
   )
   const hasStage = needs.machines.length > 0 || needs.renamed.length > 0 || needs.releasesPort
 
@@ -88,7 +92,7 @@ export const endTakeover = async ({ cluster, state, excused }: Session): Promise
   const takeover = await readTakeover(state)
   if (!takeover) return
 
-  const machines = machinesIn(cluster, takeover).filter(({ name }) =>
+  const machines = listAdoptedMachines(cluster, takeover).filter(({ name }) =>
     excused?.workers.includes(name),
   )
   await keepTakeover(state, { ...takeover, machines, objects: [], ended: true })

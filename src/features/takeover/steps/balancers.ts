@@ -24,30 +24,31 @@ import {
 } from '../../../virtual-ip/keepalived/config.js'
 import { proxyHealthCheck } from '../../../virtual-ip/proxy-check.js'
 
-const folder = '/var/lib/quorate/hand-over'
+const stagingDirectory = '/var/lib/quorate/hand-over'
 const unit = 'quorate-hand-over'
 const keepalived = 'keepalived.service'
 
 /** An adopted machine that had keepalived, or that holds the virtual IP. */
 interface Balancer {
   name: string
+  /** It holds the virtual IP. */
   holds: boolean
   /** It runs quorate's keepalived. */
   isDone: boolean
   obstacle: Problem | undefined
 }
 
-const balancersOf = async (ctx: StepContext): Promise<Balancer[]> => {
-  const found = [...(ctx.adopted?.machines ?? [])].map(
+const inspectBalancers = async (ctx: StepContext): Promise<Balancer[]> => {
+  const inspections = [...(ctx.adopted?.machines ?? [])].map(
     async ([name, files]): Promise<Balancer[]> => {
       const hadKeepalived = files?.[keepalivedConfigPath] !== undefined
       const facts = await ctx.facts(name).catch(fallBackTo(undefined))
-      const refused = (reason: string): Problem =>
+      const notReplaceable = (reason: string): Problem =>
         problem('balancer-not-replaceable', { reason }, { machine: name })
 
       if (!facts?.reachable) {
         return hadKeepalived
-          ? [{ name, holds: false, isDone: false, obstacle: refused('it does not respond') }]
+          ? [{ name, holds: false, isDone: false, obstacle: notReplaceable('it does not respond') }]
           : []
       }
 
@@ -60,33 +61,33 @@ const balancersOf = async (ctx: StepContext): Promise<Balancer[]> => {
       const isBalancer = pick(ctx.cluster.machines, name).roles.includes('balancer')
       const reason = hadKeepalived
         ? 'it runs keepalived, but has lost the role balancer'
-        : 'another program than the service keepalived holds the virtual IP'
+        : 'a process other than the keepalived service holds the virtual IP'
 
       return [
         {
           name,
           holds,
           isDone: false,
-          obstacle: hadKeepalived && isBalancer ? undefined : refused(reason),
+          obstacle: hadKeepalived && isBalancer ? undefined : notReplaceable(reason),
         },
       ]
     },
   )
 
-  return (await Promise.all(found)).flat()
+  return (await Promise.all(inspections)).flat()
 }
 
-const unitless = new Set([
+const pathsWithoutUnit = new Set([
   proxyHealthCheck,
   vrrpStateScript,
   ...apiSocketFiles('').map(({ path }) => path),
 ])
 
 /**
- * Puts the new files on the machine, where no program of the owner reads them. Returns the
+ * Puts the new files on the machine, where the user's services do not read them. Returns the
  * interface of the virtual IP.
  */
-const stage = async (ctx: StepContext, machine: string): Promise<string> => {
+const stageFiles = async (ctx: StepContext, machine: string): Promise<string> => {
   const [facts, files] = await Promise.all([ctx.facts(machine), ctx.desired(machine)])
   if (!files) {
     throw problemError(
@@ -96,18 +97,24 @@ const stage = async (ctx: StepContext, machine: string): Promise<string> => {
     )
   }
 
-  const ofEntry = files.filter(({ path, unit = '' }) => isOfEntry(unit) || unitless.has(path))
+  const balancerFiles = files.filter(
+    ({ path, unit = '' }) => isOfEntry(unit) || pathsWithoutUnit.has(path),
+  )
 
-  const below = (part: string, file: FileSpec): FileSpec => ({
+  const toStagedFile = (part: string, file: FileSpec): FileSpec => ({
     ...file,
-    path: `${folder}/${part}${file.path}`,
+    path: `${stagingDirectory}/${part}${file.path}`,
   })
 
-  const partOf = ({ unit }: ManagedFile): string => (unit === keepalived ? 'keepalived' : 'proxy')
+  const getSubdirectory = ({ unit }: ManagedFile): string =>
+    unit === keepalived ? 'keepalived' : 'proxy'
   const target = ctx.fleet.machine(machine)
-  await target.sh(`${keepCopies(ownersFiles(ofEntry, facts))}install -d -m 700 ${folder}\n`, {
-    timeoutMs: 30_000,
-  })
+  await target.sh(
+    `${keepCopies(ownersFiles(balancerFiles, facts))}install -d -m 700 ${stagingDirectory}\n`,
+    {
+      timeoutMs: 30_000,
+    },
+  )
 
   await target.write([
     // They open the firewall for VRRP by unicast, and let nginx listen on a standby.
@@ -116,43 +123,46 @@ const stage = async (ctx: StepContext, machine: string): Promise<string> => {
         [networkUnit, watchUnit, ...balancerWatchUnits].includes(unit),
       ),
     ),
-    ...ofEntry.map((file) => below(partOf(file), file)),
-    ...ofEntry
+    ...balancerFiles.map((file) => toStagedFile(getSubdirectory(file), file)),
+    ...balancerFiles
       .filter((file) => !isCredential(file))
-      .map((file) => below('records', recordOf(file))),
+      .map((file) => toStagedFile('records', recordOf(file))),
   ])
 
-  return interfaceIn(String(ofEntry.find(({ path }) => path === keepalivedConfigPath)?.content))
+  return interfaceIn(
+    String(balancerFiles.find(({ path }) => path === keepalivedConfigPath)?.content),
+  )
 }
 
-type Verb = 'proxy' | 'withdraw' | 'switch' | 'join' | 'take-back'
+type HandOverCommand = 'proxy' | 'withdraw' | 'switch' | 'join' | 'take-back'
 
-/** A verb that has failed. `takenBack`: the machine runs the owner's programs again. */
-class Failure extends Error {
+/** A failed hand-over command. `rolledBack`: the machine runs the user's services again. */
+class HandOverError extends Error {
   constructor(
     readonly machine: string,
     output: string,
-    readonly takenBack = output.endsWith('rolled back'),
+    // This must match the last line that hand-over.sh prints.
+    readonly rolledBack = output.endsWith('taken back'),
   ) {
     super(hideSecrets(output.replace(/\n?taken back$/, '')).join('\n'))
   }
 }
 
 /**
- * Runs one verb of guest/balancer/hand-over.sh. Throws Failure, or the error of a machine that does
- * not respond.
+ * Runs one command of guest/balancer/hand-over.sh. Throws HandOverError, or the error of a machine
+ * that does not respond.
  */
-const perform = async (
+const runHandOverCommand = async (
   ctx: StepContext,
   machine: string,
-  verb: Verb,
+  command: HandOverCommand,
   device: string,
   force = false,
 ): Promise<void> => {
   const { cluster } = ctx
   const script = guestScript('balancer/hand-over.sh', {
-    verb,
-    folder,
+    verb: command,
+    folder: stagingDirectory,
     proxy: cluster.balancer === 'nginx-keepalived' ? 'nginx' : 'haproxy',
     addresses: entryAddresses(cluster).join(' '),
     port: cluster.endpoint.port,
@@ -162,36 +172,42 @@ const perform = async (
     force: force ? 'yes' : '',
   })
 
-  const asUnit = guestScript('install/run-unit.sh', { unit, script })
+  const unitScript = guestScript('install/run-unit.sh', { unit, script })
   const { exit, stderr } = await ctx.fleet
     .machine(machine)
-    .sh(asUnit, { timeoutMs: 300_000, allowFailure: true })
+    .sh(unitScript, { timeoutMs: 300_000, allowFailure: true })
   ctx.forget(machine)
-  if (exit !== 0) throw new Failure(machine, stderr.trim())
+  if (exit !== 0) throw new HandOverError(machine, stderr.trim())
 }
 
-/** The state of the machines, after a verb that an interrupted command has left running. */
-const settled = async (ctx: StepContext): Promise<Balancer[]> => {
-  const wait = `while systemctl is-active --quiet ${unit}; do sleep 0.5; done`
-  for (const { name } of await balancersOf(ctx)) {
-    await ctx.fleet.machine(name).sh(wait, { timeoutMs: 300_000 })
+/**
+ * Waits for any hand-over command that an interrupted run left active, then inspects the balancers.
+ */
+const inspectWhenIdle = async (ctx: StepContext): Promise<Balancer[]> => {
+  const waitScript = `while systemctl is-active --quiet ${unit}; do sleep 0.5; done`
+  for (const { name } of await inspectBalancers(ctx)) {
+    await ctx.fleet.machine(name).sh(waitScript, { timeoutMs: 300_000 })
     ctx.forget(name)
   }
 
-  return balancersOf(ctx)
+  return inspectBalancers(ctx)
 }
 
-const handOver = async (ctx: StepContext, all: readonly Balancer[]): Promise<void> => {
-  const left = all.filter(({ isDone }) => !isDone)
+const handOver = async (ctx: StepContext, balancers: readonly Balancer[]): Promise<void> => {
+  const pendingBalancers = balancers.filter(({ isDone }) => !isDone)
   const devices = new Map(
-    await Promise.all(left.map(async ({ name }) => [name, await stage(ctx, name)] as const)),
+    await Promise.all(
+      pendingBalancers.map(async ({ name }) => [name, await stageFiles(ctx, name)] as const),
+    ),
   )
-  const run = (name: string, verb: Verb, force = false): Promise<void> =>
-    perform(ctx, name, verb, devices.get(name) ?? '', force)
+  const run = (name: string, command: HandOverCommand, force = false): Promise<void> =>
+    runHandOverCommand(ctx, name, command, devices.get(name) ?? '', force)
 
   const holder =
-    left.length === all.length ? (left.find(({ holds }) => holds) ?? left[0]) : undefined
-  const standbys = left.filter((one) => one !== holder)
+    pendingBalancers.length === balancers.length
+      ? (pendingBalancers.find(({ holds }) => holds) ?? pendingBalancers[0])
+      : undefined
+  const standbys = pendingBalancers.filter((balancer) => balancer !== holder)
   let isSwitching = holder === undefined
 
   try {
@@ -201,9 +217,10 @@ const handOver = async (ctx: StepContext, all: readonly Balancer[]): Promise<voi
     isSwitching = true
     if (holder) await run(holder.name, 'switch')
   } catch (error) {
-    // The owner's keepalived may start again only if that of the holder is known to be the owner's
-    // too.
-    if (!(error instanceof Failure) || !holder || (isSwitching && !error.takenBack)) throw error
+    // The standbys may restart the user's keepalived only if the holder is known to run it too.
+    if (!(error instanceof HandOverError) || !holder || (isSwitching && !error.rolledBack)) {
+      throw error
+    }
 
     for (const { name } of standbys) await run(name, 'take-back')
     throw problemError(
@@ -217,34 +234,34 @@ const handOver = async (ctx: StepContext, all: readonly Balancer[]): Promise<voi
 }
 
 /**
- * Replaces the owner's proxies and keepalived with quorate's. The two speak different versions of
+ * Replaces the user's proxies and keepalived with quorate's. The two speak different versions of
  * VRRP, and each would take the virtual IP if it heard only the other. So the address does not
- * move: the standbys prove the new proxy and stop their keepalived, the holder replaces both
- * programs and keeps the address, and the standbys join it. Throws balancer-not-replaceable,
+ * move: the standbys verify the new proxy and stop their keepalived, the holder replaces both
+ * services and keeps the address, and the standbys join it. Throws balancer-not-replaceable,
  * balancer-hand-over-taken-back and balancer-hand-over-unfinished.
  */
 export const takeOverBalancers: StepWork = {
   observe: async (ctx) => {
-    const all = await balancersOf(ctx)
-    const obstacle = all.find((one) => one.obstacle)?.obstacle
+    const balancers = await inspectBalancers(ctx)
+    const obstacle = balancers.find((balancer) => balancer.obstacle)?.obstacle
     if (obstacle) return { state: 'blocked', problem: obstacle }
 
-    const left = all.flatMap(({ name, isDone }) => (isDone ? [] : [name]))
-    return left.length === 0
+    const pendingBalancers = balancers.flatMap(({ name, isDone }) => (isDone ? [] : [name]))
+    return pendingBalancers.length === 0
       ? { state: 'done' }
       : {
           state: 'todo',
-          reason: `${left.join(' and ')} not handed over yet`,
+          reason: `${pendingBalancers.join(' and ')} not handed over yet`,
           interrupts: ['entry'],
         }
   },
   run: async (ctx) => {
-    const all = await settled(ctx)
-    const obstacle = all.find((one) => one.obstacle)?.obstacle
+    const balancers = await inspectWhenIdle(ctx)
+    const obstacle = balancers.find((balancer) => balancer.obstacle)?.obstacle
     if (obstacle) throw new ProblemError(obstacle)
 
-    await handOver(ctx, all).catch((error) => {
-      if (!(error instanceof Failure)) throw error
+    await handOver(ctx, balancers).catch((error) => {
+      if (!(error instanceof HandOverError)) throw error
 
       throw problemError(
         'balancer-hand-over-unfinished',

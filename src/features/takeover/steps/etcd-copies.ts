@@ -4,7 +4,7 @@ import { warnAbout } from '../../../steps/move-pods.js'
 import { adoptedStamp } from '../../../steps/stamp.js'
 
 /**
- * kubeadm leaves a copy of etcd's data after each upgrade. It is the owner's, so it stays on a
+ * kubeadm leaves a copy of etcd's data after each upgrade. It belongs to the user, so it stays on a
  * machine that is removed.
  */
 export const warnOfEtcdCopies = async (ctx: StepContext, machine: Machine): Promise<void> => {

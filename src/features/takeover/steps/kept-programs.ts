@@ -11,12 +11,14 @@ import { adoptedStamp } from '../../../steps/stamp.js'
 import type { StepWork } from '../../../steps/step.js'
 import { providedBy } from '../../../steps/units.js'
 
-/** A host that was installed again, or a new one, has no programs to keep. */
+/**
+ * Blocks the upload if the kubelet binary in `keep` is missing, as on a new or reinstalled host.
+ */
 export const withKeptKubelet = (upload: StepWork): StepWork => ({
   observe: async (ctx, machine) => {
-    const seen = await upload.observe(ctx, machine)
+    const status = await upload.observe(ctx, machine)
     const path = pick(ctx.cluster.machines, machine).keep?.kubelet
-    if (path === undefined || !(await ctx.facts(machine)).reachable) return seen
+    if (path === undefined || !(await ctx.facts(machine)).reachable) return status
 
     const { exit } = await ctx.fleet
       .machine(machine)
@@ -27,7 +29,7 @@ export const withKeptKubelet = (upload: StepWork): StepWork => ({
           state: 'blocked',
           problem: problem('nothing-to-keep', { reason: `it has no ${path}` }, { machine }),
         }
-      : seen
+      : status
   },
   run: upload.run,
 })
@@ -37,19 +39,22 @@ export const withKeptKubelet = (upload: StepWork): StepWork => ({
  * (containerd: RELEASES.md).
  */
 export const takesOverContainers = (from: string, to: string): boolean => {
-  const [was = 0, will = 0] = [from, to].map((version) => {
+  const [fromRelease = 0, toRelease = 0] = [from, to].map((version) => {
     const [, major, minor] = /(\d+)\.(\d+)/.exec(version) ?? []
     return Number(minor) + (major === '1' ? 0 : 8)
   })
 
-  return will === was || will === was + 1
+  return toRelease === fromRelease || toRelease === fromRelease + 1
 }
 
 /**
- * Why the pods of an adopted node cannot go on when it gets quorate's programs. render/kubelet.ts
- * chooses the cgroup driver.
+ * Why the pods of an adopted node cannot keep running when it gets quorate's binaries.
+ * render/kubelet.ts chooses the cgroup driver.
  */
-const whyPodsEnd = async (ctx: StepContext, machine: string): Promise<string | undefined> => {
+const findPodRestartReason = async (
+  ctx: StepContext,
+  machine: string,
+): Promise<string | undefined> => {
   const { files, versions, container } = await ctx.facts(machine)
   if (
     files[adoptedStamp] === undefined ||
@@ -62,11 +67,12 @@ const whyPodsEnd = async (ctx: StepContext, machine: string): Promise<string | u
   const host = ctx.fleet.machine(machine)
   const config = await host.read(kubeletConfigPath)
   if (config === undefined) return undefined
-  if (/^cgroupDriver: systemd$/m.test(config) !== (container === undefined)) {
-    return 'the cgroup driver changes'
-  }
 
-  // Nothing is printed if it does not run. Its containers may still do so.
+  const usesSystemdDriver = /^cgroupDriver: systemd$/m.test(config)
+  const needsSystemdDriver = container === undefined
+  if (usesSystemdDriver !== needsSystemdDriver) return 'the cgroup driver changes'
+
+  // Prints nothing if containerd is stopped, although its containers may still be running.
   const { stdout } = await host.sh(
     '"/proc/$(systemctl show -P MainPID containerd)/exe" --version',
     {
@@ -83,22 +89,23 @@ const whyPodsEnd = async (ctx: StepContext, machine: string): Promise<string | u
 }
 
 /**
- * The pods that are left after the drain end if they cannot go on, and later steps start the node
- * again.
+ * Before `install`, stops the pods that remain after the drain if they cannot survive it. Later
+ * steps start the node again.
  */
 export const withEndOfPods = (install: StepWork): StepWork => ({
   observe: async (ctx, machine) => {
-    const seen = await install.observe(ctx, machine)
-    const why = seen.state === 'todo' ? await whyPodsEnd(ctx, machine) : undefined
-    if (seen.state !== 'todo' || !why) return seen
+    const status = await install.observe(ctx, machine)
+    const restartReason =
+      status.state === 'todo' ? await findPodRestartReason(ctx, machine) : undefined
+    if (status.state !== 'todo' || !restartReason) return status
 
     const interrupts = providedBy(pick(ctx.cluster.machines, machine)).filter(
       (part) => part !== 'entry',
     )
-    return { ...seen, reason: `${why}, so all pods of the node restart`, interrupts }
+    return { ...status, reason: `${restartReason}, so all pods of the node restart`, interrupts }
   },
   run: async (ctx, machine) => {
-    if (await whyPodsEnd(ctx, machine)) {
+    if (await findPodRestartReason(ctx, machine)) {
       if (hasEtcdPod(pick(ctx.cluster.machines, machine))) await prepareToStop(ctx, machine)
       const script = guestScript(
         'steps/stop-pods.sh',

@@ -3,7 +3,7 @@ import { kubeletUnitPath } from '../../../render/systemd.js'
 import { notifyUnit } from '../../../steps/pending.js'
 import type { StepWork } from '../../../steps/step.js'
 
-/** guest/leave/ knows it too. */
+/** The scripts in guest/leave/ also refer to this drop-in. */
 const dropIn = {
   path: `${kubeletUnitPath}.d/quorate-flags.conf`,
   content:
@@ -13,7 +13,7 @@ const dropIn = {
 /**
  * `quorate adopt` has copied the flags of KUBELET_EXTRA_ARGS to the cluster file, and the variable
  * would override each change there. This comes after the kubelet has got them from the file, so
- * that it never runs without them. The owner's files stay as they are.
+ * that it never runs without them. The user's files stay as they are.
  */
 export const endOwnersKubeletFlags: StepWork = {
   observe: async (ctx, machine) => {

@@ -10,40 +10,40 @@ import type { StepWork } from '../../../steps/step.js'
 
 const slicePath = '/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes'
 /**
- * API servers change only the slice with the name of the Service, and kube-proxy uses all with its
- * label. So this one outlasts a killed command.
+ * A second EndpointSlice, which stays valid even if the command is killed: API servers change only
+ * the slice named after the Service, whereas kube-proxy uses all slices with its label.
  */
 const spareName = 'kubernetes-takeover'
 const sparePath = slicePath.replace(/kubernetes$/, spareName)
 const everyMs = 200
-const call = { deadlineMs: 2000 }
+const requestOptions = { deadlineMs: 2000 }
 
 interface Slice {
   endpoints?: { addresses: string[] }[] | null
 }
 
 /** Sends pods to the endpoint, unless the Service has the address of another API server. */
-const keepAddress = async (
+const ensureServiceAddress = async (
   { cluster }: StepContext,
   client: KubernetesClient,
   machine: string,
 ): Promise<void> => {
   const { address } = pick(cluster.machines, machine)
-  const endpoints = (await client.find<Slice>(slicePath, call))?.endpoints ?? []
+  const endpoints = (await client.find<Slice>(slicePath, requestOptions))?.endpoints ?? []
   if (endpoints.some(({ addresses }) => !addresses.includes(address))) return
 
   const objects = kubernetesServiceObjects(cluster)
-  const spare = objects
+  const spareSlices = objects
     .filter(({ kind }) => kind === 'EndpointSlice')
     .map((object) => ({ ...object, metadata: { ...object.metadata, name: spareName } }))
-  for (const object of [...objects, ...spare]) await client.apply(object, call)
+  for (const object of [...objects, ...spareSlices]) await client.apply(object, requestOptions)
 }
 
 /**
- * kubeadm's API servers add their own addresses to the Service kubernetes, and quorate's do not. So
- * the last of kubeadm's leaves it without an address when it stops, and until then it reverts every
- * declaration. While `start` restarts one of them, this gives pods the endpoint instead. `servers`:
- * clients by machine.
+ * Keeps the Service `kubernetes` usable while `start` restarts an API server, by pointing it at the
+ * cluster endpoint. kubeadm's API servers add their own addresses to the Service, and quorate's do
+ * not. So the last kubeadm API server leaves it empty when it stops, and reverts every change until
+ * then. `servers`: API clients by machine.
  */
 export const withKubernetesService = (
   start: StepWork,
@@ -51,46 +51,54 @@ export const withKubernetesService = (
 ): StepWork => ({
   observe: start.observe,
   run: async (ctx, machine) => {
-    const others = [...servers].flatMap(([name, client]) => (name === machine ? [] : [client]))
-    if (!ctx.adopted?.machines.has(machine) || others.length === 0) return start.run(ctx, machine)
+    const otherClients = [...servers].flatMap(([name, client]) =>
+      name === machine ? [] : [client],
+    )
+    if (!ctx.adopted?.machines.has(machine) || otherClients.length === 0)
+      return start.run(ctx, machine)
 
     let isRestarting = true
-    let at = 0
+    let clientIndex = 0
 
-    // Another API server may answer. If none does, cluster/objects declares the Service later, or
-    // reports why it cannot.
-    const keep = (): Promise<unknown> =>
-      keepAddress(ctx, others[at % others.length] as KubernetesClient, machine).catch(
-        (error: unknown) => {
-          discardError(error)
-          return at++
-        },
-      )
+    // After an error, try the next API server. If none responds, cluster/objects declares the
+    // Service later, or reports why it cannot.
+    const tryEnsureAddress = (): Promise<unknown> =>
+      ensureServiceAddress(
+        ctx,
+        otherClients[clientIndex % otherClients.length] as KubernetesClient,
+        machine,
+      ).catch((error: unknown) => {
+        discardError(error)
+        return clientIndex++
+      })
 
     const watch = async (): Promise<void> => {
-      for (; isRestarting; await setTimeout(everyMs)) await keep()
+      while (isRestarting) {
+        await tryEnsureAddress()
+        await setTimeout(everyMs)
+      }
     }
 
-    await keep()
-    const watching = watch()
+    await tryEnsureAddress()
+    const watcher = watch()
     try {
       await start.run(ctx, machine)
     } finally {
       isRestarting = false
-      await watching
+      await watcher
     }
   },
 })
 
-/** Deletes the spare slice when `declare` has given the Service its lasting address. */
+/** Deletes the spare slice when `declare` has given the Service its permanent address. */
 export const withoutSpareSlice = (declare: StepWork): StepWork => ({
   observe: async (ctx, machine) => {
-    const seen = await declare.observe(ctx, machine)
-    if (!ctx.adopted || seen.state !== 'done') return seen
+    const status = await declare.observe(ctx, machine)
+    if (!ctx.adopted || status.state !== 'done') return status
 
     const reason = `the EndpointSlice ${spareName} is left`
     return queryApi(ctx, async (client) =>
-      (await client.find(sparePath)) ? { ...seen, state: 'todo', reason } : seen,
+      (await client.find(sparePath)) ? { ...status, state: 'todo', reason } : status,
     )
   },
   run: async (ctx, machine) => {

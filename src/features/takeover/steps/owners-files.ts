@@ -24,12 +24,12 @@ const nodeFiles = [
   kubeadmConfigPath,
 ]
 
-const replacedOn = ({ roles }: MachineSpec): string[] => [
+const listReplacedPaths = ({ roles }: MachineSpec): string[] => [
   ...(roles.includes('control-plane') || roles.includes('worker') ? nodeFiles : []),
   ...(roles.includes('balancer') ? entryConfigPaths : []),
 ]
 
-const digestsOf = async (
+const readDigests = async (
   machine: Machine,
   paths: readonly string[],
 ): Promise<Record<string, string>> => {
@@ -44,42 +44,47 @@ const digestsOf = async (
 }
 
 /**
- * Digests of the owner's files that the takeover replaces, by path. Throws if the machine does not
+ * Digests of the user's files that the takeover replaces, by path. Throws if the machine does not
  * respond.
  */
 export const ownersDigests = (
   machine: Machine,
   spec: MachineSpec,
-): Promise<Record<string, string>> => digestsOf(machine, replacedOn(spec))
+): Promise<Record<string, string>> => readDigests(machine, listReplacedPaths(spec))
 
 /**
  * Finds the files that somebody has changed since `quorate adopt` read them. The cluster file does
- * not have these changes. Those of a node have records after the first step, and are then compared
- * like all files of quorate.
+ * not have these changes. A node's files have last-written records after the first step, and are
+ * then compared like any other managed file.
  */
 export const changedSinceAdoption = async (
   { adopted, fleet, overwrite }: Pick<StepContext, 'adopted' | 'fleet' | 'overwrite'>,
   machine: string,
 ): Promise<Problem | undefined> => {
-  const found = adopted?.machines.get(machine)
-  if (!found || overwrite) return undefined
+  const adoptedDigests = adopted?.machines.get(machine)
+  if (!adoptedDigests || overwrite) return undefined
 
-  const paths = Object.keys(found)
-  const now = await digestsOf(fleet.machine(machine), [...paths, ...paths.map(recordPath)])
+  const paths = Object.keys(adoptedDigests)
+  const currentDigests = await readDigests(fleet.machine(machine), [
+    ...paths,
+    ...paths.map(recordPath),
+  ])
 
   // Quorate writes the configuration of a load balancer before its record.
-  const isOwn = async (path: string): Promise<boolean> =>
-    now[recordPath(path)] !== undefined ||
+  const isWrittenByQuorate = async (path: string): Promise<boolean> =>
+    currentDigests[recordPath(path)] !== undefined ||
     (await fleet.machine(machine).read(path))?.startsWith('# Written by quorate') === true
 
-  const differing = paths.filter((path) => now[path] !== undefined && now[path] !== found[path])
-  const own = await Promise.all(differing.map(isOwn))
-  const files = differing.filter((_, i) => !own[i]).join(', ')
+  const changedPaths = paths.filter(
+    (path) => currentDigests[path] !== undefined && currentDigests[path] !== adoptedDigests[path],
+  )
+  const writtenByQuorate = await Promise.all(changedPaths.map(isWrittenByQuorate))
+  const files = changedPaths.filter((_, i) => !writtenByQuorate[i]).join(', ')
   return files ? problem('changed-since-adoption', { files }, { machine }) : undefined
 }
 
 /**
- * Saves the owner's configuration and keys, and records the files of the node as the last written
+ * Saves the user's configuration and keys, and records the files of the node as the last written
  * ones. Restarts nothing.
  */
 export const setOwnersFilesAside: StepWork = {
@@ -88,15 +93,15 @@ export const setOwnersFilesAside: StepWork = {
       ? { state: 'todo', reason: 'not taken over yet' }
       : { state: 'done' },
   run: async (ctx, machine) => {
-    const changed = await changedSinceAdoption(ctx, machine)
-    if (changed) throw new ProblemError(changed)
+    const editProblem = await changedSinceAdoption(ctx, machine)
+    if (editProblem) throw new ProblemError(editProblem)
 
-    const folder = setAsideDirectory()
+    const directory = setAsideDirectory()
     const spec = pick(ctx.cluster.machines, machine)
     const parameters = {
-      folder,
-      paths: ['/etc/kubernetes', '/var/lib/kubelet/pki', ...replacedOn(spec)].join(' '),
-      recorded: replacedOn(spec)
+      folder: directory,
+      paths: ['/etc/kubernetes', '/var/lib/kubelet/pki', ...listReplacedPaths(spec)].join(' '),
+      recorded: listReplacedPaths(spec)
         .filter((path) => nodeFiles.includes(path))
         .join(' '),
       records: recordPath(''),
@@ -112,7 +117,7 @@ export const setOwnersFilesAside: StepWork = {
     ctx.emit({
       type: 'note',
       level: 'info',
-      text: `the previous configuration is in ${folder}`,
+      text: `the previous configuration is in ${directory}`,
       machine,
     })
   },

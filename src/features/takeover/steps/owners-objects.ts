@@ -13,13 +13,13 @@ export const ownersObjects = async (
   ctx: StepContext,
   client: KubernetesClient,
 ): Promise<KubernetesObject[]> => {
-  const declared = clusterSet(ctx).objects.filter(({ kind }) => kind !== 'Secret')
-  const found = [
-    ...(await Promise.all(declared.map((object) => findObject(client, object)))),
+  const desiredObjects = clusterSet(ctx).objects.filter(({ kind }) => kind !== 'Secret')
+  const liveObjects = [
+    ...(await Promise.all(desiredObjects.map((object) => findObject(client, object)))),
     ...(await storedConfigs(client)),
   ]
 
-  return found.flatMap((object) => {
+  return liveObjects.flatMap((object) => {
     if (!object) return []
     const { managedFields: _, ...metadata } = object.metadata
     return [{ ...object, metadata }]

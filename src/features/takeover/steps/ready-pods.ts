@@ -7,10 +7,10 @@ import type { StepContext } from '../../../steps/context.js'
 import type { StepWork } from '../../../steps/step.js'
 
 const timeoutMs = 300_000
-/** For the kubelet to find its pods, and to report them. */
+/** Time for the kubelet to find its pods, and to report them. */
 const reportMs = 10_000
 /** A kubelet that reaches the API renews its lease at least every 10 s. */
-const silenceMs = 15_000
+const leaseTimeoutMs = 15_000
 const longestProbeMs = 120_000
 
 interface Container {
@@ -43,8 +43,8 @@ const readySince = ({ status }: Pod): string | undefined => {
   return ready && (ready.lastTransitionTime ?? '')
 }
 
-/** Without static pods, which have their own checks, and without pods that end. */
-const podsOn = async (client: NodeClient, node: string): Promise<Pod[]> =>
+/** Omits terminating pods, and static pods, which have their own checks. */
+const listRunningPods = async (client: NodeClient, node: string): Promise<Pod[]> =>
   (await client.list<Pod>('/api/v1/pods', { fieldSelector: `spec.nodeName=${node}` })).items.filter(
     ({ metadata, status }) =>
       !metadata.deletionTimestamp &&
@@ -53,11 +53,11 @@ const podsOn = async (client: NodeClient, node: string): Promise<Pod[]> =>
   )
 
 /** Empty if the API is down, because the restart may be what repairs it. */
-const readyPodsOn = async (access: ApiAccess, node: string): Promise<ReadyPods> => {
+const listReadyPods = async (access: ApiAccess, node: string): Promise<ReadyPods> => {
   const pods = (await access.api(5000))
     ? await queryApiServer(
         access,
-        (client) => podsOn(client, node),
+        (client) => listRunningPods(client, node),
         () => [],
       )
     : []
@@ -70,84 +70,89 @@ const readyPodsOn = async (access: ApiAccess, node: string): Promise<ReadyPods> 
 }
 
 /**
- * When a restarted kubelet has probed a pod at the latest: it begins each probe at a random time in
- * its period (prober/worker.go).
+ * The longest time that a restarted kubelet needs to probe a pod: it begins each probe at a random
+ * time in its period (prober/worker.go).
  */
 const probedAfterMs = ({ spec }: Pod): number => {
-  const probes = [...spec.containers, ...(spec.initContainers ?? [])].flatMap((one) => [
-    one.readinessProbe ?? [],
-    one.startupProbe ?? [],
+  const probes = [...spec.containers, ...(spec.initContainers ?? [])].flatMap((container) => [
+    container.readinessProbe ?? [],
+    container.startupProbe ?? [],
   ])
   const periods = probes.flat().map(({ periodSeconds = 10 }) => periodSeconds * 1000)
 
   return periods.length === 0 ? 0 : reportMs + Math.min(longestProbeMs, Math.max(...periods))
 }
 
-const isServed = async ({ endpoint }: Pick<StepContext, 'endpoint'>): Promise<boolean> =>
+const isEndpointUp = async ({ endpoint }: Pick<StepContext, 'endpoint'>): Promise<boolean> =>
   endpoint === undefined ||
   (await endpoint.version({ deadlineMs: 3000 }).catch(fallBackTo(undefined))) !== undefined
 
 /**
- * A status can be that of the previous kubelet. So it counts if the pod has become Ready anew, or
- * if the kubelet has renewed its lease and has had the time to probe the pod.
+ * Waits until the previously Ready pods are Ready again. A pod status may be left over from the
+ * previous kubelet, so it is trusted only if the pod has become Ready anew, or if the kubelet has
+ * renewed its lease and has had the time to probe the pod.
  */
 const waitForPods = async (
   access: ApiAccess & Pick<StepContext, 'endpoint' | 'emit'>,
   node: string,
-  before: ReadyPods,
+  readyBefore: ReadyPods,
 ): Promise<void> => {
   const { signal, clock = realClock } = access
   const leasePath = `/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/${node}`
 
-  const renewal = async (): Promise<string | undefined> =>
-    (
-      await queryApiServer(access, (client) =>
-        client.find<{ spec?: { renewTime?: string } }>(leasePath),
-      )
-    )?.spec?.renewTime
+  const readRenewTime = async (): Promise<string | undefined> => {
+    const lease = await queryApiServer(access, (client) =>
+      client.find<{ spec?: { renewTime?: string } }>(leasePath),
+    )
+    return lease?.spec?.renewTime
+  }
 
-  const first = await renewal()
+  const initialRenewTime = await readRenewTime()
   const startMs = clock.nowMs()
   let reportsSinceMs: number | undefined
-  let open: Pod[] = []
+  let pendingPods: Pod[] = []
 
-  const isBack = (pod: Pod): boolean => {
+  const isReadyAgain = (pod: Pod): boolean => {
     const since = readySince(pod)
     if (since === undefined) return false
 
     return (
-      since !== before.get(pod.metadata.uid) ||
+      since !== readyBefore.get(pod.metadata.uid) ||
       (reportsSinceMs !== undefined && clock.nowMs() - reportsSinceMs >= probedAfterMs(pod))
     )
   }
 
-  const areBack = async (): Promise<true | undefined> => {
-    if (reportsSinceMs === undefined && (await renewal()) !== first) reportsSinceMs = clock.nowMs()
+  const pollPods = async (): Promise<true | undefined> => {
+    if (reportsSinceMs === undefined && (await readRenewTime()) !== initialRenewTime)
+      reportsSinceMs = clock.nowMs()
     // The load balancers of a new endpoint may start only after this node, and must not wait for
     // it.
     if (
       reportsSinceMs === undefined &&
-      clock.nowMs() - startMs >= silenceMs &&
-      !(await isServed(access))
+      clock.nowMs() - startMs >= leaseTimeoutMs &&
+      !(await isEndpointUp(access))
     ) {
       access.emit({
         type: 'note',
         level: 'warning',
-        text: 'not waiting for its pods, because the endpoint does not answer yet',
+        text: 'not waiting for its pods, because the endpoint does not respond yet',
         machine: node,
       })
 
       return true
     }
 
-    open = (await queryApiServer(access, (client) => podsOn(client, node))).filter(
-      (pod) => before.has(pod.metadata.uid) && !isBack(pod),
+    const runningPods = await queryApiServer(access, (client) => listRunningPods(client, node))
+    pendingPods = runningPods.filter(
+      (pod) => readyBefore.has(pod.metadata.uid) && !isReadyAgain(pod),
     )
-    return open.length === 0 || undefined
+    return pendingPods.length === 0 || undefined
   }
 
-  await until({ everyMs: 1000, withinMs: timeoutMs, signal, clock }, areBack, () => {
-    const pods = open.map(({ metadata }) => `${metadata.namespace}/${metadata.name}`).join(', ')
+  await until({ everyMs: 1000, withinMs: timeoutMs, signal, clock }, pollPods, () => {
+    const pods = pendingPods
+      .map(({ metadata }) => `${metadata.namespace}/${metadata.name}`)
+      .join(', ')
     throw problemError(
       'pods-not-ready-again',
       { node, pods, seconds: timeoutMs / 1000 },
@@ -164,25 +169,25 @@ const waitForPods = async (
 export const readyPodsWork = (
   nodes: readonly string[],
 ): { noting(restart: StepWork): StepWork; awaiting: StepWork } => {
-  const noted = new Map<string, ReadyPods>()
+  const readyPodsByNode = new Map<string, ReadyPods>()
   return {
     noting: (restart) => ({
       observe: restart.observe,
       run: async (ctx, machine) => {
-        if (nodes.includes(machine) && !noted.has(machine)) {
-          noted.set(machine, await readyPodsOn(ctx, machine))
+        if (nodes.includes(machine) && !readyPodsByNode.has(machine)) {
+          readyPodsByNode.set(machine, await listReadyPods(ctx, machine))
         }
         await restart.run(ctx, machine)
       },
     }),
     awaiting: {
       observe: async (_, machine) =>
-        noted.get(machine)?.size
+        readyPodsByNode.get(machine)?.size
           ? { state: 'todo', reason: 'its kubelet has restarted' }
           : { state: 'done' },
       run: async (ctx, machine) => {
-        await waitForPods(ctx, machine, noted.get(machine) ?? new Map())
-        noted.delete(machine)
+        await waitForPods(ctx, machine, readyPodsByNode.get(machine) ?? new Map())
+        readyPodsByNode.delete(machine)
       },
     },
   }
