@@ -49,46 +49,46 @@ export interface OutageBudget extends Span {
   failure: string
 }
 
-interface Shape {
+interface OutageContext {
   cluster: Cluster
   timing: Timing
   servers: number
   balancerCount: number
 }
 
-const alone = 'there is no other API server'
+const noOtherServer = 'there is no other API server'
 
 /** One API server stops responding while the kernel of its machine still runs. */
-const frozenServer = ({ cluster, timing, servers }: Shape): Span => {
-  if (servers < 2) return unbounded(alone)
-  if (cluster.balancer === 'external') return yours
+const predictFrozenServer = ({ cluster, timing, servers }: OutageContext): Span => {
+  if (servers < 2) return unbounded(noOtherServer)
+  if (cluster.balancer === 'external') return externalBalancerOutage
   return unansweredMs(cluster, backendDetectMs(timing))
 }
 
 /**
- * The etcd member beside an API server ended. The server would accept requests and not respond, so
+ * The etcd member beside an API server exited. The server would accept requests and not respond, so
  * its machine rejects connections.
  */
-const serverWithoutMember = (shape: Shape): Span => {
-  const { cluster, timing, servers } = shape
-  if (servers < 2) return unbounded(alone)
-  if (cluster.balancer === 'external') return yours
+const predictServerWithoutMember = (context: OutageContext): Span => {
+  const { cluster, timing, servers } = context
+  if (servers < 2) return unbounded(noOtherServer)
+  if (cluster.balancer === 'external') return externalBalancerOutage
   if (timing.etcd.silentMs > 0) return apiGateMs(timing)
 
-  const frozen = frozenServer(shape)
+  const frozen = predictFrozenServer(context)
   return Number.isFinite(frozen.highMs) ? withoutStoreMs(timing) : frozen
 }
 
-const killedServer = ({ cluster, timing, servers }: Shape): Span => {
+const predictKilledServer = ({ cluster, timing, servers }: OutageContext): Span => {
   if (servers < 2) return apiServerRestartMs()
-  if (cluster.balancer === 'external') return yours
+  if (cluster.balancer === 'external') return externalBalancerOutage
   return lacksChecks(cluster) ? usedTooEarlyMs() : backendRefusedMs(timing)
 }
 
 /** The machine of one API server is off or cut off: new connections time out. */
-const silentServer = ({ cluster, timing, servers }: Shape): Span => {
-  if (servers < 2) return unbounded(alone)
-  if (cluster.balancer === 'external') return yours
+const predictUnreachableServer = ({ cluster, timing, servers }: OutageContext): Span => {
+  if (servers < 2) return unbounded(noOtherServer)
+  if (cluster.balancer === 'external') return externalBalancerOutage
   if (proxyIn(cluster) === 'nginx') {
     return span(0, timing.connectMs * 2, 'connect limit, then nginx tries the next server')
   }
@@ -97,31 +97,29 @@ const silentServer = ({ cluster, timing, servers }: Shape): Span => {
 }
 
 /** A node of the host cluster with one of the hosted API servers. */
-const silentHost = ({ cluster, timing, servers }: Shape): Span =>
-  servers < 2 ? unbounded(alone) : carrierLostMs(timing, cluster.hosted)
+const predictLostHostNode = ({ cluster, timing, servers }: OutageContext): Span =>
+  servers < 2 ? unbounded(noOtherServer) : carrierLostMs(timing, cluster.hosted)
 
 /** Cloud load balancers with default settings take 10 to 30 s. */
-const yours = span(0, 30_000, 'your own balancer decides')
+const externalBalancerOutage = span(0, 30_000, 'your own balancer decides')
 
 /**
- * The process of the etcd leader ended. With stacked etcd, the API server beside it has lost its
+ * The etcd leader process exited. With stacked etcd, the API server beside it has lost its
  * only member and is taken out of service. With external etcd, all API servers continue with the
  * other members.
  */
-const lostLeader = (shape: Shape): Span => {
-  const { cluster, timing } = shape
-  if (etcdMachines(cluster).length < 3) {
-    return span(
-      1000,
-      30_000,
-      `${etcdMachines(cluster).length === 2 ? 'one of two etcd members' : 'the only etcd member'}: kubelet starts it again`,
-    )
+const predictLostLeader = (context: OutageContext): Span => {
+  const { cluster, timing } = context
+  const memberCount = etcdMachines(cluster).length
+  if (memberCount < 3) {
+    const member = memberCount === 2 ? 'one of two etcd members' : 'the only etcd member'
+    return span(1000, 30_000, `${member}: kubelet starts it again`)
   }
 
   const election = etcdElectionMs(timing)
   if (getTopology(cluster) !== 'stacked') return election
 
-  const server = serverWithoutMember(shape)
+  const server = predictServerWithoutMember(context)
   return slowestOf(
     election,
     Number.isFinite(server.highMs)
@@ -131,50 +129,55 @@ const lostLeader = (shape: Shape): Span => {
 }
 
 /** Effects of losing these machines at the same time. */
-const silentMachines = (shape: Shape, gone: readonly MachineSpec[]): Span => {
-  const { cluster, timing } = shape
-  const [lost] = lostWith(cluster, gone)
+const predictLostMachines = (
+  context: OutageContext,
+  lostMachines: readonly MachineSpec[],
+): Span => {
+  const { cluster, timing } = context
+  const [lost] = lostWith(cluster, lostMachines)
   if (lost) return unbounded(`it takes ${lost.split(':')[0]}`)
 
-  const has = (role: MachineSpec['roles'][number]): boolean =>
-    gone.some((m) => m.roles.includes(role))
+  const losesRole = (role: MachineSpec['roles'][number]): boolean =>
+    lostMachines.some((machine) => machine.roles.includes(role))
 
   return slowestOf(
     nothing('the API does not use these machines'),
-    ...(hasVirtualIp(cluster) && has('balancer') ? [addressMoveMs(cluster, 'holderLost')] : []),
-    ...(has('control-plane') ? [silentServer(shape)] : []),
-    ...(!cluster.etcd.external && has('etcd') ? [etcdElectionMs(timing)] : []),
-    ...(getTopology(cluster) === 'external-etcd' && has('etcd')
+    ...(hasVirtualIp(cluster) && losesRole('balancer')
+      ? [addressMoveMs(cluster, 'holderLost')]
+      : []),
+    ...(losesRole('control-plane') ? [predictUnreachableServer(context)] : []),
+    ...(!cluster.etcd.external && losesRole('etcd') ? [etcdElectionMs(timing)] : []),
+    ...(getTopology(cluster) === 'external-etcd' && losesRole('etcd')
       ? [hasEtcdChecks(cluster) ? silentLeaderMs(timing) : etcdClientMs()]
       : []),
   )
 }
 
 /** Effect on pods if one machine between them and the API is lost. */
-const podsEntry = (shape: Shape): Span => {
-  const { cluster } = shape
-  if (cluster.hosted) return silentHost(shape)
+const predictPodApiOutage = (context: OutageContext): Span => {
+  const { cluster } = context
+  if (cluster.hosted) return predictLostHostNode(context)
   if (!podsUseBalancer(cluster)) return kubernetesServiceMs()
 
   // With node-local, the endpoint in the file serves clients outside the nodes. Pods do not depend
   // on it.
-  const theirs =
+  const podContext =
     cluster.balancer === 'node-local'
       ? {
-          ...shape,
+          ...context,
           cluster: { ...cluster, endpoint: { ...cluster.endpoint, address: nodeLocalAddress } },
         }
-      : shape
+      : context
 
   return slowestOf(
-    ...[...controlPlanes(cluster), ...balancers(cluster)].map((one) =>
-      silentMachines(theirs, [one]),
+    ...[...controlPlanes(cluster), ...balancers(cluster)].map((machine) =>
+      predictLostMachines(podContext, [machine]),
     ),
   )
 }
 
-const balancerRows = (shape: Shape): OutageBudget[] => {
-  const { cluster, timing, balancerCount } = shape
+const predictBalancerOutages = (context: OutageContext): OutageBudget[] => {
+  const { cluster, timing, balancerCount } = context
   const manager = getVipManager(cluster)
   if (!manager) return []
 
@@ -193,43 +196,45 @@ const balancerRows = (shape: Shape): OutageBudget[] => {
     })),
     {
       failure: 'virtual-IP holder loses power',
-      ...(holder ? silentMachines(shape, [holder]) : addressMoveMs(cluster, 'holderLost')),
+      ...(holder ? predictLostMachines(context, [holder]) : addressMoveMs(cluster, 'holderLost')),
     },
   ]
 }
 
-const etcdRows = (shape: Shape): OutageBudget[] => {
-  const { cluster } = shape
+const predictEtcdOutages = (context: OutageContext): OutageBudget[] => {
+  const { cluster } = context
   const [member] = etcdMachines(cluster)
   if (cluster.etcd.external || !member) return []
 
-  const where =
+  const leaderMachine =
     getTopology(cluster) === 'stacked'
       ? 'control plane with the etcd leader'
       : 'machine of the etcd leader'
 
   return [
-    { failure: 'etcd leader killed', ...lostLeader(shape) },
-    { failure: `${where} loses power`, ...silentMachines(shape, [member]) },
+    { failure: 'etcd leader killed', ...predictLostLeader(context) },
+    { failure: `${leaderMachine} loses power`, ...predictLostMachines(context, [member]) },
   ]
 }
 
 /** Reports only the zone with the longest outage. */
-const zoneRows = (shape: Shape): OutageBudget[] => {
+const predictZoneOutage = (context: OutageContext): OutageBudget[] => {
   const zones = [
-    ...new Set(shape.cluster.machines.flatMap((machine) => (machine.zone ? [machine.zone] : []))),
+    ...new Set(context.cluster.machines.flatMap((machine) => (machine.zone ? [machine.zone] : []))),
   ]
   if (zones.length < 2) return []
 
   const spans = zones.map((zone) => ({
     zone,
-    ...silentMachines(
-      shape,
-      shape.cluster.machines.filter((machine) => machine.zone === zone),
+    ...predictLostMachines(
+      context,
+      context.cluster.machines.filter((machine) => machine.zone === zone),
     ),
   }))
 
-  const worst = spans.reduce((most, one) => (one.highMs > most.highMs ? one : most))
+  const worst = spans.reduce((longest, outage) =>
+    outage.highMs > longest.highMs ? outage : longest,
+  )
   return [
     {
       failure: 'a zone loses power',
@@ -247,33 +252,38 @@ const zoneRows = (shape: Shape): OutageBudget[] => {
  */
 export const predictOutages = (cluster: Cluster): OutageBudget[] => {
   const timing = getTiming(cluster)
-  const shape: Shape = {
+  const context: OutageContext = {
     cluster,
     timing,
     servers: apiServerCount(cluster),
     balancerCount: balancers(cluster).length,
   }
 
-  const several = shape.servers > 1
+  const hasSeveralServers = context.servers > 1
   return [
-    { failure: 'API server killed', ...killedServer(shape) },
-    { failure: 'API server frozen', ...frozenServer(shape) },
-    ...balancerRows(shape),
-    ...etcdRows(shape),
-    ...zoneRows(shape),
-    ...(several
+    { failure: 'API server killed', ...predictKilledServer(context) },
+    { failure: 'API server frozen', ...predictFrozenServer(context) },
+    ...predictBalancerOutages(context),
+    ...predictEtcdOutages(context),
+    ...predictZoneOutage(context),
+    ...(hasSeveralServers
       ? [{ failure: 'open connections to a lost machine', ...keptConnectionMs(timing) }]
       : []),
     // With a hosted control plane, the Service sends pods to the proxy on their own node.
-    ...(several && cluster.hosted
-      ? [{ failure: 'node of the host cluster loses power', ...silentHost(shape) }]
+    ...(hasSeveralServers && cluster.hosted
+      ? [{ failure: 'node of the host cluster loses power', ...predictLostHostNode(context) }]
       : []),
-    ...(several ? [{ failure: 'pods that use the Service kubernetes', ...podsEntry(shape) }] : []),
+    ...(hasSeveralServers
+      ? [{ failure: 'pods that use the Service kubernetes', ...predictPodApiOutage(context) }]
+      : []),
     {
       failure: 'controller-manager killed',
-      ...(several ? controllersTakeoverMs(timing) : apiServerRestartMs()),
+      ...(hasSeveralServers ? controllersTakeoverMs(timing) : apiServerRestartMs()),
     },
-    { failure: 'scheduler killed', ...(several ? leaseTakeoverMs(timing) : apiServerRestartMs()) },
+    {
+      failure: 'scheduler killed',
+      ...(hasSeveralServers ? leaseTakeoverMs(timing) : apiServerRestartMs()),
+    },
     ...(workers(cluster).length > 1
       ? [{ failure: 'worker lost: removed from Services', ...nodeNotReadyMs(timing) }]
       : []),

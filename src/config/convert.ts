@@ -22,38 +22,40 @@ import type { Wire, WireMachine, WireSsh } from './v1alpha1.js'
  * other's addresses (RFC 9568, 5.2.3).
  */
 export const routerIdOf = (name: string, endpoint: string): number => {
-  const n = (createHash('sha256').update(`${name}\n${endpoint}`).digest().readUInt32BE(0) % 254) + 1
-  return n >= 51 ? n + 1 : n
+  const id =
+    (createHash('sha256').update(`${name}\n${endpoint}`).digest().readUInt32BE(0) % 254) + 1
+  return id >= 51 ? id + 1 : id
 }
 
-/** The settings that a mapping of the file has. */
-const settingsIn = <Name extends Section>(section: Name, mapping: object = {}): Settings<Name> =>
+/** Picks the settings of a section from a mapping of the cluster file. */
+const pickSettings = <Name extends Section>(section: Name, mapping: object = {}): Settings<Name> =>
   Object.fromEntries(
     Object.entries(mapping).filter(
       ([field, value]) => Object.hasOwn(sections[section], field) && value !== undefined,
     ),
   ) as Settings<Name>
 
-const unlessEmpty = <Name extends string, Value extends object>(
+const omitIfEmpty = <Name extends string, Value extends object>(
   name: Name,
   value: Value,
 ): { [_ in Name]?: Value } =>
   Object.keys(value).length === 0 ? {} : ({ [name]: value } as { [_ in Name]: Value })
 
 /** The endpoint and its router id. Entries with the same address have the same id. */
-const endpointOf = ({
+const convertEndpoint = ({
   metadata: { name },
   spec,
 }: Wire): Pick<Cluster, 'endpoint' | 'virtualRouterId'> => {
   const { address = spec.endpoint.name ?? '', port = defaults.endpointPort } = spec.endpoint
   const virtualRouterId = spec.virtualRouterId ?? routerIdOf(name, address)
-  const also = spec.endpoint.also?.map((one): RoutedEntry => {
-    const entry = typeof one === 'string' ? { address: one } : one
-    const derived = entry.address === address ? virtualRouterId : routerIdOf(name, entry.address)
+  const also = spec.endpoint.also?.map((item): RoutedEntry => {
+    const entry = typeof item === 'string' ? { address: item } : item
+    const defaultRouterId =
+      entry.address === address ? virtualRouterId : routerIdOf(name, entry.address)
     return {
       address: entry.address,
       port: entry.port ?? port,
-      virtualRouterId: entry.virtualRouterId ?? derived,
+      virtualRouterId: entry.virtualRouterId ?? defaultRouterId,
     }
   })
 
@@ -62,7 +64,7 @@ const endpointOf = ({
       address,
       port,
       ...(also ? { also } : {}),
-      ...settingsIn('endpoint', spec.endpoint),
+      ...pickSettings('endpoint', spec.endpoint),
     },
     virtualRouterId,
   }
@@ -72,11 +74,11 @@ const endpointOf = ({
  * A load balancer without an address serves only users. Nodes get their own proxies, so that they
  * depend neither on it nor on DNS.
  */
-const balancerOf = ({ spec }: Wire): Cluster['balancer'] => {
-  const isUsers = spec.balancer
+const chooseBalancer = ({ spec }: Wire): Cluster['balancer'] => {
+  const isExternal = spec.balancer
     ? spec.balancer === 'external'
     : !spec.machines.some(({ roles }) => roles.includes('balancer'))
-  if (spec.endpoint.address === undefined && isUsers) return 'node-local'
+  if (spec.endpoint.address === undefined && isExternal) return 'node-local'
 
   return spec.balancer ?? (spec.controlPlane?.hosted ? 'node-local' : defaults.balancer)
 }
@@ -86,25 +88,23 @@ const balancerOf = ({ spec }: Wire): Cluster['balancer'] => {
  * does not make all others invalid.
  */
 export const machineSubnetOf = (addresses: readonly string[]): string => {
-  const count = new Map<number, number>()
-  for (const n of addresses.map(parseAddress)) {
-    if (n !== undefined) count.set(Math.floor(n / 256), (count.get(Math.floor(n / 256)) ?? 0) + 1)
+  const machinesPerBlock = new Map<number, number>()
+  for (const address of addresses.map(parseAddress)) {
+    if (address === undefined) continue
+    const block = Math.floor(address / 256)
+    machinesPerBlock.set(block, (machinesPerBlock.get(block) ?? 0) + 1)
   }
 
-  const most = [...count].reduce<[number, number] | undefined>(
-    (best, one) => (best && best[1] >= one[1] ? best : one),
-    undefined,
-  )
-
-  return most === undefined ? '0.0.0.0/0' : `${formatAddress(most[0] * 256)}/24`
+  const [fullest] = [...machinesPerBlock].sort(([, a], [, b]) => b - a)
+  return fullest === undefined ? '0.0.0.0/0' : `${formatAddress(fullest[0] * 256)}/24`
 }
 
-const machineOf = (wire: WireMachine, all: WireSsh | undefined): MachineSpec => ({
+const convertMachine = (wire: WireMachine, sharedSsh: WireSsh | undefined): MachineSpec => ({
   name: wire.name,
   address: wire.address,
-  ...settingsIn('machine', wire),
+  ...pickSettings('machine', wire),
   roles: [...wire.roles],
-  ...(all || wire.ssh ? { ssh: { ...all, ...wire.ssh } as SshAccess } : {}),
+  ...(sharedSsh || wire.ssh ? { ssh: { ...sharedSsh, ...wire.ssh } as SshAccess } : {}),
 })
 
 /**
@@ -116,12 +116,12 @@ export const withEtcdServices = (machines: MachineSpec[]): MachineSpec[] =>
     ? machines.map((machine) => (hasEtcdPod(machine) ? { ...machine, etcdService: true } : machine))
     : machines
 
-const pluginOf = (plugin: NonNullable<Wire['spec']['network']>['plugin']): NetworkPlugin =>
+const convertPlugin = (plugin: NonNullable<Wire['spec']['network']>['plugin']): NetworkPlugin =>
   typeof plugin === 'object'
     ? { kind: 'manifest', path: plugin.manifest, text: readOrEmpty(plugin.manifest) }
     : { kind: plugin ?? defaults.plugin }
 
-const extraArgsOf = ({
+const convertExtraArgs = ({
   apiServer,
   controllerManager,
   scheduler,
@@ -131,12 +131,12 @@ const extraArgsOf = ({
   ...(scheduler ? { scheduler } : {}),
 })
 
-const textsOf = (files: readonly LocalFile[]): Record<string, string> =>
+const readTextFiles = (files: readonly LocalFile[]): Record<string, string> =>
   Object.fromEntries(
-    files.flatMap(({ path, holds }) => (holds === 'text' ? [[path, readOrEmpty(path)]] : [])),
+    files.filter(({ holds }) => holds === 'text').map(({ path }) => [path, readOrEmpty(path)]),
   )
 
-const serviceOf = (
+const convertService = (
   service: NonNullable<NonNullable<NonNullable<Wire['spec']['controlPlane']>['hosted']>['service']>,
 ): Hosted['service'] =>
   service.type === 'LoadBalancer'
@@ -148,24 +148,34 @@ export const hostedOf = (wire: Wire, host: Cluster, hostFile: string): Hosted =>
   host,
   hostFile,
   replicas: wire.spec.controlPlane?.hosted?.replicas ?? defaults.hostedReplicas,
-  service: serviceOf(wire.spec.controlPlane?.hosted?.service ?? {}),
+  service: convertService(wire.spec.controlPlane?.hosted?.service ?? {}),
+})
+
+const convertBackup = (
+  backup: NonNullable<Wire['spec']['backup']>,
+): NonNullable<Cluster['backup']> => ({
+  folder: backup.folder,
+  everyHours: backup.everyHours ?? defaults.backupHours,
+  keep: backup.keep ?? defaults.backupsKept,
+  recipients: [...backup.recipients],
+  ...(backup.credentialsFile === undefined ? {} : { credentialsFile: backup.credentialsFile }),
 })
 
 /**
- * Fills in all defaults. Takes the result of `withAbsolutePaths`. All later stages use the result.
- * Never throws.
+ * Converts a parsed cluster file (the result of `withAbsolutePaths`) to the internal model that all
+ * later stages use, and fills in all defaults. Never throws.
  */
 export const convert = (wire: Wire, files: readonly LocalFile[]): Cluster => {
   const { spec } = wire
   const external = spec.etcd?.external
-  const { endpoint, virtualRouterId } = endpointOf(wire)
+  const { endpoint, virtualRouterId } = convertEndpoint(wire)
 
   return {
     name: wire.metadata.name,
     kubernetesVersion: spec.kubernetesVersion ?? defaults.kubernetesVersion,
     ...(spec.kubernetesVersion === undefined ? { versionByDefault: true as const } : {}),
     endpoint,
-    balancer: balancerOf(wire),
+    balancer: chooseBalancer(wire),
     timing: spec.timing ?? defaults.timing,
     network: {
       podSubnet: spec.network?.podSubnet ?? defaults.podSubnet,
@@ -175,37 +185,25 @@ export const convert = (wire: Wire, files: readonly LocalFile[]): Cluster => {
         Object.values(spec.network?.zoneSubnets ?? {})[0] ??
         machineSubnetOf(spec.machines.map((machine) => machine.address)),
       dnsDomain: spec.network?.dnsDomain ?? defaults.dnsDomain,
-      plugin: pluginOf(spec.network?.plugin),
-      ...settingsIn('network', spec.network),
+      plugin: convertPlugin(spec.network?.plugin),
+      ...pickSettings('network', spec.network),
     },
     virtualRouterId,
     etcd: {
       ...(external ? { external: external as ExternalEtcd } : {}),
-      ...settingsIn('etcd', spec.etcd),
+      ...pickSettings('etcd', spec.etcd),
     },
-    dns: { replicas: spec.dns?.replicas ?? defaults.dnsReplicas, ...settingsIn('dns', spec.dns) },
-    ...settingsIn('spec', spec),
-    ...(spec.backup
-      ? {
-          backup: {
-            folder: spec.backup.folder,
-            everyHours: spec.backup.everyHours ?? defaults.backupHours,
-            keep: spec.backup.keep ?? defaults.backupsKept,
-            recipients: [...spec.backup.recipients],
-            ...(spec.backup.credentialsFile === undefined
-              ? {}
-              : { credentialsFile: spec.backup.credentialsFile }),
-          },
-        }
-      : {}),
+    dns: { replicas: spec.dns?.replicas ?? defaults.dnsReplicas, ...pickSettings('dns', spec.dns) },
+    ...pickSettings('spec', spec),
+    ...(spec.backup ? { backup: convertBackup(spec.backup) } : {}),
     ...(spec.controlPlane?.extraArgs
-      ? { extraArgs: extraArgsOf(spec.controlPlane.extraArgs) }
+      ? { extraArgs: convertExtraArgs(spec.controlPlane.extraArgs) }
       : {}),
     // The default is not recorded, so that earlier versions of quorate still read the record.
     ...(spec.lab?.os && spec.lab.os !== defaults.labSystem ? { lab: { os: spec.lab.os } } : {}),
-    machines: withEtcdServices(spec.machines.map((machine) => machineOf(machine, spec.ssh))),
-    ...unlessEmpty('controlPlane', settingsIn('controlPlane', spec.controlPlane)),
-    ...unlessEmpty('localFiles', textsOf(files)),
+    machines: withEtcdServices(spec.machines.map((machine) => convertMachine(machine, spec.ssh))),
+    ...omitIfEmpty('controlPlane', pickSettings('controlPlane', spec.controlPlane)),
+    ...omitIfEmpty('localFiles', readTextFiles(files)),
   }
 }
 

@@ -10,17 +10,17 @@ import {
 import { type Problem, problem } from '../model/problem.js'
 import { usesRouterIds } from '../virtual-ip/managers.js'
 
-const textOf = ({ address, port }: ApiEntry): string => `${address}:${port}`
+const formatEndpoint = ({ address, port }: ApiEntry): string => `${address}:${port}`
 
-const leadsTo = (cluster: Cluster, entry: ApiEntry): boolean =>
+const servesApiAt = (cluster: Cluster, entry: ApiEntry): boolean =>
   entriesOf(cluster).some((candidate) => sameEntry(candidate, entry))
 
 /**
  * Whether clients need the previous address until they know the new one. Another kind of load
  * balancer always has another address, and replaces the previous one in its own way. The address of
- * a control plane answers in any case. A name stays as long as it is in the certificates.
+ * a control plane responds in any case. A name stays as long as it is in the certificates.
  */
-const mustStay = (applied: Cluster, desired: Cluster): boolean => {
+const mustKeepAddress = (applied: Cluster, desired: Cluster): boolean => {
   const sameKind = hasVirtualIp(applied)
     ? hasVirtualIp(desired)
     : applied.balancer === desired.balancer
@@ -37,27 +37,31 @@ const mustStay = (applied: Cluster, desired: Cluster): boolean => {
  * for one that already leads to the API, and must remain in `also`.
  */
 export const refusedEndpoint = (applied: Cluster, desired: Cluster): Problem[] => {
-  const [was, now] = [textOf(applied.endpoint), textOf(desired.endpoint)]
-  if (!mustStay(applied, desired)) return []
+  const [oldValue, newValue] = [formatEndpoint(applied.endpoint), formatEndpoint(desired.endpoint)]
+  if (!mustKeepAddress(applied, desired)) return []
   if (applied.hosted) {
-    return was === now ? [] : [problem('field-cannot-change', { field: 'spec.endpoint', was, now })]
+    return oldValue === newValue
+      ? []
+      : [problem('field-cannot-change', { field: 'spec.endpoint', was: oldValue, now: newValue })]
   }
-  if (!hasOnlyName(desired) && !leadsTo(applied, desired.endpoint)) {
-    const next = `keep ${was} as spec.endpoint, add ${now} to spec.endpoint.also, and apply the file. Then exchange the two, and apply it again`
-    return [problem('endpoint-in-use', { was, now, next })]
+  if (!hasOnlyName(desired) && !servesApiAt(applied, desired.endpoint)) {
+    const hint = `keep ${oldValue} as spec.endpoint, add ${newValue} to spec.endpoint.also, and apply the file. Then exchange the two, and apply it again`
+    return [problem('endpoint-in-use', { was: oldValue, now: newValue, next: hint })]
   }
 
-  if (!leadsTo(desired, applied.endpoint)) {
+  if (!servesApiAt(desired, applied.endpoint)) {
     return [
       problem('endpoint-in-use', {
-        was,
-        now,
-        next: `add ${was} to spec.endpoint.also until all clients use ${now}`,
+        was: oldValue,
+        now: newValue,
+        next: `add ${oldValue} to spec.endpoint.also until all clients use ${newValue}`,
       }),
     ]
   }
 
-  return usesRouterIds(applied) && usesRouterIds(desired) ? changedRouterIds(applied, desired) : []
+  return usesRouterIds(applied) && usesRouterIds(desired)
+    ? findChangedRouterIds(applied, desired)
+    : []
 }
 
 /**
@@ -66,27 +70,30 @@ export const refusedEndpoint = (applied: Cluster, desired: Cluster): Problem[] =
  */
 export const abandonedEndpoint = (
   applied: Cluster,
-  begun: Cluster,
+  interruptedTarget: Cluster,
   desired: Cluster,
 ): Problem[] => {
   const isInUse =
-    !sameEntry(applied.endpoint, begun.endpoint) &&
-    leadsTo(applied, begun.endpoint) &&
-    mustStay(begun, desired)
-  if (!isInUse || leadsTo(desired, begun.endpoint)) return []
+    !sameEntry(applied.endpoint, interruptedTarget.endpoint) &&
+    servesApiAt(applied, interruptedTarget.endpoint) &&
+    mustKeepAddress(interruptedTarget, desired)
+  if (!isInUse || servesApiAt(desired, interruptedTarget.endpoint)) return []
 
-  const [was, now] = [textOf(begun.endpoint), textOf(desired.endpoint)]
-  const next = `a change to ${was} was interrupted. Add ${was} to spec.endpoint.also, and apply the file. Then remove it, and apply the file again`
-  return [problem('endpoint-in-use', { was, now, next })]
+  const [oldValue, newValue] = [
+    formatEndpoint(interruptedTarget.endpoint),
+    formatEndpoint(desired.endpoint),
+  ]
+  const hint = `a change to ${oldValue} was interrupted. Add ${oldValue} to spec.endpoint.also, and apply the file. Then remove it, and apply the file again`
+  return [problem('endpoint-in-use', { was: oldValue, now: newValue, next: hint })]
 }
 
 /** Balancers with different router ids do not hear each other, so each would take the address. */
-const changedRouterIds = (applied: Cluster, desired: Cluster): Problem[] =>
-  entriesOf(desired).flatMap(({ address, virtualRouterId: now }, i) => {
-    const was = entriesOf(applied).find((entry) => entry.address === address)?.virtualRouterId
+const findChangedRouterIds = (applied: Cluster, desired: Cluster): Problem[] =>
+  entriesOf(desired).flatMap(({ address, virtualRouterId: newValue }, i) => {
+    const oldValue = entriesOf(applied).find((entry) => entry.address === address)?.virtualRouterId
     const field =
       i === 0 ? 'spec.virtualRouterId' : `virtualRouterId of ${address} in spec.endpoint.also`
-    return was === undefined || was === now
+    return oldValue === undefined || oldValue === newValue
       ? []
-      : [problem('router-id-in-use', { address, was, now, field })]
+      : [problem('router-id-in-use', { address, was: oldValue, now: newValue, field })]
   })

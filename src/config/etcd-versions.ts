@@ -5,13 +5,13 @@ export const etcdMinorOf = ({ etcd }: Pick<Cluster, 'etcd'>): EtcdMinor =>
   etcd.version ?? defaultEtcdMinor
 
 /**
- * The optional part of the bundle with this minor version. Undefined for the one that every bundle
- * has.
+ * The optional bundle part that contains this etcd minor version. Undefined for the default
+ * version, which every bundle contains.
  */
 export const etcdPartOf = (minor: EtcdMinor): string | undefined =>
   minor === defaultEtcdMinor ? undefined : `etcd-${minor}`
 
-/** The number 6 of `3.6` and `v3.6.16`. */
+/** Returns 6 for `3.6` and for `v3.6.16`. */
 export const minorNumberOf = (version: string): number => Number(/^v?\d+\.(\d+)/.exec(version)?.[1])
 
 /** By minor version, the first patch from which etcd supports an upgrade to the next one. */

@@ -37,14 +37,17 @@ const simpleTypes: Record<string, string> = {
 
 export const secretType = '{ env: NAME } or { file: PATH }'
 
-const typeOf = (schema: Schema): string => {
+const describeType = (schema: Schema): string => {
   if (schema.const !== undefined) return String(schema.const)
   if (schema.enum) return schema.enum.join(' | ')
   if (schema.anyOf?.[0]?.properties?.env) return secretType
-  if (schema.anyOf) return schema.anyOf.map(typeOf).join(' | ')
+  if (schema.anyOf) return schema.anyOf.map(describeType).join(' | ')
   if (schema.type === 'array') {
     const items = schema.items ?? {}
-    return `list of ${items.enum ? typeOf(items) : (items.anyOf ?? [items]).map((one) => `${typeOf(one)}s`).join(' | ')}`
+    if (items.enum) return `list of ${describeType(items)}`
+
+    const itemTypes = (items.anyOf ?? [items]).map((variant) => `${describeType(variant)}s`)
+    return `list of ${itemTypes.join(' | ')}`
   }
 
   if (schema.type === 'integer' && schema.maximum !== undefined && schema.maximum < 2 ** 31) {
@@ -54,57 +57,62 @@ const typeOf = (schema: Schema): string => {
   return simpleTypes[schema.type ?? ''] ?? schema.type ?? 'anything'
 }
 
-/** The form of a field that has fields itself. */
-const mappingIn = (schema: Schema): Schema => schema.anyOf?.find((one) => one.properties) ?? schema
+/** The variant of a union that is a mapping, or else the schema itself. */
+const findMappingVariant = (schema: Schema): Schema =>
+  schema.anyOf?.find((variant) => variant.properties) ?? schema
 
-const rowsIn = (schema: Schema, path: string): FieldRow[] =>
+const listRows = (schema: Schema, path: string): FieldRow[] =>
   Object.entries(schema.properties ?? {}).flatMap(([name, field]) => {
-    const at = path ? `${path}.${name}` : name
+    const fieldPath = path ? `${path}.${name}` : name
     const required = schema.required?.includes(name) && field.const === undefined
+    const placeholder = required ? 'required' : ''
     const row = {
-      path: at,
-      type: typeOf(field),
-      default: field.default === undefined ? (required ? 'required' : '') : String(field.default),
+      path: fieldPath,
+      type: describeType(field),
+      default: field.default === undefined ? placeholder : String(field.default),
       about: field.description ?? '',
     }
     if (row.type === secretType) {
       return [
         row,
-        ...(field.anyOf ?? []).flatMap((source) => rowsIn({ ...source, required: [] }, at)),
+        ...(field.anyOf ?? []).flatMap((source) =>
+          listRows({ ...source, required: [] }, fieldPath),
+        ),
       ]
     }
 
     const entries = field.additionalProperties || {}
-    if (typeOf(entries) === secretType) {
-      return [row, ...rowsIn({ properties: { '*': entries } }, at)]
+    if (describeType(entries) === secretType) {
+      return [row, ...listRows({ properties: { '*': entries } }, fieldPath)]
     }
 
     return [
       row,
-      ...rowsIn(mappingIn(field), at),
-      ...rowsIn(mappingIn(field.items ?? {}), `${at}[]`),
-      ...rowsIn(entries, `${at}.*`),
+      ...listRows(findMappingVariant(field), fieldPath),
+      ...listRows(findMappingVariant(field.items ?? {}), `${fieldPath}[]`),
+      ...listRows(entries, `${fieldPath}.*`),
     ]
   })
 
-let rows: FieldRow[] | undefined
+let cachedRows: FieldRow[] | undefined
 
 /** Every field of the cluster file. Parents come before their children. */
-export const fieldTable = (): FieldRow[] => (rows ??= rowsIn(jsonSchema() as Schema, ''))
+export const fieldTable = (): FieldRow[] => (cachedRows ??= listRows(jsonSchema() as Schema, ''))
 
-const rowOf = (path: string): FieldRow | undefined => fieldTable().find((row) => row.path === path)
+const findRow = (path: string): FieldRow | undefined =>
+  fieldTable().find((row) => row.path === path)
 
 /** `spec.machines[2].address` in the notation of the table: `spec.machines[].address`. */
 export const tablePath = (path: FieldPath): string =>
-  path.reduce<string>((above, step) => {
-    if (typeof step === 'number') return `${above}[]`
-    const named = above ? `${above}.${step}` : step
-    return rowOf(named) ? named : `${above}.*`
+  path.reduce<string>((parent, step) => {
+    if (typeof step === 'number') return `${parent}[]`
+    const childPath = parent ? `${parent}.${step}` : step
+    return findRow(childPath) ? childPath : `${parent}.*`
   }, '')
 
-/** The row of a field, or that of the nearest field around it. */
+/** The row of a field, or that of its nearest ancestor. */
 export const rowAround = (path: FieldPath): FieldRow | undefined =>
-  path.length === 0 ? undefined : (rowOf(tablePath(path)) ?? rowAround(path.slice(0, -1)))
+  path.length === 0 ? undefined : (findRow(tablePath(path)) ?? rowAround(path.slice(0, -1)))
 
 /** A path without `[]` and `*`, which a shell would expand. */
 export const plainPath = (path = ''): string => path.replace(/\[\d*\]|\.\*/g, '')

@@ -30,5 +30,8 @@ export const doubtful = (
 /** `spec.machines[2].address`, as in messages. */
 export const pathText = (path: FieldPath): string =>
   path
-    .map((step, i) => (typeof step === 'number' ? `[${step}]` : i === 0 ? step : `.${step}`))
+    .map((segment, i) => {
+      if (typeof segment === 'number') return `[${segment}]`
+      return i === 0 ? segment : `.${segment}`
+    })
     .join('')

@@ -16,60 +16,60 @@ import { podCidrOf } from './pod-cidr.js'
  * Existing Services and pods keep their addresses, Nodes their pod subnet, and running pods their
  * DNS domain: one half of the cluster would use the old value, the other half the new one.
  */
-const fixedNetwork = (applied: Cluster, desired: Cluster): Problem[] => {
-  const [was, now] = [applied.network, desired.network]
-  // With zones, only the identity of the etcd cluster depends on it, and no machine gives a reason
-  // to change it.
-  const sameMachineSubnet =
-    !now.zoneSubnets &&
+const validateNetworkChange = (applied: Cluster, desired: Cluster): Problem[] => {
+  const [previous, next] = [applied.network, desired.network]
+  // machineSubnet may change if every node keeps its pod CIDR. With zone subnets it is immutable:
+  // only the etcd cluster's identity depends on it then, and no machine needs it changed.
+  const keepsPodCidrs =
+    !next.zoneSubnets &&
     desired.machines.every((machine) => {
-      const before = applied.machines.find(({ address }) => address === machine.address)
-      return (
-        !before ||
-        podCidrOf(
-          { ...desired, network: { ...now, machineSubnet: was.machineSubnet } },
-          machine,
-        ) === podCidrOf(desired, machine)
-      )
+      const appliedMachine = applied.machines.find(({ address }) => address === machine.address)
+      if (!appliedMachine) return true
+
+      const withOldSubnet = {
+        ...desired,
+        network: { ...next, machineSubnet: previous.machineSubnet },
+      }
+      return podCidrOf(withOldSubnet, machine) === podCidrOf(desired, machine)
     })
 
   const fields = [
     'podSubnet',
     'serviceSubnet',
     'dnsDomain',
-    ...(sameMachineSubnet ? [] : ['machineSubnet' as const]),
+    ...(keepsPodCidrs ? [] : ['machineSubnet' as const]),
   ] as const
 
   return fields
-    .filter((field) => was[field] !== now[field])
+    .filter((field) => previous[field] !== next[field])
     .map((field) =>
       problem('field-cannot-change', {
         field: `spec.network.${field}`,
-        was: was[field],
-        now: now[field],
+        was: previous[field],
+        now: next[field],
       }),
     )
 }
 
 /**
  * Running pods keep the interfaces and routes of their plugin. Between `none` and a manifest, only
- * the installer of the owner's plugin changes.
+ * the installer of the user's plugin changes.
  */
-const fixedPlugin = (
-  { network: { plugin: was } }: Cluster,
-  { network: { plugin: now } }: Cluster,
+const validatePluginChange = (
+  { network: { plugin: previous } }: Cluster,
+  { network: { plugin: next } }: Cluster,
 ): Problem[] =>
-  (was.kind === 'routed') === (now.kind === 'routed')
+  (previous.kind === 'routed') === (next.kind === 'routed')
     ? []
     : [
         problem('field-cannot-change', {
           field: 'spec.network.plugin',
-          was: was.kind,
-          now: now.kind,
+          was: previous.kind,
+          now: next.kind,
         }),
       ]
 
-const placeOfEtcd = (cluster: Cluster): string => {
+const describeEtcdLocation = (cluster: Cluster): string => {
   const { external } = cluster.etcd
   if (external) {
     return `the external etcd cluster ${external.endpoints.join(', ')}${external.prefix ? ` under ${external.prefix}` : ''}`
@@ -88,18 +88,23 @@ const placeOfEtcd = (cluster: Cluster): string => {
  * common one belong to the same etcd cluster, because quorate uses no endpoints of different
  * clusters (steps/user-etcd.ts). Members of this cluster have the data when they have joined.
  */
-const movedEtcd = (applied: Cluster, desired: Cluster): Problem[] => {
-  const [was, now] = [applied.etcd.external, desired.etcd.external]
-  const same =
-    was && now
-      ? was.prefix === now.prefix &&
-        was.endpoints.some((endpoint) => now.endpoints.includes(endpoint))
+const validateEtcdChange = (applied: Cluster, desired: Cluster): Problem[] => {
+  const [previous, next] = [applied.etcd.external, desired.etcd.external]
+  const isSameEtcd =
+    previous && next
+      ? previous.prefix === next.prefix &&
+        previous.endpoints.some((endpoint) => next.endpoints.includes(endpoint))
       : getTopology(applied) === getTopology(desired) ||
-        (!was && !now && missingMembers(applied, desired).length === 0)
+        (!previous && !next && missingMembers(applied, desired).length === 0)
 
-  return same
+  return isSameEtcd
     ? []
-    : [problem('etcd-cannot-move', { was: placeOfEtcd(applied), now: placeOfEtcd(desired) })]
+    : [
+        problem('etcd-cannot-move', {
+          was: describeEtcdLocation(applied),
+          now: describeEtcdLocation(desired),
+        }),
+      ]
 }
 
 /** Machines with an etcd member in a new file, but not in the running cluster. */
@@ -111,69 +116,75 @@ export const missingMembers = (applied: Cluster, desired: Cluster): MachineSpec[
       ),
   )
 
-const partsOf = ({ roles }: MachineSpec): string[] => {
-  const serves = (['control-plane', 'etcd'] as const).filter((role) => roles.includes(role))
+const listEffectiveRoles = ({ roles }: MachineSpec): string[] => {
+  const serverRoles = (['control-plane', 'etcd'] as const).filter((removedRole) =>
+    roles.includes(removedRole),
+  )
   return roles.includes('control-plane') || roles.includes('worker')
-    ? [...serves, 'worker']
-    : serves
+    ? [...serverRoles, 'worker']
+    : serverRoles
 }
 
 /**
- * The programs and keys of the role would stay on the machine and continue to serve. A load
- * balancer is stopped (steps/balancer.ts).
+ * A machine cannot lose a role, because its components and keys would stay on the machine and
+ * continue to serve. A load balancer is stopped (steps/balancer.ts).
  */
-const lostRoles = (applied: Cluster, desired: Cluster): Problem[] =>
+const findRemovedRoles = (applied: Cluster, desired: Cluster): Problem[] =>
   desired.machines.flatMap((machine) => {
-    const before = applied.machines.find((candidate) => sameMachine(candidate, machine))
+    const appliedMachine = applied.machines.find((candidate) => sameMachine(candidate, machine))
 
     // API servers use separate members, so this one can leave.
-    const canLeave = (part: string): boolean =>
-      part === 'etcd' &&
-      before !== undefined &&
-      hasEtcdPod(before) &&
+    const canLeave = (role: string): boolean =>
+      role === 'etcd' &&
+      appliedMachine !== undefined &&
+      hasEtcdPod(appliedMachine) &&
       getTopology(desired) !== 'stacked'
 
-    const role =
-      before && partsOf(before).find((part) => !partsOf(machine).includes(part) && !canLeave(part))
+    const removedRole =
+      appliedMachine &&
+      listEffectiveRoles(appliedMachine).find(
+        (role) => !listEffectiveRoles(machine).includes(role) && !canLeave(role),
+      )
     const { name, address, roles } = machine
 
-    return role
-      ? [
-          problem(
-            'role-cannot-be-taken',
-            { role, address, roles: roles.join(',') },
-            { machine: name },
-          ),
-        ]
-      : []
+    if (!removedRole) return []
+
+    const data = { role: removedRole, address, roles: roles.join(',') }
+    return [problem('role-cannot-be-taken', data, { machine: name })]
   })
 
-const served = (applied: Cluster, desired: Cluster, begun: readonly Cluster[]): Problem[] => {
-  const moved = movedEtcd(applied, desired)
-  const refused = refusedEndpoint(applied, desired)
-  const abandoned =
-    refused.length > 0 ? [] : begun.flatMap((one) => abandonedEndpoint(applied, one, desired))
+const validateLiveChanges = (
+  applied: Cluster,
+  desired: Cluster,
+  begun: readonly Cluster[],
+): Problem[] => {
+  const etcdProblems = validateEtcdChange(applied, desired)
+  const endpointProblems = refusedEndpoint(applied, desired)
+  const interruptedChangeProblems =
+    endpointProblems.length > 0
+      ? []
+      : begun.flatMap((target) => abandonedEndpoint(applied, target, desired))
 
   return [
-    ...moved,
-    ...refused,
-    ...abandoned,
-    ...(moved.length > 0 ? [] : lostRoles(applied, desired)),
+    ...etcdProblems,
+    ...endpointProblems,
+    ...interruptedChangeProblems,
+    ...(etcdProblems.length > 0 ? [] : findRemovedRoles(applied, desired)),
   ]
 }
 
 /**
- * Finds changes that a running cluster cannot apply. `restored` = it receives all data again, and
- * is not in service meanwhile. `begun`: the clusters of unfinished changes.
+ * Finds changes that cannot be applied to a running cluster. `restored` means that the cluster is
+ * being restored and is out of service meanwhile. `begun` lists the targets of unfinished changes.
  */
 export const refusedChanges = (
   applied: Cluster,
   desired: Cluster,
   { restored = false, begun = [] }: { restored?: boolean; begun?: readonly Cluster[] } = {},
 ): Problem[] => [
-  ...fixedNetwork(applied, desired),
+  ...validateNetworkChange(applied, desired),
   ...fixedIpv6(applied, desired),
-  ...fixedPlugin(applied, desired),
+  ...validatePluginChange(applied, desired),
   ...fixedProxyMode(applied, desired),
-  ...(restored ? [] : served(applied, desired, begun)),
+  ...(restored ? [] : validateLiveChanges(applied, desired, begun)),
 ]

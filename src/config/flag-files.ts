@@ -7,7 +7,7 @@ export const encryptionFlag = 'encryption-provider-config'
 /** A file of `controlPlane.files`. */
 export interface UserFile {
   component: FlaggedComponent
-  /** Absent for a file that only other files name. */
+  /** Absent for a file that only other files refer to. */
   flag?: string
   /** Its name on the control plane. */
   name: string
@@ -19,19 +19,21 @@ export interface UserFile {
 /** All files of `controlPlane.files`. */
 export const userFilesOf = ({ controlPlane }: Pick<Cluster, 'controlPlane'>): UserFile[] =>
   (['apiServer', 'controllerManager', 'scheduler'] as const).flatMap((component) => {
-    const { others = [], ...named } = controlPlane?.files?.[component] ?? {}
-    const at = ['spec', 'controlPlane', 'files', component]
-    const nameFor = (flag: string): string => (flag === 'config' ? 'scheduler-config' : flag)
+    const { others = [], ...pathsByFlag } = controlPlane?.files?.[component] ?? {}
+    const parentField = ['spec', 'controlPlane', 'files', component]
+    const toFileName = (flag: string): string => (flag === 'config' ? 'scheduler-config' : flag)
 
     return [
-      ...Object.entries(named).flatMap(([flag, path]) =>
-        path ? [{ component, flag, name: nameFor(flag), path, field: [...at, flag] }] : [],
+      ...Object.entries(pathsByFlag).flatMap(([flag, path]) =>
+        path
+          ? [{ component, flag, name: toFileName(flag), path, field: [...parentField, flag] }]
+          : [],
       ),
       ...others.map((path, i) => ({
         component,
         name: basename(path),
         path,
-        field: [...at, 'others', i],
+        field: [...parentField, 'others', i],
       })),
     ]
   })

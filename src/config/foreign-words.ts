@@ -64,14 +64,16 @@ export const isSameWord = (first: string, second: string): boolean =>
   first.toLowerCase().replace(/[-_]/g, '') === second.toLowerCase().replace(/[-_]/g, '')
 
 /**
- * The field for a name of another tool. `mapping` and the result are paths as in the field table.
+ * Finds quorate's equivalent of another tool's field. `mapping` and the result are paths as in the
+ * field table.
  */
 export const fieldCalled = (name: string, mapping: string): string | undefined => {
   if (isSameWord(name, 'clusterName')) return 'metadata.name'
 
-  const qualified = `${mapping.replace(/.*\.|\[\]/g, '')}.${name}`
-  const isMeant = (word: string): boolean => isSameWord(word, name) || isSameWord(word, qualified)
-  const field = Object.keys(namesOf).find((path) => namesOf[path]?.split(' ').some(isMeant))
+  const qualifiedName = `${mapping.replace(/.*\.|\[\]/g, '')}.${name}`
+  const matchesName = (alias: string): boolean =>
+    isSameWord(alias, name) || isSameWord(alias, qualifiedName)
+  const field = Object.keys(namesOf).find((path) => namesOf[path]?.split(' ').some(matchesName))
   return field && `spec.${field}`
 }
 
@@ -85,19 +87,19 @@ export const endpointFields = (text: string): string | undefined => {
   return host && `{ ${isIPv4(host) ? 'address' : 'name'}: ${host}${port && `, port: ${port}`} }`
 }
 
-const ownPlugin = (example: string): string =>
+const suggestCustomPlugin = (example: string): string =>
   `write none and list its chart in spec.addons.charts, as in quorate's examples/${example}.yaml; or write { manifest: FILE }`
 
 /** The pattern is for `FIELD VALUE`, with the value as JSON. The first row that matches counts. */
-const advice: readonly (readonly [typed: RegExp, advice: string])[] = [
+const valueHints: readonly (readonly [pattern: RegExp, hint: string])[] = [
   [
     /^(apiVersion|kind) .*(kubeadm|k0s|kubeone|Configuration)/i,
     'this is a file of another tool; quorate init writes one to start from',
   ],
   ...['cilium', 'flannel'].map(
-    (name) => [new RegExp(`plugin "${name}"`, 'i'), ownPlugin(name)] as const,
+    (name) => [new RegExp(`plugin "${name}"`, 'i'), suggestCustomPlugin(name)] as const,
   ),
-  [/plugin "/, ownPlugin('calico')],
+  [/plugin "/, suggestCustomPlugin('calico')],
   [
     /balancer "(none|local(host)?|kubeprism|envoy\w*)"/i,
     'write node-local, which needs neither a virtual IP nor a load balancer',
@@ -123,6 +125,9 @@ export const adviceFor = (field: string, value: unknown): string | undefined => 
   if (endpoint) return `write endpoint: ${endpoint}`
 
   // A collection can contain itself by an alias, so only its kind counts.
-  const shown = Array.isArray(value) ? '[]' : value instanceof Object ? '{}' : JSON.stringify(value)
-  return advice.find(([typed]) => typed.test(`${field} ${shown}`))?.[1]
+  let json: string
+  if (value instanceof Object) json = Array.isArray(value) ? '[]' : '{}'
+  else json = JSON.stringify(value)
+
+  return valueHints.find(([pattern]) => pattern.test(`${field} ${json}`))?.[1]
 }

@@ -6,7 +6,7 @@ import { dnsNameFault } from './rules/names.js'
 import { listed, machinePath } from './rules/rule.js'
 import type { Wire } from './v1alpha1.js'
 
-/** The address of a host that a cluster file has by name, or why it has none. */
+/** The address of a host name in a cluster file, or the reason why it has none. */
 export type Found = { address: string } | { why: string }
 export type KnownHosts = (cluster: string, host: string) => Found
 export type FindHost = (cluster: string, host: string) => Promise<Found>
@@ -14,8 +14,8 @@ export type FindHost = (cluster: string, host: string) => Promise<Found>
 export const noHosts: KnownHosts = () => ({ why: 'it was not resolved' })
 
 /**
- * A text that begins or ends like an address is a mistyped address, and no name server is asked for
- * it.
+ * A string that begins or ends like an IP address is a mistyped address, and is not looked up in
+ * DNS.
  */
 const isHostName = (text: string): boolean =>
   !/^\d+\.\d+\.\d+\.|(^|\.)\d+$/.test(text) && dnsNameFault(text.toLowerCase()) === undefined
@@ -35,20 +35,20 @@ export const findInDns = async (host: string, resolve: Resolve = resolveHere): P
 /** The file with addresses in place of host names. */
 export const withAddresses = (
   wire: Wire,
-  known: KnownHosts,
+  resolvedHosts: KnownHosts,
 ): { wire: Wire; findings: Finding[] } => {
   const findings: Finding[] = []
   const machines = wire.spec.machines.map((machine, i) => {
     if (!isHostName(machine.address)) return machine
 
-    const found = known(wire.metadata.name, machine.address)
-    if ('address' in found) return { ...machine, address: found.address }
+    const lookup = resolvedHosts(wire.metadata.name, machine.address)
+    if ('address' in lookup) return { ...machine, address: lookup.address }
 
     findings.push(
       wrong('host-name-not-resolved', machinePath(i, 'address'), {
         name: machine.name,
         host: machine.address,
-        why: found.why,
+        why: lookup.why,
       }),
     )
 
@@ -58,36 +58,35 @@ export const withAddresses = (
   return { wire: { ...wire, spec: { ...wire.spec, machines } }, findings }
 }
 
-/** Adds the host names of the file as it was `written`. */
-export const withHostNames = (cluster: Cluster, written: Wire): Cluster => ({
+/** Adds the host names from the original file, before they were resolved. */
+export const withHostNames = (cluster: Cluster, original: Wire): Cluster => ({
   ...cluster,
   machines: cluster.machines.map((machine, i) => {
-    const hostName = written.spec.machines[i]?.address ?? machine.address
+    const hostName = original.spec.machines[i]?.address ?? machine.address
     return hostName === machine.address ? machine : { ...machine, hostName }
   }),
 })
 
 /**
- * Runs `load`, which cannot wait. If it asks for host names, finds them all at once and runs it
- * again.
+ * Runs the synchronous `load`. If it needs host names, resolves them in parallel and runs it again.
  */
 export const loadFindingHosts = async <Result>(
-  load: (known: KnownHosts) => Result,
+  load: (resolvedHosts: KnownHosts) => Result,
   find: FindHost,
 ): Promise<Result> => {
   const responses = new Map<string, Found>()
   for (;;) {
-    const asked = new Map<string, [cluster: string, host: string]>()
+    const pendingQueries = new Map<string, [cluster: string, host: string]>()
     const result = load((cluster, host) => {
       const key = `${cluster} ${host}`
-      if (!responses.has(key)) asked.set(key, [cluster, host])
+      if (!responses.has(key)) pendingQueries.set(key, [cluster, host])
       return responses.get(key) ?? noHosts(cluster, host)
     })
 
-    if (asked.size === 0) return result
+    if (pendingQueries.size === 0) return result
 
     await Promise.all(
-      [...asked].map(async ([key, question]) => responses.set(key, await find(...question))),
+      [...pendingQueries].map(async ([key, query]) => responses.set(key, await find(...query))),
     )
   }
 }

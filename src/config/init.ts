@@ -19,7 +19,7 @@ export interface InitOptions {
   hardened?: boolean
 }
 
-interface Row {
+interface MachineRow {
   name: string
   address: string
   zone: string | undefined
@@ -40,28 +40,28 @@ const zoneNames = 'abcdefghijklmnopqrstuvwxyz'
  * Large clusters do not fit into the lab's /24, so each kind of machine gets an address range of
  * the required length.
  */
-const rowsOf = (
+const buildMachineRows = (
   { controlPlanes, workers, balancers, zones }: InitOptions,
-  shared: boolean,
-): Row[] => {
+  usesVirtualIp: boolean,
+): MachineRow[] => {
   // Without workers, pods run on the control planes.
-  const planeRoles = [
+  const controlPlaneRoles = [
     'control-plane',
     'etcd',
-    ...(shared && balancers === 0 ? ['balancer'] : []),
+    ...(usesVirtualIp && balancers === 0 ? ['balancer'] : []),
     ...(workers === 0 ? ['worker'] : []),
   ]
 
   const kinds = [
-    { prefix: 'lb', count: shared ? balancers : 0, roles: 'balancer' },
-    { prefix: 'cp', count: controlPlanes, roles: planeRoles.join(', ') },
+    { prefix: 'lb', count: usesVirtualIp ? balancers : 0, roles: 'balancer' },
+    { prefix: 'cp', count: controlPlanes, roles: controlPlaneRoles.join(', ') },
     { prefix: 'w', count: workers, roles: 'worker' },
   ]
 
-  let next = 11
+  let nextOffset = 11
   return kinds.flatMap(({ prefix, count, roles }) => {
-    const start = next
-    next = Math.max(start + 10, Math.ceil((start + count - 1) / 10) * 10 + 1)
+    const start = nextOffset
+    nextOffset = Math.max(start + 10, Math.ceil((start + count - 1) / 10) * 10 + 1)
     return Array.from({ length: count }, (_, i) => ({
       name: `${prefix}-${i + 1}`,
       address: formatAddress(0x0a630000 + start + i),
@@ -72,13 +72,17 @@ const rowsOf = (
 }
 
 /** The endpoint depends on the kind of balancer. */
-const endpointOf = (
-  rows: readonly Row[],
+const chooseEndpoint = (
+  rows: readonly MachineRow[],
   balancer: BalancerKind,
 ): { about: string; address: string } => {
-  const plane = rows.find((row) => row.roles.startsWith('control-plane'))?.address ?? '10.99.0.21'
+  const controlPlaneAddress =
+    rows.find((row) => row.roles.startsWith('control-plane'))?.address ?? '10.99.0.21'
   if (balancer === 'node-local') {
-    return { about: "For clients outside the nodes: a control plane's address.", address: plane }
+    return {
+      about: "For clients outside the nodes: a control plane's address.",
+      address: controlPlaneAddress,
+    }
   }
   if (balancer === 'external') {
     return { about: 'The address of your balancer.', address: '10.99.0.10' }
@@ -90,7 +94,7 @@ const endpointOf = (
   }
 }
 
-const machineLine = (row: Row): string =>
+const formatMachineLine = (row: MachineRow): string =>
   `  - { name: ${row.name}, address: ${row.address}, ${row.zone ? `zone: ${row.zone}, ` : ''}roles: [${row.roles}] }`
 
 /**
@@ -101,12 +105,12 @@ export const initText = (
   options: InitOptions,
   balancer: BalancerKind = defaults.balancer,
 ): string => {
-  const rows = rowsOf(options, hasVirtualIp({ balancer }))
-  const endpoint = endpointOf(rows, balancer)
+  const rows = buildMachineRows(options, hasVirtualIp({ balancer }))
+  const endpoint = chooseEndpoint(rows, balancer)
 
   // More machines than a /24 need a larger machine subnet. Each node has a /24 of pods, so the pod
   // subnet grows too.
-  const wide = rows.some((row) => !/^10\.99\.0\.(?!25[45]$)/.test(row.address))
+  const needsLargerSubnets = rows.some((row) => !/^10\.99\.0\.(?!25[45]$)/.test(row.address))
   return `# yaml-language-server: $schema=./cluster-v1alpha1.json
 # For completion in an editor: quorate config schema > cluster-v1alpha1.json
 # To list all fields: quorate config explain. To show the defaults: quorate config defaults.
@@ -125,9 +129,9 @@ spec:
   # Sets all timeouts. fast: labs, and lightly loaded machines in one room; standard: other hosts in one city; wide-area: further apart.
   timing: ${options.timing ?? (options.hosts ? hostTiming : defaults.timing)}
 ${options.hardened ? profileLines : ''}  network:
-    podSubnet: ${wide ? '10.128.0.0/12' : '10.244.0.0/16'}
+    podSubnet: ${needsLargerSubnets ? '10.128.0.0/12' : '10.244.0.0/16'}
     serviceSubnet: 10.96.0.0/16
-${wide ? '    machineSubnet: 10.99.0.0/20\n' : ''}    # routed = static routes between machines of one subnet; or { manifest: ./cni.yaml }; or none
+${needsLargerSubnets ? '    machineSubnet: 10.99.0.0/20\n' : ''}    # routed = static routes between machines of one subnet; or { manifest: ./cni.yaml }; or none
     plugin: routed
   # ${options.hosts ? 'The login on the hosts' : `For existing hosts, remove the # in front of ssh, and prefer timing ${hostTiming}`}. Without ssh, quorate creates the machines on this computer.
   ${options.hosts ? '' : '# '}ssh: { user: root, identityFile: ~/.ssh/id_ed25519 }
@@ -135,23 +139,25 @@ ${wide ? '    machineSubnet: 10.99.0.0/20\n' : ''}    # routed = static routes b
   # The roles define the topology. Stacked: control-plane and etcd on the same machines. Otherwise etcd runs on its own machines.
   # Machines in one zone can fail together: a rack, a room, or a host of virtual machines.
   machines:
-${rows.map(machineLine).join('\n')}
+${rows.map(formatMachineLine).join('\n')}
 `
 }
 
-const builtIn = (machines: Omit<InitOptions, 'name' | 'zones'>): Cluster => {
+const loadBuiltInCluster = (machines: Omit<InitOptions, 'name' | 'zones'>): Cluster => {
   const { cluster } = loadCluster(initText({ name: 'demo', zones: 3, ...machines }), 'demo')
   if (!cluster) throw new Error('the built-in cluster does not load')
   return cluster
 }
 
-/** The cluster that initText writes by default, with three zones. */
-export const defaultCluster = (): Cluster => builtIn({ controlPlanes: 3, workers: 2, balancers: 2 })
+/** The cluster that `quorate init` writes by default, with three zones. */
+export const defaultCluster = (): Cluster =>
+  loadBuiltInCluster({ controlPlanes: 3, workers: 2, balancers: 2 })
 
 /**
  * The smallest cluster that survives the loss of a machine: three machines, each with all roles.
  */
-export const smallCluster = (): Cluster => builtIn({ controlPlanes: 3, workers: 0, balancers: 0 })
+export const smallCluster = (): Cluster =>
+  loadBuiltInCluster({ controlPlanes: 3, workers: 0, balancers: 0 })
 
 /**
  * The cluster for commands without a file. Depends on the total memory, not on the free memory, so

@@ -19,20 +19,20 @@ export interface Lifetimes {
    * that.
    */
   warnAuthorityMs: number
-  /** How often control planes look at their certificates: once a day, or once a minute in tests. */
+  /** How often control planes check their certificates: once a day, or once a minute in tests. */
   lookEvery: 'day' | 'minute'
 }
 
 const yearMs = 365 * dayMs
 /**
- * The shortest possible life: enough for machines that look once a minute, one after another. With
- * less than 11 minutes, logs and exec can fail for some minutes, because API servers keep
+ * The shortest possible lifetime: enough for machines that check once a minute, one after another.
+ * With less than 11 minutes, logs and exec can fail for some minutes, because API servers keep
  * connections to kubelets for 5 minutes after a renewal (client-go).
  */
 const shortestMs = 4 * minuteMs
 
 /**
- * All times follow from the life of a certificate. `seconds` is QUORATE_CERTIFICATE_LIFE, which
+ * Derives all durations from the certificate lifetime. `seconds` is QUORATE_CERTIFICATE_LIFE, which
  * only tests set: ten years then pass in 40 minutes. Throws RangeError if no certificate could be
  * renewed in time.
  */
@@ -44,15 +44,15 @@ export const lifetimesOf = (seconds: string | undefined): Lifetimes => {
     )
   }
 
-  const days = (count: number, atLeastMs: number): number =>
+  const scaleDays = (count: number, atLeastMs: number): number =>
     Math.max((count * leafMs) / 365, atLeastMs)
 
   return {
     authorityMs: Math.max(10 * leafMs, dayMs),
     leafMs,
-    renewMs: days(30, 2.5 * minuteMs),
-    selfRenewMs: days(20, 2.25 * minuteMs),
-    warnMs: days(15, minuteMs / 2),
+    renewMs: scaleDays(30, 2.5 * minuteMs),
+    selfRenewMs: scaleDays(20, 2.25 * minuteMs),
+    warnMs: scaleDays(15, minuteMs / 2),
     warnAuthorityMs: leafMs,
     lookEvery: leafMs < yearMs ? 'minute' : 'day',
   }

@@ -38,18 +38,24 @@ export interface Loaded {
   locate?: (finding: Finding) => Problem
 }
 
-const syntaxProblem = (error: YAMLError): ProblemName =>
-  error.code === 'DUPLICATE_KEY'
-    ? 'duplicate-field'
-    : error.code === 'MULTIPLE_DOCS'
-      ? 'multiple-documents'
-      : 'invalid-yaml'
+const classifySyntaxError = (error: YAMLError): ProblemName => {
+  if (error.code === 'DUPLICATE_KEY') return 'duplicate-field'
+  if (error.code === 'MULTIPLE_DOCS') return 'multiple-documents'
+  return 'invalid-yaml'
+}
+
+const describeReadError = (error: unknown): string => {
+  const { code, message } = error as NodeJS.ErrnoException
+  if (code === 'ENOENT') return 'there is no such file'
+  if (code === 'EISDIR') return 'it is a directory'
+  return message
+}
 
 /**
  * A syntax error and its position. An unclosed quote is reported where it opens, not at the end of
  * the file, where parsing stopped.
  */
-const syntaxFault = (error: YAMLError, doc: Document): { reason: string; offset: number } => {
+const locateSyntaxError = (error: YAMLError, doc: Document): { reason: string; offset: number } => {
   const [end] = error.pos
   if (error.code !== 'MISSING_CHAR' || !error.message.includes('quote')) {
     return { reason: error.message, offset: end }
@@ -58,14 +64,10 @@ const syntaxFault = (error: YAMLError, doc: Document): { reason: string; offset:
   let offset = end
   visit(doc, {
     Scalar: (_, node) => {
-      if (
-        node.type?.startsWith('QUOTE') &&
-        node.range &&
-        node.range[0] <= end &&
-        end <= node.range[2]
-      ) {
-        offset = node.range[0]
-      }
+      if (!node.type?.startsWith('QUOTE') || !node.range) return
+
+      const [nodeStart, , nodeEnd] = node.range
+      if (nodeStart <= end && end <= nodeEnd) offset = nodeStart
     },
   })
 
@@ -79,35 +81,39 @@ const syntaxFault = (error: YAMLError, doc: Document): { reason: string; offset:
  * Most syntax errors are consequences of the first one, so only the first is reported. Duplicate
  * keys are independent of it.
  */
-const syntaxProblems = (
+const listSyntaxProblems = (
   doc: Document,
   text: string,
-  at: (offset: number) => Position,
+  getPosition: (offset: number) => Position,
 ): Problem[] => {
-  const unreadable = doc.errors.find((error) => syntaxProblem(error) === 'invalid-yaml')
+  const firstSyntaxError = doc.errors.find((error) => classifySyntaxError(error) === 'invalid-yaml')
   return doc.errors
-    .filter((error) => error === unreadable || syntaxProblem(error) !== 'invalid-yaml')
+    .filter((error) => error === firstSyntaxError || classifySyntaxError(error) !== 'invalid-yaml')
     .map((error) => {
-      const { reason, offset } = syntaxFault(error, doc)
+      const { reason, offset } = locateSyntaxError(error, doc)
       // The parser quotes what it did not expect.
-      const isSecret = reason === error.message && mayHoldSecret(text.split('\n'), at(offset).line)
+      const isSecret =
+        reason === error.message && mayHoldSecret(text.split('\n'), getPosition(offset).line)
       return problem(
-        syntaxProblem(error),
+        classifySyntaxError(error),
         { reason: isSecret ? error.code.toLowerCase().replaceAll('_', ' ') : reason },
-        { at: at(offset) },
+        { at: getPosition(offset) },
       )
     })
 }
 
 /**
- * Reads the cluster of the host file of a hosted control plane. Checking the host file reports its
- * own errors.
+ * Reads the host cluster of a hosted control plane. Only its first error is named: validating that
+ * file itself reports the details.
  */
-const readHost = (wire: Wire, known: KnownHosts): { hosted?: Hosted; findings: Finding[] } => {
+const readHostCluster = (
+  wire: Wire,
+  resolvedHosts: KnownHosts,
+): { hosted?: Hosted; findings: Finding[] } => {
   const hostFile = wire.spec.controlPlane?.hosted?.cluster
   if (hostFile === undefined) return { findings: [] }
 
-  const unusable = (reason: string) => ({
+  const reportUnusable = (reason: string) => ({
     findings: [
       wrong('host-cluster-file-invalid', ['spec', 'controlPlane', 'hosted', 'cluster'], {
         file: hostFile,
@@ -120,21 +126,14 @@ const readHost = (wire: Wire, known: KnownHosts): { hosted?: Hosted; findings: F
   try {
     text = new TextDecoder('utf-8', { fatal: true }).decode(readFileSync(hostFile))
   } catch (error) {
-    const { code, message } = error as NodeJS.ErrnoException
-    return unusable(
-      code === 'ENOENT'
-        ? 'there is no such file'
-        : code === 'EISDIR'
-          ? 'it is a directory'
-          : message,
-    )
+    return reportUnusable(describeReadError(error))
   }
 
-  const { cluster, problems } = loadText(text, hostFile, true, known)
+  const { cluster, problems } = loadText(text, hostFile, true, resolvedHosts)
   if (cluster) return { hosted: hostedOf(wire, cluster, hostFile), findings: [] }
 
-  const first = problems.find((problem) => problem.severity === 'error')
-  if (first?.code === problemCodes['host-cluster-is-hosted']) {
+  const firstError = problems.find((problem) => problem.severity === 'error')
+  if (firstError?.code === problemCodes['host-cluster-is-hosted']) {
     return {
       findings: [
         wrong('host-cluster-is-hosted', ['spec', 'controlPlane', 'hosted', 'cluster'], {
@@ -144,24 +143,35 @@ const readHost = (wire: Wire, known: KnownHosts): { hosted?: Hosted; findings: F
     }
   }
 
-  return unusable(`${first?.code ?? 'an error'}${first?.at ? ` at line ${first.at.line}` : ''}`)
+  return reportUnusable(
+    `${firstError?.code ?? 'an error'}${firstError?.at ? ` at line ${firstError.at.line}` : ''}`,
+  )
 }
 
-const inDns: FindHost = (_, host) => findInDns(host)
+const lookUpInDns: FindHost = (_, host) => findInDns(host)
 
 /**
- * Like loadCluster. Also finds the addresses of hosts by name, and returns the positions in the
+ * Like loadCluster. Also resolves host names, and returns the positions in the
  * file.
  */
-export const loadLocated = (text: string, file: string, find: FindHost = inDns): Promise<Loaded> =>
-  loadFindingHosts((known) => loadText(text, file, false, known), find)
+export const loadLocated = (
+  text: string,
+  file: string,
+  find: FindHost = lookUpInDns,
+): Promise<Loaded> =>
+  loadFindingHosts((resolvedHosts) => loadText(text, file, false, resolvedHosts), find)
 
 /**
  * `asHost` is true for the host cluster of a hosted control plane, which cannot be hosted itself.
  */
-const loadText = (text: string, file: string, asHost: boolean, known: KnownHosts): Loaded => {
+const loadText = (
+  text: string,
+  file: string,
+  asHost: boolean,
+  resolvedHosts: KnownHosts,
+): Loaded => {
   const lines = new LineCounter()
-  const at = (offset: number) => positionAt(lines, file, offset)
+  const getPosition = (offset: number) => positionAt(lines, file, offset)
   const doc = parseDocument(text, {
     lineCounter: lines,
     prettyErrors: false,
@@ -172,20 +182,13 @@ const loadText = (text: string, file: string, asHost: boolean, known: KnownHosts
 
   const leftover = leftoverIn(text)
   if (leftover) {
-    return {
-      problems: [
-        problem(
-          'pasted-text',
-          { found: leftover.found, fix: leftover.fix },
-          { at: at(leftover.offset) },
-        ),
-      ],
-    }
+    const data = { found: leftover.found, fix: leftover.fix }
+    return { problems: [problem('pasted-text', data, { at: getPosition(leftover.offset) })] }
   }
 
-  if (doc.errors.length > 0) return { problems: syntaxProblems(doc, text, at) }
+  if (doc.errors.length > 0) return { problems: listSyntaxProblems(doc, text, getPosition) }
   if (doc.contents === null) {
-    return { problems: [problem('empty-cluster-file', { file }, { at: at(0) })] }
+    return { problems: [problem('empty-cluster-file', { file }, { at: getPosition(0) })] }
   }
 
   let content: unknown
@@ -196,30 +199,34 @@ const loadText = (text: string, file: string, asHost: boolean, known: KnownHosts
     const [reason = '', alias] = (error as Error).message.split(': ')
     return {
       problems: [
-        problem('invalid-yaml', { reason }, { at: at(alias ? text.indexOf(`*${alias}`) : 0) }),
+        problem(
+          'invalid-yaml',
+          { reason },
+          { at: getPosition(alias ? text.indexOf(`*${alias}`) : 0) },
+        ),
       ],
     }
   }
 
   const locate = locator(doc, lines, file)
-  const present = withPresentValues(asMeant(content, doc))
-  const shape = readShape(present.content)
+  const migration = withPresentValues(asMeant(content, doc))
+  const shape = readShape(migration.content)
   if (!shape.wire) return { problems: inOrder(shape.findings.map(locate)) }
 
-  const { wire: written, files } = withAbsolutePaths(shape.wire, file)
-  const { wire, findings: unresolved } = withAddresses(written, known)
+  const { wire: original, files } = withAbsolutePaths(shape.wire, file)
+  const { wire, findings: unresolved } = withAddresses(original, resolvedHosts)
   if (unresolved.length > 0) return { problems: inOrder(unresolved.map(locate)) }
   if (asHost && wire.spec.controlPlane?.hosted) {
     return { problems: [problem('host-cluster-is-hosted', { file })] }
   }
 
-  const { hosted, findings: ofHost } = readHost(wire, known)
+  const { hosted, findings: hostFindings } = readHostCluster(wire, resolvedHosts)
   const cluster: Cluster = {
-    ...withHostNames(convert(wire, files), written),
+    ...withHostNames(convert(wire, files), original),
     ...(hosted ? { hosted } : {}),
   }
   const problems = inOrder(
-    [...present.findings, ...ofHost, ...validate({ cluster, wire, files })].map(locate),
+    [...migration.findings, ...hostFindings, ...validate({ cluster, wire, files })].map(locate),
   )
 
   return problems.some((problem) => problem.severity === 'error')
@@ -230,11 +237,11 @@ const loadText = (text: string, file: string, asHost: boolean, known: KnownHosts
 /**
  * Parses the text of a cluster file and returns all problems with line and column. Problems of one
  * stage are reported together: syntax, then fields, then rules across fields. `file` is used for
- * positions and to resolve relative paths. A host by name is an error here.
+ * positions and to resolve relative paths. Host names are not resolved, and so are errors.
  */
 export const loadCluster = (text: string, file: string): Omit<Loaded, 'locate'> => {
-  const { locate: _, ...loaded } = loadText(text, file, false, noHosts)
-  return loaded
+  const { locate: _, ...result } = loadText(text, file, false, noHosts)
+  return result
 }
 
 /**
@@ -246,14 +253,7 @@ export const loadLocatedFile = async (path: string, find?: FindHost): Promise<Lo
   try {
     bytes = await readFile(path)
   } catch (error) {
-    const { code, message } = error as NodeJS.ErrnoException
-    const reason =
-      code === 'ENOENT'
-        ? 'there is no such file'
-        : code === 'EISDIR'
-          ? 'it is a directory'
-          : message
-
+    const reason = describeReadError(error)
     return { problems: [problem('unreadable-cluster-file', { file: path, reason })] }
   }
 
@@ -275,6 +275,6 @@ export const loadClusterFile = async (
   path: string,
   find?: FindHost,
 ): Promise<Omit<Loaded, 'locate'>> => {
-  const { locate: _, ...loaded } = await loadLocatedFile(path, find)
-  return loaded
+  const { locate: _, ...result } = await loadLocatedFile(path, find)
+  return result
 }

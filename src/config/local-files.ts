@@ -7,8 +7,8 @@ import type { FieldPath } from './finding.js'
 import { type Wire, wireSchema } from './v1alpha1.js'
 import { mapLeaves } from './walk.js'
 
-/** Resolves a path in the file relative to the file. */
-const pathIn = (file: string, path: string): string =>
+/** Resolves a path relative to the cluster file, and expands `~/`. */
+const resolvePath = (file: string, path: string): string =>
   path.startsWith('~/') ? join(homedir(), path.slice(2)) : resolve(dirname(file), path)
 
 /** rules/files.ts reports files that cannot be read. */
@@ -29,15 +29,15 @@ export interface LocalFile {
 
 /** Makes all paths of a cluster file absolute, and lists them. */
 export const withAbsolutePaths = (
-  written: Wire,
+  original: Wire,
   file: string,
 ): { wire: Wire; files: LocalFile[] } => {
   const files: LocalFile[] = []
-  const wire = mapLeaves(wireSchema, written, [], (value, schema, field) => {
+  const wire = mapLeaves(wireSchema, original, [], (value, schema, field) => {
     const kind = localPaths.get(schema)
     if (!kind) return value
 
-    const path = pathIn(file, String(value))
+    const path = resolvePath(file, String(value))
     files.push({ field, path, holds: kind.holds })
     return path
   }) as Wire

@@ -6,7 +6,7 @@ const isClosed = (quoted: string): boolean =>
 /**
  * The offset of the first line within quotes or brackets that is indented too little for YAML 1.2.
  */
-const shallowLine = (text: string): number | undefined => {
+const findUnderindentedLine = (text: string): number | undefined => {
   let offset = 0
   let previous = ''
   for (const token of new Lexer().lex(text)) {
@@ -27,17 +27,16 @@ const shallowLine = (text: string): number | undefined => {
  * Each line costs a pass over its document, and a bracket that is never closed affects all further
  * lines.
  */
-const mostLines = 1000
+const maxRepairedLines = 1000
 
 /** Within quotes and brackets, indentation has no meaning. */
-const indented = (document: string): string => {
-  const depth =
-    (document.match(/^ *(- +)*/gm) ?? []).reduce((most, { length }) => Math.max(most, length), 0) +
-    1
+const repairIndentation = (document: string): string => {
+  const indents: string[] = document.match(/^ *(- +)*/gm) ?? []
+  const depth = indents.reduce((max, { length }) => Math.max(max, length), 0) + 1
   let text = document
 
-  for (let lines = 0; lines < mostLines; lines++) {
-    const offset = shallowLine(text)
+  for (let lines = 0; lines < maxRepairedLines; lines++) {
+    const offset = findUnderindentedLine(text)
     if (offset === undefined) return text
     text = text.slice(0, offset) + ' '.repeat(depth) + text.slice(offset)
   }
@@ -55,14 +54,16 @@ export const looseDocuments = (text: string, options: SchemaOptions = {}): Docum
   const parse = (source: string): Document[] =>
     parseAllDocuments(source, { schema: 'failsafe', uniqueKeys: false, ...options })
 
-  const errorIn = (documents: Document[]): Error | undefined =>
+  const findError = (documents: Document[]): Error | undefined =>
     documents
       .flatMap(({ errors }) => errors)
       .find(({ message }) => !message.startsWith('Comments must be separated'))
 
   const strict = parse(text)
-  const documents = errorIn(strict) ? parse(splitDocuments(text).map(indented).join('')) : strict
-  const error = errorIn(documents)
+  const documents = findError(strict)
+    ? parse(splitDocuments(text).map(repairIndentation).join(''))
+    : strict
+  const error = findError(documents)
   if (error) throw new Error(error.message.split('\n')[0])
 
   return documents

@@ -9,14 +9,18 @@ export interface ManifestObject {
   [field: string]: unknown
 }
 
-const isObject = (value: unknown): value is ManifestObject => {
+const isManifestObject = (value: unknown): value is ManifestObject => {
   const { apiVersion, kind, metadata } = (value ?? {}) as Partial<ManifestObject>
   return (
     typeof apiVersion === 'string' && typeof kind === 'string' && typeof metadata?.name === 'string'
   )
 }
 
-const scalar = (name: string, test: RegExp, resolve: (text: string) => unknown): ScalarTag => ({
+const defineScalar = (
+  name: string,
+  test: RegExp,
+  resolve: (text: string) => unknown,
+): ScalarTag => ({
   tag: `tag:yaml.org,2002:${name}`,
   default: true,
   test,
@@ -24,7 +28,7 @@ const scalar = (name: string, test: RegExp, resolve: (text: string) => unknown):
 })
 
 /** Ignores underscores. The sign is separate, because Number takes none before 0x. */
-const number = (text: string): number =>
+const parseNumber = (text: string): number =>
   (text.startsWith('-') ? -1 : 1) * Number(text.replace(/^[-+]|_/g, ''))
 
 /**
@@ -32,17 +36,17 @@ const number = (text: string): number =>
  * stay text, and the numbers of YAML 1.2 count too. No schema of the library does that.
  */
 const kubectlScalars: ScalarTag[] = [
-  scalar('null', /^(~|null|Null|NULL|)$/, () => null),
-  scalar('bool', /^(y|Y|yes|Yes|YES|on|On|ON|true|True|TRUE)$/, () => true),
-  scalar('bool', /^(n|N|no|No|NO|off|Off|OFF|false|False|FALSE)$/, () => false),
-  scalar('int', /^[-+]?0_*[0-7][0-7_]*$/, (text) => number(text.replace('0', '0o'))),
-  scalar(
+  defineScalar('null', /^(~|null|Null|NULL|)$/, () => null),
+  defineScalar('bool', /^(y|Y|yes|Yes|YES|on|On|ON|true|True|TRUE)$/, () => true),
+  defineScalar('bool', /^(n|N|no|No|NO|off|Off|OFF|false|False|FALSE)$/, () => false),
+  defineScalar('int', /^[-+]?0_*[0-7][0-7_]*$/, (text) => parseNumber(text.replace('0', '0o'))),
+  defineScalar(
     'int',
     /^[-+]?(0[xX]_*[\da-fA-F][\da-fA-F_]*|0[oO]_*[0-7][0-7_]*|0[bB]_*[01][01_]*|\d[\d_]*)$/,
-    number,
+    parseNumber,
   ),
-  scalar('float', /^[-+]?(\.\d[\d_]*|\d[\d_]*(\.[\d_]*)?)([eE][-+]?\d+)?$/, (text) =>
-    Number.isFinite(number(text)) ? number(text) : text,
+  defineScalar('float', /^[-+]?(\.\d[\d_]*|\d[\d_]*(\.[\d_]*)?)([eE][-+]?\d+)?$/, (text) =>
+    Number.isFinite(parseNumber(text)) ? parseNumber(text) : text,
   ),
   { tag: 'tag:yaml.org,2002:binary', resolve: (text) => Buffer.from(text, 'base64').toString() },
 ]
@@ -62,19 +66,19 @@ const mergeInOrder = (document: Document): void =>
     },
   })
 
-const withoutLists = (value: unknown): unknown[] => {
+const flattenLists = (value: unknown): unknown[] => {
   const { kind, items } = (value ?? {}) as { kind?: unknown; items?: unknown }
   return String(kind).endsWith('List') && (Array.isArray(items) || items === null)
-    ? (items ?? []).flatMap(withoutLists)
+    ? (items ?? []).flatMap(flattenLists)
     : [value]
 }
 
 /** The items of each document. */
-const itemsIn = (text: string): unknown[][] =>
+const parseItems = (text: string): unknown[][] =>
   looseDocuments(text, { customTags: kubectlScalars, merge: true }).map((document) => {
     mergeInOrder(document)
     const value: unknown = document.toJS({ maxAliasCount: 10_000 })
-    return value === null ? [] : withoutLists(value)
+    return value === null ? [] : flattenLists(value)
   })
 
 /**
@@ -82,8 +86,8 @@ const itemsIn = (text: string): unknown[][] =>
  * the line or the number of the invalid document.
  */
 export const manifestObjects = (text: string, { mayBeEmpty = false } = {}): ManifestObject[] => {
-  const objects = itemsIn(text).flatMap((items, i) => {
-    if (!items.every(isObject)) {
+  const objects = parseItems(text).flatMap((items, i) => {
+    if (!items.every(isManifestObject)) {
       throw new Error(`document ${i + 1} has no apiVersion, kind or metadata.name`)
     }
     return items
@@ -101,13 +105,13 @@ export const addonObjects = (text: string): ManifestObject[] =>
   manifestObjects(text, { mayBeEmpty: text.trim() !== '' })
 
 /**
- * The objects of a rendered chart that have a name. Those of kinds without a namespace get one too,
- * which the client ignores.
+ * Parses the named objects of a rendered chart and fills in the default namespace. Cluster-scoped
+ * objects get it too, and the client ignores it.
  */
 export const chartObjects = (text: string, namespace: string): ManifestObject[] =>
-  itemsIn(text)
+  parseItems(text)
     .flat()
-    .filter(isObject)
+    .filter(isManifestObject)
     .map((object) => ({
       ...object,
       metadata: { ...object.metadata, namespace: object.metadata.namespace || namespace },

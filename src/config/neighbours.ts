@@ -11,14 +11,15 @@ export interface SharedFinding extends Finding {
   cluster: number
 }
 
-const name: FieldPath = ['metadata', 'name']
-const endpoint: FieldPath = ['spec', 'endpoint', 'address']
-const routerId: FieldPath = ['spec', 'virtualRouterId']
-const podSubnet: FieldPath = ['spec', 'network', 'podSubnet']
+const namePath: FieldPath = ['metadata', 'name']
+const endpointPath: FieldPath = ['spec', 'endpoint', 'address']
+const routerIdPath: FieldPath = ['spec', 'virtualRouterId']
+const podSubnetPath: FieldPath = ['spec', 'network', 'podSubnet']
+const etcdPrefixPath: FieldPath = ['spec', 'etcd', 'external', 'prefix']
 
-const meet = (a: string, b: string): boolean => {
-  const [one, two] = [parseCidr(a), parseCidr(b)]
-  return one !== undefined && two !== undefined && overlaps(one, two)
+const subnetsOverlap = (subnet: string, otherSubnet: string): boolean => {
+  const [block, otherBlock] = [parseCidr(subnet), parseCidr(otherSubnet)]
+  return block !== undefined && otherBlock !== undefined && overlaps(block, otherBlock)
 }
 
 /**
@@ -27,21 +28,21 @@ const meet = (a: string, b: string): boolean => {
  */
 const routesPods = (cluster: Cluster): boolean => cluster.network.plugin.kind === 'routed'
 
-const machinesTwice = (own: Cluster, other: Cluster): Finding[] =>
-  own.machines.flatMap((machine, i) => {
-    const twin = other.machines.find((candidate) => candidate.address === machine.address)
+const findSharedMachines = (cluster: Cluster, other: Cluster): Finding[] =>
+  cluster.machines.flatMap((machine, i) => {
+    const duplicate = other.machines.find((candidate) => candidate.address === machine.address)
     const data = {
       name: machine.name,
       address: machine.address,
-      otherName: twin?.name ?? '',
+      otherName: duplicate?.name ?? '',
       other: other.name,
     }
 
-    return twin ? [wrong('shared-machine', machinePath(i, 'address'), data)] : []
+    return duplicate ? [wrong('shared-machine', machinePath(i, 'address'), data)] : []
   })
 
-const pools = (own: Cluster, other: Cluster): Finding[] =>
-  (own.loadBalancer?.addressPool ?? []).flatMap((text, i): Finding[] => {
+const findPoolConflicts = (cluster: Cluster, other: Cluster): Finding[] =>
+  (cluster.loadBalancer?.addressPool ?? []).flatMap((text, i): Finding[] => {
     const path: FieldPath = ['spec', 'loadBalancer', 'addressPool', i]
     const range = parsePool(text)
     if (!range) return []
@@ -50,102 +51,97 @@ const pools = (own: Cluster, other: Cluster): Finding[] =>
       ...entryAddresses(other).map((address): [string, string] => ['the endpoint', address]),
       ...other.machines.map((machine): [string, string] => [machine.name, machine.address]),
     ]
-    const taken = addresses.find(([, address]) => {
-      const n = parseAddress(address)
-      return n !== undefined && within(n, range)
-    })
-    if (taken) {
-      return [
-        wrong('pool-holds-other-cluster-address', path, {
-          pool: text,
-          what: taken[0],
-          address: taken[1],
-          other: other.name,
-        }),
-      ]
-    }
-
-    const shared = other.loadBalancer?.addressPool.find((one) => {
-      const second = parsePool(one)
-      return second && overlaps(second, range)
+    const usedAddress = addresses.find(([, address]) => {
+      const ip = parseAddress(address)
+      return ip !== undefined && within(ip, range)
     })
 
-    return shared === undefined
-      ? []
-      : [
-          wrong('pool-holds-other-cluster-address', path, {
-            pool: text,
-            what: 'the pool',
-            address: shared,
-            other: other.name,
-          }),
-        ]
+    const reportConflict = (user: string, address: string): Finding[] => [
+      wrong('pool-holds-other-cluster-address', path, {
+        pool: text,
+        what: user,
+        address,
+        other: other.name,
+      }),
+    ]
+    if (usedAddress) return reportConflict(...usedAddress)
+
+    const overlappingPool = other.loadBalancer?.addressPool.find((pool) => {
+      const otherRange = parsePool(pool)
+      return otherRange && overlaps(otherRange, range)
+    })
+
+    return overlappingPool === undefined ? [] : reportConflict('the pool', overlappingPool)
   })
 
 /** Two hosted clusters on one host cluster with the same port or address. */
-const sharedService = (
-  { hosted: own }: Cluster,
+const findSharedService = (
+  { hosted }: Cluster,
   { name: otherName, hosted: other }: Cluster,
 ): Finding[] => {
-  if (!own || own.host.name !== other?.host.name) return []
+  if (!hosted || hosted.host.name !== other?.host.name) return []
 
-  const [a, b] = [own.service, other.service].map((one) =>
-    one.type === 'NodePort' ? `port ${one.port}` : one.address,
+  const [exposure, otherExposure] = [hosted.service, other.service].map((service) =>
+    service.type === 'NodePort' ? `port ${service.port}` : service.address,
   )
-  if (a !== b) return []
+  if (exposure !== otherExposure) return []
 
   return [
     {
       ...wrong('hosted-service-taken', ['spec', 'controlPlane', 'hosted', 'service'], {
-        used: a ?? '',
+        used: exposure ?? '',
         other: otherName,
-        host: own.host.name,
+        host: hosted.host.name,
       }),
       atKey: true,
     },
   ]
 }
 
-const pair = (own: Cluster, other: Cluster): Finding[] => {
-  const both = usesRouterIds(own) && usesRouterIds(other)
-  const address = entryAddresses(own).find((candidate) => entryAddresses(other).includes(candidate))
-  const id = entriesOf(own).find((entry) =>
-    entriesOf(other).some((their) => their.virtualRouterId === entry.virtualRouterId),
-  )?.virtualRouterId
-  const etcd = [own.etcd.external, other.etcd.external]
-  const prefixes = etcd.map((one) => one?.prefix ?? '/registry')
-  const sharedEtcd = etcd[0]?.endpoints.some((url) => etcd[1]?.endpoints.includes(url))
+const findSharedEtcdPrefix = (cluster: Cluster, other: Cluster): Finding[] => {
+  const [etcd, otherEtcd] = [cluster.etcd.external, other.etcd.external]
+  const sharesEtcd = etcd?.endpoints.some((url) => otherEtcd?.endpoints.includes(url))
+  const prefix = etcd?.prefix ?? '/registry'
+  if (!sharesEtcd || prefix !== (otherEtcd?.prefix ?? '/registry')) return []
+
+  const data = { other: other.name, prefix, name: cluster.name }
+  return [{ ...wrong('shared-etcd-prefix', etcdPrefixPath, data), atKey: true }]
+}
+
+const findConflicts = (cluster: Cluster, other: Cluster): Finding[] => {
+  const findings: Finding[] = []
+  if (cluster.name === other.name) {
+    findings.push(wrong('shared-cluster-name', namePath, { name: cluster.name }))
+  }
+
+  const address = entryAddresses(cluster).find((candidate) =>
+    entryAddresses(other).includes(candidate),
+  )
+  if (address && cluster.balancer !== 'external') {
+    findings.push(wrong('shared-endpoint', endpointPath, { address, other: other.name }))
+  }
+
+  const otherRouterIds = entriesOf(other).map((entry) => entry.virtualRouterId)
+  const id = entriesOf(cluster)
+    .map((entry) => entry.virtualRouterId)
+    .find((routerId) => otherRouterIds.includes(routerId))
+  if (usesRouterIds(cluster) && usesRouterIds(other) && id) {
+    findings.push(wrong('shared-router-id', routerIdPath, { id, other: other.name }))
+  }
+
+  const [subnet, otherSubnet] = [cluster.network.podSubnet, other.network.podSubnet]
+  if (routesPods(cluster) && routesPods(other) && subnetsOverlap(subnet, otherSubnet)) {
+    findings.push(
+      wrong('shared-pod-subnet', podSubnetPath, { subnet, otherSubnet, other: other.name }),
+    )
+  }
 
   return [
-    ...(own.name === other.name ? [wrong('shared-cluster-name', name, { name: own.name })] : []),
-    ...(address && own.balancer !== 'external'
-      ? [wrong('shared-endpoint', endpoint, { address, other: other.name })]
-      : []),
-    ...(both && id ? [wrong('shared-router-id', routerId, { id, other: other.name })] : []),
-    ...(routesPods(own) && routesPods(other) && meet(own.network.podSubnet, other.network.podSubnet)
-      ? [
-          wrong('shared-pod-subnet', podSubnet, {
-            subnet: own.network.podSubnet,
-            otherSubnet: other.network.podSubnet,
-            other: other.name,
-          }),
-        ]
-      : []),
-    ...machinesTwice(own, other),
-    ...sharedService(own, other),
-    ...pools(own, other),
-    ...(sharedEtcd && prefixes[0] === prefixes[1]
-      ? [
-          {
-            ...wrong('shared-etcd-prefix', ['spec', 'etcd', 'external', 'prefix'], {
-              other: other.name,
-              prefix: prefixes[0] ?? '',
-              name: own.name,
-            }),
-            atKey: true,
-          },
-        ]
-      : []),
+    ...findings,
+    ...findSharedMachines(cluster, other),
+    ...findSharedService(cluster, other),
+    ...findPoolConflicts(cluster, other),
+    ...findSharedEtcdPrefix(cluster, other),
   ]
 }
 
@@ -155,18 +151,17 @@ const pair = (own: Cluster, other: Cluster): Finding[] => {
  * address of the later one.
  */
 export const validateTogether = (clusters: readonly Cluster[]): SharedFinding[] =>
-  clusters.flatMap((own, i) =>
+  clusters.flatMap((cluster, i) =>
     clusters.slice(0, i).flatMap((other, j) => {
-      const found = pair(own, other)
-      const reverse = found.some(
-        (one) => one.problem.code === problemCodes['pool-holds-other-cluster-address'],
+      const conflicts = findConflicts(cluster, other)
+      const hasPoolConflict = conflicts.some(
+        ({ problem }) => problem.code === problemCodes['pool-holds-other-cluster-address'],
       )
-        ? []
-        : pools(other, own)
+      const reverseConflicts = hasPoolConflict ? [] : findPoolConflicts(other, cluster)
 
       return [
-        ...found.map((one) => ({ ...one, cluster: i })),
-        ...reverse.map((one) => ({ ...one, cluster: j })),
+        ...conflicts.map((finding) => ({ ...finding, cluster: i })),
+        ...reverseConflicts.map((finding) => ({ ...finding, cluster: j })),
       ]
     }),
   )

@@ -2,7 +2,7 @@ import { isMapping } from '../base/merge.js'
 
 /** A setting of a component that quorate depends on. */
 export interface OwnedField {
-  /** In the configuration file, with dots. */
+  /** Dotted path in the component's configuration file. */
   field?: string
   flag?: string
   /**
@@ -18,7 +18,7 @@ const certificates = 'quorate issues and renews the certificates of kubelets'
 const files = 'quorate and kubeadm expect this path'
 const ports = 'checks and firewall rules use this port'
 const timing = 'it follows from spec.timing'
-const declared = 'quorate declares the node'
+const registration = 'quorate declares the node'
 const document = 'quorate writes this version and kind'
 
 export const ownedByKubelet: readonly OwnedField[] = [
@@ -74,7 +74,7 @@ export const ownedByKubelet: readonly OwnedField[] = [
   { field: 'healthzBindAddress', flag: 'healthz-bind-address', same: '127.0.0.1', instead: ports },
   { field: 'nodeStatusUpdateFrequency', flag: 'node-status-update-frequency', instead: timing },
   { field: 'nodeLeaseDurationSeconds', instead: timing },
-  { field: 'registerNode', flag: 'register-node', same: true, instead: declared },
+  { field: 'registerNode', flag: 'register-node', same: true, instead: registration },
   {
     field: 'registerWithTaints',
     flag: 'register-with-taints',
@@ -93,7 +93,7 @@ export const ownedByKubelet: readonly OwnedField[] = [
     flag,
     instead: certificates,
   })),
-  ...['help', 'version'].map((flag) => ({ flag, instead: 'the kubelet would end at once' })),
+  ...['help', 'version'].map((flag) => ({ flag, instead: 'the kubelet would exit immediately' })),
 ]
 
 export const ownedByKubeProxy: readonly OwnedField[] = [
@@ -110,8 +110,8 @@ export const ownedByKubeProxy: readonly OwnedField[] = [
 ]
 
 /**
- * The value that a configuration gives to a field, and where. A parent that is no mapping replaces
- * the field too.
+ * Finds the value that a configuration sets for a field, and its path. An ancestor that is not a
+ * mapping also overrides the field, and is returned instead.
  */
 export const settingAt = (
   value: unknown,
@@ -124,12 +124,14 @@ export const settingAt = (
     : { path, value }
 }
 
-/** The user's settings without the repeated ones. A lab has other values for some of them. */
+/** The user's settings without those that quorate owns, some of which differ in a lab. */
 export const withoutOwned = <Value>(
   settings: Record<string, Value> | undefined,
-  owned: readonly OwnedField[],
+  ownedFields: readonly OwnedField[],
   kind: 'field' | 'flag',
 ): Record<string, Value> =>
   Object.fromEntries(
-    Object.entries(settings ?? {}).filter(([name]) => !owned.some((one) => one[kind] === name)),
+    Object.entries(settings ?? {}).filter(
+      ([name]) => !ownedFields.some((setting) => setting[kind] === name),
+    ),
   )

@@ -7,7 +7,7 @@ export interface Leftover {
   fix: string
 }
 
-const codeOf = (character: string): string =>
+const formatCodePoint = (character: string): string =>
   `U+${character.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')}`
 
 const characters: readonly { pattern: RegExp; name: string; fix: string }[] = [
@@ -30,17 +30,21 @@ const characters: readonly { pattern: RegExp; name: string; fix: string }[] = [
 ]
 
 /** Comments and text in quotes may contain any character. */
-const strayCharacter = (text: string): Leftover | undefined => {
+const findStrayCharacter = (text: string): Leftover | undefined => {
   let offset = 0
   for (const token of new Lexer().lex(text)) {
     // The lexer also yields markers that are not in the text.
     if (!text.startsWith(token, offset)) continue
 
-    const isFree = /^[#"']/.test(token) || (offset === 0 && token === '\ufeff')
-    for (const { pattern, name, fix } of isFree ? [] : characters) {
+    const isExempt = /^[#"']/.test(token) || (offset === 0 && token === '\ufeff')
+    for (const { pattern, name, fix } of isExempt ? [] : characters) {
       const match = pattern.exec(token)
       if (match) {
-        return { offset: offset + match.index, found: `${name} (${codeOf(match[0])})`, fix }
+        return {
+          offset: offset + match.index,
+          found: `${name} (${formatCodePoint(match[0])})`,
+          fix,
+        }
       }
     }
 
@@ -51,27 +55,27 @@ const strayCharacter = (text: string): Leftover | undefined => {
 }
 
 /**
- * The first leftover in a YAML text. It looks right to the reader, so the errors that it causes
- * would not help.
+ * Finds the first copy-and-paste artifact in a YAML text. The text looks right to its reader, so
+ * the parser's own errors would not help.
  */
 export const leftoverIn = (text: string): Leftover | undefined => {
   const fence = /^(```|~~~)/m.exec(text)
   if (fence) {
     return {
       offset: fence.index,
-      found: 'a fence of Markdown',
+      found: 'a Markdown code fence',
       fix: `keep only the lines between the two ${fence[0]}`,
     }
   }
 
-  const end = /\r(?!\n|$)/.exec(text)
-  if (end) {
+  const bareReturn = /\r(?!\n|$)/.exec(text)
+  if (bareReturn) {
     return {
-      offset: end.index,
+      offset: bareReturn.index,
       found: 'a line that ends with CR alone',
-      fix: 'save the file with the line ends LF or CRLF',
+      fix: 'save the file with LF or CRLF line endings',
     }
   }
 
-  return strayCharacter(text)
+  return findStrayCharacter(text)
 }

@@ -9,7 +9,7 @@ const toNumber = (address: string): number => parseAddress(address) ?? 0
  * Caches the results by subnets: every node has a route to every other one, so n results are needed
  * n² times.
  */
-const known = new Map<string, Map<string, string>>()
+const cache = new Map<string, Map<string, string>>()
 
 /**
  * The pod /24 of a node. Its offset in the pod subnet is the offset of the machine's address in the
@@ -18,12 +18,12 @@ const known = new Map<string, Map<string, string>>()
  */
 export const podCidrOf = ({ network }: Cluster, { address }: MachineSpec): string => {
   const subnets = `${network.machineSubnet} ${network.podSubnet}`
-  const responses = known.get(subnets) ?? new Map<string, string>()
-  known.set(subnets, responses)
+  const cidrsByAddress = cache.get(subnets) ?? new Map<string, string>()
+  cache.set(subnets, cidrsByAddress)
 
-  const response = responses.get(address) ?? calculate(network, address)
-  responses.set(address, response)
-  return response
+  const cidr = cidrsByAddress.get(address) ?? calculatePodCidr(network, address)
+  cidrsByAddress.set(address, cidr)
+  return cidr
 }
 
 /** The offset of a machine's address in the machine subnet. */
@@ -35,7 +35,7 @@ export const podSubnetNumber = (
   return (toNumber(address) - toNumber(machineBase)) % 2 ** (32 - Number(length))
 }
 
-const calculate = (network: Cluster['network'], address: string): string => {
+const calculatePodCidr = (network: Cluster['network'], address: string): string => {
   const [podBase = '0.0.0.0'] = network.podSubnet.split('/')
   return `${formatAddress(toNumber(podBase) + podSubnetNumber({ network }, { address }) * 256)}/24`
 }

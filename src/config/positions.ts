@@ -3,14 +3,14 @@ import type { Position, Problem } from '../model/problem.js'
 import { type FieldPath, type Finding, pathText } from './finding.js'
 import { withoutSecrets } from './typed-secrets.js'
 
-const startOf = (node: unknown): number | undefined =>
+const getStartOffset = (node: unknown): number | undefined =>
   isNode(node) && node.range ? node.range[0] : undefined
 
 /**
  * Offset of a field's name or value. If the file does not contain the field, the offset of its
  * nearest parent.
  */
-const offsetOf = (doc: Document, path: FieldPath, atKey: boolean): number => {
+const findFieldOffset = (doc: Document, path: FieldPath, atKey: boolean): number => {
   for (let depth = path.length; depth > 0; depth--) {
     const parent = depth === 1 ? doc.contents : doc.getIn(path.slice(0, depth - 1), true)
     const last = path[depth - 1]
@@ -18,17 +18,18 @@ const offsetOf = (doc: Document, path: FieldPath, atKey: boolean): number => {
       const pair = parent.items.find(
         (item) => isPair(item) && isScalar(item.key) && item.key.value === last,
       )
-      const found =
-        pair &&
-        startOf((atKey && depth === path.length) || !isScalar(pair.value) ? pair.key : pair.value)
-      if (found !== undefined) return found
+      if (!pair) continue
+
+      const pointsAtKey = (atKey && depth === path.length) || !isScalar(pair.value)
+      const offset = getStartOffset(pointsAtKey ? pair.key : pair.value)
+      if (offset !== undefined) return offset
     } else {
-      const found = startOf(doc.getIn(path.slice(0, depth), true))
-      if (found !== undefined) return found
+      const offset = getStartOffset(doc.getIn(path.slice(0, depth), true))
+      if (offset !== undefined) return offset
     }
   }
 
-  return startOf(doc.contents as Node | null) ?? 0
+  return getStartOffset(doc.contents as Node | null) ?? 0
 }
 
 /** Line and column of an offset, both from 1. */
@@ -48,7 +49,7 @@ export const locator =
   ({ problem, path, atKey }: Finding): Problem =>
     withoutSecrets({
       ...problem,
-      at: positionAt(lines, file, offsetOf(doc, path, atKey ?? false), pathText(path)),
+      at: positionAt(lines, file, findFieldOffset(doc, path, atKey ?? false), pathText(path)),
     })
 
 /** Problems in the order of the file. */

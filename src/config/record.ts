@@ -18,7 +18,7 @@ import {
 import { problemError } from '../model/problem.js'
 import { sections } from '../model/settings/sections.js'
 
-/** One line for each field, so that the compiler finds a missing one. */
+/** Requires a schema for each field, so that the compiler finds a missing one. */
 type Fields<T> = { [K in keyof Required<T>]: z.ZodType<T[K]> }
 
 /**
@@ -30,8 +30,8 @@ export const record = <T extends object>(fields: Fields<T>): z.ZodType<T> =>
   z.strictObject(fields) as unknown as z.ZodType<T>
 
 /**
- * `file` is for messages. `migrate` converts the content of earlier versions. Throws
- * saved-record-damaged and saved-record-too-new.
+ * Parses and validates a stored JSON record. `file` is for messages. `migrate` converts the content
+ * of earlier versions. Throws saved-record-damaged and saved-record-too-new.
  */
 export const parseRecord = <T>(
   schema: z.ZodType<T>,
@@ -40,7 +40,7 @@ export const parseRecord = <T>(
   machine?: string,
   migrate = (content: unknown): unknown => content,
 ): T => {
-  const where = machine === undefined ? {} : { machine }
+  const context = machine === undefined ? {} : { machine }
   let content: unknown
   try {
     content = migrate(JSON.parse(text))
@@ -48,16 +48,16 @@ export const parseRecord = <T>(
     throw problemError(
       'saved-record-damaged',
       { file, reason: (cause as Error).message },
-      { ...where, cause },
+      { ...context, cause },
     )
   }
 
   const { data, error } = schema.safeParse(content)
   if (!error) return data
 
-  const [first] = error.issues
-  const reason = [first?.path.join('.'), first?.message].filter(Boolean).join(': ')
-  throw problemError('saved-record-too-new', { file, reason }, { ...where, cause: error })
+  const [firstIssue] = error.issues
+  const reason = [firstIssue?.path.join('.'), firstIssue?.message].filter(Boolean).join(': ')
+  throw problemError('saved-record-too-new', { file, reason }, { ...context, cause: error })
 }
 
 const text = z.string()

@@ -1,9 +1,9 @@
 import { parseVersion } from './versions.js'
 
 /**
- * Feature gates by the first supported minor version that lacks them. For a new version, compare
- * test/compatibility_lifecycle/reference/versioned_feature_list.yaml in its source with that of the
- * previous one.
+ * Feature gates by the first supported minor version that no longer has them. For a new version,
+ * compare test/compatibility_lifecycle/reference/versioned_feature_list.yaml in its source with
+ * that of the previous one.
  */
 const removedGates: Readonly<Record<number, string>> = {
   34: `APIListChunking APIPriorityAndFairness APISelfSubjectReview AdmissionWebhookMatchConditions AdvancedAuditing

@@ -3,7 +3,7 @@ import { describeError } from '../base/reason.js'
 import { problemError } from '../model/problem.js'
 import type { SecretSource } from '../model/settings/kinds.js'
 
-const contentOf = (file: string, field: string): string => {
+const readSecretFile = (file: string, field: string): string => {
   try {
     return readFileSync(file, 'utf8').replace(/\r?\n$/, '')
   } catch (cause) {
@@ -15,9 +15,12 @@ const contentOf = (file: string, field: string): string => {
   }
 }
 
-/** The secret that a field names, without the line end of a file. Throws secret-missing. */
+/**
+ * Reads the secret that a field refers to, without a file's trailing newline. Throws
+ * secret-missing.
+ */
 export const readSecret = (source: SecretSource, field: string): string => {
-  const value = 'file' in source ? contentOf(source.file, field) : process.env[source.env]
+  const value = 'file' in source ? readSecretFile(source.file, field) : process.env[source.env]
   if (value) return value
 
   const reason = value === undefined ? 'the variable is not set' : 'it is empty'

@@ -9,16 +9,13 @@ import { isMapping, schemaAt, unionAt, variantFor } from './walk.js'
 
 type Issue = z.core.$ZodIssue
 
-const nameOf = (value: unknown): string =>
-  value === null || value === undefined
-    ? 'nothing'
-    : Array.isArray(value)
-      ? 'a list'
-      : typeof value === 'object'
-        ? 'a mapping'
-        : `${JSON.stringify(value)}`
+const describeValue = (value: unknown): string => {
+  if (value === null || value === undefined) return 'nothing'
+  if (Array.isArray(value)) return 'a list'
+  return typeof value === 'object' ? 'a mapping' : `${JSON.stringify(value)}`
+}
 
-const typeWords: Record<string, string> = {
+const typeNames: Record<string, string> = {
   string: 'a text',
   int: 'a whole number',
   number: 'a number',
@@ -28,7 +25,7 @@ const typeWords: Record<string, string> = {
   boolean: 'true or false',
 }
 
-const valueAt = (root: unknown, path: FieldPath): unknown =>
+const getValueAt = (root: unknown, path: FieldPath): unknown =>
   path.reduce<unknown>(
     (node, step) =>
       typeof node === 'object' && node !== null
@@ -38,28 +35,28 @@ const valueAt = (root: unknown, path: FieldPath): unknown =>
   )
 
 /** Fields of the schema at a path of this content. Empty if there is no mapping. */
-const fieldsAt = (path: FieldPath, root: unknown): string[] => {
+const listFieldsAt = (path: FieldPath, root: unknown): string[] => {
   const schema = schemaAt(wireSchema, root, path)
   return schema instanceof z.ZodObject ? Object.keys(schema.shape) : []
 }
 
 /** The argument of `config explain` for a field. */
-const generic = (path: FieldPath): string => plainPath(rowAround(path)?.path)
+const toExplainPath = (path: FieldPath): string => plainPath(rowAround(path)?.path)
 
 /** Description of a field, as a hint for its value. */
-const aboutOf = (path: FieldPath): string =>
+const describeField = (path: FieldPath): string =>
   rowAround(path)?.about ?? 'quorate init writes a file to start from'
 
-const missing = (path: FieldPath, field: string): Finding => ({
-  ...wrong('missing-field', path, { field, about: aboutOf(path) }),
+const reportMissing = (path: FieldPath, field: string): Finding => ({
+  ...wrong('missing-field', path, { field, about: describeField(path) }),
   atKey: true,
 })
 
 /**
- * The only field that has this name. The subnets for IPv6 repeat the names of those that are
- * usually meant.
+ * Finds the only field with this name. IPv6 subnets are skipped: they have the same names as the
+ * IPv4 subnets, which are usually meant.
  */
-const fieldNamed = (name: string): string | undefined => {
+const findFieldByName = (name: string): string | undefined => {
   const rows = fieldTable().filter(
     ({ path }) => !path.includes('.ipv6.') && isSameWord(path.replace(/.*\./, ''), name),
   )
@@ -67,178 +64,175 @@ const fieldNamed = (name: string): string | undefined => {
 }
 
 /**
- * A name can be that of another tool, misspelt, or in the wrong place. `used` are all names in the
- * mapping at `path`.
+ * Reports an unknown field, which may come from another tool, be misspelt, or be misplaced.
+ * `usedNames` are all keys of the mapping at `path`.
  */
-const unknownField = (
+const reportUnknownField = (
   path: FieldPath,
   key: string,
-  known: readonly string[],
-  used: readonly string[],
+  knownNames: readonly string[],
+  usedNames: readonly string[],
 ): Finding => {
-  const unknown = (hint: string, explained: string, meant?: FieldPath): Finding => {
+  const report = (hint: string, explainPath: string, intendedPath?: FieldPath): Finding => {
     const data = {
       field: pathText([...path, key]),
       hint,
-      see: `quorate config explain ${explained}`.trim(),
+      see: `quorate config explain ${explainPath}`.trim(),
     }
 
     return {
       ...wrong('unknown-field', [...path, key], data),
       atKey: true,
-      ...(meant ? { meant } : {}),
+      ...(intendedPath ? { meant: intendedPath } : {}),
     }
   }
 
-  const free = known.filter((name) => !used.includes(name))
-  const foreign = free.some((name) => isSameWord(name, key))
+  const unusedNames = knownNames.filter((name) => !usedNames.includes(name))
+  const equivalent = unusedNames.some((name) => isSameWord(name, key))
     ? undefined
     : fieldCalled(key, tablePath(path))
 
   // A machine repeats some fields of spec, such as ssh.user.
-  const isForeign = (name: string): boolean =>
-    [foreign, foreign?.replace('spec', 'spec.machines[]')].includes(tablePath([...path, name]))
+  const isEquivalent = (name: string): boolean =>
+    [equivalent, equivalent?.replace('spec', 'spec.machines[]')].includes(
+      tablePath([...path, name]),
+    )
 
-  const near = foreign ? free.find(isForeign) : nearestWord(key, free)
-  if (near) return unknown(`did you mean ${near}?`, generic(path), [...path, near])
+  const suggestion = equivalent ? unusedNames.find(isEquivalent) : nearestWord(key, unusedNames)
+  if (suggestion)
+    return report(`did you mean ${suggestion}?`, toExplainPath(path), [...path, suggestion])
 
-  const elsewhere = foreign ?? (path.length < 3 ? fieldNamed(key) : undefined)
-  if (!elsewhere) return unknown(`fields here: ${known.join(', ')}`, generic(path))
+  const otherField = equivalent ?? (path.length < 3 ? findFieldByName(key) : undefined)
+  if (!otherField) return report(`fields here: ${knownNames.join(', ')}`, toExplainPath(path))
 
-  return unknown(
-    `use ${elsewhere}`,
-    plainPath(elsewhere),
-    free.length === known.length ? path : [...path, key],
+  return report(
+    `use ${otherField}`,
+    plainPath(otherField),
+    unusedNames.length === knownNames.length ? path : [...path, key],
   )
 }
 
-const wrongType = (path: FieldPath, expected: string, found: string, advice?: string): Finding => {
-  const about = aboutOf(path)
+const reportWrongType = (
+  path: FieldPath,
+  expected: string,
+  actual: string,
+  advice?: string,
+): Finding => {
+  const about = describeField(path)
   return wrong('wrong-type', path, {
     field: pathText(path) || 'the file',
     expected,
-    found,
+    found: actual,
     about,
     hint: advice ?? `write ${expected}: ${about}`,
   })
 }
 
-/** Whatever stands in place of a secret can be the secret, also the names in a mapping. */
-const wrongSecret = (path: FieldPath, root: unknown): Finding => {
-  const value = valueAt(root, path)
-  if (value === undefined) return missing(path, pathText(path))
+/** Never quotes the value or its keys, because either could be the secret itself. */
+const reportInvalidSecret = (path: FieldPath, root: unknown): Finding => {
+  const value = getValueAt(root, path)
+  if (value === undefined) return reportMissing(path, pathText(path))
 
-  const found = isMapping(value)
-    ? 'another mapping'
-    : typeof value === 'object'
-      ? nameOf(value)
-      : 'a text'
+  let actual = 'a text'
+  if (isMapping(value)) actual = 'another mapping'
+  else if (typeof value === 'object') actual = describeValue(value)
 
-  return wrongType(
+  return reportWrongType(
     path,
     secretType,
-    found,
+    actual,
     'put the secret in an environment variable or a file, and name that: the cluster file is recorded',
   )
 }
 
-const findingsOf = (issue: Issue, root: unknown, above: FieldPath = []): Finding[] => {
-  const path: FieldPath = [...above, ...(issue.path as (string | number)[])]
+const toFindings = (issue: Issue, root: unknown, parentPath: FieldPath = []): Finding[] => {
+  const path: FieldPath = [...parentPath, ...(issue.path as (string | number)[])]
   const field = pathText(path) || 'the file'
-  const value = valueAt(root, path)
-  const secret = [path.slice(0, -1), path].find((place) => rowAround(place)?.type === secretType)
-  if (secret && issue.code !== 'invalid_key') return [wrongSecret(secret, root)]
+  const value = getValueAt(root, path)
+  const secret = [path.slice(0, -1), path].find(
+    (candidate) => rowAround(candidate)?.type === secretType,
+  )
+  if (secret && issue.code !== 'invalid_key') return [reportInvalidSecret(secret, root)]
 
-  const advice = adviceFor(generic(path), value)
+  const reportOutOfRange = (actual: string, limit: string): Finding[] => [
+    wrong('value-out-of-range', path, {
+      field,
+      generic: toExplainPath(path),
+      found: actual,
+      limit,
+    }),
+  ]
+
+  const advice = adviceFor(toExplainPath(path), value)
   switch (issue.code) {
     case 'unrecognized_keys': {
-      const [known, mapping] = [fieldsAt(path, root), isMapping(value) ? value : {}]
+      const [knownNames, mapping] = [listFieldsAt(path, root), isMapping(value) ? value : {}]
       // Between braces, YAML reads what follows a comma in a password as a name without a value.
       const isRestOfPassword = (key: string): boolean =>
         key !== 'password' && mapping[key] === null && typeof mapping.password === 'string'
 
       return issue.keys
         .filter((key) => !isRestOfPassword(key))
-        .map((key) => unknownField(path, key, known, Object.keys(mapping)))
+        .map((key) => reportUnknownField(path, key, knownNames, Object.keys(mapping)))
     }
     case 'invalid_union': {
       const options = unionAt(wireSchema, root, path)
-      const meant = variantFor(options, value)
-      const branch = issue.errors[meant ? options.indexOf(meant) : 0] ?? []
-      return branch.flatMap((one) => findingsOf(one, root, path))
+      const variant = variantFor(options, value)
+      const branch = issue.errors[variant ? options.indexOf(variant) : 0] ?? []
+      return branch.flatMap((branchIssue) => toFindings(branchIssue, root, path))
     }
     case 'invalid_type': {
-      if (value === undefined) return [missing(path, field)]
+      if (value === undefined) return [reportMissing(path, field)]
 
       // A text in place of a mapping can be a login.
-      const found =
-        typeof value === 'string' && typeWords[issue.expected] === 'a mapping'
+      const actual =
+        typeof value === 'string' && typeNames[issue.expected] === 'a mapping'
           ? 'a text'
-          : nameOf(value)
+          : describeValue(value)
 
-      return [wrongType(path, typeWords[issue.expected] ?? issue.expected, found, advice)]
+      return [reportWrongType(path, typeNames[issue.expected] ?? issue.expected, actual, advice)]
     }
     case 'invalid_value': {
-      if (value === undefined) return [missing(path, field)]
+      if (value === undefined) return [reportMissing(path, field)]
 
       const values = issue.values.map(String)
-      const near = typeof value === 'string' ? nearestWord(value, values) : undefined
+      const suggestion = typeof value === 'string' ? nearestWord(value, values) : undefined
       return [
         wrong('unknown-value', path, {
           field,
-          found: nameOf(value),
+          found: describeValue(value),
           values: values.join(', '),
           hint:
-            near === undefined
-              ? (advice ?? `write one of them: ${aboutOf(path)}`)
-              : `write ${near}`,
+            suggestion === undefined
+              ? (advice ?? `write one of them: ${describeField(path)}`)
+              : `write ${suggestion}`,
         }),
       ]
     }
     case 'too_small':
-      return [
-        wrong('value-out-of-range', path, {
-          field,
-          generic: generic(path),
-          found:
-            value === '' || (Array.isArray(value) && value.length === 0) ? 'empty' : nameOf(value),
-          limit:
-            value === ''
-              ? 'not be empty'
-              : Array.isArray(value)
-                ? 'have an entry'
-                : `be at least ${issue.minimum}`,
-        }),
-      ]
+      if (value === '') return reportOutOfRange('empty', 'not be empty')
+      if (Array.isArray(value)) {
+        return reportOutOfRange(
+          value.length === 0 ? 'empty' : describeValue(value),
+          'have an entry',
+        )
+      }
+      return reportOutOfRange(describeValue(value), `be at least ${issue.minimum}`)
     case 'too_big':
-      return [
-        wrong('value-out-of-range', path, {
-          field,
-          generic: generic(path),
-          found: nameOf(value),
-          limit: `be at most ${issue.maximum}`,
-        }),
-      ]
+      return reportOutOfRange(describeValue(value), `be at most ${issue.maximum}`)
     case 'invalid_key': {
       const limit = `be ${issue.issues[0]?.message}`
       const data = {
         field: `a name in ${pathText(path.slice(0, -1))}`,
-        generic: generic(path.slice(0, -1)),
-        found: nameOf(path.at(-1)),
+        generic: toExplainPath(path.slice(0, -1)),
+        found: describeValue(path.at(-1)),
         limit,
       }
 
       return [{ ...wrong('value-out-of-range', path, data), atKey: true }]
     }
     default:
-      return [
-        wrong('value-out-of-range', path, {
-          field,
-          generic: generic(path),
-          found: nameOf(value),
-          limit: `be right: ${issue.message}`,
-        }),
-      ]
+      return reportOutOfRange(describeValue(value), `be right: ${issue.message}`)
   }
 }
 
@@ -247,8 +241,8 @@ const findingsOf = (issue: Issue, root: unknown, above: FieldPath = []): Finding
  * contains the correct name. If there is exactly one unknown and one missing field, they count as
  * such a pair, even if their names are not similar.
  */
-const withoutRenamed = (findings: Finding[]): Finding[] => {
-  const beside = (name: ProblemName, path: FieldPath): Finding[] =>
+const mergeMisspeltFields = (findings: Finding[]): Finding[] => {
+  const findSiblings = (name: ProblemName, path: FieldPath): Finding[] =>
     findings.filter(
       (finding) =>
         finding.problem.code === problemCodes[name] &&
@@ -258,18 +252,24 @@ const withoutRenamed = (findings: Finding[]): Finding[] => {
   const paired = findings.map((finding): Finding => {
     if (finding.problem.code !== problemCodes['unknown-field'] || finding.meant) return finding
 
-    const [lacking, ...more] = beside('missing-field', finding.path)
-    if (!lacking || more.length > 0 || beside('unknown-field', finding.path).length > 1) {
+    const [missingField, ...otherMissingFields] = findSiblings('missing-field', finding.path)
+    if (
+      !missingField ||
+      otherMissingFields.length > 0 ||
+      findSiblings('unknown-field', finding.path).length > 1
+    ) {
       return finding
     }
 
-    const data = { ...finding.problem.data, hint: `did you mean ${lacking.path.at(-1)}?` }
-    return { ...finding, problem: { ...finding.problem, data }, meant: lacking.path }
+    const data = { ...finding.problem.data, hint: `did you mean ${missingField.path.at(-1)}?` }
+    return { ...finding, problem: { ...finding.problem, data }, meant: missingField.path }
   })
 
-  const meant = new Set(paired.flatMap((one) => (one.meant ? [pathText(one.meant)] : [])))
+  const intendedPaths = new Set(
+    paired.flatMap((finding) => (finding.meant ? [pathText(finding.meant)] : [])),
+  )
   const isExplained = (path: FieldPath): boolean =>
-    meant.has(pathText(path)) || meant.has(pathText(path.slice(0, -1)))
+    intendedPaths.has(pathText(path)) || intendedPaths.has(pathText(path.slice(0, -1)))
 
   return paired.filter(
     ({ problem, path }) => problem.code !== problemCodes['missing-field'] || !isExplained(path),
@@ -285,6 +285,8 @@ export const readShape = (content: unknown): { wire?: Wire; findings: Finding[] 
   if (parsed.success) return { wire: parsed.data, findings: [] }
 
   return {
-    findings: withoutRenamed(parsed.error.issues.flatMap((issue) => findingsOf(issue, content))),
+    findings: mergeMisspeltFields(
+      parsed.error.issues.flatMap((issue) => toFindings(issue, content)),
+    ),
   }
 }

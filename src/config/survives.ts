@@ -15,8 +15,8 @@ export interface Survival {
   unit: 'machine' | 'zone'
   survives: boolean
   /**
-   * Machines or zones whose loss ends a function of the cluster, in the order of the file. Empty =
-   * survives.
+   * Machines or zones whose loss disables a function of the cluster, in the order of the file.
+   * Empty = survives.
    */
   loses: { name: string; what: string }[]
 }
@@ -25,40 +25,42 @@ export interface Survival {
  * Functions that users lose while these machines are down, most important first. Empty = none.
  * Ignores the minutes until pods are replaced.
  */
-export const lostWith = (cluster: Cluster, gone: readonly MachineSpec[]): string[] => {
-  const left = (machines: readonly MachineSpec[]): number =>
-    machines.filter((machine) => !gone.includes(machine)).length
+export const lostWith = (cluster: Cluster, lostMachines: readonly MachineSpec[]): string[] => {
+  const countRemaining = (machines: readonly MachineSpec[]): number =>
+    machines.filter((machine) => !lostMachines.includes(machine)).length
 
   const members = cluster.etcd.external ? [] : etcdMachines(cluster)
-  const what: string[] = []
-  if (members.length > 0 && left(members) < quorumSize(members.length)) {
-    const count = `${left(members)} of ${members.length} members left, ${quorumSize(members.length)} needed`
-    what.push(`the majority of etcd: ${members.length === 1 ? 'its only member' : count}`)
+  const losses: string[] = []
+  if (members.length > 0 && countRemaining(members) < quorumSize(members.length)) {
+    const count = `${countRemaining(members)} of ${members.length} members left, ${quorumSize(members.length)} needed`
+    losses.push(`the majority of etcd: ${members.length === 1 ? 'its only member' : count}`)
   }
 
-  if (!cluster.hosted && left(controlPlanes(cluster)) === 0) what.push('every API server')
-  const [all, remaining] = [balancers(cluster).length, left(balancers(cluster))]
-  if (hasVirtualIp(cluster) && remaining < neededBalancers(cluster, all)) {
+  if (!cluster.hosted && countRemaining(controlPlanes(cluster)) === 0)
+    losses.push('every API server')
+
+  const [total, remaining] = [balancers(cluster).length, countRemaining(balancers(cluster))]
+  if (hasVirtualIp(cluster) && remaining < neededBalancers(cluster, total)) {
     const lost =
       remaining === 0
         ? 'every balancer'
-        : `the majority of the balancers (${remaining} of ${all} left)`
-    what.push(`${lost}, so the API cannot be reached`)
+        : `the majority of the balancers (${remaining} of ${total} left)`
+    losses.push(`${lost}, so the API cannot be reached`)
   }
 
-  if (left(workers(cluster).length > 0 ? workers(cluster) : nodes(cluster)) === 0) {
-    what.push('every node that runs pods')
+  if (countRemaining(workers(cluster).length > 0 ? workers(cluster) : nodes(cluster)) === 0) {
+    losses.push('every node that runs pods')
   }
 
-  const server =
+  const endpointMachine =
     cluster.balancer === 'node-local' && !cluster.hosted
-      ? gone.find((m) => m.address === cluster.endpoint.address)
+      ? lostMachines.find((machine) => machine.address === cluster.endpoint.address)
       : undefined
-  if (server && what.length === 0) {
-    what.push(`the endpoint ${cluster.endpoint.address}, for clients outside the nodes`)
+  if (endpointMachine && losses.length === 0) {
+    losses.push(`the endpoint ${cluster.endpoint.address}, for clients outside the nodes`)
   }
 
-  return what
+  return losses
 }
 
 /**
@@ -72,13 +74,13 @@ export const survivesLoss = (cluster: Cluster, unit: 'machine' | 'zone'): Surviv
     if (name !== undefined) groups.set(name, [...(groups.get(name) ?? []), machine])
   }
 
-  const loses = [...groups].flatMap(([name, gone]) =>
-    lostWith(cluster, gone)
+  const loses = [...groups].flatMap(([name, lostMachines]) =>
+    lostWith(cluster, lostMachines)
       .slice(0, 1)
-      .map((what) => ({ name, what })),
+      .map((loss) => ({ name, what: loss })),
   )
 
-  const known =
+  const isFullyAssigned =
     unit === 'machine' || cluster.machines.every((machine) => machine.zone !== undefined)
-  return { unit, survives: known && loses.length === 0, loses }
+  return { unit, survives: isFullyAssigned && loses.length === 0, loses }
 }

@@ -29,8 +29,8 @@ const fast: Timing = {
   // A leader that cannot renew its lease exits. With less time, or more frequent renewals, a slow
   // disk is enough for that.
   lease: { durationMs: 10_000, renewMs: 8000, retryMs: 1000 },
-  // Workers bear ten seconds without the endpoint: 2.5 s since the last renewal, the outage, and
-  // the pause before the next attempt.
+  // Workers tolerate ten seconds without the endpoint: 2.5 s since the last renewal, the outage,
+  // and the pause before the next attempt.
   node: {
     statusUpdateMs: 4000,
     monitorGraceMs: 18_000,
@@ -64,7 +64,7 @@ const standard: Timing = {
 }
 
 /** Kubernetes' default. */
-const patientGraceMs = 50_000
+const defaultGraceMs = 50_000
 
 const wideArea: Timing = {
   ...standard,
@@ -82,7 +82,7 @@ const wideArea: Timing = {
   connectMs: 2000,
   etcd: { heartbeatMs: 300, electionMs: 3000, readyCheckMs: 3000, lookMs: 500, silentMs: 1500 },
   lease: { durationMs: 15_000, renewMs: 10_000, retryMs: 2000 },
-  node: { ...standard.node, monitorGraceMs: patientGraceMs, leaseDurationMs: 40_000 },
+  node: { ...standard.node, monitorGraceMs: defaultGraceMs, leaseDurationMs: 40_000 },
   http2: { readIdleMs: 30_000, pingMs: 15_000 },
   apiShutdownDelayMs: 10_000,
 }
@@ -97,7 +97,7 @@ export const timings: Readonly<Record<TimingName, Timing>> = {
  * With node-local balancers, every node checks every API server. The interval is four times longer,
  * so that a hundred nodes do not overload them.
  */
-const nodeLocalRarer = 4
+const nodeLocalIntervalFactor = 4
 
 /** Predictions and checks follow the user's flags for etcd's elections. */
 const withEtcdFlags = (timing: Timing, flags: Record<string, string> = {}): Timing => {
@@ -118,14 +118,17 @@ const withEtcdFlags = (timing: Timing, flags: Record<string, string> = {}): Timi
   return { ...timing, etcd }
 }
 
-type Timed = Pick<Cluster, 'timing' | 'balancer' | 'observed'> &
+type TimingInput = Pick<Cluster, 'timing' | 'balancer' | 'observed'> &
   Partial<Pick<Cluster, 'etcd' | 'machines' | 'hosted'>>
 
 /**
  * Whether nodes are known to reach another API server within a fraction of their grace period,
  * whatever has failed.
  */
-const failsOverQuickly = ({ balancer, machines = [], hosted }: Timed, timing: Timing): boolean => {
+const failsOverQuickly = (
+  { balancer, machines = [], hosted }: TimingInput,
+  timing: Timing,
+): boolean => {
   if (hosted || proxyIn({ balancer }) !== 'haproxy') return false
 
   const count = machines.filter(({ roles }) => roles.includes('balancer')).length
@@ -137,29 +140,29 @@ const failsOverQuickly = ({ balancer, machines = [], hosted }: Timed, timing: Ti
 }
 
 /**
- * If nodes that only wait for a balancer were called dead, all pods would leave their Services at
- * once.
+ * Lengthens the node grace period unless failover is fast. If nodes that only wait for a balancer
+ * were marked NotReady, all pods would leave their Services at once.
  */
-const withSafeGrace = (cluster: Timed, timing: Timing): Timing =>
+const withSafeGrace = (cluster: TimingInput, timing: Timing): Timing =>
   timing.name === 'fast' || failsOverQuickly(cluster, timing)
     ? timing
-    : { ...timing, node: { ...timing.node, monitorGraceMs: patientGraceMs } }
+    : { ...timing, node: { ...timing.node, monitorGraceMs: defaultGraceMs } }
 
 /** All timings of a cluster, from the profile in its file. */
-export const getTiming = (cluster: Timed): Timing => {
+export const getTiming = (cluster: TimingInput): Timing => {
   if (cluster.observed) return cluster.observed.timing
 
-  const found = withSafeGrace(
+  const timing = withSafeGrace(
     cluster,
     withEtcdFlags(timings[cluster.timing], cluster.etcd?.extraArgs),
   )
-  if (cluster.balancer !== 'node-local') return found
+  if (cluster.balancer !== 'node-local') return timing
 
   return {
-    ...found,
+    ...timing,
     backendCheck: {
-      ...found.backendCheck,
-      intervalMs: found.backendCheck.intervalMs * nodeLocalRarer,
+      ...timing.backendCheck,
+      intervalMs: timing.backendCheck.intervalMs * nodeLocalIntervalFactor,
     },
   }
 }

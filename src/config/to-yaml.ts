@@ -18,6 +18,14 @@ export const toYaml = (cluster: Cluster): string => {
     ...rest
   } = cluster
 
+  const controlPlaneSpec = {
+    ...controlPlane,
+    ...(extraArgs ? { extraArgs } : {}),
+    ...(hosted
+      ? { hosted: { cluster: hosted.hostFile, replicas: hosted.replicas, service: hosted.service } }
+      : {}),
+  }
+
   const { plugin } = network
   const doc = new Document({
     apiVersion: 'quorate.dev/v1alpha1',
@@ -26,23 +34,7 @@ export const toYaml = (cluster: Cluster): string => {
     spec: {
       ...rest,
       ...(hasOnlyName(cluster) ? { endpoint: { ...cluster.endpoint, address: undefined } } : {}),
-      ...(hosted || extraArgs || controlPlane
-        ? {
-            controlPlane: {
-              ...controlPlane,
-              ...(extraArgs ? { extraArgs } : {}),
-              ...(hosted
-                ? {
-                    hosted: {
-                      cluster: hosted.hostFile,
-                      replicas: hosted.replicas,
-                      service: hosted.service,
-                    },
-                  }
-                : {}),
-            },
-          }
-        : {}),
+      ...(hosted || extraArgs || controlPlane ? { controlPlane: controlPlaneSpec } : {}),
       network: {
         ...network,
         plugin: plugin.kind === 'manifest' ? { manifest: plugin.path } : plugin.kind,
@@ -55,6 +47,9 @@ export const toYaml = (cluster: Cluster): string => {
   })
 
   const rows = doc.getIn(['spec', 'machines'], true)
-  if (isSeq(rows)) for (const row of rows.items) if (isMap(row)) row.flow = true
+  if (isSeq(rows)) {
+    for (const row of rows.items.filter(isMap)) row.flow = true
+  }
+
   return doc.toString({ lineWidth: 0, aliasDuplicateObjects: false } as never)
 }

@@ -7,7 +7,7 @@ import { inOrder } from './positions.js'
 
 export interface LoadedFile {
   file: string
-  /** Absent if the file itself has errors. A conflict with another file leaves it. */
+  /** Absent if the file itself has errors, but not if it only conflicts with another file. */
   cluster?: Cluster
   /** In the order of the file. */
   problems: Problem[]
@@ -21,17 +21,17 @@ export const loadTogether = async (
   files: readonly string[],
   find?: FindHost,
 ): Promise<LoadedFile[]> => {
-  const loaded = await Promise.all(files.map((file) => loadLocatedFile(file, find)))
-  const good = loaded.flatMap(({ cluster, locate }, index) =>
+  const results = await Promise.all(files.map((file) => loadLocatedFile(file, find)))
+  const validFiles = results.flatMap(({ cluster, locate }, index) =>
     cluster && locate ? [{ cluster, locate, index }] : [],
   )
-  const shared = validateTogether(good.map((one) => one.cluster))
+  const sharedFindings = validateTogether(validFiles.map((validFile) => validFile.cluster))
 
   return files.map((file, index) => {
-    const { cluster, problems = [] } = loaded[index] ?? {}
-    const conflicts = shared.flatMap((finding) => {
-      const about = good[finding.cluster]
-      return about?.index === index ? [about.locate(finding)] : []
+    const { cluster, problems = [] } = results[index] ?? {}
+    const conflicts = sharedFindings.flatMap((finding) => {
+      const source = validFiles[finding.cluster]
+      return source?.index === index ? [source.locate(finding)] : []
     })
 
     return { file, ...(cluster ? { cluster } : {}), problems: inOrder([...problems, ...conflicts]) }

@@ -5,7 +5,7 @@ const secretName =
   /(?:pas+[wo]\w*|pass(?:phrase)?|pwd|secret\w*|token|credentials?|auth|(?:access|api|private)[-_]?key)["']?\s*[:=]|\bpassword\s/i
 
 /** Each matches a secret. Its group is the text in front of the secret. */
-const secrets: readonly RegExp[] = [
+const secretPatterns: readonly RegExp[] = [
   new RegExp(
     String.raw`(${secretName.source})(?!\s*(?:\{\s*(?:env|file):[^,}]*\}|(?:true|false)(?![^\s,}]))).*`,
     'is',
@@ -19,11 +19,11 @@ const secrets: readonly RegExp[] = [
   /(LS0tLS1CRUdJTi).+/s,
 ]
 
-const hidden = (text: string): string =>
-  secrets.reduce((rest, secret) => rest.replace(secret, '$1***'), text)
+const redact = (text: string): string =>
+  secretPatterns.reduce((rest, pattern) => rest.replace(pattern, '$1***'), text)
 
-/** The data of problems that repeat what the user typed. */
-const quoting = ['found', 'field', 'path']
+/** The keys of problem data that quote the user's input. */
+const userInputKeys = ['found', 'field', 'path']
 
 /**
  * A problem of a cluster file, without the passwords and keys that it would quote. Messages end up
@@ -34,29 +34,29 @@ export const withoutSecrets = ({ data, at, ...rest }: Problem): Problem => ({
   data: Object.fromEntries(
     Object.entries(data).map(([name, value]) => [
       name,
-      quoting.includes(name) && typeof value === 'string' ? hidden(value) : value,
+      userInputKeys.includes(name) && typeof value === 'string' ? redact(value) : value,
     ]),
   ),
-  ...(at ? { at: { ...at, ...(at.path ? { path: hidden(at.path) } : {}) } } : {}),
+  ...(at ? { at: { ...at, ...(at.path ? { path: redact(at.path) } : {}) } } : {}),
 })
 
-const depthOf = (line: string): number => line.search(/[^\s-]|-\S/)
+const getIndentation = (line: string): number => line.search(/[^\s-]|-\S/)
 
 /**
  * Whether a line, counted from 1, has a secret or continues one. It goes by indentation, because
  * the YAML may be invalid.
  */
-export const mayHoldSecret = (lines: readonly string[], number: number): boolean => {
-  const upToHere = lines
-    .slice(0, number)
-    .filter((text, i) => i === number - 1 || !/^[\s-]*(#|$)/.test(text))
+export const mayHoldSecret = (lines: readonly string[], lineNumber: number): boolean => {
+  const precedingLines = lines
+    .slice(0, lineNumber)
+    .filter((text, i) => i === lineNumber - 1 || !/^[\s-]*(#|$)/.test(text))
 
   // Lines without a name belong to the last name, even if they have lost their indentation.
-  const named = upToHere.findLastIndex((text) => /:(\s|$)/.test(text))
-  const owners = upToHere.splice(Math.max(0, named))
-  for (const text of upToHere.toReversed()) {
-    if (depthOf(text) < depthOf(owners[0] ?? '')) owners.unshift(text)
+  const lastKeyIndex = precedingLines.findLastIndex((text) => /:(\s|$)/.test(text))
+  const enclosingLines = precedingLines.splice(Math.max(0, lastKeyIndex))
+  for (const text of precedingLines.toReversed()) {
+    if (getIndentation(text) < getIndentation(enclosingLines[0] ?? '')) enclosingLines.unshift(text)
   }
 
-  return owners.some((text) => hidden(text) !== text)
+  return enclosingLines.some((text) => redact(text) !== text)
 }

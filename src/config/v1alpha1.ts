@@ -15,9 +15,9 @@ const ssh = (description: string) =>
   z
     .strictObject({
       user: text(
-        'User for the login: root, or a user with passwordless sudo; absent = as for the command ssh.',
+        'User for the login: root, or a user with passwordless sudo; absent = the default of your ssh client.',
       ).optional(),
-      port: port('Port of the SSH server; absent = as for the command ssh.').optional(),
+      port: port('Port of the SSH server; absent = the default of your ssh client.').optional(),
       identityFile: localPath(
         'Private key file, relative to this file; absent = the keys of ssh_config and the agent.',
       ).optional(),
@@ -28,13 +28,14 @@ const ssh = (description: string) =>
         .string()
         .regex(jumpPattern, 'USER@HOST, with :PORT if it is not 22')
         .meta({
-          description: 'Jump host (bastion), as for `ssh -J`; absent = as for the command ssh.',
+          description:
+            'Jump host (bastion), as for `ssh -J`; absent = the default of your ssh client.',
         })
         .optional(),
     })
     .meta({ description })
 
-const ownSsh = z
+const machineSsh = z
   .strictObject({
     address: z
       .string()
@@ -43,7 +44,7 @@ const ownSsh = z
         'an address, a host name or an alias of ssh_config, without user and spaces',
       )
       .refine(
-        (found) => found.split(':').length !== 2,
+        (value) => value.split(':').length !== 2,
         'an address without a port, which belongs in ssh.port',
       )
       .meta({
@@ -68,7 +69,7 @@ const machine = z
       description:
         'Roles of the machine. control-plane and etcd on the same machines = stacked etcd, on different machines = etcd on separate machines.',
     }),
-    ssh: ownSsh.optional(),
+    ssh: machineSsh.optional(),
   })
   .meta({ description: 'One machine.' })
 
@@ -169,7 +170,7 @@ const extraArgs = z
 
 const routerId = (description: string) => z.int().min(1).max(255).meta({ description }).optional()
 
-const furtherEntry = z.union([
+const additionalEndpoint = z.union([
   address('An address with the port of the endpoint.'),
   z
     .strictObject({
@@ -185,7 +186,7 @@ const furtherEntry = z.union([
 const spec = z
   .strictObject({
     kubernetesVersion: text(
-      'Version of Kubernetes: any patch of a supported minor version. Without it, a running cluster keeps its version.',
+      'Kubernetes version: any patch of a supported minor version. Without it, a running cluster keeps its version.',
       {
         default: defaults.kubernetesVersion,
       },
@@ -199,11 +200,11 @@ const spec = z
         ).optional(),
         port: port('Port of the API at this address.', defaults.endpointPort).optional(),
         also: z
-          .array(furtherEntry)
+          .array(additionalEndpoint)
           .min(1)
           .meta({
             description:
-              'Further addresses that lead to the API, while clients move from one address to another.',
+              'Additional addresses of the API, while clients move from one address to another.',
           })
           .optional(),
         ...sections.endpoint,
@@ -266,11 +267,11 @@ const spec = z
           .string()
           .regex(
             /^(\/|s3:\/\/[a-z0-9])[A-Za-z0-9._/-]+$/,
-            'an absolute path or s3://BUCKET/FOLDER, of letters, digits and ._-/',
+            'an absolute path or s3://BUCKET/DIR, of letters, digits and ._-/',
           )
           .meta({
             description:
-              'Directory on every control plane, best a network mount, or s3://BUCKET/FOLDER. quorate creates neither directories nor buckets.',
+              'Directory on every control plane, preferably a network mount, or s3://BUCKET/DIR. quorate creates neither directories nor buckets.',
           }),
         credentialsFile: localPath(
           'For s3://: file on this computer in the format of ~/.aws/credentials, with the section default and mode 0600. It can also set region, endpoint_url and ca_bundle.',
@@ -295,7 +296,9 @@ const spec = z
               .meta({ description: 'A public key that begins with age1.' }),
           )
           .min(1)
-          .meta({ description: 'Public keys. The secret key to any of them opens the backups.' }),
+          .meta({
+            description: 'Public keys. The secret key of any of them decrypts the backups.',
+          }),
       })
       .meta({ description: 'Regular backups by the control planes; absent = none.' })
       .optional(),
@@ -315,7 +318,7 @@ const spec = z
       })
       .optional(),
     ssh: ssh(
-      'How to reach all machines over SSH; absent = quorate makes the machines on this computer.',
+      'How to reach all machines over SSH; absent = quorate creates the machines on this computer.',
     ).optional(),
     machines: z.array(machine).min(1).meta({ description: 'All machines.' }),
   })
@@ -335,6 +338,7 @@ export const wireSchema = z
   })
   .meta({ title: 'quorate cluster', description: 'A highly available Kubernetes cluster.' })
 
+/** A cluster file in its wire format: as the user wrote it, without defaults. */
 export type Wire = z.infer<typeof wireSchema>
 export type WireMachine = Wire['spec']['machines'][number]
 export type WireSsh = NonNullable<WireMachine['ssh']>

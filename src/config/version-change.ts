@@ -3,8 +3,8 @@ import { knownVersions, parseVersion } from './versions.js'
 
 /** Positive if `a` is newer than `b`. */
 export const compareVersions = (a: string, b: string): number => {
-  const [one, other] = [parseVersion(a), parseVersion(b)]
-  return one.minor - other.minor || one.patch - other.patch
+  const [versionA, versionB] = [parseVersion(a), parseVersion(b)]
+  return versionA.minor - versionB.minor || versionA.patch - versionB.patch
 }
 
 /**
@@ -13,12 +13,13 @@ export const compareVersions = (a: string, b: string): number => {
  */
 export const nextVersion = (
   from: string,
-  known: readonly string[] = knownVersions,
+  candidates: readonly string[] = knownVersions,
 ): string | undefined =>
-  known
+  candidates
     .filter(
-      (one) =>
-        compareVersions(one, from) > 0 && parseVersion(one).minor <= parseVersion(from).minor + 1,
+      (version) =>
+        compareVersions(version, from) > 0 &&
+        parseVersion(version).minor <= parseVersion(from).minor + 1,
     )
     .sort(compareVersions)
     .at(-1)
@@ -31,18 +32,19 @@ export const nextVersion = (
 export const versionChangeProblem = (
   from: string,
   to: string,
-  back: boolean,
+  isRollback: boolean,
 ): Problem | undefined => {
-  const [was, will] = [parseVersion(from), parseVersion(to)]
-  const distance = will.minor - was.minor
+  const [current, target] = [parseVersion(from), parseVersion(to)]
+  const distance = target.minor - current.minor
   if (distance > 1 || distance < -1) {
-    const between = `v1.${was.minor + Math.sign(distance)}`
+    const between = `v1.${current.minor + Math.sign(distance)}`
     return problem('upgrade-skips-version', { from, to, between })
   }
 
-  const older = compareVersions(to, from) < 0
-  if (older && !back) return problem('upgrade-to-older-version', { from, to })
-  if (back && !older && from !== to) return problem('upgrade-back-to-newer-version', { from, to })
+  const isOlder = compareVersions(to, from) < 0
+  if (isOlder && !isRollback) return problem('upgrade-to-older-version', { from, to })
+  if (isRollback && !isOlder && from !== to)
+    return problem('upgrade-back-to-newer-version', { from, to })
 
   return undefined
 }

@@ -1,8 +1,8 @@
 /** A version of Kubernetes whose sources and releases have digests in bundle/. */
 export interface PinnedVersion {
-  /** Directory in bundle/ with the go.mod of its programs. */
+  /** Directory in bundle/ with the go.mod of its binaries. */
   module: string
-  /** Time of the release: the build date that its programs report. */
+  /** Time of the release: the build date that its binaries report. */
   released: string
   agnhost: string
 }

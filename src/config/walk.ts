@@ -21,23 +21,25 @@ export const variantFor = (options: readonly Schema[], value: unknown): Schema |
     (option) => isCollection(option) && !(option instanceof z.ZodArray),
   )
 
-  const known = (option: Schema): number =>
+  const countKnownKeys = (option: Schema): number =>
     option instanceof z.ZodObject
       ? Object.keys(value).filter((key) => Object.hasOwn(option.shape, key)).length
       : 0
 
-  return mappings.toSorted((a, b) => known(b) - known(a))[0]
+  return mappings.toSorted((a, b) => countKnownKeys(b) - countKnownKeys(a))[0]
 }
 
-const unwrapped = (schema: Schema | undefined): Schema | undefined =>
+const unwrapOptional = (schema: Schema | undefined): Schema | undefined =>
   schema instanceof z.ZodOptional ? schema.unwrap() : schema
 
-const resolved = (schema: Schema | undefined, value: unknown): Schema | undefined => {
-  const inner = unwrapped(schema)
-  return inner instanceof z.ZodUnion ? resolved(variantFor(inner.options, value), value) : inner
+const resolveSchema = (schema: Schema | undefined, value: unknown): Schema | undefined => {
+  const inner = unwrapOptional(schema)
+  return inner instanceof z.ZodUnion
+    ? resolveSchema(variantFor(inner.options, value), value)
+    : inner
 }
 
-const childOf = (schema: Schema | undefined, key: string | number): Schema | undefined => {
+const getChildSchema = (schema: Schema | undefined, key: string | number): Schema | undefined => {
   if (schema instanceof z.ZodArray) return schema.element
   if (schema instanceof z.ZodRecord) return schema.valueType
 
@@ -54,18 +56,18 @@ const descend = (
   key === undefined
     ? [schema, value]
     : descend(
-        childOf(resolved(schema, value), key),
+        getChildSchema(resolveSchema(schema, value), key),
         (value as Record<string | number, unknown> | undefined)?.[key],
         rest,
       )
 
-/** The schema for the part of a value at a path. Of a union, the variant that was meant. */
+/** The schema for the part of a value at a path. For a union, the closest variant. */
 export const schemaAt = (schema: Schema, value: unknown, path: FieldPath): Schema | undefined =>
-  resolved(...descend(schema, value, path))
+  resolveSchema(...descend(schema, value, path))
 
 /** The variants of the union at a path. */
 export const unionAt = (schema: Schema, value: unknown, path: FieldPath): readonly Schema[] => {
-  const union = unwrapped(descend(schema, value, path)[0])
+  const union = unwrapOptional(descend(schema, value, path)[0])
   return union instanceof z.ZodUnion ? union.options : []
 }
 
@@ -76,21 +78,21 @@ export type LeafMapper = (value: unknown, schema: Schema, path: FieldPath) => un
  * further. The value may be invalid.
  */
 export const mapLeaves = (
-  declared: Schema | undefined,
+  declaredSchema: Schema | undefined,
   value: unknown,
   path: FieldPath,
   map: LeafMapper,
 ): unknown => {
-  const schema = resolved(declared, value)
+  const schema = resolveSchema(declaredSchema, value)
   if (!schema || value === undefined) return value
 
-  const mapped = (item: unknown, key: string | number): unknown =>
-    mapLeaves(childOf(schema, key), item, [...path, key], map)
+  const mapChild = (item: unknown, key: string | number): unknown =>
+    mapLeaves(getChildSchema(schema, key), item, [...path, key], map)
 
-  if (schema instanceof z.ZodArray && Array.isArray(value)) return value.map(mapped)
+  if (schema instanceof z.ZodArray && Array.isArray(value)) return value.map(mapChild)
   if (!isMapping(value) || !(schema instanceof z.ZodObject || schema instanceof z.ZodRecord)) {
     return map(value, schema, path)
   }
 
-  return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, mapped(item, key)]))
+  return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, mapChild(item, key)]))
 }

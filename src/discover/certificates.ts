@@ -3,7 +3,7 @@ import { pemBlocks } from '../base/pem.js'
 import { discardError } from '../base/trace.js'
 import type { DiscoveredCertificate } from '../model/survey.js'
 
-const describe = (path: string, pem: string): DiscoveredCertificate[] => {
+const parseCertificate = (path: string, pem: string): DiscoveredCertificate[] => {
   try {
     const { subject = '', validTo, ca, subjectAltName = '' } = new X509Certificate(pem)
     const names = [...subjectAltName.matchAll(/(?:DNS|IP Address):([^,]+)/g)].map(
@@ -21,14 +21,14 @@ const describe = (path: string, pem: string): DiscoveredCertificate[] => {
       },
     ]
   } catch (error) {
-    // The program that uses a damaged file does not run, which is reported.
+    // The component that uses a damaged file does not run, which is reported.
     discardError(error)
     return []
   }
 }
 
-/** All certificates of a text with CAs, otherwise the first. */
+/** Parses a PEM file: all certificates of a CA bundle, otherwise only the leaf certificate. */
 export const certificatesIn = (path: string, text: string): DiscoveredCertificate[] => {
-  const all = pemBlocks(text, 'CERTIFICATE').flatMap((pem) => describe(path, pem))
-  return all[0]?.isAuthority ? all : all.slice(0, 1)
+  const certificates = pemBlocks(text, 'CERTIFICATE').flatMap((pem) => parseCertificate(path, pem))
+  return certificates[0]?.isAuthority ? certificates : certificates.slice(0, 1)
 }

@@ -1,4 +1,4 @@
-/** Reads client credentials from a host. They stay outside of a survey. */
+/** Reads client credentials from a host. They are never part of a discovery result. */
 
 import { posix } from 'node:path'
 import { contextIn, type KubeconfigFields, pemField, serverIn } from '../client/kubeconfig.js'
@@ -11,7 +11,7 @@ import { rootKubeconfig } from './survey-host.js'
 export const adminKubeconfig = '/etc/kubernetes/admin.conf'
 
 /**
- * The kubeconfigs of a host, with the lowest rank for the most rights. The controller manager may
+ * The kubeconfigs of a host, ranked by privilege (0 is the highest). The controller manager may
  * list everything, a kubelet very little.
  */
 export const kubeconfigsOn = (host: DiscoveredHost): { path: string; rank: number }[] =>
@@ -22,30 +22,30 @@ export const kubeconfigsOn = (host: DiscoveredHost): { path: string; rank: numbe
     programOf(host, 'kubelet')?.paths.kubeconfig,
   ].flatMap((path, rank) => (path && serverIn(textOf(host, path)) ? [{ path, rank }] : []))
 
-const required = async (machine: Machine, path: string): Promise<string> => {
+const readRequiredFile = async (machine: Machine, path: string): Promise<string> => {
   const text = await machine.read(path)
   if (text === undefined) throw new Error(`there is no ${path}`)
   return text
 }
 
-/** Never runs a login program of a host. Throws an Error if the kubeconfig has no CA. */
+/** Never runs a host's credential plugin. Throws an Error if the kubeconfig has no CA. */
 export const readApiLogin = async (
   machine: Machine,
   path: string,
 ): Promise<{ tls: TlsIdentity; token?: string }> => {
-  const { cluster, user } = contextIn(await required(machine, path))
+  const { cluster, user } = contextIn(await readRequiredFile(machine, path))
 
-  const pem = async (fields: KubeconfigFields, name: string): Promise<string | undefined> => {
+  const readPem = async (fields: KubeconfigFields, name: string): Promise<string | undefined> => {
     const field = pemField(fields, name)
     return field.path === undefined
       ? field.text
-      : required(machine, posix.resolve(posix.dirname(path), field.path))
+      : readRequiredFile(machine, posix.resolve(posix.dirname(path), field.path))
   }
 
   const [ca, cert, key] = await Promise.all([
-    pem(cluster, 'certificate-authority'),
-    pem(user, 'client-certificate'),
-    pem(user, 'client-key'),
+    readPem(cluster, 'certificate-authority'),
+    readPem(user, 'client-certificate'),
+    readPem(user, 'client-key'),
   ])
   if (!ca) throw new Error(`${path} has no certificate authority`)
 
@@ -55,7 +55,7 @@ export const readApiLogin = async (
   }
 }
 
-/** The files with which the API server of a host logs in to etcd. Undefined without TLS. */
+/** The files with which the API server of a host authenticates to etcd. Undefined without TLS. */
 export const etcdFilesOn = (host: DiscoveredHost): TlsFiles | undefined => {
   const {
     'etcd-cafile': ca,
@@ -74,9 +74,9 @@ export const readEtcdLogin = async (
   if (!files) return undefined
 
   const [ca, cert, key] = await Promise.all([
-    required(machine, files.ca),
-    required(machine, files.cert),
-    required(machine, files.key),
+    readRequiredFile(machine, files.ca),
+    readRequiredFile(machine, files.cert),
+    readRequiredFile(machine, files.key),
   ])
 
   return { ca, cert, key }

@@ -12,10 +12,10 @@ import { pacemakerAddressesOn } from '../doctor/pacemaker/hosts.js'
 import { apiProxiesOf } from '../doctor/proxy/api-proxies.js'
 import type { Discovery } from '../model/survey.js'
 
-type Entry = { host: string; port: number }
+type HostPort = { host: string; port: number }
 
-/** A virtual IP on a host whose proxy leads to API servers. */
-const balanced = ({ hosts }: Known): Entry[] =>
+/** The virtual IPs on which a proxy for the API servers listens. */
+const findBalancedEndpoints = ({ hosts }: Known): HostPort[] =>
   hosts.flatMap((balancer) => {
     const { files } = balancer
     const addresses = [
@@ -32,8 +32,9 @@ const balanced = ({ hosts }: Known): Entry[] =>
   })
 
 /**
- * The address for clients: the most frequent one in kubeconfigs, or else kubeadm's, which can be
- * outdated, or else a virtual IP. An address of one API server counts only if there is no other.
+ * Determines the control plane endpoint: the most frequent one in kubeconfigs, or else kubeadm's,
+ * which can be outdated, or else a virtual IP. An address of one API server counts only if there is
+ * no other.
  */
 export const endpointOf = (discovery: Known): Discovery['endpoint'] => {
   const { hosts, api } = discovery
@@ -41,24 +42,30 @@ export const endpointOf = (discovery: Known): Discovery['endpoint'] => {
     ...hosts.flatMap(({ files }) => files.map(({ text }) => text)),
     api?.configMaps['kube-proxy']?.['kubeconfig.conf'],
   ]
-  const used = texts.flatMap((text) => serverIn(text) ?? [])
+  const kubeconfigServers = texts.flatMap((text) => serverIn(text) ?? [])
 
-  const uses = ({ host, port }: Entry): number =>
-    used.filter((one) => one.host === host && one.port === port).length
+  const countUses = ({ host, port }: HostPort): number =>
+    kubeconfigServers.filter((candidate) => candidate.host === host && candidate.port === port)
+      .length
 
-  const declared = recordedEndpointOf(discovery)
+  const kubeadmEndpoint = recordedEndpointOf(discovery)
   const servers = apiServersOf(discovery).map(({ address, port }) => ({ host: address, port }))
-  const all = [
-    [declared ?? [], used].flat().toSorted((a, b) => uses(b) - uses(a)),
-    balanced(discovery),
+  const candidates = [
+    [kubeadmEndpoint ?? [], kubeconfigServers]
+      .flat()
+      .toSorted((a, b) => countUses(b) - countUses(a)),
+    findBalancedEndpoints(discovery),
     hostAndPort(api?.server) ?? [],
   ].flat()
 
-  const outside = all.filter(
+  const routableCandidates = candidates.filter(
     ({ host }) => !isLoopback(host) && !addressesOf(discovery, host).some(isLoopback),
   )
-  const chosen = outside.find((one) => !onlyServerAt(discovery, one)) ?? outside[0] ?? servers[0]
-  const [address] = chosen ? addressesOf(discovery, chosen.host) : []
+  const endpoint =
+    routableCandidates.find((candidate) => !onlyServerAt(discovery, candidate)) ??
+    routableCandidates[0] ??
+    servers[0]
+  const [address] = endpoint ? addressesOf(discovery, endpoint.host) : []
 
-  return chosen && { ...chosen, ...(address ? { address } : {}) }
+  return endpoint && { ...endpoint, ...(address ? { address } : {}) }
 }

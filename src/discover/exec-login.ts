@@ -28,7 +28,7 @@ export interface ExecStatus {
 const timeoutMs = 5 * 60_000
 
 /**
- * Runs the login program of the user's own kubeconfig, as kubectl does
+ * Runs the credential plugin of the user's own kubeconfig, as kubectl does
  * (client.authentication.k8s.io). It shares the terminal. Throws an Error that quotes nothing of
  * its output.
  */
@@ -49,7 +49,7 @@ export const runLogin = async (
   } = exec
 
   const interactive = interactiveMode !== 'Never' && process.stdin.isTTY === true
-  const info = {
+  const execInfo = {
     apiVersion,
     kind: 'ExecCredential',
     spec: { interactive, ...(provideClusterInfo ? { cluster } : {}) },
@@ -59,7 +59,7 @@ export const runLogin = async (
     env: {
       ...process.env,
       ...Object.fromEntries((env ?? []).map(({ name, value }) => [name, value])),
-      KUBERNETES_EXEC_INFO: JSON.stringify(info),
+      KUBERNETES_EXEC_INFO: JSON.stringify(execInfo),
     },
     stdio: [interactive ? 'inherit' : 'ignore', 'pipe', 'inherit'],
     signal: AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(signal ? [signal] : [])]),
@@ -68,25 +68,24 @@ export const runLogin = async (
   traceChild(child, 'local credential plugin', { interactive: true })
   const [output, [status]] = await Promise.all([text(child.stdout), once(child, 'exit')]).catch(
     (cause: NodeJS.ErrnoException) => {
+      const hint = installHint ? `. ${installHint.trim()}` : ''
       const reason =
-        cause.code === 'ENOENT'
-          ? `is not installed${installHint ? `. ${installHint.trim()}` : ''}`
-          : `failed: ${describeError(cause)}`
+        cause.code === 'ENOENT' ? `is not installed${hint}` : `failed: ${describeError(cause)}`
 
-      throw new Error(`its login program ${command} ${reason}`, { cause })
+      throw new Error(`its credential plugin ${command} ${reason}`, { cause })
     },
   )
 
-  if (status !== 0) throw new Error(`its login program ${command} ended with status ${status}`)
+  if (status !== 0) throw new Error(`its credential plugin ${command} exited with status ${status}`)
 
-  const none = new Error(`its login program ${command} printed no ExecCredential`)
+  const noCredentialError = new Error(`its credential plugin ${command} printed no ExecCredential`)
   try {
-    const found: ExecStatus = JSON.parse(output).status
-    if (found.token || found.clientKeyData) return found
+    const credential: ExecStatus = JSON.parse(output).status
+    if (credential.token || credential.clientKeyData) return credential
   } catch (error) {
     // The message of the parser can quote a token.
     discardError(error)
   }
 
-  throw none
+  throw noCredentialError
 }

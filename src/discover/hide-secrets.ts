@@ -2,17 +2,18 @@ import { isNode, isScalar, parseAllDocuments, visit } from 'yaml'
 import { sha256 } from '../base/sha256.js'
 import { hiddenValue } from '../model/survey.js'
 
-/** `value` is that of a variable for a login program. */
-const loginFields = /^(client-key-data|(id-|refresh-|access-)?token|password|client-secret|value)$/
+/** `value` matches the environment variables of a credential plugin. */
+const credentialFields =
+  /^(client-key-data|(id-|refresh-|access-)?token|password|client-secret|value)$/
 
-const lineEnds = (text: string): string => text.replace(/[^\n]/g, '')
+const keepNewlines = (text: string): string => text.replace(/[^\n]/g, '')
 
-const withoutFields = (
+const redactFields = (
   text: string,
   fields: RegExp,
   replace: (value: string) => string,
 ): string | undefined => {
-  const found: { from: number; to: number; value: string }[] = []
+  const secrets: { from: number; to: number; value: string }[] = []
   for (const document of parseAllDocuments(text, { uniqueKeys: false })) {
     if (document.errors.length > 0) return undefined
 
@@ -23,27 +24,27 @@ const withoutFields = (
         }
 
         const [from, to] = value.range
-        if (to > from) found.unshift({ from, to, value: String(value).trim() })
+        if (to > from) secrets.unshift({ from, to, value: String(value).trim() })
         return visit.SKIP
       },
     })
   }
 
-  return found.reduce(
-    (all, { from, to, value }) =>
-      `${all.slice(0, from)}"${replace(value)}"${lineEnds(all.slice(from, to))}${all.slice(to)}`,
+  return secrets.reduce(
+    (result, { from, to, value }) =>
+      `${result.slice(0, from)}"${replace(value)}"${keepNewlines(result.slice(from, to))}${result.slice(to)}`,
     text,
   )
 }
 
 /**
- * A text without private keys, the logins of a kubeconfig and the keys of Secrets. Every line keeps
+ * Redacts private keys, kubeconfig credentials and encryption keys in a file. Every line keeps
  * its number. Undefined if it has such values and is not valid YAML, so that they cannot be found.
  */
-export const hideSecrets = (given: string): string | undefined => {
-  const text = given.replace(
+export const hideSecrets = (original: string): string | undefined => {
+  const text = original.replace(
     /-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*?(-----END [A-Z ]*-----|$)/g,
-    (key) => hiddenValue + lineEnds(key),
+    (key) => hiddenValue + keepNewlines(key),
   )
 
   // corosync.conf can have its key as a value.
@@ -51,10 +52,10 @@ export const hideSecrets = (given: string): string | undefined => {
     return text.replace(/^([ \t]*key[ \t]*:).*/gm, `$1 ${hiddenValue}`)
   }
   if (/kind"?: *["']?EncryptionConfig/.test(text)) {
-    return withoutFields(text, /^secret$/, (key) => `${hiddenValue}${sha256(key).slice(0, 16)}`)
+    return redactFields(text, /^secret$/, (key) => `${hiddenValue}${sha256(key).slice(0, 16)}`)
   }
 
   return /^(\s*"|\{.*")?users"?:/m.test(text)
-    ? withoutFields(text, loginFields, () => hiddenValue)
+    ? redactFields(text, credentialFields, () => hiddenValue)
     : text
 }

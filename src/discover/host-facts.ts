@@ -23,7 +23,7 @@ export interface Unit {
   argv: string[]
 }
 
-type Plain =
+type LiveHostField =
   | 'hostname'
   | 'os'
   | 'processor'
@@ -34,102 +34,105 @@ type Plain =
   | 'managed'
   | 'nonlocalBind'
 
-export interface HostFacts extends Pick<LiveHost, Plain> {
+export interface HostFacts extends Pick<LiveHost, LiveHostField> {
   /** The interface of the default route. */
-  outward: string | undefined
+  defaultInterface: string | undefined
   running: Running[]
   units: Unit[]
 }
 
 /** The kernel keeps 15 characters of the name of a process. k3s renames its process. */
-const processName = (program: string): string =>
-  ({ k3s: 'k3s(-server|-agent)?', pacemaker: 'pacemakerd' })[program] ?? program.slice(0, 15)
+const toProcessPattern = (component: string): string =>
+  ({ k3s: 'k3s(-server|-agent)?', pacemaker: 'pacemakerd' })[component] ?? component.slice(0, 15)
 
 /** Parameters of guest/discover/facts.sh. */
 export const factsParameters = {
-  programs: discoveredPrograms.map(processName).join('|'),
+  programs: discoveredPrograms.map(toProcessPattern).join('|'),
   units: discoveredPrograms
-    .map((program) => `${program === 'dockerd' ? 'docker' : program}.service`)
+    .map((component) => `${component === 'dockerd' ? 'docker' : component}.service`)
     .join(' '),
 }
 
-const words = (base64 = ''): string[] =>
+const decodeList = (base64 = ''): string[] =>
   Buffer.from(base64, 'base64').toString('utf8').split('\0').filter(Boolean)
 
-const runningOf = ([
+const parseProcess = ([
   pid,
   name,
-  place,
+  location,
   cgroup = '',
   executable = '',
   cwd = '',
   argv,
   environment,
 ]: string[]): Running[] => {
-  const program = discoveredPrograms.find((candidate) =>
-    new RegExp(`^${processName(candidate)}$`).test(name ?? ''),
+  const component = discoveredPrograms.find((candidate) =>
+    new RegExp(`^${toProcessPattern(candidate)}$`).test(name ?? ''),
   )
-  if (!program) return []
+  if (!component) return []
 
-  // nginx overwrites its command line with one text.
-  const title = /^nginx: master process (.*)/.exec(words(argv).join(' '))?.[1]
-  const own = {
+  // nginx overwrites its command line with a single string.
+  const title = /^nginx: master process (.*)/.exec(decodeList(argv).join(' '))?.[1]
+  const command = {
     executable: executable.replace(/ \(deleted\)$/, ''),
-    argv: title?.trim().split(/ +/) ?? words(argv),
+    argv: title?.trim().split(/ +/) ?? decodeList(argv),
   }
 
   return [
     {
       pid: Number(pid),
-      program,
-      inContainer: place === 'container',
+      program: component,
+      inContainer: location === 'container',
       cgroup,
       cwd,
-      ...own,
-      environment: words(environment),
+      ...command,
+      environment: decodeList(environment),
     },
   ]
 }
 
-const unitOf = (block: string): Unit[] => {
-  const all = (key: string): string[] =>
+/** Unit file states in which a unit does not start at boot. */
+const notEnabledStates = [
+  'disabled',
+  'masked',
+  'enabled-runtime',
+  'linked',
+  'linked-runtime',
+  'transient',
+]
+
+const parseUnit = (block: string): Unit[] => {
+  const getValues = (key: string): string[] =>
     [...block.matchAll(new RegExp(`^${key}=(.*)$`, 'gm'))].map(([, value = '']) => value)
 
-  const one = (key: string): string => all(key)[0] ?? ''
-  if (one('LoadState') !== 'loaded') return []
+  const getValue = (key: string): string => getValues(key)[0] ?? ''
+  if (getValue('LoadState') !== 'loaded') return []
 
   return [
     {
-      name: one('Id'),
-      active: ['active', 'reloading'].includes(one('ActiveState')),
-      enabled: ![
-        'disabled',
-        'masked',
-        'enabled-runtime',
-        'linked',
-        'linked-runtime',
-        'transient',
-      ].includes(one('UnitFileState')),
-      mainPid: Number(one('MainPID')),
-      files: [one('FragmentPath'), ...one('DropInPaths').split(' ')].filter(Boolean),
-      environmentFiles: all('EnvironmentFiles').map((text) =>
+      name: getValue('Id'),
+      active: ['active', 'reloading'].includes(getValue('ActiveState')),
+      enabled: !notEnabledStates.includes(getValue('UnitFileState')),
+      mainPid: Number(getValue('MainPID')),
+      files: [getValue('FragmentPath'), ...getValue('DropInPaths').split(' ')].filter(Boolean),
+      environmentFiles: getValues('EnvironmentFiles').map((text) =>
         text.replace(/ \(ignore_errors=\w+\)$/, ''),
       ),
-      argv: /argv\[\]=(.*?) ; ignore_errors/.exec(one('ExecStart'))?.[1]?.split(' ') ?? [],
+      argv: /argv\[\]=(.*?) ; ignore_errors/.exec(getValue('ExecStart'))?.[1]?.split(' ') ?? [],
     },
   ]
 }
 
-const listenerOf = (line: string): LiveHost['listeners'] => {
+const parseListener = (line: string): LiveHost['listeners'] => {
   const [, host, port] = /^\S+\s+\d+\s+\d+\s+\[?(\S*?)\]?(?:%\S+)?:(\d+)\s/.exec(line) ?? []
   if (host === undefined) return []
 
-  const program = /users:\(\("([^"]+)"/.exec(line)?.[1]
+  const component = /users:\(\("([^"]+)"/.exec(line)?.[1]
   const address = ['0.0.0.0', '::'].includes(host) ? '*' : host.replace(/^::ffff:/, '')
-  return [{ address, port: Number(port), ...(program ? { program } : {}) }]
+  return [{ address, port: Number(port), ...(component ? { program: component } : {}) }]
 }
 
-const pairs = (lines: readonly string[], pattern: RegExp): [string, string][] =>
+const matchPairs = (lines: readonly string[], pattern: RegExp): [string, string][] =>
   lines.flatMap((line) => {
     const [, key, value] = pattern.exec(line) ?? []
     return key === undefined || value === undefined ? [] : [[key, value] as [string, string]]
@@ -138,28 +141,31 @@ const pairs = (lines: readonly string[], pattern: RegExp): [string, string][] =>
 /** Parses the output of guest/discover/facts.sh. */
 export const parseHostFacts = (output: string): HostFacts => {
   const lines = output.split('\n')
-  const all = (key: string): string[] =>
+  const getValues = (key: string): string[] =>
     lines.flatMap((line) => (line.startsWith(`${key}\t`) ? [line.slice(key.length + 1)] : []))
 
-  const one = (key: string): string => all(key)[0]?.trim() ?? ''
+  const getValue = (key: string): string => getValues(key)[0]?.trim() ?? ''
   const addresses: Record<string, string[]> = {}
-  for (const [name, address] of pairs(all('address'), /^\d+:\s+(\S+)\s+inet (\S+)/)) {
+  for (const [name, address] of matchPairs(getValues('address'), /^\d+:\s+(\S+)\s+inet (\S+)/)) {
     addresses[name] = [...(addresses[name] ?? []), address]
   }
 
-  const units = all('unit').join('\n').split('\n\n').flatMap(unitOf)
+  const units = getValues('unit').join('\n').split('\n\n').flatMap(parseUnit)
   return {
-    hostname: one('hostname'),
-    os: one('os'),
-    processor: { x86_64: 'amd64', aarch64: 'arm64' }[one('processor')] ?? one('processor'),
+    hostname: getValue('hostname'),
+    os: getValue('os'),
+    processor:
+      { x86_64: 'amd64', aarch64: 'arm64' }[getValue('processor')] ?? getValue('processor'),
     addresses,
-    outward: / dev (\S+)/.exec(one('route'))?.[1],
-    neighbours: Object.fromEntries(pairs(all('neighbour'), /^(\S+) .*lladdr (\S+)/)),
-    listeners: all('listener').flatMap(listenerOf),
-    nonlocalBind: one('nonlocal') === '1',
-    managed: one('applied') !== '',
-    versions: Object.fromEntries(pairs(all('version'), /^(\S+)\t(?:.*?[ /])??(v?\d+\.\d+\.\d+)/)),
-    running: all('process').flatMap((line) => runningOf(line.split('\t'))),
+    defaultInterface: / dev (\S+)/.exec(getValue('route'))?.[1],
+    neighbours: Object.fromEntries(matchPairs(getValues('neighbour'), /^(\S+) .*lladdr (\S+)/)),
+    listeners: getValues('listener').flatMap(parseListener),
+    nonlocalBind: getValue('nonlocal') === '1',
+    managed: getValue('applied') !== '',
+    versions: Object.fromEntries(
+      matchPairs(getValues('version'), /^(\S+)\t(?:.*?[ /])??(v?\d+\.\d+\.\d+)/),
+    ),
+    running: getValues('process').flatMap((line) => parseProcess(line.split('\t'))),
     units: [...new Map(units.map((unit) => [unit.name, unit])).values()],
   }
 }

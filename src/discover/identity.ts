@@ -15,28 +15,28 @@ export const virtualIpsIn = ({ hosts, endpoint }: Known): string[] => [
 ]
 
 /**
- * The name of a host's node, and the address that its programs announce. That is never a virtual
+ * The name of a host's node, and the address that its components advertise. That is never a virtual
  * IP.
  */
 export const identityOf = (
   host: Live,
   { api }: Known,
-  virtual: readonly string[],
+  virtualIps: readonly string[],
 ): { name: string; address: string } => {
   const { live } = host
-  const isOwn = (address: string | undefined): boolean =>
-    address !== undefined && hasAddress(host, address) && !virtual.includes(address)
+  const isHostAddress = (address: string | undefined): boolean =>
+    address !== undefined && hasAddress(host, address) && !virtualIps.includes(address)
 
   const name = (
     programOf(host, 'kubelet')?.flags['hostname-override'] || live.hostname
   ).toLowerCase()
   const node =
     api?.nodes?.find(({ metadata }) => metadata.name === name) ??
-    api?.nodes?.find((candidate) => isOwn(nodeAddressOf(candidate)))
+    api?.nodes?.find((candidate) => isHostAddress(nodeAddressOf(candidate)))
   const etcdUrls = programOf(host, 'etcd')?.flags['advertise-client-urls']?.split(',') ?? []
-  const beside =
+  const interfaceAddresses =
     Object.values(live.addresses).find((list) =>
-      list.some((one) => one.startsWith(`${live.address}/`)),
+      list.some((cidr) => cidr.startsWith(`${live.address}/`)),
     ) ?? []
 
   const candidates = [
@@ -44,8 +44,11 @@ export const identityOf = (
     node && nodeAddressOf(node),
     hostAndPort(etcdUrls.find((url) => !url.includes('//127.')))?.host,
     live.address,
-    ...beside.map((one) => one.replace(/\/.*/, '')),
+    ...interfaceAddresses.map((cidr) => cidr.replace(/\/.*/, '')),
   ]
 
-  return { name: node?.metadata.name ?? name, address: candidates.find(isOwn) ?? live.address }
+  return {
+    name: node?.metadata.name ?? name,
+    address: candidates.find(isHostAddress) ?? live.address,
+  }
 }

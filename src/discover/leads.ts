@@ -1,6 +1,6 @@
 /**
- * Further machines of a cluster, from what is known of it. Every address comes from its API, its
- * etcd or its configuration.
+ * Finds more machines of a cluster from what has been discovered so far. Every address comes from
+ * its API, its etcd or its configuration.
  */
 
 import { isIPv4 } from 'node:net'
@@ -24,7 +24,7 @@ import { type DiscoveredObject, hasAddress, programOf } from '../model/survey.js
 
 export interface Lead {
   address: string
-  /** Its node first. */
+  /** The node name comes first. */
   names: string[]
   /** Empty if only a configuration names it, which may be outdated. */
   roles: Role[]
@@ -36,43 +36,45 @@ export const rolesOfNode = (discovery: Known, node: DiscoveredObject): Role[] =>
     metadata: { name },
     spec,
   } = node
-  const has = (program: 'kube-apiserver' | 'etcd'): boolean =>
-    staticPodsOf(discovery, program).some((pod) => pod.spec.nodeName === name)
+  const hasStaticPod = (component: 'kube-apiserver' | 'etcd'): boolean =>
+    staticPodsOf(discovery, component).some((pod) => pod.spec.nodeName === name)
 
-  const isControlPlane = has('kube-apiserver') || isControlPlaneNode(node)
+  const isControlPlane = hasStaticPod('kube-apiserver') || isControlPlaneNode(node)
   const isTainted = (spec?.taints ?? []).some(({ key }: { key: string }) =>
     controlPlaneKeys.includes(key),
   )
 
-  return roles.filter(
-    (role) =>
-      ({ 'control-plane': isControlPlane, etcd: has('etcd'), worker: !isTainted, balancer: false })[
-        role
-      ],
-  )
+  const hasRole = {
+    'control-plane': isControlPlane,
+    etcd: hasStaticPod('etcd'),
+    worker: !isTainted,
+    balancer: false,
+  }
+  return roles.filter((role) => hasRole[role])
 }
 
-const at = (discovery: Known, url: string | undefined, found: Role[] = []): Lead[] => {
+const resolveCandidates = (
+  discovery: Known,
+  url: string | undefined,
+  knownRoles: Role[] = [],
+): Lead[] => {
   const host = hostAndPort(url)?.host
   return host
     ? addressesOf(discovery, host).map((address) => ({
         address,
         names: isIPv4(host) ? [] : [host],
-        roles: found,
+        roles: knownRoles,
       }))
     : []
 }
 
-const ofEtcd = (discovery: Known): Lead[] => {
-  const members = discovery.etcd?.find((one) => one.members)?.members
+const findEtcdCandidates = (discovery: Known): Lead[] => {
+  const members = discovery.etcd?.find((status) => status.members)?.members
   if (members) {
-    return members.flatMap(({ clientUrls, peerUrls }) =>
-      at(
-        discovery,
-        clientUrls.find((url) => !isLoopback(hostAndPort(url)?.host ?? '')) ?? peerUrls[0],
-        ['etcd'],
-      ),
-    )
+    return members.flatMap(({ clientUrls, peerUrls }) => {
+      const routableUrl = clientUrls.find((url) => !isLoopback(hostAndPort(url)?.host ?? ''))
+      return resolveCandidates(discovery, routableUrl ?? peerUrls[0], ['etcd'])
+    })
   }
 
   const lists = discovery.hosts.map(
@@ -83,16 +85,18 @@ const ofEtcd = (discovery: Known): Lead[] => {
 
   return lists
     .flatMap((list) => list?.split(',') ?? [])
-    .flatMap((url) => at(discovery, url.replace(/^.*=/, '')))
+    .flatMap((url) => resolveCandidates(discovery, url.replace(/^.*=/, '')))
 }
 
-const ofBalancers = (discovery: Known): Lead[] => {
-  const known = apiServersOf(discovery).map(({ address }) => address)
+const findBalancerCandidates = (discovery: Known): Lead[] => {
+  const apiServerAddresses = apiServersOf(discovery).map(({ address }) => address)
   return discovery.hosts.flatMap((host) => {
     const servers = (proxyOn(discovery, host)?.servers ?? []).flatMap(({ address }) =>
-      at(discovery, address),
+      resolveCandidates(discovery, address),
     )
-    const isOurs = known.length === 0 || servers.some(({ address }) => known.includes(address))
+    const servesThisCluster =
+      apiServerAddresses.length === 0 ||
+      servers.some(({ address }) => apiServerAddresses.includes(address))
 
     // Corosync can have a network of its own, so a node that was read under its name is not looked
     // for there.
@@ -105,43 +109,48 @@ const ofBalancers = (discovery: Known): Lead[] => {
     ]
 
     return [
-      ...(isOurs ? servers : []),
-      ...peers.flatMap((peer) => at(discovery, peer, ['balancer'])),
+      ...(servesThisCluster ? servers : []),
+      ...peers.flatMap((peer) => resolveCandidates(discovery, peer, ['balancer'])),
     ]
   })
 }
 
-/** One for each address that belongs to no host of the survey. */
+/** Returns a candidate for each address that belongs to no discovered host. */
 export const leadsOf = (discovery: Known): Lead[] => {
   const { api, hosts, endpoint } = discovery
-  const ofNodes = (api?.nodes ?? []).flatMap((node) => {
+  const fromNodes = (api?.nodes ?? []).flatMap((node) => {
     const address = nodeAddressOf(node)
-    const isRead = hosts.some(({ name }) => name === node.metadata.name)
-    return address && !isRead
+    const isDiscovered = hosts.some(({ name }) => name === node.metadata.name)
+    return address && !isDiscovered
       ? [{ address, names: [node.metadata.name], roles: rolesOfNode(discovery, node) }]
       : []
   })
 
-  const ofService = (api?.apiServers ?? [])
-    .flatMap((server) => at(discovery, server))
+  const fromService = (api?.apiServers ?? [])
+    .flatMap((server) => resolveCandidates(discovery, server))
     .filter(({ address }) => ![endpoint?.address, nodeLocalAddress].includes(address))
-  const all = [...ofNodes, ...ofEtcd(discovery), ...ofBalancers(discovery), ...ofService]
-  const open = all.filter(
+  const candidates = [
+    ...fromNodes,
+    ...findEtcdCandidates(discovery),
+    ...findBalancerCandidates(discovery),
+    ...fromService,
+  ]
+  const newCandidates = candidates.filter(
     ({ address }) =>
       isIPv4(address) && !isLoopback(address) && !hosts.some((host) => hasAddress(host, address)),
   )
 
-  return [...groupBy(open, ({ address }) => address)].map(([address, same]) => ({
+  return [...groupBy(newCandidates, ({ address }) => address)].map(([address, duplicates]) => ({
     address,
-    names: [...new Set(same.flatMap(({ names }) => names))],
-    roles: roles.filter((role) => same.some((one) => one.roles.includes(role))),
+    names: [...new Set(duplicates.flatMap(({ names }) => names))],
+    roles: roles.filter((role) => duplicates.some((candidate) => candidate.roles.includes(role))),
   }))
 }
 
 /**
- * The machine that has the address of the endpoint, if it is not known yet. Its own address is the
- * one that has the same hardware address in the neighbour table of a host. known_hosts more often
- * has that one than a virtual IP, so it comes first.
+ * Guesses which machine holds the endpoint address, if that is not known yet. Its permanent address
+ * has the same MAC address in a host's neighbour table. That address comes first, because
+ * known_hosts lists it more often than a virtual IP.
  */
 export const holderOf = (discovery: Known): Lead[] => {
   const { endpoint, hosts } = discovery
@@ -156,13 +165,17 @@ export const holderOf = (discovery: Known): Lead[] => {
     return []
   }
 
-  const twins = hosts.flatMap(({ live }) => {
-    const { [address]: hardware, ...others } = live?.neighbours ?? {}
-    const same = Object.keys(others).filter((key) => others[key] === hardware)
-    // A router that answers for other networks has many addresses.
-    return same.length === 1 ? same : []
+  const holderAddresses = hosts.flatMap(({ live }) => {
+    const { [address]: macAddress, ...others } = live?.neighbours ?? {}
+    const sameMacAddresses = Object.keys(others).filter((key) => others[key] === macAddress)
+    // A router that responds for other networks has many addresses.
+    return sameMacAddresses.length === 1 ? sameMacAddresses : []
   })
 
   const names = [...new Set([address, endpoint.host])]
-  return [...new Set([...twins, address])].map((one) => ({ address: one, names, roles: [] }))
+  return [...new Set([...holderAddresses, address])].map((candidate) => ({
+    address: candidate,
+    names,
+    roles: [],
+  }))
 }

@@ -13,30 +13,30 @@ import type { MachineSpec, SshAccess } from '../model/cluster.js'
 import { jumpPattern, parseLogin } from '../model/login.js'
 import { problemError } from '../model/problem.js'
 
-/** One way to log in. */
+/** An address and the SSH options with which to reach a host. */
 export type Way = Pick<MachineSpec, 'address' | 'hostName' | 'ssh'>
 
 /** The flags that apply to all hosts. */
 export type CommonLogin = Pick<SshAccess, 'identityFile' | 'knownHostsFile' | 'jump'>
 
-/** Throws invalid-usage. */
+/** Parses a host from the command line. Throws invalid-usage. */
 export const wayToNamed = (
   host: string,
   { identityFile, knownHostsFile, jump }: CommonLogin,
   command: string,
 ): Way => {
-  const invalid = (text: string) =>
+  const createUsageError = (text: string) =>
     problemError('invalid-usage', {
       command,
-      what: `"${text}" is no host`,
+      what: `"${text}" is not a host`,
       remedy: 'write HOST or USER@HOST, with :PORT if it is not 22',
     })
 
-  const named = parseLogin(host)
-  if (!named) throw invalid(host)
-  if (jump !== undefined && !jumpPattern.test(jump)) throw invalid(jump)
+  const parsedHost = parseLogin(host)
+  if (!parsedHost) throw createUsageError(host)
+  if (jump !== undefined && !jumpPattern.test(jump)) throw createUsageError(jump)
 
-  const { address, ...login } = named
+  const { address, ...login } = parsedHost
   const files = {
     ...(identityFile ? { identityFile: resolve(identityFile) } : {}),
     ...(knownHostsFile ? { knownHostsFile: resolve(knownHostsFile) } : {}),
@@ -48,9 +48,9 @@ export const wayToNamed = (
 export const destinationOf = ({ address, hostName, ssh }: Way): string =>
   ssh?.address ?? hostName ?? address
 
-type Settings = (key: string) => string | undefined
+type SshSettings = (key: string) => string | undefined
 
-/** The logins of one survey. Always close it. */
+/** The SSH connections of one discovery run. The caller must close it. */
 export class Logins {
   readonly #controlDir = controlDirOf(randomUUID())
   readonly #open = new Map<string, SshMachine>()
@@ -58,22 +58,23 @@ export class Logins {
   /** `configFile` replaces the user's ssh_config. */
   constructor(private readonly configFile?: string) {}
 
-  /** Ways to the same destination share a connection. */
-  machine(way: Way): SshMachine {
-    const key = JSON.stringify(way)
+  /** Equal routes share a connection. */
+  machine(route: Way): SshMachine {
+    const key = JSON.stringify(route)
     const target = {
       controlDir: this.#controlDir,
       ...(this.configFile ? { configFile: this.configFile } : {}),
     }
     const machine =
-      this.#open.get(key) ?? sshMachineOf({ ...way, name: destinationOf(way), roles: [] }, target)
+      this.#open.get(key) ??
+      sshMachineOf({ ...route, name: destinationOf(route), roles: [] }, target)
 
     this.#open.set(key, machine)
     return machine
   }
 
   /** What ssh_config says about a destination. */
-  async #settings(address: string): Promise<Settings> {
+  async #settings(address: string): Promise<SshSettings> {
     const { stdout } = await runProcess(this.machine({ address }).argv(['-G']), {
       allowFailure: true,
       timeoutMs: 10_000,
@@ -88,37 +89,41 @@ export class Logins {
   }
 
   /**
-   * The ways to a machine that was found: an alias of ssh_config with its name, its address, and
-   * its address with the host key of each of its names. It gets the login of `first`, also what
-   * ssh_config says only about that one.
+   * Lists the routes to try for a discovered machine: ssh_config aliases with its name, its
+   * address, and its address with the host key of each of its names. They inherit the login of
+   * `firstRoute`, including what ssh_config sets only for that host.
    */
   async waysTo(
     address: string,
     names: readonly string[],
-    first: Way,
+    firstRoute: Way,
     sshPorts: readonly number[],
   ): Promise<Way[]> {
-    const valid = names.filter((name) => parseLogin(name)?.address === name && name !== address)
-    const [theirs, own] = await Promise.all([
-      this.#settings(destinationOf(first)),
+    const validNames = names.filter(
+      (name) => parseLogin(name)?.address === name && name !== address,
+    )
+    const [firstHostSetting, targetSetting] = await Promise.all([
+      this.#settings(destinationOf(firstRoute)),
       this.#settings(address),
     ])
-    const { address: _, port: givenPort, ...given } = first.ssh ?? {}
+    const { address: _, port: explicitPort, ...explicitAccess } = firstRoute.ssh ?? {}
 
     // Any address that ssh_config does not mention has these settings.
-    const plain = await this.#settings('0.0.0.0')
-    const inherited = (key: string): string | undefined =>
-      own(key) === plain(key) && theirs(key) !== own(key) ? theirs(key) : undefined
+    const defaultSetting = await this.#settings('0.0.0.0')
+    const getInheritedSetting = (key: string): string | undefined =>
+      targetSetting(key) === defaultSetting(key) && firstHostSetting(key) !== targetSetting(key)
+        ? firstHostSetting(key)
+        : undefined
 
     const [user, identityFile, knownHostsFile, jump] = [
       'user',
       'identityfile',
       'userknownhostsfile',
       'proxyjump',
-    ].map(inherited)
+    ].map(getInheritedSetting)
 
     // Another port may be that of a gateway, which forwards it to one host only.
-    const port = givenPort ?? Number(inherited('port'))
+    const port = explicitPort ?? Number(getInheritedSetting('port'))
     const ssh = {
       ...(user ? { user } : {}),
       ...(identityFile
@@ -127,36 +132,36 @@ export class Logins {
       ...(knownHostsFile ? { knownHostsFile } : {}),
       ...(jump && jumpPattern.test(jump) ? { jump } : {}),
       ...(sshPorts.includes(port) ? { port } : {}),
-      ...given,
+      ...explicitAccess,
     }
 
-    const hosts = await Promise.all(valid.map((name) => this.hostOf(name)))
-    const { user: __, jump: ___, ...files } = given
-    const aliases = valid.filter((name, i) => hosts[i] !== name.toLowerCase())
-    const named = valid.filter((name) => !aliases.includes(name))
+    const hosts = await Promise.all(validNames.map((name) => this.hostOf(name)))
+    const { user: __, jump: ___, ...files } = explicitAccess
+    const aliases = validNames.filter((name, i) => hosts[i] !== name.toLowerCase())
+    const hostNames = validNames.filter((name) => !aliases.includes(name))
 
     return [
       ...aliases.map((alias) => ({ address, ssh: { ...files, address: alias } })),
       { address, ssh },
-      ...named.map((hostName) => ({ address, hostName, ssh })),
+      ...hostNames.map((hostName) => ({ address, hostName, ssh })),
     ]
   }
 
   /**
-   * The lasting way to a host with this address of its own. A virtual IP moves, so it only selects
-   * the host key.
+   * Returns a stable route to the host with this permanent address. A virtual IP moves, so it only
+   * selects the host key.
    */
-  async settle(way: Way, address: string, virtual: readonly string[]): Promise<Way> {
-    const destination = destinationOf(way)
-    const { address: _, ...ssh } = way.ssh ?? {}
+  async settle(route: Way, address: string, virtualIps: readonly string[]): Promise<Way> {
+    const destination = destinationOf(route)
+    const { address: _, ...ssh } = route.ssh ?? {}
     if (destination === address) return { address, ssh }
-    if (way.hostName && way.address === address) return way
+    if (route.hostName && route.address === address) return route
 
     const host = await this.hostOf(destination)
-    const direct = !(await this.machine({ address: destination, ssh }).login()).isBehindProxy
-    const resolved = direct
+    const isDirect = !(await this.machine({ address: destination, ssh }).login()).isBehindProxy
+    const resolvedAddress = isDirect
       ? await lookup(host, 4).then(
-          (found) => found.address,
+          (record) => record.address,
           (error: unknown) => {
             discardError(error)
             return host
@@ -164,8 +169,8 @@ export class Logins {
         )
       : host
 
-    const isItsName = host === destination && resolved === address
-    if (isItsName || virtual.includes(host) || virtual.includes(resolved)) {
+    const isHostName = host === destination && resolvedAddress === address
+    if (isHostName || virtualIps.includes(host) || virtualIps.includes(resolvedAddress)) {
       return { address, hostName: destination, ssh }
     }
 
@@ -173,8 +178,8 @@ export class Logins {
   }
 
   /**
-   * Throws the problem of the first jump host. For a shared connection, ssh discards what its proxy
-   * prints.
+   * Connects to the first jump host alone, to throw its error. For a shared connection, ssh
+   * discards what its proxy prints.
    */
   async requireJumpHost({
     ssh: { jump = '', identityFile, knownHostsFile } = {},

@@ -5,9 +5,9 @@ import { type MachineSpec, type Role, roles } from '../model/cluster.js'
 import { type DiscoveredHost, type Discovery, programOf } from '../model/survey.js'
 import { rolesOfNode } from './leads.js'
 
-const rolesOf = (discovery: Discovery, host: DiscoveredHost): Role[] => {
+const inferRoles = (discovery: Discovery, host: DiscoveredHost): Role[] => {
   const node = discovery.api?.nodes?.find(({ metadata }) => metadata.name === host.name)
-  const has: Record<Role, boolean> = {
+  const hasRole: Record<Role, boolean> = {
     'control-plane': programOf(host, 'kube-apiserver') !== undefined,
     etcd: discovery.etcd
       ? discovery.etcd.some(({ machine }) => machine === host.name)
@@ -16,32 +16,34 @@ const rolesOf = (discovery: Discovery, host: DiscoveredHost): Role[] => {
     balancer: instanceOn(discovery, host) !== undefined,
   }
 
-  // A node whose API server is out of its directory for a while is still a control plane.
-  const ofNode = node ? rolesOfNode(discovery, node) : []
-  return roles.filter((role) => has[role] || (role === 'control-plane' && ofNode.includes(role)))
+  // A node whose API server manifest is temporarily moved away is still a control plane.
+  const nodeRoles = node ? rolesOfNode(discovery, node) : []
+  return roles.filter(
+    (role) => hasRole[role] || (role === 'control-plane' && nodeRoles.includes(role)),
+  )
 }
 
-const order: readonly Role[] = ['balancer', 'control-plane', 'etcd', 'worker']
+const roleOrder: readonly Role[] = ['balancer', 'control-plane', 'etcd', 'worker']
 
 /**
- * The machines that have a role, also those without login. `balancer` means keepalived with the
- * address of the endpoint.
+ * The machines that have a role, including those where the SSH login failed. `balancer` means
+ * keepalived with the address of the endpoint.
  */
 export const machinesOf = (discovery: Discovery): MachineSpec[] => {
-  const read = discovery.hosts.flatMap((host): MachineSpec[] => {
+  const reachedMachines = discovery.hosts.flatMap((host): MachineSpec[] => {
     if (!host.live) return []
 
-    const found = rolesOf(discovery, host)
+    const hostRoles = inferRoles(discovery, host)
     const isService =
-      found.includes('control-plane') &&
-      found.includes('etcd') &&
+      hostRoles.includes('control-plane') &&
+      hostRoles.includes('etcd') &&
       programOf(host, 'etcd')?.unit !== undefined
 
     return [
       {
         name: host.name,
         address: host.live.address,
-        roles: found,
+        roles: hostRoles,
         ssh: {},
         ...host.live.login,
         ...(isService ? { etcdService: true } : {}),
@@ -49,11 +51,11 @@ export const machinesOf = (discovery: Discovery): MachineSpec[] => {
     ]
   })
 
-  const unread = (discovery.unreached ?? []).map(({ reason, ...machine }) => machine)
-  const place = (machine: MachineSpec): number =>
-    order.findIndex((role) => machine.roles.includes(role))
+  const unreachedMachines = (discovery.unreached ?? []).map(({ reason, ...machine }) => machine)
+  const getRank = (machine: MachineSpec): number =>
+    roleOrder.findIndex((role) => machine.roles.includes(role))
 
-  return [...read, ...unread]
+  return [...reachedMachines, ...unreachedMachines]
     .filter((machine) => machine.roles.length > 0)
     .map((machine) => {
       const zone = zoneOf(
@@ -61,7 +63,9 @@ export const machinesOf = (discovery: Discovery): MachineSpec[] => {
       )
       return zone ? { ...machine, zone } : machine
     })
-    .sort((a, b) => place(a) - place(b) || a.name.localeCompare(b.name, 'en', { numeric: true }))
+    .sort(
+      (a, b) => getRank(a) - getRank(b) || a.name.localeCompare(b.name, 'en', { numeric: true }),
+    )
 }
 
 /** kubeadm's clusterName, as a name for quorate. */

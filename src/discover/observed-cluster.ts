@@ -27,13 +27,13 @@ import { etcdFilesOn } from './credentials.js'
 import { machinesOf } from './machines.js'
 import { timingIn } from './timing.js'
 
-const defined = <T extends object>(values: { [K in keyof T]: T[K] | undefined }): T =>
+const omitUndefined = <T extends object>(values: { [K in keyof T]: T[K] | undefined }): T =>
   Object.fromEntries(Object.entries(values).filter(([, value]) => value !== undefined)) as T
 
-const startedBy = ({ unit, manifest }: DiscoveredProcess): StartedBy =>
-  defined<StartedBy>({ unit, manifest })
+const toStartedBy = ({ unit, manifest }: DiscoveredProcess): StartedBy =>
+  omitUndefined<StartedBy>({ unit, manifest })
 
-const proxyOf = (
+const toObservedProxy = (
   discovery: Discovery,
   host: DiscoveredHost,
   machines: readonly MachineSpec[],
@@ -45,14 +45,14 @@ const proxyOf = (
   const servers = proxy.servers.flatMap(({ name, address }) => {
     const addresses = addressesOf(discovery, address, host)
     const owner =
-      discovery.hosts.find((candidate) => addresses.some((at) => hasAddress(candidate, at))) ??
+      discovery.hosts.find((candidate) => addresses.some((ip) => hasAddress(candidate, ip))) ??
       machines.find((machine) => addresses.includes(machine.address))
 
     return owner ? [[name, owner.name]] : []
   })
 
-  return defined<ObservedProxy>({
-    ...startedBy(process),
+  return omitUndefined<ObservedProxy>({
+    ...toStartedBy(process),
     kind: proxy.program,
     config: process.configs[0] ?? proxy.at.file,
     // In a container, the path is not that of the host.
@@ -62,36 +62,38 @@ const proxyOf = (
   })
 }
 
-const memberOf = (
+const toObservedMember = (
   discovery: Discovery,
   name: string,
   process?: DiscoveredProcess,
 ): ObservedMachine['etcd'] => {
-  const seen = discovery.etcd?.find(({ machine }) => machine === name)
-  if (!seen) return undefined
+  const status = discovery.etcd?.find(({ machine }) => machine === name)
+  if (!status) return undefined
 
-  const all = discovery.etcd?.flatMap(({ members = [] }) => members) ?? []
+  const allMembers = discovery.etcd?.flatMap(({ members = [] }) => members) ?? []
   const member =
-    all.find(({ id }) => id === seen.memberId) ??
-    all.find(({ clientUrls }) => clientUrls.some((url) => url.endsWith(`//${seen.endpoint}`)))
+    allMembers.find(({ id }) => id === status.memberId) ??
+    allMembers.find(({ clientUrls }) =>
+      clientUrls.some((url) => url.endsWith(`//${status.endpoint}`)),
+    )
   const scheme = member?.clientUrls[0]?.startsWith('http:') ? 'http' : 'https'
 
   return {
-    ...(process && startedBy(process)),
+    ...(process && toStartedBy(process)),
     name: member?.name ?? name,
-    clientUrl: `${scheme}://${seen.endpoint.replace(/^\w+:\/\//, '')}`,
+    clientUrl: `${scheme}://${status.endpoint.replace(/^\w+:\/\//, '')}`,
     peerUrl: member?.peerUrls[0] ?? '',
     dataDir: posix.normalize(process?.paths['data-dir'] ?? '/var/lib/etcd'),
   }
 }
 
-const otherTrafficOn = ({ endpoint }: Discovery, host: DiscoveredHost): string | undefined =>
+const findOtherTraffic = ({ endpoint }: Discovery, host: DiscoveredHost): string | undefined =>
   endpoint &&
   otherUsesOf(host, { address: endpoint.address ?? endpoint.host, port: endpoint.port }).find(
     (use) => /also (serves|holds)|virtual_server/.test(use),
   )
 
-const machineOf = (
+const toObservedMachine = (
   discovery: Discovery,
   { name, address, roles }: MachineSpec,
   machines: readonly MachineSpec[],
@@ -100,44 +102,42 @@ const machineOf = (
   if (!host) {
     const port = apiServersOf(discovery).find((server) => server.name === name)?.port
     const noLogin =
-      discovery.unreached?.find((one) => one.name === name)?.reason ?? 'it was not read'
+      discovery.unreached?.find((machine) => machine.name === name)?.reason ?? 'it was not read'
 
-    return defined<ObservedMachine>({
+    return omitUndefined<ObservedMachine>({
       noLogin,
       apiServer: port === undefined ? undefined : { port },
-      etcd: memberOf(discovery, name),
+      etcd: toObservedMember(discovery, name),
     })
   }
 
-  const [apiServer, keepalived] = [
-    programOf(host, 'kube-apiserver'),
-    roles.includes('balancer') ? programOf(host, 'keepalived') : undefined,
-  ]
-  const starter = (process: DiscoveredProcess | undefined): StartedBy | undefined =>
-    process && startedBy(process)
+  const apiServer = programOf(host, 'kube-apiserver')
+  const keepalived = roles.includes('balancer') ? programOf(host, 'keepalived') : undefined
+  const findStartedBy = (process: DiscoveredProcess | undefined): StartedBy | undefined =>
+    process && toStartedBy(process)
 
   const etcdTls = etcdFilesOn(host)
-  return defined<ObservedMachine>({
+  return omitUndefined<ObservedMachine>({
     interface: Object.entries(host.live?.addresses ?? {}).find(([, list]) =>
-      list.some((one) => one.startsWith(`${address}/`)),
+      list.some((cidr) => cidr.startsWith(`${address}/`)),
     )?.[0],
     apiServer: apiServer && {
-      ...startedBy(apiServer),
+      ...toStartedBy(apiServer),
       port: apiServerOn(host)?.port ?? 6443,
       ...(etcdTls ? { etcdTls } : {}),
     },
-    controllerManager: starter(programOf(host, 'kube-controller-manager')),
-    scheduler: starter(programOf(host, 'kube-scheduler')),
-    kubelet: starter(programOf(host, 'kubelet')),
-    etcd: memberOf(discovery, name, programOf(host, 'etcd')),
-    proxy: roles.includes('balancer') ? proxyOf(discovery, host, machines) : undefined,
-    keepalived: keepalived && { ...startedBy(keepalived), config: keepalived.configs[0] ?? '' },
-    otherTraffic: roles.includes('balancer') ? otherTrafficOn(discovery, host) : undefined,
+    controllerManager: findStartedBy(programOf(host, 'kube-controller-manager')),
+    scheduler: findStartedBy(programOf(host, 'kube-scheduler')),
+    kubelet: findStartedBy(programOf(host, 'kubelet')),
+    etcd: toObservedMember(discovery, name, programOf(host, 'etcd')),
+    proxy: roles.includes('balancer') ? toObservedProxy(discovery, host, machines) : undefined,
+    keepalived: keepalived && { ...toStartedBy(keepalived), config: keepalived.configs[0] ?? '' },
+    otherTraffic: roles.includes('balancer') ? findOtherTraffic(discovery, host) : undefined,
     resourceManager: programOf(host, 'pacemaker') && 'Pacemaker',
   })
 }
 
-const findingOf = ({
+const toObservedFinding = ({
   rule,
   severity,
   host,
@@ -147,7 +147,7 @@ const findingOf = ({
   harm,
   outages = [],
 }: Finding): ObservedFinding =>
-  defined<ObservedFinding>({
+  omitUndefined<ObservedFinding>({
     ...{ rule, severity, host, at, message, consequence },
     cannotStart: harm === 'cannot-start' ? true : undefined,
     faults: outages.map(({ fault }) => fault),
@@ -156,11 +156,11 @@ const findingOf = ({
     ),
   })
 
-/** Of a dual-stack list, the IPv4 subnet. */
-const subnetIn = (...lists: unknown[]): string | undefined =>
-  lists.flatMap((list) => String(list).split(',')).find((one) => parseCidr(one))
+/** The first IPv4 subnet in comma-separated lists, which may be dual-stack. */
+const findIpv4Subnet = (...lists: unknown[]): string | undefined =>
+  lists.flatMap((list) => String(list).split(',')).find((cidr) => parseCidr(cidr))
 
-const networkOf = (discovery: Discovery): Cluster['network'] => {
+const inferNetwork = (discovery: Discovery): Cluster['network'] => {
   const {
     podSubnet,
     serviceSubnet,
@@ -168,49 +168,54 @@ const networkOf = (discovery: Discovery): Cluster['network'] => {
   } = kubeadmConfigOf(discovery)?.networking ?? {}
 
   const host = discovery.hosts.find((candidate) => programOf(candidate, 'kube-apiserver'))
-  const own = Object.values(host?.live?.addresses ?? {})
+  const hostCidr = Object.values(host?.live?.addresses ?? {})
     .flat()
-    .find((one) => one.startsWith(`${host?.live?.address}/`) && parseCidr(one))
+    .find((cidr) => cidr.startsWith(`${host?.live?.address}/`) && parseCidr(cidr))
 
   return {
     podSubnet:
-      subnetIn(
+      findIpv4Subnet(
         host && programOf(host, 'kube-controller-manager')?.flags['cluster-cidr'],
         podSubnet,
       ) ?? defaults.podSubnet,
     serviceSubnet:
-      subnetIn(
+      findIpv4Subnet(
         host && programOf(host, 'kube-apiserver')?.flags['service-cluster-ip-range'],
         serviceSubnet,
       ) ?? defaults.serviceSubnet,
-    machineSubnet: own ? `${addressAt(own, 0)}/${own.split('/')[1]}` : '0.0.0.0/0',
+    machineSubnet: hostCidr ? `${addressAt(hostCidr, 0)}/${hostCidr.split('/')[1]}` : '0.0.0.0/0',
     dnsDomain: String(dnsDomain),
     plugin: { kind: 'none' },
   }
 }
 
 /**
- * The cluster of a survey that has an API and an endpoint. `named`: the hosts that the user has
- * named.
+ * Builds the cluster model from a discovery result that has an API and an endpoint. `namedHosts`
+ * are the hosts that the user specified.
  */
 export const observedCluster = (
   discovery: Discovery,
   name: string,
-  named: readonly string[],
-  at = new Date(),
+  namedHosts: readonly string[],
+  observedAt = new Date(),
 ): Cluster & { observed: Observation } => {
   const { api, endpoint = { host: '', port: 6443 } } = discovery
-  const found = machinesOf(discovery)
+  const discoveredMachines = machinesOf(discovery)
   const details = new Map(
-    found.map((machine) => [machine.name, machineOf(discovery, machine, found)]),
+    discoveredMachines.map((machine) => [
+      machine.name,
+      toObservedMachine(discovery, machine, discoveredMachines),
+    ]),
   )
-  const kind = [...details.values()].find(({ proxy }) => proxy)?.proxy?.kind
+  const proxyKind = [...details.values()].find(({ proxy }) => proxy)?.proxy?.kind
 
   // keepalived without a proxy, and somebody else's Pacemaker, are load balancers that quorate
   // knows only from outside.
-  const machines = found
+  const machines = discoveredMachines
     .map((machine) =>
-      kind ? machine : { ...machine, roles: machine.roles.filter((role) => role !== 'balancer') },
+      proxyKind
+        ? machine
+        : { ...machine, roles: machine.roles.filter((role) => role !== 'balancer') },
     )
     .filter(({ roles }) => roles.length > 0)
 
@@ -228,9 +233,9 @@ export const observedCluster = (
       port: endpoint.port,
       ...(endpoint.host === endpoint.address ? {} : { name: endpoint.host }),
     },
-    balancer: kind ? `${kind}-keepalived` : 'external',
+    balancer: proxyKind ? `${proxyKind}-keepalived` : 'external',
     timing: 'standard',
-    network: networkOf(discovery),
+    network: inferNetwork(discovery),
     virtualRouterId:
       discovery.hosts.map((host) => instanceOn(discovery, host)?.routerId).find(Boolean) ?? 1,
     etcd: {},
@@ -241,13 +246,13 @@ export const observedCluster = (
     ...(hasKubeProxy ? {} : { kubeProxy: { enabled: false } }),
     machines,
     observed: {
-      at: at.toISOString(),
-      named: [...named],
+      at: observedAt.toISOString(),
+      named: [...namedHosts],
       timing: timingIn(discovery),
       machines: Object.fromEntries(
         machines.map((machine) => [machine.name, details.get(machine.name) ?? {}]),
       ),
-      findings: examine(discovery).findings.map(findingOf),
+      findings: examine(discovery).findings.map(toObservedFinding),
     },
   }
 }

@@ -10,7 +10,7 @@ import {
 } from '../model/survey.js'
 import type { HostFacts, Running, Unit } from './host-facts.js'
 
-/** A program, and where a path that it sees is on the host. */
+/** A component on a host. `locate` maps a path as the component sees it to the host path. */
 export interface Found {
   process: DiscoveredProcess
   runs: boolean
@@ -22,45 +22,51 @@ export interface Found {
 /** Of a flag that is given twice, the last value counts. */
 export const flagsIn = (argv: readonly string[]): Record<string, string> =>
   Object.fromEntries(
-    argv.flatMap((word, i) => {
-      const [, name, value] = /^--?([a-zA-Z][^=]*)(?:=(.*))?$/s.exec(word) ?? []
+    argv.flatMap((arg, i) => {
+      const [, name, value] = /^--?([a-zA-Z][^=]*)(?:=(.*))?$/s.exec(arg) ?? []
+      if (name === undefined) return []
+
       const next = argv[i + 1]
-      return name === undefined
-        ? []
-        : [[name, value ?? (next === undefined || next.startsWith('-') ? 'true' : next)]]
+      const separateValue = next === undefined || next.startsWith('-') ? 'true' : next
+      return [[name, value ?? separateValue]]
     }),
   )
 
-const etcdVariables = (environment: readonly string[]): Record<string, string> =>
+const parseEtcdEnvironment = (environment: readonly string[]): Record<string, string> =>
   flagsIn(
-    environment.map((one) =>
-      one.replace(
+    environment.map((variable) =>
+      variable.replace(
         /^ETCD_([^=]*)/,
         (_, name: string) => `--${name.toLowerCase().replaceAll('_', '-')}`,
       ),
     ),
   )
 
-const configs: Partial<Record<DiscoveredProgram, { flags: string[]; usual: string[] }>> = {
+const configs: Partial<Record<DiscoveredProgram, { flags: string[]; defaultPaths: string[] }>> = {
   haproxy: {
     flags: ['-f'],
-    usual: ['/etc/haproxy/haproxy.cfg', '/usr/local/etc/haproxy/haproxy.cfg'],
+    defaultPaths: ['/etc/haproxy/haproxy.cfg', '/usr/local/etc/haproxy/haproxy.cfg'],
   },
-  nginx: { flags: ['-c'], usual: ['/etc/nginx/nginx.conf', '/usr/local/nginx/conf/nginx.conf'] },
+  nginx: {
+    flags: ['-c'],
+    defaultPaths: ['/etc/nginx/nginx.conf', '/usr/local/nginx/conf/nginx.conf'],
+  },
   keepalived: {
     flags: ['-f', '--use-file'],
-    usual: ['/etc/keepalived/keepalived.conf', '/usr/local/etc/keepalived/keepalived.conf'],
+    defaultPaths: ['/etc/keepalived/keepalived.conf', '/usr/local/etc/keepalived/keepalived.conf'],
   },
-  corosync: { flags: ['-c'], usual: ['/etc/corosync/corosync.conf'] },
-  pacemaker: { flags: [], usual: ['/var/lib/pacemaker/cib/cib.xml'] },
+  corosync: { flags: ['-c'], defaultPaths: ['/etc/corosync/corosync.conf'] },
+  pacemaker: { flags: [], defaultPaths: ['/var/lib/pacemaker/cib/cib.xml'] },
 }
 
-/** Also paths that may not exist. */
-const configsOf = (program: DiscoveredProgram, argv: readonly string[]): string[] => {
-  const { flags = [], usual = [] } = configs[program] ?? {}
-  const words = argv.flatMap((word) => (word.startsWith('--') ? word.split('=') : [word]))
-  const named = words.filter((word, i) => flags.includes(words[i - 1] ?? '') && !word.includes('$'))
-  return named.length > 0 ? named : usual
+/** The configuration files in the arguments, or else the default paths, which may not exist. */
+const listConfigPaths = (program: DiscoveredProgram, argv: readonly string[]): string[] => {
+  const { flags = [], defaultPaths = [] } = configs[program] ?? {}
+  const args = argv.flatMap((arg) => (arg.startsWith('--') ? arg.split('=') : [arg]))
+  const explicitPaths = args.filter(
+    (arg, i) => flags.includes(args[i - 1] ?? '') && !arg.includes('$'),
+  )
+  return explicitPaths.length > 0 ? explicitPaths : defaultPaths
 }
 
 interface StaticPod {
@@ -71,60 +77,67 @@ interface StaticPod {
   mounts: [string, string][]
 }
 
-type Named = { name?: string; mountPath?: string; subPath?: string; hostPath?: { path?: string } }
+type VolumeOrMount = {
+  name?: string
+  mountPath?: string
+  subPath?: string
+  hostPath?: { path?: string }
+}
 
-const listOf = <T>(value: unknown): T[] =>
-  Array.isArray(value) ? value.filter((one) => one !== null) : []
+const toList = <T>(value: unknown): T[] =>
+  Array.isArray(value) ? value.filter((item) => item !== null) : []
 
-const staticPodsIn = ({ path, text }: DiscoveredFile): StaticPod[] => {
+const parseStaticPods = ({ path, text }: DiscoveredFile): StaticPod[] => {
   const spec = yamlIn(text)?.spec
-  return listOf<Record<string, unknown>>(spec?.containers).flatMap(
+  return toList<Record<string, unknown>>(spec?.containers).flatMap(
     ({ command, args, image, volumeMounts }) => {
-      const argv = [...listOf(command), ...listOf(args)].map(String)
-      const names = [argv[0] ?? '', String(image)].map((one) =>
-        posix.basename(one).replace(/[:@].*/, ''),
+      const argv = [...toList(command), ...toList(args)].map(String)
+      const names = [argv[0] ?? '', String(image)].map((reference) =>
+        posix.basename(reference).replace(/[:@].*/, ''),
       )
       const program = discoveredPrograms.find((candidate) => names.includes(candidate))
 
-      const mounts = listOf<Named>(volumeMounts).flatMap(
+      const mounts = toList<VolumeOrMount>(volumeMounts).flatMap(
         ({ name, mountPath, subPath = '' }): [string, string][] => {
-          const onHost = listOf<Named>(spec.volumes).find((one) => one.name === name)?.hostPath
-            ?.path
-          return onHost && mountPath
-            ? [[posix.resolve('/', String(mountPath)), posix.join(String(onHost), String(subPath))]]
+          const volume = toList<VolumeOrMount>(spec.volumes).find(
+            (candidate) => candidate.name === name,
+          )
+          const hostPath = volume?.hostPath?.path
+          return hostPath && mountPath
+            ? [
+                [
+                  posix.resolve('/', String(mountPath)),
+                  posix.join(String(hostPath), String(subPath)),
+                ],
+              ]
             : []
         },
       )
 
-      return program
-        ? [
-            {
-              program,
-              manifest: path,
-              argv,
-              mounts: mounts.sort(([a], [b]) => b.length - a.length),
-            },
-          ]
-        : []
+      if (!program) return []
+
+      mounts.sort(([a], [b]) => b.length - a.length)
+      return [{ program, manifest: path, argv, mounts }]
     },
   )
 }
 
-interface Start
+interface Invocation
   extends Partial<Pick<Running, 'pid' | 'inContainer' | 'cwd' | 'executable' | 'environment'>> {
   program: DiscoveredProgram
   argv: string[]
 }
 
-const foundOf = (
-  { program, argv, pid, inContainer, cwd = '/', ...start }: Start,
+const toComponent = (
+  { program, argv, pid, inContainer, cwd = '/', ...invocation }: Invocation,
   pod?: StaticPod,
   unit?: Unit,
 ): Found => {
-  const locate = (given: string): string => {
-    const path = posix.resolve(cwd, given)
-    const [inside, onHost] = pod?.mounts.find(([one]) => `${path}/`.startsWith(`${one}/`)) ?? []
-    if (inside && onHost) return posix.resolve(onHost + path.slice(inside.length))
+  const locate = (componentPath: string): string => {
+    const path = posix.resolve(cwd, componentPath)
+    const [containerPath, hostPath] =
+      pod?.mounts.find(([mountPath]) => `${path}/`.startsWith(`${mountPath}/`)) ?? []
+    if (containerPath && hostPath) return posix.resolve(hostPath + path.slice(containerPath.length))
     return inContainer ? `/proc/${pid}/root${path}` : path
   }
 
@@ -132,63 +145,61 @@ const foundOf = (
     program,
     argv,
     flags: {
-      ...(program === 'etcd' ? etcdVariables(start.environment ?? []) : {}),
+      ...(program === 'etcd' ? parseEtcdEnvironment(invocation.environment ?? []) : {}),
       ...flagsIn(argv),
     },
-    executable: start.executable ?? argv[0] ?? '',
+    executable: invocation.executable ?? argv[0] ?? '',
     paths: {},
     ...(unit ? { unit: unit.name } : {}),
     ...(pod ? { manifest: pod.manifest } : {}),
-    configs: configsOf(program, argv).map(locate),
+    configs: listConfigPaths(program, argv).map(locate),
   }
 
   return { process, runs: pid !== undefined, locate }
 }
 
 /**
- * A program that somebody started by hand is in the service of the login or of cron. That service
- * is not its own.
+ * Finds the systemd unit of a process. The cgroup alone is not enough: a process that was started
+ * by hand is in the unit of the login or of cron.
  */
-const unitOf = ({ pid, program, cgroup }: Running, units: readonly Unit[]): Unit | undefined =>
+const findUnit = ({ pid, program, cgroup }: Running, units: readonly Unit[]): Unit | undefined =>
   units.find(
     ({ name, mainPid }) =>
       cgroup.endsWith(`/${name}`) && (mainPid === pid || name.includes(program)),
   )
 
 /** Pods that are not static belong to applications, except for these. */
-const inAnyPod: readonly DiscoveredProgram[] = ['kube-proxy', 'kube-vip']
+const nonStaticComponents: readonly DiscoveredProgram[] = ['kube-proxy', 'kube-vip']
 
-/** The programs of a host, running ones first. */
+/** The components of a host, running ones first. */
 export const findPrograms = (
   { running, units }: HostFacts,
   manifests: readonly DiscoveredFile[],
 ): Found[] => {
-  const pods = manifests.flatMap(staticPodsIn)
-  const started = running.flatMap((one) => {
-    const isPod = one.cgroup.includes('kubepods')
+  const pods = manifests.flatMap(parseStaticPods)
+  const runningComponents = running.flatMap((process) => {
+    const isPod = process.cgroup.includes('kubepods')
     const pod =
-      isPod || one.inContainer ? pods.find(({ program }) => program === one.program) : undefined
-    if (isPod && !pod && !inAnyPod.includes(one.program)) return []
+      isPod || process.inContainer
+        ? pods.find(({ program }) => program === process.program)
+        : undefined
+    if (isPod && !pod && !nonStaticComponents.includes(process.program)) return []
 
-    return [
-      {
-        ...foundOf(one, pod, pod || one.inContainer ? undefined : unitOf(one, units)),
-        isFromApi: isPod && !pod,
-      },
-    ]
+    const unit = pod || process.inContainer ? undefined : findUnit(process, units)
+    return [{ ...toComponent(process, pod, unit), isFromApi: isPod && !pod }]
   })
 
   const isMissing = (program: DiscoveredProgram): boolean =>
-    !started.some(({ process }) => process.program === program)
+    !runningComponents.some(({ process }) => process.program === program)
 
   const services = discoveredPrograms.filter(isMissing).flatMap((program) => {
     const unit = units.find(({ name, enabled }) => enabled && name === `${program}.service`)
-    return unit ? [foundOf({ program, argv: unit.argv }, undefined, unit)] : []
+    return unit ? [toComponent({ program, argv: unit.argv }, undefined, unit)] : []
   })
 
   return [
-    ...started,
-    ...pods.filter(({ program }) => isMissing(program)).map((pod) => foundOf(pod, pod)),
+    ...runningComponents,
+    ...pods.filter(({ program }) => isMissing(program)).map((pod) => toComponent(pod, pod)),
     ...services,
   ]
 }

@@ -15,26 +15,26 @@ export interface Response<Q extends Question> {
 }
 
 /**
- * Asks in one round trip. A file that does not exist has no answer. A text is cut one byte after
- * the limit of doctor.
+ * Runs all queries on a host in one round trip. A file that does not exist has no result. Text is
+ * truncated one byte after doctor's size limit.
  */
 export const query = async <Q extends Question>(
   machine: Machine,
-  all: readonly Q[],
+  queries: readonly Q[],
   signal?: AbortSignal,
 ): Promise<Response<Q>[]> => {
-  const asked = all.filter(({ kind, pattern }) =>
+  const validQueries = queries.filter(({ kind, pattern }) =>
     (kind === 'name' ? /^\w[\w.-]*$/ : /^\/[^\t\n]*$/).test(pattern),
   )
-  if (asked.length === 0) return []
+  if (validQueries.length === 0) return []
 
-  const questions = asked.map(({ kind, pattern }) => `${kind}\t${pattern}`).join('\n')
+  const questions = validQueries.map(({ kind, pattern }) => `${kind}\t${pattern}`).join('\n')
   const script = guestScript('discover/files.sh', { questions, limit: limits.fileBytes })
   const { stdout } = await machine.sh(script, signal ? { signal } : {})
 
   return stdout.split('\n').flatMap((line) => {
-    const [number, path, value] = line.split('\t')
-    const question = asked[Number(number) - 1]
+    const [queryNumber, path, value] = line.split('\t')
+    const question = validQueries[Number(queryNumber) - 1]
     if (!question || path === undefined || value === undefined) return []
 
     const isEncoded = question.kind === 'text' || question.kind === 'certificates'

@@ -26,11 +26,11 @@ class TokenClient extends HttpClient {
   }
 }
 
-const system = 'namespaces/kube-system'
+const kubeSystem = 'namespaces/kube-system'
 
 const configMapPaths = [
   ...['kubeadm-config', 'kubelet-config', 'kube-proxy', 'coredns', 'cilium-config'].map(
-    (name) => `${system}/configmaps/${name}`,
+    (name) => `${kubeSystem}/configmaps/${name}`,
   ),
   'namespaces/kube-public/configmaps/cluster-info',
 ]
@@ -42,28 +42,29 @@ const pluginPolicyPaths = [
   ),
 ]
 
-const plain = ({ metadata, ...object }: DiscoveredObject): DiscoveredObject => {
+const withoutManagedFields = ({ metadata, ...object }: DiscoveredObject): DiscoveredObject => {
   const { managedFields: _, ...rest } = metadata as DiscoveredObject['metadata'] & {
     managedFields?: unknown
   }
   return { ...object, metadata: rest }
 }
 
-const addressesIn = ({ endpoints, ports }: DiscoveredObject): string[] =>
+const listSliceAddresses = ({ endpoints, ports }: DiscoveredObject): string[] =>
   (endpoints ?? []).flatMap(({ addresses }: { addresses: string[] }) =>
     addresses.map((address) => `${address}:${ports?.[0]?.port}`),
   )
 
-/** A kubelet may read only this older kind. */
-const asSlice = ({ metadata, subsets }: DiscoveredObject): DiscoveredObject => ({
+/** Converts an Endpoints object. A kubelet may read only that older kind. */
+const toEndpointSlice = ({ metadata, subsets }: DiscoveredObject): DiscoveredObject => ({
   metadata,
   endpoints: [{ addresses: subsets?.[0]?.addresses?.map(({ ip }: { ip: string }) => ip) ?? [] }],
   ports: subsets?.[0]?.ports,
 })
 
 /**
- * Reads what the login may read, with GET only. Throws the errors of the client if the server does
- * not respond or does not accept the login. `server` is the URL for messages.
+ * Reads the objects that the credentials give access to, with GET only. Throws the errors of the
+ * client if the server does not respond or does not accept the credentials. `server` is the URL for
+ * messages.
  */
 export const discoverApi = async (
   server: string,
@@ -71,39 +72,45 @@ export const discoverApi = async (
   signal?: AbortSignal,
 ): Promise<{ api: DiscoveredApi } & Pick<Discovery, 'unexamined'>> => {
   const http = new TokenClient(target, token)
-  const call = signal ? { signal } : {}
-  const refused = new Map<string, string[]>()
+  const requestOptions = signal ? { signal } : {}
+  const failuresByReason = new Map<string, string[]>()
   const get = async (path: string): Promise<DiscoveredObject> =>
-    jsonOf(await http.request({ method: 'GET', path, ...call }), http.endpoint, `GET ${path}`)
+    jsonOf(
+      await http.request({ method: 'GET', path, ...requestOptions }),
+      http.endpoint,
+      `GET ${path}`,
+    )
 
   const list = async (path: string): Promise<DiscoveredObject[]> =>
-    (await listObjects<DiscoveredObject>(http, path, call)).items.map(plain)
+    (await listObjects<DiscoveredObject>(http, path, requestOptions)).items.map(
+      withoutManagedFields,
+    )
 
-  const attempt = <T>(what: string, work: Promise<T>): Promise<T | undefined> =>
-    work.catch((error: unknown) => {
+  const tryRead = <T>(resourceName: string, request: Promise<T>): Promise<T | undefined> =>
+    request.catch((error: unknown) => {
       signal?.throwIfAborted()
       const status = error instanceof ApiError ? error.status : undefined
       const reason = status === 403 ? 'this login may not read that' : describeError(error)
-      if (status !== 404) refused.set(reason, [...(refused.get(reason) ?? []), what])
+      if (status !== 404)
+        failuresByReason.set(reason, [...(failuresByReason.get(reason) ?? []), resourceName])
 
       return undefined
     })
 
-  // A login is refused before the server looks for the kind, so only kinds that exist are asked
-  // for.
-  const pluginPolicies = async (): Promise<DiscoveredObject[]> => {
+  // The server authorizes a request before it looks up the kind, so request only kinds that exist.
+  const listPluginPolicies = async (): Promise<DiscoveredObject[]> => {
     const groups: { name: string }[] = (await get('/apis')).groups ?? []
-    const served = pluginPolicyPaths.filter((path) =>
+    const servedPaths = pluginPolicyPaths.filter((path) =>
       groups.some(({ name }) => path.startsWith(`${name}/`)),
     )
 
     const lists = await Promise.all(
-      served.map((path) =>
-        attempt(`${basename(path)} of the network plugin`, list(`/apis/${path}`)),
+      servedPaths.map((path) =>
+        tryRead(`${basename(path)} of the network plugin`, list(`/apis/${path}`)),
       ),
     )
 
-    return lists.flatMap((found) => found ?? [])
+    return lists.flatMap((policies) => policies ?? [])
   }
 
   try {
@@ -115,7 +122,7 @@ export const discoverApi = async (
       '/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes',
     ).catch(async (error: unknown) => {
       discardError(error)
-      return asSlice(await get('/api/v1/namespaces/default/endpoints/kubernetes'))
+      return toEndpointSlice(await get('/api/v1/namespaces/default/endpoints/kubernetes'))
     })
 
     const [
@@ -125,34 +132,34 @@ export const discoverApi = async (
       deployments,
       services,
       networkPolicies,
-      ofPlugin,
+      pluginPolicies,
       disruptionBudgets,
       kubernetes,
       apiServers,
-      ...maps
+      ...configMaps
     ] = await Promise.all([
-      attempt('nodes', list('/api/v1/nodes')),
-      attempt('pods of kube-system', list(`/api/v1/${system}/pods`)),
-      attempt('DaemonSets', list('/apis/apps/v1/daemonsets')),
-      attempt('Deployments of kube-system', list(`/apis/apps/v1/${system}/deployments`)),
-      attempt('Services of kube-system', list(`/api/v1/${system}/services`)),
-      attempt('NetworkPolicies', list('/apis/networking.k8s.io/v1/networkpolicies')),
-      attempt('policies of the network plugin', pluginPolicies()),
-      attempt(
+      tryRead('nodes', list('/api/v1/nodes')),
+      tryRead('pods of kube-system', list(`/api/v1/${kubeSystem}/pods`)),
+      tryRead('DaemonSets', list('/apis/apps/v1/daemonsets')),
+      tryRead('Deployments of kube-system', list(`/apis/apps/v1/${kubeSystem}/deployments`)),
+      tryRead('Services of kube-system', list(`/api/v1/${kubeSystem}/services`)),
+      tryRead('NetworkPolicies', list('/apis/networking.k8s.io/v1/networkpolicies')),
+      tryRead('policies of the network plugin', listPluginPolicies()),
+      tryRead(
         'PodDisruptionBudgets of kube-system',
-        list(`/apis/policy/v1/${system}/poddisruptionbudgets`),
+        list(`/apis/policy/v1/${kubeSystem}/poddisruptionbudgets`),
       ),
-      attempt(
+      tryRead(
         'the Service kubernetes',
-        get('/api/v1/namespaces/default/services/kubernetes').then(plain),
+        get('/api/v1/namespaces/default/services/kubernetes').then(withoutManagedFields),
       ),
-      attempt('the addresses of the API servers', slice.then(addressesIn)),
+      tryRead('the addresses of the API servers', slice.then(listSliceAddresses)),
       ...configMapPaths.map((path) =>
-        attempt(`the ConfigMap ${path.split('/').at(-1)}`, get(`/api/v1/${path}`)),
+        tryRead(`the ConfigMap ${path.split('/').at(-1)}`, get(`/api/v1/${path}`)),
       ),
     ])
 
-    const found = {
+    const resources = {
       certificate,
       nodes,
       pods,
@@ -160,27 +167,30 @@ export const discoverApi = async (
       deployments,
       services: services && [...services, ...(kubernetes ? [kubernetes] : [])],
       networkPolicies,
-      pluginPolicies: ofPlugin,
+      pluginPolicies,
       disruptionBudgets,
       apiServers,
     }
 
     // Bootstrap tokens sign cluster-info, and the names of the signatures contain their ids.
-    const dataOf = ({ data = {} }: DiscoveredObject): Record<string, string> =>
+    const getPublicData = ({ data = {} }: DiscoveredObject): Record<string, string> =>
       Object.fromEntries(Object.entries<string>(data).filter(([key]) => !key.startsWith('jws-')))
 
     const api = {
       server,
       version: String(gitVersion),
-      ...Object.fromEntries(Object.entries(found).filter(([, value]) => value !== undefined)),
+      ...Object.fromEntries(Object.entries(resources).filter(([, value]) => value !== undefined)),
       configMaps: Object.fromEntries(
-        maps.flatMap((map) => (map ? [[map.metadata.name, dataOf(map)]] : [])),
+        configMaps.flatMap((map) => (map ? [[map.metadata.name, getPublicData(map)]] : [])),
       ),
     }
 
     return {
       api,
-      unexamined: [...refused].map(([reason, what]) => ({ what: what.sort().join(', '), reason })),
+      unexamined: [...failuresByReason].map(([reason, resourceNames]) => ({
+        what: resourceNames.sort().join(', '),
+        reason,
+      })),
     }
   } finally {
     http.close()

@@ -21,7 +21,7 @@ import { type AskedApi, queryApi, queryEtcd, type Reach } from './survey-servers
 export interface DiscoveryRequest extends CommonLogin {
   /** HOST or USER@HOST, each with an optional :PORT. */
   hosts: readonly string[]
-  /** Machines of an earlier survey, whose logins have worked. */
+  /** Machines of an earlier discovery, whose logins have worked. */
   known?: readonly MachineSpec[]
   /** The API as the user's own kubeconfig has shown it. */
   ofApi?: Pick<Discovery, 'api' | 'unexamined'>
@@ -30,15 +30,15 @@ export interface DiscoveryRequest extends CommonLogin {
   signal?: AbortSignal
 }
 
-/** sshd closes logins beyond the tenth that has not ended, and a jump host gets all of them. */
-const loginsAtOnce = 8
+/** sshd drops connections beyond ten unfinished logins, and a jump host receives all of them. */
+const maxConcurrentLogins = 8
 
-const reasonFor = (error: unknown): string => {
+const describeFailure = (error: unknown): string => {
   if (!(error instanceof ProblemError) || !/^Q(30|83)/.test(error.problem.code)) {
     return describeError(error)
   }
-  const { message, remedy } = describe(error.problem)
-  return isUnknownKey(error) ? `${message}; ${remedy}` : message
+  const { message, remedy: hint } = describe(error.problem)
+  return isUnknownKey(error) ? `${message}; ${hint}` : message
 }
 
 const isUnknownKey = (error: unknown): boolean =>
@@ -48,10 +48,10 @@ const isUnknownKey = (error: unknown): boolean =>
   )
 
 /** The search for the machines of one cluster. */
-class Search {
-  /** Each host with the way on which it was first reached. */
-  readonly #ways = new Map<Live, Way>()
-  readonly #failed = new Map<string, Omit<UnreachedHost, 'roles'> & { error: unknown }>()
+class ClusterSearch {
+  /** Each host with the route by which it was first reached. */
+  readonly #routes = new Map<Live, Way>()
+  readonly #failures = new Map<string, Omit<UnreachedHost, 'roles'> & { error: unknown }>()
   readonly #unexamined: Discovery['unexamined'] = []
   #api: AskedApi
   #etcd: Pick<Discovery, 'etcd' | 'unexamined'> = { unexamined: [] }
@@ -66,96 +66,96 @@ class Search {
   }
 
   get #hosts(): Live[] {
-    return [...this.#ways.keys()]
+    return [...this.#routes.keys()]
   }
 
-  get #known(): Known {
+  get #discovery(): Known {
     const [{ api }, { etcd }] = [this.#api, this.#etcd]
-    const known = { hosts: this.#hosts, ...(api ? { api } : {}), ...(etcd ? { etcd } : {}) }
-    const endpoint = endpointOf(known)
-    return { ...known, ...(endpoint ? { endpoint } : {}) }
+    const discovery = { hosts: this.#hosts, ...(api ? { api } : {}), ...(etcd ? { etcd } : {}) }
+    const endpoint = endpointOf(discovery)
+    return { ...discovery, ...(endpoint ? { endpoint } : {}) }
   }
 
   /**
-   * Tries the next way only if the host key is unknown, or an alias leads elsewhere. Of several
-   * failures, that of the address counts.
+   * Reads a host. Tries the next route only if the host key is unknown, or an alias leads
+   * elsewhere. Of several failures, the one for the plain address is reported.
    */
-  async #visit(ways: readonly Way[], name: string): Promise<Live | undefined> {
-    for (const way of ways) {
+  async #visit(routes: readonly Way[], name: string): Promise<Live | undefined> {
+    for (const route of routes) {
       try {
         const { host, unexamined } = await discoverHost(
-          this.logins.machine(way),
+          this.logins.machine(route),
           this.request.signal,
         )
-        this.#failed.delete(way.address)
+        this.#failures.delete(route.address)
 
-        const isAgain = this.#hosts.some(
+        const isDuplicate = this.#hosts.some(
           ({ live }) => live.hostname === host.live.hostname && hasAddress(host, live.address),
         )
-        if (isAgain) return undefined
+        if (isDuplicate) return undefined
 
-        this.#ways.set(host, way)
+        this.#routes.set(host, route)
         this.#unexamined.push(...unexamined)
         return host
       } catch (error) {
         this.request.signal?.throwIfAborted()
-        if (!way.hostName || !this.#failed.has(way.address)) {
-          this.#failed.set(way.address, {
+        if (!route.hostName || !this.#failures.has(route.address)) {
+          this.#failures.set(route.address, {
             name,
-            address: way.address,
-            ssh: way.ssh ?? {},
-            reason: reasonFor(error),
+            address: route.address,
+            ssh: route.ssh ?? {},
+            reason: describeFailure(error),
             error,
           })
         }
 
-        if (!way.ssh?.address && !isUnknownKey(error)) break
+        if (!route.ssh?.address && !isUnknownKey(error)) break
       }
     }
 
     return undefined
   }
 
-  async #follow({ address, names }: Lead): Promise<void> {
-    const [[host, way] = []] = this.#ways
-    if (!host || !way) return
+  async #visitCandidate({ address, names }: Lead): Promise<void> {
+    const [[host, route] = []] = this.#routes
+    if (!host || !route) return
 
     const ports = host.live.listeners
       .filter(({ program }) => ['sshd', 'systemd'].includes(program ?? ''))
       .map(({ port }) => port)
-    await this.#visit(await this.logins.waysTo(address, names, way, ports), names[0] ?? address)
+    await this.#visit(await this.logins.waysTo(address, names, route, ports), names[0] ?? address)
   }
 
-  /** Gives each host the name of its node, its address in the cluster, and its lasting login. */
+  /** Gives each host the name of its node, its address in the cluster, and its stable login. */
   async #identify(): Promise<void> {
-    const known = this.#known
-    const virtual = virtualIpsIn(known)
-    await mapFewAtOnce([...this.#ways], loginsAtOnce, async ([host, way]) => {
-      const own = identityOf(host, known, virtual)
-      const { address, ...login } = await this.logins.settle(way, own.address, virtual)
-      host.name = own.name
+    const discovery = this.#discovery
+    const virtualIps = virtualIpsIn(discovery)
+    await mapFewAtOnce([...this.#routes], maxConcurrentLogins, async ([host, route]) => {
+      const identity = identityOf(host, discovery, virtualIps)
+      const { address, ...login } = await this.logins.settle(route, identity.address, virtualIps)
+      host.name = identity.name
       Object.assign(host.live, { address, login })
     })
   }
 
   get reach(): Reach {
-    const machineOf = ({ live }: Live) =>
+    const getMachine = ({ live }: Live) =>
       this.logins.machine({ address: live.address, ...live.login })
 
     return {
       hosts: this.#hosts,
-      machineOf,
-      dial: dialHosts(this.#hosts.map(machineOf)),
+      machineOf: getMachine,
+      dial: dialHosts(this.#hosts.map(getMachine)),
       signal: this.request.signal,
     }
   }
 
-  async #askServers(): Promise<void> {
+  async #queryServers(): Promise<void> {
     await this.#identify()
-    const best = Math.min(...this.#hosts.flatMap(kubeconfigsOn).map(({ rank }) => rank))
+    const bestRank = Math.min(...this.#hosts.flatMap(kubeconfigsOn).map(({ rank }) => rank))
     const { reach } = this
     const [api, etcd] = await Promise.all([
-      !this.#api.api || best < this.#api.rank ? queryApi(reach) : this.#api,
+      !this.#api.api || bestRank < this.#api.rank ? queryApi(reach) : this.#api,
       this.#etcd.etcd ? this.#etcd : queryEtcd(reach),
     ])
     if (api.api || !this.#api.api) this.#api = api
@@ -165,39 +165,69 @@ class Search {
   }
 
   /** What the search cannot know about the load balancers. */
-  #aboutBalancers(
-    known: Known,
-    holder: string | undefined,
-    isOneDown: boolean,
+  #reportUnknownBalancers(
+    discovery: Known,
+    holderFailure: string | undefined,
+    hasUnreachedBalancer: boolean,
   ): Discovery['unexamined'] {
-    if (known.hosts.some((host) => pacemakerHasEndpoint(known, host))) return []
+    if (discovery.hosts.some((host) => pacemakerHasEndpoint(discovery, host))) return []
 
-    const instances = known.hosts.flatMap((host) => instanceOn(known, host) ?? [])
-    const remedy = 'name them as further hosts'
-    if (instances.length === 0 && holder) {
+    const instances = discovery.hosts.flatMap((host) => instanceOn(discovery, host) ?? [])
+    const hint = 'name them as further hosts'
+    if (instances.length === 0 && holderFailure) {
       return [
         {
-          what: `the load balancers at ${known.endpoint?.host}`,
-          reason: `no login there (${holder}). If they are machines of yours, ${remedy}`,
+          what: `the load balancers at ${discovery.endpoint?.host}`,
+          reason: `no login there (${holderFailure}). If they are machines of yours, ${hint}`,
         },
       ]
     }
 
-    if (instances.length !== 1 || instances[0]?.peers.length || isOneDown) return []
+    if (instances.length !== 1 || instances[0]?.peers.length || hasUnreachedBalancer) return []
 
     return [
       {
         what: 'other load balancers',
-        reason: `keepalived uses multicast, so its file does not list them; ${remedy}`,
+        reason: `keepalived uses multicast, so its file does not list them; ${hint}`,
       },
     ]
   }
 
+  /**
+   * Visits the hosts that the API, etcd and configuration files refer to, until none is new.
+   * Returns the addresses that were only guesses for the holder of the endpoint.
+   */
+  async #visitRemainingHosts(initialRoutes: readonly Way[]): Promise<Set<string>> {
+    const triedAddresses = new Set(initialRoutes.map(({ address }) => address))
+    const isNew = ({ address }: Lead): boolean => !triedAddresses.has(address)
+    const guesses = new Set<string>()
+    let previousHostCount = 0
+
+    for (;;) {
+      if (previousHostCount < this.#routes.size) await this.#queryServers()
+      previousHostCount = this.#routes.size
+
+      const listedHosts = leadsOf(this.#discovery).filter(isNew)
+      const guessedHosts = holderOf(this.#discovery).filter(isNew).slice(0, 1)
+      const isGuess = listedHosts.length === 0
+      const candidates = isGuess ? guessedHosts : listedHosts
+      if (candidates.length === 0) return guesses
+
+      for (const { address } of candidates) {
+        triedAddresses.add(address)
+        if (isGuess) guesses.add(address)
+      }
+      await mapFewAtOnce(candidates, maxConcurrentLogins, (candidate) =>
+        this.#visitCandidate(candidate),
+      )
+    }
+  }
+
   async run(): Promise<Discovery> {
-    const { hosts: named, known: earlier = [], command = 'doctor' } = this.request
-    const ways = [
-      ...named.map((host) => wayToNamed(host, this.request, command)),
-      ...earlier.map(
+    const { hosts: namedHosts, known: previousMachines = [], command = 'doctor' } = this.request
+    const routes = [
+      ...namedHosts.map((host) => wayToNamed(host, this.request, command)),
+      ...previousMachines.map(
         ({ address, hostName, ssh = {} }): Way => ({
           address,
           ssh,
@@ -206,87 +236,77 @@ class Search {
       ),
     ]
 
-    const first = await mapFewAtOnce(ways, loginsAtOnce, (way) =>
-      this.#visit([way], destinationOf(way)),
+    const initialHosts = await mapFewAtOnce(routes, maxConcurrentLogins, (route) =>
+      this.#visit([route], destinationOf(route)),
     )
 
-    if (this.#ways.size === 0) {
-      const [way = { address: '' }] = ways
-      await this.logins.requireJumpHost(way)
-      throw this.#failed.get(way.address)?.error
+    if (this.#routes.size === 0) {
+      const [route = { address: '' }] = routes
+      await this.logins.requireJumpHost(route)
+      throw this.#failures.get(route.address)?.error
     }
 
-    // The first host lends its login to the others.
-    for (const host of first.flatMap((one) => one ?? [])) {
-      const way = this.#ways.get(host) as Way
-      this.#ways.delete(host)
-      this.#ways.set(host, way)
+    // Restore the requested order, because further hosts inherit the login of the first.
+    for (const host of initialHosts.filter((result) => result !== undefined)) {
+      const route = this.#routes.get(host) as Way
+      this.#routes.delete(host)
+      this.#routes.set(host, route)
     }
 
-    const tried = new Set(ways.map(({ address }) => address))
-    const guesses = new Set<string>()
-    for (let asked = 0; ; ) {
-      if (asked < this.#ways.size) await this.#askServers()
-      asked = this.#ways.size
-      const isNew = ({ address }: Lead): boolean => !tried.has(address)
-      const [sure, guess] = [
-        leadsOf(this.#known).filter(isNew),
-        holderOf(this.#known).filter(isNew).slice(0, 1),
-      ]
-      const leads = sure.length > 0 ? sure : guess
-      if (leads.length === 0) break
+    const guesses = await this.#visitRemainingHosts(routes)
+    return this.#buildResult(previousMachines, guesses)
+  }
 
-      for (const { address } of leads) tried.add(address)
-      if (sure.length === 0) for (const { address } of guess) guesses.add(address)
-      await mapFewAtOnce(leads, loginsAtOnce, (lead) => this.#follow(lead))
-    }
-
-    const known = this.#known
-    const leads = leadsOf(known)
-    const failed = [...this.#failed.values()].filter(
-      ({ address }) => !known.hosts.some((host) => hasAddress(host, address)),
+  #buildResult(previousMachines: readonly MachineSpec[], guesses: ReadonlySet<string>): Discovery {
+    const discovery = this.#discovery
+    const candidates = leadsOf(discovery)
+    const failures = [...this.#failures.values()].filter(
+      ({ address }) => !discovery.hosts.some((host) => hasAddress(host, address)),
     )
 
-    const unreached = failed.flatMap(({ error, ...one }) => {
-      const lead = leads.find(({ address }) => address === one.address)
-      const before = earlier.find(({ address }) => address === one.address)
+    const unreached = failures.flatMap(({ error, ...machine }) => {
+      const candidate = candidates.find(({ address }) => address === machine.address)
+      const previousMachine = previousMachines.find(({ address }) => address === machine.address)
 
       // Nothing else lists a load balancer that uses multicast.
       const roles = [
         ...new Set([
-          ...(lead?.roles ?? []),
-          ...(before?.roles.filter((role) => role === 'balancer') ?? []),
+          ...(candidate?.roles ?? []),
+          ...(previousMachine?.roles.filter((role) => role === 'balancer') ?? []),
         ]),
       ]
-      if (!lead && roles.length === 0 && (before || guesses.has(one.address))) return []
+      if (!candidate && roles.length === 0 && (previousMachine || guesses.has(machine.address)))
+        return []
 
-      return [{ ...one, name: before?.name ?? lead?.names[0] ?? one.name, roles }]
+      return [
+        { ...machine, name: previousMachine?.name ?? candidate?.names[0] ?? machine.name, roles },
+      ]
     })
 
-    const nameAt = (address: string): string | undefined =>
-      known.hosts.find((host) => hasAddress(host, address))?.name ??
-      unreached.find((one) => one.address === address)?.name
+    const findMachineName = (address: string): string | undefined =>
+      discovery.hosts.find((host) => hasAddress(host, address))?.name ??
+      unreached.find((machine) => machine.address === address)?.name
 
     const byName = (a: { name: string }, b: { name: string }): number =>
       a.name.localeCompare(b.name, 'en', { numeric: true })
 
     return {
-      ...known,
-      hosts: known.hosts.toSorted(byName),
-      ...(known.etcd
+      ...discovery,
+      hosts: discovery.hosts.toSorted(byName),
+      ...(discovery.etcd
         ? {
-            etcd: known.etcd.map((one) => ({
-              ...one,
-              machine: nameAt(hostAndPort(one.endpoint)?.host ?? '') ?? one.machine,
+            etcd: discovery.etcd.map((member) => ({
+              ...member,
+              machine: findMachineName(hostAndPort(member.endpoint)?.host ?? '') ?? member.machine,
             })),
           }
         : {}),
       unreached: unreached.sort(byName),
       unexamined: [
         ...unreached.map(({ name, reason }) => ({ what: name, reason })),
-        ...this.#aboutBalancers(
-          known,
-          failed.find(({ address }) => guesses.has(address))?.reason,
+        ...this.#reportUnknownBalancers(
+          discovery,
+          failures.find(({ address }) => guesses.has(address))?.reason,
           unreached.some(({ roles }) => roles.includes('balancer')),
         ),
         ...this.#api.unexamined,
@@ -297,14 +317,14 @@ class Search {
   }
 }
 
-/** Like `discoverCluster`, and gives `work` the survey while the logins are still open. */
+/** Like `discoverCluster`, and gives `work` the result while the SSH connections are still open. */
 export const withDiscovery = async <T>(
   request: DiscoveryRequest,
   work: (discovery: Discovery, reach: Reach) => Promise<T>,
   logins = new Logins(),
 ): Promise<T> => {
   try {
-    const search = new Search(request, logins)
+    const search = new ClusterSearch(request, logins)
     return await work(await search.run(), search.reach)
   } finally {
     await logins.close()
@@ -313,8 +333,8 @@ export const withDiscovery = async <T>(
 
 /**
  * Finds and reads all machines of a cluster over SSH, and its API and etcd, from any of its hosts.
- * Changes nothing. A machine without login is in `unreached`. Throws the problem of the first host
- * only if none of the named ones can be read.
+ * Changes nothing. A machine whose login fails is in `unreached`. Throws the problem of the first
+ * host only if none of the named ones can be read.
  */
 export const discoverCluster = (request: DiscoveryRequest): Promise<Discovery> =>
   withDiscovery(request, async (discovery) => discovery)

@@ -21,7 +21,7 @@ import {
 
 export type Live = DiscoveredHost & { live: LiveHost }
 
-const usualManifests = '/etc/kubernetes/manifests'
+const defaultManifestDirectory = '/etc/kubernetes/manifests'
 
 /**
  * kubelet reads every file of its directory for static pods, whatever its name, unless that begins
@@ -32,10 +32,12 @@ const readManifests = async (
   { running }: HostFacts,
   signal?: AbortSignal,
 ): Promise<DiscoveredFile[]> => {
-  const flags = flagsIn(running.find(({ program }) => program === 'kubelet')?.argv ?? [])
+  const flags = flagsIn(
+    running.find(({ program: component }) => component === 'kubelet')?.argv ?? [],
+  )
   const [config] = await query(machine, [{ kind: 'text', pattern: flags.config ?? '' }], signal)
   const directory =
-    flags['pod-manifest-path'] ?? yamlIn(config?.value)?.staticPodPath ?? usualManifests
+    flags['pod-manifest-path'] ?? yamlIn(config?.value)?.staticPodPath ?? defaultManifestDirectory
 
   const responses = directory
     ? await query(
@@ -48,45 +50,51 @@ const readManifests = async (
   return responses.map(({ path, value }) => ({ path, text: value }))
 }
 
-/** Follows the files that name further files, one round trip for each level. */
-const follow = async (
+/** Follows the files that refer to further files, one round trip for each level. */
+const readReferencedFiles = async (
   machine: Machine,
-  first: readonly Desired[],
+  initialQueries: readonly Desired[],
   signal?: AbortSignal,
-): Promise<{ asked: Desired[]; answers: Response<Desired>[] }> => {
-  const asked = new Map<string, Desired>()
-  const answers: Response<Desired>[] = []
+): Promise<{ queries: Desired[]; results: Response<Desired>[] }> => {
+  const queries = new Map<string, Desired>()
+  const results: Response<Desired>[] = []
 
-  const isNew = (one: Desired): boolean => {
-    const key = `${one.kind} ${one.pattern}`
-    return !asked.has(key) && Boolean(asked.set(key, one))
+  const addIfNew = (fileQuery: Desired): boolean => {
+    const key = `${fileQuery.kind} ${fileQuery.pattern}`
+    if (queries.has(key)) return false
+
+    queries.set(key, fileQuery)
+    return true
   }
 
-  let open = first.filter(isNew)
+  let pendingQueries = initialQueries.filter(addIfNew)
   for (
     let depth = 0;
-    open.length > 0 && depth <= limits.nesting && answers.length < limits.entries;
+    pendingQueries.length > 0 && depth <= limits.nesting && results.length < limits.entries;
     depth++
   ) {
-    const found = await query(machine, open, signal)
-    answers.push(...found)
+    const levelResults = await query(machine, pendingQueries, signal)
+    results.push(...levelResults)
 
-    const further = found.flatMap(({ question: { kind, of, isScript }, path, value }) => {
-      if (kind !== 'text' || isScript) return []
-      if (of?.process.program !== 'etcd') return namedIn({ path, text: value }, of)
-      of.process.flags = { 'config-file': path, ...etcdFileFlags(value) }
-      return filesOfProgram(of)
-    })
+    const references = levelResults.flatMap(
+      ({ question: { kind, component, isScript }, path, value }) => {
+        if (kind !== 'text' || isScript) return []
+        if (component?.process.program !== 'etcd') return namedIn({ path, text: value }, component)
 
-    open = further.filter(isNew)
+        component.process.flags = { 'config-file': path, ...etcdFileFlags(value) }
+        return filesOfProgram(component)
+      },
+    )
+
+    pendingQueries = references.filter(addIfNew)
   }
 
-  return { asked: [...asked.values()], answers }
+  return { queries: [...queries.values()], results }
 }
 
-const etcdHosts = ({ process: { flags } }: Found): (string | undefined)[] =>
+const listEtcdHosts = ({ process: { flags } }: Found): (string | undefined)[] =>
   ['etcd-servers', 'initial-cluster'].flatMap((name) =>
-    (flags[name] ?? '').split(',').map((one) => hostAndPort(one.replace(/^.*=/, ''))?.host),
+    (flags[name] ?? '').split(',').map((url) => hostAndPort(url.replace(/^.*=/, ''))?.host),
   )
 
 /**
@@ -94,39 +102,69 @@ const etcdHosts = ({ process: { flags } }: Found): (string | undefined)[] =>
  */
 export const rootKubeconfig = '/root/.kube/config'
 
-const desiredOn = (facts: HostFacts, programs: readonly Found[]): Desired[] => {
+const listInitialQueries = (facts: HostFacts, components: readonly Found[]): Desired[] => {
   const units = facts.units.filter(({ name }) =>
-    programs.some(({ process }) => process.unit === name),
+    components.some(({ process }) => process.unit === name),
   )
-  const isControlPlane = programs.some(({ process }) => process.program === 'kube-apiserver')
-  const plain = [
+  const isControlPlane = components.some(({ process }) => process.program === 'kube-apiserver')
+  const textPaths = [
     ...units.flatMap((unit) => [...unit.files, ...unit.environmentFiles]),
     ...(isControlPlane ? [rootKubeconfig] : []),
   ]
 
   return [
     // The files of a DaemonSet are in the API.
-    ...programs.filter(({ isFromApi }) => !isFromApi).flatMap(filesOfProgram),
-    ...plain.map((pattern): Desired => ({ kind: 'text', pattern })),
-    ...hostNames(programs.flatMap(etcdHosts)),
+    ...components.filter(({ isFromApi }) => !isFromApi).flatMap(filesOfProgram),
+    ...textPaths.map((pattern): Desired => ({ kind: 'text', pattern })),
+    ...hostNames(components.flatMap(listEtcdHosts)),
     ...usualFiles,
   ]
 }
 
-const inlineCertificates = ({ path, text }: DiscoveredFile): LiveHost['certificates'] =>
+const parseInlineCertificates = ({ path, text }: DiscoveredFile): LiveHost['certificates'] =>
   serverIn(text)
     ? certificatesIn(path, pemField(contextIn(text).user, 'client-certificate').text ?? '')
     : []
 
 /**
- * The address at which it was reached if it has that one, otherwise the first of the interface with
- * the default route.
+ * The address at which the host was reached, if it is one of the host's own. Otherwise the first
+ * address of the default route's interface.
  */
-const addressOf = ({ addresses, outward = '' }: HostFacts, reached: string): string => {
-  const all = [...(addresses[outward] ?? []), ...Object.values(addresses).flat()].map((one) =>
-    one.replace(/\/.*/, ''),
-  )
-  return all.includes(reached) ? reached : (all.find((one) => !one.startsWith('127.')) ?? reached)
+const chooseAddress = (
+  { addresses, defaultInterface = '' }: HostFacts,
+  sshAddress: string,
+): string => {
+  const hostAddresses = [
+    ...(addresses[defaultInterface] ?? []),
+    ...Object.values(addresses).flat(),
+  ].map((address) => address.replace(/\/.*/, ''))
+  return hostAddresses.includes(sshAddress)
+    ? sshAddress
+    : (hostAddresses.find((address) => !address.startsWith('127.')) ?? sshAddress)
+}
+
+/** Redacts the secrets in text files, and reports the files in which that is not possible. */
+const redactFiles = (
+  hostName: string,
+  contents: ReadonlyMap<string, string>,
+): { files: DiscoveredFile[] } & Pick<Discovery, 'unexamined'> => {
+  const files: DiscoveredFile[] = []
+  const unexamined: Discovery['unexamined'] = []
+
+  for (const [path, content] of contents) {
+    if (content.includes('\0')) continue
+
+    const isComplete = Buffer.byteLength(content) <= limits.fileBytes
+    const text = isComplete ? hideSecrets(content) : undefined
+    if (text === undefined) {
+      const reason = isComplete ? 'it is not valid YAML' : 'it is too large'
+      unexamined.push({ what: `${hostName}:${path}`, reason })
+    } else {
+      files.push({ path, text })
+    }
+  }
+
+  return { files, unexamined }
 }
 
 /** Reads one host, and changes nothing on it. Throws the problems of `Machine`. */
@@ -134,83 +172,78 @@ export const discoverHost = async (
   machine: Machine,
   signal?: AbortSignal,
 ): Promise<{ host: Live } & Pick<Discovery, 'unexamined'>> => {
-  const facts = parseHostFacts(
-    (await machine.sh(guestScript('discover/facts.sh', factsParameters), signal ? { signal } : {}))
-      .stdout,
-  )
-  const manifests = await readManifests(machine, facts, signal)
-  const programs = findPrograms(facts, manifests)
-  const { asked, answers } = await follow(machine, desiredOn(facts, programs), signal)
+  const script = guestScript('discover/facts.sh', factsParameters)
+  const { stdout } = await machine.sh(script, signal ? { signal } : {})
+  const facts = parseHostFacts(stdout)
 
-  const values = (kind: Desired['kind']): Map<string, string> =>
+  const manifests = await readManifests(machine, facts, signal)
+  const components = findPrograms(facts, manifests)
+  const { queries, results } = await readReferencedFiles(
+    machine,
+    listInitialQueries(facts, components),
+    signal,
+  )
+
+  const getResults = (kind: Desired['kind']): Map<string, string> =>
     new Map(
-      answers.flatMap(({ question, path, value }) =>
+      results.flatMap(({ question, path, value }) =>
         question.kind === kind ? [[path, value] as const] : [],
       ),
     )
 
   const name = facts.hostname.toLowerCase()
-  const unexamined: Discovery['unexamined'] = []
-  const files = [
-    ...new Map([...manifests.map(({ path, text }) => [path, text] as const), ...values('text')]),
-  ].flatMap(([path, read]) => {
-    if (read.includes('\0')) return []
+  const contents = new Map([
+    ...manifests.map(({ path, text }) => [path, text] as const),
+    ...getResults('text'),
+  ])
+  const { files, unexamined } = redactFiles(name, contents)
 
-    const isWhole = Buffer.byteLength(read) <= limits.fileBytes
-    const text = isWhole ? hideSecrets(read) : undefined
-    if (text === undefined) {
-      unexamined.push({
-        what: `${name}:${path}`,
-        reason: isWhole ? 'it is not valid YAML' : 'it is too large',
-      })
-    }
-
-    return text === undefined ? [] : [{ path, text }]
-  })
-
-  const processes = (runs: boolean): LiveHost['processes'] =>
-    programs
-      .filter((program) => program.runs === runs)
-      .map((program) => ({
-        ...program.process,
-        paths: pathsOf(program),
-        configs: program.process.configs.flatMap((path) =>
+  const listProcesses = (runs: boolean): LiveHost['processes'] =>
+    components
+      .filter((component) => component.runs === runs)
+      .map((component) => ({
+        ...component.process,
+        paths: pathsOf(component),
+        configs: component.process.configs.flatMap((path) =>
           files.map((file) => file.path).filter((file) => `${file}/`.startsWith(`${path}/`)),
         ),
       }))
 
-  const modes = values('mode')
+  const modes = getResults('mode')
 
-  const scriptAt = (path: string): LiveHost['scripts'][string] => {
+  const getScriptMode = (path: string): LiveHost['scripts'][string] => {
     const [mode, owner] = modes.get(path)?.split(' ') ?? []
     return mode && owner ? { mode: Number.parseInt(mode, 8), owner } : null
   }
 
-  const { running, outward, units, ...plain } = facts
+  const { running, defaultInterface, units, ...liveFacts } = facts
   const live: LiveHost = {
-    ...plain,
-    address: addressOf(facts, machine.address),
+    ...liveFacts,
+    address: chooseAddress(facts, machine.address),
     login: {},
-    processes: processes(true),
-    stopped: processes(false),
+    processes: listProcesses(true),
+    stopped: listProcesses(false),
     units: Object.fromEntries(
       units.map(({ name, active, enabled, files }) => [name, { active, enabled, files }]),
     ),
     certificates: [
-      ...[...values('certificates')].flatMap(([path, text]) => certificatesIn(path, text)),
-      ...files.flatMap(inlineCertificates),
+      ...[...getResults('certificates')].flatMap(([path, text]) => certificatesIn(path, text)),
+      ...files.flatMap(parseInlineCertificates),
     ],
-    digests: Object.fromEntries(values('digest')),
+    digests: Object.fromEntries(getResults('digest')),
     publicKeys: Object.fromEntries(
-      [...values('blocks')].map(([path, count]) => [path, Number(count)]),
+      [...getResults('blocks')].map(([path, count]) => [path, Number(count)]),
     ),
     scripts: Object.fromEntries(
-      asked
+      queries
         .filter(({ kind }) => kind === 'mode')
-        .map(({ pattern }) => [pattern, scriptAt(pattern)]),
+        .map(({ pattern }) => [pattern, getScriptMode(pattern)]),
     ),
     resolved: Object.fromEntries(
-      [...values('name')].map(([host, addresses]) => [host, addresses.split(' ').filter(Boolean)]),
+      [...getResults('name')].map(([host, addresses]) => [
+        host,
+        addresses.split(' ').filter(Boolean),
+      ]),
     ),
   }
 

@@ -15,6 +15,13 @@ import { endpointOf } from './endpoint.js'
 import { type ExecConfig, runLogin } from './exec-login.js'
 import { discoverApi } from './survey-api.js'
 
+const chooseProxy = (cluster: KubeconfigFields, url: URL, host: string): URL | undefined => {
+  if (cluster['proxy-url']) return new URL(String(cluster['proxy-url']))
+
+  const isLocal = /^(127\.|localhost$|::1$)/.test(host)
+  return isLocal ? undefined : proxyFor(url, process.env)
+}
+
 const connect = async (
   path: string,
   context: string | undefined,
@@ -23,13 +30,13 @@ const connect = async (
   const directory = dirname(resolve(path))
   const { cluster, user } = contextIn(await readFile(path, 'utf8'), context)
 
-  const pem = async (fields: KubeconfigFields, name: string): Promise<string | undefined> => {
+  const readPem = async (fields: KubeconfigFields, name: string): Promise<string | undefined> => {
     const field = pemField(fields, name)
     return field.path === undefined ? field.text : readFile(resolve(directory, field.path), 'utf8')
   }
 
   const server = hostAndPort(cluster.server)
-  if (!server) throw new Error('its server is no https:// address')
+  if (!server) throw new Error('its server is not an https:// address')
 
   const url = new URL(String(cluster.server).replace(/^(?!https?:)/, 'https://'))
   if (url.pathname !== '/') {
@@ -41,57 +48,58 @@ const connect = async (
   if (cluster['insecure-skip-tls-verify']) throw new Error('it sets insecure-skip-tls-verify')
   if (user['auth-provider']) throw new Error('it logs in with auth-provider; use exec or a token')
 
-  const own = await pem(cluster, 'certificate-authority')
-  const info = {
+  const ca = await readPem(cluster, 'certificate-authority')
+  const clusterInfo = {
     server: cluster.server,
-    ...(own ? { 'certificate-authority-data': Buffer.from(own).toString('base64') } : {}),
+    ...(ca ? { 'certificate-authority-data': Buffer.from(ca).toString('base64') } : {}),
   }
-  const given = user.exec ? await runLogin(user.exec as ExecConfig, info, directory, signal) : {}
-  const [cert, key] = [
-    given.clientCertificateData ?? (await pem(user, 'client-certificate')),
-    given.clientKeyData ?? (await pem(user, 'client-key')),
-  ]
+  const pluginCredential = user.exec
+    ? await runLogin(user.exec as ExecConfig, clusterInfo, directory, signal)
+    : {}
+  const cert = pluginCredential.clientCertificateData ?? (await readPem(user, 'client-certificate'))
+  const key = pluginCredential.clientKeyData ?? (await readPem(user, 'client-key'))
 
-  const stored =
+  const storedToken =
     typeof user.tokenFile === 'string'
       ? await readFile(resolve(directory, user.tokenFile), 'utf8')
       : user.token
-  const token = given.token ?? (typeof stored === 'string' ? stored.trim() : undefined)
+  const token =
+    pluginCredential.token ?? (typeof storedToken === 'string' ? storedToken.trim() : undefined)
 
-  const trusted = trustedCAs().join('\n')
-  const isLocal = /^(127\.|localhost$|::1$)/.test(server.host)
-  const proxy = cluster['proxy-url']
-    ? new URL(String(cluster['proxy-url']))
-    : isLocal
-      ? undefined
-      : proxyFor(url, process.env)
+  const systemCAs = trustedCAs().join('\n')
+  const proxy = chooseProxy(cluster, url, server.host)
   if (proxy && !proxy.protocol.startsWith('http')) {
-    throw new Error('its proxy-url is no http:// or https:// address')
+    throw new Error('its proxy-url is not an http:// or https:// address')
   }
 
   const serverName = String(cluster['tls-server-name'] ?? server.host)
-  const secure = {
-    tls: { ca: own ?? trusted, ...(cert && key ? { cert, key } : {}) },
+  const tlsOptions = {
+    tls: { ca: ca ?? systemCAs, ...(cert && key ? { cert, key } : {}) },
     token,
     ...(isIP(serverName) ? {} : { serverName }),
   }
 
-  const dial = proxy ? dialThrough(proxy, dialDirectly, trusted) : dialDirectly
+  const dial = proxy ? dialThrough(proxy, dialDirectly, systemCAs) : dialDirectly
   // Like kubectl, it sends no credentials without TLS.
   return discoverApi(
     url.origin,
-    { ...server, dial, ...(url.protocol === 'https:' ? secure : {}) },
+    { ...server, dial, ...(url.protocol === 'https:' ? tlsOptions : {}) },
     signal,
   )
 }
 
-/** The API shows each static pod, so that the rules for manifests apply. */
-const manifestsIn = (api: DiscoveredApi): DiscoveredHost[] => {
-  const programs = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'etcd'] as const
-  const pods = programs.flatMap((program) => staticPodsOf({ hosts: [], api }, program))
-  return [...groupBy(pods, ({ spec }) => String(spec.nodeName))].map(([name, own]) => ({
+/** Rebuilds static pod manifests from their mirror pods, so that the manifest rules apply. */
+const reconstructManifests = (api: DiscoveredApi): DiscoveredHost[] => {
+  const components = [
+    'kube-apiserver',
+    'kube-controller-manager',
+    'kube-scheduler',
+    'etcd',
+  ] as const
+  const pods = components.flatMap((component) => staticPodsOf({ hosts: [], api }, component))
+  return [...groupBy(pods, ({ spec }) => String(spec.nodeName))].map(([name, nodePods]) => ({
     name,
-    files: own.map(({ metadata, spec }) => ({
+    files: nodePods.map(({ metadata, spec }) => ({
       path: `pod/${metadata.name}.yaml`,
       text: stringify({ apiVersion: 'v1', kind: 'Pod', metadata, spec }, { lineWidth: 0 }),
     })),
@@ -109,5 +117,5 @@ export const discoverKubeconfig = async (
   })
   const endpoint = endpointOf({ hosts: [], api })
 
-  return { hosts: manifestsIn(api), api, ...(endpoint ? { endpoint } : {}), unexamined }
+  return { hosts: reconstructManifests(api), api, ...(endpoint ? { endpoint } : {}), unexamined }
 }

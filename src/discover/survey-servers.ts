@@ -1,4 +1,4 @@
-/** Asks the API and etcd with the credentials of the hosts that were read. */
+/** Queries the API and etcd with the credentials of the hosts that were read. */
 
 import { isIP } from 'node:net'
 import { describeError } from '../base/reason.js'
@@ -20,45 +20,40 @@ export interface Reach {
   signal?: AbortSignal | undefined
 }
 
-/** Each costs a deadline if the API is down. */
-const mostLogins = 3
+/** How many credentials to try. Each attempt costs a timeout if the API is down. */
+const maxAttempts = 3
 
-/** `rank` is that of the kubeconfig that has worked (`kubeconfigsOn`). */
+/** `rank` is the privilege rank of the kubeconfig that worked (credentials.ts). */
 export type AskedApi = Pick<Discovery, 'api' | 'unexamined'> & { rank: number }
 
 /**
- * Uses the kubeconfig with the most rights, and an API server itself rather than the endpoint,
+ * Uses the most privileged kubeconfig, and an API server itself rather than the endpoint,
  * which may be what is broken.
  */
 export const queryApi = async ({ hosts, machineOf, dial, signal }: Reach): Promise<AskedApi> => {
-  const logins = hosts
+  const kubeconfigs = hosts
     .flatMap((host) => kubeconfigsOn(host).map((kubeconfig) => ({ ...kubeconfig, host })))
     .sort((a, b) => a.rank - b.rank)
-  const running = hosts.flatMap(
+  const runningServers = hosts.flatMap(
     (host) => (processOf(host, 'kube-apiserver') && apiServerOn(host)) || [],
   )
   const failures: unknown[] = []
 
-  for (const { host, path, rank } of logins.slice(0, mostLogins)) {
-    const named = serverIn(textOf(host, path))
-    const ofFile = named
-      ? addressesOf({ hosts }, named.host, host)
+  for (const { host, path, rank } of kubeconfigs.slice(0, maxAttempts)) {
+    const server = serverIn(textOf(host, path))
+    const kubeconfigServers = server
+      ? addressesOf({ hosts }, server.host, host)
           .filter((address) => !isLoopback(address))
-          .map((address) => ({ address, port: named.port }))
+          .map((address) => ({ address, port: server.port }))
       : []
 
-    for (const { address, port } of [...running, ...ofFile]) {
+    for (const { address, port } of [...runningServers, ...kubeconfigServers]) {
       try {
-        const login = await readApiLogin(machineOf(host), path)
+        const credentials = await readApiLogin(machineOf(host), path)
         // Every API server has this name in its certificate, because pods use it.
-        return {
-          ...(await discoverApi(
-            `https://${address}:${port}`,
-            { host: address, port, serverName: 'kubernetes', dial, ...login },
-            signal,
-          )),
-          rank,
-        }
+        const target = { host: address, port, serverName: 'kubernetes', dial, ...credentials }
+        const result = await discoverApi(`https://${address}:${port}`, target, signal)
+        return { ...result, rank }
       } catch (error) {
         signal?.throwIfAborted()
         failures.push(error)
@@ -71,25 +66,25 @@ export const queryApi = async ({ hosts, machineOf, dial, signal }: Reach): Promi
   return { unexamined: [{ what: 'the API', reason }], rank: Number.POSITIVE_INFINITY }
 }
 
-const membersThrough = async (
+const queryMembers = async (
   host: Live,
   { hosts, machineOf, dial, signal }: Reach,
 ): Promise<NonNullable<Discovery['etcd']>> => {
   const tls = await readEtcdLogin(machineOf(host), host)
   const clients: EtcdClient[] = []
 
-  const memberAt = (url: string | undefined): { machine: string; client: EtcdClient }[] => {
-    const named = hostAndPort(url, 2379)
-    if (!named) return []
+  const connectToMember = (url: string | undefined): { machine: string; client: EtcdClient }[] => {
+    const server = hostAndPort(url, 2379)
+    if (!server) return []
 
-    const [address = named.host] = isLoopback(named.host)
+    const [address = server.host] = isLoopback(server.host)
       ? [host.live.address]
-      : addressesOf({ hosts }, named.host, host)
-    const name = isIP(named.host) || isLoopback(named.host) ? {} : { serverName: named.host }
+      : addressesOf({ hosts }, server.host, host)
+    const name = isIP(server.host) || isLoopback(server.host) ? {} : { serverName: server.host }
 
     const client = new EtcdClient({
       host: address,
-      port: named.port,
+      port: server.port,
       dial,
       ...(tls && !url?.startsWith('http:') ? { tls, ...name } : {}),
     })
@@ -103,21 +98,23 @@ const membersThrough = async (
     ]
   }
 
-  const asked = { deadlineMs: 5000, ...(signal ? { signal } : {}) }
+  const options = { deadlineMs: 5000, ...(signal ? { signal } : {}) }
   try {
-    const first = await observeEtcd(
-      (programOf(host, 'kube-apiserver')?.flags['etcd-servers'] ?? '').split(',').flatMap(memberAt),
-      asked,
+    const statuses = await observeEtcd(
+      (programOf(host, 'kube-apiserver')?.flags['etcd-servers'] ?? '')
+        .split(',')
+        .flatMap(connectToMember),
+      options,
     )
-    const members = first.find((one) => one.members)?.members
-    if (!members) throw new Error(first[0]?.error ?? 'the API server has no --etcd-servers')
+    const members = statuses.find((status) => status.members)?.members
+    if (!members) throw new Error(statuses[0]?.error ?? 'the API server has no --etcd-servers')
 
-    const outer = (urls: string[]): string | undefined =>
+    const chooseRoutableUrl = (urls: string[]): string | undefined =>
       urls.find((url) => !isLoopback(hostAndPort(url)?.host ?? '')) ?? urls[0]
 
     return await observeEtcd(
-      members.flatMap(({ clientUrls }) => memberAt(outer(clientUrls))),
-      asked,
+      members.flatMap(({ clientUrls }) => connectToMember(chooseRoutableUrl(clientUrls))),
+      options,
     )
   } finally {
     for (const client of clients) client.close()
@@ -125,15 +122,15 @@ const membersThrough = async (
 }
 
 /** The members of the etcd that the API servers use. */
-export const queryEtcd = async (reach: Reach): Promise<Pick<Discovery, 'etcd' | 'unexamined'>> => {
+export const queryEtcd = async (access: Reach): Promise<Pick<Discovery, 'etcd' | 'unexamined'>> => {
   const failures: unknown[] = []
-  for (const host of reach.hosts
-    .filter((candidate) => programOf(candidate, 'kube-apiserver'))
-    .slice(0, mostLogins)) {
+  const apiServerHosts = access.hosts.filter((host) => programOf(host, 'kube-apiserver'))
+
+  for (const host of apiServerHosts.slice(0, maxAttempts)) {
     try {
-      return { etcd: await membersThrough(host, reach), unexamined: [] }
+      return { etcd: await queryMembers(host, access), unexamined: [] }
     } catch (error) {
-      reach.signal?.throwIfAborted()
+      access.signal?.throwIfAborted()
       failures.push(error)
     }
   }

@@ -9,94 +9,99 @@ const http2 = { readIdleMs: 30_000, pingMs: 15_000 }
 const dayMs = 86_400_000
 
 /**
- * The timings of a surveyed cluster. Where hosts differ, the slowest counts. What nothing sets has
- * the default of its program.
+ * Infers the timings of a discovered cluster. Where hosts differ, the slowest counts. Unset values
+ * get their component's default.
  */
 export const timingIn = (discovery: Discovery): Timing => {
-  const slowest = (values: readonly (number | undefined)[], absent: number): number => {
-    const known = values.map((value) =>
-      value === undefined || Number.isNaN(value) ? absent : value,
+  const pickSlowest = (values: readonly (number | undefined)[], fallback: number): number => {
+    const numbers = values.map((value) =>
+      value === undefined || Number.isNaN(value) ? fallback : value,
     )
-    return known.length === 0 ? absent : Math.min(dayMs, Math.max(...known))
+    return numbers.length === 0 ? fallback : Math.min(dayMs, Math.max(...numbers))
   }
 
-  const flag = (program: DiscoveredProgram, name: string, absent: number, perMs = 1e6): number => {
+  const readFlagMs = (
+    component: DiscoveredProgram,
+    name: string,
+    fallback: number,
+    unitsPerMs = 1e6,
+  ): number => {
     const values = discovery.hosts
-      .flatMap((host) => programOf(host, program) ?? [])
+      .flatMap((host) => programOf(host, component) ?? [])
       .map(({ flags }) => flags[name])
 
-    return slowest(
+    return pickSlowest(
       values.map((text) =>
-        text === undefined ? undefined : Number(asEtcdField(name, text)) / perMs,
+        text === undefined ? undefined : Number(asEtcdField(name, text)) / unitsPerMs,
       ),
-      absent,
+      fallback,
     )
   }
 
   const instances = discovery.hosts.flatMap((host) => instanceOn(discovery, host) ?? [])
   const proxies = discovery.hosts.flatMap((host) => proxyOn(discovery, host) ?? [])
 
-  const of =
-    <T>(all: readonly T[]) =>
-    (key: keyof T, absent: number) =>
-      slowest(
-        all.map((one) => Number(one[key])),
-        absent,
+  const createReader =
+    <T>(items: readonly T[]) =>
+    (key: keyof T, fallback: number) =>
+      pickSlowest(
+        items.map((item) => Number(item[key])),
+        fallback,
       )
 
-  const [vrrp, proxy, backend] = [
-    of(instances.flatMap(({ checks }) => checks)),
-    of(proxies),
-    of(proxies.flatMap(({ check }) => check ?? [])),
+  const [readVrrpCheck, readProxy, readBackendCheck] = [
+    createReader(instances.flatMap(({ checks }) => checks)),
+    createReader(proxies),
+    createReader(proxies.flatMap(({ check }) => check ?? [])),
   ]
 
-  const manager = (name: string, absent: number): number =>
-    flag('kube-controller-manager', name, absent)
+  const readManagerFlagMs = (name: string, fallback: number): number =>
+    readFlagMs('kube-controller-manager', name, fallback)
 
   const isBefore132 = /^v1\.(30|31)\./.test(discovery.api?.version ?? '')
   return {
     name: 'standard',
-    vrrpAdvertMs: of(instances)('advertMs', 1000),
+    vrrpAdvertMs: createReader(instances)('advertMs', 1000),
     vrrpCheck: {
-      intervalMs: vrrp('intervalMs', 1000),
-      timeoutMs: vrrp('timeoutMs', 1000),
-      fall: vrrp('fall', 1),
-      rise: vrrp('rise', 1),
+      intervalMs: readVrrpCheck('intervalMs', 1000),
+      timeoutMs: readVrrpCheck('timeoutMs', 1000),
+      fall: readVrrpCheck('fall', 1),
+      rise: readVrrpCheck('rise', 1),
       restartMs: 0,
     },
     backendCheck: {
-      intervalMs: backend('intervalMs', 2000),
-      fastIntervalMs: backend('fastIntervalMs', 2000),
-      downIntervalMs: backend('downIntervalMs', 2000),
-      timeoutMs: backend('timeoutMs', 2000),
-      fall: backend('fall', 3),
-      rise: backend('rise', 2),
+      intervalMs: readBackendCheck('intervalMs', 2000),
+      fastIntervalMs: readBackendCheck('fastIntervalMs', 2000),
+      downIntervalMs: readBackendCheck('downIntervalMs', 2000),
+      timeoutMs: readBackendCheck('timeoutMs', 2000),
+      fall: readBackendCheck('fall', 3),
+      rise: readBackendCheck('rise', 2),
       cutMs:
-        proxies.length > 0 && proxies.every((one) => one.closesSessions)
+        proxies.length > 0 && proxies.every(({ closesSessions }) => closesSessions)
           ? 0
           : http2.readIdleMs + http2.pingMs,
     },
-    connectMs: proxy('connectMs', 5000),
-    idleMs: proxy('idleMs', dayMs),
-    retries: proxy('retries', 3),
+    connectMs: readProxy('connectMs', 5000),
+    idleMs: readProxy('idleMs', dayMs),
+    retries: readProxy('retries', 3),
     etcd: {
-      heartbeatMs: flag('etcd', 'heartbeat-interval', 100, 1),
-      electionMs: flag('etcd', 'election-timeout', 1000, 1),
-      readyCheckMs: flag('kube-apiserver', 'etcd-readycheck-timeout', 2000),
+      heartbeatMs: readFlagMs('etcd', 'heartbeat-interval', 100, 1),
+      electionMs: readFlagMs('etcd', 'election-timeout', 1000, 1),
+      readyCheckMs: readFlagMs('kube-apiserver', 'etcd-readycheck-timeout', 2000),
       lookMs: 0,
       silentMs: 0,
     },
     lease: {
-      durationMs: manager('leader-elect-lease-duration', 15_000),
-      renewMs: manager('leader-elect-renew-deadline', 10_000),
-      retryMs: manager('leader-elect-retry-period', 2000),
+      durationMs: readManagerFlagMs('leader-elect-lease-duration', 15_000),
+      renewMs: readManagerFlagMs('leader-elect-renew-deadline', 10_000),
+      retryMs: readManagerFlagMs('leader-elect-retry-period', 2000),
     },
     node: {
       statusUpdateMs: 10_000,
-      monitorGraceMs: manager('node-monitor-grace-period', isBefore132 ? 40_000 : 50_000),
-      monitorPeriodMs: manager('node-monitor-period', 5000),
+      monitorGraceMs: readManagerFlagMs('node-monitor-grace-period', isBefore132 ? 40_000 : 50_000),
+      monitorPeriodMs: readManagerFlagMs('node-monitor-period', 5000),
       leaseDurationMs: 40_000,
-      tolerationMs: flag(
+      tolerationMs: readFlagMs(
         'kube-apiserver',
         'default-unreachable-toleration-seconds',
         300_000,
@@ -104,6 +109,6 @@ export const timingIn = (discovery: Discovery): Timing => {
       ),
     },
     http2,
-    apiShutdownDelayMs: flag('kube-apiserver', 'shutdown-delay-duration', 0),
+    apiShutdownDelayMs: readFlagMs('kube-apiserver', 'shutdown-delay-duration', 0),
   }
 }

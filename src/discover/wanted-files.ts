@@ -1,6 +1,6 @@
 /**
- * Which files a program uses, as far as its flags and its files tell. Doctor's parsers decide what
- * they mean.
+ * Which files a component uses, as far as its flags and its files tell. Doctor's parsers decide
+ * what they mean.
  */
 
 import { isIP } from 'node:net'
@@ -13,18 +13,18 @@ import type { Found } from './programs.js'
 import type { Question } from './read-files.js'
 
 export interface Desired extends Question {
-  /** The program whose configuration this is, if the file can name further ones. */
-  of?: Found
+  /** The component that this file configures, if the file can refer to further files. */
+  component?: Found
   /** A script, which is kept only if it is text. */
   isScript?: true
 }
 
-const texts = (...patterns: string[]): Desired[] =>
+const toTextQueries = (...patterns: string[]): Desired[] =>
   patterns.map((pattern) => ({ kind: 'text', pattern }))
 
 /** Where kubeadm and the packages put their files. */
 export const usualFiles: readonly Desired[] = [
-  ...texts(
+  ...toTextQueries(
     '/etc/kubernetes/*.conf',
     '/var/lib/kubelet/kubeadm-flags.env',
     '/var/lib/kubelet/instance-config.yaml',
@@ -53,19 +53,19 @@ export const etcdFileFlags = (text: string): Record<string, string> => {
   const {
     'client-transport-security': client,
     'peer-transport-security': peer,
-    ...plain
+    ...topLevel
   } = yamlIn(text) ?? {}
 
   const peers = Object.entries(peer ?? {}).map(([name, value]) => [`peer-${name}`, value])
-  const all = [...Object.entries(plain), ...Object.entries(client ?? {}), ...peers]
+  const settings = [...Object.entries(topLevel), ...Object.entries(client ?? {}), ...peers]
   return Object.fromEntries(
-    all
+    settings
       .filter(([, value]) => value !== null && value !== '')
       .map(([name, value]) => [name, String(value)]),
   )
 }
 
-/** For `DiscoveredProcess.paths`. */
+/** The host paths that a component's flags refer to, by flag. */
 export const pathsOf = ({ process: { flags }, locate }: Found): Record<string, string> =>
   Object.fromEntries(
     Object.entries(flags)
@@ -76,10 +76,10 @@ export const pathsOf = ({ process: { flags }, locate }: Found): Record<string, s
       .map(([name, value]) => [name, locate(value)]),
   )
 
-export const filesOfProgram = (found: Found): Desired[] => {
-  const { program, configs } = found.process
-  const named = Object.entries(pathsOf(found)).flatMap(([name, pattern]): Desired[] => [
-    ...(textFlags.test(name) ? [{ kind: 'text' as const, pattern, of: found }] : []),
+export const filesOfProgram = (component: Found): Desired[] => {
+  const { program, configs } = component.process
+  const flagQueries = Object.entries(pathsOf(component)).flatMap(([name, pattern]): Desired[] => [
+    ...(textFlags.test(name) ? [{ kind: 'text' as const, pattern, component }] : []),
     ...(certificateFlags.test(name) ? [{ kind: 'certificates' as const, pattern }] : []),
     ...(name === 'service-account-key-file' ? [{ kind: 'blocks' as const, pattern }] : []),
     // Logs and data can be large.
@@ -89,8 +89,10 @@ export const filesOfProgram = (found: Found): Desired[] => {
   ])
 
   // haproxy also accepts a directory.
-  const own = configs.flatMap((path) => (program === 'haproxy' ? [path, `${path}/*.cfg`] : [path]))
-  const runtime =
+  const configPaths = configs.flatMap((path) =>
+    program === 'haproxy' ? [path, `${path}/*.cfg`] : [path],
+  )
+  const containerdPaths =
     program === 'containerd'
       ? [
           '/etc/containerd/config.toml',
@@ -99,25 +101,23 @@ export const filesOfProgram = (found: Found): Desired[] => {
         ]
       : []
 
-  const dropIns =
-    program === 'kubelet' && found.process.flags['config-dir']
-      ? [`${found.process.flags['config-dir']}/*.conf`]
-      : []
+  const dropInDirectory = component.process.flags['config-dir']
+  const dropIns = program === 'kubelet' && dropInDirectory ? [`${dropInDirectory}/*.conf`] : []
 
   return [
-    ...named,
-    ...own.map((pattern): Desired => ({ kind: 'text', pattern, of: found })),
-    ...texts(...runtime, ...dropIns),
+    ...flagQueries,
+    ...configPaths.map((pattern): Desired => ({ kind: 'text', pattern, component })),
+    ...toTextQueries(...containerdPaths, ...dropIns),
   ]
 }
 
-const matches = (text: string, pattern: RegExp): string[] =>
-  [...text.matchAll(pattern)].map(([, found = '']) => found)
+const findCaptures = (text: string, pattern: RegExp): string[] =>
+  [...text.matchAll(pattern)].map(([, capture = '']) => capture)
 
 export const hostNames = (hosts: readonly (string | undefined)[]): Desired[] =>
   hosts.flatMap((host) => (host && !isIP(host) ? [{ kind: 'name' as const, pattern: host }] : []))
 
-const ofKubeconfig = ({ path, text }: DiscoveredFile): Desired[] => {
+const listKubeconfigReferences = ({ path, text }: DiscoveredFile): Desired[] => {
   const server = serverIn(text)
   if (!server) return []
 
@@ -130,11 +130,11 @@ const ofKubeconfig = ({ path, text }: DiscoveredFile): Desired[] => {
   ]
 }
 
-/** The files and host names in a file. */
-export const namedIn = (file: DiscoveredFile, of: Found | undefined): Desired[] => {
-  if (!of) return ofKubeconfig(file)
+/** Queries for the files and host names that a file refers to. */
+export const namedIn = (file: DiscoveredFile, component: Found | undefined): Desired[] => {
+  if (!component) return listKubeconfigReferences(file)
 
-  const { program, configs } = of.process
+  const { program, configs } = component.process
   if (program === 'pacemaker') return []
   // Its key file is never read.
   if (program === 'corosync') {
@@ -144,16 +144,16 @@ export const namedIn = (file: DiscoveredFile, of: Found | undefined): Desired[] 
   const text = file.text.replace(/^\s*[#!].*/gm, '')
   // nginx looks for a relative path beside its main file, keepalived beside the file that names it.
   const directory = posix.dirname(program === 'nginx' ? (configs[0] ?? file.path) : file.path)
-  const includes = matches(text, /(?:^|[;{\s])include[a-z]?\s+["']?([^\s"';]+)/g).map(
+  const includes = findCaptures(text, /(?:^|[;{\s])include[a-z]?\s+["']?([^\s"';]+)/g).map(
     (path): Desired => ({
       kind: 'text',
-      pattern: path.startsWith('/') ? of.locate(path) : posix.resolve(directory, path),
-      of,
+      pattern: path.startsWith('/') ? component.locate(path) : posix.resolve(directory, path),
+      component,
     }),
   )
 
   const servers = hostNames(
-    matches(text, /\bserver\s+(?:\S+\s+)?([a-zA-Z][\w.-]*:\d+)/g).map(
+    findCaptures(text, /\bserver\s+(?:\S+\s+)?([a-zA-Z][\w.-]*:\d+)/g).map(
       (match) => hostAndPort(match)?.host,
     ),
   )
@@ -161,10 +161,10 @@ export const namedIn = (file: DiscoveredFile, of: Found | undefined): Desired[] 
   if (program === 'haproxy') return servers
   if (program === 'nginx') return [...includes, ...servers]
   if (program === 'keepalived') {
-    const scripts = matches(
+    const scripts = findCaptures(
       text,
       /\b(?:script|misc_path|notify\w*)\s+["']*(?:\S*\/(?:ba)?sh\s+(?=\/))?(\/[^\s"';]+)/g,
-    ).map(of.locate)
+    ).map(component.locate)
 
     return [
       ...includes,
@@ -178,7 +178,9 @@ export const namedIn = (file: DiscoveredFile, of: Found | undefined): Desired[] 
   // The configuration files of kube-proxy and the scheduler name their kubeconfigs.
   const kubeconfig = yamlIn(file.text)?.clientConnection?.kubeconfig
   return [
-    ...ofKubeconfig(file),
-    ...(typeof kubeconfig === 'string' && kubeconfig ? texts(of.locate(kubeconfig)) : []),
+    ...listKubeconfigReferences(file),
+    ...(typeof kubeconfig === 'string' && kubeconfig
+      ? toTextQueries(component.locate(kubeconfig))
+      : []),
   ]
 }

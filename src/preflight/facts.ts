@@ -6,18 +6,18 @@ import { addressesOf } from '../observe/machine-facts.js'
 /** The state of a host before the installation. */
 export interface HostFacts {
   /**
-   * The cluster that owns the host: digest of its certificate authority, and its name if quorate
+   * The cluster that owns the host: digest of its CA, and its name if quorate
    * created it.
    */
   owner?: { authority: string; name?: string }
-  /** Architecture, with the names of Go: amd64, arm64. */
+  /** CPU architecture, as Go names it: amd64, arm64. */
   processor: string
   kernel: string
   os: { id: string; version: string; name: string }
   packageManager: 'apt' | 'dnf' | 'none'
   /** The version of systemd. 0 = it is not installed. */
   systemd: number
-  /** Programs that quorate needs before it can install packages. */
+  /** Missing tools that quorate needs before it can install packages. */
   lacks: string[]
   /** The number of subnets on the interfaces of a balancer that contain the virtual IP. */
   coveringRoutes: number
@@ -57,9 +57,9 @@ export interface HostFacts {
   /** Configuration files that were not written by quorate. */
   foreignConfigs: string[]
   listeners: { address: string; port: number; program: string }[]
-  /** Programs that have a UDP port. */
+  /** Processes that listen on a UDP port. */
   udpListeners?: HostFacts['listeners']
-  /** What shows that the manager of the virtual IP serves the owner of the host. */
+  /** Evidence that the user already runs the virtual IP manager for another purpose. */
   otherUse?: string
   /** Firewall chains that may drop packets, and to which quorate can add rules. */
   filters: string[]
@@ -74,7 +74,7 @@ export interface HostFacts {
   leftovers: string[]
   /** Number of running containers in each containerd namespace. Docker uses `moby`. */
   containers: Record<string, number>
-  /** Directories of the owner's containerd that are not the default. */
+  /** Non-default directories that the user's containerd is configured with. */
   containerdFolders: string[]
   /** Name of the package server if packages are missing and the name cannot be resolved. */
   unresolved?: string
@@ -85,7 +85,7 @@ export interface HostFacts {
   clock: { leastMs: number; mostMs: number }
 }
 
-const mtuOf = (json: string): Record<string, number> => {
+const parseMtus = (json: string): Record<string, number> => {
   try {
     const links = JSON.parse(json) as { ifname?: string; mtu?: number }[]
     return Object.fromEntries(
@@ -101,14 +101,14 @@ const mtuOf = (json: string): Record<string, number> => {
  * Parses an entry such as `10.0.0.1:22 sshd`, `[::]:80 nginx` or `127.0.0.53%lo:53
  * systemd-resolve`.
  */
-const listenerOf = (text: string): HostFacts['listeners'] => {
+const parseListener = (text: string): HostFacts['listeners'] => {
   const [, address = '', port, program = ''] = /^(\S+):(\d+) ?(.*)$/.exec(text) ?? []
   return port === undefined
     ? []
     : [{ address: address.replace(/%.*$/, ''), port: Number(port), program }]
 }
 
-const countOf = (names: readonly string[]): Record<string, number> => {
+const countByName = (names: readonly string[]): Record<string, number> => {
   const count: Record<string, number> = {}
   for (const name of names) count[name] = (count[name] ?? 0) + 1
   return count
@@ -125,58 +125,65 @@ export const parseHostFacts = (text: string, startedMs: number, endedMs: number)
     lines.set(name, [...(lines.get(name) ?? []), value.trim()])
   }
 
-  const all = (name: string): string[] => lines.get(name) ?? []
-  const one = (name: string): string => all(name)[0] ?? ''
-  const [id = '', version = '', ...name] = one('os').split(' ')
-  const clocks = all('clock').map((value) => Number(value) / 1e6)
-  const container = one('container')
-  const authority = one('authority')
-  const latency = one('latency')
-  const holder = one('answers-at')
-  const unresolved = one('unresolved')
+  const getValues = (name: string): string[] => lines.get(name) ?? []
+  const getValue = (name: string): string => getValues(name)[0] ?? ''
+  const [id = '', version = '', ...name] = getValue('os').split(' ')
+  const clocks = getValues('clock').map((value) => Number(value) / 1e6)
+  const container = getValue('container')
+  const caDigest = getValue('authority')
+  const latency = getValue('latency')
+  const holder = getValue('answers-at')
+  const unresolved = getValue('unresolved')
 
-  const rebootsAt = one('reboots')
+  const rebootsAt = getValue('reboots')
   return {
-    ...(authority ? { owner: { authority, ...(one('name') ? { name: one('name') } : {}) } } : {}),
-    processor: processorName(one('processor')),
-    kernel: one('kernel'),
+    ...(caDigest
+      ? { owner: { authority: caDigest, ...(getValue('name') ? { name: getValue('name') } : {}) } }
+      : {}),
+    processor: processorName(getValue('processor')),
+    kernel: getValue('kernel'),
     os: { id, version, name: name.join(' ') },
-    packageManager: (['apt', 'dnf'] as const).find((name) => name === one('packages')) ?? 'none',
-    systemd: Number(one('systemd')),
-    lacks: all('lacks'),
-    coveringRoutes: Number(one('covering-routes')),
+    packageManager:
+      (['apt', 'dnf'] as const).find((name) => name === getValue('packages')) ?? 'none',
+    systemd: Number(getValue('systemd')),
+    lacks: getValues('lacks'),
+    coveringRoutes: Number(getValue('covering-routes')),
     ...(container ? { container } : {}),
-    bootId: one('boot'),
-    cpus: Number(one('cpus')),
-    memoryBytes: Number(one('memory')) * 1024,
-    swapBytes: Number(one('swap')) * 1024,
-    diskFreeBytes: Number(one('disk')),
+    bootId: getValue('boot'),
+    cpus: Number(getValue('cpus')),
+    memoryBytes: Number(getValue('memory')) * 1024,
+    swapBytes: Number(getValue('swap')) * 1024,
+    diskFreeBytes: Number(getValue('disk')),
     spaces: parseSpaces(text),
     ...(latency ? { diskLatencyMs: Number(latency) / 1000 } : {}),
-    cgroupVersion: one('cgroup') === 'cgroup2fs' ? 2 : 1,
-    selinux: one('selinux') === 'enforcing',
-    overcommit: Number(one('overcommit')),
+    cgroupVersion: getValue('cgroup') === 'cgroup2fs' ? 2 : 1,
+    selinux: getValue('selinux') === 'enforcing',
+    overcommit: Number(getValue('overcommit')),
     ...(rebootsAt ? { rebootsAt } : {}),
-    addresses: addressesOf(one('ip')),
-    ipv6Addresses: addressesOf(one('ip6'), 'inet6'),
-    ...(one('ipv6-holder') ? { ipv6VirtualIpHolder: one('ipv6-holder') } : {}),
-    mtu: mtuOf(one('ip')),
-    missingModules: all('no-module'),
-    missingPrograms: all('no-program'),
-    activeUnits: all('active'),
-    foreignConfigs: all('config'),
-    listeners: all('listens').flatMap(listenerOf),
-    ...(lines.has('listens-udp') ? { udpListeners: all('listens-udp').flatMap(listenerOf) } : {}),
-    ...(one('other-use') ? { otherUse: one('other-use') } : {}),
-    filters: all('drops'),
-    ...(one('nft') ? { nft: { version: one('nft'), typedSets: all('typed-set') } } : {}),
-    ...(lines.has('trusts') ? { trusted: one('trusts').split(' ') } : {}),
-    leftovers: all('there'),
-    containerdFolders: all('containerd-folder'),
-    containers: countOf(all('container-of')),
-    nameServers: all('name-server').map((value) => {
-      const [address = '', responses] = value.split(' ')
-      return { address, answers: responses === 'yes' }
+    addresses: addressesOf(getValue('ip')),
+    ipv6Addresses: addressesOf(getValue('ip6'), 'inet6'),
+    ...(getValue('ipv6-holder') ? { ipv6VirtualIpHolder: getValue('ipv6-holder') } : {}),
+    mtu: parseMtus(getValue('ip')),
+    missingModules: getValues('no-module'),
+    missingPrograms: getValues('no-program'),
+    activeUnits: getValues('active'),
+    foreignConfigs: getValues('config'),
+    listeners: getValues('listens').flatMap(parseListener),
+    ...(lines.has('listens-udp')
+      ? { udpListeners: getValues('listens-udp').flatMap(parseListener) }
+      : {}),
+    ...(getValue('other-use') ? { otherUse: getValue('other-use') } : {}),
+    filters: getValues('drops'),
+    ...(getValue('nft')
+      ? { nft: { version: getValue('nft'), typedSets: getValues('typed-set') } }
+      : {}),
+    ...(lines.has('trusts') ? { trusted: getValue('trusts').split(' ') } : {}),
+    leftovers: getValues('there'),
+    containerdFolders: getValues('containerd-folder'),
+    containers: countByName(getValues('container-of')),
+    nameServers: getValues('name-server').map((value) => {
+      const [address = '', responds] = value.split(' ')
+      return { address, answers: responds === 'yes' }
     }),
     ...(unresolved ? { unresolved } : {}),
     ...(holder ? { virtualIpHolder: holder } : {}),

@@ -24,13 +24,13 @@ import type { Failure } from './rules/between.js'
 import { diskNeeds } from './rules/resources.js'
 
 /** Enough for a busy or distant host. */
-const responseMs = 60_000
+const scriptTimeoutMs = 60_000
 
 /**
  * Kernel modules that containerd, kube-proxy and the pod network require. The path exists if the
  * module is loaded or built in.
  */
-const modulesFor = (cluster: Cluster, machine: MachineSpec): string[] => [
+const listRequiredModules = (cluster: Cluster, machine: MachineSpec): string[] => [
   'overlay:/sys/module/overlay',
   'nf_conntrack:/proc/sys/net/netfilter/nf_conntrack_max',
   ...(cluster.network.plugin.kind === 'routed' ? [] : ['br_netfilter:/proc/sys/net/bridge']),
@@ -49,6 +49,7 @@ export interface LookOptions {
   signal?: AbortSignal
 }
 
+/** Gathers the facts that the preflight rules evaluate, in one round trip to the host. */
 export const lookAtHost = async (
   cluster: Cluster,
   spec: MachineSpec,
@@ -56,7 +57,7 @@ export const lookAtHost = async (
   { programs, isNew, signal }: LookOptions,
 ): Promise<HostFacts> => {
   const script = packageScript('preflight/facts.sh', {
-    modules: modulesFor(cluster, spec).join(' '),
+    modules: listRequiredModules(cluster, spec).join(' '),
     programs: programs.join(' '),
     units: entryUnits.join(' '),
     configs: entryConfigPaths.join(' '),
@@ -68,23 +69,23 @@ export const lookAtHost = async (
     firewall: guestFile('services/firewall.sh'),
   })
 
-  const find = managerOn(cluster, spec)?.packages.otherUse?.find
-  const otherUse = find ? `(\n${guestScript(find)})\n` : ''
-  const [address, own] = [ipv6Of(cluster.endpoint), ipv6Of(spec)]
-  const holder =
-    isNew && address && own
-      ? `(\n${guestScript('preflight/ipv6-holder.sh', { address, own })}) | sed '/^has$/d; s/^/ipv6-holder /' &\n`
+  const otherUsePath = managerOn(cluster, spec)?.packages.otherUse?.find
+  const otherUseScript = otherUsePath ? `(\n${guestScript(otherUsePath)})\n` : ''
+  const [address, machineAddress] = [ipv6Of(cluster.endpoint), ipv6Of(spec)]
+  const holderScript =
+    isNew && address && machineAddress
+      ? `(\n${guestScript('preflight/ipv6-holder.sh', { address, own: machineAddress })}) | sed '/^has$/d; s/^/ipv6-holder /' &\n`
       : ''
   const startedMs = Date.now()
 
   const { stdout } = await machine.sh(
     guestScript('observe/owner.sh') +
       spaceScript(Object.keys(diskNeeds)) +
-      otherUse +
-      holder +
+      otherUseScript +
+      holderScript +
       script,
     {
-      timeoutMs: responseMs,
+      timeoutMs: scriptTimeoutMs,
       ...(signal ? { signal } : {}),
     },
   )
@@ -92,14 +93,14 @@ export const lookAtHost = async (
   return parseHostFacts(stdout, startedMs, Date.now())
 }
 
-const program = (mode: string, words: readonly (string | number)[]): string =>
-  `exec perl -e ${shellQuote(guestFile('preflight/connections.pl'))} ${mode} ${words.join(' ')}\n`
+const buildTestCommand = (mode: string, args: readonly (string | number)[]): string =>
+  `exec perl -e ${shellQuote(guestFile('preflight/connections.pl'))} ${mode} ${args.join(' ')}\n`
 
 interface Listener {
   /** Resolves when it listens, or if it cannot listen. */
   ready: Promise<unknown>
   /** Resolves when it has stopped on the machine. */
-  ended: Promise<unknown>
+  exited: Promise<unknown>
 }
 
 /** Listens on the ports until the signal aborts. */
@@ -109,15 +110,15 @@ const listen = (
   signal: AbortSignal,
 ): Listener => {
   let onReady = (): void => {}
-  const listens = new Promise<void>((done) => {
+  const listening = new Promise<void>((done) => {
     onReady = done
   })
   const onLine = (line: string): void => (line === 'listening' ? onReady() : undefined)
-  const ended = machine
-    .sh(program('listen', ports), { timeoutMs: responseMs, signal, onLine })
+  const exited = machine
+    .sh(buildTestCommand('listen', ports), { timeoutMs: scriptTimeoutMs, signal, onLine })
     .catch(fallBackTo(undefined))
 
-  return { ready: Promise.race([listens, ended]), ended }
+  return { ready: Promise.race([listening, exited]), exited }
 }
 
 const groupBy = <T>(items: readonly T[], key: (item: T) => string): Map<string, T[]> => {
@@ -128,51 +129,65 @@ const groupBy = <T>(items: readonly T[], key: (item: T) => string): Map<string, 
 
 /**
  * Tests the connections that the cluster will need to and from new hosts. New hosts listen on the
- * ports of the cluster; on other hosts, the programs of the cluster are already running. If a host
+ * ports of the cluster; on other hosts, the cluster's components are already running. If a host
  * cannot run the test, it reports no failures.
  */
 export const tryConnections = async (
   cluster: Cluster,
   fleet: Fleet,
-  added: ReadonlyMap<string, HostFacts>,
-  running: ReadonlySet<string>,
+  newHosts: ReadonlyMap<string, HostFacts>,
+  runningHosts: ReadonlySet<string>,
 ): Promise<Failure[]> => {
-  const isThere = (name: string): boolean => added.has(name) || running.has(name)
-  const desired = connectionsOf(cluster).filter(({ from, to, port }) => {
-    // Programs that use these protocols do not answer the test, and would log its packets as
+  const isAvailable = (name: string): boolean => newHosts.has(name) || runningHosts.has(name)
+  const testableConnections = connectionsOf(cluster).filter(({ from, to, port }) => {
+    // Daemons that use VRRP or UDP do not respond to the test, and would log its packets as
     // errors.
-    if (port === 'vrrp') return added.has(from) && added.has(to)
+    if (port === 'vrrp') return newHosts.has(from) && newHosts.has(to)
     if (
       typeof port === 'string' &&
-      (!added.has(to) ||
-        added.get(to)?.udpListeners?.some((listener) => `${listener.port}/udp` === port))
+      (!newHosts.has(to) ||
+        newHosts.get(to)?.udpListeners?.some((listener) => `${listener.port}/udp` === port))
     ) {
       return false
     }
 
-    return isThere(from) && isThere(to) && (added.has(from) || added.has(to))
+    return isAvailable(from) && isAvailable(to) && (newHosts.has(from) || newHosts.has(to))
   })
 
   const stop = new AbortController()
   const targets = groupBy(
-    desired.filter(({ to }) => added.has(to)),
+    testableConnections.filter(({ to }) => newHosts.has(to)),
     ({ to }) => to,
   )
-  const listeners = [...targets].map(([to, some]) =>
-    listen(fleet.machine(to), [...new Set(some.map((one) => one.port))], stop.signal),
+  const listeners = [...targets].map(([to, connections]) =>
+    listen(
+      fleet.machine(to),
+      [...new Set(connections.map((connection) => connection.port))],
+      stop.signal,
+    ),
   )
 
   try {
     await Promise.all(listeners.map((listener) => listener.ready))
-    const addressOf = new Map(cluster.machines.map((machine) => [machine.name, machine.address]))
-    const sources = groupBy(desired, ({ from }) => from)
+    const addressByName = new Map(
+      cluster.machines.map((machine) => [machine.name, machine.address]),
+    )
+    const sources = groupBy(testableConnections, ({ from }) => from)
 
     const failures = await Promise.all(
-      [...sources].map(async ([from, some]) => {
-        const byTarget = new Map(some.map((one) => [`${addressOf.get(one.to)}:${one.port}`, one]))
+      [...sources].map(async ([from, connections]) => {
+        const byTarget = new Map(
+          connections.map((connection) => [
+            `${addressByName.get(connection.to)}:${connection.port}`,
+            connection,
+          ]),
+        )
         const { stdout } = await fleet
           .machine(from)
-          .sh(program('dial', [...byTarget.keys()]), { timeoutMs: responseMs, allowFailure: true })
+          .sh(buildTestCommand('dial', [...byTarget.keys()]), {
+            timeoutMs: scriptTimeoutMs,
+            allowFailure: true,
+          })
 
         return stdout.split('\n').flatMap((line) => {
           const [target = '', reason = ''] = line.split(' ')
@@ -185,6 +200,6 @@ export const tryConnections = async (
     return failures.flat()
   } finally {
     stop.abort(new Error('the test of connections is over'))
-    await Promise.all(listeners.map((listener) => listener.ended))
+    await Promise.all(listeners.map((listener) => listener.exited))
   }
 }

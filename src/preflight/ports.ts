@@ -17,13 +17,13 @@ import { etcdHealthPort } from '../render/etcd.js'
 import { type Traffic, udpPortsOf } from '../virtual-ip/connections.js'
 import { getVipManager } from '../virtual-ip/managers.js'
 
-/** A port on which a program of the cluster listens. */
+/** A port on which a cluster component listens. */
 export interface NeededPort {
   port: number
   program: string
   /**
-   * Set if the program listens only on this address. Another program can then use the same port on
-   * another address.
+   * Set if the component listens only on this address. Another process can then use the same port
+   * on another address.
    */
   address?: string
   /** Default: TCP. */
@@ -35,12 +35,12 @@ const kubeletPort = 10_250
 
 /** Returns all ports that must be free on a machine. */
 export const portsOn = (cluster: Cluster, machine: MachineSpec): NeededPort[] => {
-  const is = (list: readonly MachineSpec[]): boolean =>
-    list.some((one) => one.name === machine.name)
+  const isAmong = (list: readonly MachineSpec[]): boolean =>
+    list.some((candidate) => candidate.name === machine.name)
 
-  const place = proxyPlace(cluster, machine)
+  const proxyLocation = proxyPlace(cluster, machine)
   return [
-    ...(is(nodes(cluster))
+    ...(isAmong(nodes(cluster))
       ? [
           { port: kubeletPort, program: 'kubelet' },
           { port: 10_248, program: 'kubelet', address: loopback },
@@ -48,24 +48,24 @@ export const portsOn = (cluster: Cluster, machine: MachineSpec): NeededPort[] =>
           { port: 10_256, program: 'kube-proxy' },
         ]
       : []),
-    ...(cluster.loadBalancer && is(workers(cluster))
+    ...(cluster.loadBalancer && isAmong(workers(cluster))
       ? [gossipPort, metricsPort].map((port) => ({ port, program: 'MetalLB' }))
       : []),
-    ...(is(controlPlanes(cluster))
+    ...(isAmong(controlPlanes(cluster))
       ? [
           { port: apiServerPort, program: 'kube-apiserver', address: machine.address },
           { port: 10_257, program: 'kube-controller-manager', address: loopback },
           { port: 10_259, program: 'kube-scheduler', address: loopback },
         ]
       : []),
-    ...(is(etcdMachines(cluster))
+    ...(isAmong(etcdMachines(cluster))
       ? [
           { port: 2379, program: 'etcd' },
           { port: 2380, program: 'etcd', address: machine.address },
           { port: etcdHealthPort, program: 'etcd', address: loopback },
         ]
       : []),
-    ...(place === 'virtual-ip'
+    ...(proxyLocation === 'virtual-ip'
       ? [
           ...entriesOf(cluster).map(({ address, port }) => ({
             port,
@@ -84,7 +84,7 @@ export const portsOn = (cluster: Cluster, machine: MachineSpec): NeededPort[] =>
     ...(watchesReach(cluster, machine)
       ? [{ port: reachPort, program: 'the load balancer', address: machine.address }]
       : []),
-    ...(place === 'loopback'
+    ...(proxyLocation === 'loopback'
       ? [{ port: nodeLocalPort, program: 'the load balancer', address: loopback }]
       : []),
     ...jobsOn(cluster, machine)
@@ -106,7 +106,7 @@ export interface Connection {
 
 /** Returns all connections that the machines of a cluster need. */
 export const connectionsOf = (cluster: Cluster): Connection[] => {
-  const between = (
+  const connectAll = (
     sources: readonly MachineSpec[],
     targets: readonly MachineSpec[],
     port: Connection['port'],
@@ -118,15 +118,15 @@ export const connectionsOf = (cluster: Cluster): Connection[] => {
     )
 
   const manager = getVipManager(cluster)
-  const planes = controlPlanes(cluster)
+  const controlPlaneMachines = controlPlanes(cluster)
   const members = etcdMachines(cluster)
-  const withProxy = cluster.machines.filter((machine) => proxyPlace(cluster, machine))
+  const proxyMachines = cluster.machines.filter((machine) => proxyPlace(cluster, machine))
 
   return [
-    ...between(members, members, 2380),
-    ...between([...new Set([...planes, ...members])], members, 2379),
-    ...between(withProxy, planes, apiServerPort),
-    ...between(planes, nodes(cluster), kubeletPort),
-    ...(manager ? between(balancers(cluster), balancers(cluster), manager.traffic) : []),
+    ...connectAll(members, members, 2380),
+    ...connectAll([...new Set([...controlPlaneMachines, ...members])], members, 2379),
+    ...connectAll(proxyMachines, controlPlaneMachines, apiServerPort),
+    ...connectAll(controlPlaneMachines, nodes(cluster), kubeletPort),
+    ...(manager ? connectAll(balancers(cluster), balancers(cluster), manager.traffic) : []),
   ]
 }

@@ -7,24 +7,23 @@ import { type Problem, problem } from '../model/problem.js'
 
 const timeoutMs = 30_000
 
-const kernelWithoutQueue = ({ stdout }: { stdout: string }): string | undefined =>
+const parseKernelWithoutQueue = ({ stdout }: { stdout: string }): string | undefined =>
   /^no-queue (\S+)/m.exec(stdout)?.[1]
 
 /**
- * Refuses the add-on for NetworkPolicies if the kernel of a node lacks `queue` of nftables. Asks
- * the nodes that are not `skipped`. The machines of a lab have the kernel of this computer. A host
- * that does not respond is reported by others.
+ * Rejects the NetworkPolicy add-on if a node's kernel does not support the nftables `queue`
+ * statement. Lab machines share the local kernel. Unreachable hosts are reported elsewhere.
  */
 export const inspectQueues = async (
   { cluster, fleet }: { cluster: Cluster; fleet: Fleet },
-  skipped: readonly string[],
+  skippedNodes: readonly string[],
 ): Promise<Problem[]> => {
-  const asked = nodes(cluster).filter(({ name }) => !skipped.includes(name))
-  if (!cluster.addons?.networkPolicies || asked.length === 0) return []
+  const targetNodes = nodes(cluster).filter(({ name }) => !skippedNodes.includes(name))
+  if (!cluster.addons?.networkPolicies || targetNodes.length === 0) return []
 
   const script = guestScript('preflight/queue.sh')
   if (fleet.isLab) {
-    const kernel = kernelWithoutQueue(await runProcess(['sh', '-c', script], { timeoutMs }))
+    const kernel = parseKernelWithoutQueue(await runProcess(['sh', '-c', script], { timeoutMs }))
     return kernel ? [problem('kernel-without-queue', { kernel, of: 'this computer' })] : []
   }
 
@@ -32,10 +31,10 @@ export const inspectQueues = async (
     const kernel = await fleet
       .machine(machine)
       .sh(script, { timeoutMs })
-      .then(kernelWithoutQueue, fallBackTo(undefined))
+      .then(parseKernelWithoutQueue, fallBackTo(undefined))
 
     return kernel ? [problem('kernel-without-queue', { kernel, of: machine }, { machine })] : []
   }
 
-  return (await Promise.all(asked.map(({ name }) => query(name)))).flat()
+  return (await Promise.all(targetNodes.map(({ name }) => query(name)))).flat()
 }

@@ -25,6 +25,7 @@ import {
   selinux,
 } from './rules/system.js'
 
+/** The preflight rules that evaluate each host on its own. */
 export const rules: readonly Rule[] = [
   ...[
     operatingSystem,

@@ -17,8 +17,12 @@ type BackendCheck = Pick<
 export const backendDetectMs = (timing: { backendCheck: BackendCheck }): Span => {
   const { intervalMs, fastIntervalMs, timeoutMs, fall } = timing.backendCheck
   const limitMs = Math.min(timeoutMs, intervalMs)
-  const tail = fall * limitMs + (fall - 1) * fastIntervalMs
-  return span(tail, intervalMs + tail, `${fall} /readyz checks without an answer in ${limitMs} ms`)
+  const failingChecksMs = fall * limitMs + (fall - 1) * fastIntervalMs
+  return span(
+    failingChecksMs,
+    intervalMs + failingChecksMs,
+    `${fall} /readyz checks without a response in ${limitMs} ms`,
+  )
 }
 
 /**
@@ -40,12 +44,12 @@ const synRetriesMs = 127_000
  * that machine `attempts` times.
  */
 export const connectWaitMs = (connectMs: number, attempts: number): Span => {
-  const onceMs = Math.min(connectMs, synRetriesMs)
+  const attemptMs = Math.min(connectMs, synRetriesMs)
   // Before it tries the same server again, haproxy pauses for the connect timeout, but for at most
   // a second.
   return span(
     0,
-    attempts * onceMs + (attempts - 1) * Math.min(onceMs, 1000),
+    attempts * attemptMs + (attempts - 1) * Math.min(attemptMs, 1000),
     'a connection waits for the connect timeout of the proxy',
   )
 }
@@ -54,8 +58,8 @@ export const connectWaitMs = (connectMs: number, attempts: number): Span => {
 const healthCheckMs = 2000
 
 /**
- * The API server runs, but its etcd does not respond. /readyz asks etcd twice in turn, for its
- * checks `etcd` and `etcd-readiness`. Each asks at most once per half of its time limit, and
+ * The API server runs, but its etcd does not respond. /readyz queries etcd twice in turn, for its
+ * checks `etcd` and `etcd-readiness`. Each queries at most once per half of its time limit, and
  * otherwise returns the last result (k8s.io/apiserver, storagebackend/factory/etcd3.go).
  */
 export const withoutStoreMs = (timing: Timing): Span => {
@@ -83,22 +87,22 @@ export const lacksChecks = (cluster: Cluster): boolean =>
   proxyIn(cluster) === 'nginx' && cluster.observed !== undefined
 
 /**
- * `seen` is the time of haproxy. For nginx, quorate starts curl for each check, and then nft
- * (guest/services/nginx-checks.pl).
+ * `detection` is the time that haproxy needs. For nginx, quorate starts curl for each check, and
+ * then nft (guest/services/nginx-checks.pl).
  */
-export const withChecksMs = (cluster: Cluster, seen: Span): Span =>
+export const withChecksMs = (cluster: Cluster, detection: Span): Span =>
   proxyIn(cluster) === 'nginx' && !cluster.observed
-    ? inTurn(seen, span(0, 2 * nftStartMs, 'the firewall rejects connections of nginx'))
-    : seen
+    ? inTurn(detection, span(0, 2 * nftStartMs, 'the firewall rejects connections of nginx'))
+    : detection
 
 /**
  * A server accepts connections and does not respond. The outage lasts until a proxy with health
  * checks detects it. Requests that it already has wait for the client's own timeout.
  */
-export const unansweredMs = (cluster: Cluster, seen: Span): Span =>
+export const unansweredMs = (cluster: Cluster, detection: Span): Span =>
   lacksChecks(cluster)
     ? unbounded('nginx sees only failed connections, not unanswered ones')
-    : withChecksMs(cluster, seen)
+    : withChecksMs(cluster, detection)
 
 /**
  * The etcd member of a stacked API server does not respond. The health gate rejects connections to
@@ -116,17 +120,17 @@ export const apiGateMs = ({ etcd: { lookMs, silentMs } }: Timing): Span =>
  * in that time are closed at the end. Measured with API servers of 0.3 GB: 50 to 450 ms, longer
  * under CPU contention.
  */
-const processEndMs = 450
+const processExitMs = 450
 
 /**
- * The API server ended and its port rejects connections. With redispatch, the proxy tries the next
+ * The API server exited and its port rejects connections. With redispatch, the proxy tries the next
  * server for the same client connection (measured: none of 200 failed), so only running requests
  * fail.
  */
 export const backendRefusedMs = (timing: Timing): Span => {
   return span(
     0,
-    processEndMs + timing.connectMs,
+    processExitMs + timing.connectMs,
     'open connections are closed, new ones use the next server',
   )
 }
@@ -156,8 +160,8 @@ export const carrierLostMs = (timing: Timing, hosted: Hosted | undefined): Span 
  */
 export const apiServerStoppedMs = (timing: Timing): Span => {
   // The server responds with status 500, so no check times out.
-  const seenMs = backendFailedMs(timing.backendCheck).highMs
-  if (seenMs < timing.apiShutdownDelayMs) {
+  const detectionMs = backendFailedMs(timing.backendCheck).highMs
+  if (detectionMs < timing.apiShutdownDelayMs) {
     return span(0, timing.connectMs, 'balancers stop using it before it closes its port')
   }
 

@@ -2,7 +2,7 @@ import { type Span, span } from '../../model/span.js'
 import type { Timing } from '../../model/timing.js'
 
 /**
- * The leader of controller-manager or scheduler ended. Its lease expires, minus the time since its
+ * The leader of controller-manager or scheduler exited. Its lease expires, minus the time since its
  * last renewal. A standby checks once per retry period with a jitter of 1.2 (client-go,
  * leaderelection.go: JitterFactor).
  */
@@ -18,8 +18,8 @@ export const leaseTakeoverMs = (timing: {
 }
 
 /**
- * Time from the lease to the start of the last of its forty controllers: 0.7 s on an idle computer,
- * 2.5 s during a drill.
+ * Time from acquiring the lease until the last of the controller-manager's forty controllers has
+ * started: 0.7 s on an idle computer, 2.5 s during a drill.
  */
 const controllersStartMs = { low: 500, high: 2500 }
 
@@ -51,19 +51,19 @@ export const nodeNotReadyMs = (timing: Timing): Span => {
 }
 
 /**
- * Replacements of its pods start only after the toleration, too (DefaultTolerationSeconds). The
- * upper limit allows 10 s for the start.
+ * The pods of a lost node are replaced only after their toleration has also expired
+ * (DefaultTolerationSeconds). The upper limit allows 10 s for the start.
  */
 export const podReplacementMs = (timing: Timing): Span => {
-  const seen = nodeNotReadyMs(timing)
+  const detection = nodeNotReadyMs(timing)
   const { monitorGraceMs, tolerationMs } = timing.node
   const because = `grace of ${monitorGraceMs / 1000} s, toleration of ${tolerationMs / 1000} s`
-  return span(seen.lowMs + tolerationMs, seen.highMs + tolerationMs + 10_000, because)
+  return span(detection.lowMs + tolerationMs, detection.highMs + tolerationMs + 10_000, because)
 }
 
 /**
- * One of several DNS pods ended. Its share of queries is lost until the Service excludes it, within
- * seconds, because of its readiness probe (twice a second) or the lease of its node. A resolver
- * retries after 5 s (resolv.conf, timeout).
+ * One of several DNS pods exited. Its share of queries is lost until the Service excludes it,
+ * within seconds, because of its readiness probe (twice a second) or the lease of its node. A
+ * resolver retries after 5 s (resolv.conf, timeout).
  */
 export const dnsPodLostMs = (): Span => span(0, 5000, 'resolvers repeat a query after 5 s')

@@ -9,17 +9,17 @@ const noAddress = nothing('the cluster has no virtual IP')
 /** The virtual IP has to move to another balancer. */
 export const addressMoveMs = (
   cluster: Cluster,
-  why: 'holderLost' | 'handOver' | 'proxyStopped' | 'proxyFrozen',
+  cause: 'holderLost' | 'handOver' | 'proxyStopped' | 'proxyFrozen',
 ): Span => {
   const manager = getVipManager(cluster)
   const count = balancers(cluster).length
   if (!manager || count < 2) return unbounded('no other balancer takes the address')
-  return manager.outages[why](getTiming(cluster), count)
+  return manager.outages[cause](getTiming(cluster), count)
 }
 
 /**
- * guest/services/reach-watch.pl needs four whole rounds. Then the check of the proxy fails, as if
- * that were stopped.
+ * The holder of the virtual IP is cut off. guest/services/reach-watch.pl needs four full rounds to
+ * detect that. Then the proxy's health check fails, as if the proxy had stopped.
  */
 export const holderCutOffMs = (cluster: Cluster): Span => {
   if (cluster.observed) {
@@ -27,25 +27,27 @@ export const holderCutOffMs = (cluster: Cluster): Span => {
   }
 
   const { connectMs } = getTiming(cluster)
-  const noticed = span(
+  const detection = span(
     4 * connectMs,
     5 * connectMs,
-    `4 attempts of ${connectMs} ms without an answer`,
+    `4 attempts of ${connectMs} ms without a response`,
   )
 
-  return inTurn(noticed, addressMoveMs(cluster, 'proxyStopped'))
+  return inTurn(detection, addressMoveMs(cluster, 'proxyStopped'))
 }
 
 /**
- * The holder receives no packets, but still sends. Before it gives up, it asks an API server on its
- * own machine, which waits for etcd.
+ * The holder receives no packets, but still sends. Before it releases the virtual IP, it queries an
+ * API server on its own machine, which waits for etcd.
  */
 export const holderDeafMs = (cluster: Cluster): Span => {
-  const [timing, all] = [getTiming(cluster), balancers(cluster)]
-  const byManager =
-    all.length > 1 ? getVipManager(cluster)?.outages.holderDeaf?.(timing, all.length) : undefined
-  if (byManager) return byManager
-  if (!all.some(({ roles }) => roles.includes('control-plane'))) return holderCutOffMs(cluster)
+  const [timing, machines] = [getTiming(cluster), balancers(cluster)]
+  const managerOutage =
+    machines.length > 1
+      ? getVipManager(cluster)?.outages.holderDeaf?.(timing, machines.length)
+      : undefined
+  if (managerOutage) return managerOutage
+  if (!machines.some(({ roles }) => roles.includes('control-plane'))) return holderCutOffMs(cluster)
 
   return inTurn(
     holderCutOffMs(cluster),
@@ -58,21 +60,21 @@ export const addressClaimedMs = (cluster: Cluster): Span =>
   getVipManager(cluster)?.outages.claimed(getTiming(cluster), balancers(cluster).length) ??
   noAddress
 
-/** A program or the traffic of what moves the virtual IP is lost. */
+/** A component of the virtual IP manager fails, or its traffic is dropped. */
 export const managerLostMs = (cluster: Cluster, loss: OwnLoss): Span =>
   getVipManager(cluster)?.outages.own[loss]?.(getTiming(cluster), balancers(cluster).length) ??
-  nothing('the cluster has no such program')
+  nothing('the cluster has no such component')
 
 /**
  * The proxy is killed, and systemd restarts it 10 ms later. systemd keeps haproxy's listening
  * socket open, so new connections wait (measured 0.08 to 0.36 s under CPU contention). nginx has no
  * such socket, so they are rejected for that time. Open connections are closed in both cases.
  */
-export const proxyKilledMs = (held: boolean): Span =>
+export const proxyKilledMs = (keepsSocketOpen: boolean): Span =>
   span(
     0,
     500,
-    held
+    keepsSocketOpen
       ? 'connections wait in the listening socket until the proxy has restarted'
       : 'refused until systemd has restarted the proxy',
   )

@@ -4,8 +4,8 @@ import type { Timing } from '../../model/timing.js'
 import { nftStartMs } from './api-server.js'
 
 /**
- * The leader ended. Each follower waits for a random time of one to two election timeouts since the
- * last heartbeat (raft, resetRandomizedElectionTimeout), then requests votes. The upper limit
+ * The leader exited. Each follower waits for a random time of one to two election timeouts since
+ * the last heartbeat (raft, resetRandomizedElectionTimeout), then requests votes. The upper limit
  * allows for one exchange of pre-vote and vote.
  */
 export const etcdElectionMs = (timing: {
@@ -48,21 +48,21 @@ export const hasEtcdChecks = (cluster: Cluster): boolean =>
  */
 export const etcdMemberTimeoutMs = ({ etcd }: Timing): number => 2 * etcd.silentMs
 
-/** The checks look once more, and then start nft and ss. */
-const leaveOutMs = ({ etcd }: Timing): Span =>
+/** The checks poll once more, and then start nft and ss. */
+const excludeMemberMs = ({ etcd }: Timing): Span =>
   span(0, etcd.lookMs + 2 * nftStartMs, 'the API servers stop using the member')
 
 /** A separate member stops responding, and the others have a leader. */
 export const silentMemberMs = (timing: Timing): Span =>
-  inTurn(leaveOutMs(timing), span(0, timing.etcd.lookMs + etcdMemberTimeoutMs(timing), ''))
+  inTurn(excludeMemberMs(timing), span(0, timing.etcd.lookMs + etcdMemberTimeoutMs(timing), ''))
 
 /**
- * The separate member that leads stops responding. It is left out when the others have served for a
- * moment.
+ * A leader on a separate machine stops responding. It is excluded once the other members have
+ * served for a moment.
  */
 export const silentLeaderMs = (timing: Timing): Span =>
   inTurn(
     etcdElectionMs(timing),
-    inTurn(leaveOutMs(timing), span(0, timing.etcd.silentMs, '')),
+    inTurn(excludeMemberMs(timing), span(0, timing.etcd.silentMs, '')),
     'etcd election, then the API servers stop using the member',
   )

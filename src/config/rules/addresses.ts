@@ -18,7 +18,7 @@ export const addressFault = (text: string): string => {
   return ''
 }
 
-/** ` (the /24 in which most machines are)` if the file does not set the subnet. */
+/** A note for messages on where the machine subnet comes from, if the file does not set it. */
 export const derivedHint = ({ wire }: Subject): string =>
   wire.spec.network?.machineSubnet === undefined ? ', the /24 of most machines' : ''
 
@@ -27,10 +27,10 @@ export const derivedHint = ({ wire }: Subject): string =>
  * single host.
  */
 export const unusable = (address: number, machineSubnet: string): string | undefined => {
-  const top = Math.floor(address / 2 ** 24)
-  if (top === 0) return 'which cannot be the address of a machine'
-  if (top === 127) return 'which is a loopback address'
-  if (top >= 224) return 'which is a multicast or reserved address'
+  const firstOctet = Math.floor(address / 2 ** 24)
+  if (firstOctet === 0) return 'which cannot be the address of a machine'
+  if (firstOctet === 127) return 'which is a loopback address'
+  if (firstOctet >= 224) return 'which is a multicast or reserved address'
 
   const subnet = parseCidr(machineSubnet)
   if (!subnet || subnet.length > 30) return undefined
@@ -44,8 +44,8 @@ export const machineAddresses: Rule = (subject) => {
   const subnet = parseCidr(cluster.network.machineSubnet)
   return cluster.machines.flatMap(({ name, address, zone = '' }, i): Finding[] => {
     const path = machinePath(i, 'address')
-    const n = parseAddress(address)
-    if (n === undefined) {
+    const ip = parseAddress(address)
+    if (ip === undefined) {
       return [
         wrong('invalid-address', path, {
           field: pathText(path),
@@ -55,14 +55,21 @@ export const machineAddresses: Rule = (subject) => {
       ]
     }
 
-    const own =
+    const zoneSubnet =
       new Map(Object.entries(cluster.network.zoneSubnets ?? {})).get(zone) ??
       cluster.network.machineSubnet
-    const why = unusable(n, own)
-    if (why) {
-      return [wrong('unusable-address', path, { field: pathText(path), address, why, subnet: own })]
+    const reason = unusable(ip, zoneSubnet)
+    if (reason) {
+      return [
+        wrong('unusable-address', path, {
+          field: pathText(path),
+          address,
+          why: reason,
+          subnet: zoneSubnet,
+        }),
+      ]
     }
-    if (!subnet || cluster.network.zoneSubnets || within(n, subnet)) return []
+    if (!subnet || cluster.network.zoneSubnets || within(ip, subnet)) return []
 
     return [
       wrong('machine-outside-subnet', path, {
@@ -77,9 +84,9 @@ export const machineAddresses: Rule = (subject) => {
 
 export const uniqueAddresses: Rule = ({ cluster }) =>
   cluster.machines.flatMap(({ name, address }, i) => {
-    const first = cluster.machines.findIndex((machine) => machine.address === address)
-    const other = cluster.machines[first]?.name ?? ''
-    return first < i
+    const firstIndex = cluster.machines.findIndex((machine) => machine.address === address)
+    const other = cluster.machines[firstIndex]?.name ?? ''
+    return firstIndex < i
       ? [wrong('duplicate-machine-address', machinePath(i, 'address'), { name, address, other })]
       : []
   })

@@ -8,21 +8,21 @@ export const someBalancer: Rule = ({ cluster, wire }): Finding[] => {
   if (!manager || wire.spec.controlPlane?.hosted) return []
 
   const { fewestBalancers: fewest, mostBalancers } = manager.rules
-  const all = balancers(cluster)
-  const [only] = all
+  const machines = balancers(cluster)
+  const [firstBalancer] = machines
 
-  if (fewest > 1 && all.length < fewest) {
+  if (fewest > 1 && machines.length < fewest) {
     return [
       wrong('too-few-balancers', ['spec', 'balancer'], {
         kind: cluster.balancer,
-        count: all.length,
+        count: machines.length,
         fewest,
-        missing: fewest - all.length,
+        missing: fewest - machines.length,
       }),
     ]
   }
 
-  if (!only) {
+  if (!firstBalancer) {
     return [
       {
         ...wrong('no-balancer', ['spec', wire.spec.balancer ? 'balancer' : 'machines'], {
@@ -33,23 +33,24 @@ export const someBalancer: Rule = ({ cluster, wire }): Finding[] => {
     ]
   }
 
-  const path = machinePath(cluster.machines.indexOf(only), 'roles')
+  const path = machinePath(cluster.machines.indexOf(firstBalancer), 'roles')
   // If it is the only control plane too, redundancy() reports it.
   if (
-    all.length === 1 &&
-    only.roles.includes('control-plane') &&
+    machines.length === 1 &&
+    firstBalancer.roles.includes('control-plane') &&
     controlPlanes(cluster).length === 1
   ) {
     return []
   }
 
-  if (all.length === 1) return [doubtful('single-balancer', path, { machine: only.name })]
-  if (all.length <= mostBalancers) return []
+  if (machines.length === 1)
+    return [doubtful('single-balancer', path, { machine: firstBalancer.name })]
+  if (machines.length <= mostBalancers) return []
 
-  const extra = all[mostBalancers] ?? only
+  const firstExcess = machines[mostBalancers] ?? firstBalancer
   return [
-    wrong('too-many-balancers', machinePath(cluster.machines.indexOf(extra), 'roles'), {
-      count: all.length,
+    wrong('too-many-balancers', machinePath(cluster.machines.indexOf(firstExcess), 'roles'), {
+      count: machines.length,
       most: mostBalancers,
     }),
   ]
@@ -57,8 +58,8 @@ export const someBalancer: Rule = ({ cluster, wire }): Finding[] => {
 
 /** Only a warning: a balancer is replaced by adding one and removing another. */
 export const oddBalancers: Rule = ({ cluster }) => {
-  const all = balancers(cluster)
-  const [count, last, rules] = [all.length, all.at(-1), getVipManager(cluster)?.rules]
+  const machines = balancers(cluster)
+  const [count, last, rules] = [machines.length, machines.at(-1), getVipManager(cluster)?.rules]
   if (!rules || !last || count <= rules.fewestBalancers || count > rules.mostBalancers) return []
 
   const needed = neededBalancers(cluster, count)
@@ -76,17 +77,14 @@ export const balancerAddresses: Rule = ({ cluster }) =>
     }),
   )
 
-export const balancerHasUse: Rule = ({ cluster, wire }) =>
-  hasVirtualIp(cluster) || wire.spec.controlPlane?.hosted
-    ? []
-    : cluster.machines.flatMap(({ name, roles }, i) => {
-        const at = roles.indexOf('balancer')
-        return at < 0
-          ? []
-          : [
-              doubtful('unused-balancer-role', machinePath(i, 'roles', at), {
-                name,
-                kind: cluster.balancer,
-              }),
-            ]
-      })
+export const balancerHasUse: Rule = ({ cluster, wire }) => {
+  if (hasVirtualIp(cluster) || wire.spec.controlPlane?.hosted) return []
+
+  return cluster.machines.flatMap(({ name, roles }, i) => {
+    const roleIndex = roles.indexOf('balancer')
+    if (roleIndex < 0) return []
+
+    const path = machinePath(i, 'roles', roleIndex)
+    return [doubtful('unused-balancer-role', path, { name, kind: cluster.balancer })]
+  })
+}

@@ -8,13 +8,13 @@ import { machinePath, type Rule } from './rule.js'
 
 export const badValue = (
   path: FieldPath,
-  found: unknown,
+  value: unknown,
   expected: string,
   atKey = false,
 ): Finding => ({
   ...wrong('invalid-node-setting', path, {
     field: `${atKey ? 'a name in ' : ''}${pathText(atKey ? path.slice(0, -1) : path)}`,
-    found: JSON.stringify(found),
+    found: JSON.stringify(value),
     expected,
   }),
   atKey,
@@ -30,7 +30,7 @@ export const withoutEffect = (path: FieldPath, reason: string): Finding => ({
   atKey: true,
 })
 
-/** The amounts of a mapping that are no quantities of Kubernetes. */
+/** Reports the values of a mapping that are not Kubernetes quantities. */
 export const badQuantities = (path: FieldPath, amounts: unknown): Finding[] =>
   Object.entries(isMapping(amounts) ? amounts : {}).flatMap(([name, amount]) =>
     isQuantity(String(amount))
@@ -38,24 +38,24 @@ export const badQuantities = (path: FieldPath, amounts: unknown): Finding[] =>
       : [badValue([...path, name], amount, 'a quantity such as 500m, 256Mi or 2Gi')],
   )
 
-const ownedIn = (
+const findOwnedOverrides = (
   config: Mapping | undefined,
   path: FieldPath,
   fields: readonly OwnedField[],
 ): Finding[] =>
   fields.flatMap(({ field, same, instead }) => {
-    const found = field === undefined ? undefined : settingAt(config, field.split('.'))
-    return found && found.value !== same ? [owned([...path, ...found.path], instead)] : []
+    const setting = field === undefined ? undefined : settingAt(config, field.split('.'))
+    return setting && setting.value !== same ? [owned([...path, ...setting.path], instead)] : []
   })
 
 /** The flags are one variable in a file that systemd and shells read. */
 const plainValue = /^[^\s"'`$\\\P{ASCII}\p{Cc}]*$/u
 
-const flagFindings = (flags: Record<string, string>, path: FieldPath): Finding[] =>
+const validateFlags = (flags: Record<string, string>, path: FieldPath): Finding[] =>
   Object.entries(flags).flatMap(([name, value]) => {
-    const own = ownedByKubelet.find(({ flag }) => flag === name)
-    if (own && (own.same === undefined || String(own.same) !== value)) {
-      return [owned([...path, name], own.instead)]
+    const ownedField = ownedByKubelet.find(({ flag }) => flag === name)
+    if (ownedField && (ownedField.same === undefined || String(ownedField.same) !== value)) {
+      return [owned([...path, name], ownedField.instead)]
     }
 
     return plainValue.test(value)
@@ -63,29 +63,30 @@ const flagFindings = (flags: Record<string, string>, path: FieldPath): Finding[]
       : [badValue([...path, name], value, 'ASCII text without spaces, quotes, $ and \\')]
   })
 
-const kubeletFindings = (
+const validateKubelet = (
   { config, extraArgs = {} }: NonNullable<Cluster['kubelet']>,
   path: FieldPath,
 ): Finding[] => [
-  ...ownedIn(config, [...path, 'config'], ownedByKubelet),
-  ...flagFindings(extraArgs, [...path, 'extraArgs']),
+  ...findOwnedOverrides(config, [...path, 'config'], ownedByKubelet),
+  ...validateFlags(extraArgs, [...path, 'extraArgs']),
   // The kubelet reads these only after it has validated its configuration.
   ...['systemReserved', 'kubeReserved'].flatMap((name) =>
     badQuantities([...path, 'config', name], config?.[name]),
   ),
 ]
 
-/** What can be known without the kubelet. It is asked about the rest before a change. */
+/** Static validation only. The kubelet binary validates the rest before a change. */
 export const kubeletSettings: Rule = ({ cluster }) => [
-  ...kubeletFindings(cluster.kubelet ?? {}, ['spec', 'kubelet']),
+  ...validateKubelet(cluster.kubelet ?? {}, ['spec', 'kubelet']),
   ...cluster.machines.flatMap(({ kubelet = {} }, i) =>
-    kubeletFindings(kubelet, machinePath(i, 'kubelet')),
+    validateKubelet(kubelet, machinePath(i, 'kubelet')),
   ),
 ]
 
 export const kubeProxySettings: Rule = ({ cluster }) => {
   const path = ['spec', 'kubeProxy', 'config']
-  if (hasKubeProxy(cluster)) return ownedIn(cluster.kubeProxy?.config, path, ownedByKubeProxy)
+  if (hasKubeProxy(cluster))
+    return findOwnedOverrides(cluster.kubeProxy?.config, path, ownedByKubeProxy)
   if (cluster.kubeProxy?.config) return [withoutEffect(path, 'kube-proxy is not enabled')]
 
   return cluster.network.plugin.kind === 'routed'

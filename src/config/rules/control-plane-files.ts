@@ -12,10 +12,10 @@ import { fileFault } from './files.js'
 import { issuerPattern, issuerRule } from './oidc.js'
 import type { Rule } from './rule.js'
 
-const ofKind = (kind: string, shape: z.ZodRawShape = {}): z.ZodType =>
+const buildKindSchema = (kind: string, shape: z.ZodRawShape = {}): z.ZodType =>
   z.looseObject({ apiVersion: z.string(), kind: z.literal(kind), ...shape })
 
-const probed = ['/livez', '/readyz']
+const probePaths = ['/livez', '/readyz']
 
 const anonymous = z
   .looseObject({
@@ -26,7 +26,7 @@ const anonymous = z
     ({ enabled, conditions = [] }) =>
       enabled &&
       (conditions.length === 0 ||
-        probed.every((one) => conditions.some(({ path }) => path === one))),
+        probePaths.every((probePath) => conditions.some(({ path }) => path === probePath))),
     'the kubelet and the load balancers request /livez and /readyz without credentials; set enabled: true, with these paths as conditions',
   )
 
@@ -52,30 +52,33 @@ const auditRule = z.looseObject({
 const kubeconfig = z.looseObject({ clusters: z.array(z.unknown()).min(1) })
 
 /**
- * What a file must at least be. The component evaluates the rest when it starts. Undefined if the
- * file need not be YAML.
+ * The minimal schema for the file of a flag. The component validates the rest when it starts.
+ * Undefined if the file need not be YAML.
  */
-const schemaOf = (flag: string, { hosted }: Cluster): z.ZodType | undefined =>
+const getFileSchema = (flag: string, { hosted }: Cluster): z.ZodType | undefined =>
   ({
-    'admission-control-config-file': ofKind('AdmissionConfiguration'),
-    'audit-policy-file': ofKind('Policy', { rules: z.array(auditRule).min(1) }),
+    'admission-control-config-file': buildKindSchema('AdmissionConfiguration'),
+    'audit-policy-file': buildKindSchema('Policy', { rules: z.array(auditRule).min(1) }),
     'audit-webhook-config-file': kubeconfig,
-    'authentication-config': ofKind('AuthenticationConfiguration', {
+    'authentication-config': buildKindSchema('AuthenticationConfiguration', {
       anonymous: anonymous.optional(),
       jwt: jwt.nullish(),
     }),
     'authentication-token-webhook-config-file': kubeconfig,
-    'authorization-config': ofKind('AuthorizationConfiguration', {
+    'authorization-config': buildKindSchema('AuthorizationConfiguration', {
       authorizers: z
         .array(z.looseObject({ type: z.string() }))
         .refine(
-          (all) => ['Node', 'RBAC'].every((one) => all.some(({ type }) => type === one)),
+          (authorizers) =>
+            ['Node', 'RBAC'].every((requiredType) =>
+              authorizers.some(({ type }) => type === requiredType),
+            ),
           'the cluster needs the types Node and RBAC',
         ),
     }),
     'authorization-webhook-config-file': kubeconfig,
-    'egress-selector-config-file': ofKind('EgressSelectorConfiguration'),
-    [encryptionFlag]: ofKind('EncryptionConfiguration', {
+    'egress-selector-config-file': buildKindSchema('EgressSelectorConfiguration'),
+    [encryptionFlag]: buildKindSchema('EncryptionConfiguration', {
       resources: z
         .array(
           z.strictObject({
@@ -85,8 +88,8 @@ const schemaOf = (flag: string, { hosted }: Cluster): z.ZodType | undefined =>
         )
         .min(1),
     }),
-    'tracing-config-file': ofKind('TracingConfiguration'),
-    config: ofKind('KubeSchedulerConfiguration', {
+    'tracing-config-file': buildKindSchema('TracingConfiguration'),
+    config: buildKindSchema('KubeSchedulerConfiguration', {
       clientConnection: schedulerConnection(hosted ? '/etc/kubernetes/quorate' : '/etc/kubernetes'),
     }),
   })[flag]
@@ -101,10 +104,10 @@ const schedulerConnection = (directory: string): z.ZodType => {
 }
 
 /**
- * The first fault of a YAML file, with its position in that file. It quotes no value, because the
+ * The first error in a YAML file, with its position in that file. It quotes no value, because the
  * file may be secret.
  */
-const faultIn = (
+const findFirstError = (
   path: string,
   schema: z.ZodType,
 ): { line: number; column: number; reason: string } | undefined => {
@@ -151,23 +154,23 @@ const faultIn = (
 }
 
 /** `settingFiles` reports files that cannot be read. */
-const invalid = (field: FieldPath, path: string, schema: z.ZodType | undefined): Finding[] => {
-  const fault = schema && !fileFault(path) && faultIn(path, schema)
-  return fault ? [wrong('invalid-flag-file', field, { path, ...fault })] : []
+const validateFile = (field: FieldPath, path: string, schema: z.ZodType | undefined): Finding[] => {
+  const error = schema && !fileFault(path) && findFirstError(path, schema)
+  return error ? [wrong('invalid-flag-file', field, { path, ...error })] : []
 }
 
-const unusable = (field: FieldPath, reason: string): Finding[] => [
+const reportUnusable = (field: FieldPath, reason: string): Finding[] => [
   wrong('unusable-control-plane-setting', field, { field: pathText(field), reason }),
 ]
 
-/** The Secret of a hosted component has the certificates too. */
-const hostedName =
+/** File names that the certificates and kubeconfigs take in a hosted component's Secret. */
+const reservedHostedNames =
   /^((etcd-|front-proxy-|signing-)?ca|sa|apiserver.*|front-proxy-client|scheduler|controller-manager)\.(crt|key|pub|conf)$/
 
-const obstacleOf = (
+const explainUnusableFile = (
   cluster: Cluster,
   file: UserFile,
-  all: readonly UserFile[],
+  files: readonly UserFile[],
 ): string | undefined => {
   const { component, flag, name, path } = file
   if (flag && cluster.extraArgs?.[component]?.[flag] !== undefined) {
@@ -180,20 +183,20 @@ const obstacleOf = (
     return 'rename the file: use at most 60 letters, digits, dots, hyphens and underscores'
   }
 
-  const isTaken = all
-    .slice(0, all.indexOf(file))
+  const isTaken = files
+    .slice(0, files.indexOf(file))
     .some((other) => other.name === name && other.path !== path)
-  return isTaken || (cluster.hosted && hostedName.test(name))
+  return isTaken || (cluster.hosted && reservedHostedNames.test(name))
     ? `another file has the name ${name}; rename this one`
     : undefined
 }
 
 export const controlPlaneFiles: Rule = ({ cluster }) =>
-  userFilesOf(cluster).flatMap((file, _, all) => {
-    const reason = obstacleOf(cluster, file, all)
+  userFilesOf(cluster).flatMap((file, _, files) => {
+    const reason = explainUnusableFile(cluster, file, files)
     return reason
-      ? unusable(file.field, reason)
-      : invalid(file.field, file.path, schemaOf(file.flag ?? '', cluster))
+      ? reportUnusable(file.field, reason)
+      : validateFile(file.field, file.path, getFileSchema(file.flag ?? '', cluster))
   })
 
 const jsonPatch = z.array(
@@ -203,7 +206,7 @@ const jsonPatch = z.array(
   }),
 )
 
-const wrongName = (name: string): string => {
+const explainInvalidPatchName = (name: string): string => {
   if (name.startsWith('kubeletconfiguration')) {
     return 'it would not reach the workers; use spec.kubelet.config'
   }
@@ -219,26 +222,22 @@ export const controlPlanePatches: Rule = ({ cluster }) =>
     const field = ['spec', 'controlPlane', 'patches', i]
     const name = parsePatchName(path)
     if (cluster.hosted) {
-      return unusable(field, 'a hosted control plane has no static pods; remove the field')
+      return reportUnusable(field, 'a hosted control plane has no static pods; remove the field')
     }
-    if (!name) return unusable(field, wrongName(basename(path)))
+    if (!name) return reportUnusable(field, explainInvalidPatchName(basename(path)))
     if (name.target === 'etcd' && !controlPlanes(cluster).some(hasEtcdPod)) {
-      return unusable(field, 'etcd is no static pod in this cluster; use spec.etcd.extraArgs')
+      return reportUnusable(
+        field,
+        'etcd is not a static pod in this cluster; use spec.etcd.extraArgs',
+      )
     }
 
-    return invalid(field, path, name.type === 'json' ? jsonPatch : z.looseObject({}))
+    return validateFile(field, path, name.type === 'json' ? jsonPatch : z.looseObject({}))
   })
 
-/** Go reads these words as false. */
-export const anonymousHealthChecks: Rule = ({ cluster }) =>
-  /^(false|f|0)$/i.test(cluster.extraArgs?.apiServer?.['anonymous-auth'] ?? '')
-    ? [
-        wrong('health-checks-need-anonymous', [
-          'spec',
-          'controlPlane',
-          'extraArgs',
-          'apiServer',
-          'anonymous-auth',
-        ]),
-      ]
-    : []
+/** Health checks need anonymous access. The pattern matches what Go parses as false. */
+export const anonymousHealthChecks: Rule = ({ cluster }) => {
+  const isDisabled = /^(false|f|0)$/i.test(cluster.extraArgs?.apiServer?.['anonymous-auth'] ?? '')
+  const path = ['spec', 'controlPlane', 'extraArgs', 'apiServer', 'anonymous-auth']
+  return isDisabled ? [wrong('health-checks-need-anonymous', path)] : []
+}

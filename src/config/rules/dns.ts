@@ -7,10 +7,10 @@ import { badQuantities, badValue, withoutEffect } from './components.js'
 import { isDomain } from './labels.js'
 import type { Rule } from './rule.js'
 
-const at = (...path: string[]): FieldPath => ['spec', 'dns', ...path]
+const dnsPath = (...path: string[]): FieldPath => ['spec', 'dns', ...path]
 
-/** CoreDNS ends if it forwards to itself. The cluster DNS has the tenth address of the Services. */
-const serverFindings = (
+/** CoreDNS exits if it forwards to itself. It has the tenth address of the Service subnet. */
+const validateServers = (
   { network }: Cluster,
   servers: readonly string[],
   path: FieldPath,
@@ -24,51 +24,50 @@ const serverFindings = (
 
     const isItself =
       /^(127|0)\./.test(host) || address - 10 === parseCidr(network.serviceSubnet)?.first
-    return isItself
-      ? [
-          badValue(
-            [...path, i],
-            server,
-            'the address of another server: for CoreDNS, this one is itself',
-          ),
-        ]
-      : []
+    if (!isItself) return []
+
+    const expected = 'the address of another server: CoreDNS would forward to itself'
+    return [badValue([...path, i], server, expected)]
   })
 
-const stubFindings = (cluster: Cluster): Finding[] =>
-  Object.entries(cluster.dns.stubDomains ?? {}).flatMap(([given, servers]) => {
-    const [path, domain] = [at('stubDomains', given), given.toLowerCase().replace(/\.$/, '')]
-    if (!isDomain(domain)) return [badValue(path, given, 'a domain such as corp.example', true)]
+const validateStubDomains = (cluster: Cluster): Finding[] =>
+  Object.entries(cluster.dns.stubDomains ?? {}).flatMap(([key, servers]) => {
+    const [path, domain] = [dnsPath('stubDomains', key), key.toLowerCase().replace(/\.$/, '')]
+    if (!isDomain(domain)) return [badValue(path, key, 'a domain such as corp.example', true)]
     if (`.${domain}`.endsWith(`.${cluster.network.dnsDomain}`)) {
       return [
         badValue(
           path,
-          given,
+          key,
           `a domain outside of ${cluster.network.dnsDomain}, which has the names of Services`,
           true,
         ),
       ]
     }
 
-    return serverFindings(cluster, servers, path)
+    return validateServers(cluster, servers, path)
   })
 
-const resourceFindings = ({
+const validateResources = ({
   requests = {},
   limits = {},
 }: NonNullable<Cluster['dns']['resources']>): Finding[] => {
-  const unreadable = [
-    ...badQuantities(at('resources', 'requests'), requests),
-    ...badQuantities(at('resources', 'limits'), limits),
+  const quantityFindings = [
+    ...badQuantities(dnsPath('resources', 'requests'), requests),
+    ...badQuantities(dnsPath('resources', 'limits'), limits),
   ]
-  if (unreadable.length > 0) return unreadable
+  if (quantityFindings.length > 0) return quantityFindings
 
   return Object.entries(requests)
     .filter(
       ([name, amount]) => name in limits && parseMilliValue(amount) > parseMilliValue(limits[name]),
     )
     .map(([name, amount]) =>
-      badValue(at('resources', 'requests', name), amount, `at most the limit, ${limits[name]}`),
+      badValue(
+        dnsPath('resources', 'requests', name),
+        amount,
+        `at most the limit, ${limits[name]}`,
+      ),
     )
 }
 
@@ -77,12 +76,12 @@ export const dnsSettings: Rule = ({ cluster }) => {
   if (!hasCoredns(cluster)) {
     return (['stubDomains', 'upstreams', 'resources'] as const)
       .filter((field) => dns[field] !== undefined)
-      .map((field) => withoutEffect(at(field), 'CoreDNS is not enabled'))
+      .map((field) => withoutEffect(dnsPath(field), 'CoreDNS is not enabled'))
   }
 
   return [
-    ...stubFindings(cluster),
-    ...serverFindings(cluster, dns.upstreams ?? [], at('upstreams')),
-    ...resourceFindings(dns.resources ?? {}),
+    ...validateStubDomains(cluster),
+    ...validateServers(cluster, dns.upstreams ?? [], dnsPath('upstreams')),
+    ...validateResources(dns.resources ?? {}),
   ]
 }

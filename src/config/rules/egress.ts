@@ -8,19 +8,22 @@ import { parsePortRange } from '../port-range.js'
 import { registryAt } from '../registries.js'
 import type { Rule } from './rule.js'
 
-type Faults = [field: FieldPath, why: string | false | undefined][]
+/** Pairs of a field and its error message. The message is falsy if the field is valid. */
+type FieldErrors = [field: FieldPath, reason: string | false | undefined][]
 
-const findings = (
+const toFindings = (
   name: 'invalid-registry' | 'invalid-proxy' | 'invalid-firewall-port',
   base: FieldPath,
-  faults: Faults,
+  errors: FieldErrors,
 ): Finding[] =>
-  faults.flatMap(([field, why]) =>
-    why ? [wrong(name, [...base, ...field], { field: pathText([...base, ...field]), why })] : [],
+  errors.flatMap(([field, reason]) =>
+    reason
+      ? [wrong(name, [...base, ...field], { field: pathText([...base, ...field]), why: reason })]
+      : [],
   )
 
 /** Never repeats the text, which may contain a password. */
-const urlFault = (text: string, path: RegExp): string | undefined => {
+const validateUrl = (text: string, path: RegExp): string | undefined => {
   if (text.includes('@')) {
     return 'it contains a login, which would be recorded with the cluster. Use the fields username and password'
   }
@@ -32,7 +35,10 @@ const urlFault = (text: string, path: RegExp): string | undefined => {
     : 'it is not the URL of a server'
 }
 
-const loginFaults = ({ username, password }: Pick<Registry, 'username' | 'password'>): Faults => [
+const validateLogin = ({
+  username,
+  password,
+}: Pick<Registry, 'username' | 'password'>): FieldErrors => [
   [['username'], username !== undefined && !password && 'a login also needs password'],
   [['password'], username === undefined && password && 'a login also needs username'],
   [
@@ -43,15 +49,14 @@ const loginFaults = ({ username, password }: Pick<Registry, 'username' | 'passwo
 ]
 
 /** rules/files.ts reports a file that cannot be read. */
-const caFault = (text: string): string | undefined => {
+const validateCA = (text: string): string | undefined => {
   if (text.includes('PRIVATE KEY-----')) {
     return 'the file contains a private key, which would be recorded with the cluster'
   }
 
   try {
-    return pemBlocks(text, 'CERTIFICATE').map((block) => new X509Certificate(block)).length > 0
-      ? undefined
-      : 'the file has no certificate in PEM format'
+    const certificates = pemBlocks(text, 'CERTIFICATE').map((block) => new X509Certificate(block))
+    return certificates.length > 0 ? undefined : 'the file has no certificate in PEM format'
   } catch (error) {
     discardError(error)
     return 'a certificate in the file is damaged'
@@ -59,13 +64,14 @@ const caFault = (text: string): string | undefined => {
 }
 
 export const registries: Rule = ({ cluster }) => {
-  const mirrorFault = (mirror: string): string | undefined => {
-    const fault = urlFault(mirror, /^[\w./~-]*$/)
-    if (fault) return fault
+  const validateMirror = (mirror: string): string | undefined => {
+    const error = validateUrl(mirror, /^[\w./~-]*$/)
+    if (error) return error
 
     const url = new URL(mirror)
-    const own = registryAt(cluster, url)?.[1]
-    const isExposed = url.protocol === 'http:' && own?.password && !own.plainHttp
+    const mirrorRegistry = registryAt(cluster, url)?.[1]
+    const isExposed =
+      url.protocol === 'http:' && mirrorRegistry?.password && !mirrorRegistry.plainHttp
     return isExposed
       ? `the login of ${url.host} would be sent without TLS. Write https://, or give that host plainHttp: true`
       : undefined
@@ -73,8 +79,8 @@ export const registries: Rule = ({ cluster }) => {
 
   return Object.entries(cluster.registries ?? {}).flatMap(([host, registry]) => {
     const { mirrors, fallback, caFile, plainHttp, password } = registry
-    const cas = caFile && cluster.localFiles?.[caFile]
-    return findings(
+    const caPem = caFile && cluster.localFiles?.[caFile]
+    return toFindings(
       'invalid-registry',
       ['spec', 'registries', host],
       [
@@ -89,12 +95,12 @@ export const registries: Rule = ({ cluster }) => {
           /^(index|registry-1)\.docker\.io$/.test(host) &&
             'the host of Docker Hub in the names of images is docker.io',
         ],
-        ...(mirrors ?? []).map((mirror, i): Faults[number] => [
+        ...(mirrors ?? []).map((mirror, i): FieldErrors[number] => [
           ['mirrors', i],
-          mirrorFault(mirror),
+          validateMirror(mirror),
         ]),
         [['fallback'], fallback !== undefined && !mirrors?.length && 'it needs mirrors'],
-        [['caFile'], cas && caFault(cas)],
+        [['caFile'], caPem && validateCA(caPem)],
         [['caFile'], caFile && plainHttp && 'a host with plainHttp has no certificate'],
         [
           ['password'],
@@ -108,39 +114,38 @@ export const registries: Rule = ({ cluster }) => {
             plainHttp &&
             'it applies to one host. Give that host its own entry',
         ],
-        ...loginFaults(registry),
+        ...validateLogin(registry),
       ],
     )
   })
 }
 
-export const proxy: Rule = ({ cluster: { proxy, hosted } }) =>
-  proxy
-    ? findings(
-        'invalid-proxy',
-        ['spec', 'proxy'],
-        [
-          [['url'], urlFault(proxy.url, /^\/?$/)],
-          ...loginFaults(proxy),
-          [
-            ['apiServer'],
-            proxy.apiServer &&
-              proxy.password &&
-              'everybody who can read the pods of the API servers would see the password',
-          ],
-          [
-            ['apiServer'],
-            proxy.apiServer &&
-              hosted &&
-              'a hosted control plane uses the network of its host cluster',
-          ],
-        ],
-      )
-    : []
+export const proxy: Rule = ({ cluster: { proxy, hosted } }) => {
+  if (!proxy) return []
+
+  return toFindings(
+    'invalid-proxy',
+    ['spec', 'proxy'],
+    [
+      [['url'], validateUrl(proxy.url, /^\/?$/)],
+      ...validateLogin(proxy),
+      [
+        ['apiServer'],
+        proxy.apiServer &&
+          proxy.password &&
+          'everybody who can read the pods of the API servers would see the password',
+      ],
+      [
+        ['apiServer'],
+        proxy.apiServer && hosted && 'a hosted control plane uses the network of its host cluster',
+      ],
+    ],
+  )
+}
 
 export const firewallPorts: Rule = ({ cluster }) =>
   (cluster.firewall?.ports ?? []).flatMap(({ port, from = [] }, i) =>
-    findings(
+    toFindings(
       'invalid-firewall-port',
       ['spec', 'firewall', 'ports', i],
       [
@@ -149,8 +154,8 @@ export const firewallPorts: Rule = ({ cluster }) =>
           !parsePortRange(typeof port === 'number' ? `${port}-${port}` : port) &&
             `${port} is not a range within 1-65535`,
         ],
-        ...from.map((source, at): Faults[number] => [
-          ['from', at],
+        ...from.map((source, sourceIndex): FieldErrors[number] => [
+          ['from', sourceIndex],
           parseAddress(source) === undefined &&
             !parseCidr(source) &&
             `"${source}" is neither an IPv4 address nor a CIDR`,

@@ -8,24 +8,36 @@ import type { Rule } from './rule.js'
 
 const endpointPath: FieldPath = ['spec', 'endpoint']
 
-const invalid = (path: FieldPath, found: string, why: string, what: string): Finding[] => [
-  wrong('invalid-endpoint-name', path, { field: pathText(path), found, why, what }),
+const reportInvalid = (path: FieldPath, value: string, reason: string, hint: string): Finding[] => [
+  wrong('invalid-endpoint-name', path, {
+    field: pathText(path),
+    found: value,
+    why: reason,
+    what: hint,
+  }),
 ]
 
 /**
  * Clients read a name that ends in a number as an address. People paste the URL of a kubeconfig.
  */
-const checkName = (path: FieldPath, found: string, name = found): Finding[] => {
+const validateName = (path: FieldPath, value: string, name = value): Finding[] => {
   if (/(^|\.)\d+$/.test(name)) {
-    return invalid(path, found, 'it ends in a number', 'write a DNS name, such as api.example.org')
+    return reportInvalid(
+      path,
+      value,
+      'it ends in a number',
+      'write a DNS name, such as api.example.org',
+    )
   }
   if (/^[0-9a-f:]*:[0-9a-f]*:[0-9a-f:]*$/i.test(name)) {
-    return invalid(path, found, 'IPv6 is not supported', 'write a DNS name')
+    return reportInvalid(path, value, 'IPv6 is not supported', 'write a DNS name')
   }
 
-  const why = dnsNameFault(name)
+  const reason = dnsNameFault(name)
   const host = name.replace(/^.*@|^\w+:\/\/|[:/].*$/g, '')
-  return why ? invalid(path, found, why, `write ${dnsNameFrom(host, 'api.example.org')}`) : []
+  return reason
+    ? reportInvalid(path, value, reason, `write ${dnsNameFrom(host, 'api.example.org')}`)
+    : []
 }
 
 export const endpointName: Rule = ({ cluster: { endpoint } }) => {
@@ -34,11 +46,16 @@ export const endpointName: Rule = ({ cluster: { endpoint } }) => {
 
   const fields = endpoint.name.includes(':') && endpointFields(endpoint.name)
   if (fields) {
-    return invalid(path, endpoint.name, 'a name has neither a scheme nor a port', `write ${fields}`)
+    return reportInvalid(
+      path,
+      endpoint.name,
+      'a name has neither a scheme nor a port',
+      `write ${fields}`,
+    )
   }
-  if (!isIPv4(endpoint.name)) return checkName(path, endpoint.name)
+  if (!isIPv4(endpoint.name)) return validateName(path, endpoint.name)
 
-  return invalid(
+  return reportInvalid(
     path,
     endpoint.name,
     'it is an address',
@@ -47,17 +64,17 @@ export const endpointName: Rule = ({ cluster: { endpoint } }) => {
 }
 
 export const extraNames: Rule = ({ cluster: { endpoint } }) =>
-  (endpoint.extraNames ?? []).flatMap((found, i) =>
-    isIPv4(found)
+  (endpoint.extraNames ?? []).flatMap((value, i) =>
+    isIPv4(value)
       ? []
-      : checkName([...endpointPath, 'extraNames', i], found, found.replace(/^\*\./, '')),
+      : validateName([...endpointPath, 'extraNames', i], value, value.replace(/^\*\./, '')),
   )
 
 export const endpointHasAddress: Rule = ({ cluster, wire: { spec } }) => {
   if (spec.endpoint.address !== undefined) return []
 
-  const missing = (why: string, what: string): Finding[] => [
-    { ...wrong('endpoint-needs-address', endpointPath, { why, what }), atKey: true },
+  const reportMissing = (reason: string, hint: string): Finding[] => [
+    { ...wrong('endpoint-needs-address', endpointPath, { why: reason, what: hint }), atKey: true },
   ]
 
   const about = `The virtual IP, or the address of your own balancer. For one that has only a DNS name, set spec.endpoint.name. ${withoutAddress}.`
@@ -74,11 +91,11 @@ export const endpointHasAddress: Rule = ({ cluster, wire: { spec } }) => {
   }
 
   if (spec.controlPlane?.hosted) {
-    return missing('for the nodes of a hosted control plane', 'set spec.endpoint.address')
+    return reportMissing('for the nodes of a hosted control plane', 'set spec.endpoint.address')
   }
   if (!hasVirtualIp(cluster)) return []
 
-  return missing(
+  return reportMissing(
     `for the virtual IP of ${cluster.balancer}`,
     `set spec.endpoint.address to a free address, or spec.balancer to external if the name leads to your own load balancer. ${withoutAddress}`,
   )

@@ -23,40 +23,40 @@ const portPath: FieldPath = ['spec', 'endpoint', 'port']
  */
 const apiServerPort = 6443
 
-const ownerOf = (cluster: Cluster, address = cluster.endpoint.address): MachineSpec | undefined =>
-  cluster.machines.find((machine) => machine.address === address)
+const findMachineByAddress = (
+  cluster: Cluster,
+  address = cluster.endpoint.address,
+): MachineSpec | undefined => cluster.machines.find((machine) => machine.address === address)
 
 const alsoPath: FieldPath = ['spec', 'endpoint', 'also']
 
 /** Every address that leads to the API, with its field. */
-const addressesIn = ({ endpoint }: Cluster): { address: string; path: FieldPath }[] => [
+const listEndpointAddresses = ({ endpoint }: Cluster): { address: string; path: FieldPath }[] => [
   { address: endpoint.address, path: addressPath },
   ...(endpoint.also ?? []).map(({ address }, i) => ({ address, path: [...alsoPath, i] })),
 ]
 
 const isInside = (address: string, subnet: string): boolean => {
-  const [n, block] = [parseAddress(address), parseCidr(subnet)]
-  return n !== undefined && block !== undefined && within(n, block)
+  const [ip, block] = [parseAddress(address), parseCidr(subnet)]
+  return ip !== undefined && block !== undefined && within(ip, block)
 }
 
 export const endpointAddress: Rule = ({ cluster, wire }) =>
-  addressesIn(cluster).flatMap(({ address, path }): Finding[] => {
+  listEndpointAddresses(cluster).flatMap(({ address, path }): Finding[] => {
     if (path === addressPath && wire.spec.endpoint.address === undefined) return []
 
-    const [field, n] = [pathText(path), parseAddress(address)]
+    const [field, ip] = [pathText(path), parseAddress(address)]
     const fields = address.includes(':') && endpointFields(address)
-    const fault = fields
-      ? ` (write ${fields})`
-      : addressFault(address) ||
-        (/[a-z]/i.test(address) ? ' (a DNS name belongs in spec.endpoint.name)' : '')
+    const dnsNameNote = /[a-z]/i.test(address) ? ' (a DNS name belongs in spec.endpoint.name)' : ''
+    const note = fields ? ` (write ${fields})` : addressFault(address) || dnsNameNote
 
-    if (n === undefined) {
-      return [wrong('invalid-address', path, { field, found: address, why: fault })]
+    if (ip === undefined) {
+      return [wrong('invalid-address', path, { field, found: address, why: note })]
     }
 
     const subnet = cluster.network.machineSubnet
-    const why = unusable(n, subnet)
-    return why ? [wrong('unusable-address', path, { field, address, why, subnet })] : []
+    const reason = unusable(ip, subnet)
+    return reason ? [wrong('unusable-address', path, { field, address, why: reason, subnet })] : []
   })
 
 export const withoutAddress =
@@ -66,23 +66,18 @@ export const withoutAddress =
 export const endpointIsNoMachine: Rule = ({ cluster }) => {
   if (cluster.balancer === 'node-local') return []
 
-  const what =
+  const hint =
     cluster.balancer === 'external'
       ? 'write the address of your load balancer'
       : `choose a free address in ${cluster.network.machineSubnet}`
 
-  return addressesIn(cluster).flatMap(({ address, path }) => {
-    const owner = ownerOf(cluster, address)
-    const otherwise = path === addressPath ? `. ${withoutAddress}` : ''
-    return owner
-      ? [
-          wrong('endpoint-is-machine-address', path, {
-            address,
-            machine: owner.name,
-            what: what + otherwise,
-          }),
-        ]
-      : []
+  return listEndpointAddresses(cluster).flatMap(({ address, path }) => {
+    const owner = findMachineByAddress(cluster, address)
+    if (!owner) return []
+
+    const alternative = path === addressPath ? `. ${withoutAddress}` : ''
+    const data = { address, machine: owner.name, what: hint + alternative }
+    return [wrong('endpoint-is-machine-address', path, data)]
   })
 }
 
@@ -91,9 +86,9 @@ export const virtualIpInSubnet: Rule = (subject) => {
   const subnet = cluster.network.machineSubnet
   if (!hasVirtualIp(cluster) || cluster.network.zoneSubnets || !parseCidr(subnet)) return []
 
-  return addressesIn(cluster).flatMap(({ address, path }) => {
-    const n = parseAddress(address)
-    if (n === undefined || unusable(n, subnet) || isInside(address, subnet)) return []
+  return listEndpointAddresses(cluster).flatMap(({ address, path }) => {
+    const ip = parseAddress(address)
+    if (ip === undefined || unusable(ip, subnet) || isInside(address, subnet)) return []
     // If the address is in the pod or Service subnet, another rule reports that.
     if (
       isInside(address, cluster.network.podSubnet) ||
@@ -112,26 +107,26 @@ export const virtualIpInSubnet: Rule = (subject) => {
 export const entriesDiffer: Rule = ({ cluster }) => {
   const entries = entriesOf(cluster)
   return entries.flatMap((entry, i): Finding[] => {
-    const found = (why: string, what: string): Finding[] => [
+    const reportConflict = (reason: string, hint: string): Finding[] => [
       wrong('endpoint-entries-conflict', [...alsoPath, i - 1], {
         address: entry.address,
-        why,
-        what,
+        why: reason,
+        what: hint,
       }),
     ]
 
-    const before = entries.slice(0, i)
-    if (before.some((other) => sameEntry(entry, other))) {
-      return found('is listed twice', 'remove it from spec.endpoint.also')
+    const earlierEntries = entries.slice(0, i)
+    if (earlierEntries.some((other) => sameEntry(entry, other))) {
+      return reportConflict('is listed twice', 'remove it from spec.endpoint.also')
     }
 
-    const twin = before.find(
+    const duplicate = earlierEntries.find(
       (other) => other.virtualRouterId === entry.virtualRouterId && other.address !== entry.address,
     )
-    if (!twin || !usesRouterIds(cluster)) return []
+    if (!duplicate || !usesRouterIds(cluster)) return []
 
-    return found(
-      `has the VRRP router ID ${entry.virtualRouterId} of ${twin.address}`,
+    return reportConflict(
+      `has the VRRP router ID ${entry.virtualRouterId} of ${duplicate.address}`,
       'set its virtualRouterId to a free number from 1 to 255',
     )
   })
@@ -142,9 +137,9 @@ export const entriesDiffer: Rule = ({ cluster }) => {
  * reports that.
  */
 export const endpointOutsidePods: Rule = ({ cluster: { network }, cluster }) =>
-  addressesIn(cluster).flatMap(({ address, path }) => {
-    const field = (['podSubnet', 'serviceSubnet'] as const).find((one) =>
-      isInside(address, network[one]),
+  listEndpointAddresses(cluster).flatMap(({ address, path }) => {
+    const field = (['podSubnet', 'serviceSubnet'] as const).find((candidate) =>
+      isInside(address, network[candidate]),
     )
     if (!field || isInside(address, network.machineSubnet)) return []
 
@@ -166,32 +161,35 @@ export const nodeLocalEndpoint: Rule = ({ cluster, wire }): Finding[] => {
 
   const { address, port } = cluster.endpoint
   const example = controlPlanes(cluster)[0]?.address ?? ''
-  const owner = ownerOf(cluster)
+  const owner = findMachineByAddress(cluster)
   if (!owner) {
     // The load balancer of a cloud has its address in the subnet of a zone.
-    const nobody = !cluster.network.zoneSubnets && isInside(address, cluster.network.machineSubnet)
-    return nobody ? [wrong('virtual-ip-without-balancer', addressPath, { address, example })] : []
+    const isUnserved =
+      !cluster.network.zoneSubnets && isInside(address, cluster.network.machineSubnet)
+    return isUnserved
+      ? [wrong('virtual-ip-without-balancer', addressPath, { address, example })]
+      : []
   }
 
   if (!owner.roles.includes('control-plane')) {
-    const why = `${owner.name} is not a control plane`
+    const reason = `${owner.name} is not a control plane`
     return [
       wrong('endpoint-without-api-server', addressPath, {
         address,
         port,
-        why,
+        why: reason,
         meant: `the address of a control plane, ${example}`,
       }),
     ]
   }
 
   if (port !== apiServerPort) {
-    const why = `the API server of ${owner.name} listens on port ${apiServerPort}`
+    const reason = `the API server of ${owner.name} listens on port ${apiServerPort}`
     return [
       wrong('endpoint-without-api-server', portPath, {
         address,
         port,
-        why,
+        why: reason,
         meant: `port ${apiServerPort}, or remove the field`,
       }),
     ]
@@ -208,29 +206,31 @@ export const nodeLocalEndpoint: Rule = ({ cluster, wire }): Finding[] => {
 export const nodeLocalAddressFree: Rule = ({ cluster, wire }) => {
   if (cluster.balancer !== 'node-local' || wire.spec.controlPlane?.hosted) return []
 
-  const taken = (path: FieldPath, value: string): Finding =>
+  const reportConflict = (path: FieldPath, value: string): Finding =>
     wrong('node-proxy-address-taken', path, {
       field: pathText(path),
       value,
       address: nodeLocalAddress,
     })
 
-  if (cluster.endpoint.address === nodeLocalAddress) return [taken(addressPath, nodeLocalAddress)]
+  if (cluster.endpoint.address === nodeLocalAddress)
+    return [reportConflict(addressPath, nodeLocalAddress)]
 
   return (['machineSubnet', 'podSubnet', 'serviceSubnet'] as const)
     .filter((field) => isInside(nodeLocalAddress, cluster.network[field]))
     .slice(0, 1)
-    .map((field) => taken(['spec', 'network', field], cluster.network[field]))
+    .map((field) => reportConflict(['spec', 'network', field], cluster.network[field]))
 }
 
 /**
- * Programs that listen on all addresses of a machine with a proxy, and therefore on the virtual IP.
+ * Processes that listen on all addresses of a machine with a proxy, and therefore on the virtual
+ * IP.
  */
-const takenOn = (machine: MachineSpec): [number, string][] => {
-  const node = machine.roles.includes('control-plane') || machine.roles.includes('worker')
+const listUsedPorts = (machine: MachineSpec): [number, string][] => {
+  const isNode = machine.roles.includes('control-plane') || machine.roles.includes('worker')
   return [
     [machine.ssh?.port ?? 22, 'sshd'],
-    ...(node ? ([[10_250, 'kubelet'], [10_256, 'kube-proxy']] as [number, string][]) : []), // biome-ignore format: pairs
+    ...(isNode ? ([[10_250, 'kubelet'], [10_256, 'kube-proxy']] as [number, string][]) : []), // biome-ignore format: pairs
   ]
 }
 
@@ -238,23 +238,18 @@ export const endpointPortFree: Rule = ({ cluster }) => {
   if (!hasVirtualIp(cluster)) return []
 
   const machines = cluster.machines.filter((machine) => machine.roles.includes('balancer'))
-  const found = entriesOf(cluster).flatMap(({ port }, i): Finding[] => {
-    const [taken] = machines.flatMap((machine) =>
-      takenOn(machine).flatMap(([one, by]) =>
-        one === port ? [{ machine: machine.name, by }] : [],
-      ),
-    )
+  const findings = entriesOf(cluster).flatMap(({ port }, i): Finding[] => {
+    const path = i === 0 ? portPath : [...alsoPath, i - 1]
+    for (const machine of machines) {
+      const listener = listUsedPorts(machine).find(([usedPort]) => usedPort === port)?.[1]
+      if (listener) {
+        return [wrong('endpoint-port-taken', path, { port, machine: machine.name, by: listener })]
+      }
+    }
 
-    return taken
-      ? [
-          wrong('endpoint-port-taken', i === 0 ? portPath : [...alsoPath, i - 1], {
-            port,
-            ...taken,
-          }),
-        ]
-      : []
+    return []
   })
 
   // Other entries have the port of the endpoint by default.
-  return found.slice(0, 1)
+  return findings.slice(0, 1)
 }

@@ -2,7 +2,7 @@ import { pathText, wrong } from '../finding.js'
 import { getTiming } from '../timing.js'
 import type { Rule } from './rule.js'
 
-const reserved: readonly (readonly [flags: RegExp, reason: string])[] = [
+const reservedFlags: readonly (readonly [flags: RegExp, reason: string])[] = [
   [
     /^(data-dir|wal-dir)$/,
     'backups and recovery need the data in /var/lib/etcd; mount a disk there, and set spec.etcd.ownDisk',
@@ -23,15 +23,15 @@ const reserved: readonly (readonly [flags: RegExp, reason: string])[] = [
   ],
 ]
 
-/** Less would be full before a cluster has started. */
-const leastQuotaBytes = 64 * 1024 ** 2
+/** A smaller quota would be exhausted before a cluster has started. */
+const minQuotaBytes = 64 * 1024 ** 2
 
-const obstacleOf = (flag: string, value: string): string | undefined => {
+const validateFlag = (flag: string, value: string): string | undefined => {
   if (
     flag === 'quota-backend-bytes' &&
-    !(/^[1-9]\d{0,14}$/.test(value) && Number(value) >= leastQuotaBytes)
+    !(/^[1-9]\d{0,14}$/.test(value) && Number(value) >= minQuotaBytes)
   ) {
-    return `use a number of bytes without a unit, at least ${leastQuotaBytes}; 8 GiB are 8589934592`
+    return `use a number of bytes without a unit, at least ${minQuotaBytes}; 8 GiB are 8589934592`
   }
 
   if (/^(heartbeat-interval|election-timeout)$/.test(flag) && !/^[1-9]\d*$/.test(value)) {
@@ -41,10 +41,10 @@ const obstacleOf = (flag: string, value: string): string | undefined => {
     return 'health checks use port 2381 on loopback; use http://0.0.0.0:2381 for all addresses'
   }
 
-  return reserved.find(([flags]) => flags.test(flag))?.[1]
+  return reservedFlags.find(([flags]) => flags.test(flag))?.[1]
 }
 
-const unusable = (path: string[], reason: string) => ({
+const reportUnusable = (path: string[], reason: string) => ({
   ...wrong('unusable-etcd-setting', path, { field: pathText(path), reason }),
   atKey: true,
 })
@@ -52,32 +52,27 @@ const unusable = (path: string[], reason: string) => ({
 export const etcdFlags: Rule = ({ cluster }) => {
   const { external, extraArgs = {} } = cluster.etcd
   if (external) {
-    return (['version', 'extraArgs', 'ownDisk'] as const).flatMap((field) =>
-      cluster.etcd[field]
-        ? [
-            unusable(
-              ['spec', 'etcd', field],
-              'quorate does not configure your own etcd; remove the field',
-            ),
-          ]
-        : [],
-    )
+    const reason = 'quorate does not configure your own etcd; remove the field'
+    return (['version', 'extraArgs', 'ownDisk'] as const)
+      .filter((field) => cluster.etcd[field])
+      .map((field) => reportUnusable(['spec', 'etcd', field], reason))
   }
 
-  const at = ['spec', 'etcd', 'extraArgs']
-  const found = Object.entries(extraArgs).flatMap(([flag, value]) => {
-    const reason = obstacleOf(flag, value)
-    return reason ? [unusable([...at, flag], reason)] : []
+  const flagsPath = ['spec', 'etcd', 'extraArgs']
+  const findings = Object.entries(extraArgs).flatMap(([flag, value]) => {
+    const reason = validateFlag(flag, value)
+    return reason ? [reportUnusable([...flagsPath, flag], reason)] : []
   })
 
   // etcd's own limits (embed.Config.Validate).
   const { heartbeatMs, electionMs } = getTiming(cluster).etcd
-  if (found.length > 0 || (electionMs >= 5 * heartbeatMs && electionMs <= 50_000)) return found
+  if (findings.length > 0 || (electionMs >= 5 * heartbeatMs && electionMs <= 50_000))
+    return findings
 
   const flag = extraArgs['election-timeout'] ? 'election-timeout' : 'heartbeat-interval'
   return [
-    unusable(
-      [...at, flag],
+    reportUnusable(
+      [...flagsPath, flag],
       `election-timeout (${electionMs}) must be at least five times heartbeat-interval (${heartbeatMs}), and at most 50000`,
     ),
   ]

@@ -1,7 +1,7 @@
 import { doubtful, type FieldPath, type Finding, pathText, wrong } from '../finding.js'
 import type { Rule } from './rule.js'
 
-const urlFault = (text: string): string | undefined => {
+const validateUrl = (text: string): string | undefined => {
   const url = URL.canParse(text) ? new URL(text) : undefined
   if (!url?.hostname) return 'not a URL'
   if (url.protocol === 'http:') return 'http is not encrypted'
@@ -20,39 +20,42 @@ export const etcdEndpoints: Rule = ({ cluster }): Finding[] => {
   const endpoints = cluster.etcd.external?.endpoints
   if (!endpoints) return []
 
-  const findings = endpoints.flatMap((found, i): Finding[] => {
+  const findings = endpoints.flatMap((endpoint, i): Finding[] => {
     const path = [...externalPath, 'endpoints', i]
-    const why = urlFault(found)
-    if (why) return [wrong('invalid-etcd-endpoint', path, { field: pathText(path), found, why })]
-    return endpoints.indexOf(found) < i ? [wrong('duplicate-etcd-endpoint', path, { found })] : []
+    const reason = validateUrl(endpoint)
+    if (reason)
+      return [
+        wrong('invalid-etcd-endpoint', path, {
+          field: pathText(path),
+          found: endpoint,
+          why: reason,
+        }),
+      ]
+    return endpoints.indexOf(endpoint) < i
+      ? [wrong('duplicate-etcd-endpoint', path, { found: endpoint })]
+      : []
   })
 
-  const [only] = endpoints
-  const single = endpoints.length === 1 && only && findings.length === 0
-  return single
-    ? [doubtful('single-etcd-endpoint', [...externalPath, 'endpoints'], { found: only })]
+  const [firstEndpoint] = endpoints
+  const isSingle = endpoints.length === 1 && firstEndpoint && findings.length === 0
+  return isSingle
+    ? [doubtful('single-etcd-endpoint', [...externalPath, 'endpoints'], { found: firstEndpoint })]
     : findings
 }
 
+const validatePrefix = (prefix: string): string | undefined => {
+  if (!prefix.startsWith('/')) return 'it must start with /'
+  if (prefix.endsWith('/')) return 'it must end with a name'
+  return /^[\w./-]+$/.test(prefix) ? undefined : 'letters, digits, dots, hyphens and slashes only'
+}
+
 export const etcdPrefix: Rule = ({ cluster }) => {
-  const found = cluster.etcd.external?.prefix
-  if (found === undefined) return []
+  const prefix = cluster.etcd.external?.prefix
+  if (prefix === undefined) return []
 
-  const why = !found.startsWith('/')
-    ? 'it must start with /'
-    : found === '/' || found.endsWith('/')
-      ? 'it must end with a name'
-      : /^[\w./-]+$/.test(found)
-        ? undefined
-        : 'letters, digits, dots, hyphens and slashes only'
+  const reason = validatePrefix(prefix)
+  if (!reason) return []
 
-  return why
-    ? [
-        wrong('invalid-etcd-prefix', [...externalPath, 'prefix'], {
-          found,
-          why,
-          name: cluster.name,
-        }),
-      ]
-    : []
+  const data = { found: prefix, why: reason, name: cluster.name }
+  return [wrong('invalid-etcd-prefix', [...externalPath, 'prefix'], data)]
 }

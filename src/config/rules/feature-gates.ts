@@ -7,34 +7,39 @@ import { machinePath, type Rule } from './rule.js'
 type Gate = [name: string, path: FieldPath]
 
 /** The flag is a list of [COMPONENT:]NAME=VALUE. */
-const inFlags = (path: FieldPath, flags: Record<string, string> = {}): Gate[] =>
+const listFlagGates = (path: FieldPath, flags: Record<string, string> = {}): Gate[] =>
   (flags['feature-gates']?.match(/\w+(?=\s*=)/g) ?? []).map((name) => [
     name,
     [...path, 'feature-gates'],
   ])
 
-const inComponent = (path: FieldPath, { config, extraArgs }: Cluster['kubelet'] = {}): Gate[] => {
+const listComponentGates = (
+  path: FieldPath,
+  { config, extraArgs }: Cluster['kubelet'] = {},
+): Gate[] => {
   const names = isMapping(config?.featureGates) ? Object.keys(config.featureGates) : []
   return [
-    ...inFlags([...path, 'extraArgs'], extraArgs),
+    ...listFlagGates([...path, 'extraArgs'], extraArgs),
     ...names.map((name): Gate => [name, [...path, 'config', 'featureGates', name]]),
   ]
 }
 
 /**
- * Only a warning: without a version in the file, the cluster can run an earlier one. The programs
- * themselves are asked before a change.
+ * Reports feature gates that Kubernetes has removed. Only a warning: without a version in the file,
+ * the cluster can run an earlier one. The binaries themselves validate the gates before a change.
  */
 export const featureGates: Rule = ({
   cluster: { extraArgs = {}, kubelet, kubeProxy, machines, kubernetesVersion },
 }) =>
   [
     ...Object.entries(extraArgs).flatMap(([component, flags]) =>
-      inFlags(['spec', 'controlPlane', 'extraArgs', component], flags),
+      listFlagGates(['spec', 'controlPlane', 'extraArgs', component], flags),
     ),
-    ...inComponent(['spec', 'kubelet'], kubelet),
-    ...inComponent(['spec', 'kubeProxy'], kubeProxy),
-    ...machines.flatMap((machine, i) => inComponent(machinePath(i, 'kubelet'), machine.kubelet)),
+    ...listComponentGates(['spec', 'kubelet'], kubelet),
+    ...listComponentGates(['spec', 'kubeProxy'], kubeProxy),
+    ...machines.flatMap((machine, i) =>
+      listComponentGates(machinePath(i, 'kubelet'), machine.kubelet),
+    ),
   ]
     .filter(([name]) => isRemovedGate(name, kubernetesVersion))
     .map(([name, path]) => {

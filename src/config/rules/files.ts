@@ -14,15 +14,12 @@ export const fileFault = (path: string): string | undefined => {
     return undefined
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
-    return code === 'ENOENT'
-      ? 'the file does not exist'
-      : code === 'EACCES'
-        ? 'permission denied'
-        : message
+    if (code === 'ENOENT') return 'the file does not exist'
+    return code === 'EACCES' ? 'permission denied' : message
   }
 }
 
-const named = (
+const validateFile = (
   field: FieldPath,
   path: string,
   { pem, report = wrong }: { pem?: RegExp; report?: typeof wrong } = {},
@@ -35,36 +32,36 @@ const named = (
     : []
 }
 
-/** The files that settings name. */
+/** The files that settings refer to must be readable. */
 export const settingFiles: Rule = ({ files }) =>
   files.flatMap(({ field, path, holds }) => {
     if (holds === 'unchecked' || (holds === 'files' && existsSync(`${path}/.`))) return []
-    return named(field, path, { report: holds === 'password' ? doubtful : wrong })
+    return validateFile(field, path, { report: holds === 'password' ? doubtful : wrong })
   })
 
 export const etcdFiles: Rule = ({ cluster }) => {
   const { external } = cluster.etcd
   if (!external) return []
 
-  const at = (field: string): FieldPath => ['spec', 'etcd', 'external', field]
+  const etcdPath = (field: string): FieldPath => ['spec', 'etcd', 'external', field]
   return [
-    ...named(at('caFile'), external.caFile, { pem: /-----BEGIN CERTIFICATE-----/ }),
-    ...named(at('certFile'), external.certFile, { pem: /-----BEGIN CERTIFICATE-----/ }),
-    ...named(at('keyFile'), external.keyFile, { pem: /-----BEGIN [A-Z ]*PRIVATE KEY-----/ }),
+    ...validateFile(etcdPath('caFile'), external.caFile, { pem: /-----BEGIN CERTIFICATE-----/ }),
+    ...validateFile(etcdPath('certFile'), external.certFile, {
+      pem: /-----BEGIN CERTIFICATE-----/,
+    }),
+    ...validateFile(etcdPath('keyFile'), external.keyFile, {
+      pem: /-----BEGIN [A-Z ]*PRIVATE KEY-----/,
+    }),
   ]
 }
 
-/** Scheduled backups are made by control planes on machines, from the members beside them. */
+/** Scheduled backups need control plane machines and an etcd cluster that quorate manages. */
 export const backupPossible: Rule = ({ cluster: { backup, hosted, etcd } }) => {
-  const place = hosted
-    ? 'its control plane runs in another cluster'
-    : etcd.external
-      ? 'its etcd is your own'
-      : undefined
+  if (!backup) return []
+  if (!hosted && !etcd.external) return []
 
-  return backup && place
-    ? [{ ...wrong('backup-not-possible', ['spec', 'backup'], { reason: place }), atKey: true }]
-    : []
+  const reason = hosted ? 'its control plane runs in another cluster' : 'its etcd is your own'
+  return [{ ...wrong('backup-not-possible', ['spec', 'backup'], { reason }), atKey: true }]
 }
 
 /**
@@ -87,13 +84,13 @@ export const backupCredentials: Rule = ({ cluster: { backup } }) => {
     ]
   }
 
-  const reason = fileFault(path) ?? secretFault(path)
+  const reason = fileFault(path) ?? validateCredentialsFile(path)
   return reason
     ? [doubtful('unreadable-referenced-file', field, { field: name, path, reason })]
     : []
 }
 
-const secretFault = (path: string): string | undefined => {
+const validateCredentialsFile = (path: string): string | undefined => {
   if (statSync(path).mode & 0o077) return 'other users can read it; run chmod 600'
 
   const { aws_access_key_id: id, aws_secret_access_key: secret } = sectionIn(
@@ -106,25 +103,28 @@ const secretFault = (path: string): string | undefined => {
     : 'the section [default] has no aws_access_key_id and aws_secret_access_key'
 }
 
-/** kubectl also takes a URL or a directory. The loader has made a path of a URL. */
+/**
+ * Rejects a URL or a directory, which kubectl would accept. The loader has already resolved a URL
+ * as if it were a relative path.
+ */
 export const manifestFile = (field: FieldPath, path: string): Finding[] => {
-  const instead = (found: string, about: string): Finding[] => [
+  const reportWrongType = (actual: string, about: string): Finding[] => [
     wrong('wrong-type', field, {
       field: pathText(field),
       expected: 'the path of a YAML or JSON file with objects',
-      found,
+      found: actual,
       about,
     }),
   ]
 
-  if (/\/(https?|oci):\//.test(path)) return instead('a URL', 'download it first')
+  if (/\/(https?|oci):\//.test(path)) return reportWrongType('a URL', 'download it first')
   if (existsSync(`${path}/.`)) {
-    return instead('a directory', 'name its files, or save the output of kubectl kustomize')
+    return reportWrongType('a directory', 'name its files, or save the output of kubectl kustomize')
   }
-  if (fileFault(path)) return named(field, path)
+  if (fileFault(path)) return validateFile(field, path)
 
   return readFileSync(path, 'utf8').trim() === ''
-    ? instead('an empty file', 'fill this one, or remove the entry')
+    ? reportWrongType('an empty file', 'fill this one, or remove the entry')
     : []
 }
 
@@ -133,8 +133,8 @@ export const networkManifest: Rule = ({ cluster: { network } }) => {
 
   const { path, text } = network.plugin
   const field: FieldPath = ['spec', 'network', 'plugin', 'manifest']
-  const unreadable = manifestFile(field, path)
-  if (unreadable.length > 0) return unreadable
+  const fileFindings = manifestFile(field, path)
+  if (fileFindings.length > 0) return fileFindings
 
   try {
     manifestObjects(text)
@@ -158,10 +158,11 @@ export const networkManifest: Rule = ({ cluster: { network } }) => {
 export const sshFiles: Rule = ({ cluster, wire }) =>
   (['identityFile', 'knownHostsFile'] as const).flatMap((name) => {
     // The absolute path of the common value, taken from a machine without its own value.
-    const common = cluster.machines.find((_, i) => wire.spec.machines[i]?.ssh?.[name] === undefined)
-      ?.ssh?.[name]
+    const sharedPath = cluster.machines.find(
+      (_, i) => wire.spec.machines[i]?.ssh?.[name] === undefined,
+    )?.ssh?.[name]
     const fields: [FieldPath, string | undefined][] = [
-      [['spec', 'ssh', name], wire.spec.ssh?.[name] === undefined ? undefined : common],
+      [['spec', 'ssh', name], wire.spec.ssh?.[name] === undefined ? undefined : sharedPath],
       ...cluster.machines.map((machine, i): [FieldPath, string | undefined] => [
         machinePath(i, 'ssh', name),
         wire.spec.machines[i]?.ssh?.[name] === undefined ? undefined : machine.ssh?.[name],

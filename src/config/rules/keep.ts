@@ -3,10 +3,10 @@ import { hasCoredns, hasKubeProxy } from '../../model/node.js'
 import { badValue, withoutEffect } from './components.js'
 import { machinePath, type Rule } from './rule.js'
 
-/** What an adopted cluster keeps must exist, and no other field may claim to change it. */
+/** What a cluster keeps after a takeover must exist, and no other field may try to change it. */
 export const keptParts: Rule = ({ cluster }) => {
   const { keep = {}, dns, machines, network } = cluster
-  const forwards =
+  const ignoredDnsFields =
     keep.corefile && hasCoredns(cluster)
       ? (['stubDomains', 'upstreams'] as const).filter((field) => dns[field])
       : []
@@ -15,7 +15,7 @@ export const keptParts: Rule = ({ cluster }) => {
     roles.includes('control-plane') || roles.includes('worker')
 
   return [
-    ...forwards.map((field) =>
+    ...ignoredDnsFields.map((field) =>
       withoutEffect(
         ['spec', 'dns', field],
         'with spec.keep.corefile, you edit the ConfigMap coredns yourself',
@@ -35,7 +35,7 @@ export const keptParts: Rule = ({ cluster }) => {
       : []),
     ...machines.flatMap(({ keep, roles }, i) =>
       keep && !isNode(roles)
-        ? [withoutEffect(machinePath(i, 'keep'), 'the machine is no node')]
+        ? [withoutEffect(machinePath(i, 'keep'), 'the machine is not a node')]
         : [],
     ),
     ...(network.plugin.kind === 'routed' && machines.some((machine) => machine.keep)

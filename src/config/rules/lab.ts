@@ -14,22 +14,26 @@ export const labGateway: Rule = ({ cluster }) => {
 
   const gateway = subnet.last - 1
   const address = formatAddress(gateway)
-  const conflict = (path: FieldPath, what: string): Finding =>
-    wrong('lab-gateway-taken', path, { what, address, subnet: cluster.network.machineSubnet })
+  const reportConflict = (path: FieldPath, subject: string): Finding =>
+    wrong('lab-gateway-taken', path, {
+      what: subject,
+      address,
+      subnet: cluster.network.machineSubnet,
+    })
 
   return [
     ...(cluster.endpoint.address === address
-      ? [conflict(['spec', 'endpoint', 'address'], 'the endpoint is')]
+      ? [reportConflict(['spec', 'endpoint', 'address'], 'the endpoint is')]
       : []),
     ...cluster.machines.flatMap((machine, i) =>
       machine.address === address
-        ? [conflict(machinePath(i, 'address'), `${machine.name} has`)]
+        ? [reportConflict(machinePath(i, 'address'), `${machine.name} has`)]
         : [],
     ),
     ...(cluster.loadBalancer?.addressPool ?? []).flatMap((text, i) => {
       const range = parsePool(text)
       return range && within(gateway, range)
-        ? [conflict(['spec', 'loadBalancer', 'addressPool', i], `the pool ${text} contains`)]
+        ? [reportConflict(['spec', 'loadBalancer', 'addressPool', i], `the pool ${text} contains`)]
         : []
     }),
   ]

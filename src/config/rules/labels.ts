@@ -4,63 +4,66 @@ import { type FieldPath, type Finding, wrong } from '../finding.js'
 import { badValue, owned, withoutEffect } from './components.js'
 import { listed, machinePath, type Rule } from './rule.js'
 
-const word = /^[A-Za-z0-9]([-\w.]{0,61}[A-Za-z0-9])?$/
-const words = 'at most 63 letters, digits, -, _ and ., with a letter or digit at both ends'
+const namePattern = /^[A-Za-z0-9]([-\w.]{0,61}[A-Za-z0-9])?$/
+const nameSyntax = 'at most 63 letters, digits, -, _ and ., with a letter or digit at both ends'
 
 export const isDomain = (text: string): boolean =>
   text.length <= 253 &&
   text.split('.').every((part) => /^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/.test(part))
 
-/** A qualified name of Kubernetes. */
+/** Whether a key is a Kubernetes qualified name. */
 const isKey = (key: string): boolean => {
   const slash = key.indexOf('/')
-  return word.test(key.slice(slash + 1)) && (slash < 0 || isDomain(key.slice(0, slash)))
+  return namePattern.test(key.slice(slash + 1)) && (slash < 0 || isDomain(key.slice(0, slash)))
 }
 
-const keys = `NAME or DOMAIN/NAME, where NAME has ${words}`
+const keySyntax = `NAME or DOMAIN/NAME, where NAME has ${nameSyntax}`
 
-type Reserved = readonly (readonly [key: RegExp, instead: string])[]
+type ReservedKeys = readonly (readonly [key: RegExp, instead: string])[]
 
-const always: Reserved = [
+const alwaysReserved: ReservedKeys = [
   [/^node-role\.kubernetes\.io\/control-plane$/, 'it follows from the roles of the machine'],
   [/^quorate\.dev\//, 'choose another domain'],
 ]
 
-const reservedLabels: Reserved = [
-  ...always,
+const reservedLabels: ReservedKeys = [
+  ...alwaysReserved,
   [/^topology\.kubernetes\.io\/zone$/, 'set zone of the machine'],
   [/^(beta\.)?kubernetes\.io\/(hostname|os|arch)$/, 'the kubelet sets it'],
 ]
 
-const reservedTaints: Reserved = [
-  ...always,
+const reservedTaints: ReservedKeys = [
+  ...alwaysReserved,
   [/^node\.(cloudprovider\.)?kubernetes\.io\//, 'controllers add and remove these taints'],
 ]
 
-const reserved = (list: Reserved, key: string): string | undefined =>
+const findReservedHint = (list: ReservedKeys, key: string): string | undefined =>
   list.find(([pattern]) => pattern.test(key))?.[1]
 
-const labelFindings = ({ labels = {} }: MachineSpec, path: FieldPath): Finding[] =>
+const validateLabels = ({ labels = {} }: MachineSpec, path: FieldPath): Finding[] =>
   Object.entries(labels).flatMap(([key, value]) => {
-    const [at, instead] = [[...path, key], reserved(reservedLabels, key)]
-    if (!isKey(key)) return [badValue(at, key, keys, true)]
-    if (instead) return [owned(at, instead)]
-    return value === '' || word.test(value) ? [] : [badValue(at, value, words)]
+    const [itemPath, hint] = [[...path, key], findReservedHint(reservedLabels, key)]
+    if (!isKey(key)) return [badValue(itemPath, key, keySyntax, true)]
+    if (hint) return [owned(itemPath, hint)]
+    return value === '' || namePattern.test(value) ? [] : [badValue(itemPath, value, nameSyntax)]
   })
 
-const taintFindings = (machine: MachineSpec, path: FieldPath): Finding[] =>
-  taintsInFile(machine).flatMap(({ key, value, effect }, i, all) => {
-    const [at, instead] = [[...path, i], reserved(reservedTaints, key)]
-    const bad = (expected: string): Finding[] => [badValue(at, machine.taints?.[i], expected)]
+const validateTaints = (machine: MachineSpec, path: FieldPath): Finding[] =>
+  taintsInFile(machine).flatMap(({ key, value, effect }, i, taints) => {
+    const [itemPath, hint] = [[...path, i], findReservedHint(reservedTaints, key)]
+    const reportInvalid = (expected: string): Finding[] => [
+      badValue(itemPath, machine.taints?.[i], expected),
+    ]
     if (!taintEffects.includes(effect)) {
-      return bad(`KEY=VALUE:EFFECT, where EFFECT is ${listed(taintEffects, 'or')}`)
+      return reportInvalid(`KEY=VALUE:EFFECT, where EFFECT is ${listed(taintEffects, 'or')}`)
     }
-    if (!isKey(key)) return bad(`a key of the form ${keys}`)
-    if (value !== undefined && !word.test(value)) return bad(`a value of ${words}`)
-    if (instead) return [owned(at, instead, false)]
+    if (!isKey(key)) return reportInvalid(`a key of the form ${keySyntax}`)
+    if (value !== undefined && !namePattern.test(value))
+      return reportInvalid(`a value of ${nameSyntax}`)
+    if (hint) return [owned(itemPath, hint, false)]
 
-    return all.findIndex((one) => one.key === key && one.effect === effect) < i
-      ? bad('each key only once with the same effect')
+    return taints.findIndex((taint) => taint.key === key && taint.effect === effect) < i
+      ? reportInvalid('each key only once with the same effect')
       : []
   })
 
@@ -68,8 +71,8 @@ export const labelsAndTaints: Rule = ({ cluster }) =>
   cluster.machines.flatMap((machine, i) =>
     nodes(cluster).includes(machine)
       ? [
-          ...labelFindings(machine, machinePath(i, 'labels')),
-          ...taintFindings(machine, machinePath(i, 'taints')),
+          ...validateLabels(machine, machinePath(i, 'labels')),
+          ...validateTaints(machine, machinePath(i, 'taints')),
         ]
       : (['labels', 'taints', 'kubelet'] as const)
           .filter((field) => machine[field] !== undefined)
@@ -83,12 +86,12 @@ export const labelsAndTaints: Rule = ({ cluster }) =>
 
 /** The pods of MetalLB tolerate no taint. */
 export const placeForMetallb: Rule = ({ cluster }) => {
-  const places = workers(cluster).length > 0 ? workers(cluster) : nodes(cluster)
-  const last = places.at(-1)
+  const candidates = workers(cluster).length > 0 ? workers(cluster) : nodes(cluster)
+  const last = candidates.at(-1)
   if (
     !cluster.loadBalancer ||
     !last ||
-    places.some((place) => repellingTaints(place).length === 0)
+    candidates.some((node) => repellingTaints(node).length === 0)
   ) {
     return []
   }

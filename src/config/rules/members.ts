@@ -21,13 +21,13 @@ export const someEtcd: Rule = ({ cluster }) =>
     : [{ ...wrong('no-etcd', ['spec', 'machines']), atKey: true }]
 
 export const oneEtcd: Rule = ({ cluster }) => {
-  const own = etcdMachines(cluster)
-  if (!cluster.etcd.external || own.length === 0) return []
+  const members = etcdMachines(cluster)
+  if (!cluster.etcd.external || members.length === 0) return []
 
   return [
     {
       ...wrong('etcd-both-internal-and-external', ['spec', 'etcd', 'external'], {
-        machines: listed(own.map((m) => m.name)),
+        machines: listed(members.map((machine) => machine.name)),
       }),
       atKey: true,
     },
@@ -62,26 +62,27 @@ export const oddMembers: Rule = ({ cluster }): Finding[] => {
  * kinds.
  */
 export const redundancy: Rule = ({ cluster, wire }) => {
-  const planes = wire.spec.controlPlane?.hosted ? [] : controlPlanes(cluster)
+  const controlPlaneMachines = wire.spec.controlPlane?.hosted ? [] : controlPlanes(cluster)
   const members = cluster.etcd.external ? [] : etcdMachines(cluster)
 
-  const single = (only: MachineSpec, what: string, loses: string): Finding =>
-    doubtful('single-machine-for-role', machinePath(cluster.machines.indexOf(only), 'roles'), {
-      what,
-      machine: only.name,
-      loses,
+  const reportSingle = (machine: MachineSpec, role: string, impact: string): Finding =>
+    doubtful('single-machine-for-role', machinePath(cluster.machines.indexOf(machine), 'roles'), {
+      what: role,
+      machine: machine.name,
+      loses: impact,
       more: 'two machines with the same roles',
     })
 
-  const [plane, member] = [
-    planes.length === 1 ? planes[0] : undefined,
+  const [onlyControlPlane, onlyMember] = [
+    controlPlaneMachines.length === 1 ? controlPlaneMachines[0] : undefined,
     members.length === 1 ? members[0] : undefined,
   ]
-  if (plane && plane === member) return [single(plane, 'control plane and etcd member', 'cluster')]
+  if (onlyControlPlane && onlyControlPlane === onlyMember)
+    return [reportSingle(onlyControlPlane, 'control plane and etcd member', 'cluster')]
 
   return [
-    ...(plane ? [single(plane, 'control plane', 'API')] : []),
-    ...(member ? [single(member, 'etcd member', 'cluster')] : []),
+    ...(onlyControlPlane ? [reportSingle(onlyControlPlane, 'control plane', 'API')] : []),
+    ...(onlyMember ? [reportSingle(onlyMember, 'etcd member', 'cluster')] : []),
   ]
 }
 
@@ -99,17 +100,23 @@ export const stackedComplete: Rule = ({ cluster }) => {
   )
 }
 
-/** It works, but is rarely meant, and such a cluster cannot move its members later. */
+/**
+ * Warns of a mix of stacked and separate etcd members. It works, but is rarely intended, and such a
+ * cluster cannot move its members later.
+ */
 export const etcdNotMixed: Rule = ({ cluster, wire }) => {
-  const [beside, alone] = [true, false].map((desired) =>
-    etcdMachines(cluster).filter((machine) => machine.roles.includes('control-plane') === desired),
-  )
-  const [first] = alone ?? []
-  if (!first || !beside?.length || wire.spec.controlPlane?.hosted) return []
+  const members = etcdMachines(cluster)
+  const stackedMembers = members.filter(({ roles }) => roles.includes('control-plane'))
+  const separateMember = members.find(({ roles }) => !roles.includes('control-plane'))
+  if (!separateMember || stackedMembers.length === 0 || wire.spec.controlPlane?.hosted) return []
 
-  const data = { name: first.name, others: listed(beside.map((m) => m.name)) }
+  const data = { name: separateMember.name, others: listed(stackedMembers.map(({ name }) => name)) }
   return [
-    doubtful('etcd-partly-stacked', machinePath(cluster.machines.indexOf(first), 'roles'), data),
+    doubtful(
+      'etcd-partly-stacked',
+      machinePath(cluster.machines.indexOf(separateMember), 'roles'),
+      data,
+    ),
   ]
 }
 

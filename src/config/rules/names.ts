@@ -8,10 +8,10 @@ export const labelFault = (text: string): string | undefined => {
   if (/^[a-z0-9]([a-z0-9-]*[a-z0-9])?$/.test(text)) return undefined
   if (/[A-Z]/.test(text)) return 'lower case letters only'
 
-  const odd = /[^a-z0-9-]/.exec(text)?.[0]
-  return odd === undefined
+  const invalidCharacter = /[^a-z0-9-]/.exec(text)?.[0]
+  return invalidCharacter === undefined
     ? 'it must start and end with a letter or digit'
-    : `"${odd}" is not allowed`
+    : `"${invalidCharacter}" is not allowed`
 }
 
 /**
@@ -19,60 +19,58 @@ export const labelFault = (text: string): string | undefined => {
  */
 export const dnsNameFault = (text: string, limit = 253): string | undefined => {
   if (text.length > limit) return `it has ${text.length} characters; the limit is ${limit}`
-  const part = text.split('.').find((one) => labelFault(one) !== undefined)
+  const part = text.split('.').find((candidate) => labelFault(candidate) !== undefined)
   if (part === undefined) return undefined
   return part === '' ? 'it starts or ends with a dot, or has two dots in a row' : labelFault(part)
 }
 
 /** The valid label that is most similar to a text. */
-export const labelFrom = (text: string, otherwise: string): string =>
+export const labelFrom = (text: string, fallback: string): string =>
   text
     .toLowerCase()
     .replace(/[^a-z0-9]+/g, '-')
     .slice(0, 63)
-    .replace(/^-+|-+$/g, '') || otherwise
+    .replace(/^-+|-+$/g, '') || fallback
 
 /** The valid DNS name that is most similar to a text. */
-export const dnsNameFrom = (text: string, otherwise: string): string =>
+export const dnsNameFrom = (text: string, fallback: string): string =>
   text
     .split('.')
     .flatMap((part) => labelFrom(part, '') || [])
-    .join('.') || otherwise
+    .join('.') || fallback
 
-const label = (path: FieldPath, found: string, otherwise: string): Finding[] => {
-  const why = labelFault(found)
-  return why === undefined
-    ? []
-    : [
-        wrong('invalid-name', path, {
-          field: pathText(path),
-          found,
-          why,
-          suggestion: labelFrom(found, otherwise),
-        }),
-      ]
+const validateLabel = (path: FieldPath, name: string, fallback: string): Finding[] => {
+  const reason = labelFault(name)
+  if (reason === undefined) return []
+
+  const suggestion = labelFrom(name, fallback)
+  return [
+    wrong('invalid-name', path, { field: pathText(path), found: name, why: reason, suggestion }),
+  ]
 }
 
-export const clusterName: Rule = ({ cluster }) => label(['metadata', 'name'], cluster.name, 'demo')
+const suggestMachineName = (name: string, fallback: string): string => {
+  const dnsName = dnsNameFrom(name, fallback)
+  if (dnsName.length > 63) return labelFrom(dnsName.replace(/\..*/, ''), fallback)
+  return isIPv4(dnsName) ? fallback : dnsName
+}
+
+export const clusterName: Rule = ({ cluster }) =>
+  validateLabel(['metadata', 'name'], cluster.name, 'demo')
 
 /**
  * The name becomes the value of the label kubernetes.io/hostname, which has at most 63 characters.
  */
 export const machineNames: Rule = ({ cluster }) =>
-  cluster.machines.flatMap(({ name: found }, i) => {
-    const why = isIPv4(found) ? 'it is an address' : dnsNameFault(found, 63)
-    if (why === undefined) return []
+  cluster.machines.flatMap(({ name }, i) => {
+    const reason = isIPv4(name) ? 'it is an address' : dnsNameFault(name, 63)
+    if (reason === undefined) return []
 
-    const [path, otherwise] = [machinePath(i, 'name'), `machine-${i + 1}`]
-    const near = dnsNameFrom(found, otherwise)
-    const suggestion =
-      near.length > 63
-        ? labelFrom(near.replace(/\..*/, ''), otherwise)
-        : isIPv4(near)
-          ? otherwise
-          : near
-
-    return [wrong('invalid-name', path, { field: pathText(path), found, why, suggestion })]
+    const path = machinePath(i, 'name')
+    const suggestion = suggestMachineName(name, `machine-${i + 1}`)
+    return [
+      wrong('invalid-name', path, { field: pathText(path), found: name, why: reason, suggestion }),
+    ]
   })
 
 /** A zone becomes the value of a label, which allows more characters than a name. */
@@ -86,12 +84,12 @@ export const zoneNames: Rule = ({ cluster }) =>
     }
 
     const field = pathText(machinePath(i, 'zone'))
-    const why = 'a Kubernetes label has up to 63 letters, digits, hyphens, dots and underscores'
+    const reason = 'a Kubernetes label has up to 63 letters, digits, hyphens, dots and underscores'
     return [
       wrong('invalid-name', machinePath(i, 'zone'), {
         field,
         found: zone,
-        why,
+        why: reason,
         suggestion: labelFrom(zone, 'a'),
       }),
     ]
@@ -99,12 +97,12 @@ export const zoneNames: Rule = ({ cluster }) =>
 
 export const uniqueNames: Rule = ({ cluster }) =>
   cluster.machines.flatMap(({ name }, i) => {
-    const first = cluster.machines.findIndex((machine) => machine.name === name)
-    return first < i
+    const firstIndex = cluster.machines.findIndex((machine) => machine.name === name)
+    return firstIndex < i
       ? [
           wrong('duplicate-machine-name', machinePath(i, 'name'), {
             name,
-            other: pathText(machinePath(first)),
+            other: pathText(machinePath(firstIndex)),
           }),
         ]
       : []

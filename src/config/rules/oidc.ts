@@ -12,29 +12,30 @@ export const issuerRule =
 export const oidcFlags: Rule = ({ cluster }) => {
   const flags = cluster.extraArgs?.apiServer ?? {}
 
-  const unusable = (report: typeof wrong, flag: string, reason: string): Finding[] => {
+  const reportUnusable = (report: typeof wrong, flag: string, reason: string): Finding[] => {
     const path = ['spec', 'controlPlane', 'extraArgs', 'apiServer', flag]
     return [report('unusable-control-plane-setting', path, { field: pathText(path), reason })]
   }
 
-  const first = Object.keys(flags).find((flag) => flag.startsWith('oidc-'))
-  if (!first) return []
+  const firstOidcFlag = Object.keys(flags).find((flag) => flag.startsWith('oidc-'))
+  if (!firstOidcFlag) return []
 
   const issuer = flags['oidc-issuer-url']
-  if (issuer && !issuerPattern.test(issuer)) return unusable(wrong, 'oidc-issuer-url', issuerRule)
+  if (issuer && !issuerPattern.test(issuer))
+    return reportUnusable(wrong, 'oidc-issuer-url', issuerRule)
   if (ownApiFlags(cluster).includes('authentication-config')) {
-    return unusable(
+    return reportUnusable(
       doubtful,
-      first,
+      firstOidcFlag,
       'the API server will not start with both oidc flags and authentication-config: keep one of the two',
     )
   }
 
   if (issuer && flags['oidc-client-id']) return []
 
-  return unusable(
+  return reportUnusable(
     doubtful,
-    first,
+    firstOidcFlag,
     'the API server will not start: set both oidc-issuer-url and oidc-client-id',
   )
 }

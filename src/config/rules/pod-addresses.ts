@@ -6,7 +6,7 @@ import { machinePath, type Rule } from './rule.js'
 const unlessOwnAddresses = 'unless your network plugin assigns addresses by itself'
 
 /** The prefix length of a node's part of the pod subnet. Undefined if nodes get none. */
-const nodePrefixOf = ({ network, extraArgs }: Cluster): number | undefined => {
+const getNodeMaskSize = ({ network, extraArgs }: Cluster): number | undefined => {
   if (network.plugin.kind === 'routed') return 24
 
   const flags = extraArgs?.controllerManager ?? {}
@@ -19,59 +19,63 @@ const nodePrefixOf = ({ network, extraArgs }: Cluster): number | undefined => {
 
 /**
  * With the user's plugin, the controller manager divides the subnet. Only a warning, because
- * Calico, for example, ignores its parts.
+ * Calico, for example, ignores the nodes' pod CIDRs.
  */
 export const partForEachNode: Rule = ({ cluster }) => {
   const { podSubnet: subnet, plugin } = cluster.network
-  const [pods, size, all] = [parseCidr(subnet), nodePrefixOf(cluster), nodes(cluster)]
+  const [pods, size, clusterNodes] = [parseCidr(subnet), getNodeMaskSize(cluster), nodes(cluster)]
   if (plugin.kind === 'routed' || !pods || !size) return []
 
-  const without = all[Math.floor(2 ** (size - pods.length))]
-  if (!without) return []
+  const nodeWithoutCidr = clusterNodes[Math.floor(2 ** (size - pods.length))]
+  if (!nodeWithoutCidr) return []
 
-  const why =
+  const consequence =
     size < pods.length
       ? 'the controller manager will not start'
       : `pods will not start on such a node, ${unlessOwnAddresses}`
-  const length = size - Math.ceil(Math.log2(all.length))
-  const instead = 'raise node-cidr-mask-size-ipv4 in spec.controlPlane.extraArgs.controllerManager'
+  const length = size - Math.ceil(Math.log2(clusterNodes.length))
+  const alternative =
+    'raise node-cidr-mask-size-ipv4 in spec.controlPlane.extraArgs.controllerManager'
 
   return [
     doubtful('pod-subnet-too-small', ['spec', 'network', 'podSubnet'], {
       subnet,
       size,
-      name: without.name,
-      why,
+      name: nodeWithoutCidr.name,
+      why: consequence,
       length,
-      instead,
+      instead: alternative,
     }),
   ]
 }
 
 /** The scheduler fills a node up to maxPods, whether or not addresses are left. */
 export const addressForEachPod: Rule = ({ cluster }) => {
-  const size = nodePrefixOf(cluster)
+  const size = getNodeMaskSize(cluster)
   if (!size) return []
 
-  // host-local keeps the addresses of the network, the gateway and the broadcast.
-  const most = 2 ** (32 - size) - 3
+  // host-local reserves the network, gateway and broadcast addresses.
+  const addressCount = 2 ** (32 - size) - 3
   const exception = cluster.network.plugin.kind === 'routed' ? '' : `, ${unlessOwnAddresses}`
-  const expected = `at most ${most}: further pods get no address in the /${size} of their node and will not start${exception}`
+  const expected = `at most ${addressCount}: further pods get no address in the /${size} of their node and will not start${exception}`
 
   const findings = new Map<string, Finding>()
   for (const machine of nodes(cluster)) {
-    const own = machinePath(cluster.machines.indexOf(machine), 'kubelet')
+    const kubeletPath = machinePath(cluster.machines.indexOf(machine), 'kubelet')
     const byPrecedence: [FieldPath, unknown][] = [
-      [[...own, 'extraArgs', 'max-pods'], machine.kubelet?.extraArgs?.['max-pods']],
+      [[...kubeletPath, 'extraArgs', 'max-pods'], machine.kubelet?.extraArgs?.['max-pods']],
       [['spec', 'kubelet', 'extraArgs', 'max-pods'], cluster.kubelet?.extraArgs?.['max-pods']],
-      [[...own, 'config', 'maxPods'], machine.kubelet?.config?.maxPods],
+      [[...kubeletPath, 'config', 'maxPods'], machine.kubelet?.config?.maxPods],
       [['spec', 'kubelet', 'config', 'maxPods'], cluster.kubelet?.config?.maxPods],
     ]
 
-    const [path = [], value] = byPrecedence.find(([, given]) => given !== undefined) ?? []
-    const [field, found] = [pathText(path), Number(value)]
-    if (found > most) {
-      findings.set(field, doubtful('invalid-node-setting', path, { field, found, expected }))
+    const [path = [], value] = byPrecedence.find(([, setting]) => setting !== undefined) ?? []
+    const [field, maxPods] = [pathText(path), Number(value)]
+    if (maxPods > addressCount) {
+      findings.set(
+        field,
+        doubtful('invalid-node-setting', path, { field, found: maxPods, expected }),
+      )
     }
   }
 

@@ -16,7 +16,7 @@ interface Pool {
   range: Range | undefined
 }
 
-const poolsOf = (texts: readonly string[]): Pool[] =>
+const parsePools = (texts: readonly string[]): Pool[] =>
   texts.map((text, i) => ({
     text,
     path: ['spec', 'loadBalancer', 'addressPool', i],
@@ -25,43 +25,45 @@ const poolsOf = (texts: readonly string[]): Pool[] =>
 
 /** Reports only the first conflict of each pool. */
 export const addressPools: Rule = ({ cluster }) => {
-  const pools = poolsOf(cluster.loadBalancer?.addressPool ?? [])
+  const pools = parsePools(cluster.loadBalancer?.addressPool ?? [])
   const { network } = cluster
   return pools.flatMap(({ text, path, range }, i): Finding[] => {
     if (!range) {
       return [wrong('invalid-address-range', path, { field: pathText(path), found: text })]
     }
 
-    const holds = (address: string): boolean => {
-      const n = parseAddress(address)
-      return n !== undefined && within(n, range)
+    const isInPool = (address: string): boolean => {
+      const ip = parseAddress(address)
+      return ip !== undefined && within(ip, range)
     }
 
-    const meets = (subnet: string): boolean => {
+    const overlapsPool = (subnet: string): boolean => {
       const block = parseCidr(subnet)
       return block !== undefined && overlaps(block, range)
     }
 
-    const clash = (what: string): Finding[] => [
-      wrong('pool-holds-used-addresses', path, { pool: text, what }),
+    const reportConflict = (description: string): Finding[] => [
+      wrong('pool-holds-used-addresses', path, { pool: text, what: description }),
     ]
 
-    const entry = entryAddresses(cluster).find(holds)
-    if (entry) return clash(`the endpoint ${entry}`)
+    const endpoint = entryAddresses(cluster).find(isInPool)
+    if (endpoint) return reportConflict(`the endpoint ${endpoint}`)
 
-    const machine = cluster.machines.find((candidate) => holds(candidate.address))
-    if (machine) return clash(`the address ${machine.address} of ${machine.name}`)
-    if (meets(network.podSubnet)) return clash(`the pod subnet ${network.podSubnet}`)
-    if (meets(network.serviceSubnet)) return clash(`the Service subnet ${network.serviceSubnet}`)
+    const machine = cluster.machines.find((candidate) => isInPool(candidate.address))
+    if (machine) return reportConflict(`the address ${machine.address} of ${machine.name}`)
+    if (overlapsPool(network.podSubnet))
+      return reportConflict(`the pod subnet ${network.podSubnet}`)
+    if (overlapsPool(network.serviceSubnet))
+      return reportConflict(`the Service subnet ${network.serviceSubnet}`)
 
-    const before = pools.slice(0, i).find((pool) => pool.range && overlaps(pool.range, range))
-    if (before) return clash(`the pool ${before.text}`)
+    const earlierPool = pools.slice(0, i).find((pool) => pool.range && overlaps(pool.range, range))
+    if (earlierPool) return reportConflict(`the pool ${earlierPool.text}`)
 
-    const machines = parseCidr(network.machineSubnet)
+    const machineSubnet = parseCidr(network.machineSubnet)
     if (
-      !machines ||
+      !machineSubnet ||
       network.zoneSubnets ||
-      (within(range.first, machines) && within(range.last, machines))
+      (within(range.first, machineSubnet) && within(range.last, machineSubnet))
     ) {
       return []
     }

@@ -27,5 +27,7 @@ export const machinePath = (index: number, ...rest: readonly (string | number)[]
 ]
 
 /** `cp-1, cp-2 and cp-3`. */
-export const listed = (names: readonly string[], last: 'and' | 'or' = 'and'): string =>
-  names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} ${last} ${names.at(-1)}`
+export const listed = (names: readonly string[], conjunction: 'and' | 'or' = 'and'): string =>
+  names.length < 2
+    ? names.join('')
+    : `${names.slice(0, -1).join(', ')} ${conjunction} ${names.at(-1)}`

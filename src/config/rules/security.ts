@@ -16,8 +16,10 @@ export const hardenedProfile: Rule = ({ cluster }) => {
   if (cluster.hosted) return [wrong('profile-needs-machines', path)]
 
   return ownApiFlags(cluster).flatMap((flag) => {
-    const what =
+    const replacedFeature =
       flag === ownAuthentication(cluster) ? 'the limit for anonymous requests' : replacedBy[flag]
-    return what ? [doubtful('profile-partly-replaced', path, { flag, what })] : []
+    return replacedFeature
+      ? [doubtful('profile-partly-replaced', path, { flag, what: replacedFeature })]
+      : []
   })
 }

@@ -8,30 +8,30 @@ import type { Rule } from './rule.js'
 
 type SubnetField = 'podSubnet' | 'serviceSubnet' | 'machineSubnet'
 const fields: readonly SubnetField[] = ['machineSubnet', 'podSubnet', 'serviceSubnet']
-const pathOf = (field: SubnetField): FieldPath => ['spec', 'network', field]
+const networkPath = (field: SubnetField): FieldPath => ['spec', 'network', field]
 
 export const subnetTexts: Rule = ({ cluster, wire }) =>
   fields.flatMap((field): Finding[] => {
-    const found = cluster.network[field]
-    const path = pathOf(field)
-    const block = parseCidr(found)
+    const value = cluster.network[field]
+    const path = networkPath(field)
+    const block = parseCidr(value)
     if (wire.spec.network?.[field] === undefined) return []
-    if (!block) return [wrong('invalid-subnet', path, { field: pathText(path), found })]
+    if (!block) return [wrong('invalid-subnet', path, { field: pathText(path), found: value })]
 
-    const meant = formatAddress(block.first)
-    return isAligned(found)
+    const networkAddress = formatAddress(block.first)
+    return isAligned(value)
       ? []
       : [
           wrong('subnet-has-host-bits', path, {
             field: pathText(path),
-            found,
-            meant,
+            found: value,
+            meant: networkAddress,
             length: block.length,
           }),
         ]
   })
 
-/** Reported at the one of the two subnets that is in the file. */
+/** An overlap is reported at whichever of the two subnets the file sets. */
 export const disjointSubnets: Rule = ({ cluster, wire }) => {
   const pairs: [SubnetField, SubnetField][] = [
     ['podSubnet', 'machineSubnet'],
@@ -39,26 +39,32 @@ export const disjointSubnets: Rule = ({ cluster, wire }) => {
     ['serviceSubnet', 'podSubnet'],
   ]
 
-  return pairs.flatMap(([a, b]) => {
+  return pairs.flatMap(([firstField, secondField]) => {
     if (
-      b === 'machineSubnet' &&
+      secondField === 'machineSubnet' &&
       (cluster.network.zoneSubnets || cluster.keep?.overlappingSubnets)
     ) {
       return []
     }
 
-    const [one, two] = [parseCidr(cluster.network[a]), parseCidr(cluster.network[b])]
-    if (!one || !two || !overlaps(one, two)) return []
+    const [firstBlock, secondBlock] = [
+      parseCidr(cluster.network[firstField]),
+      parseCidr(cluster.network[secondField]),
+    ]
+    if (!firstBlock || !secondBlock || !overlaps(firstBlock, secondBlock)) return []
 
-    const written =
-      wire.spec.network?.[a] === undefined && wire.spec.network?.[b] !== undefined ? b : a
-    const other = written === a ? b : a
+    const reportedField =
+      wire.spec.network?.[firstField] === undefined &&
+      wire.spec.network?.[secondField] !== undefined
+        ? secondField
+        : firstField
+    const other = reportedField === firstField ? secondField : firstField
 
     return [
-      wrong('subnets-overlap', pathOf(written), {
-        field: pathText(pathOf(written)),
-        subnet: cluster.network[written],
-        otherField: pathText(pathOf(other)),
+      wrong('subnets-overlap', networkPath(reportedField), {
+        field: pathText(networkPath(reportedField)),
+        subnet: cluster.network[reportedField],
+        otherField: pathText(networkPath(other)),
         otherSubnet: cluster.network[other],
       }),
     ]
@@ -81,26 +87,26 @@ export const podBlocks: Rule = ({ cluster }) => {
     return []
   }
 
-  const first = nodes(cluster).find((node) => {
+  const nodeWithoutCidr = nodes(cluster).find((node) => {
     const address = parseAddress(node.address)
     if (address === undefined || !within(address, machines)) return false
     const block = parseCidr(podCidrOf(cluster, node))
     return !block || block.first < pods.first || block.last > pods.last
   })
-  if (!first) return []
+  if (!nodeWithoutCidr) return []
 
   const data = {
     subnet: cluster.network.podSubnet,
-    name: first.name,
+    name: nodeWithoutCidr.name,
     machineSubnet: cluster.network.machineSubnet,
-    block: podCidrOf(cluster, first),
+    block: podCidrOf(cluster, nodeWithoutCidr),
     size: 24,
-    why: `its position in ${cluster.network.machineSubnet} requires ${podCidrOf(cluster, first)}`,
+    why: `its position in ${cluster.network.machineSubnet} requires ${podCidrOf(cluster, nodeWithoutCidr)}`,
     instead: 'set a smaller spec.network.machineSubnet',
     length: Math.max(0, machines.length - 8),
   }
 
-  return [wrong('pod-subnet-too-small', pathOf('podSubnet'), data)]
+  return [wrong('pod-subnet-too-small', networkPath('podSubnet'), data)]
 }
 
 /**
@@ -111,11 +117,13 @@ export const serviceSubnetSize: Rule = ({ cluster }) => {
   const length = parseCidr(cluster.network.serviceSubnet)?.length
   if (length === undefined || (length >= 12 && length <= 28)) return []
   const data = { subnet: cluster.network.serviceSubnet, what: length < 12 ? 'large' : 'small' }
-  return [wrong('service-subnet-size', pathOf('serviceSubnet'), data)]
+  return [wrong('service-subnet-size', networkPath('serviceSubnet'), data)]
 }
 
 export const dnsDomain: Rule = ({ cluster }) => {
-  const found = cluster.network.dnsDomain
-  const why = dnsNameFault(found)
-  return why ? [wrong('invalid-dns-domain', ['spec', 'network', 'dnsDomain'], { found, why })] : []
+  const value = cluster.network.dnsDomain
+  const reason = dnsNameFault(value)
+  return reason
+    ? [wrong('invalid-dns-domain', ['spec', 'network', 'dnsDomain'], { found: value, why: reason })]
+    : []
 }

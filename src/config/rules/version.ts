@@ -14,55 +14,63 @@ import type { Rule } from './rule.js'
  * supported.
  */
 export const unknownVersion = (
-  found: string,
+  requestedVersion: string,
 ): { found: string; versions: string; hint: string } => {
-  const [, minor, patch] = /^v?1\.(\d+)(?:\.(\d+))?/.exec(found) ?? []
-  const meant =
+  const [, minor, patch] = /^v?1\.(\d+)(?:\.(\d+))?/.exec(requestedVersion) ?? []
+  const closestVersion =
     patch === undefined
       ? knownVersions.find((version) => version.startsWith(`v1.${minor}.`))
       : `v1.${minor}.${Number(patch)}`
   const hint = isSupported(`v1.${minor}.0`)
-    ? (meant ?? `v1.${minor}.PATCH, with the number of a patch`)
+    ? (closestVersion ?? `v1.${minor}.PATCH, with the number of a patch`)
     : knownVersions.at(-1)
 
-  return { found, versions: supportedVersions, hint: hint ?? '' }
+  return { found: requestedVersion, versions: supportedVersions, hint: hint ?? '' }
 }
 
 const path = ['spec', 'kubernetesVersion']
 
 export const knownVersion: Rule = ({ cluster }) => {
-  const found = cluster.kubernetesVersion
-  if (!isSupported(found)) return [wrong('unknown-kubernetes-version', path, unknownVersion(found))]
+  const requestedVersion = cluster.kubernetesVersion
+  if (!isSupported(requestedVersion))
+    return [wrong('unknown-kubernetes-version', path, unknownVersion(requestedVersion))]
 
-  const { minor } = parseVersion(found)
+  const { minor } = parseVersion(requestedVersion)
 
-  const needs = (field: string[], value: string, needed: string, remedy: string): Finding[] => [
+  const reportRequirement = (
+    field: string[],
+    value: string,
+    requiredVersion: string,
+    hint: string,
+  ): Finding[] => [
     wrong('setting-needs-other-version', field, {
       setting: `${pathText(field)}: ${value}`,
-      needed,
-      found,
-      remedy,
+      needed: requiredVersion,
+      found: requestedVersion,
+      remedy: hint,
     }),
   ]
 
-  const etcd = ['spec', 'etcd', 'version']
+  const etcdPath = ['spec', 'etcd', 'version']
   if (minor >= firstCurrentMinor) {
-    return cluster.etcd.version === '3.5' && minor > firstCurrentMinor
-      ? needs(
-          etcd,
-          '3.5',
-          `v1.${firstCurrentMinor} or older`,
-          'remove the field, so that etcd becomes 3.6',
-        )
-      : []
+    if (cluster.etcd.version !== '3.5' || minor === firstCurrentMinor) return []
+
+    return reportRequirement(
+      etcdPath,
+      '3.5',
+      `v1.${firstCurrentMinor} or older`,
+      'remove the field, so that etcd becomes 3.6',
+    )
   }
 
-  const later = [`v1.${firstCurrentMinor} or later`, 'upgrade the cluster first'] as const
+  const upgradeFirst = [`v1.${firstCurrentMinor} or later`, 'upgrade the cluster first'] as const
   return [
-    ...(cluster.etcd.version === '3.7' ? needs(etcd, '3.7', ...later) : []),
-    ...(isHardened(cluster) ? needs(['spec', 'security', 'profile'], 'hardened', ...later) : []),
+    ...(cluster.etcd.version === '3.7' ? reportRequirement(etcdPath, '3.7', ...upgradeFirst) : []),
+    ...(isHardened(cluster)
+      ? reportRequirement(['spec', 'security', 'profile'], 'hardened', ...upgradeFirst)
+      : []),
     doubtful('old-kubernetes-version', path, {
-      found,
+      found: requestedVersion,
       current: firstCurrentMinor,
       next: `v1.${minor + 1}`,
     }),

@@ -8,9 +8,9 @@ const zonesPath: FieldPath = ['spec', 'network', 'zoneSubnets']
 
 /** Zones can share a subnet. */
 export const zoneSubnetTexts: Rule = ({ cluster: { network } }) => {
-  const others = (['podSubnet', 'serviceSubnet'] as const).map((one) => ({
-    field: `spec.network.${one}`,
-    subnet: network[one],
+  const clusterSubnets = (['podSubnet', 'serviceSubnet'] as const).map((name) => ({
+    field: `spec.network.${name}`,
+    subnet: network[name],
   }))
   const zones = Object.entries(network.zoneSubnets ?? {}).map(([zone, subnet]) => {
     const path = [...zonesPath, zone]
@@ -31,23 +31,15 @@ export const zoneSubnetTexts: Rule = ({ cluster: { network } }) => {
       ]
     }
 
-    const other = [...others, ...zones.slice(0, i).filter((zone) => zone.subnet !== subnet)].find(
-      (one) => {
-        const theirs = parseCidr(one.subnet)
-        return theirs !== undefined && overlaps(block, theirs)
-      },
-    )
+    const earlierZones = zones.slice(0, i).filter((zone) => zone.subnet !== subnet)
+    const conflict = [...clusterSubnets, ...earlierZones].find((candidate) => {
+      const otherBlock = parseCidr(candidate.subnet)
+      return otherBlock !== undefined && overlaps(block, otherBlock)
+    })
+    if (!conflict) return []
 
-    return other
-      ? [
-          wrong('subnets-overlap', path, {
-            field,
-            subnet,
-            otherField: other.field,
-            otherSubnet: other.subnet,
-          }),
-        ]
-      : []
+    const data = { field, subnet, otherField: conflict.field, otherSubnet: conflict.subnet }
+    return [wrong('subnets-overlap', path, data)]
   })
 }
 
@@ -56,12 +48,12 @@ export const machinesInZoneSubnets: Rule = ({ cluster: { network, machines } }) 
 
   const subnets = new Map(Object.entries(network.zoneSubnets))
   return machines.flatMap(({ name, address, zone }, i): Finding[] => {
-    const outside = (path: FieldPath, why: string, what: string): Finding[] => [
-      wrong('machine-outside-zone-subnet', path, { name, why, what }),
+    const reportOutside = (path: FieldPath, reason: string, hint: string): Finding[] => [
+      wrong('machine-outside-zone-subnet', path, { name, why: reason, what: hint }),
     ]
 
     if (zone === undefined) {
-      return outside(
+      return reportOutside(
         machinePath(i),
         'it has no zone',
         'set its zone to one of spec.network.zoneSubnets',
@@ -70,17 +62,17 @@ export const machinesInZoneSubnets: Rule = ({ cluster: { network, machines } }) 
 
     const subnet = subnets.get(zone)
     if (subnet === undefined) {
-      return outside(
+      return reportOutside(
         machinePath(i, 'zone'),
         `zone ${zone} has none`,
         `correct the zone, or add ${zone} to spec.network.zoneSubnets`,
       )
     }
 
-    const [n, block] = [parseAddress(address), parseCidr(subnet)]
-    if (n === undefined || !block || within(n, block)) return []
+    const [ip, block] = [parseAddress(address), parseCidr(subnet)]
+    if (ip === undefined || !block || within(ip, block)) return []
 
-    return outside(
+    return reportOutside(
       machinePath(i, 'address'),
       `${address} is outside ${subnet} of zone ${zone}`,
       'correct its address or its zone',
@@ -88,11 +80,14 @@ export const machinesInZoneSubnets: Rule = ({ cluster: { network, machines } }) 
   })
 }
 
-/** These parts find their neighbours with ARP, which no router forwards. */
+/**
+ * Some components need a single subnet: they find their neighbours with ARP, which no router
+ * forwards.
+ */
 export const partsCrossRouters: Rule = ({ cluster }) => {
   if (!cluster.network.zoneSubnets) return []
 
-  const parts: [isUsed: boolean, part: string, what: string][] = [
+  const parts: [isUsed: boolean, part: string, hint: string][] = [
     [
       hasVirtualIp(cluster),
       `the virtual IP of ${cluster.balancer}`,
@@ -110,7 +105,9 @@ export const partsCrossRouters: Rule = ({ cluster }) => {
     ],
   ]
 
-  return parts.flatMap(([isUsed, part, what]) =>
-    isUsed ? [{ ...wrong('part-needs-one-subnet', zonesPath, { part, what }), atKey: true }] : [],
+  return parts.flatMap(([isUsed, part, hint]) =>
+    isUsed
+      ? [{ ...wrong('part-needs-one-subnet', zonesPath, { part, what: hint }), atKey: true }]
+      : [],
   )
 }

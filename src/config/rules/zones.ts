@@ -13,7 +13,7 @@ import { getVipManager } from '../../virtual-ip/managers.js'
 import { doubtful, type Finding } from '../finding.js'
 import { listed, machinePath, type Rule } from './rule.js'
 
-const zonesOf = (machines: readonly MachineSpec[]): string[] => [
+const listZones = (machines: readonly MachineSpec[]): string[] => [
   ...new Set(machines.flatMap((machine) => (machine.zone ? [machine.zone] : []))),
 ]
 
@@ -21,13 +21,13 @@ const zonePath = (cluster: Cluster, machine: MachineSpec) =>
   machinePath(cluster.machines.indexOf(machine), 'zone')
 
 export const zonesComplete: Rule = ({ cluster }) => {
-  const without = cluster.machines.filter((machine) => machine.zone === undefined)
-  const [first] = without
-  if (!first || without.length === cluster.machines.length) return []
+  const machinesWithoutZone = cluster.machines.filter((machine) => machine.zone === undefined)
+  const [first] = machinesWithoutZone
+  if (!first || machinesWithoutZone.length === cluster.machines.length) return []
 
   const data = {
-    machines: listed(without.map((m) => m.name)),
-    have: without.length === 1 ? 'has' : 'have',
+    machines: listed(machinesWithoutZone.map((machine) => machine.name)),
+    have: machinesWithoutZone.length === 1 ? 'has' : 'have',
   }
 
   return [doubtful('machines-without-zone', machinePath(cluster.machines.indexOf(first)), data)]
@@ -35,13 +35,13 @@ export const zonesComplete: Rule = ({ cluster }) => {
 
 /** If all machines are in a single zone, only this is reported. */
 export const severalZones: Rule = ({ cluster }) => {
-  const [zone, ...more] = zonesOf(cluster.machines)
+  const [zone, ...furtherZones] = listZones(cluster.machines)
   const [first, second] = cluster.machines
   if (
     !zone ||
     !first ||
     !second ||
-    more.length > 0 ||
+    furtherZones.length > 0 ||
     cluster.machines.some((machine) => machine.zone === undefined)
   ) {
     return []
@@ -57,25 +57,25 @@ export const severalZones: Rule = ({ cluster }) => {
  * report a single machine of a kind.
  */
 export const kindsSpread: Rule = ({ cluster }) => {
-  const zones = zonesOf(cluster.machines)
+  const zones = listZones(cluster.machines)
   if (zones.length < 2) return []
 
   const kinds: [MachineSpec[], string, string][] = [
     [hasVirtualIp(cluster) ? balancers(cluster) : [], 'balancers', 'endpoint'],
     [controlPlanes(cluster), 'control planes', 'API'],
     [cluster.etcd.external ? [] : etcdMachines(cluster), 'etcd members', 'cluster'],
-    [workers(cluster), 'workers', 'programs that run on them'],
+    [workers(cluster), 'workers', 'workloads that run on them'],
   ]
 
-  const reported = new Set<string>()
-  return kinds.flatMap(([machines, what, loses]): Finding[] => {
-    const [zone, ...more] = zonesOf(machines)
+  const reportedGroups = new Set<string>()
+  return kinds.flatMap(([machines, roleName, impact]): Finding[] => {
+    const [zone, ...furtherZones] = listZones(machines)
     const last = machines.at(-1)
     if (
       !zone ||
       !last ||
       machines.length < 2 ||
-      more.length > 0 ||
+      furtherZones.length > 0 ||
       machines.some((machine) => machine.zone !== zone)
     ) {
       return []
@@ -83,11 +83,11 @@ export const kindsSpread: Rule = ({ cluster }) => {
 
     // Stacked members and balancers are the same machines as the control planes. Reported once, for
     // the first role.
-    const same = machines.map((machine) => machine.name).join()
-    if (reported.has(same)) return []
+    const groupKey = machines.map((machine) => machine.name).join()
+    if (reportedGroups.has(groupKey)) return []
 
-    reported.add(same)
-    const others = listed(
+    reportedGroups.add(groupKey)
+    const otherZones = listed(
       zones.filter((candidate) => candidate !== zone),
       'or',
     )
@@ -95,45 +95,45 @@ export const kindsSpread: Rule = ({ cluster }) => {
     return [
       doubtful('role-in-one-zone', zonePath(cluster, last), {
         count: machines.length === 2 ? 'both' : `all ${machines.length}`,
-        what,
+        what: roleName,
         zone,
-        loses,
-        zones: others,
+        loses: impact,
+        zones: otherZones,
       }),
     ]
   })
 }
 
 /** Zones without which the voters have no quorum, although other zones have voters. */
-const decisiveZones = (
+const findQuorumCriticalZones = (
   cluster: Cluster,
   voters: readonly MachineSpec[],
   quorum: number,
   name: ProblemName,
-  what: string,
+  roleName: string,
 ): Finding[] => {
-  const zones = zonesOf(voters)
-  const all = zonesOf(cluster.machines)
+  const zones = listZones(voters)
+  const clusterZones = listZones(cluster.machines)
   return zones.flatMap((zone): Finding[] => {
-    const inside = voters.filter((voter) => voter.zone === zone)
-    const left = voters.length - inside.length
-    const last = inside.at(-1)
-    if (!last || zones.length < 2 || left >= quorum) return []
+    const zoneVoters = voters.filter((voter) => voter.zone === zone)
+    const remainingCount = voters.length - zoneVoters.length
+    const last = zoneVoters.at(-1)
+    if (!last || zones.length < 2 || remainingCount >= quorum) return []
 
-    const others = all.filter((one) => one !== zone)
-    const how =
-      all.length > 2
-        ? `move ${last.name} to another zone: ${listed(others, 'or')}`
-        : `spread the ${what} across three zones; with two, one of them always has the majority`
+    const otherZones = clusterZones.filter((candidate) => candidate !== zone)
+    const hint =
+      clusterZones.length > 2
+        ? `move ${last.name} to another zone: ${listed(otherZones, 'or')}`
+        : `spread the ${roleName} across three zones; with two, one of them always has the majority`
 
     return [
       doubtful(name, zonePath(cluster, last), {
-        count: inside.length,
+        count: zoneVoters.length,
         all: voters.length,
         zone,
-        left,
+        left: remainingCount,
         quorum,
-        how,
+        how: hint,
       }),
     ]
   })
@@ -143,7 +143,7 @@ export const membersSpread: Rule = ({ cluster }) => {
   const members = cluster.etcd.external ? [] : etcdMachines(cluster)
   if (members.length < 3 || (members.length % 2 === 0 && !cluster.etcd.allowEvenMembers)) return []
 
-  return decisiveZones(
+  return findQuorumCriticalZones(
     cluster,
     members,
     quorumSize(members.length),
@@ -154,16 +154,16 @@ export const membersSpread: Rule = ({ cluster }) => {
 
 /** If the balancers are the etcd members, `membersSpread` reports them. */
 export const balancersSpread: Rule = ({ cluster }) => {
-  const [manager, all] = [getVipManager(cluster), balancers(cluster)]
+  const [manager, balancerMachines] = [getVipManager(cluster), balancers(cluster)]
   const areMembers = cluster.machines.every(
     ({ roles }) => roles.includes('balancer') === roles.includes('etcd'),
   )
-  if (!manager || all.length < manager.rules.fewestBalancers || areMembers) return []
+  if (!manager || balancerMachines.length < manager.rules.fewestBalancers || areMembers) return []
 
-  return decisiveZones(
+  return findQuorumCriticalZones(
     cluster,
-    all,
-    manager.needed(all.length),
+    balancerMachines,
+    manager.needed(balancerMachines.length),
     'balancer-majority-in-one-zone',
     'balancers',
   )

@@ -14,41 +14,46 @@ import type { HostFacts } from '../facts.js'
 import { type NeededPort, portsOn } from '../ports.js'
 import { error, type Rule, warning } from '../rule.js'
 
-const everywhere = ['0.0.0.0', '*', '[::]']
+const wildcardAddresses = ['0.0.0.0', '*', '[::]']
 
-/** Two programs can use the same port on different addresses. */
-const collides = (needed: NeededPort, address: string): boolean =>
-  needed.address === undefined || everywhere.includes(address) || address === needed.address
+/** Two processes can use the same port on different addresses. */
+const collides = (requiredPort: NeededPort, address: string): boolean =>
+  requiredPort.address === undefined ||
+  wildcardAddresses.includes(address) ||
+  address === requiredPort.address
 
 export const ports: Rule = (subject) => {
   const { cluster, machine, facts } = subject
   // The services of a load balancer are covered by other rules.
-  const ours = entryUnitsOf(cluster, machine)
+  const balancerProcesses = entryUnitsOf(cluster, machine)
     .concat('haproxy', 'nginx')
     .map((unit) => unit.replace('.service', ''))
 
-  const taken = portsOn(cluster, machine).flatMap((needed) => {
-    const found = (needed.udp ? facts.udpListeners : facts.listeners)?.find(
-      (one) => one.port === needed.port && collides(needed, one.address),
+  const conflicts = portsOn(cluster, machine).flatMap((requiredPort) => {
+    const listener = (requiredPort.udp ? facts.udpListeners : facts.listeners)?.find(
+      (candidate) =>
+        candidate.port === requiredPort.port && collides(requiredPort, candidate.address),
     )
-    return found && !ours.includes(found.program)
-      ? [{ ...needed, by: found.program || 'another program' }]
+    return listener && !balancerProcesses.includes(listener.program)
+      ? [{ ...requiredPort, by: listener.program || 'another process' }]
       : []
   })
 
-  return taken.map(({ port, program, by }) => error(subject, 'port-in-use', { port, program, by }))
+  return conflicts.map(({ port, program, by }) =>
+    error(subject, 'port-in-use', { port, program, by }),
+  )
 }
 
 export const address: Rule = (subject) => {
   const { cluster, machine, facts } = subject
   const isNeeded = hasVirtualIp(cluster) && balancers(cluster).includes(machine)
-  const second = ipv6Of(machine)
-  const absent = [
+  const ipv6Address = ipv6Of(machine)
+  const missingAddresses = [
     ...(isNeeded && !carries(facts.addresses, machine.address) ? [machine.address] : []),
-    ...(second && !carries(facts.ipv6Addresses ?? {}, second) ? [second] : []),
+    ...(ipv6Address && !carries(facts.ipv6Addresses ?? {}, ipv6Address) ? [ipv6Address] : []),
   ]
 
-  return absent.map((address) => error(subject, 'address-on-no-interface', { address }))
+  return missingAddresses.map((address) => error(subject, 'address-on-no-interface', { address }))
 }
 
 /**
@@ -81,38 +86,38 @@ export const nameServers: Rule = (subject) => {
 export const blockedSubnets = (cluster: Cluster, { trusted }: HostFacts): string[] =>
   trusted
     ? [...podSubnets(cluster), ...machineSubnets(cluster), ...ipv6MachineSubnets(cluster)].filter(
-        (one) => !trusted.includes(one),
+        (subnet) => !trusted.includes(subnet),
       )
     : []
 
-/** firewalld does not allow other programs to change its rules. */
+/** firewalld does not allow other tools to change its rules. */
 export const firewalld: Rule = (subject) => {
   const blocked = blockedSubnets(subject.cluster, subject.facts)
   if (blocked.length === 0) return []
 
   return [
     error(subject, 'firewalld-blocks-cluster', {
-      sources: blocked.map((one) => `--add-source=${one}`).join(' '),
+      sources: blocked.map((subnet) => `--add-source=${subnet}`).join(' '),
       subnets: blocked.join(' and '),
     }),
   ]
 }
 
 /**
- * The machines and pods of the cluster are trusted there, so only ports for other sources matter.
+ * firewalld trusts the cluster's machines and pods, so only ports for other sources matter.
  */
 export const firewalldPorts: Rule = (subject) => {
-  const closed = subject.facts.trusted
+  const closedPorts = subject.facts.trusted
     ? firewallPortsOn(subject.cluster, subject.machine).filter(({ from }) => from)
     : []
-  const ports = closed.map(({ port, protocol = 'tcp' }) => `${port}/${protocol}`).join(', ')
+  const ports = closedPorts.map(({ port, protocol = 'tcp' }) => `${port}/${protocol}`).join(', ')
 
   return ports ? [warning(subject, 'firewalld-ports-stay-closed', { ports })] : []
 }
 
 /**
- * Other programs than nft write their sets in a form that does no harm, and the host cannot tell
- * who wrote one. So this is a warning.
+ * Sets written by nft 1.1.3 or later can crash kube-proxy. Only a warning: other tools write their
+ * sets in a harmless form, and the host cannot tell which tool wrote a set.
  */
 export const nftSets: Rule = (subject) => {
   const { cluster, machine, facts } = subject
@@ -126,12 +131,12 @@ export const nftSets: Rule = (subject) => {
 
 export const virtualIp: Rule = (subject) => {
   const { cluster, facts } = subject
-  const found = [
+  const virtualIps = [
     { address: cluster.endpoint.address, holder: facts.virtualIpHolder },
     { address: ipv6Of(cluster.endpoint), holder: facts.ipv6VirtualIpHolder },
   ]
 
-  return found.flatMap(({ address, holder }) =>
+  return virtualIps.flatMap(({ address, holder }) =>
     address && holder ? [error(subject, 'virtual-ip-in-use', { address, holder })] : [],
   )
 }

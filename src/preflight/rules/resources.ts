@@ -10,17 +10,17 @@ const mib = 1024 ** 2
  * For control planes, the requirement of kubeadm. For others, the memory of kubelet, containerd and
  * the default pods.
  */
-const leastMemory = { controlPlane: 1700, other: 500 }
+const minMemoryMiB = { controlPlane: 1700, other: 500 }
 /** The kernel and the firmware reserve a part of the memory. */
-const kernelShare = 0.94
+const usableMemoryShare = 0.94
 
 const isControlPlane = ({ cluster, machine }: Subject): boolean =>
   controlPlanes(cluster).includes(machine)
 
 export const memory: Rule = (subject) => {
-  const needMiB = isControlPlane(subject) ? leastMemory.controlPlane : leastMemory.other
+  const needMiB = isControlPlane(subject) ? minMemoryMiB.controlPlane : minMemoryMiB.other
   const hasMiB = Math.round(subject.facts.memoryBytes / mib)
-  return hasMiB >= needMiB * kernelShare
+  return hasMiB >= needMiB * usableMemoryShare
     ? []
     : [warning(subject, 'host-memory-small', { hasMiB, needMiB })]
 }
@@ -28,8 +28,8 @@ export const memory: Rule = (subject) => {
 export const processors: Rule = (subject) =>
   isControlPlane(subject) && subject.facts.cpus === 1 ? [warning(subject, 'one-processor')] : []
 
-const need = (ownMiB: number, reserveMiB = 1024): Need => ({
-  bytes: ownMiB * mib,
+const requireSpace = (sizeMiB: number, reserveMiB = 1024): Need => ({
+  bytes: sizeMiB * mib,
   reserveBytes: reserveMiB * mib,
 })
 
@@ -38,14 +38,14 @@ const need = (ownMiB: number, reserveMiB = 1024): Need => ({
  * own. On one disk, they need 4 GiB together.
  */
 export const diskNeeds: Readonly<Record<string, Need>> = {
-  // Programs and images until they are installed.
-  '/var/lib/quorate': need(960),
-  '/var/lib/containerd': need(1200),
-  '/var/lib/kubelet': need(128),
-  [etcdDataDir]: need(256),
-  '/usr/local': need(384),
-  '/opt/cni/bin': need(16, 0),
-  '/var/log': need(128, 256),
+  // Binaries and images until they are installed.
+  '/var/lib/quorate': requireSpace(960),
+  '/var/lib/containerd': requireSpace(1200),
+  '/var/lib/kubelet': requireSpace(128),
+  [etcdDataDir]: requireSpace(256),
+  '/usr/local': requireSpace(384),
+  '/opt/cni/bin': requireSpace(16, 0),
+  '/var/log': requireSpace(128, 256),
 }
 
 export const disk: Rule = (subject) =>
@@ -57,15 +57,15 @@ export const disk: Rule = (subject) =>
 const slowMs = 10
 
 export const diskLatency: Rule = (subject) => {
-  const ms = subject.facts.diskLatencyMs
+  const latencyMs = subject.facts.diskLatencyMs
   if (
-    ms === undefined ||
-    ms <= slowMs ||
+    latencyMs === undefined ||
+    latencyMs <= slowMs ||
     !etcdMachines(subject.cluster).includes(subject.machine)
   ) {
     return []
   }
-  return [warning(subject, 'host-disk-slow', { ms: Math.round(ms), slowMs })]
+  return [warning(subject, 'host-disk-slow', { ms: Math.round(latencyMs), slowMs })]
 }
 
 /** From Linux 6.4, kubelet can exclude the memory file systems with Secrets from swap. */

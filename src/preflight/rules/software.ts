@@ -9,7 +9,7 @@ import { error, type Rule, warning } from '../rule.js'
 export const services: Rule = (subject) => {
   const { cluster, machine, facts } = subject
   const manager = managerOn(cluster, machine)
-  const ofManager =
+  const managerProblems =
     manager && facts.otherUse ? [inOtherUse(manager, facts.otherUse, machine.name)] : []
 
   const units = occupiedUnits(cluster, machine, {
@@ -19,8 +19,8 @@ export const services: Rule = (subject) => {
   })
 
   return units.length === 0
-    ? ofManager
-    : [...ofManager, error(subject, 'service-in-use', { units: units.join(' and ') })]
+    ? managerProblems
+    : [...managerProblems, error(subject, 'service-in-use', { units: units.join(' and ') })]
 }
 
 const cniDirectory = cniConfigPath.replace(/[^/]*$/, '')
@@ -29,7 +29,7 @@ const cniDirectory = cniConfigPath.replace(/[^/]*$/, '')
  * containerd uses the first network configuration by name, so only files that come before ours are
  * a problem.
  */
-const isInTheWay = (path: string): boolean =>
+const isConflicting = (path: string): boolean =>
   !path.startsWith(cniDirectory) || (/\.(conf|conflist|json)$/.test(path) && path < cniConfigPath)
 
 export const leftovers: Rule = (subject) => {
@@ -49,13 +49,13 @@ export const leftovers: Rule = (subject) => {
     ]
   }
 
-  const paths = facts.leftovers.filter(isInTheWay)
+  const paths = facts.leftovers.filter(isConflicting)
   return paths.length === 0 ? [] : [error(subject, 'cluster-leftovers', { paths: paths.join(' ') })]
 }
 
 /**
- * Its containers and images would disappear from containerd and Docker, because
- * render/containerd.ts sets the default directories.
+ * Rejects a containerd with custom directories. Its containers and images would disappear from
+ * containerd and Docker, because render/containerd.ts sets the default directories.
  */
 export const containerdDirectories: Rule = (subject) => {
   const { cluster, machine, facts } = subject
@@ -66,10 +66,10 @@ export const containerdDirectories: Rule = (subject) => {
   ]
 }
 
-const ownerOf = (namespace: string): string =>
+const describeRuntime = (namespace: string): string =>
   namespace === 'moby' ? 'Docker' : `containerd (namespace ${namespace})`
 
 export const containers: Rule = (subject) =>
   Object.entries(subject.facts.containers).map(([namespace, count]) =>
-    warning(subject, 'containers-running', { count, owner: ownerOf(namespace) }),
+    warning(subject, 'containers-running', { count, owner: describeRuntime(namespace) }),
   )

@@ -17,37 +17,38 @@ export const oldestReleases: Readonly<Record<string, string>> = {
   centos: '9',
 }
 
-const triedSystems = ['debian 12', 'debian 13']
+const testedSystems = ['debian 12', 'debian 13']
 
 /**
- * That of Ubuntu 22.04. Systems with an older one also have an haproxy and an nftables that are too
- * old.
+ * The systemd version of Ubuntu 22.04. Systems with an older one also have an haproxy and an
+ * nftables that are too old.
  */
 const oldestSystemd = 249
 
-const whyUnsupported = ({ packageManager, systemd }: HostFacts): string | undefined => {
+const explainUnsupported = ({ packageManager, systemd }: HostFacts): string | undefined => {
   if (packageManager === 'none') return 'it has neither apt nor dnf'
-  return systemd >= oldestSystemd
-    ? undefined
-    : `it has ${systemd ? `systemd ${systemd}` : 'no systemd'}, and quorate needs systemd ${oldestSystemd} or newer`
+  if (systemd >= oldestSystemd) return undefined
+
+  const installed = systemd ? `systemd ${systemd}` : 'no systemd'
+  return `it has ${installed}, and quorate needs systemd ${oldestSystemd} or newer`
 }
 
 export const operatingSystem: Rule = (subject) => {
   const { id, version, name } = subject.facts.os
-  const [os, reason] = [name || id || 'an unknown system', whyUnsupported(subject.facts)]
+  const [os, reason] = [name || id || 'an unknown system', explainUnsupported(subject.facts)]
   if (subject.allowUntestedOs) return []
   if (reason) return [error(subject, 'operating-system-unsupported', { os, reason })]
 
-  return triedSystems.includes(`${id} ${version}`)
+  return testedSystems.includes(`${id} ${version}`)
     ? []
     : [warning(subject, 'operating-system-not-tried', { os })]
 }
 
 /**
- * The packages with a program. A minimal installation of the RHEL family has no Perl, and each
- * module is a package.
+ * The packages that provide each tool. A minimal installation of the RHEL family has no Perl, and
+ * each module is a package.
  */
-const packagesWith: Readonly<Record<'apt' | 'dnf', Readonly<Record<string, string>>>> = {
+const packagesByTool: Readonly<Record<'apt' | 'dnf', Readonly<Record<string, string>>>> = {
   apt: {
     awk: 'mawk',
     find: 'findutils',
@@ -63,22 +64,27 @@ const packagesWith: Readonly<Record<'apt' | 'dnf', Readonly<Record<string, strin
 }
 
 export const firstPrograms: Rule = (subject) => {
-  const { lacks, packageManager } = subject.facts
-  if (lacks.length === 0 || packageManager === 'none') return []
+  const { lacks: missingTools, packageManager } = subject.facts
+  if (missingTools.length === 0 || packageManager === 'none') return []
 
   const packages = [
-    ...new Set(lacks.map((name) => packagesWith[packageManager][name] ?? name)),
+    ...new Set(missingTools.map((name) => packagesByTool[packageManager][name] ?? name)),
   ].join(' ')
   const command = `${packageManager === 'apt' ? 'apt-get' : 'dnf'} install -y ${packages}`
 
-  return [error(subject, 'host-lacks-programs', { programs: lacks.join(', '), command })]
+  return [error(subject, 'host-lacks-programs', { programs: missingTools.join(', '), command })]
 }
 
 export const processorType: Rule = (subject) => {
-  const { processor: has } = subject.facts
-  return supportedProcessors.includes(has)
+  const { processor: architecture } = subject.facts
+  return supportedProcessors.includes(architecture)
     ? []
-    : [error(subject, 'processor-type-differs', { has, needs: supportedProcessors.join(' or ') })]
+    : [
+        error(subject, 'processor-type-differs', {
+          has: architecture,
+          needs: supportedProcessors.join(' or '),
+        }),
+      ]
 }
 
 /**
@@ -111,14 +117,10 @@ export const cgroups: Rule = (subject) =>
  */
 export const selinux: Rule = (subject) => {
   const { selinux, packageManager } = subject.facts
-  return selinux
-    ? [
-        (packageManager === 'dnf' && !subject.allowUntestedOs ? error : warning)(
-          subject,
-          'selinux-enforcing',
-        ),
-      ]
-    : []
+  if (!selinux) return []
+
+  const report = packageManager === 'dnf' && !subject.allowUntestedOs ? error : warning
+  return [report(subject, 'selinux-enforcing')]
 }
 
 /**
