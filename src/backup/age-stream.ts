@@ -2,29 +2,30 @@ import { createCipheriv, createDecipheriv, hkdfSync } from 'node:crypto'
 import type { Decrypter } from 'age-encryption'
 
 /*
- * The payload of an age file (age-encryption.org/v1, "Payload"), with the ChaCha20-Poly1305 of OpenSSL. The package age-encryption writes and
- * reads the header with all kinds of keys. Its own cipher is JavaScript, and would take most of the time of a backup.
+ * Encrypts and decrypts the payload of an age file (age-encryption.org/v1, "Payload") with
+ * OpenSSL's ChaCha20-Poly1305. The age-encryption package handles the header for all key types, but
+ * its cipher is written in JavaScript and would dominate the duration of a backup.
  */
 
 const chunkBytes = 64 * 1024
 const tagBytes = 16
 export const nonceBytes = 16
 /** Enough for thousands of recipients. */
-const mostHeaderBytes = 4 * 1024 ** 2
-const ageStart = 'age-encryption.org/'
+const maxHeaderBytes = 4 * 1024 ** 2
+const ageMagic = 'age-encryption.org/'
 
-/** The start of one new file. Never use it for a second one. */
+/** The header, nonce and key of a new age file. Never reuse them for a second file. */
 export interface AgeStart {
   header: Uint8Array
   nonce: Uint8Array
   fileKey: Uint8Array
 }
 
-const payloadKey = (fileKey: Uint8Array, nonce: Uint8Array): Buffer =>
+const derivePayloadKey = (fileKey: Uint8Array, nonce: Uint8Array): Buffer =>
   Buffer.from(hkdfSync('sha256', fileKey, nonce, 'payload', 32))
 
-/** The number of the chunk in 11 bytes, and 1 for the last chunk. */
-const nonceOf = (index: number, isLast: boolean): Buffer => {
+/** An 11-byte chunk counter, followed by a byte that is 1 for the last chunk. */
+const buildChunkNonce = (index: number, isLast: boolean): Buffer => {
   const nonce = Buffer.alloc(12)
   nonce.writeUIntBE(index, 5, 6)
   nonce[11] = Number(isLast)
@@ -33,34 +34,34 @@ const nonceOf = (index: number, isLast: boolean): Buffer => {
 
 /**
  * Cuts a stream into chunks of `size` bytes and joins the results of `convert`. The last chunk can
- * be shorter, and is empty only if all is.
+ * be shorter, and is empty only if the whole stream is.
  */
-async function* inChunks(
+async function* mapChunks(
   source: AsyncIterable<Uint8Array>,
   size: number,
   convert: (chunk: Buffer, nonce: Buffer) => Buffer[],
 ): AsyncGenerator<Buffer> {
-  let held = Buffer.alloc(0)
+  let pending = Buffer.alloc(0)
   let index = 0
   for await (const piece of source) {
-    held = Buffer.concat([held, piece])
+    pending = Buffer.concat([pending, piece])
     const results: Buffer[] = []
-    for (; held.length > size; held = held.subarray(size)) {
-      results.push(...convert(held.subarray(0, size), nonceOf(index++, false)))
+    for (; pending.length > size; pending = pending.subarray(size)) {
+      results.push(...convert(pending.subarray(0, size), buildChunkNonce(index++, false)))
     }
     if (results.length > 0) yield Buffer.concat(results)
   }
 
-  yield Buffer.concat(convert(held, nonceOf(index, true)))
+  yield Buffer.concat(convert(pending, buildChunkNonce(index, true)))
 }
 
 export async function* encrypt(
   source: AsyncIterable<Uint8Array>,
   { header, nonce, fileKey }: AgeStart,
 ): AsyncGenerator<Uint8Array> {
-  const key = payloadKey(fileKey, nonce)
+  const key = derivePayloadKey(fileKey, nonce)
   yield Buffer.concat([header, nonce])
-  yield* inChunks(source, chunkBytes, (chunk, chunkNonce) => {
+  yield* mapChunks(source, chunkBytes, (chunk, chunkNonce) => {
     const cipher = createCipheriv('chacha20-poly1305', key, chunkNonce, { authTagLength: tagBytes })
     return [cipher.update(chunk), cipher.final(), cipher.getAuthTag()]
   })
@@ -88,14 +89,14 @@ export async function* decrypt(
       if (next.done) throw new Error('it ends too early')
 
       start = Buffer.concat([start, next.value])
-      const isAge = ageStart.startsWith(start.toString('latin1', 0, ageStart.length))
-      if (!isAge || (headerLength(start) === 0 && start.length > mostHeaderBytes)) {
+      const isAge = ageMagic.startsWith(start.toString('latin1', 0, ageMagic.length))
+      if (!isAge || (headerLength(start) === 0 && start.length > maxHeaderBytes)) {
         throw new Error('it is not encrypted with age')
       }
     }
 
     const length = headerLength(start)
-    const key = payloadKey(
+    const key = derivePayloadKey(
       await decrypter.decryptHeader(start.subarray(0, length)),
       start.subarray(length, length + nonceBytes),
     )
@@ -105,7 +106,7 @@ export async function* decrypt(
       yield* { [Symbol.asyncIterator]: () => pieces }
     }
 
-    yield* inChunks(payload(), chunkBytes + tagBytes, (chunk, nonce) => {
+    yield* mapChunks(payload(), chunkBytes + tagBytes, (chunk, nonce) => {
       try {
         const cipher = createDecipheriv('chacha20-poly1305', key, nonce, {
           authTagLength: tagBytes,

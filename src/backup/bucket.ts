@@ -8,43 +8,44 @@ import { problemError } from '../model/problem.js'
 import { parseBackupName } from './manifest.js'
 import type { BackupPlace } from './place.js'
 
-/** `s3://bucket` or `s3://bucket/folder`. */
+/** `s3://bucket` or `s3://bucket/directory`. */
 export const bucketUrl = /^s3:\/\/([^/]+)(?:\/(.*))?$/
 
 /** S3 requires at least 5 MiB and accepts 10,000 parts. */
 const partBytes = 8 * 1024 ** 2
 
-/** Joins small pieces to parts of the same size. The last part is smaller. */
-async function* partsOf(
+/** Regroups a stream into equal parts for a multipart upload. The last part can be smaller. */
+async function* splitIntoParts(
   source: AsyncIterable<Uint8Array>,
-  count: (bytes: number) => void,
+  onBytes: (bytes: number) => void,
 ): AsyncGenerator<Uint8Array> {
-  let [pieces, held]: [Uint8Array[], number] = [[], 0]
+  let pieces: Uint8Array[] = []
+  let bufferedBytes = 0
   for await (const piece of source) {
     pieces.push(piece)
-    held += piece.length
-    count(piece.length)
+    bufferedBytes += piece.length
+    onBytes(piece.length)
 
-    while (held >= partBytes) {
-      const all = Buffer.concat(pieces)
-      yield all.subarray(0, partBytes)
-      pieces = [all.subarray(partBytes)]
-      held -= partBytes
+    while (bufferedBytes >= partBytes) {
+      const buffer = Buffer.concat(pieces)
+      yield buffer.subarray(0, partBytes)
+      pieces = [buffer.subarray(partBytes)]
+      bufferedBytes -= partBytes
     }
   }
 
-  if (held > 0) yield Buffer.concat(pieces)
+  if (bufferedBytes > 0) yield Buffer.concat(pieces)
 }
 
 /** A directory in a bucket of Amazon S3 or a compatible server. Throws backup-bucket-unusable. */
-export const openBucket = (text: string, bucket: string, directory: string): BackupPlace => {
+export const openBucket = (url: string, bucket: string, directory: string): BackupPlace => {
   const prefix = directory === '' ? '' : directory.replace(/\/*$/, '/')
 
   const connect = async (): Promise<{ client: S3Client; explain: (error: unknown) => unknown }> => {
     const access = await findS3Access().catch((cause: unknown) => {
       throw problemError(
         'backup-bucket-unusable',
-        { place: text, reason: describeError(cause) },
+        { place: url, reason: describeError(cause) },
         { cause },
       )
     })
@@ -54,7 +55,7 @@ export const openBucket = (text: string, bucket: string, directory: string): Bac
 
       return problemError(
         'backup-bucket-unusable',
-        { place: `${text} at ${access.endpoint}`, reason: describeError(cause) },
+        { place: `${url} at ${access.endpoint}`, reason: describeError(cause) },
         { cause },
       )
     }
@@ -62,7 +63,7 @@ export const openBucket = (text: string, bucket: string, directory: string): Bac
     return { client: new S3Client(access, bucket, dialDirectly), explain }
   }
 
-  const using = async <T>(work: (client: S3Client) => Promise<T>): Promise<T> => {
+  const withClient = async <T>(work: (client: S3Client) => Promise<T>): Promise<T> => {
     const { client, explain } = await connect()
     try {
       return await work(client)
@@ -73,11 +74,8 @@ export const openBucket = (text: string, bucket: string, directory: string): Bac
     }
   }
 
-  /**
-   * Ends uploads of backups that began more than a day ago: the computer was killed or lost its
-   * power.
-   */
-  const endAbandoned = async (client: S3Client): Promise<void> => {
+  /** Aborts backup uploads older than a day, which a killed process or a power loss left behind. */
+  const abortAbandonedUploads = async (client: S3Client): Promise<void> => {
     const isOld = ({ key, at }: S3Upload): boolean =>
       parseBackupName(key.slice(prefix.length)) !== undefined &&
       Date.parse(at) < Date.now() - 86_400_000
@@ -88,27 +86,27 @@ export const openBucket = (text: string, bucket: string, directory: string): Bac
   }
 
   const list = async (): Promise<{ name: string; bytes: number }[]> => {
-    const objects = await using((client) => client.list(prefix))
+    const objects = await withClient((client) => client.list(prefix))
     return objects.map(({ key, bytes }) => ({ name: key.slice(prefix.length), bytes }))
   }
 
   return {
-    name: text,
+    name: url,
     list,
     prepare: async () => {
       await list()
       // The credentials may not include the permission to list uploads.
-      await using(endAbandoned).catch(fallBackTo(undefined))
+      await withClient(abortAbandonedUploads).catch(fallBackTo(undefined))
     },
     write: (name, source) =>
-      using(async (client) => {
+      withClient(async (client) => {
         let bytes = 0
 
-        const count = (more: number): void => {
-          bytes += more
+        const count = (length: number): void => {
+          bytes += length
         }
 
-        await client.upload(prefix + name, partsOf(source, count))
+        await client.upload(prefix + name, splitIntoParts(source, count))
         return bytes
       }),
     read: async function* (name) {
@@ -121,6 +119,6 @@ export const openBucket = (text: string, bucket: string, directory: string): Bac
         client.close()
       }
     },
-    remove: (name) => using((client) => client.remove(prefix + name)),
+    remove: (name) => withClient((client) => client.remove(prefix + name)),
   }
 }

@@ -3,21 +3,21 @@ import { deflateRawSync, gzip } from 'node:zlib'
 import { fallBackTo } from '../base/trace.js'
 
 const gzipBlock = promisify(gzip)
-/** Node has four threads for such work. One remains for the files. */
-const atOnce = 3
-const samples = 4
+/** Node's thread pool has four threads. One stays free for file I/O. */
+const concurrency = 3
+const sampleCount = 4
 const sampleBytes = 4096
 
 /**
- * Whether parts of a block shrink to less than 70 %. Encrypted and compressed values, also as
+ * Whether samples of a block shrink to less than 70 %. Encrypted and compressed values, also as
  * base64, are the slowest to compress and save the least.
  */
-const isWorthwhile = (block: Buffer): boolean => {
-  if (block.length <= samples * sampleBytes) return true
+const isCompressible = (block: Buffer): boolean => {
+  if (block.length <= sampleCount * sampleBytes) return true
 
-  const step = Math.floor(block.length / samples)
+  const step = Math.floor(block.length / sampleCount)
   const sample = Buffer.concat(
-    Array.from({ length: samples }, (_, i) => block.subarray(i * step, i * step + sampleBytes)),
+    Array.from({ length: sampleCount }, (_, i) => block.subarray(i * step, i * step + sampleBytes)),
   )
 
   return deflateRawSync(sample, { level: 1 }).length < 0.7 * sample.length
@@ -28,18 +28,18 @@ const isWorthwhile = (block: Buffer): boolean => {
  * Higher levels save little more.
  */
 export async function* compress(blocks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  const running: Promise<Buffer>[] = []
+  const pendingBlocks: Promise<Buffer>[] = []
   for await (const block of blocks) {
     const compressed = gzipBlock(block, {
-      level: isWorthwhile(block) ? 1 : 0,
+      level: isCompressible(block) ? 1 : 0,
       chunkSize: block.length + 4096,
     })
 
-    // The error is thrown when it is the turn of this block.
+    // Avoids an unhandled rejection. The error is thrown when this block is yielded.
     compressed.catch(fallBackTo(undefined))
-    running.push(compressed)
-    if (running.length === atOnce) yield* running.splice(0, 1)
+    pendingBlocks.push(compressed)
+    if (pendingBlocks.length === concurrency) yield* pendingBlocks.splice(0, 1)
   }
 
-  yield* running
+  yield* pendingBlocks
 }

@@ -7,7 +7,7 @@ import { describeError } from '../base/reason.js'
 import { problemError } from '../model/problem.js'
 import { type AgeStart, headerLength, nonceBytes } from './age-stream.js'
 
-/** Keys to encrypt or decrypt backups. The files have the format of the program `age`. */
+/** Keys to encrypt or decrypt backups. The files have the format of the `age` tool. */
 export interface BackupKeys {
   /** Public keys (`age1...`). Each of their secret keys can decrypt the backup. */
   recipients?: readonly string[]
@@ -17,7 +17,7 @@ export interface BackupKeys {
   passphraseFile?: string
 }
 
-const read = (path: string): Promise<string> =>
+const readKeyFile = (path: string): Promise<string> =>
   readFile(path, 'utf8').catch((cause: unknown) => {
     throw problemError(
       'backup-key-unusable',
@@ -26,21 +26,21 @@ const read = (path: string): Promise<string> =>
     )
   })
 
-const passphraseIn = async (path: string): Promise<string> => {
-  const [line = ''] = (await read(path)).split('\n')
+const readPassphrase = async (path: string): Promise<string> => {
+  const [line = ''] = (await readKeyFile(path)).split('\n')
   if (line === '') {
     throw problemError('backup-key-unusable', { key: path, reason: 'its first line is empty' })
   }
   return line
 }
 
-const secretsIn = (text: string): string[] =>
+const parseSecretKeys = (text: string): string[] =>
   text
     .split('\n')
     .map((line) => line.trim())
     .filter((line) => line.startsWith('AGE-SECRET-KEY-'))
 
-const ownKeyFile = (stateRoot: string): string => join(stateRoot, 'backup-key.txt')
+const getLocalKeyPath = (stateRoot: string): string => join(stateRoot, 'backup-key.txt')
 
 /**
  * Returns the key of this computer, and creates it if there is none. If it is lost, nobody can
@@ -48,19 +48,14 @@ const ownKeyFile = (stateRoot: string): string => join(stateRoot, 'backup-key.tx
  */
 export const ownKey = async (stateRoot: string): Promise<{ path: string; recipient: string }> => {
   const { generateX25519Identity, identityToRecipient } = await import('age-encryption')
-  const path = ownKeyFile(stateRoot)
-  const made = await generateX25519Identity()
-  const recipient = await identityToRecipient(made)
-  if (
-    await createFile(
-      path,
-      `# created: ${new Date().toISOString()}\n# public key: ${recipient}\n${made}\n`,
-    )
-  ) {
-    return { path, recipient }
-  }
+  const path = getLocalKeyPath(stateRoot)
+  const identity = await generateX25519Identity()
+  const recipient = await identityToRecipient(identity)
+  const content = `# created: ${new Date().toISOString()}\n# public key: ${recipient}\n${identity}\n`
+  const wasCreated = await createFile(path, content)
+  if (wasCreated) return { path, recipient }
 
-  const [secret] = secretsIn(await read(path))
+  const [secret] = parseSecretKeys(await readKeyFile(path))
   if (secret === undefined) {
     throw problemError('backup-key-unusable', { key: path, reason: 'it holds no secret key' })
   }
@@ -68,16 +63,16 @@ export const ownKey = async (stateRoot: string): Promise<{ path: string; recipie
   return { path, recipient: await identityToRecipient(secret) }
 }
 
-/** Begins a new file for the same keys at each call. */
+/** Each call starts a new age file for the same keys. */
 export type Encrypter = () => Promise<AgeStart>
 
-/** The header of an empty file, for a payload of our own. */
-const startOf = (empty: Uint8Array): Omit<AgeStart, 'fileKey'> => ({
-  header: empty.subarray(0, headerLength(Buffer.from(empty))),
+/** Takes the header of an empty age file, so that age-stream.ts can append its own payload. */
+const toAgeStart = (emptyFile: Uint8Array): Omit<AgeStart, 'fileKey'> => ({
+  header: emptyFile.subarray(0, headerLength(Buffer.from(emptyFile))),
   nonce: randomBytes(nonceBytes),
 })
 
-const withPassphrase =
+const createPassphraseEncrypter =
   (passphrase: string): Encrypter =>
   async () => {
     const age = await import('age-encryption')
@@ -85,11 +80,11 @@ const withPassphrase =
     writer.setPassphrase(passphrase)
     reader.addPassphrase(passphrase)
 
-    const start = startOf(await writer.encrypt(''))
+    const start = toAgeStart(await writer.encrypt(''))
     return { ...start, fileKey: await reader.decryptHeader(start.header) }
   }
 
-const withRecipients = async (recipients: readonly string[]): Promise<AgeStart> => {
+const startFileForRecipients = async (recipients: readonly string[]): Promise<AgeStart> => {
   const writer = new (await import('age-encryption')).Encrypter()
   for (const recipient of recipients) {
     try {
@@ -103,7 +98,7 @@ const withRecipients = async (recipients: readonly string[]): Promise<AgeStart> 
     }
   }
 
-  // This recipient adds nothing to the header. It only learns the key of the file.
+  // This recipient adds nothing to the header. It only captures the file key.
   let fileKey: Uint8Array | undefined
   writer.addRecipient({
     wrapFileKey: (key) => {
@@ -112,31 +107,31 @@ const withRecipients = async (recipients: readonly string[]): Promise<AgeStart> 
     },
   })
 
-  const start = startOf(await writer.encrypt(''))
+  const start = toAgeStart(await writer.encrypt(''))
   if (!fileKey) throw new Error('age-encryption did not pass the key of the file')
 
   return { ...start, fileKey }
 }
 
 /**
- * `keyFile` is set if only the key of this computer can decrypt the backup. Throws
- * backup-key-unusable.
+ * Uses the passphrase, the recipients, or by default the local key. `keyFile` is set if only the
+ * key of this computer can decrypt the backup. Throws backup-key-unusable.
  */
 export const encrypterFor = async (
   keys: BackupKeys,
   stateRoot: string,
 ): Promise<{ encrypter: Encrypter; keyFile?: string }> => {
   if (keys.passphraseFile) {
-    return { encrypter: withPassphrase(await passphraseIn(keys.passphraseFile)) }
+    return { encrypter: createPassphraseEncrypter(await readPassphrase(keys.passphraseFile)) }
   }
 
-  const own = keys.recipients?.length ? undefined : await ownKey(stateRoot)
+  const localKey = keys.recipients?.length ? undefined : await ownKey(stateRoot)
   const encrypter = (): Promise<AgeStart> =>
-    withRecipients(own ? [own.recipient] : (keys.recipients ?? []))
+    startFileForRecipients(localKey ? [localKey.recipient] : (keys.recipients ?? []))
 
   // An unusable key is reported before the data is read.
   await encrypter()
-  return { encrypter, ...(own ? { keyFile: own.path } : {}) }
+  return { encrypter, ...(localKey ? { keyFile: localKey.path } : {}) }
 }
 
 /**
@@ -146,11 +141,11 @@ export const encrypterFor = async (
 export const decrypterFor = async (keys: BackupKeys, stateRoot: string): Promise<Decrypter> => {
   const { Decrypter } = await import('age-encryption')
   const decrypter = new Decrypter()
-  if (keys.passphraseFile) decrypter.addPassphrase(await passphraseIn(keys.passphraseFile))
+  if (keys.passphraseFile) decrypter.addPassphrase(await readPassphrase(keys.passphraseFile))
   if (keys.passphraseFile && !keys.identityFile) return decrypter
 
-  const path = keys.identityFile ?? ownKeyFile(stateRoot)
-  const secrets = secretsIn(await read(path))
+  const path = keys.identityFile ?? getLocalKeyPath(stateRoot)
+  const secrets = parseSecretKeys(await readKeyFile(path))
   if (secrets.length === 0) {
     throw problemError('backup-key-unusable', { key: path, reason: 'it holds no secret key' })
   }

@@ -47,7 +47,7 @@ export const intendedName = 'intended.json'
 export const clusterFileName = 'cluster.yaml'
 export const leavesName = 'certificates.json'
 export const casDir = 'authorities/'
-/** Files of the control planes, by the flag of the API server that names them. */
+/** Control plane files, stored by the API server flag that refers to them. */
 export const flagsDir = 'flags/'
 
 /** In the backup of an observed cluster: a tar archive of each machine. */
@@ -55,19 +55,19 @@ export const machinesDir = 'machines/'
 
 export const backupEnding = '.tar.gz.age'
 /** `20261217T101502Z` */
-const stampOf = (at: string): string => `${at.slice(0, 19).replace(/[-:]/g, '')}Z`
+const formatTimestamp = (at: string): string => `${at.slice(0, 19).replace(/[-:]/g, '')}Z`
 
 /**
- * For example `prod-20261217T101502Z-1a2b3c4d.tar.gz.age`, with the beginning of the fingerprint of
- * the cluster's CA, because other clusters with the same name can use the same directory. The names
- * of a cluster's backups sort by time.
+ * For example `prod-20261217T101502Z-1a2b3c4d.tar.gz.age`. The name includes a prefix of the CA
+ * fingerprint, because clusters with the same name can share a directory. A cluster's backups sort
+ * by time.
  */
 export const backupName = ({
   cluster,
   at,
   authority,
 }: Pick<Manifest, 'cluster' | 'at' | 'authority'>): string =>
-  `${cluster}-${stampOf(at)}-${authority.slice(0, 8)}${backupEnding}`
+  `${cluster}-${formatTimestamp(at)}-${authority.slice(0, 8)}${backupEnding}`
 
 /** Returns the cluster and time in the name of a backup, or undefined for other files. */
 export const parseBackupName = (name: string): { cluster: string; at: string } | undefined => {
@@ -82,13 +82,14 @@ export const parseBackupName = (name: string): { cluster: string; at: string } |
 }
 
 /**
- * Name of a file beside a backup. It says when the backup was last restored as a test, to every
- * computer and to the control planes. The time is in the name, so that a list of names is
- * sufficient.
+ * Name of the marker file beside a backup that tells other computers and the control planes when
+ * the backup was last verified by a test restore. The time is in the name, so listing the directory
+ * is enough to read it.
  */
-export const proofName = (backup: string, at: string): string => `${backup}.proven-${stampOf(at)}`
+export const proofName = (backup: string, at: string): string =>
+  `${backup}.proven-${formatTimestamp(at)}`
 
-/** Returns the backup and time in the name of such a file, or undefined for other files. */
+/** Returns the backup and time in the name of a marker file, or undefined for other files. */
 export const parseProofName = (name: string): { backup: string; at: string } | undefined => {
   const [, backup, day, time] = /^(.+\.age)\.proven-(\d{8})T(\d{6})Z$/.exec(name) ?? []
   if (backup === undefined || !day || !time) return undefined

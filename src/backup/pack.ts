@@ -10,15 +10,13 @@ const secretMode = 0o600
 /** All files of a backup except the manifest and the snapshot, by name. */
 export type Contents = Readonly<Record<string, string | Buffer>>
 
-async function* archive(
+async function* streamTarArchive(
   manifest: Manifest,
   texts: Contents,
   snapshotPath: string,
 ): AsyncGenerator<Buffer> {
-  for (const [name, text] of Object.entries({
-    [manifestName]: JSON.stringify(manifest, undefined, 2),
-    ...texts,
-  })) {
+  const files = { [manifestName]: JSON.stringify(manifest, undefined, 2), ...texts }
+  for (const [name, text] of Object.entries(files)) {
     const bytes = Buffer.from(text)
     yield Buffer.concat([
       tarHeader(name, bytes.length, secretMode, '0'),
@@ -43,4 +41,4 @@ export const pack = async (
   snapshotPath: string,
   encrypter: Encrypter,
 ): Promise<AsyncIterable<Uint8Array>> =>
-  encrypt(compress(archive(manifest, texts, snapshotPath)), await encrypter())
+  encrypt(compress(streamTarArchive(manifest, texts, snapshotPath)), await encrypter())

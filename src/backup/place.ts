@@ -9,12 +9,12 @@ import { openRemotePlace } from './remote-place.js'
 
 /** A directory for backups: on this computer, on another one or in a bucket. */
 export interface BackupPlace {
-  /** The name in the user's words. */
+  /** The location as the user wrote it. */
   name: string
   list(): Promise<{ name: string; bytes: number }[]>
   /**
    * Creates the directory if it is missing. Throws if it cannot be used, before a large backup is
-   * made.
+   * created.
    */
   prepare(): Promise<void>
   /** Writes a backup, and leaves no partial file after an error. Returns its size. */
@@ -23,27 +23,27 @@ export interface BackupPlace {
   remove(name: string): Promise<void>
 }
 
-/** `host:folder` or `user@host:folder`, as for scp. Anything else is a local directory. */
-const remote = /^((?:[^/@:]+@)?[^/@:]+):(.+)$/
+/** `host:path` or `user@host:path`, as for scp. Anything else is a local directory. */
+const remotePathPattern = /^((?:[^/@:]+@)?[^/@:]+):(.+)$/
 
-const openAny = (text: string): BackupPlace => {
+const openBackend = (text: string): BackupPlace => {
   const [, bucket, prefix = ''] = bucketUrl.exec(text) ?? []
   if (bucket !== undefined) return openBucket(text, bucket, prefix)
 
-  const [, host, directory] = remote.exec(text) ?? []
+  const [, host, directory] = remotePathPattern.exec(text) ?? []
   return host !== undefined && directory !== undefined
     ? openRemotePlace(text, host, directory)
     : openDirectory(text)
 }
 
 /**
- * Does not open the directory yet. All methods throw backup-place-unusable or
- * backup-bucket-unusable if the directory cannot be used.
+ * Returns the backup location for a path or URL, without accessing it yet. All methods throw
+ * backup-place-unusable or backup-bucket-unusable if the directory cannot be used.
  */
 export const openPlace = (text: string): BackupPlace => {
-  const place = openAny(text)
+  const location = openBackend(text)
 
-  const guard = (error: unknown): never => {
+  const rethrowAsProblem = (error: unknown): never => {
     if (error instanceof ProblemError || (error instanceof Error && error.name === 'AbortError')) {
       throw error
     }
@@ -57,15 +57,15 @@ export const openPlace = (text: string): BackupPlace => {
 
   return {
     name: text,
-    list: () => place.list().catch(guard),
-    prepare: () => place.prepare().catch(guard),
-    write: (name, source) => place.write(name, source).catch(guard),
-    remove: (name) => place.remove(name).catch(guard),
+    list: () => location.list().catch(rethrowAsProblem),
+    prepare: () => location.prepare().catch(rethrowAsProblem),
+    write: (name, source) => location.write(name, source).catch(rethrowAsProblem),
+    remove: (name) => location.remove(name).catch(rethrowAsProblem),
     read: async function* (name) {
       try {
-        yield* place.read(name)
+        yield* location.read(name)
       } catch (error) {
-        guard(error)
+        rethrowAsProblem(error)
       }
     },
   }
@@ -75,7 +75,7 @@ export const openPlace = (text: string): BackupPlace => {
 export const splitBackup = (text: string): { place: BackupPlace; name: string } => {
   if (bucketUrl.test(text)) return { place: openPlace(dirname(text)), name: basename(text) }
 
-  const [, host, path = text] = remote.exec(text) ?? []
+  const [, host, path = text] = remotePathPattern.exec(text) ?? []
   const directory = dirname(path)
   return {
     place: openPlace(host === undefined ? directory : `${host}:${directory}`),
@@ -83,7 +83,7 @@ export const splitBackup = (text: string): { place: BackupPlace; name: string } 
   }
 }
 
-/** Ends with the signal, so that a transfer stops and what it has written is removed. */
+/** Fails the stream on abort, so that a transfer stops and its partial file is removed. */
 export async function* stoppable(
   source: AsyncIterable<Uint8Array>,
   signal: AbortSignal | undefined,
@@ -95,7 +95,7 @@ export async function* stoppable(
 }
 
 /** Names of partial files that a killed process left (base/atomic-file.ts). */
-const unfinished = /\.tar\.gz\.age\.new-\d+-[0-9a-f]+$/
+const partialFilePattern = /\.tar\.gz\.age\.new-\d+-[0-9a-f]+$/
 
 const openDirectory = (text: string): BackupPlace => {
   const directory = resolve(text)
@@ -110,7 +110,9 @@ const openDirectory = (text: string): BackupPlace => {
     prepare: async () => {
       await mkdir(directory, { recursive: true, mode: 0o700 })
       // Other computers can be writing to the same directory.
-      for (const name of (await readdir(directory)).filter((one) => unfinished.test(one))) {
+      for (const name of (await readdir(directory)).filter((entry) =>
+        partialFilePattern.test(entry),
+      )) {
         const { mtimeMs } = await stat(join(directory, name))
         if (mtimeMs < Date.now() - 86_400_000) await rm(join(directory, name))
       }

@@ -6,10 +6,12 @@ import { type LocalSnapshot, withScratchEtcd } from './scratch-etcd.js'
 import { secretForms } from './secret-keys.js'
 import { takeSnapshot } from './unpack.js'
 
-/** A database of bbolt has this number after the header of its first page. */
-const magic = { at: 16, value: 0xed0cdaed }
+/** A bbolt database has this magic number after the header of its first page. */
+const bboltMagic = { at: 16, value: 0xed0cdaed }
 
-/** Finds out whether a file is a snapshot of etcd and not a backup. `content` is the whole file. */
+/**
+ * Detects whether a stream is a raw etcd snapshot or a backup. `content` replays the whole stream.
+ */
 export const recognise = async (
   source: AsyncIterable<Uint8Array>,
 ): Promise<{ isRaw: boolean; content: AsyncGenerator<Uint8Array> }> => {
@@ -17,9 +19,9 @@ export const recognise = async (
     let start: Buffer | undefined = Buffer.alloc(0)
     for await (const piece of source) {
       if (start) start = Buffer.concat([start, piece])
-      if (start && start.length < magic.at + 4) continue
+      if (start && start.length < bboltMagic.at + 4) continue
 
-      // The first one is for `recognise`.
+      // The first bytes are yielded twice: for the detection below, and then for the caller.
       if (start) yield start
       yield start ?? piece
       start = undefined
@@ -31,7 +33,8 @@ export const recognise = async (
   const content = read()
   const start = Buffer.from((await content.next()).value ?? [])
   return {
-    isRaw: start.length >= magic.at + 4 && start.readUInt32LE(magic.at) === magic.value,
+    isRaw:
+      start.length >= bboltMagic.at + 4 && start.readUInt32LE(bboltMagic.at) === bboltMagic.value,
     content,
   }
 }
@@ -43,36 +46,39 @@ export const copyRawSnapshot = async (
   path: string,
 ): Promise<Manifest['files'][string]> => {
   const check = new SnapshotCheck()
-  async function* checked(): AsyncGenerator<Uint8Array> {
+  async function* readAndCheck(): AsyncGenerator<Uint8Array> {
     for await (const part of source) {
       check.add(part)
       yield part
     }
   }
 
-  const copied = await takeSnapshot(checked(), path)
+  const fileInfo = await takeSnapshot(readAndCheck(), path)
   const result = check.end()
   if ('reason' in result) throw problemError('backup-damaged', { name, reason: result.reason })
 
-  return copied
+  return fileInfo
 }
 
 /** What a snapshot says about its cluster. A value is absent if the API server has encrypted it. */
 export interface SnapshotFacts {
   revision: number
   objects: number
-  /** The version that has read it. */
+  /** The etcd version that read the snapshot. */
   etcd: string
-  /** About the time of its last change, ISO 8601. */
+  /** Approximate time of its last change, ISO 8601. */
   at?: string
   kubernetes?: string
   /** The certificates of the cluster's CA, PEM. */
   authority?: string
-  /** See `secretForms`. */
+  /** See `listSecretForms`. */
   forms: string[]
 }
 
-/** Throws snapshot-unreadable, also if it has no Kubernetes objects. */
+/**
+ * Reads a snapshot with a scratch etcd. Throws snapshot-unreadable, also if it has no Kubernetes
+ * objects.
+ */
 export const examineSnapshot = (snapshot: LocalSnapshot): Promise<SnapshotFacts> =>
   withScratchEtcd(snapshot, async (client) => {
     const { revision, count: objects } = await client.range('/registry/', {
@@ -86,18 +92,21 @@ export const examineSnapshot = (snapshot: LocalSnapshot): Promise<SnapshotFacts>
       })
     }
 
-    const stored = async (kind: string, name: string): Promise<Buffer> => {
+    const readUnencryptedObject = async (kind: string, name: string): Promise<Buffer> => {
       const value = (await client.range(`/registry/${kind}/kube-system/${name}`)).kvs[0]?.value
       return value?.toString('latin1', 0, 4) === 'k8s\0' ? value : Buffer.alloc(0)
     }
 
-    const at = renewedAt(await stored('leases', 'kube-scheduler'))
-    const kubernetes = /kubernetesVersion: (v\d+\.\d+\.\d+)/.exec(
-      String(await stored('configmaps', 'kubeadm-config')),
-    )?.[1]
-    const authority = /-----BEGIN CERTIFICATE-----.*-----END CERTIFICATE-----\n?/s.exec(
-      String(await stored('configmaps', 'kube-root-ca.crt')),
+    const at = renewedAt(await readUnencryptedObject('leases', 'kube-scheduler'))
+
+    const kubeadmConfig = String(await readUnencryptedObject('configmaps', 'kubeadm-config'))
+    const kubernetes = /kubernetesVersion: (v\d+\.\d+\.\d+)/.exec(kubeadmConfig)?.[1]
+
+    const rootCA = String(await readUnencryptedObject('configmaps', 'kube-root-ca.crt'))
+    const caCertificates = /-----BEGIN CERTIFICATE-----.*-----END CERTIFICATE-----\n?/s.exec(
+      rootCA,
     )?.[0]
+
     const { version } = await client.status()
 
     return {
@@ -107,6 +116,6 @@ export const examineSnapshot = (snapshot: LocalSnapshot): Promise<SnapshotFacts>
       forms: await secretForms(client),
       ...(at ? { at } : {}),
       ...(kubernetes ? { kubernetes } : {}),
-      ...(authority ? { authority } : {}),
+      ...(caCertificates ? { authority: caCertificates } : {}),
     }
   })

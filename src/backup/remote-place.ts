@@ -10,24 +10,24 @@ import type { BackupPlace } from './place.js'
 const stallMs = 60_000
 
 /** Kills the process if it makes no progress. Call the returned function after each progress. */
-const watchdog = (child: ChildProcess): (() => void) => {
+const startWatchdog = (child: ChildProcess): (() => void) => {
   const timer = setTimeout(() => child.kill('SIGKILL'), stallMs)
   child.once('close', () => clearTimeout(timer))
   return () => timer.refresh()
 }
 
-const textOf = async (output: AsyncIterable<Buffer>): Promise<string> => {
+const readText = async (output: AsyncIterable<Buffer>): Promise<string> => {
   const parts: Buffer[] = []
   for await (const chunk of output) parts.push(chunk)
   return Buffer.concat(parts).toString('utf8')
 }
 
 /**
- * Writes standard input to a file and prints its size. Flushes each 8 MiB before it reads the next
- * ones, so that the progress of a slow disk is seen. The dd of some hosts, such as network storage,
- * cannot do that.
+ * Builds a command that writes standard input to a file and prints its size. It flushes every 8 MiB
+ * before reading on, so that a slow disk still shows progress. It falls back to cat on hosts whose
+ * dd cannot do that, such as network storage.
  */
-const receive = (path: string): string => {
+const buildReceiveCommand = (path: string): string => {
   const flags = 'bs=8M iflag=fullblock oflag=dsync status=none'
   const copy = `if dd if=/dev/null of=/dev/null ${flags} 2>/dev/null; then dd of=${path} ${flags}; else cat > ${path}; fi`
   return `umask 077; { ${copy}; } && wc -c < ${path} || { rm -f ${path}; exit 1; }`
@@ -38,7 +38,7 @@ const receive = (path: string): string => {
  * host needs only a POSIX shell and a user with write access to the directory.
  */
 export const openRemotePlace = (text: string, host: string, directory: string): BackupPlace => {
-  const start = (action: string, command: string) => {
+  const startSsh = (action: string, command: string) => {
     const { line, after } = streamedCommand(command)
     const child = spawn(
       'ssh',
@@ -49,46 +49,46 @@ export const openRemotePlace = (text: string, host: string, directory: string): 
     )
 
     traceChild(child, `ssh backup-host ${action}`)
-    const moved = watchdog(child)
-    let errors = ''
+    const resetWatchdog = startWatchdog(child)
+    let stderr = ''
     child.stderr.on('data', (chunk: Buffer) => {
-      errors = (errors + chunk.toString('utf8')).slice(-2000)
+      stderr = (stderr + chunk.toString('utf8')).slice(-2000)
     })
     child.stdin.on('error', fallBackTo(undefined))
 
-    const ended = once(child, 'close').then(([code, signal]) => {
+    const exited = once(child, 'close').then(([code, signal]) => {
       if (code !== 0) {
         throw new Error(
           signal
             ? `no progress for ${stallMs / 1000} s`
-            : lastLine(errors) || `ssh ended with status ${code}`,
+            : lastLine(stderr) || `ssh ended with status ${code}`,
         )
       }
     })
 
     // The caller handles the error later. Without this, Node would report an unhandled rejection
     // before.
-    ended.catch(fallBackTo(undefined))
-    return { child, moved, ended, output: after(child.stdout) }
+    exited.catch(fallBackTo(undefined))
+    return { child, resetWatchdog, exited, output: after(child.stdout) }
   }
 
   const run = async (action: string, command: string): Promise<string> => {
-    const { child, ended, output } = start(action, command)
+    const { child, exited, output } = startSsh(action, command)
     child.stdin.end()
-    const [response] = await Promise.all([textOf(output), ended])
+    const [response] = await Promise.all([readText(output), exited])
     return response
   }
 
-  const at = (name: string): string => shellQuote(`${directory}/${name}`)
+  const quotePath = (name: string): string => shellQuote(`${directory}/${name}`)
   return {
     name: text,
     list: async () => {
-      const out = await run(
+      const listing = await run(
         'list',
         `cd ${shellQuote(directory)} && for f in *; do [ ! -f "$f" ] || echo "$(wc -c < "$f") $f"; done`,
       )
 
-      return out
+      return listing
         .split('\n')
         .filter(Boolean)
         .map((line) => ({
@@ -96,68 +96,71 @@ export const openRemotePlace = (text: string, host: string, directory: string): 
           bytes: Number.parseInt(line, 10),
         }))
     },
-    // An upload that was interrupted leaves its part, because the host cannot know that more was to
-    // come.
+    // An interrupted upload leaves its .part file, because the host cannot tell that it is
+    // incomplete.
     prepare: async () => {
-      const place = shellQuote(directory)
+      const quotedDirectory = shellQuote(directory)
       await run(
         'prepare',
-        `umask 077; mkdir -p ${place} && [ -w ${place} ] && find ${place} -name '*.age.part' -mtime +0 -exec rm -f {} +`,
+        `umask 077; mkdir -p ${quotedDirectory} && [ -w ${quotedDirectory} ] && find ${quotedDirectory} -name '*.age.part' -mtime +0 -exec rm -f {} +`,
       )
     },
     write: async (name, source) => {
-      const part = at(`${name}.part`)
-      const { child, moved, ended, output } = start('write', receive(part))
-      const answering = textOf(output)
+      const partialPath = quotePath(`${name}.part`)
+      const { child, resetWatchdog, exited, output } = startSsh(
+        'write',
+        buildReceiveCommand(partialPath),
+      )
+      const sizeOutput = readText(output)
       let bytes = 0
 
       try {
         for await (const chunk of source) {
           bytes += chunk.length
-          moved()
+          resetWatchdog()
 
-          // If the command ends early, its own error is the reason, not the closed pipe.
+          // If the command exits early, its own error is the reason, not the closed pipe.
           if (!child.stdin.write(chunk)) {
             await Promise.race([
               once(child.stdin, 'drain').catch((error: unknown) => {
                 discardError(error)
-                return ended
+                return exited
               }),
-              ended,
+              exited,
             ])
           }
         }
 
         child.stdin.end()
-        await ended
+        await exited
 
-        const response = await answering
+        const response = await sizeOutput
         if (Number(response) !== bytes) {
           throw new Error(`only ${response.trim()} of ${bytes} bytes were written`)
         }
 
-        await run('rename', `sync ${part} 2>/dev/null; mv ${part} ${at(name)}`)
+        await run('rename', `sync ${partialPath} 2>/dev/null; mv ${partialPath} ${quotePath(name)}`)
         return bytes
       } catch (error) {
         child.kill()
-        await run('remove', `rm -f ${part}`).catch(fallBackTo(undefined))
+        await run('remove', `rm -f ${partialPath}`).catch(fallBackTo(undefined))
         throw error
       }
     },
     read: async function* (name) {
-      const { child, moved, ended, output } = start('read', `cat ${at(name)}`)
+      const { child, resetWatchdog, exited, output } = startSsh('read', `cat ${quotePath(name)}`)
       child.stdin.end()
       try {
         for await (const chunk of output) {
-          moved()
+          resetWatchdog()
           yield chunk
         }
 
-        await ended
+        await exited
       } finally {
         child.kill()
       }
     },
-    remove: async (name) => void (await run('remove', `rm ${at(name)}`)),
+    remove: async (name) => void (await run('remove', `rm ${quotePath(name)}`)),
   }
 }

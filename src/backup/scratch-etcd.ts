@@ -17,12 +17,12 @@ export interface LocalSnapshot {
   /** For messages. */
   name: string
   path: string
-  /** Has etcd and etcdutl. */
+  /** Provides a runner that has etcd and etcdutl. */
   withWorkplace: WithWorkplace
   signal?: AbortSignal | undefined
 }
 
-const dialPath =
+const dialUnixSocket =
   (path: string): Dial =>
   () =>
     new Promise((done, reject) => {
@@ -30,72 +30,68 @@ const dialPath =
     })
 
 /**
- * Runs `work` with an etcd that has a copy of the snapshot. It listens only on a socket that other
- * users cannot open, because the data contains all Secrets. The calls of the client have time for
- * the whole store. Throws snapshot-unreadable and disk-full.
+ * Runs `work` against a temporary etcd restored from the snapshot. It listens only on a socket that
+ * other users cannot open, because the data contains all Secrets. The client's timeout is long
+ * enough to read the whole store. Throws snapshot-unreadable and disk-full.
  */
 export const withScratchEtcd = <T>(
   snapshot: LocalSnapshot,
   work: (client: EtcdClient) => Promise<T>,
-): Promise<T> => snapshot.withWorkplace((place) => withEtcdIn(place, snapshot, work))
+): Promise<T> => snapshot.withWorkplace((runner) => runScratchEtcd(runner, snapshot, work))
 
-const withEtcdIn = async <T>(
-  place: Workplace,
+const runScratchEtcd = async <T>(
+  runner: Workplace,
   { name, path, signal }: LocalSnapshot,
   work: (client: EtcdClient) => Promise<T>,
 ): Promise<T> => {
   const { size } = await stat(path)
   const deadlineMs = storeDeadlineMs(size)
-  const there = await place.bring(resolve(path))
-  const dataDir = besideOf(there)
+  const runnerPath = await runner.bring(resolve(path))
+  const dataDir = besideOf(runnerPath)
 
   // For etcd, `host:port` is the name of the socket.
   const [clientUrl, peerUrl] = ['unix://localhost:1', 'unix://localhost:2']
-  const member = [
+  const memberFlags = [
     '--name=scratch',
     `--data-dir=${dataDir}`,
     `--initial-cluster=scratch=${peerUrl}`,
     `--initial-advertise-peer-urls=${peerUrl}`,
   ]
 
-  const flags = [
-    ...[
-      `--listen-client-urls=${clientUrl}`,
-      `--advertise-client-urls=${clientUrl}`,
-      `--listen-peer-urls=${peerUrl}`,
-    ],
-    ...[
-      `--quota-backend-bytes=${size + 1024 ** 3}`,
-      '--unsafe-no-fsync',
-      '--log-level=error',
-      '--heartbeat-interval=10',
-      '--election-timeout=100',
-    ],
+  const serverFlags = [
+    `--listen-client-urls=${clientUrl}`,
+    `--advertise-client-urls=${clientUrl}`,
+    `--listen-peer-urls=${peerUrl}`,
+    `--quota-backend-bytes=${size + 1024 ** 3}`,
+    '--unsafe-no-fsync',
+    '--log-level=error',
+    '--heartbeat-interval=10',
+    '--election-timeout=100',
   ]
 
-  const unreadable = (reason: string): never => {
+  const throwUnreadable = (reason: string): never => {
     throw problemError('snapshot-unreadable', { name, reason })
   }
 
   try {
-    await place.run('etcdutl', ['snapshot', 'restore', there, ...member], {
+    await runner.run('etcdutl', ['snapshot', 'restore', runnerPath, ...memberFlags], {
       timeoutMs: deadlineMs,
       ...(signal ? { signal } : {}),
     })
 
-    const dial = dialPath(await place.socket('localhost:1'))
-    const etcd = await place.start('etcd', [...member, ...flags])
+    const dial = dialUnixSocket(await runner.socket('localhost:1'))
+    const etcd = await runner.start('etcd', [...memberFlags, ...serverFlags])
     etcd.stdout.resume()
     etcd.stdin.on('error', fallBackTo(undefined))
 
     let output = ''
-    let hasEnded = false
+    let hasExited = false
     etcd.stderr.on('data', (chunk: Buffer) => {
       output = (output + chunk.toString('utf8')).slice(-4000)
     })
 
-    const ended = new Promise((done) => etcd.once('close', done).once('error', done)).then(() => {
-      hasEnded = true
+    const exited = new Promise((done) => etcd.once('close', done).once('error', done)).then(() => {
+      hasExited = true
     })
     const client = new EtcdClient({ host: 'localhost', port: 1, dial, deadlineMs })
     const stop = (): void => void etcd.stdin.end()
@@ -103,16 +99,16 @@ const withEtcdIn = async <T>(
 
     try {
       await until(
-        { everyMs: 100, withinMs: deadlineMs, signal, passing: () => !hasEnded },
+        { everyMs: 100, withinMs: deadlineMs, signal, passing: () => !hasExited },
         async () =>
-          hasEnded
-            ? unreadable(`etcd ends with its data: ${lastLine(output).slice(0, 300)}`)
+          hasExited
+            ? throwUnreadable(`etcd exits with its data: ${lastLine(output).slice(0, 300)}`)
             : client.alarms(),
-        (last) => unreadable(`etcd does not start with its data: ${describeError(last)}`),
+        (lastError) =>
+          throwUnreadable(`etcd does not start with its data: ${describeError(lastError)}`),
       )
 
-      // They are about members of the previous cluster, and etcd would reject requests because of
-      // them.
+      // The alarms refer to members of the previous cluster, and would make etcd reject requests.
       for (const alarm of await client.alarms()) await client.alarmDisarm(alarm)
       return await work(client)
     } catch (error) {
@@ -122,10 +118,10 @@ const withEtcdIn = async <T>(
       signal?.removeEventListener('abort', stop)
       client.close()
       stop()
-      await ended
+      await exited
     }
   } finally {
-    // On a host, it goes with the workplace.
-    if (there === resolve(path)) await rm(dataDir, { recursive: true, force: true })
+    // On a host, the data directory is removed with the runner's scratch directory.
+    if (runnerPath === resolve(path)) await rm(dataDir, { recursive: true, force: true })
   }
 }

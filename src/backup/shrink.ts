@@ -8,8 +8,8 @@ import { type LocalSnapshot, withScratchEtcd } from './scratch-etcd.js'
  * Above this share of the quota, the writes of the starting cluster would fill the rest before
  * anybody could delete objects.
  */
-const mostShare = 0.98
-const mebibytes = (bytes: number): number => Math.round(bytes / 1024 ** 2)
+const maxQuotaShare = 0.98
+const toMebibytes = (bytes: number): number => Math.round(bytes / 1024 ** 2)
 
 /**
  * Replaces a snapshot with one of the same objects, without history, free pages and alarms. The
@@ -22,8 +22,8 @@ export const shrinkSnapshot = (
 ): Promise<SnapshotResult> =>
   withScratchEtcd(snapshot, async (client) => {
     const { dbSizeBytes } = await client.status()
-    // etcd refuses to compact a revision again, even if it has not finished the first time. So a
-    // new one is made.
+    // etcd refuses to compact a revision twice, even if the first compaction did not finish. So
+    // create a new revision.
     const key = 'quorate-restore'
     await client.put(key, '')
 
@@ -32,11 +32,11 @@ export const shrinkSnapshot = (
     await client.defragment({ deadlineMs: storeDeadlineMs(dbSizeBytes) })
 
     const { dbSizeBytes: size } = await client.status()
-    if (size > mostShare * quotaBytes) {
+    if (size > maxQuotaShare * quotaBytes) {
       throw problemError('snapshot-too-large', {
         name: snapshot.name,
-        size: mebibytes(size),
-        quota: mebibytes(quotaBytes),
+        size: toMebibytes(size),
+        quota: toMebibytes(quotaBytes),
       })
     }
 

@@ -29,46 +29,46 @@ export const unpack = async (
   decrypter: Decrypter,
   { name, snapshotPath }: { name: string; snapshotPath?: string },
 ): Promise<Unpacked> => {
-  const damaged = (reason: string, cause?: unknown): ProblemError =>
+  const damagedError = (reason: string, cause?: unknown): ProblemError =>
     problemError('backup-damaged', { name, reason }, { cause })
 
   const unzip = createGunzip({ chunkSize: 1 << 20 })
-  // Its errors reach the reader of `unzip`.
-  const feeding = pipeline(decrypt(source, decrypter), unzip).catch(fallBackTo(undefined))
+  // Pipeline errors reach the reader of `unzip`.
+  const decryption = pipeline(decrypt(source, decrypter), unzip).catch(fallBackTo(undefined))
   const archive: AsyncIterableIterator<Buffer> = unzip[Symbol.asyncIterator]()
 
   try {
     const texts: Record<string, string> = {}
-    const seen: Record<string, { bytes: number; sha256: string }> = {}
+    const actualFiles: Record<string, { bytes: number; sha256: string }> = {}
     let manifest: Manifest | undefined
 
     for await (const entry of readTar(archive)) {
       if (entry.path === snapshotName) {
-        seen[entry.path] = await takeSnapshot(entry.body, snapshotPath)
+        actualFiles[entry.path] = await takeSnapshot(entry.body, snapshotPath)
       } else {
-        const bytes = await contentOf(entry)
-        seen[entry.path] = { bytes: bytes.length, sha256: sha256(bytes) }
+        const bytes = await readEntry(entry)
+        actualFiles[entry.path] = { bytes: bytes.length, sha256: sha256(bytes) }
         texts[entry.path] = bytes.toString('utf8')
       }
 
       if (manifest) continue
       if (entry.path !== manifestName) {
-        throw damaged(`it begins with ${entry.path} instead of ${manifestName}`)
+        throw damagedError(`it begins with ${entry.path} instead of ${manifestName}`)
       }
 
       manifest = JSON.parse(texts[manifestName] ?? '') as Manifest
       if (manifest.v !== 1) throw problemError('backup-too-new', { name, version: manifest.v })
     }
 
-    // Only the end of the file proves that nothing is missing.
+    // Read to the end, because only the last chunk shows that the file is not truncated.
     while (!(await archive.next()).done);
-    if (!manifest) throw damaged('it is empty')
+    if (!manifest) throw damagedError('it is empty')
 
     for (const [file, { bytes, sha256 }] of Object.entries(manifest.files)) {
-      const found = seen[file]
-      if (!found) throw damaged(`${file} is missing`)
-      if (found.bytes !== bytes || found.sha256 !== sha256) {
-        throw damaged(`${file} has another sha256 than when the backup was made`)
+      const actual = actualFiles[file]
+      if (!actual) throw damagedError(`${file} is missing`)
+      if (actual.bytes !== bytes || actual.sha256 !== sha256) {
+        throw damagedError(`${file} has another sha256 than when the backup was made`)
       }
     }
 
@@ -81,18 +81,18 @@ export const unpack = async (
       throw problemError('backup-key-wrong', { name }, { cause: error })
     }
 
-    throw damaged(reason, error)
+    throw damagedError(reason, error)
   } finally {
     unzip.destroy()
-    await feeding
+    await decryption
   }
 }
 
-/** Maximum size of all files except the snapshot. */
-const mostBytes = 64 * 1024 ** 2
+/** Maximum size of each file except the snapshot. */
+const maxFileBytes = 64 * 1024 ** 2
 
-const contentOf = async ({ path, size, body }: TarEntry): Promise<Buffer> => {
-  if (size > mostBytes) throw new Error(`${path} is too large`)
+const readEntry = async ({ path, size, body }: TarEntry): Promise<Buffer> => {
+  if (size > maxFileBytes) throw new Error(`${path} is too large`)
   const parts: Buffer[] = []
   for await (const part of body) parts.push(Buffer.from(part))
   return Buffer.concat(parts)
@@ -106,7 +106,7 @@ export const takeSnapshot = async (
   path: string | undefined,
 ): Promise<{ bytes: number; sha256: string }> => {
   // The backup is not damaged if this computer cannot store its content.
-  const storing = <T>(work: Promise<T> | undefined): Promise<T | undefined> =>
+  const withStorageError = <T>(work: Promise<T> | undefined): Promise<T | undefined> =>
     Promise.resolve(work).catch((cause: unknown) => {
       throw problemError(
         'backup-place-unusable',
@@ -115,14 +115,14 @@ export const takeSnapshot = async (
       )
     })
 
-  const file = await storing(path === undefined ? undefined : open(path, 'w', 0o600))
+  const file = await withStorageError(path === undefined ? undefined : open(path, 'w', 0o600))
   try {
     const hash = createHash('sha256')
     let bytes = 0
     for await (const part of body) {
       hash.update(part)
       bytes += part.length
-      await storing(file?.writeFile(part))
+      await withStorageError(file?.writeFile(part))
     }
 
     return { bytes, sha256: hash.digest('hex') }

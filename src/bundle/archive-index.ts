@@ -9,7 +9,7 @@ export interface ArchiveIndex {
   format: 'quorate-bundle/1'
   kubernetesVersion: string
   /**
-   * In the spelling of process.arch: the type of the parts for labs, and of bundles that name none.
+   * Architecture of the lab parts, and of bundles that record none, spelled as in process.arch.
    */
   arch: string
   /** Files in the cache that describe finished bundles: name and content. */
@@ -22,21 +22,23 @@ export interface ArchiveIndex {
 
 export const indexName = 'quorate-bundle.json'
 
-const indexLimit = 4 << 20
+const maxIndexBytes = 4 << 20
 
 const isIndex = (value: unknown): value is ArchiveIndex => {
   if (typeof value !== 'object' || value === null) return false
 
   const { format, ready, objects } = value as Partial<ArchiveIndex>
-  const strings = (of: unknown): boolean =>
-    typeof of === 'object' && of !== null && Object.values(of).every((v) => typeof v === 'string')
+  const isStringRecord = (record: unknown): boolean =>
+    typeof record === 'object' &&
+    record !== null &&
+    Object.values(record).every((item) => typeof item === 'string')
 
-  return format === 'quorate-bundle/1' && strings(ready) && strings(objects)
+  return format === 'quorate-bundle/1' && isStringRecord(ready) && isStringRecord(objects)
 }
 
 /** Valid labels and names of ready files. They cannot lead out of a directory. */
-const plainLabel = /^[a-z0-9][a-z0-9-]*$/
-const plainReady = /^ready-[0-9a-f]+-(modules|releases)\.json$/
+const labelPattern = /^[a-z0-9][a-z0-9-]*$/
+const readyFilePattern = /^ready-[0-9a-f]+-(modules|releases)\.json$/
 
 /**
  * Reads the index of an archive and checks all names up to its end. Throws invalid-bundle-archive
@@ -54,7 +56,7 @@ export const readArchive = async (path: string, signal?: AbortSignal): Promise<A
     for await (const entry of readTar(createReadStream(path, { highWaterMark: 4 << 20 }))) {
       signal?.throwIfAborted()
       if (!index) {
-        if (entry.path !== indexName || entry.size > indexLimit) {
+        if (entry.path !== indexName || entry.size > maxIndexBytes) {
           return refuse(`it does not begin with ${indexName}`)
         }
 
@@ -66,16 +68,14 @@ export const readArchive = async (path: string, signal?: AbortSignal): Promise<A
 
       const parts = entry.path.replace(/\/$/, '').split('/')
       const [top, label = ''] = parts
-      if (
-        top !== 'objects' ||
-        !(label in index.objects) ||
-        parts.some((part) => part === '' || part === '.' || part === '..')
-      ) {
+      const isListed = top === 'objects' && label in index.objects
+      const isUnsafe = parts.some((part) => part === '' || part === '.' || part === '..')
+      if (!isListed || isUnsafe) {
         return refuse(`the name "${entry.path}" is not of an object that it lists`)
       }
 
-      for (let n = 2; n < parts.length; n++) {
-        if (links.has(parts.slice(0, n).join('/'))) {
+      for (let depth = 2; depth < parts.length; depth++) {
+        if (links.has(parts.slice(0, depth).join('/'))) {
           return refuse(`the name "${entry.path}" leads through a link`)
         }
       }
@@ -106,11 +106,11 @@ const parseIndex = (content: Buffer, refuse: (reason: string) => never): Archive
 
   if (!isIndex(value)) return refuse('its index is of another format')
 
-  const odd = [
-    ...Object.keys(value.objects).filter((l) => !plainLabel.test(l)),
-    ...Object.keys(value.ready).filter((key) => !plainReady.test(key)),
+  const invalidNames = [
+    ...Object.keys(value.objects).filter((label) => !labelPattern.test(label)),
+    ...Object.keys(value.ready).filter((key) => !readyFilePattern.test(key)),
   ]
-  if (odd.length > 0) return refuse(`the name "${odd[0]}" in its index`)
+  if (invalidNames.length > 0) return refuse(`the name "${invalidNames[0]}" in its index`)
 
   return value
 }

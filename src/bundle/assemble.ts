@@ -29,16 +29,17 @@ import type { Desired } from './wanted.js'
 const imagePackages = ['nftables', 'conntrack', 'netbase']
 
 /**
- * Creates what the disks of machines are made of: the images, containerd's directory and the layer.
- * Runs while the programs and the root file system arrive in the cache, and starts each part as
- * soon as its own inputs are there. Abort it if one of them will not arrive. Without `forLab`, it
- * needs no root file system and leaves out containerd's directory. `previous` is an earlier bundle
- * with the same programs. Its root file system and its images with the same names are used again,
- * because new ones need a Debian mirror.
+ * Builds the parts of a bundle that derive from others: the images, containerd's directory and the
+ * layer. Runs while the binaries and the root file system are still being added to the cache, and
+ * starts each part as soon as its inputs exist. The caller must abort it if an input fails.
+ *
+ * Without `forLab`, it needs no root file system and omits containerd's directory. `previous` is an
+ * earlier bundle with the same binaries. Its root file system and matching images are reused,
+ * because building new ones needs a Debian mirror.
  */
 export const assemble = async (
   { kubernetesVersion, optional = [], kubernetesDigest }: Desired,
-  { source, labels: programs }: Programs,
+  { source, labels: binaryLabels }: Programs,
   work: ProgramsWork,
   {
     forLab = true,
@@ -46,63 +47,69 @@ export const assemble = async (
   }: { forLab?: boolean; previous?: Pick<ReadyBundle, 'rootfs' | 'images'> | undefined } = {},
 ): Promise<ReadyBundle> => {
   const { cache, dir, pins, emit, options } = work
-  const labelsOf = (names: Iterable<string>): string[] =>
-    [...new Set([...names].map((name) => labelOf(programs, name)))].sort()
+  const getLabels = (names: Iterable<string>): string[] =>
+    [...new Set([...names].map((name) => getBinaryLabel(binaryLabels, name)))].sort()
 
-  const pathOf = (name: string): string => join(cache.place(labelOf(programs, name)), name)
-  const debian = previous?.rootfs ? labelAbove(previous.rootfs) : rootfsLabel(pins.debian)
-  const rootfs = join(cache.place(debian), 'root')
-  const inputs = [...labelsOf(programs.keys()), ...(forLab ? [debian] : [])]
+  const getBinaryPath = (name: string): string =>
+    join(cache.place(getBinaryLabel(binaryLabels, name)), name)
+  const debianLabel = previous?.rootfs ? labelAbove(previous.rootfs) : rootfsLabel(pins.debian)
+  const rootfs = join(cache.place(debianLabel), 'root')
+  const inputs = [...getLabels(binaryLabels.keys()), ...(forLab ? [debianLabel] : [])]
 
-  /** An artefact that is made of others. */
-  const part = (
+  /** Defines a cached artefact that is built from other artefacts. */
+  const definePart = (
     name: string,
     recipe: unknown,
-    needs: string[],
-    make: (out: string, signal: AbortSignal) => Promise<void>,
+    dependencies: string[],
+    build: (outDir: string, signal: AbortSignal) => Promise<void>,
   ) => {
-    const label = `${name}-${keyOf(recipe, needs)}`
+    const label = `${name}-${keyOf(recipe, dependencies)}`
 
     const produce = async (signal: AbortSignal): Promise<void> => {
       await cache.waitFor(
-        needs.filter((one) => inputs.includes(one)),
+        dependencies.filter((dependency) => inputs.includes(dependency)),
         signal,
       )
-      await cache.produce(label, (out) => make(out, signal), { ...options, signal })
+      await cache.produce(label, (outDir) => build(outDir, signal), { ...options, signal })
     }
 
     return { label, produce }
   }
 
-  // The programs of a version that is not pinned are already in the cache. All others are static.
+  // The binaries of an unpinned version are already cached. All others are statically linked.
   const linkages = new Map(
     await Promise.all(
       (pins.unpinned?.release.programs ?? []).map(
-        async (name) => [name, await readLinkage(pathOf(name))] as const,
+        async (name) => [name, await readLinkage(getBinaryPath(name))] as const,
       ),
     ),
   )
 
-  const imageOf = (pin: ImagePin) => {
-    const same = previous?.images.find(({ reference }) => reference === pin.reference)
-    if (same) return { label: labelAbove(same.archive), produce: async (): Promise<void> => {} }
+  const defineImage = (pin: ImagePin) => {
+    const previousImage = previous?.images.find(({ reference }) => reference === pin.reference)
+    if (previousImage)
+      return { label: labelAbove(previousImage.archive), produce: async (): Promise<void> => {} }
 
     const linkage = linkages.get(pin.program)
     const needsDebian = pin.debian !== undefined || linkage?.loader !== undefined
-    const below =
-      [...pins.releases, pins.unpinned?.release]
-        .find((one) => one?.baseOf?.includes(pin.program))
-        ?.programs.slice(0, 1) ?? []
-    const needs = [
-      ...labelsOf([...programsOfImage(pin), ...below]),
-      ...(needsDebian ? [debian] : []),
+    const baseRelease = [...pins.releases, pins.unpinned?.release].find((release) =>
+      release?.baseOf?.includes(pin.program),
+    )
+    const baseBinaries = baseRelease?.programs.slice(0, 1) ?? []
+    const dependencies = [
+      ...getLabels([...programsOfImage(pin), ...baseBinaries]),
+      ...(needsDebian ? [debianLabel] : []),
     ]
 
-    return part(`image-${pin.program}`, pin, needs, async (out, signal) => {
-      const make = (content: Content): Promise<void> => makeImage(out, pin, pins.processor, content)
-      const base = below[0] === undefined ? undefined : await readBase(dirname(pathOf(below[0])))
-      const onBase = base && contentOnBase(pin, pathOf, base, linkage)
-      if (onBase) return await make(onBase)
+    return definePart(`image-${pin.program}`, pin, dependencies, async (outDir, signal) => {
+      const build = (content: Content): Promise<void> =>
+        makeImage(outDir, pin, pins.processor, content)
+      const base =
+        baseBinaries[0] === undefined
+          ? undefined
+          : await readBase(dirname(getBinaryPath(baseBinaries[0])))
+      const onBase = base && contentOnBase(pin, getBinaryPath, base, linkage)
+      if (onBase) return await build(onBase)
       if (needsDebian && !runsHere(pins.processor)) {
         throw problemError('image-needs-debian', {
           image: pin.reference,
@@ -111,16 +118,16 @@ export const assemble = async (
       }
 
       // The root file system has no ipset.
-      if (!needsDebian || (cache.find(debian) && !pin.iptables)) {
-        return await make(await contentWithDebian(pin, pathOf, rootfs, linkage))
+      if (!needsDebian || (cache.find(debianLabel) && !pin.iptables)) {
+        return await build(await contentWithDebian(pin, getBinaryPath, rootfs, linkage))
       }
 
-      const unpacked = join(out, 'debian')
+      const debianDir = join(outDir, 'debian')
 
-      const download = (amount: Amount): Promise<void> => {
+      const download = (reportProgress: Amount): Promise<void> => {
         const { packages = imagePackages } = pin
-        amount(0, packages.length, 'packages', packages.join(', '))
-        return unpackDebian(pins.debian.suite, packages, unpacked, { signal })
+        reportProgress(0, packages.length, 'packages', packages.join(', '))
+        return unpackDebian(pins.debian.suite, packages, debianDir, { signal })
       }
 
       if (pin.debian) {
@@ -132,56 +139,64 @@ export const assemble = async (
           signal,
         )
       } else {
-        await unpackDebian(pins.debian.suite, ['libc6'], unpacked, { signal })
+        await unpackDebian(pins.debian.suite, ['libc6'], debianDir, { signal })
       }
 
-      await make(await contentWithDebian(pin, pathOf, unpacked, linkage))
-      await rm(unpacked, { recursive: true })
+      await build(await contentWithDebian(pin, getBinaryPath, debianDir, linkage))
+      await rm(debianDir, { recursive: true })
     })
   }
 
-  const images = pins.images.map(imageOf)
+  const images = pins.images.map(defineImage)
   const imageLabels = images.map(({ label }) => label)
 
-  const unpack = (out: string, signal: AbortSignal, amount: Amount): Promise<void> =>
-    withImageStore(out, pathOf, signal, async (add) => {
-      let done = 0
+  const unpackImages = (
+    outDir: string,
+    signal: AbortSignal,
+    reportProgress: Amount,
+  ): Promise<void> =>
+    withImageStore(outDir, getBinaryPath, signal, async (add) => {
+      let addedCount = 0
 
-      // Before all inputs are there, the time left would be that of other steps.
-      const show = (): void => {
-        if (inputs.every(cache.find)) amount(done, images.length, 'images')
+      // Until all inputs exist, the estimate of the remaining time would measure other steps.
+      const showProgress = (): void => {
+        if (inputs.every(cache.find)) reportProgress(addedCount, images.length, 'images')
       }
 
-      const addWhenMade = async (label: string, each: AbortSignal): Promise<void> => {
-        await cache.waitFor([label], each)
-        await add((await readImage(cache.place(label))).archive, each)
-        done++
-        show()
+      const addWhenBuilt = async (label: string, taskSignal: AbortSignal): Promise<void> => {
+        await cache.waitFor([label], taskSignal)
+        await add((await readImage(cache.place(label))).archive, taskSignal)
+        addedCount++
+        showProgress()
       }
 
-      await together(signal, (each) => [
-        cache.waitFor(inputs, each).then(show),
-        ...imageLabels.map((label) => addWhenMade(label, each)),
+      await together(signal, (taskSignal) => [
+        cache.waitFor(inputs, taskSignal).then(showProgress),
+        ...imageLabels.map((label) => addWhenBuilt(label, taskSignal)),
       ])
     })
 
-  const store = part('store', imageLabels, labelsOf(['containerd', 'ctr']), (out, signal) =>
-    shownStep(
-      emit,
-      'bundle/images',
-      'container images',
-      (amount) => unpack(out, signal, amount),
-      signal,
-    ),
+  const store = definePart(
+    'store',
+    imageLabels,
+    getLabels(['containerd', 'ctr']),
+    (outDir, signal) =>
+      shownStep(
+        emit,
+        'bundle/images',
+        'container images',
+        (reportProgress) => unpackImages(outDir, signal, reportProgress),
+        signal,
+      ),
   )
 
   const versions = programVersions(pins)
-  const installed = labelsOf(Object.values(pins.install).flat())
-  const layer = part(
+  const installedLabels = getLabels(Object.values(pins.install).flat())
+  const layer = definePart(
     'layer',
     [pins.install, versions, ...(forLab ? [] : ['for hosts'])],
-    installed,
-    (out, signal) => makeLayer(out, pins, pathOf, { forLab, signal }),
+    installedLabels,
+    (outDir, signal) => makeLayer(outDir, pins, getBinaryPath, { forLab, signal }),
   )
 
   const parts = [...images, ...(forLab ? [store] : []), layer]
@@ -199,7 +214,9 @@ export const assemble = async (
     ...(kubernetesDigest ? { kubernetesDigest } : {}),
     ...(forLab ? { rootfs, containerd: join(cache.place(store.label), 'root') } : {}),
     layer: join(cache.place(layer.label), 'root'),
-    binaries: Object.fromEntries([...programs.keys()].map((name) => [name, pathOf(name)])),
+    binaries: Object.fromEntries(
+      [...binaryLabels.keys()].map((name) => [name, getBinaryPath(name)]),
+    ),
     images: await Promise.all(imageLabels.map((label) => readImage(cache.place(label)))),
     ...(forLab ? { emptyEtcdSnapshot: join(cache.place(layer.label), 'root', snapshotPath) } : {}),
     digest: await contentKey(pins, dir),
@@ -210,8 +227,8 @@ export const assemble = async (
 /** Label of the artefact that directly contains this path. */
 export const labelAbove = (path: string): string => basename(dirname(path))
 
-const labelOf = (programs: Programs['labels'], name: string): string => {
-  const label = programs.get(name)
+const getBinaryLabel = (binaryLabels: Programs['labels'], name: string): string => {
+  const label = binaryLabels.get(name)
   if (!label) throw new Error(`the bundle needs ${name}, but no pin provides it`)
   return label
 }

@@ -2,9 +2,9 @@ import { existsSync, readFileSync } from 'node:fs'
 import { rootCertificates } from 'node:tls'
 
 /**
- * The certificate authorities for downloads: those of Node, and those of this computer, as for curl
- * and apt. A company's mirror or proxy often has its own. Node ignores NODE_EXTRA_CA_CERTS if a
- * request names CAs.
+ * The CAs to trust for downloads: Node's and the system's, as curl and apt do. A company's mirror
+ * or proxy often has its own CA. NODE_EXTRA_CA_CERTS is read here because Node ignores it when a
+ * request specifies CAs.
  */
 export const trustedCAs = (env: NodeJS.ProcessEnv = process.env): string[] => {
   const files = [

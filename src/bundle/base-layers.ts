@@ -15,19 +15,19 @@ export interface BaseLayer {
   diffId: string
 }
 
-/** An official image on which other images are built, so that they need no packages of Debian. */
+/** An official image on which other images are built, so that they need no Debian packages. */
 export interface Base {
   layers: BaseLayer[]
   has(path: string): boolean
   /**
-   * Where a further file belongs. /bin can be a link into /usr, which a directory in a later layer
-   * would hide.
+   * Returns the path at which to add a file. /bin can be a link into /usr, which a directory in a
+   * later layer would hide.
    */
   placeOf(path: string): string
 }
 
-/** In the artefact of a release. The lowest layer has the number 0. */
-export const layerPath = (dir: string, number: number): string => join(dir, `layer-${number}`)
+/** Path of a layer in a release's artefact. The lowest layer has index 0. */
+export const layerPath = (dir: string, index: number): string => join(dir, `layer-${index}`)
 
 /** Replaces an archive of `docker save` with its layers. */
 export const splitIntoLayers = async (
@@ -35,23 +35,23 @@ export const splitIntoLayers = async (
   dir: string,
   signal?: AbortSignal,
 ): Promise<void> => {
-  const list = join(dir, 'layers.json')
-  await unpackFiles(archive, new Map([['manifest.json', list]]), signal)
+  const manifestPath = join(dir, 'layers.json')
+  await unpackFiles(archive, new Map([['manifest.json', manifestPath]]), signal)
 
-  const [{ Layers }] = JSON.parse(await readFile(list, 'utf8')) as [{ Layers: string[] }]
+  const [{ Layers }] = JSON.parse(await readFile(manifestPath, 'utf8')) as [{ Layers: string[] }]
   // The same layer can occur twice.
-  for (const [number, path] of Layers.entries()) {
-    if (
-      (await unpackFiles(archive, new Map([[path, layerPath(dir, number)]]), signal)).size === 0
-    ) {
-      throw new Error(`${archive} lacks its layer ${path}`)
-    }
+  for (const [index, path] of Layers.entries()) {
+    const extracted = await unpackFiles(archive, new Map([[path, layerPath(dir, index)]]), signal)
+    if (extracted.size === 0) throw new Error(`${archive} is missing its layer ${path}`)
   }
 
-  await Promise.all([rm(list), rm(archive)])
+  await Promise.all([rm(manifestPath), rm(archive)])
 }
 
-/** Undefined if the artefact has no layers, for example because its programs were compiled. */
+/**
+ * Reads the base image in an artefact. Returns undefined if it has no layers, for example because
+ * its binaries were compiled.
+ */
 export const readBase = async (dir: string): Promise<Base | undefined> => {
   const layers: BaseLayer[] = []
   const paths = new Set<string>()

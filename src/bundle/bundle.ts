@@ -5,29 +5,29 @@
 export interface Bundle {
   kubernetesVersion: string
   /**
-   * The architecture of its programs. Earlier releases had only that of their computer, and did not
-   * record it.
+   * CPU architecture of the binaries. Absent in bundles of earlier releases, which supported only
+   * the local architecture.
    */
   processor?: string
-  /** Version of each program, for example {"kubelet": "v1.36.3"}. */
+  /** Version of each binary, for example {"kubelet": "v1.36.3"}. */
   versions: Record<string, string>
   /** Debian root file system. Absent in a bundle that was built only for existing hosts. */
   rootfs?: string
   /**
-   * Directory tree that is mounted over the root file system, or copied to hosts: programs and the
+   * Directory tree that is mounted over the root file system, or copied to hosts: binaries and the
    * files that steps need.
    */
   layer: string
-  /** Path of every program by name. */
+  /** Path of every binary by name. */
   binaries: Record<string, string>
   images: { reference: string; archive: string; digest: string }[]
-  /** A /var/lib/containerd with all images unpacked. Absent with `rootfs`. */
+  /** A /var/lib/containerd with all images unpacked. Absent whenever `rootfs` is. */
   containerd?: string
-  /** Snapshot of an empty etcd store, in the layer. Without it, each member makes its own. */
+  /** Snapshot of an empty etcd store, in the layer. Without it, each member creates its own. */
   emptyEtcdSnapshot?: string
-  /** Identifies the content, in the stamp of a machine that has it. */
+  /** Identifies the content. Recorded in the stamp of each machine that has the bundle. */
   digest: string
-  /** Digest of the programs of a version of Kubernetes that is not pinned. See unpinned.ts. */
+  /** Digest of the binaries of an unpinned Kubernetes version. See unpinned.ts. */
   kubernetesDigest?: string
 }
 
@@ -38,7 +38,7 @@ export const isForLabs = <T extends Bundle>(bundle: T): bundle is T & LabBundle 
   bundle.rootfs !== undefined && bundle.containerd !== undefined
 
 /**
- * Where the programs come from: compiled from pinned Go modules, or downloaded from the releases of
+ * Where the binaries come from: compiled from pinned Go modules, or downloaded from the releases of
  * their projects.
  */
 export type Source = 'modules' | 'releases'

@@ -30,32 +30,33 @@ export const cacheRoot = (): string =>
 export interface ProduceOptions {
   signal?: AbortSignal
   /**
-   * Called once if another build creates the same artefact; `who` is "quorate, process 123, since
-   * 06:12:01".
+   * Called once if another build creates the same artefact; `holder` is "quorate, process 123,
+   * since 06:12:01".
    */
-  waiting?: (who: string) => void
+  waiting?: (holder: string) => void
 }
 
+/** Stores build artefacts on disk, each in a directory named by its label. */
 export interface Cache {
   root: string
   /** Directory that an artefact has when it is finished. */
   place(label: string): string
   /**
-   * Waits until other work has finished these artefacts. That work has the time limit, and its
-   * failure must abort the signal.
+   * Waits until other tasks have produced these artefacts. It has no timeout of its own, so a
+   * failing producer must abort the signal.
    */
   waitFor(labels: readonly string[], signal: AbortSignal): Promise<void>
   /** Directory of a finished artefact, or undefined. `label` is NAME-KEY. */
   find(label: string): string | undefined
   /**
-   * Returns the directory of an artefact and creates it if it does not exist. `make` fills a
+   * Returns the directory of an artefact and creates it if it does not exist. `build` fills a
    * temporary directory. The directory is renamed to its final path only when its list of digests
    * is complete and everything is on disk, so the remains of a killed build are never used. If two
    * builds run at once, the second waits and uses the result of the first.
    */
   produce(
     label: string,
-    make: (dir: string) => Promise<void>,
+    build: (dir: string) => Promise<void>,
     options?: ProduceOptions,
   ): Promise<string>
   /**
@@ -83,7 +84,7 @@ export const openCache = (root: string = cacheRoot()): Cache => {
     label: string,
     work: (dir: string) => Promise<T>,
     options: ProduceOptions = {},
-  ): Promise<T> => underLock(root, label, options, () => withDirectory(root, label, work))
+  ): Promise<T> => withLock(root, label, options, () => withTempDirectory(root, label, work))
 
   return {
     root,
@@ -97,32 +98,32 @@ export const openCache = (root: string = cacheRoot()): Cache => {
       )
     },
     scratch,
-    produce: async (label, make, options = {}) => {
-      const found = find(label)
-      if (found) return found
+    produce: async (label, build, options = {}) => {
+      const cachedDir = find(label)
+      if (cachedDir) return cachedDir
 
-      return underLock(
+      const buildAndStore = async (tmp: string): Promise<string> => {
+        await build(tmp)
+        await writeManifest(tmp, options.signal)
+        await syncTree(tmp)
+        return moveTo(tmp, place(label))
+      }
+
+      return withLock(
         root,
         label,
         options,
-        async () =>
-          find(label) ??
-          (await withDirectory(root, label, async (tmp) => {
-            await make(tmp)
-            await writeManifest(tmp, options.signal)
-            await syncTree(tmp)
-            return moveTo(tmp, place(label))
-          })),
+        async () => find(label) ?? (await withTempDirectory(root, label, buildAndStore)),
       )
     },
     adopt: async (label, dir, options = {}) =>
       find(label) ??
-      underLock(root, label, options, async () => find(label) ?? moveTo(dir, place(label))),
+      withLock(root, label, options, async () => find(label) ?? moveTo(dir, place(label))),
     remove: async (label) => {
-      const leaving = join(root, 'tmp', `${label}.unused`)
-      await mkdir(dirname(leaving), { recursive: true })
-      await rename(place(label), leaving)
-      await rm(leaving, { recursive: true, force: true })
+      const trashPath = join(root, 'tmp', `${label}.unused`)
+      await mkdir(dirname(trashPath), { recursive: true })
+      await rename(place(label), trashPath)
+      await rm(trashPath, { recursive: true, force: true })
     },
     sweep: async () => {
       for (const name of await readdir(join(root, 'tmp')).catch(fallBackTo([]))) {
@@ -137,51 +138,51 @@ export const openCache = (root: string = cacheRoot()): Cache => {
       for (const name of await readdir(join(root, 'downloads')).catch(fallBackTo([]))) {
         const path = join(root, 'downloads', name)
         const { mtimeMs } = await stat(path)
-        if (Date.now() - mtimeMs > keptDownloadMs) await rm(path, { force: true })
+        if (Date.now() - mtimeMs > downloadRetentionMs) await rm(path, { force: true })
       }
     },
   }
 }
 
 /** A partial download can be resumed for this long. */
-const keptDownloadMs = 3 * 24 * 3_600_000
+const downloadRetentionMs = 3 * 24 * 3_600_000
 
 const lockName = (root: string, label: string): string => `bundle ${join(root, 'objects', label)}`
 
-/** Waits until no other process works on a label, then works on it. */
-const underLock = async <T>(
+/** Waits for the label's inter-process lock and runs `work` while holding it. */
+const withLock = async <T>(
   root: string,
   label: string,
   { signal, waiting }: ProduceOptions,
   work: () => Promise<T>,
 ): Promise<T> => {
-  const take = async (): Promise<ProcessLock | undefined> => {
+  const tryLock = async (): Promise<ProcessLock | undefined> => {
     const lock = await tryProcessLock(lockName(root, label))
-    if (!lock) waiting?.(await ownerOf(root, label))
+    if (!lock) waiting?.(await describeLockHolder(root, label))
     waiting = undefined
     return lock
   }
 
-  const lock = await until({ everyMs: 200, withinMs: Infinity, signal }, take, () => undefined)
+  const lock = await until({ everyMs: 200, withinMs: Infinity, signal }, tryLock, () => undefined)
   return await work().finally(() => lock?.release())
 }
 
 /** The caller holds the lock of the label. */
-const withDirectory = async <T>(
+const withTempDirectory = async <T>(
   root: string,
   label: string,
   work: (dir: string) => Promise<T>,
 ): Promise<T> => {
   await mkdir(join(root, 'tmp'), { recursive: true })
-  // Remains of killed builds of the same label. The lock proves that none of them still runs.
+  // Remains of killed builds of the same label. The lock guarantees that none of them still runs.
   for (const name of await readdir(join(root, 'tmp'))) {
     if (name.startsWith(`${label}.`)) {
       await rm(join(root, 'tmp', name), { recursive: true, force: true })
     }
   }
 
-  const owner = join(root, 'tmp', `${label}.owner`)
-  await writeFile(owner, JSON.stringify({ pid: process.pid, since: new Date().toISOString() }))
+  const ownerFile = join(root, 'tmp', `${label}.owner`)
+  await writeFile(ownerFile, JSON.stringify({ pid: process.pid, since: new Date().toISOString() }))
 
   const tmp = await mkdtemp(join(root, 'tmp', `${label}.`))
   await chmod(tmp, 0o755)
@@ -189,7 +190,7 @@ const withDirectory = async <T>(
     return await work(tmp)
   } finally {
     await rm(tmp, { recursive: true, force: true })
-    await rm(owner, { force: true })
+    await rm(ownerFile, { force: true })
   }
 }
 
@@ -204,7 +205,7 @@ const moveTo = async (from: string, to: string): Promise<string> => {
   return to
 }
 
-const ownerOf = async (root: string, label: string): Promise<string> => {
+const describeLockHolder = async (root: string, label: string): Promise<string> => {
   try {
     const { pid, since } = JSON.parse(
       await readFile(join(root, 'tmp', `${label}.owner`), 'utf8'),
@@ -216,8 +217,8 @@ const ownerOf = async (root: string, label: string): Promise<string> => {
   }
 }
 
-/** Only the trees of labs have more. */
-const mostSyncedSingly = 200
+/** Only the directory trees of labs have more files than this. */
+const maxFilesSyncedIndividually = 200
 
 /**
  * Syncs a few large files one by one, and a tree of many small files with its whole file system,
@@ -225,7 +226,7 @@ const mostSyncedSingly = 200
  */
 export const syncTree = async (dir: string): Promise<void> => {
   const entries = await readdir(dir, { withFileTypes: true, recursive: true })
-  if (entries.length > mostSyncedSingly && isLinux()) {
+  if (entries.length > maxFilesSyncedIndividually && isLinux()) {
     await runProcess(['sync', '-f', dir], { timeoutMs: 300_000 })
     return
   }

@@ -32,7 +32,7 @@ const canDownload = async (
 }
 
 /**
- * Sources of the programs, the best one first. `auto` prefers the official releases, because
+ * Sources of the binaries, the best one first. `auto` prefers the official releases, because
  * compiling takes minutes. Without Go, they are tried even if their server does not respond in
  * time. Throws go-missing, go-too-old, invalid-usage.
  */
@@ -43,10 +43,10 @@ export const chooseSources = async (
   signal?: AbortSignal,
 ): Promise<[Source, ...Source[]]> => {
   if (desired === 'modules' && !runsHere(processor)) {
-    const what = `only Linux on ${processor} can compile runc for ${processor}`
+    const reason = `only Linux on ${processor} can compile runc for ${processor}`
     throw problemError('invalid-usage', {
       command: 'COMMAND --source modules',
-      what,
+      what: reason,
       remedy: 'use --source releases',
     })
   }
@@ -62,7 +62,7 @@ export const chooseSources = async (
   emit({
     type: 'note',
     level: 'info',
-    text: 'the official releases are not reachable; compiling the programs, which takes minutes',
+    text: 'the official releases are not reachable; compiling the binaries, which takes minutes',
   })
 
   return ['modules']

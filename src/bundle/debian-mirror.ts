@@ -15,7 +15,7 @@ export const debianServers: Mirror = {
 }
 
 /** Debian's suites by name. Other distributions and vendors have their own. */
-const ofDebian =
+const debianSuitePattern =
   /^(bullseye|bookworm|trixie|forky|duke|sid|oldstable|stable|testing|unstable)(-updates|-security)?$/
 
 /**
@@ -24,18 +24,20 @@ const ofDebian =
  * with updates.
  */
 export const mirrorIn = (targets: string): Mirror | undefined => {
-  const all = targets.split('\n').map((line) => line.split(' '))
-  const known = all.flatMap(([url = '', suite = '', label]) =>
-    ofDebian.test(suite) ? [{ url: url.replace(/\/$/, ''), suite, label }] : [],
-  )
-  const updates = known.find(({ suite }) => suite.endsWith('-updates'))
-  const url = (known.find(({ label }) => label === 'Debian') ?? updates)?.url
+  const debianTargets = targets
+    .split('\n')
+    .map((line) => line.split(' '))
+    .map(([url = '', suite = '', label]) => ({ url: url.replace(/\/$/, ''), suite, label }))
+    .filter(({ suite }) => debianSuitePattern.test(suite))
+
+  const updates = debianTargets.find(({ suite }) => suite.endsWith('-updates'))
+  const url = (debianTargets.find(({ label }) => label === 'Debian') ?? updates)?.url
   if (url === undefined || url.startsWith('cdrom:')) return undefined
 
   return {
     url,
     hasUpdates: updates?.url === url,
-    security: known.find(({ suite }) => suite.endsWith('-security'))?.url,
+    security: debianTargets.find(({ suite }) => suite.endsWith('-security'))?.url,
   }
 }
 
@@ -47,29 +49,31 @@ const query = async (...argv: [string, ...string[]]): Promise<string> =>
  * because a mirror may have only one suite.
  */
 export const debianMirrors = async (): Promise<Mirror[]> => {
-  const named = process.env.QUORATE_DEBIAN_MIRROR
-  if (named) return [{ url: named, hasUpdates: false }]
+  const configuredUrl = process.env.QUORATE_DEBIAN_MIRROR
+  if (configuredUrl) return [{ url: configuredUrl, hasUpdates: false }]
 
   const format = ['--format', '$(REPO_URI) $(RELEASE) $(LABEL)']
-  const own = mirrorIn(
+  const localMirror = mirrorIn(
     (await query('apt-get', 'indextargets', ...format)) +
       (await query('apt-get', 'indextargets', '--no-release-info', ...format)),
   )
 
-  return own && own.url !== debianServers.url ? [own, debianServers] : [debianServers]
+  return localMirror && localMirror.url !== debianServers.url
+    ? [localMirror, debianServers]
+    : [debianServers]
 }
 
 /**
- * How apt on this computer downloads: proxies, certificate authorities and logins. Not its hooks,
- * which would change the computer.
+ * Reads the local apt's download settings: proxies, CAs and credentials. Hooks are left out,
+ * because they would change this computer.
  */
 export const downloadSettings = async (): Promise<string> => {
-  const own = (await query('apt-config', 'dump'))
+  const localSettings = (await query('apt-config', 'dump'))
     .split('\n')
     .filter((line) => /^Acquire::(https?::|Check-|Retries|ForceIPv)/i.test(line))
 
   return [
-    ...own,
+    ...localSettings,
     'Dir::Etc::netrc "/etc/apt/auth.conf";',
     'Dir::Etc::netrcparts "/etc/apt/auth.conf.d";',
     '',
@@ -87,5 +91,5 @@ export const sourcesOf = (
     ...(hasUpdates ? [[url, `${suite}-updates`]] : []),
     ...(security ? [[security, `${suite}-security`]] : []),
   ]
-    .map(([from, name]) => `deb ${options}${from} ${name} main\n`)
+    .map(([repositoryUrl, name]) => `deb ${options}${repositoryUrl} ${name} main\n`)
     .join('')

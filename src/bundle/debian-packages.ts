@@ -8,7 +8,7 @@ import { problemError } from '../model/problem.js'
 import { contained } from './contained.js'
 import { debianMirrors, downloadSettings, type Mirror, sourcesOf } from './debian-mirror.js'
 
-/** A suite on a mirror that answers, with keys that have signed it. */
+/** A suite on a reachable mirror, with the keyring that verifies it. */
 export interface DebianSource {
   suite: string
   mirror: Mirror
@@ -27,12 +27,12 @@ const keyringPath = '/usr/share/keyrings/debian-archive-keyring.gpg'
 /** Oldest first. Each of these suites has a package with the keys of the next one. */
 const suitesWithKeys = ['bullseye', 'bookworm']
 
-const inDirectory = async <T>(work: (dir: string) => Promise<T>): Promise<T> => {
+const withTempDirectory = async <T>(work: (dir: string) => Promise<T>): Promise<T> => {
   const dir = await mkdtemp(join(tmpdir(), 'quorate-apt-'))
   return work(dir).finally(() => rm(dir, { recursive: true, force: true }))
 }
 
-/** Runs apt-get with `dir` as its whole system, in which no package is installed. */
+/** Runs apt-get with `dir` as the root of an empty system, isolated from the local one. */
 const aptGet = async (
   dir: string,
   source: DebianSource,
@@ -48,9 +48,9 @@ const aptGet = async (
     await mkdir(join(dir, directory), { recursive: true })
   }
 
-  const own = `Dir "${dir}";\nDir::State::status "${dir}/status";\nAPT::Sandbox::User "root";\nAPT::Update::Error-Mode "any";\nAcquire::Languages "none";\n`
+  const isolationSettings = `Dir "${dir}";\nDir::State::status "${dir}/status";\nAPT::Sandbox::User "root";\nAPT::Update::Error-Mode "any";\nAcquire::Languages "none";\n`
   await writeFile(join(dir, 'status'), '')
-  await writeFile(join(dir, 'apt.conf'), own + source.settings)
+  await writeFile(join(dir, 'apt.conf'), isolationSettings + source.settings)
   await writeFile(
     join(dir, 'etc/apt/sources.list'),
     sourcesOf(source.mirror, source.suite, `[signed-by=${source.keyring}] `),
@@ -68,22 +68,22 @@ const aptGet = async (
   return runProcess(argv, { timeoutMs: 900_000, allowFailure: true, ...(signal ? { signal } : {}) })
 }
 
-const shown = ({ url }: Mirror): string => url.replace(/\/\/[^/]*@/, '//')
+const redactUrl = ({ url }: Mirror): string => url.replace(/\/\/[^/]*@/, '//')
 
 const isUnsigned = ({ stderr }: CommandResult): boolean =>
   /NO_PUBKEY|EXPKEYSIG|Missing key/.test(stderr)
 
-const failure = (
+const toAptError = (
   { suite, mirror, keyring }: DebianSource,
   packages: string,
   result: CommandResult,
 ): Error =>
   isUnsigned(result)
-    ? problemError('debian-keys-too-old', { keyring, suite, mirror: shown(mirror) })
+    ? problemError('debian-keys-too-old', { keyring, suite, mirror: redactUrl(mirror) })
     : problemError('debian-packages-failed', {
         packages,
         suite,
-        mirror: shown(mirror),
+        mirror: redactUrl(mirror),
         output: result.stderr.trim().slice(-600),
       })
 
@@ -96,7 +96,7 @@ const unpackAll = async (directory: string, root: string, signal?: AbortSignal):
 
   const script =
     'dpkg-deb --fsys-tarfile "$1" > "$1.tar" && tar -xf "$1.tar" -C "$2" --keep-directory-symlink --no-same-owner && rm "$1.tar"'
-  for (const name of (await readdir(directory)).filter((one) => one.endsWith('.deb'))) {
+  for (const name of (await readdir(directory)).filter((entry) => entry.endsWith('.deb'))) {
     await runProcess(['sh', '-c', script, 'sh', join(directory, name), root], {
       timeoutMs: 300_000,
       ...(signal ? { signal } : {}),
@@ -104,21 +104,21 @@ const unpackAll = async (directory: string, root: string, signal?: AbortSignal):
   }
 }
 
-type Use = (directory: string) => Promise<void>
+type UseDirectory = (directory: string) => Promise<void>
 
 const downloadFrom = (
   source: DebianSource,
   packages: readonly string[],
-  use: Use,
+  use: UseDirectory,
   signal?: AbortSignal,
 ): Promise<void> =>
-  inDirectory(async (dir) => {
+  withTempDirectory(async (dir) => {
     for (const args of [
       ['update'],
       ['install', '--yes', '--download-only', '--no-install-recommends', ...packages],
     ]) {
       const result = await aptGet(dir, source, args, signal)
-      if (result.exit !== 0) throw failure(source, packages.join(', '), result)
+      if (result.exit !== 0) throw toAptError(source, packages.join(', '), result)
     }
 
     await use(join(dir, 'var/cache/apt/archives'))
@@ -136,9 +136,9 @@ const unpackFrom = (
  * Ubuntu has Debian's keys only in a package, which is unpacked in `dir` instead of being
  * installed.
  */
-const ownKeyring = async (dir: string, signal?: AbortSignal): Promise<string> => {
-  const named = process.env.QUORATE_DEBIAN_KEYRING
-  if (named || existsSync(keyringPath)) return named || keyringPath
+const findKeyring = async (dir: string, signal?: AbortSignal): Promise<string> => {
+  const configuredPath = process.env.QUORATE_DEBIAN_KEYRING
+  if (configuredPath || existsSync(keyringPath)) return configuredPath || keyringPath
 
   const script = 'cd "$1" && apt-get download -qq debian-archive-keyring'
   const { exit, stderr } = await runProcess(['sh', '-c', script, 'sh', dir], {
@@ -156,9 +156,9 @@ const ownKeyring = async (dir: string, signal?: AbortSignal): Promise<string> =>
   return join(dir, 'own', keyringPath)
 }
 
-/** Downloads only the signed description of the suite. */
-const tryOut = (source: DebianSource, signal?: AbortSignal): Promise<CommandResult> =>
-  inDirectory((dir) =>
+/** Downloads only the signed Release file of the suite. */
+const fetchReleaseFile = (source: DebianSource, signal?: AbortSignal): Promise<CommandResult> =>
+  withTempDirectory((dir) =>
     aptGet(
       dir,
       source,
@@ -167,7 +167,7 @@ const tryOut = (source: DebianSource, signal?: AbortSignal): Promise<CommandResu
     ),
   )
 
-const releaseOf = ({ url }: Mirror): Mirror => ({ url, hasUpdates: false })
+const withoutUpdates = ({ url }: Mirror): Mirror => ({ url, hasUpdates: false })
 
 /**
  * Finds a mirror with this suite, and its keys. Keys that are too old for it are used to download
@@ -179,38 +179,36 @@ export const withDebianSource = <T>(
   { signal, onlyRelease }: DebianOptions,
   use: (source: DebianSource) => Promise<T>,
 ): Promise<T> =>
-  inDirectory(async (dir) => {
-    const [mirrors, settings, keyring] = [
-      await debianMirrors(),
-      await downloadSettings(),
-      await ownKeyring(dir, signal),
-    ]
+  withTempDirectory(async (dir) => {
+    const mirrors = await debianMirrors()
+    const settings = await downloadSettings()
+    const keyring = await findKeyring(dir, signal)
 
     const failures: Error[] = []
     for (const mirror of mirrors) {
       let source: DebianSource = {
         suite,
-        mirror: onlyRelease ? releaseOf(mirror) : mirror,
+        mirror: onlyRelease ? withoutUpdates(mirror) : mirror,
         keyring,
         settings,
       }
 
-      let result = await tryOut(source, signal)
-      for (const earlier of suitesWithKeys) {
+      let result = await fetchReleaseFile(source, signal)
+      for (const olderSuite of suitesWithKeys) {
         if (result.exit === 0 || !isUnsigned(result)) break
 
-        const withKeys = { ...source, suite: earlier, mirror: releaseOf(mirror) }
-        if ((await tryOut(withKeys, signal)).exit !== 0) continue
+        const keySource = { ...source, suite: olderSuite, mirror: withoutUpdates(mirror) }
+        if ((await fetchReleaseFile(keySource, signal)).exit !== 0) continue
 
-        const newer = await mkdtemp(join(dir, 'keys-'))
-        await unpackFrom(withKeys, ['debian-archive-keyring'], newer, signal)
-        source = { ...source, keyring: join(newer, keyringPath) }
-        result = await tryOut(source, signal)
+        const keysDir = await mkdtemp(join(dir, 'keys-'))
+        await unpackFrom(keySource, ['debian-archive-keyring'], keysDir, signal)
+        source = { ...source, keyring: join(keysDir, keyringPath) }
+        result = await fetchReleaseFile(source, signal)
       }
 
       if (result.exit === 0) return await use(source)
 
-      failures.push(failure({ ...source, keyring }, 'the list of packages', result))
+      failures.push(toAptError({ ...source, keyring }, 'the list of packages', result))
     }
 
     throw failures[0]
@@ -235,6 +233,6 @@ export const withDownloaded = (
   suite: string,
   packages: readonly string[],
   options: DebianOptions,
-  use: Use,
+  use: UseDirectory,
 ): Promise<void> =>
   withDebianSource(suite, options, (source) => downloadFrom(source, packages, use, options.signal))

@@ -17,10 +17,11 @@ export interface Download extends HttpOptions {
   onBytes?: (done: number, total: number) => void
 }
 
-const sizeOf = (path: string): Promise<number> => stat(path).then((s) => s.size, fallBackTo(0))
+const getFileSize = (path: string): Promise<number> =>
+  stat(path).then((stats) => stats.size, fallBackTo(0))
 
 /** Digest of a file, with the algorithm of the expected one. */
-const digestLike = async ({ digest, signal }: Download, path: string): Promise<string> => {
+const computeDigest = async ({ digest, signal }: Download, path: string): Promise<string> => {
   const algorithm = digest.startsWith('sha512:') ? 'sha512' : 'sha256'
   return `${algorithm}:${await digestOfFile(path, signal, algorithm)}`
 }
@@ -30,90 +31,98 @@ const digestLike = async ({ digest, signal }: Download, path: string): Promise<s
  * download stays in `to`.part, and this run or the next one resumes it. Throws download-failed if
  * the server does not deliver the file, digest-mismatch if the content is different.
  */
-export const download = async (what: Download): Promise<void> => {
-  const part = `${what.to}.part`
-  await mkdir(dirname(what.to), { recursive: true })
+export const download = async (options: Download): Promise<void> => {
+  const partialPath = `${options.to}.part`
+  await mkdir(dirname(options.to), { recursive: true })
 
-  // A run was killed after the download, before it used the file.
-  if ((await sizeOf(what.to)) > 0 && (await digestLike(what, what.to)) === what.digest) return
+  // An earlier run may have been killed after the download, before it used the file.
+  if (
+    (await getFileSize(options.to)) > 0 &&
+    (await computeDigest(options, options.to)) === options.digest
+  )
+    return
 
-  const resumed = (await sizeOf(part)) > 0
-  let found = await fetchAll(what, part)
-  if (found !== what.digest && resumed) {
+  const isResumed = (await getFileSize(partialPath)) > 0
+  let actualDigest = await fetchWithRetries(options, partialPath)
+  if (actualDigest !== options.digest && isResumed) {
     // The partial file may belong to another file of the same name.
-    await rm(part, { force: true })
-    found = await fetchAll(what, part)
+    await rm(partialPath, { force: true })
+    actualDigest = await fetchWithRetries(options, partialPath)
   }
 
-  if (found !== what.digest) {
-    await rm(part, { force: true })
+  if (actualDigest !== options.digest) {
+    await rm(partialPath, { force: true })
     throw problemError('digest-mismatch', {
-      name: `${what.name} from ${what.url}`,
-      found,
-      expected: what.digest,
+      name: `${options.name} from ${options.url}`,
+      found: actualDigest,
+      expected: options.digest,
     })
   }
 
-  await rename(part, what.to)
+  await rename(partialPath, options.to)
 }
 
-const fetchAll = async (what: Download, part: string): Promise<string> => {
-  let size = await sizeOf(part)
+const fetchWithRetries = async (options: Download, partialPath: string): Promise<string> => {
+  let size = await getFileSize(partialPath)
   await withRetries(
-    what.url,
-    what,
-    () => fetchRest(what, part, (bytes) => (size = bytes)),
+    options.url,
+    options,
+    () => fetchRest(options, partialPath, (bytes) => (size = bytes)),
     () => size,
   )
 
-  return digestLike(what, part)
+  return computeDigest(options, partialPath)
 }
 
 /** Size of the whole file, from the response to a request for a range or for all of it. */
-const totalOf = (response: Response, from: number): number => {
-  const [, all] = /\/(\d+)$/.exec(response.headers.get('content-range') ?? '') ?? []
-  return all ? Number(all) : from + Number(response.headers.get('content-length') ?? 0)
+const getTotalSize = (response: Response, offset: number): number => {
+  const [, total] = /\/(\d+)$/.exec(response.headers.get('content-range') ?? '') ?? []
+  return total ? Number(total) : offset + Number(response.headers.get('content-length') ?? 0)
 }
 
 const fetchRest = async (
-  what: Download,
-  part: string,
+  options: Download,
+  partialPath: string,
   onSize: (bytes: number) => void,
 ): Promise<void> => {
-  const have = await sizeOf(part)
-  const headers = { ...what.headers, ...(have > 0 ? { range: `bytes=${have}-` } : {}) }
-  await withAnswer(what.url, { ...what, headers }, async (response, chunks) => {
+  const existingBytes = await getFileSize(partialPath)
+  const headers = {
+    ...options.headers,
+    ...(existingBytes > 0 ? { range: `bytes=${existingBytes}-` } : {}),
+  }
+  await withAnswer(options.url, { ...options, headers }, async (response, chunks) => {
     if (response.status === 401) {
       throw problemError('download-failed', {
-        url: what.url,
+        url: options.url,
         reason: 'the server returned status 401',
       })
     }
 
     const [, start] = /^bytes (\d+)-/.exec(response.headers.get('content-range') ?? '') ?? []
-    const goesOn = response.status === 206 && Number(start) === have
+    const isContinuation = response.status === 206 && Number(start) === existingBytes
 
     // The server has no bytes after the existing ones. Either the file is complete, or it is
     // another file: the digest decides.
-    if (response.status === 416 && have > 0) return
+    if (response.status === 416 && existingBytes > 0) return
 
-    const from = goesOn ? have : 0
-    const total = totalOf(response, from)
-    const file = await open(part, goesOn ? 'a' : 'w', 0o644)
-    let at = from
+    const offset = isContinuation ? existingBytes : 0
+    const total = getTotalSize(response, offset)
+    const file = await open(partialPath, isContinuation ? 'a' : 'w', 0o644)
+    let position = offset
 
     try {
-      what.onBytes?.(at, total)
+      options.onBytes?.(position, total)
       for await (const chunk of chunks) {
         await file.appendFile(chunk)
-        at += chunk.length
-        onSize(at)
-        what.onBytes?.(at, total)
+        position += chunk.length
+        onSize(position)
+        options.onBytes?.(position, total)
       }
     } finally {
       await file.close()
     }
 
-    if (total > 0 && at !== total) throw new Error(`the answer ended after ${at} of ${total} bytes`)
+    if (total > 0 && position !== total)
+      throw new Error(`the response ended after ${position} of ${total} bytes`)
   })
 }

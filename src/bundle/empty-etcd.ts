@@ -9,7 +9,7 @@ import { runProcess } from '../machine/process.js'
 import { problemError } from '../model/problem.js'
 import { contained } from './contained.js'
 
-const freePort = (): Promise<number> =>
+const findFreePort = (): Promise<number> =>
   new Promise((resolve, reject) => {
     const server = createServer()
     server.once('error', reject)
@@ -24,29 +24,30 @@ const freePort = (): Promise<number> =>
  * before their first start.
  */
 export const makeEmptySnapshot = async (
-  out: string,
-  bin: string,
+  outPath: string,
+  binDir: string,
   signal?: AbortSignal,
 ): Promise<void> => {
-  const data = await mkdtemp(join(tmpdir(), 'quorate-etcd-'))
-  const [client, peer] = [
-    `http://127.0.0.1:${await freePort()}`,
-    `http://127.0.0.1:${await freePort()}`,
-  ]
+  const dataDir = await mkdtemp(join(tmpdir(), 'quorate-etcd-'))
+  const clientUrl = `http://127.0.0.1:${await findFreePort()}`
+  const peerUrl = `http://127.0.0.1:${await findFreePort()}`
 
   const flags = [
-    ['data-dir', data],
-    ['listen-client-urls', client],
-    ['advertise-client-urls', client],
-    ['listen-peer-urls', peer],
-    ['initial-advertise-peer-urls', peer],
-    ['initial-cluster', `default=${peer}`],
+    ['data-dir', dataDir],
+    ['listen-client-urls', clientUrl],
+    ['advertise-client-urls', clientUrl],
+    ['listen-peer-urls', peerUrl],
+    ['initial-advertise-peer-urls', peerUrl],
+    ['initial-cluster', `default=${peerUrl}`],
     ['log-level', 'error'],
   ]
 
-  const [command, ...args] = contained([join(bin, 'etcd'), ...flags.map(([k, v]) => `--${k}=${v}`)])
+  const [command, ...args] = contained([
+    join(binDir, 'etcd'),
+    ...flags.map(([name, value]) => `--${name}=${value}`),
+  ])
   const child = spawn(command, args, { stdio: 'ignore' })
-  const ended = new Promise<void>((done) => {
+  const exited = new Promise<void>((done) => {
     child.once('exit', () => done())
     child.once('error', (error: unknown) => {
       discardError(error)
@@ -55,11 +56,11 @@ export const makeEmptySnapshot = async (
   })
 
   try {
-    let failed = { exit: 0, stderr: '' }
+    let lastResult = { exit: 0, stderr: '' }
 
     const save = async (): Promise<true | undefined> => {
       const { exit, stderr } = await runProcess(
-        [join(bin, 'etcdctl'), '--endpoints', client, 'snapshot', 'save', out],
+        [join(binDir, 'etcdctl'), '--endpoints', clientUrl, 'snapshot', 'save', outPath],
         {
           timeoutMs: 10_000,
           allowFailure: true,
@@ -67,17 +68,17 @@ export const makeEmptySnapshot = async (
         },
       )
 
-      failed = { exit, stderr: stderr.trim().slice(-400) }
+      lastResult = { exit, stderr: stderr.trim().slice(-400) }
       return exit === 0 || undefined
     }
 
     // A temporary server on its own address. If it does not start within this time, it never will.
     await until({ everyMs: 100, withinMs: 60_000, signal }, save, () => {
-      throw problemError('command-failed', { command: 'etcdctl snapshot save', ...failed })
+      throw problemError('command-failed', { command: 'etcdctl snapshot save', ...lastResult })
     })
   } finally {
     child.kill('SIGTERM')
-    await ended
-    await rm(data, { recursive: true, force: true })
+    await exited
+    await rm(dataDir, { recursive: true, force: true })
   }
 }

@@ -18,9 +18,9 @@ import type { Desired } from './wanted.js'
 export type { Bundle } from './bundle.js'
 
 export interface BundleOptions extends Desired {
-  /** Directory with the programs of a version of Kubernetes that is not pinned. */
+  /** Directory with the binaries of an unpinned Kubernetes version. */
   folder?: string | undefined
-  /** False = without the parts that only labs need, so that no root is required. */
+  /** If false, omits the parts that only labs need, so that root is not required. */
   forLab?: boolean
   /** `auto` uses a finished bundle; otherwise releases if they are reachable, or else modules. */
   source: 'modules' | 'releases' | 'auto'
@@ -33,14 +33,15 @@ export interface BundleOptions extends Desired {
   neededBytes?: number
 }
 
-const sourcesOf = (source: BundleOptions['source']): Source[] =>
+const expandSource = (source: BundleOptions['source']): Source[] =>
   source === 'auto' ? ['modules', 'releases'] : [source]
 
 /**
- * Returns the bundle for one version and creates only what the cache does not contain: programs
- * (from Go modules or official releases), the root file system and what is made of them, all at the
- * same time. Two processes share the work, and a killed one resumes. If the bundle is ready, this
- * takes milliseconds. Throws go-missing to download-failed, version-not-in-bundle, go-too-old.
+ * Returns the bundle for a Kubernetes version, and builds what is missing from the cache in
+ * parallel: binaries (from Go modules or official releases), the root file system and the parts
+ * derived from them. Concurrent processes share the work, and a killed build resumes. If the bundle
+ * is ready, this takes milliseconds. Throws go-missing to download-failed, version-not-in-bundle,
+ * go-too-old.
  */
 export const ensureBundle = async (options: BundleOptions): Promise<Bundle> =>
   (await prepareBundle(options)).bundle
@@ -54,89 +55,90 @@ export const prepareBundle = async (
   const dir = options.pinsDir ?? pinsDir
   const cache = options.cache ?? openCache()
   const { kubernetesVersion, optional = [], processor, forLab = true, emit } = options
-  const counted = counting(cache)
+  const countingCache = withBuildCounter(cache)
 
-  // Another build usually works on several parts that this one needs.
+  // Announce the wait only once: another build usually holds several parts that this one needs.
   let isAnnounced = false
 
-  const waiting = (who: string): void => {
+  const waiting = (holder: string): void => {
     if (!isAnnounced) {
       emit({
         type: 'note',
         level: 'info',
-        text: `waiting for another build of the same programs: ${who}`,
+        text: `waiting for another build of the same binaries: ${holder}`,
       })
     }
 
     isAnnounced = true
   }
 
-  const unpinned = await unpinnedPrograms(options, dir, {
-    cache: counted,
+  const unpinned = await ensureUnpinnedBinaries(options, dir, {
+    cache: countingCache,
     emit,
     options: { waiting, ...(options.signal ? { signal: options.signal } : {}) },
   })
 
   const desired = { kubernetesVersion, optional, processor, kubernetesDigest: unpinned?.digest }
   const key = await readyKey(desired, dir)
-  const known = await readReady(cache.root, key, sourcesOf(options.source))
-  if (known && (!forLab || isForLabs(known))) {
-    // New clusters get the programs of the last written bundle.
+  const readyBundle = await readReady(cache.root, key, expandSource(options.source))
+  if (readyBundle && (!forLab || isForLabs(readyBundle))) {
+    // New clusters get the binaries of the last written bundle.
     if (options.folder !== undefined || (unpinned && options.source === 'releases')) {
-      await writeReady(cache.root, key, known)
+      await writeReady(cache.root, key, readyBundle)
     }
-    return { bundle: known, made: counted.made() }
+    return { bundle: readyBundle, made: countingCache.made() }
   }
 
   const pins = await pinsOf(desired, dir)
-  // With its parts, neither Go nor a network is needed.
-  const previous = await previousOf(desired, cache.root, dir, sourcesOf(options.source))
+  // Reusing the parts of a previous bundle needs neither Go nor a network.
+  const previous = await findPreviousBundle(desired, cache.root, dir, expandSource(options.source))
 
   // Checked first: if Go is missing, nothing is downloaded in vain.
-  const from = previous
-    ? programsOf(previous)
-    : await chooseSources(known?.source ?? options.source, pins, emit, options.signal)
+  const binariesOrSources = previous
+    ? getBinaries(previous)
+    : await chooseSources(readyBundle?.source ?? options.source, pins, emit, options.signal)
   await requireSpace(cache.root, options.neededBytes ?? coldBytes)
   await cache.sweep()
 
   try {
     const [bundle] = await together(options.signal, (signal) => {
-      const work = { cache: counted, dir, pins, emit, options: { signal, waiting } }
+      const work = { cache: countingCache, dir, pins, emit, options: { signal, waiting } }
 
-      const use = async ({ source, labels }: Programs, own: ProgramsWork): Promise<ReadyBundle> =>
-        assemble(
-          desired,
-          {
-            source,
-            labels: await withPause(new Map([...labels, ...(unpinned?.labels ?? [])]), own),
-          },
-          own,
-          {
-            forLab,
-            previous,
-          },
+      const assembleFrom = async (
+        { source, labels }: Programs,
+        sourceWork: ProgramsWork,
+      ): Promise<ReadyBundle> => {
+        const allLabels = await withPause(
+          new Map([...labels, ...(unpinned?.labels ?? [])]),
+          sourceWork,
         )
+        return assemble(desired, { source, labels: allLabels }, sourceWork, { forLab, previous })
+      }
 
-      const assembled = Array.isArray(from) ? withPrograms(from, work, use) : use(from, work)
+      const assembly = Array.isArray(binariesOrSources)
+        ? withPrograms(binariesOrSources, work, assembleFrom)
+        : assembleFrom(binariesOrSources, work)
       const needsRootfs = forLab && !previous?.rootfs
       return [
-        assembled,
-        needsRootfs ? ensureRootfs(counted, pins.debian, emit, work.options) : Promise.resolve(),
+        assembly,
+        needsRootfs
+          ? ensureRootfs(countingCache, pins.debian, emit, work.options)
+          : Promise.resolve(),
       ] as const
     })
 
     await writeReady(cache.root, key, bundle)
-    return { bundle, made: counted.made() }
+    return { bundle, made: countingCache.made() }
   } catch (error) {
     throw asDiskFull(error, `the bundle in ${cache.root}`)
   }
 }
 
 /**
- * The programs of Kubernetes, if their version is not pinned. Throws version-is-pinned, and the
+ * Caches the Kubernetes binaries if their version is not pinned. Throws version-is-pinned, and the
  * errors of `ensureUnpinned`.
  */
-const unpinnedPrograms = async (
+const ensureUnpinnedBinaries = async (
   options: BundleOptions,
   dir: string,
   work: Pick<ProgramsWork, 'cache' | 'emit' | 'options'>,
@@ -158,10 +160,10 @@ const unpinnedPrograms = async (
 }
 
 /**
- * A finished bundle with the same programs. For a version that is not pinned, those of Kubernetes
+ * Finds a finished bundle with the same binaries. For an unpinned version, the Kubernetes binaries
  * may differ, because they are replaced.
  */
-const previousOf = async (
+const findPreviousBundle = async (
   desired: Desired,
   root: string,
   dir: string,
@@ -169,33 +171,26 @@ const previousOf = async (
 ): Promise<ReadyBundle | undefined> => {
   const { kubernetesVersion, kubernetesDigest, processor } = desired
   const digest = await contentKey(await pinsOf(desired, dir), dir)
-  const same = await readyWithSamePrograms(root, { digest, kubernetesDigest, processor }, sources)
-  if (same || isPinned(kubernetesVersion)) return same
+  const match = await readyWithSamePrograms(root, { digest, kubernetesDigest, processor }, sources)
+  if (match || isPinned(kubernetesVersion)) return match
 
-  return previousOf(
-    {
-      ...desired,
-      kubernetesVersion: versionOf(kubernetesVersion).base,
-      kubernetesDigest: undefined,
-    },
-    root,
-    dir,
-    sources,
-  )
+  const baseVersion = versionOf(kubernetesVersion).base
+  const baseSpec = { ...desired, kubernetesVersion: baseVersion, kubernetesDigest: undefined }
+  return findPreviousBundle(baseSpec, root, dir, sources)
 }
 
-const programsOf = ({ source, binaries }: ReadyBundle): Programs => ({
+const getBinaries = ({ source, binaries }: ReadyBundle): Programs => ({
   source,
   labels: new Map(Object.entries(binaries).map(([name, path]) => [name, labelAbove(path)])),
 })
 
 /** A cache that counts the artefacts created in it. */
-const counting = (cache: Cache): Cache & { made(): number } => {
-  let made = 0
+const withBuildCounter = (cache: Cache): Cache & { made(): number } => {
+  let builtCount = 0
   return {
     ...cache,
-    made: () => made,
-    produce: (label, make, options) =>
-      cache.produce(label, (dir) => make(dir).then(() => void made++), options),
+    made: () => builtCount,
+    produce: (label, build, options) =>
+      cache.produce(label, (dir) => build(dir).then(() => void builtCount++), options),
   }
 }

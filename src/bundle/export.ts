@@ -24,31 +24,33 @@ export interface ArchiveOptions {
   signal?: AbortSignal
 }
 
-const indexOf = async (
+const buildIndex = async (
   cache: Cache,
   bundles: readonly { key: string; bundle: ReadyBundle }[],
   pinsDir?: string,
 ): Promise<ArchiveIndex> => {
-  const forLabs = await digestsOfObjects(cache.root, (await labLabels(pinsDir)).filter(cache.find))
+  const labObjects = await digestsOfObjects(
+    cache.root,
+    (await labLabels(pinsDir)).filter(cache.find),
+  )
   const ready: Record<string, string> = {}
   for (const { key, bundle } of bundles) {
     const name = readyName(key, bundle.source)
     ready[name] = await readFile(join(cache.root, name), 'utf8')
   }
 
+  const versions = new Set(bundles.map(({ bundle }) => bundle.kubernetesVersion))
   return {
     format: 'quorate-bundle/1',
-    kubernetesVersion: [...new Set(bundles.map((bundle) => bundle.bundle.kubernetesVersion))].join(
-      ' and ',
-    ),
+    kubernetesVersion: [...versions].join(' and '),
     arch: nodeArch(defaultProcessor()),
     ready,
-    objects: Object.assign(forLabs, ...bundles.map((b) => b.bundle.objects)),
+    objects: Object.assign(labObjects, ...bundles.map(({ bundle }) => bundle.objects)),
   }
 }
 
-/** Bytes in the archive. Files with several names count once. */
-const sizeOf = async (cache: Cache, labels: readonly string[]): Promise<number> => {
+/** Bytes in the archive. Hard-linked files count once. */
+const estimateArchiveSize = async (cache: Cache, labels: readonly string[]): Promise<number> => {
   const sizes = new Map<number, number>()
   for (const label of labels) {
     const dir = join(cache.root, 'objects', label)
@@ -73,7 +75,7 @@ export const exportBundle = async (
   const bundles = await readyBundles(cache.root, pinsDir)
   if (bundles.length === 0) throw problemError('bundle-incomplete')
 
-  const index = await indexOf(cache, bundles, pinsDir)
+  const index = await buildIndex(cache, bundles, pinsDir)
   const problems = await verifyObjects({
     at: join(cache.root, 'objects'),
     objects: index.objects,
@@ -85,29 +87,29 @@ export const exportBundle = async (
   }
 
   const labels = Object.keys(index.objects).sort()
-  const head = await mkdtemp(join(tmpdir(), 'quorate-export-'))
-  const part = `${path}.${process.pid}.part`
+  const indexDir = await mkdtemp(join(tmpdir(), 'quorate-export-'))
+  const partialPath = `${path}.${process.pid}.part`
 
   try {
-    await writeFile(join(head, indexName), JSON.stringify(index))
-    const total = await sizeOf(cache, labels)
+    await writeFile(join(indexDir, indexName), JSON.stringify(index))
+    const total = await estimateArchiveSize(cache, labels)
     const objects = labels.map((label) => `objects/${label}`)
 
-    await shownStep(emit, 'bundle/export', 'archive', (amount) =>
+    await shownStep(emit, 'bundle/export', 'archive', (reportProgress) =>
       runTar(
-        ['-cf', part, '-C', head, indexName, '-C', cache.root, ...objects],
+        ['-cf', partialPath, '-C', indexDir, indexName, '-C', cache.root, ...objects],
         total,
-        amount,
+        reportProgress,
         signal,
       ),
     )
 
-    await moveIntoPlace(part, path)
+    await moveIntoPlace(partialPath, path)
     return { path, sizeBytes: (await stat(path)).size }
   } catch (error) {
     throw asDiskFull(error, path)
   } finally {
-    await rm(part, { force: true })
-    await rm(head, { recursive: true, force: true })
+    await rm(partialPath, { force: true })
+    await rm(indexDir, { recursive: true, force: true })
   }
 }

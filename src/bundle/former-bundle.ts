@@ -12,8 +12,8 @@ import { ensureRootfs, rootfsLabel } from './rootfs.js'
 import { sameProgramsAs } from './same-programs.js'
 import { desiredOf } from './wanted.js'
 
-/** The first recipe did not record the versions of its programs. It had only these. */
-const firstVersions: Readonly<Record<string, readonly string[]>> = {
+/** The first recipe did not record the versions of its binaries. It had only these. */
+const firstRecipeVersions: Readonly<Record<string, readonly string[]>> = {
   'v1.36.3': [
     'kube-apiserver',
     'kube-controller-manager',
@@ -33,7 +33,7 @@ const firstVersions: Readonly<Record<string, readonly string[]>> = {
 }
 
 /** A ready file of an archive, with relative paths. */
-type PreviousCluster = Pick<
+type PreviousBundle = Pick<
   ReadyBundle,
   | 'kubernetesVersion'
   | 'processor'
@@ -47,24 +47,28 @@ type PreviousCluster = Pick<
 > &
   Partial<Pick<ReadyBundle, 'versions'>>
 
-/** The programs of a bundle that have the pinned version, each with the label of its artefact. */
+/** The binaries of a bundle that have the pinned version, each with the label of its artefact. */
 export const usablePrograms = (
-  { versions, binaries }: Pick<PreviousCluster, 'versions' | 'binaries'>,
+  { versions, binaries }: Pick<PreviousBundle, 'versions' | 'binaries'>,
   pins: Pins,
-): Map<string, string> =>
-  new Map(
-    Object.entries(programVersions(pins)).flatMap(([name, version]): [string, string][] => {
-      const label = binaries[name]?.split('/')[1]
-      const isSame = versions ? versions[name] === version : firstVersions[version]?.includes(name)
-      return label && isSame ? [[name, label]] : []
-    }),
-  )
+): Map<string, string> => {
+  const labels = new Map<string, string>()
+  for (const [name, version] of Object.entries(programVersions(pins))) {
+    const label = binaries[name]?.split('/')[1]
+    const isSameVersion = versions
+      ? versions[name] === version
+      : firstRecipeVersions[version]?.includes(name)
+    if (label && isSameVersion) labels.set(name, label)
+  }
+
+  return labels
+}
 
 /**
- * Downloads or compiles only the projects that these programs belong to. Returns the labels of
- * their programs.
+ * Downloads or compiles only the projects that these binaries belong to. Returns the labels of
+ * their binaries.
  */
-const getPrograms = async (
+const fetchBinaries = async (
   names: readonly string[],
   { pins, ...work }: ProgramsWork,
 ): Promise<ReadonlyMap<string, string>> => {
@@ -86,36 +90,34 @@ const getPrograms = async (
 }
 
 /**
- * Creates the bundle of this version of quorate from that of another one, whose artefacts are in
- * the cache. Needs a network only for programs or Debian packages that the other one lacks. `path`
- * is for messages. Throws bundle-archive-lacks-parts.
+ * Converts the bundle of another quorate version, whose artefacts are in the cache, to a bundle for
+ * this version. Needs a network only for missing binaries or Debian packages. `path` is for
+ * messages. Throws bundle-archive-lacks-parts.
  */
 export const convertBundle = async (
-  previous: PreviousCluster,
+  previous: PreviousBundle,
   path: string,
-  given: Omit<ProgramsWork, 'pins'>,
+  context: Omit<ProgramsWork, 'pins'>,
   { forLab = true } = {},
 ): Promise<void> => {
-  const { cache, dir, emit, options } = given
+  const { cache, dir, emit, options } = context
   const { source } = previous
   const desired = desiredOf(previous)
   const key = await readyKey(desired, dir)
   if (await readReady(cache.root, key, ['modules', 'releases'])) return
 
   const pins = await pinsOf(desired, dir)
-  const work = { ...given, pins }
-  const usable = usablePrograms(previous, pins)
-  const missing = Object.keys(programVersions(pins)).filter((name) => !usable.has(name))
+  const work = { ...context, pins }
+  const reusableLabels = usablePrograms(previous, pins)
+  const missing = Object.keys(programVersions(pins)).filter((name) => !reusableLabels.has(name))
   const digest = await contentKey(pins, dir)
-  const same = [digest, sameProgramsAs[digest]].includes(previous.digest) ? previous : undefined
-  const needsRootfs = forLab && !same?.rootfs
+  const equivalentBundle = [digest, sameProgramsAs[digest]].includes(previous.digest)
+    ? previous
+    : undefined
+  const needsRootfs = forLab && !equivalentBundle?.rootfs
 
-  const parts = [
-    ...missing,
-    ...(!needsRootfs || cache.find(rootfsLabel(pins.debian))
-      ? []
-      : ['the present Debian packages']),
-  ].join(', ')
+  const needsPackages = needsRootfs && !cache.find(rootfsLabel(pins.debian))
+  const parts = [...missing, ...(needsPackages ? ['the present Debian packages'] : [])].join(', ')
   if (parts) {
     emit({
       type: 'note',
@@ -124,9 +126,9 @@ export const convertBundle = async (
     })
   }
 
-  let added: ReadonlyMap<string, string>
+  let addedLabels: ReadonlyMap<string, string>
   try {
-    added = await getPrograms(missing, work)
+    addedLabels = await fetchBinaries(missing, work)
     if (needsRootfs) await ensureRootfs(cache, pins.debian, emit, options)
   } catch (cause) {
     options.signal?.throwIfAborted()
@@ -137,16 +139,20 @@ export const convertBundle = async (
     )
   }
 
-  // The first recipe had another program for the pause container.
-  const pause = previous.versions && previous.binaries.pause?.split('/')[1]
+  // The first recipe, which recorded no versions, had a different pause binary.
+  const pauseLabel = previous.versions && previous.binaries.pause?.split('/')[1]
   const labels = await withPause(
-    new Map([...usable, ...added, ...(pause ? [['pause', pause] as const] : [])]),
+    new Map([
+      ...reusableLabels,
+      ...addedLabels,
+      ...(pauseLabel ? [['pause', pauseLabel] as const] : []),
+    ]),
     work,
   )
 
-  await writeReady(
-    cache.root,
-    key,
-    await assemble(desired, { source, labels }, work, { forLab, previous: same }),
-  )
+  const bundle = await assemble(desired, { source, labels }, work, {
+    forLab,
+    previous: equivalentBundle,
+  })
+  await writeReady(cache.root, key, bundle)
 }

@@ -19,37 +19,39 @@ export interface ReleaseOptions extends ProduceOptions {
   patience?: RetryOptions
 }
 
-/** Label of the programs of one release in the cache. */
+/** Label of the binaries of one release in the cache. */
 export const releaseLabel = (pin: ReleasePin): string => `${pin.name}-${keyOf('release', pin)}`
 
 /** Parallel downloads: enough to use the bandwidth, few enough for a server. */
-const lanes = 4
+const concurrency = 4
 
 /**
  * Progress of all files: bytes on disk and the total. Layers of an image count only when their
- * download starts, because most programs are in the last layer. A fast network delivers thousands
+ * download starts, because most binaries are in the last layer. A fast network delivers thousands
  * of chunks per second, so not every chunk is shown.
  */
-class Bytes {
-  readonly #of = new Map<string, { done: number; total: number }>()
+class DownloadProgress {
+  readonly #byFile = new Map<string, { done: number; total: number }>()
   #shownMs = 0
+
   constructor(readonly show: (done: number, total: number, note: string) => void) {}
+
   set({ name, digest, size }: ReleaseFile, done: number, total = size): void {
-    this.#of.set(`${name} ${digest}`, { done, total: Math.max(done, total) })
+    this.#byFile.set(`${name} ${digest}`, { done, total: Math.max(done, total) })
     if (done > 0 && done < total && performance.now() - this.#shownMs < 100) return
 
     this.#shownMs = performance.now()
-    const all = [...this.#of.values()]
+    const files = [...this.#byFile.values()]
     this.show(
-      all.reduce((sum, f) => sum + f.done, 0),
-      all.reduce((sum, f) => sum + f.total, 0),
+      files.reduce((sum, file) => sum + file.done, 0),
+      files.reduce((sum, file) => sum + file.total, 0),
       name,
     )
   }
 }
 
 /**
- * Returns the path of every program and downloads those that the cache does not contain. Each file
+ * Returns the path of every binary and downloads those that the cache does not contain. Each file
  * is compared with the digest of its pin. Interrupted downloads are resumed. Throws digest-mismatch
  * and download-failed.
  */
@@ -58,55 +60,59 @@ export const programsFromReleases = async (
   pins: readonly ReleasePin[],
   emit: Emit,
   options: ReleaseOptions,
-  { step = 'bundle/programs', title = 'programs from releases' } = {},
+  { step = 'bundle/programs', title = 'binaries from releases' } = {},
 ): Promise<Record<string, string>> => {
   const missing = pins.filter((pin) => !cache.find(releaseLabel(pin)))
   await shownStep(
     emit,
     step,
     title,
-    async (amount) => {
+    async (reportProgress) => {
       if (missing.length === 0) return
 
-      const bytes = new Bytes((done, total, note) => amount(done, total, 'bytes', note))
-      amount(0, 0, 'bytes', 'reading sizes')
+      const progress = new DownloadProgress((done, total, note) =>
+        reportProgress(done, total, 'bytes', note),
+      )
+      reportProgress(0, 0, 'bytes', 'reading sizes')
 
-      const waiting = await together(options.signal, (signal) =>
+      const queue = await together(options.signal, (signal) =>
         missing.map(async (pin) => ({
           pin,
           files: await releaseFiles(pin, { ...options, signal }),
         })),
       )
 
-      for (const { pin, files } of waiting) {
-        for (const file of pin.image ? files.slice(0, 1) : files) bytes.set(file, 0)
+      for (const { pin, files } of queue) {
+        for (const file of pin.image ? files.slice(0, 1) : files) progress.set(file, 0)
       }
 
-      const lane = async (signal: AbortSignal): Promise<void> => {
-        const fetched = { ...options, signal }
-        for (let one = waiting.shift(); one; one = waiting.shift()) {
-          const { pin, files } = one
+      const runWorker = async (signal: AbortSignal): Promise<void> => {
+        const fetchOptions = { ...options, signal }
+        for (let release = queue.shift(); release; release = queue.shift()) {
+          const { pin, files } = release
           await cache.produce(
             releaseLabel(pin),
-            (out) => fetchRelease(cache, pin, files, out, bytes, fetched),
-            fetched,
+            (outDir) => fetchRelease(cache, pin, files, outDir, progress, fetchOptions),
+            fetchOptions,
           )
         }
       }
 
-      await together(options.signal, (signal) => Array.from({ length: lanes }, () => lane(signal)))
+      await together(options.signal, (signal) =>
+        Array.from({ length: concurrency }, () => runWorker(signal)),
+      )
     },
     options.signal,
   )
 
-  const programs: Record<string, string> = {}
+  const paths: Record<string, string> = {}
   for (const pin of pins) {
     for (const name of pin.programs) {
-      programs[name] = join(cache.find(releaseLabel(pin)) ?? '', name)
+      paths[name] = join(cache.find(releaseLabel(pin)) ?? '', name)
     }
   }
 
-  return programs
+  return paths
 }
 
 /**
@@ -116,21 +122,21 @@ export const programsFromReleases = async (
 const downloadPath = (cache: Cache, pin: ReleasePin, digest: string): string =>
   join(cache.root, 'downloads', `${pin.name}-${digest.replace(':', '-')}`)
 
-/** Path in the archive, and destination on disk, of each program. */
-const desiredOf = (pin: ReleasePin, out: string): Map<string, string> =>
-  new Map(pin.programs.map((program) => [filled(pin.unpack ?? '', program), join(out, program)]))
+/** Maps each binary's path in the archive to its destination on disk. */
+const mapExtractionPaths = (pin: ReleasePin, outDir: string): Map<string, string> =>
+  new Map(pin.programs.map((binary) => [filled(pin.unpack ?? '', binary), join(outDir, binary)]))
 
 const fetchRelease = async (
   cache: Cache,
   pin: ReleasePin,
   files: readonly ReleaseFile[],
-  out: string,
-  bytes: Bytes,
+  outDir: string,
+  progress: DownloadProgress,
   options: HttpOptions,
 ): Promise<void> => {
-  const missing = desiredOf(pin, out)
-  const saved = join(out, 'base.tar')
-  if (pin.base) missing.set(pin.base, saved)
+  const missing = mapExtractionPaths(pin, outDir)
+  const baseArchive = join(outDir, 'base.tar')
+  if (pin.base) missing.set(pin.base, baseArchive)
 
   const keepsLayers = pin.image !== undefined && pin.baseOf !== undefined
   for (const [i, file] of files.entries()) {
@@ -139,34 +145,37 @@ const fetchRelease = async (
       ...options,
       ...file,
       to,
-      onBytes: (done, total) => bytes.set(file, done, total || file.size),
+      onBytes: (done, total) => progress.set(file, done, total || file.size),
     })
 
-    const [program = ''] = pin.programs
+    const [binary = ''] = pin.programs
     if (!pin.unpack) {
-      await link(to, join(out, program)).catch((error: unknown) => {
+      await link(to, join(outDir, binary)).catch((error: unknown) => {
         discardError(error)
-        return copyFile(to, join(out, program))
+        return copyFile(to, join(outDir, binary))
       })
-    }
-    // A program may be in several layers. The uppermost layer counts, and it comes first here.
-    else {
+    } else {
+      // A binary may be in several layers. The top layer wins, and it comes first here.
       for (const path of await unpackFiles(to, missing, options.signal)) missing.delete(path)
     }
 
-    await (keepsLayers ? rename(to, layerPath(out, files.length - 1 - i)) : rm(to))
+    if (keepsLayers) await rename(to, layerPath(outDir, files.length - 1 - i))
+    else await rm(to)
+
     if (missing.size === 0 && !keepsLayers) break
   }
 
-  // Without it, the images take their files from Debian.
-  if (pin.base && !missing.delete(pin.base)) await splitIntoLayers(saved, out, options.signal)
-  const absent = [...missing.keys()].join(', ')
-  if (pin.unpack && absent) {
+  // If the release has no base image, the images take their files from Debian.
+  if (pin.base && !missing.delete(pin.base))
+    await splitIntoLayers(baseArchive, outDir, options.signal)
+
+  const missingPaths = [...missing.keys()].join(', ')
+  if (pin.unpack && missingPaths) {
     throw problemError('download-failed', {
       url: pin.image ?? pin.url ?? '',
-      reason: `no ${absent} in it`,
+      reason: `no ${missingPaths} in it`,
     })
   }
 
-  for (const program of pin.programs) await chmod(join(out, program), 0o755)
+  for (const binary of pin.programs) await chmod(join(outDir, binary), 0o755)
 }

@@ -16,14 +16,14 @@ export interface BuildProgress {
   note: string
 }
 
-const hour = 3_600_000
+const hourMs = 3_600_000
 
 /**
- * Omits debug information, which would double the size of the programs on every machine. The
+ * Omits debug information, which would double the size of the binaries on every machine. The
  * compiler does not generate it either, which saves a tenth of its time. -trimpath makes the result
  * independent of the build directory.
  */
-const flags = (pin: ModulePin): string[] => [
+const buildFlags = (pin: ModulePin): string[] => [
   '-trimpath',
   '-gcflags=all=-dwarf=false',
   '-buildvcs=false',
@@ -59,7 +59,7 @@ export const goVersion = async (): Promise<string> => {
 export const canCompile = (): Promise<boolean> => goVersion().then(() => true, fallBackTo(false))
 
 /**
- * All inputs of `buildModule`, for the key of the cache. The go.sum contains the digest of every
+ * All inputs of `buildModule`, for the cache key. The go.sum contains the digest of every
  * source.
  */
 export const buildInputs = async (
@@ -68,15 +68,15 @@ export const buildInputs = async (
   go: string,
 ): Promise<unknown[]> => [
   pin,
-  flags(pin),
+  buildFlags(pin),
   await Promise.all((await moduleFiles(dir)).map((name) => readFile(join(dir, name), 'utf8'))),
   go,
   nodeArch(processor),
 ]
 
 /**
- * Lists the packages of one module's programs, which downloads their sources. `fresh` contains
- * those that are up to date in Go's own cache.
+ * Lists the packages of a module's binaries, which downloads their sources. `fresh` counts those
+ * that are up to date in Go's build cache.
  */
 export const listPackages = async (
   dir: string,
@@ -84,10 +84,15 @@ export const listPackages = async (
   signal?: AbortSignal,
 ): Promise<{ all: Set<string>; fresh: number }> => {
   const format = '{{.ImportPath}} {{.Stale}}'
-  const tools = pin.programs.map((program) => program.tool)
-  const { stdout } = await go(dir, pin, ['list', '-deps', '-f', format, ...flags(pin), ...tools], {
-    ...(signal ? { signal } : {}),
-  })
+  const tools = pin.programs.map((binary) => binary.tool)
+  const { stdout } = await runGo(
+    dir,
+    pin,
+    ['list', '-deps', '-f', format, ...buildFlags(pin), ...tools],
+    {
+      ...(signal ? { signal } : {}),
+    },
+  )
   const lines = stdout.split('\n').filter((line) => line !== '' && !line.startsWith('unsafe '))
 
   return {
@@ -97,7 +102,7 @@ export const listPackages = async (
 }
 
 /**
- * Builds the programs of one module into `out`. Progress counts packages. Those in Go's own cache
+ * Builds the binaries of one module into `out`. Progress counts packages. Those in Go's own cache
  * count as done from the start, so a killed build resumes where it stopped. Throws build-failed
  * with the output of the compiler, cache-disk-full if the disk is full.
  */
@@ -106,15 +111,15 @@ export const buildModule = async (
   pin: ModulePin,
   out: string,
   packages: { all: Set<string>; fresh: number },
-  onProgress: (p: BuildProgress) => void,
+  onProgress: (progress: BuildProgress) => void,
   signal?: AbortSignal,
 ): Promise<void> => {
   await mkdir(out, { recursive: true })
   const total = packages.all.size
-  const begun = new Set<string>()
+  const startedPackages = new Set<string>()
   onProgress({ done: packages.fresh, total, note: '' })
 
-  await go(
+  await runGo(
     dir,
     pin,
     [
@@ -122,27 +127,31 @@ export const buildModule = async (
       '-v',
       '-p',
       `${availableParallelism()}`,
-      ...flags(pin),
+      ...buildFlags(pin),
       '-o',
       `${out}/`,
-      ...pin.programs.map((program) => program.tool),
+      ...pin.programs.map((binary) => binary.tool),
     ],
     {
-      settings: singleThreaded(),
+      settings: threadSettings(),
       ...(signal ? { signal } : {}),
       // -v prints each package when its compilation starts. The previous package is finished by
       // then, except for those that other cores still compile.
       onLine: (line) => {
         if (!packages.all.has(line)) return
-        begun.add(line)
-        onProgress({ done: Math.min(packages.fresh + begun.size - 1, total), total, note: line })
+        startedPackages.add(line)
+        onProgress({
+          done: Math.min(packages.fresh + startedPackages.size - 1, total),
+          total,
+          note: line,
+        })
       },
     },
   )
 
-  for (const program of pin.programs) {
-    if (program.output && program.output !== program.as) {
-      await rename(join(out, program.output), join(out, program.as))
+  for (const binary of pin.programs) {
+    if (binary.output && binary.output !== binary.as) {
+      await rename(join(out, binary.output), join(out, binary.as))
     }
   }
 
@@ -155,8 +164,8 @@ export const buildModule = async (
  * The calculation allows one process for each core, and the linker.
  */
 const memorySettings = (): string[] => {
-  const each = Math.floor(totalmem() / 2 ** 20 / (2 * availableParallelism()))
-  return each >= 1500 ? ['GOGC=off', `GOMEMLIMIT=${each}MiB`] : []
+  const mibPerProcess = Math.floor(totalmem() / 2 ** 20 / (2 * availableParallelism()))
+  return mibPerProcess >= 1500 ? ['GOGC=off', `GOMEMLIMIT=${mibPerProcess}MiB`] : []
 }
 
 /**
@@ -164,9 +173,9 @@ const memorySettings = (): string[] => {
  * package only costs time: 7 % less CPU time was measured without it. With many, the last packages
  * of a module would wait for each other.
  */
-const singleThreaded = (): string[] => (availableParallelism() <= 4 ? ['GOMAXPROCS=1'] : [])
+const threadSettings = (): string[] => (availableParallelism() <= 4 ? ['GOMAXPROCS=1'] : [])
 
-const go = async (
+const runGo = async (
   dir: string,
   pin: ModulePin,
   args: readonly string[],
@@ -175,7 +184,7 @@ const go = async (
     ...options
   }: { signal?: AbortSignal; onLine?: (line: string) => void; settings?: readonly string[] },
 ): Promise<{ stdout: string }> => {
-  const all = [
+  const variables = [
     `CGO_ENABLED=${pin.cgo ? 1 : 0}`,
     'GOWORK=off',
     'GOFLAGS=',
@@ -184,7 +193,7 @@ const go = async (
   ]
 
   const env = {
-    ...Object.fromEntries(all.map((one) => one.split('='))),
+    ...Object.fromEntries(variables.map((variable) => variable.split('='))),
     GOOS: 'linux',
     GOARCH: pin.processor ?? defaultProcessor(),
   }
@@ -192,7 +201,7 @@ const go = async (
   const result = await runProcess(contained(['go', ...args]), {
     cwd: dir,
     env,
-    timeoutMs: hour,
+    timeoutMs: hourMs,
     allowFailure: true,
     ...options,
   }).catch((error: unknown) => {
@@ -214,7 +223,7 @@ const go = async (
     throw problemError('cache-disk-full', { where: "Go's caches" })
   }
 
-  // Each package has one line before this. The errors are at the end.
+  // The output has a line for each package, and the errors at the end.
   throw problemError('build-failed', {
     module: pin.name,
     output: output.split('\n').slice(-12).join('\n').slice(-800),

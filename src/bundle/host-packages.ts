@@ -5,10 +5,10 @@ import type { Emit } from '../model/event.js'
 import { problemError } from '../model/problem.js'
 
 /**
- * Debian packages that this computer needs, each with a file that it installs, by the work that
- * needs them.
+ * The Debian packages that this computer needs for each purpose. Each comes with a file that shows
+ * whether it is installed; alternative paths are separated by colons.
  */
-const needed = {
+const packagesByPurpose = {
   rootfs: [['mmdebstrap', '/usr/bin/mmdebstrap']],
   pause: [
     ['gcc', '/usr/bin/gcc'],
@@ -33,11 +33,11 @@ const needed = {
   modules: [['kmod', '/usr/sbin/modprobe:/sbin/modprobe']],
 } as const satisfies Record<string, readonly (readonly [pkg: string, files: string])[]>
 
-export type Purpose = keyof typeof needed
+export type Purpose = keyof typeof packagesByPurpose
 
 const reasons: Record<Purpose, string> = {
   rootfs: 'to create the root file system of machines',
-  pause: 'to compile the program of the pause container',
+  pause: 'to compile the pause binary',
   runc: 'to compile runc',
   lab: 'to run machines',
   images: 'to pull images',
@@ -49,20 +49,20 @@ export const missingPackages = (
   purpose: Purpose,
   exists: (path: string) => boolean = existsSync,
 ): string[] =>
-  needed[purpose]
+  packagesByPurpose[purpose]
     .filter(([, files]) => !files.split(':').some((file) => exists(file)))
     .map(([pkg]) => pkg)
 
-let last: Promise<unknown> = Promise.resolve()
+let lastInstall: Promise<unknown> = Promise.resolve()
 
 /**
  * Installs what is missing for a purpose. Calls wait for each other, because apt-get runs only once
  * at a time.
  */
 export const ensureHostPackages = (emit: Emit, purpose: Purpose): Promise<void> => {
-  const own = last.then(() => installPackages(emit, purpose, missingPackages(purpose)))
-  last = own.catch(fallBackTo(undefined))
-  return own
+  const install = lastInstall.then(() => installPackages(emit, purpose, missingPackages(purpose)))
+  lastInstall = install.catch(fallBackTo(undefined))
+  return install
 }
 
 /**
@@ -86,7 +86,7 @@ export const installPackages = async (
     text: `installing on this computer, ${reasons[purpose]}: ${packages}`,
   })
 
-  // A new computer often installs updates in the background, which holds the lock of dpkg.
+  // A new computer often installs updates in the background, which holds the dpkg lock.
   const script = `export DEBIAN_FRONTEND=noninteractive
 install() { apt-get install -y -qq --no-install-recommends -o DPkg::Lock::Timeout=120 ${packages}; }
 install || { apt-get update -qq && install; }`

@@ -22,10 +22,10 @@ export interface HttpOptions {
 }
 
 /** A response that a retry will not change. */
-class Refused extends Error {}
+class PermanentError extends Error {}
 
 /** Status codes of servers that are overloaded or temporarily broken. */
-const passing = new Set([408, 425, 429, 500, 502, 503, 504])
+const transientStatuses = new Set([408, 425, 429, 500, 502, 503, 504])
 
 /**
  * Requests a URL and passes the response to `read`. Each chunk restarts the deadline. Status codes
@@ -36,23 +36,25 @@ export const withAnswer = async <T>(
   { method = 'GET', headers = {}, signal, patience: { stallMs } = patience }: HttpOptions,
   read: (response: Response, chunks: AsyncGenerator<Buffer>) => Promise<T>,
 ): Promise<T> => {
-  const stalled = new AbortController()
+  const stallController = new AbortController()
   const timer = setTimeout(
-    () => stalled.abort(new Error(`no data for ${stallMs / 1000} s`)),
+    () => stallController.abort(new Error(`no data for ${stallMs / 1000} s`)),
     stallMs,
   )
 
   try {
-    const both = signal ? AbortSignal.any([signal, stalled.signal]) : stalled.signal
+    const combinedSignal = signal
+      ? AbortSignal.any([signal, stallController.signal])
+      : stallController.signal
     // No compression: digests and ranges refer to the bytes on the server.
     const response = await request(url, {
       method,
       headers: { 'accept-encoding': 'identity', ...headers },
-      signal: both,
+      signal: combinedSignal,
     })
     if (!response.ok && response.status !== 401 && response.status !== 416) {
       const text = `the server returned status ${response.status}`
-      throw passing.has(response.status) ? new Error(text) : new Refused(text)
+      throw transientStatuses.has(response.status) ? new Error(text) : new PermanentError(text)
     }
 
     const chunks = async function* (): AsyncGenerator<Buffer> {
@@ -64,54 +66,52 @@ export const withAnswer = async <T>(
 
     return await read(response, chunks())
   } catch (error) {
-    // The error of a request after an abort has no more information.
-    throw stalled.signal.aborted && !signal?.aborted ? stalled.signal.reason : error
+    // An aborted request has a generic error, so report the stall instead.
+    throw stallController.signal.aborted && !signal?.aborted ? stallController.signal.reason : error
   } finally {
     clearTimeout(timer)
-    stalled.abort()
+    stallController.abort()
   }
 }
 
 /**
  * Repeats an attempt until it succeeds, the server refuses it, or it fails too often in a row
- * without progress (`headway` did not grow). Throws download-failed with the last reason.
+ * without progress (`getProgress` did not grow). Throws download-failed with the last reason.
  */
 export const withRetries = async <T>(
   url: string,
   { patience: { attempts, pauseMs } = patience, signal }: HttpOptions,
   attempt: () => Promise<T>,
-  headway: () => number = () => 0,
+  getProgress: () => number = () => 0,
 ): Promise<T> => {
-  let best = headway()
-  for (let failed = 0; ; ) {
+  let bestProgress = getProgress()
+  for (let failures = 0; ; ) {
     try {
       return await attempt()
     } catch (error) {
       signal?.throwIfAborted()
-      if (error instanceof ProblemError || !(error instanceof Error) || isLocal(error)) throw error
+      if (error instanceof ProblemError || !(error instanceof Error) || isLocalDiskError(error))
+        throw error
 
-      failed = headway() > best ? 1 : failed + 1
-      best = Math.max(best, headway())
-      if (error instanceof Refused || failed >= attempts) {
+      failures = getProgress() > bestProgress ? 1 : failures + 1
+      bestProgress = Math.max(bestProgress, getProgress())
+      if (error instanceof PermanentError || failures >= attempts) {
         throw problemError(
           'download-failed',
-          { url, reason: describeError(error) },
+          { url, reason: describeRequestError(error) },
           { cause: error },
         )
       }
 
       discardError(error)
-      await sleep(
-        Math.min(10_000, pauseMs * 2 ** (failed - 1)),
-        undefined,
-        signal ? { signal } : {},
-      )
+      const backoffMs = Math.min(10_000, pauseMs * 2 ** (failures - 1))
+      await sleep(backoffMs, undefined, signal ? { signal } : {})
     }
   }
 }
 
 /** An error of this computer's disk. Another server would not help. */
-const isLocal = (error: Error): boolean =>
+const isLocalDiskError = (error: Error): boolean =>
   ['ENOSPC', 'EDQUOT', 'EACCES', 'EROFS', 'EIO'].includes(
     (error as NodeJS.ErrnoException).code ?? '',
   )
@@ -120,13 +120,13 @@ const isLocal = (error: Error): boolean =>
  * The reason of a failed request is in `cause`. If a server has several addresses, it contains one
  * for each.
  */
-const describeError = (error: Error): string => {
+const describeRequestError = (error: Error): string => {
   const cause =
     error.cause instanceof AggregateError ? (error.cause.errors[0] as unknown) : error.cause
   return (cause instanceof Error && cause.message ? cause.message : error.message).slice(0, 200)
 }
 
-const textLimit = 4 << 20
+const maxTextBytes = 4 << 20
 
 /** Returns a small response as text. Throws download-failed. */
 export const getText = (
@@ -140,7 +140,7 @@ export const getText = (
       for await (const chunk of chunks) {
         parts.push(chunk)
         size += chunk.length
-        if (size > textLimit) throw new Refused('the answer is too long')
+        if (size > maxTextBytes) throw new PermanentError('the response is too long')
       }
 
       return {

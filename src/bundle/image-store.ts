@@ -15,42 +15,45 @@ import { contained } from './contained.js'
  */
 export const withImageStore = async (
   dir: string,
-  pathOf: (program: string) => string,
+  getBinaryPath: (binary: string) => string,
   signal: AbortSignal,
   fill: (add: (archive: string, signal: AbortSignal) => Promise<void>) => Promise<void>,
 ): Promise<void> => {
   const root = join(dir, 'root')
-  const run = await mkdtemp(join(tmpdir(), 'quorate-containerd-'))
-  const socket = join(run, 'c.sock')
+  const runDir = await mkdtemp(join(tmpdir(), 'quorate-containerd-'))
+  const socket = join(runDir, 'c.sock')
   await mkdir(root, { recursive: true })
 
-  const config = join(run, 'config.toml')
+  const config = join(runDir, 'config.toml')
   // Only the plugins that an import needs. The CRI plugin would require a network, others would
   // require file systems that do not exist here.
   await writeFile(
     config,
-    `version = 3\nroot = "${root}"\nstate = "${run}/state"\ndisabled_plugins = ["io.containerd.cri.v1.images", "io.containerd.cri.v1.runtime", "io.containerd.grpc.v1.cri"]\n[grpc]\naddress = "${socket}"\n`,
+    `version = 3\nroot = "${root}"\nstate = "${runDir}/state"\ndisabled_plugins = ["io.containerd.cri.v1.images", "io.containerd.cri.v1.runtime", "io.containerd.grpc.v1.cri"]\n[grpc]\naddress = "${socket}"\n`,
   )
 
-  const log = openSync(join(run, 'log'), 'a')
+  const log = openSync(join(runDir, 'log'), 'a')
   // In a mount namespace of its own: unpacking mounts each layer for a moment, and a killed build
   // must not leave a mount.
   const [command, ...args] = contained([
     'unshare',
     '--mount',
     '--',
-    pathOf('containerd'),
+    getBinaryPath('containerd'),
     '--config',
     config,
   ])
 
   const child = spawn(command, args, {
     stdio: ['ignore', log, log],
-    env: { ...process.env, PATH: `${dirname(pathOf('containerd'))}:${process.env.PATH ?? ''}` },
+    env: {
+      ...process.env,
+      PATH: `${dirname(getBinaryPath('containerd'))}:${process.env.PATH ?? ''}`,
+    },
   })
   closeSync(log)
 
-  const ended = new Promise<void>((done) => {
+  const exited = new Promise<void>((done) => {
     child.once('exit', () => done())
     child.once('error', (error: unknown) => {
       discardError(error)
@@ -65,18 +68,24 @@ export const withImageStore = async (
       () => false,
     )
 
-    const ctr: [string, ...string[]] = [pathOf('ctr'), '--address', socket, '--namespace', 'k8s.io']
-    await fill(async (archive, each) => {
+    const ctr: [string, ...string[]] = [
+      getBinaryPath('ctr'),
+      '--address',
+      socket,
+      '--namespace',
+      'k8s.io',
+    ]
+    await fill(async (archive, importSignal) => {
       await runProcess([...ctr, 'images', 'import', '--local', archive], {
         timeoutMs: 600_000,
-        signal: each,
+        signal: importSignal,
       })
     })
   } finally {
     child.kill('SIGTERM')
     const timer = setTimeout(() => child.kill('SIGKILL'), 10_000)
-    await ended
+    await exited
     clearTimeout(timer)
-    await rm(run, { recursive: true, force: true })
+    await rm(runDir, { recursive: true, force: true })
   }
 }

@@ -13,43 +13,48 @@ const descriptionName = 'image.json'
 
 export const programsOfImage = ({ program, also = [] }: ImagePin): string[] => [program, ...also]
 
-/** `rootfs` has the files of Debian. `linkage` is that of the program, if it may be dynamic. */
+/**
+ * Collects an image's binaries and the files that it takes from the Debian tree `rootfs`. Pass
+ * `linkage` if the binary may be dynamically linked.
+ */
 export const contentWithDebian = async (
   pin: ImagePin,
-  pathOf: (program: string) => string,
+  getBinaryPath: (binary: string) => string,
   rootfs: string,
   linkage?: Linkage,
 ): Promise<Content> => {
-  const own = [
-    { path: pin.path, source: pathOf(pin.program), mode: 0o755 },
+  const binaries = [
+    { path: pin.path, source: getBinaryPath(pin.program), mode: 0o755 },
     ...(pin.also ?? []).map((name) => ({
       path: join(dirname(pin.path), name),
-      source: pathOf(name),
+      source: getBinaryPath(name),
       mode: 0o755,
     })),
   ]
 
-  const debian = await Promise.all([
+  const debianFiles = await Promise.all([
     ...(pin.debian ?? []).map((path) => libraryClosure(rootfs, path)),
     pin.iptables ? iptablesFiles(rootfs) : [],
     linkage ? glibcFor(rootfs, linkage) : [],
   ])
 
-  const mode = (path: string): number => (path.startsWith('/etc/') ? 0o644 : 0o755)
-  const libraries = new Map(debian.flat().map((f) => [f.path, { ...f, mode: mode(f.path) }]))
-  return { files: [...own, ...libraries.values()] }
+  const getMode = (path: string): number => (path.startsWith('/etc/') ? 0o644 : 0o755)
+  const libraries = new Map(
+    debianFiles.flat().map((file) => [file.path, { ...file, mode: getMode(file.path) }]),
+  )
+  return { files: [...binaries, ...libraries.values()] }
 }
 
 /** The files of an image, and the layers below them. */
 export type Content = Pick<ImageSpec, 'files' | 'layers'>
 
 /**
- * Undefined if the base lacks a file that the image needs. The official image of the program itself
- * has all.
+ * Puts an image's binary on top of a base image. Returns undefined if the base is missing a
+ * required file. If the base is the binary's own official image, nothing is added.
  */
 export const contentOnBase = (
   pin: ImagePin,
-  pathOf: (program: string) => string,
+  getBinaryPath: (binary: string) => string,
   base: Base,
   linkage?: Linkage,
 ): Content | undefined => {
@@ -58,7 +63,7 @@ export const contentOnBase = (
 
   return {
     layers: base.layers,
-    files: [{ path: base.placeOf(pin.path), source: pathOf(pin.program), mode: 0o755 }],
+    files: [{ path: base.placeOf(pin.path), source: getBinaryPath(pin.program), mode: 0o755 }],
   }
 }
 
@@ -66,13 +71,13 @@ export const contentOnBase = (
 export const makeImage = async (
   dir: string,
   pin: ImagePin,
-  processor: string,
+  architecture: string,
   content: Content,
 ): Promise<void> => {
   const archive = `${pin.program}.tar`
   const digest = await writeImage(join(dir, archive), {
     reference: pin.reference,
-    processor,
+    processor: architecture,
     ...content,
     ...(pin.entrypoint ? { entrypoint: pin.entrypoint } : {}),
     ...(pin.user ? { user: pin.user } : {}),
@@ -84,7 +89,7 @@ export const makeImage = async (
   )
 }
 
-/** Reads the description that `makeImage` wrote, with an absolute path. */
+/** Reads the description that `buildPinnedImage` wrote, with an absolute path. */
 export const readImage = async (dir: string): Promise<Image> => {
   const image = JSON.parse(await readFile(join(dir, descriptionName), 'utf8')) as Image
   return { ...image, archive: join(dir, image.archive) }

@@ -10,7 +10,7 @@ import type { ArchiveOptions } from './export.js'
 import { convertBundle } from './former-bundle.js'
 import { labLabels } from './lab-rootfs.js'
 import { recordOwners } from './manifest.js'
-import { pinsDir as ownPins } from './pins.js'
+import { pinsDir as defaultPinsDir } from './pins.js'
 import { shownStep } from './progress.js'
 import { digestsOfObjects, isCurrent, pathsOf, storeReady } from './ready.js'
 import { asDiskFull, requireSpace } from './space.js'
@@ -18,12 +18,12 @@ import { runTar } from './tar-program.js'
 import { verifyObjects } from './verify.js'
 import { processorOf } from './wanted.js'
 
-/** Number of differences that are reported. The first ones are sufficient. */
-const shownProblems = 20
+/** Only the first few mismatches are reported. */
+const maxReportedProblems = 20
 
 /**
  * Imports an archive into the cache. Everything is unpacked into a temporary directory and compared
- * with its digests first; after one difference, nothing is imported. Afterwards `ensureBundle`
+ * with its digests first; if anything differs, nothing is imported. Afterwards `ensureBundle`
  * finds the bundle without Go and without a network. The bundles of other versions of quorate are
  * converted (`convertBundle`). Without `forLab`, it needs no root: the parts that only labs need
  * are left out, and the other files belong to the user. Throws cache-disk-full, digest-mismatch
@@ -41,96 +41,96 @@ export const importBundle = async (
 ): Promise<{ items: number }> => {
   const path = resolve(file)
   const index = await readArchive(path, signal)
-  const ofArchive = processorName(index.arch)
-  if (!supportedProcessors.includes(ofArchive)) {
+  const architecture = processorName(index.arch)
+  if (!supportedProcessors.includes(architecture)) {
     throw problemError('invalid-bundle-archive', {
       path,
-      reason: `it is for the architecture ${ofArchive}`,
+      reason: `it is for the architecture ${architecture}`,
     })
   }
 
-  const forLab = mayHaveLabs && runsHere(ofArchive)
+  const forLab = mayHaveLabs && runsHere(architecture)
 
-  const usable = (bundle: ReadyBundle): ReadyBundle => ({
-    processor: ofArchive,
+  const adaptBundle = (bundle: ReadyBundle): ReadyBundle => ({
+    processor: architecture,
     ...(forLab ? bundle : withoutLabParts(bundle)),
   })
 
-  const all = Object.entries(index.ready).map(
-    ([name, content]) => [name, usable(readyIn(content, index, path))] as const,
+  const readyFiles = Object.entries(index.ready).map(
+    ([name, content]) => [name, adaptBundle(parseReadyFile(content, index, path))] as const,
   )
-  const current = await Promise.all(all.map(([name, bundle]) => isCurrent(name, bundle, pinsDir)))
-  const bundles = all.filter((_, n) => current[n])
-  const previous = all.flatMap(([, bundle], n) =>
-    !current[n] && isSupported(bundle.kubernetesVersion) ? [bundle] : [],
+  const current = await Promise.all(
+    readyFiles.map(([name, bundle]) => isCurrent(name, bundle, pinsDir)),
   )
-  if (bundles.length + previous.length === 0) {
+  const bundles = readyFiles.filter((_, i) => current[i])
+  const outdatedBundles = readyFiles
+    .map(([, bundle]) => bundle)
+    .filter((bundle, i) => !current[i] && isSupported(bundle.kubernetesVersion))
+  if (bundles.length + outdatedBundles.length === 0) {
     const reason = `it holds Kubernetes ${index.kubernetesVersion}, which this version of quorate does not offer`
     throw problemError('invalid-bundle-archive', { path, reason })
   }
 
-  const forLabs = (await labLabels(pinsDir)).filter((label) => forLab && label in index.objects)
-  const labels = [
-    ...new Set([
-      ...[...bundles.map(([, bundle]) => bundle), ...previous].flatMap((bundle) =>
-        Object.keys(bundle.objects),
-      ),
-      ...forLabs,
-    ]),
-  ].sort()
+  const labObjectLabels = (await labLabels(pinsDir)).filter(
+    (label) => forLab && label in index.objects,
+  )
+  const importedBundles = [...bundles.map(([, bundle]) => bundle), ...outdatedBundles]
+  const bundleLabels = importedBundles.flatMap((bundle) => Object.keys(bundle.objects))
+  const labels = [...new Set([...bundleLabels, ...labObjectLabels])].sort()
 
   const { size } = await stat(path)
   await requireSpace(cache.root, size)
 
   const options: ProduceOptions = {
     ...(signal ? { signal } : {}),
-    waiting: (who) =>
-      emit({ type: 'note', level: 'info', text: `waiting for another import: ${who}` }),
+    waiting: (holder) =>
+      emit({ type: 'note', level: 'info', text: `waiting for another import: ${holder}` }),
+  }
+
+  const extractAndAdopt = async (scratchDir: string): Promise<void> => {
+    const excludeFlags = Object.keys(index.objects)
+      .filter(isOnlyForLabs)
+      .map((label) => `--exclude=objects/${label}`)
+    const tarFlags = forLab ? ['--same-owner'] : ['--no-same-owner', '--no-xattrs', ...excludeFlags]
+    await shownStep(emit, 'bundle/import', 'archive', (reportProgress) =>
+      runTar(
+        [...tarFlags, '-p', '-xf', path, '-C', scratchDir, 'objects'],
+        size,
+        reportProgress,
+        signal,
+      ),
+    )
+
+    const objects = Object.fromEntries(labels.map((label) => [label, index.objects[label] ?? '']))
+    const objectsDir = join(scratchDir, 'objects')
+
+    const problems = await verifyObjects({
+      at: objectsDir,
+      objects,
+      emit,
+      anyOwner: !forLab,
+      ...(signal ? { signal } : {}),
+    })
+
+    if (problems.length > 0) {
+      throw new AggregateError(
+        problems.slice(0, maxReportedProblems).map((problem) => new ProblemError(problem)),
+      )
+    }
+
+    if (!forLab) for (const label of labels) await recordOwners(join(objectsDir, label))
+    await syncTree(scratchDir)
+    await moveIntoCache(cache, objectsDir, labels, bundles, options)
   }
 
   try {
-    await cache.scratch(
-      'import',
-      async (aside) => {
-        const leftOut = Object.keys(index.objects)
-          .filter(isOnlyForLabs)
-          .map((label) => `--exclude=objects/${label}`)
-        const how = forLab ? ['--same-owner'] : ['--no-same-owner', '--no-xattrs', ...leftOut]
-        await shownStep(emit, 'bundle/import', 'archive', (amount) =>
-          runTar([...how, '-p', '-xf', path, '-C', aside, 'objects'], size, amount, signal),
-        )
+    await cache.scratch('import', extractAndAdopt, options)
 
-        const objects = Object.fromEntries(
-          labels.map((label) => [label, index.objects[label] ?? '']),
-        )
-        const at = join(aside, 'objects')
-
-        const problems = await verifyObjects({
-          at,
-          objects,
-          emit,
-          anyOwner: !forLab,
-          ...(signal ? { signal } : {}),
-        })
-
-        if (problems.length > 0) {
-          throw new AggregateError(
-            problems.slice(0, shownProblems).map((problem) => new ProblemError(problem)),
-          )
-        }
-
-        if (!forLab) for (const label of labels) await recordOwners(join(at, label))
-        await syncTree(aside)
-        await takeOver(cache, at, labels, bundles, options)
-      },
-      options,
-    )
-
-    for (const bundle of previous) {
+    for (const bundle of outdatedBundles) {
       await convertBundle(
         bundle,
         path,
-        { cache, dir: pinsDir ?? ownPins, emit, options },
+        { cache, dir: pinsDir ?? defaultPinsDir, emit, options },
         { forLab: forLab && runsHere(processorOf(bundle)) },
       )
     }
@@ -142,7 +142,7 @@ export const importBundle = async (
     emit({
       type: 'note',
       level: 'info',
-      text: `imported for existing hosts. For a lab, import the archive ${runsHere(ofArchive) ? 'again as root' : `on Linux with ${ofArchive}`}`,
+      text: `imported for existing hosts. For a lab, import the archive ${runsHere(architecture) ? 'again as root' : `on Linux with ${architecture}`}`,
     })
   }
 
@@ -169,7 +169,7 @@ const withoutLabParts = ({
  * Parses a ready file of an archive. The archive must contain its objects, and its paths must be
  * below them.
  */
-const readyIn = (content: string, { objects }: ArchiveIndex, path: string): ReadyBundle => {
+const parseReadyFile = (content: string, { objects }: ArchiveIndex, path: string): ReadyBundle => {
   const refuse = (reason: string, cause?: unknown): never => {
     throw problemError('invalid-bundle-archive', { path, reason }, { cause })
   }
@@ -179,13 +179,13 @@ const readyIn = (content: string, { objects }: ArchiveIndex, path: string): Read
     const unlisted = Object.keys(bundle.objects).find((label) => !(label in objects))
     if (unlisted) return refuse(`it does not hold ${unlisted}`)
 
-    const leads = pathsOf(bundle).find(
+    const unsafePath = pathsOf(bundle).find(
       (candidate) =>
         !/^objects\/[^/.]+\//.test(candidate) ||
         candidate.split('/').includes('..') ||
         !((candidate.split('/')[1] ?? '') in bundle.objects),
     )
-    if (leads) return refuse(`the path "${leads}" in its index`)
+    if (unsafePath) return refuse(`the path "${unsafePath}" in its index`)
 
     return bundle
   } catch (error) {
@@ -195,17 +195,17 @@ const readyIn = (content: string, { objects }: ArchiveIndex, path: string): Read
 }
 
 /**
- * Only renames: a kill between two of them leaves finished objects, but no bundle that counts as
- * complete.
+ * Moves verified objects into the cache, and writes the ready files last. If the process is killed
+ * in between, it leaves finished objects but no bundle that counts as complete.
  */
-const takeOver = async (
+const moveIntoCache = async (
   cache: Cache,
-  at: string,
+  objectsDir: string,
   labels: readonly string[],
   bundles: readonly (readonly [name: string, bundle: ReadyBundle])[],
   options: ProduceOptions,
 ): Promise<void> => {
-  for (const label of labels) await cache.adopt(label, join(at, label), options)
+  for (const label of labels) await cache.adopt(label, join(objectsDir, label), options)
   for (const [name, bundle] of bundles) {
     // An object that existed before has the same inputs, but may have other timestamps and so
     // another digest.

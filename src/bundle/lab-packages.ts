@@ -11,17 +11,17 @@ import { asDiskFull } from './space.js'
 
 const archiveName = 'packages.tar'
 
-const namesInDebian = ({ names }: Packages): string[] =>
+const getDebianNames = ({ names }: Packages): string[] =>
   names.map((name) => name.slice(name.lastIndexOf('|') + 1))
 
 /** Label in the cache. */
 export const labPackagesLabel = (suite: string, packages: Packages): string =>
-  `packages-${keyOf(suite, namesInDebian(packages), process.arch)}`
+  `packages-${keyOf(suite, getDebianNames(packages), process.arch)}`
 
 /**
- * Returns an archive with a repository for apt, for lab machines, which have no network. It has the
+ * Returns an archive with an apt repository for lab machines, which have no network. It has the
  * packages with all their dependencies, so it suits a root file system of any age. It is downloaded
- * when a lab first needs it, and is no part of a bundle's digest. Throws as `withDebianSource`.
+ * when a lab first needs it, and is not part of a bundle's digest. Throws as `withDebianSource`.
  */
 export const labPackages = async (
   suite: string,
@@ -34,31 +34,35 @@ export const labPackages = async (
 ): Promise<string> => {
   const options = signal ? { signal } : {}
 
-  const make = async (out: string, amount: Amount): Promise<void> => {
-    amount(0, 2, 'stages', 'fetching packages')
-    await withDownloaded(suite, namesInDebian(packages), options, async (directory) => {
-      amount(1, 2, 'stages', 'listing packages')
+  const buildRepository = async (outDir: string, reportProgress: Amount): Promise<void> => {
+    reportProgress(0, 2, 'stages', 'fetching packages')
+    await withDownloaded(suite, getDebianNames(packages), options, async (directory) => {
+      reportProgress(1, 2, 'stages', 'listing packages')
       const argv = [
         'sh',
         '-c',
         guestFile('lab/pack-repository.sh'),
         'sh',
         directory,
-        join(out, archiveName),
+        join(outDir, archiveName),
       ] as const
 
       await runProcess(argv, { timeoutMs: 300_000, ...options })
     })
   }
 
-  const work = (amount: Amount) =>
-    cache.produce(labPackagesLabel(suite, packages), (out) => make(out, amount), options)
+  const produce = (reportProgress: Amount) =>
+    cache.produce(
+      labPackagesLabel(suite, packages),
+      (outDir) => buildRepository(outDir, reportProgress),
+      options,
+    )
 
   const directory = await shownStep(
     emit,
     'bundle/packages',
     'Debian packages for balancers',
-    work,
+    produce,
     signal,
   ).catch((error: unknown) => {
     throw asDiskFull(error, `the Debian packages in ${cache.root}`)

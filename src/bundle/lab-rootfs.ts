@@ -13,16 +13,16 @@ import { asDiskFull } from './space.js'
 
 const suites: Record<LabSystem, string> = { 'debian-12': 'bookworm', 'debian-13': 'trixie' }
 
-const debianOf = async (os: LabSystem, dir: string): Promise<Pins['debian']> => ({
+const readDebianPins = async (os: LabSystem, dir: string): Promise<Pins['debian']> => ({
   ...(await readPins(defaults.kubernetesVersion, dir)).debian,
   suite: suites[os],
 })
 
-/** Labels of the root file systems that `labRootfs` has created or would create. */
+/** Labels of the root file systems that `ensureLabRootfs` has created or would create. */
 export const labRootfsLabels = (dir: string = pinsDir): Promise<string[]> =>
-  Promise.all(labSystems.map(async (os) => rootfsLabel(await debianOf(os, dir))))
+  Promise.all(labSystems.map(async (os) => rootfsLabel(await readDebianPins(os, dir))))
 
-/** Labels of all that only some labs need, and that therefore belongs to no bundle. */
+/** Labels of the artefacts that only some labs need, and that therefore belong to no bundle. */
 export const labLabels = async (dir: string = pinsDir): Promise<string[]> => [
   ...(await labRootfsLabels(dir)),
   ...Object.values(suites).flatMap((suite) =>
@@ -37,9 +37,9 @@ const startsBalancers = async (rootfs: string): Promise<boolean> =>
   )
 
 /**
- * Returns the root file system for new lab machines. The bundle contains that of Debian 12. Another
- * one is created when a lab first needs it, and is no input of programs or images: as on hosts,
- * these are the same for every operating system. Throws root-filesystem-failed.
+ * Returns the root file system for new lab machines. The bundle contains Debian 12's. Others are
+ * created when a lab first needs them. They do not affect binaries or images, which are the same
+ * for every operating system, as on hosts. Throws root-filesystem-failed.
  */
 export const labRootfs = async (
   bundle: Pick<Bundle, 'rootfs'>,
@@ -55,7 +55,7 @@ export const labRootfs = async (
     return bundle.rootfs
   }
 
-  return ensureRootfs(cache, await debianOf(os, dir), emit, signal ? { signal } : {}).catch(
+  return ensureRootfs(cache, await readDebianPins(os, dir), emit, signal ? { signal } : {}).catch(
     (error: unknown) => {
       throw asDiskFull(error, `the root file system in ${cache.root}`)
     },

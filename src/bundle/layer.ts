@@ -14,31 +14,31 @@ export const programVersions = ({ modules, unpinned }: Pins): Record<string, str
   Object.fromEntries([
     ...(unpinned?.release.programs.map((name) => [name, unpinned.version]) ?? []),
     ...modules.flatMap((module) =>
-      module.programs.map((program) => [program.as, `v${program.version}`]),
+      module.programs.map((binary) => [binary.as, `v${binary.version}`]),
     ),
   ])
 
-const versionsText = (pins: Pins): string =>
+const renderVersionsFile = (pins: Pins): string =>
   Object.entries(programVersions(pins))
     .map(([name, version]) => `${name} ${version}\n`)
     .join('')
 
 /**
  * Fills `dir`/root with the files that are mounted over the root file system of a machine:
- * programs, their versions and, for a lab, a snapshot of an empty etcd. The programs are hard links
+ * binaries, their versions and, for a lab, an empty etcd snapshot. The binaries are hard links
  * to the cache, so they need no space.
  */
 export const makeLayer = async (
   dir: string,
   pins: Pins,
-  pathOf: (program: string) => string,
+  getBinaryPath: (binary: string) => string,
   { forLab, signal }: { forLab: boolean; signal?: AbortSignal },
 ): Promise<void> => {
   const root = join(dir, 'root')
   for (const [directory, names] of Object.entries(pins.install)) {
     await mkdir(join(root, directory), { recursive: true })
     for (const name of names) {
-      const from = pathOf(name)
+      const from = getBinaryPath(name)
       const to = join(root, directory, name)
       await link(from, to).catch((error: unknown) => {
         discardError(error)
@@ -48,8 +48,8 @@ export const makeLayer = async (
     }
   }
 
-  const share = join(root, 'usr/local/share/quorate')
-  await mkdir(share, { recursive: true })
-  await writeFile(join(share, 'versions'), versionsText(pins))
+  const shareDir = join(root, 'usr/local/share/quorate')
+  await mkdir(shareDir, { recursive: true })
+  await writeFile(join(shareDir, 'versions'), renderVersionsFile(pins))
   if (forLab) await makeEmptySnapshot(join(root, snapshotPath), join(root, 'usr/local/bin'), signal)
 }

@@ -3,16 +3,15 @@ import { basename, join } from 'node:path'
 import { runProcess } from '../machine/process.js'
 import type { Linkage } from './linkage.js'
 
-const libraryDirectory = async (root: string): Promise<string> =>
-  join(
-    root,
-    'lib',
-    (await readdir(join(root, 'lib'))).find((name) => name.endsWith('-linux-gnu')) ?? '',
-  )
+const findLibraryDirectory = async (root: string): Promise<string> => {
+  const names = await readdir(join(root, 'lib'))
+  const triplet = names.find((name) => name.endsWith('-linux-gnu')) ?? ''
+  return join(root, 'lib', triplet)
+}
 
 /**
- * The files of a Debian tree for a program that needs only glibc, in the form of `libraryClosure`.
- * Empty for a static program.
+ * The files of a Debian tree for a binary that needs only glibc, in the form of `libraryClosure`.
+ * Empty for a static binary.
  */
 export const glibcFor = async (
   root: string,
@@ -20,7 +19,7 @@ export const glibcFor = async (
 ): Promise<{ path: string; source: string }[]> => {
   if (loader === undefined) return []
 
-  const directory = await libraryDirectory(root)
+  const directory = await findLibraryDirectory(root)
   // The other libraries of glibc need libc.
   const names = libraries.length > 0 ? [...new Set([...libraries, 'libc.so.6'])] : []
   const paths = [loader, ...names.map((name) => join(directory.slice(root.length), name))]
@@ -30,50 +29,50 @@ export const glibcFor = async (
 }
 
 /**
- * Returns a file of a Debian tree and, if it is a program, all libraries that it needs, as pairs of
- * path inside the tree and path on this computer. It asks the loader of the tree, which needs no
+ * Returns a file of a Debian tree and, if it is a binary, all libraries that it needs, as pairs of
+ * path inside the tree and path on this computer. It runs the tree's dynamic loader, which needs no
  * root.
  */
 export const libraryClosure = async (
   root: string,
   path: string,
 ): Promise<{ path: string; source: string }[]> => {
-  const own = { path, source: await realpath(join(root, path)) }
-  if (!/\/s?bin\/|\.so$/.test(path)) return [own]
+  const file = { path, source: await realpath(join(root, path)) }
+  if (!/\/s?bin\/|\.so$/.test(path)) return [file]
 
-  const directory = await libraryDirectory(root)
+  const directory = await findLibraryDirectory(root)
   const loader = join(
     directory,
     (await readdir(directory)).find((name) => name.startsWith('ld-linux')) ?? 'ld-linux',
   )
   const { stdout } = await runProcess(
-    [loader, '--inhibit-cache', '--library-path', directory, '--list', own.source],
+    [loader, '--inhibit-cache', '--library-path', directory, '--list', file.source],
     { timeoutMs: 30_000 },
   )
 
   // The loader has its full path on the left, and libraries only their name.
   const libraries = [...stdout.matchAll(/^\s*(\S+) => (.+) \(0x/gm)].map(
-    async ([, name = '', found = '']) => {
-      if (!found.startsWith(directory)) {
+    async ([, name = '', libraryPath = '']) => {
+      if (!libraryPath.startsWith(directory)) {
         throw new Error(`${path} needs ${name}, which is not in ${root}`)
       }
 
       return {
-        path: name.startsWith('/') ? name : found.slice(root.length),
-        source: await realpath(found),
+        path: name.startsWith('/') ? name : libraryPath.slice(root.length),
+        source: await realpath(libraryPath),
       }
     },
   )
 
-  return [own, ...(await Promise.all(libraries))]
+  return [file, ...(await Promise.all(libraries))]
 }
 
 /**
- * iptables on top of nftables, in the form of `libraryClosure`. One program has all these names,
+ * iptables on top of nftables, in the form of `libraryClosure`. One binary has all these names,
  * and loads an extension for each kind of rule.
  */
 export const iptablesFiles = async (root: string): Promise<{ path: string; source: string }[]> => {
-  const program = '/usr/sbin/xtables-nft-multi'
+  const binary = '/usr/sbin/xtables-nft-multi'
   const names = ['iptables', 'ip6tables'].flatMap((name) => [
     name,
     `${name}-save`,
@@ -81,10 +80,10 @@ export const iptablesFiles = async (root: string): Promise<{ path: string; sourc
   ])
 
   const files = [
-    ...(await libraryClosure(root, program)),
-    ...names.map((name) => ({ path: `/usr/sbin/${name}`, source: join(root, program) })),
+    ...(await libraryClosure(root, binary)),
+    ...names.map((name) => ({ path: `/usr/sbin/${name}`, source: join(root, binary) })),
   ]
-  const extensions = `/usr/lib/${basename(await libraryDirectory(root))}/xtables`
+  const extensions = `/usr/lib/${basename(await findLibraryDirectory(root))}/xtables`
 
   for (const name of await readdir(join(root, extensions))) {
     if (/^lib(xt|ipt|ip6t)_/.test(name)) {

@@ -1,10 +1,10 @@
 import { type FileHandle, open } from 'node:fs/promises'
 
-/** What a program needs from the system that runs it. */
+/** What a binary needs from the system that runs it. */
 export interface Linkage {
-  /** amd64, arm64, or the number of another type. */
+  /** amd64, arm64, or the ELF machine number of another architecture. */
   processor: string
-  /** Path of the dynamic loader. Absent in a static program. */
+  /** Path of the dynamic loader. Absent in a static binary. */
   loader?: string
   libraries: string[]
   /** The lowest minor version of glibc 2 that has all its symbols. 0 = it uses none. */
@@ -12,10 +12,11 @@ export interface Linkage {
 }
 
 // The numbers and offsets are those of ELF64 in the System V ABI; see elf(5).
-const processors: Readonly<Record<number, string>> = { 62: 'amd64', 183: 'arm64' }
+const architectures: Readonly<Record<number, string>> = { 62: 'amd64', 183: 'arm64' }
 const segmentType = { load: 1, dynamic: 2, interpreter: 3 }
 const dynamicTag = { needed: 1, strings: 5, stringsSize: 10 }
-const largestTable = 16 << 20
+const segmentHeaderBytes = 56
+const maxTableBytes = 16 << 20
 
 interface Segment {
   type: number
@@ -24,90 +25,92 @@ interface Segment {
   size: number
 }
 
-const bytesAt = async (file: FileHandle, position: number, size: number): Promise<Buffer> => {
+const readBytes = async (file: FileHandle, position: number, size: number): Promise<Buffer> => {
   const { buffer, bytesRead } = await file.read({
-    buffer: Buffer.alloc(Math.min(size, largestTable)),
+    buffer: Buffer.alloc(Math.min(size, maxTableBytes)),
     position,
   })
 
   return buffer.subarray(0, bytesRead)
 }
 
-const numberAt = (bytes: Buffer, offset: number): number => Number(bytes.readBigUInt64LE(offset))
+const readUInt64 = (bytes: Buffer, offset: number): number => Number(bytes.readBigUInt64LE(offset))
 
-const textAt = (bytes: Buffer, offset: number): string =>
+const readCString = (bytes: Buffer, offset: number): string =>
   bytes.toString('latin1', offset, bytes.indexOf(0, offset))
 
-const rowsOf = (table: Buffer, size: number): Buffer[] =>
-  Array.from({ length: Math.floor(table.length / size) }, (_, n) =>
-    table.subarray(n * size, (n + 1) * size),
+const splitRows = (table: Buffer, size: number): Buffer[] =>
+  Array.from({ length: Math.floor(table.length / size) }, (_, i) =>
+    table.subarray(i * size, (i + 1) * size),
   )
 
-const librariesIn = async (
+const readLibraries = async (
   file: FileHandle,
   segments: readonly Segment[],
 ): Promise<Pick<Linkage, 'libraries' | 'glibc'>> => {
   const dynamic = segments.find(({ type }) => type === segmentType.dynamic)
-  const rows = dynamic ? rowsOf(await bytesAt(file, dynamic.offset, dynamic.size), 16) : []
-  const valuesOf = (tag: number): number[] =>
-    rows.filter((row) => numberAt(row, 0) === tag).map((row) => numberAt(row, 8))
+  const rows = dynamic ? splitRows(await readBytes(file, dynamic.offset, dynamic.size), 16) : []
+  const getTagValues = (tag: number): number[] =>
+    rows.filter((row) => readUInt64(row, 0) === tag).map((row) => readUInt64(row, 8))
 
-  const [[address = -1], [size = 0]] = [
-    valuesOf(dynamicTag.strings),
-    valuesOf(dynamicTag.stringsSize),
-  ]
+  const [address = -1] = getTagValues(dynamicTag.strings)
+  const [size = 0] = getTagValues(dynamicTag.stringsSize)
 
-  const holder = segments.find(
+  const stringsSegment = segments.find(
     (segment) =>
       segment.type === segmentType.load &&
       address >= segment.address &&
       address < segment.address + segment.size,
   )
-  if (!holder) return { libraries: [], glibc: 0 }
+  if (!stringsSegment) return { libraries: [], glibc: 0 }
 
-  const strings = await bytesAt(file, holder.offset + address - holder.address, size)
+  const strings = await readBytes(
+    file,
+    stringsSegment.offset + address - stringsSegment.address,
+    size,
+  )
   const versions = [...strings.toString('latin1').matchAll(/GLIBC_2\.(\d+)/g)].map(([, minor]) =>
     Number(minor),
   )
 
   return {
-    libraries: valuesOf(dynamicTag.needed).map((offset) => textAt(strings, offset)),
+    libraries: getTagValues(dynamicTag.needed).map((offset) => readCString(strings, offset)),
     glibc: Math.max(0, ...versions),
   }
 }
 
 /**
- * Reads the headers of a program, without running it. Undefined if the file is not a 64-bit program
- * for Linux.
+ * Reads a binary's ELF headers without running it. Returns undefined if the file is not a 64-bit
+ * Linux binary.
  */
 export const readLinkage = async (path: string): Promise<Linkage | undefined> => {
   const file = await open(path)
   try {
-    const header = await bytesAt(file, 0, 64)
+    const header = await readBytes(file, 0, 64)
     if (header.length < 64 || header.toString('latin1', 0, 6) !== '\x7fELF\x02\x01') {
       return undefined
     }
 
-    const segments = rowsOf(
-      await bytesAt(file, numberAt(header, 32), 56 * header.readUInt16LE(56)),
-      56,
-    ).map(
+    const tableOffset = readUInt64(header, 32)
+    const segmentCount = header.readUInt16LE(56)
+    const table = await readBytes(file, tableOffset, segmentHeaderBytes * segmentCount)
+    const segments = splitRows(table, segmentHeaderBytes).map(
       (row): Segment => ({
         type: row.readUInt32LE(0),
-        offset: numberAt(row, 8),
-        address: numberAt(row, 16),
-        size: numberAt(row, 32),
+        offset: readUInt64(row, 8),
+        address: readUInt64(row, 16),
+        size: readUInt64(row, 32),
       }),
     )
 
     const interpreter = segments.find(({ type }) => type === segmentType.interpreter)
     const machine = header.readUInt16LE(18)
     return {
-      processor: processors[machine] ?? String(machine),
+      processor: architectures[machine] ?? String(machine),
       ...(interpreter
-        ? { loader: textAt(await bytesAt(file, interpreter.offset, interpreter.size), 0) }
+        ? { loader: readCString(await readBytes(file, interpreter.offset, interpreter.size), 0) }
         : {}),
-      ...(await librariesIn(file, segments)),
+      ...(await readLibraries(file, segments)),
     }
   } finally {
     await file.close()

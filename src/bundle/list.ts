@@ -12,7 +12,7 @@ import { isFromDirectory } from './unpinned.js'
 import { processorOf } from './wanted.js'
 
 /**
- * One part of the bundle: a program, an image, the root file system, or an artefact built from
+ * One part of the bundle: a binary, an image, the root file system, or an artefact built from
  * them.
  */
 export interface BundlePart {
@@ -22,107 +22,106 @@ export interface BundlePart {
   source: Source | 'folder' | 'debian' | 'quorate'
   present: boolean
   sizeBytes?: number
-  /** sha256 of a program or of an image's manifest; for a tree, the key of its inputs. */
+  /** sha256 of a binary or of an image's manifest; for a tree, the key of its inputs. */
   digest?: string
 }
 
-/** The lists of objects. Each is read once. */
-const manifests = (cache: Cache) => {
-  const read = new Map<string, Promise<ManifestEntry[]>>()
+/** Returns a function that reads the manifest of a cached object, at most once per label. */
+const createManifestReader = (cache: Cache) => {
+  const manifestsByLabel = new Map<string, Promise<ManifestEntry[]>>()
   return (label: string | undefined): Promise<ManifestEntry[]> => {
     if (!label || !cache.find(label)) return Promise.resolve([])
-    const known = read.get(label) ?? readManifest(cache.place(label))
-    read.set(label, known)
-    return known
+    const manifest = manifestsByLabel.get(label) ?? readManifest(cache.place(label))
+    manifestsByLabel.set(label, manifest)
+    return manifest
   }
 }
 
 const treeSize = (entries: readonly ManifestEntry[]): number =>
-  entries.reduce((sum, e) => sum + e.size, 0)
+  entries.reduce((sum, file) => sum + file.size, 0)
 
-const labelOfPath = (cache: Cache, path: string): string =>
+const getLabel = (cache: Cache, path: string): string =>
   path.slice(cache.root.length + 1).split('/')[1] ?? ''
 
-const programsIn = (cache: Cache, { source, binaries }: ReadyBundle): Programs => ({
+const getBinaries = (cache: Cache, { source, binaries }: ReadyBundle): Programs => ({
   source,
-  labels: new Map(Object.entries(binaries).map(([name, path]) => [name, labelOfPath(cache, path)])),
+  labels: new Map(Object.entries(binaries).map(([name, path]) => [name, getLabel(cache, path)])),
 })
 
 /**
- * Every pinned part of the bundle, and whether this computer has it. Reads only lists and runs no
- * program except `go env`.
+ * Lists every pinned part of the bundle, and whether it is cached. Reads only manifests and runs no
+ * command except `go env`.
  */
 export const listBundle = async (
   cache: Cache,
   kubernetesVersion: string,
   dir: string = pinsDir,
-  processor = defaultProcessor(),
+  architecture = defaultProcessor(),
 ): Promise<BundlePart[]> => {
   const ready = (await readyBundles(cache.root, dir)).filter(
     ({ desired }) =>
-      desired.kubernetesVersion === kubernetesVersion && processorOf(desired) === processor,
+      desired.kubernetesVersion === kubernetesVersion && processorOf(desired) === architecture,
   )
   const bundle = ready.at(-1)?.bundle
   const pins = select(
-    await readPins(kubernetesVersion, dir, processor),
+    await readPins(kubernetesVersion, dir, architecture),
     ready.at(-1)?.desired ?? {},
   )
 
-  const located = bundle
-    ? programsIn(cache, bundle)
+  const locations = bundle
+    ? getBinaries(cache, bundle)
     : await locatePrograms(
-        runsHere(processor) && (await canCompile()) ? 'modules' : 'releases',
+        runsHere(architecture) && (await canCompile()) ? 'modules' : 'releases',
         pins,
         dir,
       )
 
-  const listOf = manifests(cache)
-  const programs = Object.entries(programVersions(pins)).map(
+  const readEntries = createManifestReader(cache)
+  const binaryParts = Object.entries(programVersions(pins)).map(
     async ([name, version]): Promise<BundlePart> => {
-      const part = await programPart(name, version.slice(1), located, listOf)
+      const part = await describeBinary(name, version.slice(1), locations, readEntries)
       if (!pins.unpinned?.release.programs.includes(name)) return part
 
       return {
         ...part,
-        source: isFromDirectory(located.labels.get(name) ?? '') ? 'folder' : 'releases',
+        source: isFromDirectory(locations.labels.get(name) ?? '') ? 'folder' : 'releases',
       }
     },
   )
 
   return [
-    ...(await Promise.all(programs)),
-    ...(await imageParts(cache, pins, bundle, listOf)),
-    ...(await treeParts(cache, kubernetesVersion, pins, bundle, listOf)),
+    ...(await Promise.all(binaryParts)),
+    ...(await describeImages(cache, pins, bundle, readEntries)),
+    ...(await describeTrees(cache, kubernetesVersion, pins, bundle, readEntries)),
   ]
 }
 
-type ListOf = (label: string | undefined) => Promise<ManifestEntry[]>
+type ManifestReader = (label: string | undefined) => Promise<ManifestEntry[]>
 
-const programPart = async (
+const describeBinary = async (
   name: string,
   version: string,
   { source, labels }: Programs,
-  listOf: ListOf,
+  readEntries: ManifestReader,
 ): Promise<BundlePart> => {
-  const entry = (await listOf(labels.get(name))).find((e) => e.path === name)
-  const found = entry ? { sizeBytes: entry.size, digest: `sha256:${entry.is}` } : {}
-  return { name, version, kind: 'program', source, present: entry !== undefined, ...found }
+  const entry = (await readEntries(labels.get(name))).find((file) => file.path === name)
+  const details = entry ? { sizeBytes: entry.size, digest: `sha256:${entry.is}` } : {}
+  return { name, version, kind: 'program', source, present: entry !== undefined, ...details }
 }
 
-const imageParts = (
+const describeImages = (
   cache: Cache,
   pins: Pins,
   bundle: ReadyBundle | undefined,
-  listOf: ListOf,
+  readEntries: ManifestReader,
 ): Promise<BundlePart[]> =>
   Promise.all(
     pins.images.map(async ({ reference, program }) => {
       const [, name = reference, version = ''] = /^(.*):([^:/]+)$/.exec(reference) ?? []
-      const image = bundle?.images.find((i) => i.reference === reference)
-      const sizeBytes = (await listOf(image && labelOfPath(cache, image.archive))).find(
-        (e) => e.path === `${program}.tar`,
-      )?.size
-      const found = image && sizeBytes !== undefined ? { digest: image.digest, sizeBytes } : {}
+      const image = bundle?.images.find((candidate) => candidate.reference === reference)
+      const entries = await readEntries(image && getLabel(cache, image.archive))
+      const sizeBytes = entries.find((file) => file.path === `${program}.tar`)?.size
+      const details = image && sizeBytes !== undefined ? { digest: image.digest, sizeBytes } : {}
 
       return {
         name,
@@ -130,36 +129,42 @@ const imageParts = (
         kind: 'image',
         source: 'quorate',
         present: image !== undefined,
-        ...found,
+        ...details,
       }
     }),
   )
 
-const treeParts = async (
+const describeTrees = async (
   cache: Cache,
   version: string,
   pins: Pins,
   bundle: ReadyBundle | undefined,
-  listOf: ListOf,
+  readEntries: ManifestReader,
 ): Promise<BundlePart[]> => {
-  const part = async (
+  const describeTree = async (
     name: string,
     version: string,
     source: 'debian' | 'quorate',
     label: string | undefined,
   ): Promise<BundlePart> => {
     const present = label !== undefined && cache.find(label) !== undefined
-    const found = present
-      ? { sizeBytes: treeSize(await listOf(label)), digest: label.replace(/^.*-/, 'key:') }
+    const details = present
+      ? { sizeBytes: treeSize(await readEntries(label)), digest: label.replace(/^.*-/, 'key:') }
       : {}
 
-    return { name, version, kind: 'tree', source, present, ...found }
+    return { name, version, kind: 'tree', source, present, ...details }
   }
 
-  const of = (path: string | undefined) => (bundle && path ? labelOfPath(cache, path) : undefined)
+  const findLabel = (path: string | undefined) =>
+    bundle && path ? getLabel(cache, path) : undefined
   return Promise.all([
-    part('rootfs', pins.debian.suite, 'debian', of(bundle?.rootfs) ?? rootfsLabel(pins.debian)),
-    part('layer', version, 'quorate', of(bundle?.layer)),
-    part('store', version, 'quorate', of(bundle?.containerd)),
+    describeTree(
+      'rootfs',
+      pins.debian.suite,
+      'debian',
+      findLabel(bundle?.rootfs) ?? rootfsLabel(pins.debian),
+    ),
+    describeTree('layer', version, 'quorate', findLabel(bundle?.layer)),
+    describeTree('store', version, 'quorate', findLabel(bundle?.containerd)),
   ])
 }

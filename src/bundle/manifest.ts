@@ -19,52 +19,52 @@ export interface ManifestEntry {
 
 export const manifestName = 'manifest.json'
 
-const ownerOf = ({ uid, gid }: Stats): string => `${uid}:${gid}`
+const formatOwner = ({ uid, gid }: Stats): string => `${uid}:${gid}`
 
-const entryOf = async (
+const readEntry = async (
   root: string,
   path: string,
   signal?: AbortSignal,
 ): Promise<ManifestEntry> => {
-  const at = join(root, path)
-  const s = await lstat(at)
-  const common = { path, mode: s.mode & 0o7777, owner: ownerOf(s) }
-  if (s.isSymbolicLink()) return { ...common, kind: 'l', size: 0, is: await readlink(at) }
-  if (s.isDirectory()) return { ...common, kind: 'd', size: 0, is: '' }
-  if (!s.isFile()) return { ...common, kind: 'o', size: 0, is: '' }
+  const fullPath = join(root, path)
+  const stats = await lstat(fullPath)
+  const common = { path, mode: stats.mode & 0o7777, owner: formatOwner(stats) }
+  if (stats.isSymbolicLink()) return { ...common, kind: 'l', size: 0, is: await readlink(fullPath) }
+  if (stats.isDirectory()) return { ...common, kind: 'd', size: 0, is: '' }
+  if (!stats.isFile()) return { ...common, kind: 'o', size: 0, is: '' }
 
-  return { ...common, kind: 'f', size: s.size, is: await digestOfFile(at, signal) }
+  return { ...common, kind: 'f', size: stats.size, is: await digestOfFile(fullPath, signal) }
 }
 
 /**
- * A root file system has 10,000 small files. One after another, most of the time would be spent
- * waiting for other threads.
+ * A root file system has 10,000 small files. Reading them one by one would spend most of the time
+ * waiting for the thread pool.
  */
-const filesAtOnce = 32
+const batchSize = 32
 
-/** Every entry below a directory with its digest, sorted by path. Omits the list itself. */
+/** Every entry below a directory with its digest, sorted by path. Omits the manifest itself. */
 export const listTree = async (root: string, signal?: AbortSignal): Promise<ManifestEntry[]> => {
-  const all: ManifestEntry[] = []
+  const treeEntries: ManifestEntry[] = []
 
   const walk = async (directory: string): Promise<void> => {
     const names = (await readdir(join(root, directory)))
       .sort()
       .filter((name) => directory !== '' || name !== manifestName)
 
-    for (let at = 0; at < names.length; at += filesAtOnce) {
+    for (let offset = 0; offset < names.length; offset += batchSize) {
       signal?.throwIfAborted()
       const entries = names
-        .slice(at, at + filesAtOnce)
-        .map((name) => entryOf(root, join(directory, name), signal))
+        .slice(offset, offset + batchSize)
+        .map((name) => readEntry(root, join(directory, name), signal))
       for (const entry of await Promise.all(entries)) {
-        all.push(entry)
+        treeEntries.push(entry)
         if (entry.kind === 'd') await walk(entry.path)
       }
     }
   }
 
   await walk('')
-  return all
+  return treeEntries
 }
 
 export const writeManifest = async (root: string, signal?: AbortSignal): Promise<void> =>
@@ -73,11 +73,11 @@ export const writeManifest = async (root: string, signal?: AbortSignal): Promise
 export const readManifest = async (root: string): Promise<ManifestEntry[]> =>
   JSON.parse(await readFile(join(root, manifestName), 'utf8')) as ManifestEntry[]
 
-/** Writes the present owners of the files into the list of a tree. */
+/** Updates a tree's manifest with the current owners of its files. */
 export const recordOwners = async (root: string): Promise<void> => {
   const withOwner = async (entry: ManifestEntry): Promise<ManifestEntry> => ({
     ...entry,
-    owner: ownerOf(await lstat(join(root, entry.path))),
+    owner: formatOwner(await lstat(join(root, entry.path))),
   })
 
   await writeFile(
@@ -86,14 +86,14 @@ export const recordOwners = async (root: string): Promise<void> => {
   )
 }
 
-const shown = (entry: ManifestEntry | undefined): string =>
+const formatEntry = (entry: ManifestEntry | undefined): string =>
   entry === undefined
     ? 'nothing'
     : `${entry.kind} ${entry.mode.toString(8)} ${entry.owner} ${entry.is.slice(0, 16)}`.trim()
 
 /**
- * Compares a tree with its list. Returns a Problem digest-mismatch for each entry that differs, is
- * missing or was added. `label` names the tree in them.
+ * Compares a tree with its manifest. Returns a digest-mismatch problem for each entry that differs,
+ * is missing or was added. `label` names the tree in them.
  */
 export const compareTree = async (
   root: string,
@@ -101,18 +101,25 @@ export const compareTree = async (
   expected: readonly ManifestEntry[],
   { anyOwner, signal }: { anyOwner?: boolean | undefined; signal?: AbortSignal | undefined } = {},
 ): Promise<Problem[]> => {
-  const want = new Map(expected.map((e) => [e.path, e]))
-  const have = new Map((await listTree(root, signal)).map((e) => [e.path, e]))
+  const expectedByPath = new Map(expected.map((entry) => [entry.path, entry]))
+  const actualByPath = new Map((await listTree(root, signal)).map((entry) => [entry.path, entry]))
   const problems: Problem[] = []
 
-  for (const path of [...new Set([...want.keys(), ...have.keys()])].sort()) {
-    const [w, h] = [want.get(path), have.get(path)]
-    if (JSON.stringify(anyOwner && w && h ? { ...w, owner: h.owner } : w) === JSON.stringify(h)) {
-      continue
-    }
+  for (const path of [...new Set([...expectedByPath.keys(), ...actualByPath.keys()])].sort()) {
+    const expectedEntry = expectedByPath.get(path)
+    const actualEntry = actualByPath.get(path)
+    const acceptedEntry =
+      anyOwner && expectedEntry && actualEntry
+        ? { ...expectedEntry, owner: actualEntry.owner }
+        : expectedEntry
+    if (JSON.stringify(acceptedEntry) === JSON.stringify(actualEntry)) continue
 
     problems.push(
-      problem('digest-mismatch', { name: `${label}/${path}`, expected: shown(w), found: shown(h) }),
+      problem('digest-mismatch', {
+        name: `${label}/${path}`,
+        expected: formatEntry(expectedEntry),
+        found: formatEntry(actualEntry),
+      }),
     )
   }
 

@@ -25,7 +25,7 @@ export interface ImageSpec {
   reference: string
   /** Default: `defaultProcessor`. */
   processor?: string
-  /** Below the layer with the files. */
+  /** Base layers, below the layer with the files. */
   layers?: readonly BaseLayer[]
   files: readonly ImageFile[]
   entrypoint?: readonly string[]
@@ -35,18 +35,19 @@ export interface ImageSpec {
 /**
  * All parent directories, sorted, each once: an unpacker finds every directory before its content.
  */
-const parentsOf = (files: readonly ImageFile[]): string[] => {
+const listParentDirectories = (files: readonly ImageFile[]): string[] => {
   const dirs = new Set<string>()
   for (const file of files) {
-    for (let d = posix.dirname(file.path); d !== '/'; d = posix.dirname(d)) dirs.add(d)
+    for (let dir = posix.dirname(file.path); dir !== '/'; dir = posix.dirname(dir)) dirs.add(dir)
   }
   return [...dirs].sort()
 }
 
-const blobOf = ({ digest }: { digest: string }): string => `blobs/${digest.replace(':', '/')}`
+const getBlobPath = ({ digest }: { digest: string }): string => `blobs/${digest.replace(':', '/')}`
 
 const writeLayer = async (files: readonly ImageFile[], write: Write): Promise<void> => {
-  for (const dir of parentsOf(files)) await write(tarHeader(`${dir.slice(1)}/`, 0, 0o755, '5'))
+  for (const dir of listParentDirectories(files))
+    await write(tarHeader(`${dir.slice(1)}/`, 0, 0o755, '5'))
   for (const file of [...files].sort((a, b) => (a.path < b.path ? -1 : 1))) {
     await tarFile(write, file.path.slice(1), file.source, (await stat(file.source)).size, file.mode)
   }
@@ -58,22 +59,22 @@ const writeLayer = async (files: readonly ImageFile[], write: Write): Promise<vo
  * save` for older importers. The image ends with one uncompressed layer with the given files. The
  * same files produce the same bytes. Returns the digest of the manifest.
  */
-export const writeImage = async (out: string, spec: ImageSpec): Promise<string> => {
-  const measured = { size: 0, hash: createHash('sha256') }
+export const writeImage = async (outPath: string, spec: ImageSpec): Promise<string> => {
+  const layerStats = { size: 0, hash: createHash('sha256') }
   await writeLayer(spec.files, async (chunk) => {
-    measured.size += chunk.length
-    measured.hash.update(chunk)
+    layerStats.size += chunk.length
+    layerStats.hash.update(chunk)
   })
 
-  const layerDigest = measured.hash.digest('hex')
-  const { layers: below = [] } = spec
-  const own = {
+  const layerDigest = layerStats.hash.digest('hex')
+  const { layers: baseLayers = [] } = spec
+  const topLayer = {
     digest: `sha256:${layerDigest}`,
     diffId: `sha256:${layerDigest}`,
-    size: measured.size,
+    size: layerStats.size,
   }
 
-  const layers = [...below, own]
+  const layers = [...baseLayers, topLayer]
   const config = JSON.stringify({
     architecture: spec.processor ?? defaultProcessor(),
     os: 'linux',
@@ -119,27 +120,28 @@ export const writeImage = async (out: string, spec: ImageSpec): Promise<string> 
     ],
   })
 
-  const file = await open(out, 'w', 0o644)
+  const file = await open(outPath, 'w', 0o644)
   try {
     const write = writerOf(file)
     await tarText(write, 'oci-layout', '{"imageLayoutVersion":"1.0.0"}')
     await tarText(write, 'index.json', index)
     await tarText(write, `blobs/sha256/${sha256(manifest)}`, manifest)
     await tarText(write, `blobs/sha256/${sha256(config)}`, config)
-    for (const layer of below) await tarFile(write, blobOf(layer), layer.path, layer.size, 0o644)
-    await write(tarHeader(`blobs/sha256/${layerDigest}`, measured.size, 0o644, '0'))
+    for (const layer of baseLayers)
+      await tarFile(write, getBlobPath(layer), layer.path, layer.size, 0o644)
+    await write(tarHeader(`blobs/sha256/${layerDigest}`, layerStats.size, 0o644, '0'))
     await writeLayer(spec.files, write)
-    await write(tarPadding(measured.size))
+    await write(tarPadding(layerStats.size))
 
-    const legacy = [
+    const dockerManifest = [
       {
         Config: `blobs/sha256/${sha256(config)}`,
         RepoTags: [spec.reference],
-        Layers: layers.map(blobOf),
+        Layers: layers.map(getBlobPath),
       },
     ]
 
-    await tarText(write, 'manifest.json', JSON.stringify(legacy))
+    await tarText(write, 'manifest.json', JSON.stringify(dockerManifest))
     await write(tarEnd())
   } finally {
     await file.close()

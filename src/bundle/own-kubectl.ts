@@ -19,8 +19,8 @@ export const ownKubectl = async (
   const cache = openCache()
   const url = `https://dl.k8s.io/${version}/bin/${process.platform}/${ownProcessor()}/kubectl`
 
-  // The label of a download depends on its digest, which only the server knows.
-  const make = async (out: string): Promise<void> => {
+  // A release's label depends on its digest, which only the server knows. So cache it by URL too.
+  const downloadKubectl = async (outDir: string): Promise<void> => {
     const pin = {
       name: 'kubectl',
       url,
@@ -36,8 +36,11 @@ export const ownKubectl = async (
       { title: 'kubectl' },
     )
 
-    await link(kubectl, join(out, 'kubectl'))
+    await link(kubectl, join(outDir, 'kubectl'))
   }
 
-  return join(await cache.produce(`own-kubectl-${keyOf(url)}`, make, { signal }), 'kubectl')
+  return join(
+    await cache.produce(`own-kubectl-${keyOf(url)}`, downloadKubectl, { signal }),
+    'kubectl',
+  )
 }

@@ -7,9 +7,9 @@ import { ensureHostPackages } from './host-packages.js'
 import type { Programs, ProgramsWork } from './programs.js'
 
 /**
- * The program of the pause container: it keeps a pod's namespaces open, reaps orphaned processes,
- * and ends on SIGTERM. Every pod has one; in C it needs a few kilobytes. Like the original, `-v`
- * only prints the version: before an upgrade, kubeadm runs it in a Job and waits for its end.
+ * Source of the pause binary: it keeps a pod's namespaces open, reaps orphaned processes, and exits
+ * on SIGTERM. Every pod runs one; in C it needs a few kilobytes. As upstream, `-v` only prints the
+ * version: before an upgrade, kubeadm runs it in a Job and waits for that to complete.
  */
 const pauseSource = `#include <signal.h>
 #include <string.h>
@@ -45,7 +45,7 @@ export const makePause = async (
   )
 }
 
-/** Adds the program of the pause container to programs that lack it, because they were compiled. */
+/** Adds the pause binary if it is missing, as it is when the binaries were compiled. */
 export const withPause = async (
   labels: Programs['labels'],
   { cache, emit, options }: Pick<ProgramsWork, 'cache' | 'emit' | 'options'>,

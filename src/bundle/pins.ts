@@ -15,7 +15,7 @@ import { problemError } from '../model/problem.js'
 import { packageFile } from '../package.js'
 import type { Desired } from './wanted.js'
 
-/** Content of bundle/bundle.yaml for one version of Kubernetes and one architecture. */
+/** Content of bundle/bundle.yaml for one Kubernetes version and one architecture. */
 export interface Pins {
   processor: string
   modules: ModulePin[]
@@ -24,7 +24,7 @@ export interface Pins {
   images: ImagePin[]
   debian: { suite: string; packages: string[]; disable: string[]; mask: string[] }
   /**
-   * The programs of a version of Kubernetes that is not pinned. `modules` and `releases` do not
+   * The binaries of an unpinned Kubernetes version. `modules` and `releases` do not
    * contain them.
    */
   unpinned?: { version: string; release: ReleasePin }
@@ -37,7 +37,7 @@ export interface ModulePin {
   cgo?: boolean
   tags?: string[]
   ldflags?: string[]
-  /** Name of an optional part in wanted.ts. Built only for a cluster that uses it. */
+  /** Name of an optional part in bundle-spec.ts. Built only for a cluster that uses it. */
   only?: string
   programs: ProgramPin[]
   /** Absent = `defaultProcessor`. */
@@ -55,7 +55,7 @@ export interface ProgramPin {
 }
 
 /**
- * Files that determine the programs of a module: versions, digests of sources, and quorate's own
+ * Files that determine the binaries of a module: versions, digests of sources, and quorate's own
  * main packages.
  */
 export const moduleFiles = async (dir: string): Promise<string[]> =>
@@ -84,22 +84,22 @@ export const moduleDigests = async (
 }
 
 /**
- * Where a project publishes its programs: as a file that is the program, as an archive (`unpack`),
+ * Where a project publishes its binaries: as a plain file, as an archive (`unpack`),
  * or in an image.
  */
 export interface ReleasePin {
   name: string
   url?: string
   image?: string
-  /** Of the file or image, as `sha256:HEX` or `sha512:HEX`, from releases.sum. */
+  /** Digest of the file or image, as `sha256:HEX` or `sha512:HEX`, from releases.sum. */
   digest?: string
   unpack?: string
   /**
-   * Images with these programs take their other files from the layers of this release, instead of
+   * Images with these binaries take their other files from the layers of this release, instead of
    * Debian.
    */
   baseOf?: string[]
-  /** For a file: the path in it of the image with these layers. */
+  /** For an archive: the path of the base image inside it. */
   base?: string
   /** For an image with several platforms. */
   processor?: string
@@ -110,14 +110,14 @@ export interface ReleasePin {
 export interface ImagePin {
   reference: string
   program: string
-  /** Path of the program inside the image. */
+  /** Path of the binary inside the image. */
   path: string
   also?: string[]
-  /** Files of the Debian root file system that the image needs. Programs bring their libraries. */
+  /** Files of the Debian root file system that the image needs. Binaries bring their libraries. */
   debian?: string[]
   /** The packages with those files, if they are not the ones of kube-proxy. */
   packages?: string[]
-  /** It also needs iptables, with its extensions. */
+  /** The image also needs iptables, with its extensions. */
   iptables?: true
   entrypoint?: string[]
   user?: string
@@ -128,13 +128,16 @@ export interface ImagePin {
 export const pinsDir = packageFile('bundle/')
 
 /** Digests by address, from lines of `ADDRESS DIGEST`. */
-const readDigests = async (dir: string): Promise<Map<string, string>> =>
-  new Map(
-    (await readFile(`${dir}/releases.sum`, 'utf8')).split('\n').flatMap((line) => {
-      const [address, digest] = line.split(' ')
-      return address && digest ? [[address, digest] as const] : []
-    }),
-  )
+const readDigests = async (dir: string): Promise<Map<string, string>> => {
+  const text = await readFile(`${dir}/releases.sum`, 'utf8')
+  const digests = new Map<string, string>()
+  for (const line of text.split('\n')) {
+    const [address, digest] = line.split(' ')
+    if (address && digest) digests.set(address, digest)
+  }
+
+  return digests
+}
 
 /** Returns the values for the placeholders in bundle.yaml. Throws version-not-in-bundle. */
 export const placeholdersOf = (kubernetesVersion: string): Readonly<Record<string, string>> => {
@@ -150,7 +153,10 @@ export const placeholdersOf = (kubernetesVersion: string): Readonly<Record<strin
   return { version: kubernetesVersion.slice(1), minor, module, released, agnhost }
 }
 
-/** Throws version-not-in-bundle. */
+/**
+ * Reads bundle.yaml, and fills in its placeholders and release digests. Throws
+ * version-not-in-bundle.
+ */
 export const readPins = async (
   kubernetesVersion: string,
   dir: string = pinsDir,
@@ -162,7 +168,9 @@ export const readPins = async (
     readDigests(dir),
   ])
   const pins: Pins = {
-    ...parse(text.replace(/\{(\w+)\}/g, (whole, name: string) => values[name] ?? whole)),
+    ...parse(
+      text.replace(/\{(\w+)\}/g, (placeholder, name: string) => values[name] ?? placeholder),
+    ),
     processor,
   }
 
@@ -189,41 +197,41 @@ const withDigest = (pin: ReleasePin, digests: Map<string, string>): ReleasePin =
   return digest ? { ...pin, digest } : pin
 }
 
-let common: Pins | undefined
+let commonPins: Pins | undefined
 
 /**
- * What is the same for all versions of Kubernetes. Read once, because the files of every etcd
- * member need it.
+ * The pins that all Kubernetes versions share. Cached, because the files of every etcd member need
+ * them.
  */
-const readCommon = (): Pins => {
-  common ??= parse(readFileSync(`${pinsDir}/bundle.yaml`, 'utf8')) as Pins
-  return common
+const readCommonPins = (): Pins => {
+  commonPins ??= parse(readFileSync(`${pinsDir}/bundle.yaml`, 'utf8')) as Pins
+  return commonPins
 }
 
-/** Paths of all programs that quorate installs on hosts. */
+/** Paths of all binaries that quorate installs on hosts. */
 export const installedPrograms = (): string[] =>
-  Object.entries(readCommon().install).flatMap(([directory, names]) =>
+  Object.entries(readCommonPins().install).flatMap(([directory, names]) =>
     names.map((name) => `${directory}/${name}`),
   )
 
-const commonWith = (part: string | undefined): Pins =>
-  select(readCommon(), { optional: part ? [part] : [] })
+const selectCommonPins = (part: string | undefined): Pins =>
+  select(readCommonPins(), { optional: part ? [part] : [] })
 
-/** Version of a program that is not part of Kubernetes, in a bundle with this optional part. */
+/** Version of a component that is not part of Kubernetes, in a bundle with this optional part. */
 export const versionOfProgram = (
   name: 'etcd' | 'coredns' | 'containerd',
   part?: string,
 ): string | undefined =>
-  commonWith(part)
+  selectCommonPins(part)
     .modules.flatMap((module) => module.programs)
-    .find((one) => one.as === name)?.version
+    .find((binary) => binary.as === name)?.version
 
-/** The same for its image. */
+/** Image of a component that is not part of Kubernetes, in a bundle with this optional part. */
 export const imageOfProgram = (
   name: 'etcd' | 'coredns',
   part?: string,
 ): { reference: string; tag: string } => {
-  const reference = commonWith(part).images.find((image) => image.program === name)?.reference
+  const reference = selectCommonPins(part).images.find((image) => image.program === name)?.reference
   if (!reference) throw new Error(`the bundle has no image of ${name}`)
   return { reference, tag: reference.slice(reference.lastIndexOf(':') + 1) }
 }
@@ -232,25 +240,30 @@ export const imageOfProgram = (
 export const pinsOf = async (desired: Desired, dir: string = pinsDir): Promise<Pins> =>
   select(await readPins(desired.kubernetesVersion, dir, desired.processor), desired)
 
-/** Selects the parts that this cluster needs. The rest is not compiled. */
+/**
+ * Selects the parts that this cluster needs. An optional part replaces the default part that has
+ * the same binaries.
+ */
 export const select = (pins: Pins, { optional = [] }: Pick<Desired, 'optional'>): Pins => {
-  const namesOf = ({ programs }: ModulePin): string[] => programs.map(({ as }) => as)
+  const listBinaryNames = ({ programs }: ModulePin): string[] => programs.map(({ as }) => as)
   const isChosen = ({ only }: { only?: string }): boolean =>
     only !== undefined && optional.includes(only)
 
-  const replaced = pins.modules.filter(isChosen).flatMap(namesOf)
+  const replacedBinaries = pins.modules.filter(isChosen).flatMap(listBinaryNames)
   const replacedImages = pins.images.filter(isChosen).map(({ program }) => program)
 
   const isDesired = (
     only: string | undefined,
-    programs: readonly string[],
-    others = replaced,
+    binaries: readonly string[],
+    replacedNames = replacedBinaries,
   ): boolean =>
-    only === undefined ? !programs.some((name) => others.includes(name)) : optional.includes(only)
+    only === undefined
+      ? !binaries.some((name) => replacedNames.includes(name))
+      : optional.includes(only)
 
   return {
     ...pins,
-    modules: pins.modules.filter((pin) => isDesired(pin.only, namesOf(pin))),
+    modules: pins.modules.filter((pin) => isDesired(pin.only, listBinaryNames(pin))),
     releases: pins.releases.filter((pin) => isDesired(pin.only, pin.programs)),
     images: pins.images.filter((pin) => isDesired(pin.only, [pin.program], replacedImages)),
   }

@@ -18,10 +18,10 @@ export interface ProgramsWork {
   options: ReleaseOptions
 }
 
-/** The programs of one source, whether the cache has them yet or not. */
+/** Where the binaries of one source are in the cache, or will be. */
 export interface Programs {
   source: Source
-  /** Label of the artefact with each program, by the name of the program. */
+  /** Label of the artefact that contains each binary, by binary name. */
   labels: ReadonlyMap<string, string>
 }
 
@@ -29,29 +29,32 @@ export interface Programs {
  * What a source compiles and what it downloads. A module without a listed release is compiled for
  * both.
  */
-const divide = (
+const splitPins = (
   source: Source,
   { modules, releases, processor }: Pins,
 ): Pick<Pins, 'modules' | 'releases'> => {
-  const released = releases.flatMap(({ programs }) => programs)
-  const compiled = modules.filter(
+  const releasedBinaries = releases.flatMap(({ programs }) => programs)
+  const modulesToCompile = modules.filter(
     ({ only, programs }) =>
-      source === 'modules' || (only && !programs.some(({ as }) => released.includes(as))),
+      source === 'modules' || (only && !programs.some(({ as }) => releasedBinaries.includes(as))),
   )
 
   return {
-    modules: compiled.map((pin) => ({ ...pin, processor })),
+    modules: modulesToCompile.map((pin) => ({ ...pin, processor })),
     releases: source === 'modules' ? [] : releases,
   }
 }
 
-/** Throws go-missing, addon-needs-go and go-too-old, for modules. */
+/**
+ * Computes the cache label of every binary. If modules must be compiled, can throw go-missing,
+ * addon-needs-go and go-too-old.
+ */
 export const locatePrograms = async (
   source: Source,
   pins: Pins,
   dir: string,
 ): Promise<Programs> => {
-  const { modules, releases } = divide(source, pins)
+  const { modules, releases } = splitPins(source, pins)
   const labels = new Map(
     releases.flatMap((pin) => pin.programs.map((name) => [name, releaseLabel(pin)] as const)),
   )
@@ -70,55 +73,55 @@ export const locatePrograms = async (
 }
 
 /**
- * Puts the programs into the cache, from the first source that delivers them, and runs `use` at the
+ * Puts the binaries into the cache, from the first source that delivers them, and runs `use` at the
  * same time. If a source fails, `use` is aborted, and starts again with the next one. A file with a
  * wrong digest is an error, not a reason to try another source.
  */
 export const withPrograms = async <T>(
-  [source, ...others]: readonly [Source, ...Source[]],
+  [source, ...fallbacks]: readonly [Source, ...Source[]],
   work: ProgramsWork,
-  use: (programs: Programs, work: ProgramsWork) => Promise<T>,
+  use: (binaries: Programs, work: ProgramsWork) => Promise<T>,
 ): Promise<T> => {
   const { cache, dir, pins, emit, options } = work
-  const programs = await locatePrograms(source, pins, dir)
+  const binaries = await locatePrograms(source, pins, dir)
   try {
     const [result] = await together(options.signal, (signal) => {
-      const own = { ...options, signal }
-      const { modules, releases } = divide(source, pins)
-      const compiled =
-        modules.length > 0 ? programsFromModules(cache, dir, modules, emit, own) : undefined
+      const taskOptions = { ...options, signal }
+      const { modules, releases } = splitPins(source, pins)
+      const compilation =
+        modules.length > 0 ? programsFromModules(cache, dir, modules, emit, taskOptions) : undefined
 
-      const downloaded =
+      const download =
         releases.length > 0
           ? programsFromReleases(
               cache,
               releases,
               emit,
-              own,
-              compiled && { step: 'bundle/releases' },
+              taskOptions,
+              compilation && { step: 'bundle/releases' },
             )
           : undefined
 
       return [
-        use(programs, { ...work, options: own }),
-        Promise.resolve(compiled),
-        Promise.resolve(downloaded),
+        use(binaries, { ...work, options: taskOptions }),
+        Promise.resolve(compilation),
+        Promise.resolve(download),
       ] as const
     })
 
     return result
   } catch (error) {
-    const [next, ...rest] = others
-    const failed =
+    const [next, ...rest] = fallbacks
+    const isDownloadFailure =
       error instanceof ProblemError && error.problem.code === problemCodes['download-failed']
-    if (!next || !failed || options.signal?.aborted) throw error
+    if (!next || !isDownloadFailure || options.signal?.aborted) throw error
 
     const { url = '' } = error.problem.data
     if (!(await canCompile())) {
       throw problemError('no-bundle-source', { url, reason: error.summary }, { cause: error })
     }
 
-    const text = `${url}: ${error.summary}. Compiling the programs instead, which takes minutes`
+    const text = `${url}: ${error.summary}. Compiling the binaries instead, which takes minutes`
     emit({ type: 'note', level: 'warning', text })
     return withPrograms([next, ...rest], work, use)
   }

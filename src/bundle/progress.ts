@@ -4,15 +4,15 @@ import { ProblemError, problem } from '../model/problem.js'
 export type Amount = (done: number, total: number, unit: string, note?: string) => void
 
 /**
- * Shows work as one step of progress. The step begins with its first amount, so work that was
- * already done is not shown. Errors are shown and thrown again, except if `signal` aborted: then
- * the error belongs to other work.
+ * Shows `work` as a step with progress. The step starts at the first progress report, so cached
+ * work is not shown. Errors are shown and rethrown. After an abort they are only rethrown, because
+ * another task caused them.
  */
 export const shownStep = async <T>(
   emit: Emit,
   id: string,
   title: string,
-  work: (amount: Amount) => Promise<T>,
+  work: (reportProgress: Amount) => Promise<T>,
   signal?: AbortSignal,
 ): Promise<T> => {
   let startedMs: number | undefined
@@ -33,7 +33,7 @@ export const shownStep = async <T>(
   } catch (error) {
     if (signal?.aborted) throw error
 
-    const why =
+    const failure =
       error instanceof ProblemError
         ? error.problem
         : problem('build-failed', { module: title, output: String(error) })
@@ -44,7 +44,7 @@ export const shownStep = async <T>(
         step: id,
         title,
         ms: performance.now() - startedMs,
-        problem: why,
+        problem: failure,
       })
     }
 

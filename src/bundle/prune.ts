@@ -9,7 +9,7 @@ import { readyBundles, readyName } from './ready.js'
 export interface Pruned {
   /** Labels of the artefacts that are not used. */
   names: string[]
-  /** What their deletion frees. */
+  /** Bytes that deleting them frees. */
   bytes: number
 }
 
@@ -22,30 +22,30 @@ export interface PruneOptions {
   dryRun?: boolean
 }
 
-const mounts = '/proc/self/mounts'
+const mountsPath = '/proc/self/mounts'
 
 /** Younger artefacts stay, because a build that still runs may need them. */
-const keptMs = 3 * 3_600_000
+const minAgeMs = 3 * 3_600_000
 
 /**
- * Bytes that are freed if these directories are deleted. Many files have several names, and some of
- * these may be outside.
+ * Counts the bytes that deleting these directories frees. A file counts only if all its hard links
+ * are inside them.
  */
-const sizeOf = async (directories: readonly string[]): Promise<number> => {
-  const namesOf = new Map<number, number>()
-  let freed = 0
+const countFreedBytes = async (directories: readonly string[]): Promise<number> => {
+  const linksByInode = new Map<number, number>()
+  let freedBytes = 0
   for (const directory of directories) {
     for (const entry of await readdir(directory, { recursive: true, withFileTypes: true })) {
       if (!entry.isFile()) continue
 
       const { ino, nlink, blocks } = await lstat(join(entry.parentPath, entry.name))
-      const names = (namesOf.get(ino) ?? 0) + 1
-      namesOf.set(ino, names)
-      if (names === nlink) freed += blocks * 512
+      const linkCount = (linksByInode.get(ino) ?? 0) + 1
+      linksByInode.set(ino, linkCount)
+      if (linkCount === nlink) freedBytes += blocks * 512
     }
   }
 
-  return freed
+  return freedBytes
 }
 
 /**
@@ -57,29 +57,33 @@ export const pruneCache = async (
   cache: Cache,
   { used, pinsDir, dryRun = false }: PruneOptions,
 ): Promise<Pruned> => {
-  const objects = join(cache.root, 'objects')
+  const objectsDir = join(cache.root, 'objects')
   const ready = await readyBundles(cache.root, pinsDir)
-  const ofBundles = ready.flatMap(({ bundle }) => Object.keys(bundle.objects))
-  const needed = new Set([...ofBundles, ...(await labLabels(pinsDir))])
-  const paths = [...used, existsSync(mounts) ? await readFile(mounts, 'utf8') : '']
+  const bundleLabels = ready.flatMap(({ bundle }) => Object.keys(bundle.objects))
+  const neededLabels = new Set([...bundleLabels, ...(await labLabels(pinsDir))])
+  const paths = [...used, existsSync(mountsPath) ? await readFile(mountsPath, 'utf8') : '']
   const names: string[] = []
 
-  for (const label of (await readdir(objects).catch(fallBackTo([]))).sort()) {
-    const { mtimeMs } = await lstat(join(objects, label))
-    const isUsed = needed.has(label) || paths.some((path) => path.includes(`${objects}/${label}/`))
-    if (!isUsed && Date.now() - mtimeMs > keptMs) names.push(label)
+  for (const label of (await readdir(objectsDir).catch(fallBackTo([]))).sort()) {
+    const { mtimeMs } = await lstat(join(objectsDir, label))
+    const isUsed =
+      neededLabels.has(label) || paths.some((path) => path.includes(`${objectsDir}/${label}/`))
+    if (!isUsed && Date.now() - mtimeMs > minAgeMs) names.push(label)
   }
 
-  const pruned = { names, bytes: await sizeOf(names.map((label) => join(objects, label))) }
-  if (dryRun) return pruned
+  const result = {
+    names,
+    bytes: await countFreedBytes(names.map((label) => join(objectsDir, label))),
+  }
+  if (dryRun) return result
 
-  const known = ready.map(({ key, bundle }) => readyName(key, bundle.source))
+  const currentReadyFiles = ready.map(({ key, bundle }) => readyName(key, bundle.source))
   for (const name of await readdir(cache.root).catch(fallBackTo([]))) {
-    if (/^ready-.*\.json$/.test(name) && !known.includes(name)) {
+    if (/^ready-.*\.json$/.test(name) && !currentReadyFiles.includes(name)) {
       await rm(join(cache.root, name), { force: true })
     }
   }
 
   for (const label of names) await cache.remove(label)
-  return pruned
+  return result
 }

@@ -20,19 +20,19 @@ import { type Desired, desiredOf, processorOf } from './wanted.js'
  * Increase this if the same pins produce different content. Bundles of older versions are then
  * ignored.
  */
-const recipe = 4
+const recipeVersion = 4
 
 /**
- * Identifies the content of a bundle on the machines of a cluster. The same on every computer with
- * this version of quorate, wherever the programs come from and whatever its architecture.
- * Otherwise, a second operator would replace all programs of a running cluster by the same ones.
+ * Identifies the content of a bundle on a cluster's machines. It is the same on every computer with
+ * this quorate version, whatever the source or architecture of the binaries. Otherwise, a second
+ * operator would replace all binaries of a running cluster with equivalent ones.
  */
 export const contentKey = async (
   { modules, install, images, debian }: Pins,
   dir: string,
 ): Promise<string> =>
   keyOf(
-    recipe,
+    recipeVersion,
     [modules, install, images, debian],
     await moduleDigests(
       dir,
@@ -41,53 +41,54 @@ export const contentKey = async (
   )
 
 /**
- * Key of all inputs of a bundle: the file of pins, the files of each module except those of other
- * versions of Kubernetes, the selected parts, the architecture. Calculated from the unparsed files,
- * because a warm start has no time to parse them.
+ * Key of all inputs of a bundle: bundle.yaml, the module files except those of other Kubernetes
+ * versions, the selected parts and the architecture. Computed from the unparsed files, to keep a
+ * warm start fast.
  */
 export const readyKey = async (desired: Desired, dir: string = pinsDir): Promise<string> => {
   const values = placeholdersOf(desired.kubernetesVersion)
-  const others = Object.values(kubernetesVersions).flatMap(({ module }) =>
-    module === values.module ? [] : [module],
-  )
+  const otherVersionModules = Object.values(kubernetesVersions)
+    .map(({ module }) => module)
+    .filter((module) => module !== values.module)
   const directories = (await readdir(dir, { withFileTypes: true }))
-    .filter((e) => e.isDirectory())
-    .map((e) => e.name)
-  const modules = directories.filter((name) => !others.includes(name))
+    .filter((entry) => entry.isDirectory())
+    .map((entry) => entry.name)
+  const modules = directories.filter((name) => !otherVersionModules.includes(name))
   const [pins, files] = await Promise.all([
     readFile(join(dir, 'bundle.yaml')),
     moduleDigests(dir, modules.sort()),
   ])
 
   const { optional = [] } = desired
-  const further = optional.filter((name) => name !== 'metallb').sort()
-  if (!isPinned(desired.kubernetesVersion)) further.push(desired.kubernetesDigest ?? '')
+  const extraInputs = optional.filter((name) => name !== 'metallb').sort()
+  if (!isPinned(desired.kubernetesVersion)) extraInputs.push(desired.kubernetesDigest ?? '')
 
   return keyOf(
-    recipe,
+    recipeVersion,
     sha256(pins),
     files,
     values,
     optional.includes('metallb'),
     nodeArch(processorOf(desired)),
-    ...further,
+    ...extraInputs,
   )
 }
 
+/** Name of a ready file, which describes a finished bundle in the cache root. */
 export const readyName = (key: string, source: Source): string => `ready-${key}-${source}.json`
 
-/** Applies `change` to every path of a bundle. */
-const withPaths = (bundle: ReadyBundle, change: (path: string) => string): ReadyBundle => ({
+/** Applies `transform` to every path of a bundle. */
+const mapPaths = (bundle: ReadyBundle, transform: (path: string) => string): ReadyBundle => ({
   ...bundle,
   ...(isForLabs(bundle)
-    ? { rootfs: change(bundle.rootfs), containerd: change(bundle.containerd) }
+    ? { rootfs: transform(bundle.rootfs), containerd: transform(bundle.containerd) }
     : {}),
-  layer: change(bundle.layer),
-  ...(bundle.emptyEtcdSnapshot ? { emptyEtcdSnapshot: change(bundle.emptyEtcdSnapshot) } : {}),
+  layer: transform(bundle.layer),
+  ...(bundle.emptyEtcdSnapshot ? { emptyEtcdSnapshot: transform(bundle.emptyEtcdSnapshot) } : {}),
   binaries: Object.fromEntries(
-    Object.entries(bundle.binaries).map(([name, path]) => [name, change(path)]),
+    Object.entries(bundle.binaries).map(([name, path]) => [name, transform(path)]),
   ),
-  images: bundle.images.map((i) => ({ ...i, archive: change(i.archive) })),
+  images: bundle.images.map((image) => ({ ...image, archive: transform(image.archive) })),
 })
 
 /** Every path of a bundle. */
@@ -96,7 +97,7 @@ export const pathsOf = (bundle: ReadyBundle): string[] => [
   bundle.layer,
   ...(bundle.emptyEtcdSnapshot ? [bundle.emptyEtcdSnapshot] : []),
   ...Object.values(bundle.binaries),
-  ...bundle.images.map((i) => i.archive),
+  ...bundle.images.map((image) => image.archive),
 ]
 
 /**
@@ -113,7 +114,7 @@ export const readReady = async (
       const stored = JSON.parse(
         await readFile(join(root, readyName(key, source)), 'utf8'),
       ) as ReadyBundle
-      const bundle = withPaths(stored, (path) => join(root, path))
+      const bundle = mapPaths(stored, (path) => join(root, path))
       await Promise.all(pathsOf(bundle).map((path) => stat(path)))
 
       return bundle
@@ -126,39 +127,42 @@ export const readReady = async (
   return undefined
 }
 
-/** The finished bundles of all versions of quorate, the last written one first. */
-const storedBundles = async (root: string): Promise<{ key: string; bundle: ReadyBundle }[]> => {
+/** The finished bundles of all quorate versions, newest first. */
+const listStoredBundles = async (root: string): Promise<{ key: string; bundle: ReadyBundle }[]> => {
   const names = existsSync(root) ? await readdir(root) : []
-  const found = names.sort().map(async (name) => {
+  const reads = names.sort().map(async (name) => {
     const [, key, source] = /^ready-([0-9a-f]+)-(\w+)\.json$/.exec(name) ?? []
     const bundle = key && (await readReady(root, key, [source as Source]))
     return bundle ? [{ key, bundle, writtenMs: (await stat(join(root, name))).mtimeMs }] : []
   })
 
-  return (await Promise.all(found)).flat().sort((a, b) => b.writtenMs - a.writtenMs)
+  return (await Promise.all(reads)).flat().sort((a, b) => b.writtenMs - a.writtenMs)
 }
 
-const storedFor = async (root: string, processor: string | undefined): Promise<ReadyBundle[]> =>
-  (await storedBundles(root))
+const listBundlesByArchitecture = async (
+  root: string,
+  processor: string | undefined,
+): Promise<ReadyBundle[]> =>
+  (await listStoredBundles(root))
     .map(({ bundle }) => bundle)
     .filter((bundle) => processorOf(bundle) === processorOf({ processor }))
 
 /**
- * The finished bundles with the wanted programs of Kubernetes, whatever their other parts, the last
- * written one first.
+ * The finished bundles with the desired Kubernetes binaries, whatever their other parts, newest
+ * first.
  */
 export const bundlesWithKubernetes = async (
   root: string,
   { kubernetesVersion, kubernetesDigest, processor }: Desired,
 ): Promise<ReadyBundle[]> =>
-  (await storedFor(root, processor)).filter(
-    (one) =>
-      one.kubernetesVersion === kubernetesVersion &&
-      (kubernetesDigest ?? one.kubernetesDigest) === one.kubernetesDigest,
+  (await listBundlesByArchitecture(root, processor)).filter(
+    (bundle) =>
+      bundle.kubernetesVersion === kubernetesVersion &&
+      (kubernetesDigest ?? bundle.kubernetesDigest) === bundle.kubernetesDigest,
   )
 
 /**
- * A finished bundle of another version of quorate, with the same programs as the bundle with this
+ * A finished bundle of another version of quorate, with the same binaries as the bundle with this
  * digest.
  */
 export const readyWithSamePrograms = async (
@@ -170,16 +174,16 @@ export const readyWithSamePrograms = async (
   }: Pick<Bundle, 'digest'> & Pick<Desired, 'kubernetesDigest' | 'processor'>,
   sources: readonly Source[],
 ): Promise<ReadyBundle | undefined> => {
-  const stored = (await storedFor(root, processor)).filter(
-    (one) =>
-      sources.includes(one.source) &&
-      (kubernetesDigest ?? one.kubernetesDigest) === one.kubernetesDigest,
+  const stored = (await listBundlesByArchitecture(root, processor)).filter(
+    (bundle) =>
+      sources.includes(bundle.source) &&
+      (kubernetesDigest ?? bundle.kubernetesDigest) === bundle.kubernetesDigest,
   )
 
-  const same = [digest, sameProgramsAs[digest]].flatMap((one) =>
-    stored.filter((bundle) => bundle.digest === one),
+  const matches = [digest, sameProgramsAs[digest]].flatMap((candidate) =>
+    stored.filter((bundle) => bundle.digest === candidate),
   )
-  return same.find(isForLabs) ?? same[0]
+  return matches.find(isForLabs) ?? matches[0]
 }
 
 /** Paths are stored relative to the cache, so that an archive of it works on another computer. */
@@ -187,27 +191,27 @@ export const writeReady = (root: string, key: string, bundle: ReadyBundle): Prom
   storeReady(
     root,
     readyName(key, bundle.source),
-    withPaths(bundle, (path) => path.slice(root.length + 1)),
+    mapPaths(bundle, (path) => path.slice(root.length + 1)),
   )
 
 /** Writes a ready file whose paths are already relative, atomically. */
 export const storeReady = (root: string, name: string, stored: ReadyBundle): Promise<void> =>
   replaceFile(join(root, name), JSON.stringify(stored, undefined, 2), { mode: 0o644 })
 
-/** sha256 of each object's list of digests, by label. */
+/** sha256 of each object's manifest, by label. */
 export const digestsOfObjects = async (
   root: string,
   labels: readonly string[],
 ): Promise<Record<string, string>> => {
   const sorted = [...new Set(labels)].sort()
-  const lists = await Promise.all(
+  const manifests = await Promise.all(
     sorted.map((label) => readFile(join(root, 'objects', label, manifestName))),
   )
 
-  return Object.fromEntries(sorted.map((label, n) => [label, sha256(lists[n] ?? '')]))
+  return Object.fromEntries(sorted.map((label, index) => [label, sha256(manifests[index] ?? '')]))
 }
 
-const sources: readonly Source[] = ['modules', 'releases']
+const allSources: readonly Source[] = ['modules', 'releases']
 
 /** Whether this version of quorate stores a bundle under this name. */
 export const isCurrent = async (
@@ -219,45 +223,45 @@ export const isCurrent = async (
   name === readyName(await readyKey(desiredOf(bundle), dir), bundle.source)
 
 /**
- * Every finished bundle of these pins, by version of Kubernetes, then by the number of optional
+ * Every finished bundle of these pins, by Kubernetes version, then by the number of optional
  * parts, then the oldest first.
  */
 export const readyBundles = async (
   root: string,
   dir?: string,
 ): Promise<{ key: string; desired: Desired; bundle: ReadyBundle }[]> => {
-  const found = []
-  for (const { key, bundle } of await storedBundles(root)) {
+  const currentBundles = []
+  for (const { key, bundle } of await listStoredBundles(root)) {
     if (await isCurrent(readyName(key, bundle.source), bundle, dir)) {
-      found.push({ key, desired: desiredOf(bundle), bundle })
+      currentBundles.push({ key, desired: desiredOf(bundle), bundle })
     }
   }
 
-  const parts = ({ optional = [] }: Desired): number => optional.length
-  return found
+  const countParts = ({ optional = [] }: Desired): number => optional.length
+  return currentBundles
     .reverse()
     .sort(
       ({ desired: a }, { desired: b }) =>
-        compareVersions(a.kubernetesVersion, b.kubernetesVersion) || parts(a) - parts(b),
+        compareVersions(a.kubernetesVersion, b.kubernetesVersion) || countParts(a) - countParts(b),
     )
 }
 
 /** The bundle of a cluster, if it is ready. Creates nothing. */
 export const findBundle = async (desired: Desired): Promise<ReadyBundle | undefined> => {
-  const [last] = isPinned(desired.kubernetesVersion)
+  const [latest] = isPinned(desired.kubernetesVersion)
     ? []
     : await bundlesWithKubernetes(cacheRoot(), desired)
 
   return readReady(
     cacheRoot(),
-    await readyKey({ ...desired, kubernetesDigest: last?.kubernetesDigest }),
-    sources,
+    await readyKey({ ...desired, kubernetesDigest: latest?.kubernetesDigest }),
+    allSources,
   )
 }
 
 /**
- * What the machines of a cluster get from its bundle. Without a finished bundle, it follows from
- * the pins, which take longer to read.
+ * The digest and binary versions of a cluster's bundle. Without a finished bundle, they are derived
+ * from the pins, which is slower.
  */
 export const contentOf = async (desired: Desired): Promise<Pick<Bundle, 'digest' | 'versions'>> => {
   const bundle = await findBundle(desired)
@@ -266,13 +270,15 @@ export const contentOf = async (desired: Desired): Promise<Pick<Bundle, 'digest'
   return { digest: await contentKey(pins, pinsDir), versions: programVersions(pins) }
 }
 
-/** Paths of the programs of a cluster's bundle, if the cache has them. Creates nothing. */
-export const findBinaries = async (desired: Desired): Promise<Bundle['binaries'] | undefined> =>
-  (
-    (await findBundle(desired)) ??
-    (await readyWithSamePrograms(
-      cacheRoot(),
-      { ...(await contentOf(desired)), processor: desired.processor },
-      sources,
-    ))
-  )?.binaries
+/** Paths of the binaries of a cluster's bundle, if the cache has them. Creates nothing. */
+export const findBinaries = async (desired: Desired): Promise<Bundle['binaries'] | undefined> => {
+  const bundle = await findBundle(desired)
+  if (bundle) return bundle.binaries
+
+  const equivalentBundle = await readyWithSamePrograms(
+    cacheRoot(),
+    { ...(await contentOf(desired)), processor: desired.processor },
+    allSources,
+  )
+  return equivalentBundle?.binaries
+}

@@ -12,7 +12,7 @@ export interface LayerSource {
   headers: Record<string, string>
 }
 
-const accepted = [
+const acceptedMediaTypes = [
   'application/vnd.oci.image.index.v1+json',
   'application/vnd.docker.distribution.manifest.list.v2+json',
   'application/vnd.oci.image.manifest.v1+json',
@@ -36,14 +36,15 @@ export const parseReference = (reference: string): { host: string; name: string;
  * Requests an anonymous token if the registry requires one (Bearer
  * realm="...",service="...",scope="...").
  */
-const tokenFor = async (challenge: string, options: HttpOptions): Promise<string | undefined> => {
-  const given = Object.fromEntries(
+const fetchToken = async (challenge: string, options: HttpOptions): Promise<string | undefined> => {
+  const parameters = Object.fromEntries(
     [...challenge.matchAll(/(\w+)="([^"]*)"/g)].map(([, key, value]) => [key, value]),
   )
-  if (!/^bearer /i.test(challenge) || !given.realm) return undefined
+  if (!/^bearer /i.test(challenge) || !parameters.realm) return undefined
 
-  const url = new URL(given.realm)
-  for (const key of ['service', 'scope']) if (given[key]) url.searchParams.set(key, given[key])
+  const url = new URL(parameters.realm)
+  for (const key of ['service', 'scope'])
+    if (parameters[key]) url.searchParams.set(key, parameters[key])
 
   const response = JSON.parse((await getText(url.href, options)).text) as {
     token?: string
@@ -55,26 +56,26 @@ const tokenFor = async (challenge: string, options: HttpOptions): Promise<string
 
 /**
  * Layers of an image for an architecture. The last one comes first, because it usually contains the
- * programs. `digest` is that of the image's manifest or index. Throws digest-mismatch,
+ * binaries. `digest` is that of the image's manifest or index. Throws digest-mismatch,
  * download-failed.
  */
 export const imageLayers = async (
   reference: string,
   digest: string,
   options: HttpOptions = {},
-  processor = defaultProcessor(),
+  architecture = defaultProcessor(),
 ): Promise<LayerSource[]> => {
   const { host, name } = parseReference(reference)
-  const base = mirrored(`https://${host}/v2/${name}`)
-  const headers: Record<string, string> = { accept: accepted }
+  const baseUrl = mirrored(`https://${host}/v2/${name}`)
+  const headers: Record<string, string> = { accept: acceptedMediaTypes }
 
-  const manifest = async (
-    which: string,
+  const fetchManifest = async (
+    expectedDigest: string,
   ): Promise<{ manifests?: Descriptor[]; layers?: Descriptor[] }> => {
-    const url = `${base}/manifests/${which}`
+    const url = `${baseUrl}/manifests/${expectedDigest}`
     let response = await getText(url, { ...options, headers })
     if (response.status === 401) {
-      const token = await tokenFor(response.headers.get('www-authenticate') ?? '', options)
+      const token = await fetchToken(response.headers.get('www-authenticate') ?? '', options)
       if (token) headers.authorization = `Bearer ${token}`
       response = await getText(url, { ...options, headers })
     }
@@ -86,48 +87,48 @@ export const imageLayers = async (
       })
     }
 
-    const found = `sha256:${sha256(response.text)}`
-    if (found !== which) {
+    const actualDigest = `sha256:${sha256(response.text)}`
+    if (actualDigest !== expectedDigest) {
       throw problemError('digest-mismatch', {
         name: `${reference} from ${url}`,
-        found,
-        expected: which,
+        found: actualDigest,
+        expected: expectedDigest,
       })
     }
 
     return JSON.parse(response.text)
   }
 
-  let top = await manifest(digest)
-  if (top.manifests) {
-    const mine = top.manifests.find(
+  let imageManifest = await fetchManifest(digest)
+  if (imageManifest.manifests) {
+    const platformEntry = imageManifest.manifests.find(
       (candidate) =>
-        candidate.platform?.os === 'linux' && candidate.platform.architecture === processor,
+        candidate.platform?.os === 'linux' && candidate.platform.architecture === architecture,
     )
-    if (!mine) {
+    if (!platformEntry) {
       throw problemError('download-failed', {
-        url: `${base}/manifests/${digest}`,
-        reason: `no image for linux/${processor}`,
+        url: `${baseUrl}/manifests/${digest}`,
+        reason: `no image for linux/${architecture}`,
       })
     }
 
-    top = await manifest(mine.digest)
+    imageManifest = await fetchManifest(platformEntry.digest)
   }
 
-  const { accept: _, ...rest } = headers
-  return (top.layers ?? []).reverse().map((layer) => {
+  const { accept: _, ...authHeaders } = headers
+  return (imageManifest.layers ?? []).reverse().map((layer) => {
     if (!/^sha256:[0-9a-f]{64}$/.test(layer.digest)) {
       throw problemError('download-failed', {
-        url: `${base}/manifests/${digest}`,
+        url: `${baseUrl}/manifests/${digest}`,
         reason: `a layer with the digest "${layer.digest}"`,
       })
     }
 
     return {
-      url: `${base}/blobs/${layer.digest}`,
+      url: `${baseUrl}/blobs/${layer.digest}`,
       digest: layer.digest,
       size: layer.size,
-      headers: rest,
+      headers: authHeaders,
     }
   })
 }

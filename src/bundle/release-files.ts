@@ -23,10 +23,10 @@ export const releaseFiles = async (
   { url = '', image, digest, processor }: ReleasePin,
   options: HttpOptions,
 ): Promise<ReleaseFile[]> => {
-  const official = image ?? url
+  const upstreamUrl = image ?? url
   if (!digest) {
     throw problemError('download-failed', {
-      url: official,
+      url: upstreamUrl,
       reason: 'bundle/releases.sum contains no digest of it',
     })
   }
@@ -38,23 +38,26 @@ export const releaseFiles = async (
     }))
   }
 
-  const from = mirrored(official)
+  const downloadUrl = mirrored(upstreamUrl)
   return [
     {
-      name: official.split('/').at(-1) ?? official,
-      url: from,
+      name: upstreamUrl.split('/').at(-1) ?? upstreamUrl,
+      url: downloadUrl,
       digest,
-      size: await sizeAt(from, options),
+      size: await sizeAt(downloadUrl, options),
     },
   ]
 }
 
 /** Kubernetes publishes the checksum of each file next to it. Throws download-failed. */
-export const publishedDigest = async (official: string, options: HttpOptions): Promise<string> => {
-  const url = `${mirrored(official)}.sha512`
+export const publishedDigest = async (
+  upstreamUrl: string,
+  options: HttpOptions,
+): Promise<string> => {
+  const url = `${mirrored(upstreamUrl)}.sha512`
   const [checksum] = /^[0-9a-f]{128}\b/.exec((await getText(url, options)).text.trim()) ?? []
   if (!checksum) {
-    throw problemError('download-failed', { url, reason: 'the answer is not a checksum' })
+    throw problemError('download-failed', { url, reason: 'the response is not a checksum' })
   }
 
   return `sha512:${checksum}`

@@ -1,6 +1,6 @@
-/** Fills a program's name into a pinned path. */
-export const filled = (template: string, program: string): string =>
-  template.replaceAll('{program}', program)
+/** Fills a binary's name into a pinned path. */
+export const filled = (template: string, binary: string): string =>
+  template.replaceAll('{program}', binary)
 
 /**
  * QUORATE_RELEASES_URL replaces the scheme: a mirror serves https://HOST/PATH as MIRROR/HOST/PATH.

@@ -14,7 +14,7 @@ export interface Response {
   body: AsyncIterable<Buffer>
 }
 
-interface Request {
+interface RequestOptions {
   method: 'GET' | 'HEAD'
   headers: Record<string, string>
   signal: AbortSignal
@@ -27,13 +27,13 @@ interface Request {
 export const proxyFor = (url: URL, env: NodeJS.ProcessEnv = process.env): URL | undefined =>
   /^(localhost|127\..*|\[::1\])$/.test(url.hostname) ? undefined : proxyInEnvironment(url, env)
 
-const clientOf = ({ protocol }: URL): typeof http | typeof https =>
+const getHttpModule = ({ protocol }: URL): typeof http | typeof https =>
   protocol === 'https:' ? https : http
 
-const trustFor = ({ protocol }: URL): https.RequestOptions =>
+const getTlsOptions = ({ protocol }: URL): https.RequestOptions =>
   protocol === 'https:' ? { ca: trustedCAs() } : {}
 
-const credentials = ({ username, password }: URL): Record<string, string> => {
+const buildProxyAuthHeader = ({ username, password }: URL): Record<string, string> => {
   const text = `${decodeURIComponent(username)}:${decodeURIComponent(password)}`
   return username === ''
     ? {}
@@ -41,15 +41,22 @@ const credentials = ({ username, password }: URL): Record<string, string> => {
 }
 
 /** Opens a connection to a server through a proxy (RFC 9110, CONNECT). */
-const tunnel = async (
+const openTunnel = async (
   proxy: URL,
   { hostname, port }: URL,
   signal: AbortSignal,
 ): Promise<Duplex> => {
   const path = `${hostname}:${port || 443}`
-  const headers = { host: path, ...credentials(proxy) }
-  const request = clientOf(proxy)
-    .request(proxy, { method: 'CONNECT', path, headers, signal, agent: false, ...trustFor(proxy) })
+  const headers = { host: path, ...buildProxyAuthHeader(proxy) }
+  const request = getHttpModule(proxy)
+    .request(proxy, {
+      method: 'CONNECT',
+      path,
+      headers,
+      signal,
+      agent: false,
+      ...getTlsOptions(proxy),
+    })
     .end()
   const [response, socket] = (await once(request, 'connect')) as [http.IncomingMessage, Duplex]
   if (response.statusCode === 200) return socket
@@ -58,38 +65,44 @@ const tunnel = async (
   throw new Error(`the proxy ${proxy.host} returned status ${response.statusCode}`)
 }
 
-const send = async (url: URL, { signal, ...options }: Request): Promise<http.IncomingMessage> => {
+const send = async (
+  url: URL,
+  { signal, ...options }: RequestOptions,
+): Promise<http.IncomingMessage> => {
   const proxy = proxyFor(url)
   const headers = {
     ...options.headers,
     host: url.host,
-    ...(proxy && url.protocol === 'http:' ? credentials(proxy) : {}),
+    ...(proxy && url.protocol === 'http:' ? buildProxyAuthHeader(proxy) : {}),
   }
 
-  const all = { ...options, headers, signal, ...trustFor(url) }
-  const request =
-    proxy === undefined
-      ? clientOf(url).request(url, all)
-      : url.protocol === 'http:'
-        ? clientOf(proxy).request(proxy, { ...all, ...trustFor(proxy), path: url.href })
-        : https.request(url, {
-            ...all,
-            agent: false,
-            socket: await tunnel(proxy, url, signal),
-          } as object)
+  const requestOptions = { ...options, headers, signal, ...getTlsOptions(url) }
+  let request: http.ClientRequest
+  if (proxy === undefined) {
+    request = getHttpModule(url).request(url, requestOptions)
+  } else if (url.protocol === 'http:') {
+    request = getHttpModule(proxy).request(proxy, {
+      ...requestOptions,
+      ...getTlsOptions(proxy),
+      path: url.href,
+    })
+  } else {
+    const socket = await openTunnel(proxy, url, signal)
+    request = https.request(url, { ...requestOptions, agent: false, socket } as object)
+  }
 
-  const answered = once(request.end(), 'response')
+  const responseEvent = once(request.end(), 'response')
   // Later errors also end the body, which reports them.
   request.on('error', fallBackTo(undefined))
 
-  const [response] = (await answered) as [http.IncomingMessage]
+  const [response] = (await responseEvent) as [http.IncomingMessage]
   return response
 }
 
-const mostRedirects = 5
+const maxRedirects = 5
 
 /** Requests an address and follows redirects. Credentials are sent only to the first server. */
-export const request = async (address: string, options: Request): Promise<Response> => {
+export const request = async (address: string, options: RequestOptions): Promise<Response> => {
   let url = new URL(address)
   let { headers } = options
   for (let redirects = 0; ; redirects++) {
@@ -98,7 +111,8 @@ export const request = async (address: string, options: Request): Promise<Respon
     })
     const { statusCode: status = 0 } = response
     const { location } = response.headers
-    if (status < 300 || status >= 400 || location === undefined || redirects === mostRedirects) {
+    const isRedirect = status >= 300 && status < 400 && location !== undefined
+    if (!isRedirect || redirects === maxRedirects) {
       const pairs = Object.entries(response.headers).map(([name, value]): [string, string] => [
         name,
         String(value),

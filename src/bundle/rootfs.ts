@@ -13,7 +13,7 @@ import type { Pins } from './pins.js'
 import { type Amount, shownStep } from './progress.js'
 
 /** Documentation and translations, which a machine does not need. */
-const excluded = [
+const excludedPaths = [
   '/usr/share/man/*',
   '/usr/share/doc/*',
   '/usr/share/locale/*',
@@ -22,20 +22,20 @@ const excluded = [
 ]
 
 /**
- * Settings of dpkg. They are written after mmdebstrap has extracted the first packages: with its
+ * Writes the dpkg settings after mmdebstrap has extracted the first packages. With mmdebstrap's own
  * option for them, it starts Python for each package, which takes a quarter of the time. dpkg need
- * not wait for the disk, because the cache does that once at the end.
+ * not sync to disk, because the cache does that once at the end.
  */
-const setUpDpkg = [
-  `printf 'path-exclude=%s\\n' ${excluded.map(shellQuote).join(' ')} > "$1"/etc/dpkg/dpkg.cfg.d/no-documentation`,
+const dpkgSetupHook = [
+  `printf 'path-exclude=%s\\n' ${excludedPaths.map(shellQuote).join(' ')} > "$1"/etc/dpkg/dpkg.cfg.d/no-documentation`,
   'echo force-unsafe-io > "$1"/etc/dpkg/dpkg.cfg.d/no-sync',
-  `rm -rf ${excluded.map((path) => `"\${1:?}"${path}`).join(' ')}`,
+  `rm -rf ${excludedPaths.map((path) => `"\${1:?}"${path}`).join(' ')}`,
 ].join(' && ')
 
-const setUp = (debian: Pins['debian']): string =>
+const renderSetupHook = (debian: Pins['debian']): string =>
   [
     'set -e',
-    // Packages enable their programs at boot. quorate starts them when their configuration exists.
+    // Packages enable their services at boot. quorate starts them when their configuration exists.
     // This computer may have no systemctl.
     `chroot "$1" systemctl --quiet disable ${debian.disable.join(' ')}`,
     `chroot "$1" systemctl --quiet mask ${debian.mask.join(' ')}`,
@@ -47,13 +47,13 @@ const setUp = (debian: Pins['debian']): string =>
 
 /** Label of the root file system in the cache. */
 export const rootfsLabel = (debian: Pins['debian']): string =>
-  `rootfs-${keyOf(debian, setUpDpkg, setUp(debian), process.arch)}`
+  `rootfs-${keyOf(debian, dpkgSetupHook, renderSetupHook(debian), process.arch)}`
 
 /**
- * The settings of this computer can contain passwords, and an exported root file system is used on
- * other computers.
+ * Resets apt to Debian's servers. The local settings can contain passwords, and an exported root
+ * file system is used on other computers.
  */
-const forgetMirror = (suite: string): string =>
+const renderMirrorResetHook = (suite: string): string =>
   `rm -f "$1"/etc/apt/apt.conf.d/99mmdebstrap "$1"/etc/apt/sources.list.d/*; printf %s ${shellQuote(sourcesOf(debianServers, suite))} > "$1"/etc/apt/sources.list`
 
 const stages = [
@@ -69,41 +69,41 @@ const stages = [
  * computer. It contains no keys: each machine gets its own host keys. Throws root-filesystem-failed
  * with the last lines of mmdebstrap's output.
  */
-const makeRootfs = async (
+const buildRootfs = async (
   dir: string,
   debian: Pins['debian'],
   source: DebianSource,
-  amount: Amount,
+  reportProgress: Amount,
   signal?: AbortSignal,
 ): Promise<void> => {
-  const [settings, sources] = [join(dir, 'apt.conf'), join(dir, 'sources.list')]
-  await writeFile(settings, source.settings, { mode: 0o600 })
-  await writeFile(sources, sourcesOf(source.mirror, debian.suite), { mode: 0o600 })
+  const [settingsPath, sourcesPath] = [join(dir, 'apt.conf'), join(dir, 'sources.list')]
+  await writeFile(settingsPath, source.settings, { mode: 0o600 })
+  await writeFile(sourcesPath, sourcesOf(source.mirror, debian.suite), { mode: 0o600 })
 
   const argv: [string, ...string[]] = [
     'mmdebstrap',
     '--variant=minbase',
     '--mode=root',
     `--keyring=${source.keyring}`,
-    `--aptopt=${settings}`,
+    `--aptopt=${settingsPath}`,
     `--include=${debian.packages.join(',')}`,
-    `--extract-hook=${setUpDpkg}`,
-    `--customize-hook=${setUp(debian)}`,
-    `--customize-hook=${forgetMirror(debian.suite)}`,
+    `--extract-hook=${dpkgSetupHook}`,
+    `--customize-hook=${renderSetupHook(debian)}`,
+    `--customize-hook=${renderMirrorResetHook(debian.suite)}`,
     debian.suite,
     join(dir, 'root'),
-    sources,
+    sourcesPath,
   ]
 
   let stage = 0
-  const show = (): void => amount(stage, stages.length, 'stages', stages[stage])
-  show()
+  const showStage = (): void => reportProgress(stage, stages.length, 'stages', stages[stage])
+  showStage()
 
   const onLine = (line: string): void => {
-    const next = stageOf(line)
+    const next = parseStage(line)
     if (next <= stage) return
     stage = next
-    show()
+    showStage()
   }
 
   const result = await runProcess(contained(argv, { alone: true }), {
@@ -116,8 +116,8 @@ const makeRootfs = async (
     throw problemError('root-filesystem-failed', { output: result.stderr.trim().slice(-600) })
   }
 
-  await Promise.all([rm(settings), rm(sources)])
-  amount(stages.length, stages.length, 'stages')
+  await Promise.all([rm(settingsPath), rm(sourcesPath)])
+  reportProgress(stages.length, stages.length, 'stages')
 }
 
 /** Returns the path of a root file system, and creates it if the cache does not contain it. */
@@ -130,20 +130,25 @@ export const ensureRootfs = async (
   const label = rootfsLabel(debian)
   if (!cache.find(label)) await ensureHostPackages(emit, 'rootfs')
 
-  const make = (out: string, amount: Amount): Promise<void> =>
+  const build = (outDir: string, reportProgress: Amount): Promise<void> =>
     withDebianSource(debian.suite, options, (source) =>
-      makeRootfs(out, debian, source, amount, options.signal),
+      buildRootfs(outDir, debian, source, reportProgress, options.signal),
     )
 
-  const work = (amount: Amount) => cache.produce(label, (out) => make(out, amount), options)
-  return join(
-    await shownStep(emit, 'bundle/rootfs', 'Debian root file system', work, options.signal),
-    'root',
+  const produce = (reportProgress: Amount) =>
+    cache.produce(label, (outDir) => build(outDir, reportProgress), options)
+  const dir = await shownStep(
+    emit,
+    'bundle/rootfs',
+    'Debian root file system',
+    produce,
+    options.signal,
   )
+  return join(dir, 'root')
 }
 
 /** mmdebstrap prints each stage on standard error when it starts. */
-const stageOf = (line: string): number =>
+const parseStage = (line: string): number =>
   [
     /update/,
     /downloading packages/,

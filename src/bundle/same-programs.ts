@@ -1,6 +1,6 @@
 /**
- * By the digest of a bundle, that of an earlier bundle with the same programs, in which only the
- * tags of images differ. Its programs are neither built nor installed again.
+ * Maps a bundle's digest to the digest of an earlier bundle that has the same binaries and differs
+ * only in image tags. Those binaries are neither rebuilt nor reinstalled.
  */
 export const sameProgramsAs: Readonly<Record<string, string>> = {
   // v1.36.3 and v1.37.3, each without and with MetalLB.

@@ -3,12 +3,12 @@ import { ProblemError, problemError } from '../model/problem.js'
 import { problemCodes } from '../model/problem-codes.js'
 
 /**
- * Growth of an empty cache: programs 0.9 GB, images 0.6, their unpacked store 1.1, root file system
- * 0.4, plus temporary files.
+ * Disk space for a build with an empty cache: binaries 0.9 GB, images 0.6, their unpacked store
+ * 1.1, root file system 0.4, plus temporary files.
  */
 export const coldBytes = 5 * 1024 ** 3
 
-const mebibytes = (bytes: number): number => Math.round(bytes / 1024 ** 2)
+const toMebibytes = (bytes: number): number => Math.round(bytes / 1024 ** 2)
 
 /**
  * Throws cache-disk-full before any work starts if the disk of a directory has less than
@@ -17,28 +17,29 @@ const mebibytes = (bytes: number): number => Math.round(bytes / 1024 ** 2)
 export const requireSpace = async (dir: string, neededBytes: number): Promise<void> => {
   await mkdir(dir, { recursive: true })
   const { bavail, bsize } = await statfs(dir)
-  const free = bavail * bsize
-  if (free < neededBytes) {
+  const freeBytes = bavail * bsize
+  if (freeBytes < neededBytes) {
     throw problemError('cache-disk-full', {
-      where: `the bundle in ${dir} (${mebibytes(free)} MiB free, ${mebibytes(neededBytes)} MiB needed)`,
+      where: `the bundle in ${dir} (${toMebibytes(freeBytes)} MiB free, ${toMebibytes(neededBytes)} MiB needed)`,
     })
   }
 }
 
 /**
- * Converts the errors of a full disk, from system calls and from programs, to cache-disk-full.
+ * Converts the errors of a full disk, from system calls and from commands, to cache-disk-full.
  * Returns other errors unchanged.
  */
-export const asDiskFull = (error: unknown, where: string): unknown => {
+export const asDiskFull = (error: unknown, location: string): unknown => {
   const code = (error as NodeJS.ErrnoException | undefined)?.code
   const output = error instanceof ProblemError ? JSON.stringify(error.problem.data) : ''
-  const full =
+  const isDiskFull =
     code === 'ENOSPC' ||
     code === 'EDQUOT' ||
     /no space left on device|disk quota exceeded/i.test(output)
 
-  return full &&
-    !(error instanceof ProblemError && error.problem.code === problemCodes['cache-disk-full'])
-    ? problemError('cache-disk-full', { where }, { cause: error })
-    : error
+  const isConverted =
+    error instanceof ProblemError && error.problem.code === problemCodes['cache-disk-full']
+  if (!isDiskFull || isConverted) return error
+
+  return problemError('cache-disk-full', { where: location }, { cause: error })
 }

@@ -5,11 +5,11 @@ import type { Amount } from './progress.js'
 
 /** tar counts in records of 20 blocks. */
 const recordBytes = 10_240
-const stepRecords = 4_000
+const checkpointRecords = 4_000
 
 /**
  * Runs tar for whole trees: it preserves owners, links, devices and file capabilities, which the
- * root file system needs. With GNU tar, it reports the bytes done of `totalBytes` about every 40
+ * root file system needs. With GNU tar, it reports progress about every 40
  * MB. Throws command-failed with tar's output. A file that "changed" during archiving is not an
  * error: machines create links to files of the cache, which changes their inode. The content is
  * compared with its digest before, and again at import.
@@ -17,24 +17,24 @@ const stepRecords = 4_000
 export const runTar = async (
   args: readonly string[],
   totalBytes: number,
-  amount: Amount,
+  reportProgress: Amount,
   signal?: AbortSignal,
 ): Promise<void> => {
   const isGnu = (await runProcess(['tar', '--version'])).stdout.includes('GNU tar')
-  const ofGnu = [
+  const gnuFlags = [
     '--xattrs',
     '--xattrs-include=*',
-    `--checkpoint=${stepRecords}`,
+    `--checkpoint=${checkpointRecords}`,
     '--checkpoint-action=echo=%u',
   ]
 
-  const creating = args.includes('-cf')
+  const createFlags = args.includes('-cf')
     ? ['--format=posix', isGnu ? '--sort=name' : '--no-xattrs']
     : []
-  const known = ['--numeric-owner', ...creating, ...(isGnu ? ofGnu : [])]
-  amount(0, totalBytes, 'bytes')
+  const flags = ['--numeric-owner', ...createFlags, ...(isGnu ? gnuFlags : [])]
+  reportProgress(0, totalBytes, 'bytes')
 
-  const argv = contained(['tar', ...known, ...args])
+  const argv = contained(['tar', ...flags, ...args])
   const result = await runProcess(argv, {
     timeoutMs: 3_600_000,
     // Otherwise, the tar of macOS adds a file ._NAME for each file with attributes.
@@ -43,19 +43,22 @@ export const runTar = async (
     ...(signal ? { signal } : {}),
     onLine: (line) => {
       const [, records] = /^tar: (\d+)$/.exec(line) ?? []
-      if (records) amount(Math.min(totalBytes, Number(records) * recordBytes), totalBytes, 'bytes')
+      if (records)
+        reportProgress(Math.min(totalBytes, Number(records) * recordBytes), totalBytes, 'bytes')
     },
   })
 
-  const linked = isGnu && result.exit === 1 && args.includes('-cf')
-  const lines = result.stderr.split('\n').filter((line) => line !== '' && !/^tar: \d+$/.test(line))
-  if (result.exit !== 0 && !linked) {
+  const isFileChangedWarning = isGnu && result.exit === 1 && args.includes('-cf')
+  const errorLines = result.stderr
+    .split('\n')
+    .filter((line) => line !== '' && !/^tar: \d+$/.test(line))
+  if (result.exit !== 0 && !isFileChangedWarning) {
     throw problemError('command-failed', {
       command: `tar ${args.join(' ')}`,
       exit: result.exit,
-      stderr: lines.join('\n').slice(-600),
+      stderr: errorLines.join('\n').slice(-600),
     })
   }
 
-  amount(totalBytes, totalBytes, 'bytes')
+  reportProgress(totalBytes, totalBytes, 'bytes')
 }

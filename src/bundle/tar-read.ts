@@ -8,33 +8,34 @@ export interface TarEntry {
   body: AsyncGenerator<Buffer>
 }
 
-const block = 512
+const blockBytes = 512
 
 /** Reads a stream in chunks of the requested size. */
-class Reader {
+class ChunkReader {
   #rest = Buffer.alloc(0)
   readonly #chunks: AsyncIterator<Buffer | string>
+
   constructor(source: AsyncIterable<Buffer | string>) {
     this.#chunks = source[Symbol.asyncIterator]()
   }
 
-  /** Returns at least one and at most `most` bytes; undefined at the end. */
-  async some(most: number): Promise<Buffer | undefined> {
+  /** Returns at least one and at most `maxBytes` bytes; undefined at the end. */
+  async readUpTo(maxBytes: number): Promise<Buffer | undefined> {
     while (this.#rest.length === 0) {
       const next = await this.#chunks.next()
       if (next.done) return undefined
       this.#rest = Buffer.from(next.value)
     }
 
-    const taken = this.#rest.subarray(0, most)
-    this.#rest = this.#rest.subarray(taken.length)
-    return taken
+    const chunk = this.#rest.subarray(0, maxBytes)
+    this.#rest = this.#rest.subarray(chunk.length)
+    return chunk
   }
 
-  async exactly(size: number): Promise<Buffer> {
+  async readExactly(size: number): Promise<Buffer> {
     const parts: Buffer[] = []
     for (let missing = size; missing > 0; ) {
-      const part = await this.some(missing)
+      const part = await this.readUpTo(missing)
       if (!part) throw new Error('the archive ends too early')
       parts.push(part)
       missing -= part.length
@@ -44,39 +45,44 @@ class Reader {
   }
 }
 
-const text = (header: Buffer, from: number, length: number): string => {
-  const field = header.subarray(from, from + length)
+const readText = (header: Buffer, offset: number, length: number): string => {
+  const field = header.subarray(offset, offset + length)
   const end = field.indexOf(0)
   return field.subarray(0, end < 0 ? length : end).toString('utf8')
 }
 
 /** Octal text, or base 256 if the first bit is set (GNU, for sizes from 8 GiB). */
-const number = (header: Buffer, from: number, length: number): number => {
-  if (((header[from] ?? 0) & 0x80) !== 0) return Number(header.readBigUInt64BE(from + length - 8))
-  const digits = text(header, from, length).trim()
+const readNumber = (header: Buffer, offset: number, length: number): number => {
+  if (((header[offset] ?? 0) & 0x80) !== 0)
+    return Number(header.readBigUInt64BE(offset + length - 8))
+  const digits = readText(header, offset, length).trim()
   if (!/^[0-7]*$/.test(digits)) throw new Error('not a tar archive')
   return digits === '' ? 0 : Number.parseInt(digits, 8)
 }
 
-const checkSum = (header: Buffer): void => {
-  const sum = header.reduce((all, byte, at) => all + (at >= 148 && at < 156 ? 32 : byte), 0)
-  if (sum !== number(header, 148, 8)) throw new Error('not a tar archive')
+const verifyChecksum = (header: Buffer): void => {
+  // The checksum field itself, bytes 148 to 155, counts as spaces.
+  const sum = header.reduce(
+    (total, byte, offset) => total + (offset >= 148 && offset < 156 ? 32 : byte),
+    0,
+  )
+  if (sum !== readNumber(header, 148, 8)) throw new Error('not a tar archive')
 }
 
 /** Records "LENGTH KEY=VALUE\n" of POSIX.1-2001 extended headers. */
-const paxRecords = (body: Buffer): Record<string, string> => {
+const parsePaxRecords = (body: Buffer): Record<string, string> => {
   const records: Record<string, string> = {}
-  for (let at = 0; at < body.length; ) {
-    const space = body.indexOf(32, at)
-    const length = Number(body.subarray(at, space).toString('latin1'))
+  for (let offset = 0; offset < body.length; ) {
+    const space = body.indexOf(32, offset)
+    const length = Number(body.subarray(offset, space).toString('latin1'))
     if (space < 0 || !(length > 0)) throw new Error('a damaged extended header')
 
     const [key = '', ...value] = body
-      .subarray(space + 1, at + length - 1)
+      .subarray(space + 1, offset + length - 1)
       .toString('utf8')
       .split('=')
     records[key] = value.join('=')
-    at += length
+    offset += length
   }
 
   return records
@@ -87,53 +93,53 @@ const paxRecords = (body: Buffer): Record<string, string> => {
  * Error if the data is not an archive or is incomplete.
  */
 export async function* readTar(source: AsyncIterable<Buffer | string>): AsyncGenerator<TarEntry> {
-  const reader = new Reader(source)
+  const reader = new ChunkReader(source)
   let extended: Record<string, string> = {}
   for (;;) {
-    const header = await reader.exactly(block)
+    const header = await reader.readExactly(blockBytes)
     if (header.every((byte) => byte === 0)) return
 
-    checkSum(header)
-    const type = text(header, 156, 1) || '0'
-    const size = extended.size === undefined ? number(header, 124, 12) : Number(extended.size)
-    const padding = (block - (size % block)) % block
+    verifyChecksum(header)
+    const type = readText(header, 156, 1) || '0'
+    const size = extended.size === undefined ? readNumber(header, 124, 12) : Number(extended.size)
+    const padding = (blockBytes - (size % blockBytes)) % blockBytes
 
     if (type === 'x' || type === 'g' || type === 'L' || type === 'K') {
       if (size > 1 << 20) throw new Error('a damaged extended header')
 
-      const body = await reader.exactly(size)
-      await reader.exactly(padding)
-      if (type === 'x') extended = { ...extended, ...paxRecords(body) }
-      if (type === 'L') extended.path = text(body, 0, size)
+      const body = await reader.readExactly(size)
+      await reader.readExactly(padding)
+      if (type === 'x') extended = { ...extended, ...parsePaxRecords(body) }
+      if (type === 'L') extended.path = readText(body, 0, size)
 
       continue
     }
 
-    const prefix =
-      text(header, 257, 5) === 'ustar' && text(header, 257, 8) !== 'ustar  '
-        ? text(header, 345, 155)
-        : ''
-    const path =
-      extended.path ?? (prefix ? `${prefix}/${text(header, 0, 100)}` : text(header, 0, 100))
+    const isPosix = readText(header, 257, 5) === 'ustar' && readText(header, 257, 8) !== 'ustar  '
+    const prefix = isPosix ? readText(header, 345, 155) : ''
+    const name = readText(header, 0, 100)
+    const path = extended.path ?? (prefix ? `${prefix}/${name}` : name)
 
     extended = {}
-    let left = size
+    let remainingBytes = size
     const body = (async function* () {
-      while (left > 0) {
-        const part = await reader.some(left)
+      while (remainingBytes > 0) {
+        const part = await reader.readUpTo(remainingBytes)
         if (!part) throw new Error('the archive ends too early')
-        left -= part.length
+        remainingBytes -= part.length
         yield part
       }
     })()
 
-    yield { path, type, size, mode: number(header, 100, 8) & 0o7777, body }
-    while (left > 0) {
-      const part = await reader.some(left)
+    yield { path, type, size, mode: readNumber(header, 100, 8) & 0o7777, body }
+
+    // Skip whatever the caller did not read.
+    while (remainingBytes > 0) {
+      const part = await reader.readUpTo(remainingBytes)
       if (!part) throw new Error('the archive ends too early')
-      left -= part.length
+      remainingBytes -= part.length
     }
 
-    await reader.exactly(padding)
+    await reader.readExactly(padding)
   }
 }

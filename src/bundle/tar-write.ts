@@ -1,7 +1,7 @@
 import { createReadStream } from 'node:fs'
 import type { FileHandle } from 'node:fs/promises'
 
-const block = 512
+const blockBytes = 512
 
 export type Write = (chunk: Buffer) => Promise<void>
 
@@ -10,27 +10,28 @@ export type Write = (chunk: Buffer) => Promise<void>
  * same bytes.
  */
 export const tarHeader = (path: string, size: number, mode: number, type: '0' | '5'): Buffer => {
-  const header = Buffer.alloc(block)
+  const header = Buffer.alloc(blockBytes)
   if (Buffer.byteLength(path) > 100) throw new Error(`path too long for an archive: ${path}`)
 
   header.write(path, 0)
   header.write(`${mode.toString(8).padStart(7, '0')}\0`, 100)
-  header.write('0000000\0', 108)
-  header.write('0000000\0', 116)
+  header.write('0000000\0', 108) // uid
+  header.write('0000000\0', 116) // gid
   header.write(`${size.toString(8).padStart(11, '0')}\0`, 124)
-  header.write('00000000000\0', 136)
-  header.write('        ', 148)
+  header.write('00000000000\0', 136) // mtime
+  header.write('        ', 148) // checksum, filled in below
   header.write(type, 156)
   header.write('ustar\x0000', 257)
 
-  const sum = header.reduce((a, b) => a + b, 0)
-  header.write(`${sum.toString(8).padStart(6, '0')}\0 `, 148)
+  const checksum = header.reduce((total, byte) => total + byte, 0)
+  header.write(`${checksum.toString(8).padStart(6, '0')}\0 `, 148)
   return header
 }
 
-export const tarPadding = (size: number): Buffer => Buffer.alloc((block - (size % block)) % block)
+export const tarPadding = (size: number): Buffer =>
+  Buffer.alloc((blockBytes - (size % blockBytes)) % blockBytes)
 /** Two empty blocks end an archive. */
-export const tarEnd = (): Buffer => Buffer.alloc(2 * block)
+export const tarEnd = (): Buffer => Buffer.alloc(2 * blockBytes)
 
 export const tarText = async (write: Write, path: string, content: string): Promise<void> => {
   const bytes = Buffer.from(content)
@@ -51,13 +52,13 @@ export const tarFile = async (
   mode: number,
 ): Promise<void> => {
   await write(tarHeader(path, size, mode, '0'))
-  let sent = 0
+  let writtenBytes = 0
   for await (const chunk of createReadStream(source, { highWaterMark: 1 << 20 })) {
-    sent += (chunk as Buffer).length
+    writtenBytes += (chunk as Buffer).length
     await write(chunk as Buffer)
   }
 
-  if (sent !== size) throw new Error(`${source} changed while it was read`)
+  if (writtenBytes !== size) throw new Error(`${source} changed while it was read`)
 
   await write(tarPadding(size))
 }
@@ -66,5 +67,6 @@ export const tarFile = async (
 export const writerOf =
   (file: FileHandle): Write =>
   async (chunk) => {
-    for (let at = 0; at < chunk.length; ) at += (await file.write(chunk, at)).bytesWritten
+    for (let offset = 0; offset < chunk.length; )
+      offset += (await file.write(chunk, offset)).bytesWritten
   }

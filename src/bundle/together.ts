@@ -1,24 +1,26 @@
 import { setMaxListeners } from 'node:events'
 
 /**
- * Runs several promises in parallel. If one fails, aborts the others and waits for their end, then
- * throws the first error. So nothing continues in the background.
+ * Runs tasks in parallel. If one fails, aborts the others, waits for them to settle and throws the
+ * first error, so that nothing keeps running in the background.
  */
 export const together = async <T extends readonly Promise<unknown>[]>(
-  outer: AbortSignal | undefined,
-  begin: (signal: AbortSignal) => T,
+  parentSignal: AbortSignal | undefined,
+  startTasks: (signal: AbortSignal) => T,
 ): Promise<{ -readonly [N in keyof T]: Awaited<T[N]> }> => {
-  const stop = new AbortController()
-  const signal = outer ? AbortSignal.any([outer, stop.signal]) : stop.signal
+  const controller = new AbortController()
+  const signal = parentSignal
+    ? AbortSignal.any([parentSignal, controller.signal])
+    : controller.signal
 
   // Each promise may listen, so Node's warning about a listener leak does not apply.
   setMaxListeners(0, signal)
-  const all = begin(signal)
+  const tasks = startTasks(signal)
   try {
-    return await Promise.all(all)
+    return await Promise.all(tasks)
   } catch (error) {
-    stop.abort(error)
-    await Promise.allSettled(all)
+    controller.abort(error)
+    await Promise.allSettled(tasks)
     throw error
   }
 }

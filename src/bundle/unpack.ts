@@ -6,7 +6,7 @@ import { writerOf } from './tar-write.js'
 
 export const pathInArchive = (path: string): string => path.replace(/^(\.?\/)+/, '')
 
-/** The first two bytes of gzip (RFC 1952). */
+/** Checks for gzip's two magic bytes (RFC 1952). */
 const isGzip = async (path: string): Promise<boolean> => {
   const file = await open(path)
   try {
@@ -22,11 +22,11 @@ export const withContent = async (
   path: string,
   read: (content: AsyncIterable<Buffer>) => Promise<void>,
 ): Promise<void> => {
-  const compressed = await isGzip(path)
+  const isCompressed = await isGzip(path)
   const file = createReadStream(path, { highWaterMark: 1 << 20 })
 
-  // Not `pipeline`, which waits for the end.
-  const content = compressed ? file.pipe(createGunzip()) : file
+  // Not `pipeline`, which waits for the end of the stream.
+  const content = isCompressed ? file.pipe(createGunzip()) : file
   file.on('error', (error) => content.destroy(error))
   try {
     await read(content)
@@ -37,25 +37,25 @@ export const withContent = async (
 }
 
 /**
- * Extracts files from a tar archive, compressed by gzip or not. `desired` maps paths in the archive
- * to destinations on disk. Returns the paths that were found. Writes nothing else, so names in the
- * archive cannot do harm. Throws an Error if the file is not an archive or is incomplete.
+ * Extracts files from a tar archive, compressed by gzip or not. `destinations` maps paths in the
+ * archive to destinations on disk. Returns the paths that were found. Writes nothing else, so names
+ * in the archive cannot do harm. Throws an Error if the file is not an archive or is incomplete.
  */
 export const unpackFiles = async (
   archive: string,
-  desired: ReadonlyMap<string, string>,
+  destinations: ReadonlyMap<string, string>,
   signal?: AbortSignal,
 ): Promise<Set<string>> => {
-  const found = new Set<string>()
+  const extractedPaths = new Set<string>()
 
-  const take = async (source: AsyncIterable<Buffer>): Promise<void> => {
+  const extract = async (source: AsyncIterable<Buffer>): Promise<void> => {
     for await (const entry of readTar(source)) {
       signal?.throwIfAborted()
       const path = pathInArchive(entry.path)
-      const to = desired.get(path)
-      if (to === undefined || entry.type !== '0') continue
+      const destination = destinations.get(path)
+      if (destination === undefined || entry.type !== '0') continue
 
-      const file = await open(to, 'w', 0o755)
+      const file = await open(destination, 'w', 0o755)
       try {
         const write = writerOf(file)
         for await (const chunk of entry.body) await write(chunk)
@@ -63,11 +63,11 @@ export const unpackFiles = async (
         await file.close()
       }
 
-      found.add(path)
-      if (found.size === desired.size) return
+      extractedPaths.add(path)
+      if (extractedPaths.size === destinations.size) return
     }
   }
 
-  await withContent(archive, take)
-  return found
+  await withContent(archive, extract)
+  return extractedPaths
 }

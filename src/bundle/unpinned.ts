@@ -19,17 +19,17 @@ import { publishedDigest } from './release-files.js'
 import { mirrored } from './release-url.js'
 import { whyUnusable } from './usable-program.js'
 
-type Unpinned = NonNullable<Pins['unpinned']>
-type Work = Pick<ProgramsWork, 'cache' | 'emit' | 'options'>
+type UnpinnedRelease = NonNullable<Pins['unpinned']>
+type BuildContext = Pick<ProgramsWork, 'cache' | 'emit' | 'options'>
 
 export interface UnpinnedRequest {
   source: Source | 'auto'
-  /** Directory with the programs. Default: the cache, or else the official release. */
+  /** Directory with the binaries. Default: the cache, or else the official release. */
   folder?: string | undefined
   kubernetesDigest?: string | undefined
 }
 
-interface Found {
+interface CachedBinaries {
   label: string
   digest: string
 }
@@ -42,70 +42,76 @@ const isProblem = (error: unknown, name: ProblemName): error is ProblemError =>
   error instanceof ProblemError && error.problem.code === problemCodes[name]
 
 /**
- * The digest of what `sha256sum` prints for the programs in alphabetical order. So a directory and
- * an archive with the same programs agree.
+ * The digest of what `sha256sum` prints for the binaries in alphabetical order. So a directory and
+ * an archive with the same binaries agree.
  */
-const digestOfPrograms = async (
+const computeBinariesDigest = async (
   names: readonly string[],
-  digestOf: (name: string) => Promise<string> | string,
-): Promise<string> =>
-  `sha256:${sha256((await Promise.all(names.toSorted().map(async (name) => `${await digestOf(name)}  ${name}\n`))).join(''))}`
+  getDigest: (name: string) => Promise<string> | string,
+): Promise<string> => {
+  const lines = await Promise.all(
+    names.toSorted().map(async (name) => `${await getDigest(name)}  ${name}\n`),
+  )
+  return `sha256:${sha256(lines.join(''))}`
+}
 
 const requireUsable = async (
-  { version, release }: Unpinned,
+  { version, release }: UnpinnedRelease,
   dir: string,
-  from: string,
+  origin: string,
   signal?: AbortSignal,
 ): Promise<void> => {
-  for (const program of release.programs) {
-    const reason = await whyUnusable(join(dir, program), version, signal, release.processor)
+  for (const binary of release.programs) {
+    const reason = await whyUnusable(join(dir, binary), version, signal, release.processor)
     if (reason) {
       throw problemError('kubernetes-programs-unusable', {
         version,
-        from,
-        reason: `${program} ${reason}`,
+        from: origin,
+        reason: `${binary} ${reason}`,
       })
     }
   }
 }
 
-/** Copies, because the files in the directory may change later. Returns the label. */
+/**
+ * Copies the binaries into the cache, because the originals may change later. Returns their label.
+ */
 const copyFromDirectory = async (
-  unpinned: Unpinned,
-  from: string,
-  { cache, emit, options }: Work,
+  unpinned: UnpinnedRelease,
+  origin: string,
+  { cache, emit, options }: BuildContext,
 ): Promise<string> => {
   const { version, release } = unpinned
-  const unusable = (reason: string, cause?: unknown): Error =>
-    problemError('kubernetes-programs-unusable', { version, from, reason }, { cause })
+  const unusableError = (reason: string, cause?: unknown): Error =>
+    problemError('kubernetes-programs-unusable', { version, from: origin, reason }, { cause })
 
-  if (!existsSync(from)) throw unusable('there is no such directory')
+  if (!existsSync(origin)) throw unusableError('there is no such directory')
 
-  const missing = release.programs.filter((name) => !existsSync(join(from, name)))
-  if (missing.length > 0) throw unusable(`it has no ${missing.join(', ')}`)
+  const missing = release.programs.filter((name) => !existsSync(join(origin, name)))
+  if (missing.length > 0) throw unusableError(`it has no ${missing.join(', ')}`)
 
   return shownStep(
     emit,
     'bundle/kubernetes',
-    'programs of Kubernetes from a directory',
-    async (amount) => {
-      amount(0, release.programs.length, 'parts', from)
-      const digest = await digestOfPrograms(release.programs, (name) =>
-        digestOfFile(join(from, name), options.signal),
+    'Kubernetes binaries from a directory',
+    async (reportProgress) => {
+      reportProgress(0, release.programs.length, 'parts', origin)
+      const digest = await computeBinariesDigest(release.programs, (name) =>
+        digestOfFile(join(origin, name), options.signal),
       ).catch((error: unknown) => {
         options.signal?.throwIfAborted()
-        throw unusable(describeError(error), error)
+        throw unusableError(describeError(error), error)
       })
 
       const label = directoryPrefix + keyOf(version, digest)
 
-      const copy = async (out: string): Promise<void> => {
+      const copy = async (outDir: string): Promise<void> => {
         for (const name of release.programs) {
-          await copyFile(join(from, name), join(out, name))
-          await chmod(join(out, name), 0o755)
+          await copyFile(join(origin, name), join(outDir, name))
+          await chmod(join(outDir, name), 0o755)
         }
 
-        await requireUsable(unpinned, out, from, options.signal)
+        await requireUsable(unpinned, outDir, origin, options.signal)
       }
 
       await cache.produce(label, copy, options)
@@ -115,16 +121,16 @@ const copyFromDirectory = async (
   )
 }
 
-/** Returns the label. */
+/** Downloads the official release into the cache. Returns its label. */
 const download = async (
-  { version, release }: Unpinned,
-  { cache, emit, options }: Work,
+  { version, release }: UnpinnedRelease,
+  { cache, emit, options }: BuildContext,
 ): Promise<string> => {
   try {
     const pin = { ...release, digest: await publishedDigest(release.url ?? '', options) }
     await programsFromReleases(cache, [pin], emit, options, {
       step: 'bundle/kubernetes',
-      title: 'programs of Kubernetes',
+      title: 'Kubernetes binaries',
     })
 
     return releaseLabel(pin)
@@ -140,77 +146,84 @@ const download = async (
 }
 
 const copyOrDownload = async (
-  unpinned: Unpinned,
+  unpinned: UnpinnedRelease,
   request: UnpinnedRequest,
-  work: Work,
-): Promise<Found> => {
+  work: BuildContext,
+): Promise<CachedBinaries> => {
   const { version, release } = unpinned
-  const { source, folder, kubernetesDigest: expected } = request
-  if (folder === undefined && source === 'modules') {
+  const { source, folder: directory, kubernetesDigest: expected } = request
+  if (directory === undefined && source === 'modules') {
     throw problemError('kubernetes-programs-unavailable', {
       version,
       reason: '--source modules compiles only pinned versions',
     })
   }
 
-  const from = folder === undefined ? mirrored(release.url ?? '') : resolve(folder)
-  const label = await (folder === undefined
+  const origin = directory === undefined ? mirrored(release.url ?? '') : resolve(directory)
+  const label = await (directory === undefined
     ? download(unpinned, work)
-    : copyFromDirectory(unpinned, from, work))
+    : copyFromDirectory(unpinned, origin, work))
+
   const entries = await readManifest(work.cache.place(label))
-  const digest = await digestOfPrograms(
+  const digest = await computeBinariesDigest(
     release.programs,
     (name) => entries.find(({ path }) => path === name)?.is ?? '',
   )
   if (expected !== undefined && digest !== expected) {
-    throw problemError('kubernetes-programs-differ', { version, from, expected, found: digest })
+    throw problemError('kubernetes-programs-differ', {
+      version,
+      from: origin,
+      expected,
+      found: digest,
+    })
   }
 
-  if (folder === undefined) {
-    await requireUsable(unpinned, work.cache.place(label), from, work.options.signal)
+  if (directory === undefined) {
+    await requireUsable(unpinned, work.cache.place(label), origin, work.options.signal)
   }
+
   return { label, digest }
 }
 
 /**
- * Puts the programs of a version of Kubernetes that is not pinned into the cache, and returns their
+ * Puts the binaries of an unpinned Kubernetes version into the cache, and returns their
  * label and digest. Throws kubernetes-programs-unavailable, -unusable and -differ, and
  * digest-mismatch.
  */
 export const ensureUnpinned = async (
-  unpinned: Unpinned,
+  unpinned: UnpinnedRelease,
   request: UnpinnedRequest,
-  work: Work,
-): Promise<Found> => {
+  work: BuildContext,
+): Promise<CachedBinaries> => {
   const { version } = unpinned
-  const { source, folder, kubernetesDigest: expected } = request
+  const { source, folder: directory, kubernetesDigest: expected } = request
   const bundles =
-    folder === undefined
+    directory === undefined
       ? await bundlesWithKubernetes(work.cache.root, {
           kubernetesVersion: version,
           processor: unpinned.release.processor,
         })
       : []
 
-  const stored = bundles.map(
-    (bundle): Found => ({
+  const candidates = bundles.map(
+    (bundle): CachedBinaries => ({
       label: labelAbove(bundle.binaries.kubelet ?? ''),
       digest: bundle.kubernetesDigest ?? '',
     }),
   )
 
-  const known = stored.find(({ label, digest }) =>
+  const match = candidates.find(({ label, digest }) =>
     expected ? digest === expected : source !== 'releases' || !isFromDirectory(label),
   )
-  if (known) return known
+  if (match) return match
 
   return copyOrDownload(unpinned, request, work).catch((cause: unknown) => {
-    const [other] = stored
-    if (!expected || !other || !isProblem(cause, 'kubernetes-programs-unavailable')) throw cause
+    const [newest] = candidates
+    if (!expected || !newest || !isProblem(cause, 'kubernetes-programs-unavailable')) throw cause
 
     throw problemError(
       'kubernetes-programs-differ',
-      { version, from: work.cache.root, expected, found: other.digest },
+      { version, from: work.cache.root, expected, found: newest.digest },
       { cause },
     )
   })

@@ -16,25 +16,27 @@ const glibcLibraries = [
   'librt.so.1',
 ]
 
-/** That of Ubuntu 22.04, the oldest system of a host. */
-const newestGlibc = 35
+/** The glibc of Ubuntu 22.04, the oldest supported host OS. */
+const maxGlibcMinor = 35
 
-const linkageProblem = (
-  { processor, loader, libraries, glibc }: Linkage,
-  desired: string,
+const findLinkageProblem = (
+  { processor: architecture, loader, libraries, glibc }: Linkage,
+  desiredArchitecture: string,
 ): string | undefined => {
-  if (processor !== desired) return `is for the architecture ${processor}, not ${desired}`
+  if (architecture !== desiredArchitecture)
+    return `is for the architecture ${architecture}, not ${desiredArchitecture}`
   if (loader !== undefined && !glibcLoaders.includes(loader)) {
     return `needs the loader ${loader}, which machines do not have`
   }
 
-  const others = libraries.filter(
+  const missingLibraries = libraries.filter(
     (name) => !glibcLibraries.includes(name) && name !== basename(loader ?? ''),
   )
-  if (others.length > 0) return `needs ${others.join(' and ')}, which machines do not have`
+  if (missingLibraries.length > 0)
+    return `needs ${missingLibraries.join(' and ')}, which machines do not have`
 
-  return glibc > newestGlibc
-    ? `needs glibc 2.${glibc}, and machines may have 2.${newestGlibc}`
+  return glibc > maxGlibcMinor
+    ? `needs glibc 2.${glibc}, and machines may have 2.${maxGlibcMinor}`
     : undefined
 }
 
@@ -44,18 +46,18 @@ const versionArguments: Readonly<Record<string, readonly string[]>> = {
 }
 
 /**
- * Why a program of Kubernetes cannot serve as this version on machines and in images. If this
- * computer can, it asks the program for its version.
+ * Returns why a Kubernetes binary cannot be used as this version on machines and in images, or
+ * undefined if it can. If the binary runs on this computer, its reported version is checked too.
  */
 export const whyUnusable = async (
   path: string,
   version: string,
   signal?: AbortSignal,
-  processor = defaultProcessor(),
+  architecture = defaultProcessor(),
 ): Promise<string | undefined> => {
   const linkage = await readLinkage(path)
-  const problem = linkage ? linkageProblem(linkage, processor) : 'is not a program for Linux'
-  if (problem || !runsHere(processor)) return problem
+  const problem = linkage ? findLinkageProblem(linkage, architecture) : 'is not a Linux binary'
+  if (problem || !runsHere(architecture)) return problem
 
   try {
     const argv = [path, ...(versionArguments[basename(path)] ?? ['--version'])] as const

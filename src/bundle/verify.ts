@@ -10,55 +10,57 @@ import { shownStep } from './progress.js'
 export interface VerifyOptions {
   /** Directory that holds the objects, each in a directory named by its label. */
   at: string
-  /** sha256 of each object's list of digests, by label. */
+  /** sha256 of each object's manifest, by label. */
   objects: Readonly<Record<string, string>>
-  /** Whether files may have other owners than their lists say. */
+  /** Whether file owners may differ from the manifests. */
   anyOwner?: boolean
   emit: Emit
   signal?: AbortSignal
 }
 
-/** Verifies one object: its list with the expected digest, then all its files with the list. */
+/**
+ * Verifies an object's manifest against the expected digest, then its files against the manifest.
+ */
 const verifyObject = async (
-  { at, anyOwner, signal }: VerifyOptions,
+  { at: objectsDir, anyOwner, signal }: VerifyOptions,
   label: string,
   expected: string,
 ): Promise<Problem[]> => {
-  const dir = join(at, label)
-  const list = await readFile(join(dir, manifestName)).catch(fallBackTo(undefined))
-  const found = list ? `sha256:${sha256(list)}` : 'nothing'
-  if (!list || found !== `sha256:${expected}`) {
+  const dir = join(objectsDir, label)
+  const manifest = await readFile(join(dir, manifestName)).catch(fallBackTo(undefined))
+  const actualDigest = manifest ? `sha256:${sha256(manifest)}` : 'nothing'
+  if (!manifest || actualDigest !== `sha256:${expected}`) {
     return [
       problem('digest-mismatch', {
         name: `${label}/${manifestName}`,
         expected: `sha256:${expected}`,
-        found,
+        found: actualDigest,
       }),
     ]
   }
 
-  return compareTree(dir, label, JSON.parse(list.toString('utf8')) as ManifestEntry[], {
+  return compareTree(dir, label, JSON.parse(manifest.toString('utf8')) as ManifestEntry[], {
     anyOwner,
     signal,
   })
 }
 
 /**
- * Reads every object of a bundle and compares it with its digests. Returns a Problem
- * digest-mismatch for each file that differs, is missing or was added.
+ * Reads every object of a bundle and compares it with its digests. Returns a digest-mismatch
+ * problem for each file that differs, is missing or was added.
  */
 export const verifyObjects = (options: VerifyOptions): Promise<Problem[]> =>
-  shownStep(options.emit, 'bundle/verify', 'digests', async (amount) => {
+  shownStep(options.emit, 'bundle/verify', 'digests', async (reportProgress) => {
     const { objects, signal } = options
     const problems: Problem[] = []
-    const all = Object.entries(objects)
+    const entries = Object.entries(objects)
 
-    for (const [n, [label, expected]] of all.entries()) {
+    for (const [i, [label, expected]] of entries.entries()) {
       signal?.throwIfAborted()
-      amount(n, all.length, 'parts', label)
+      reportProgress(i, entries.length, 'parts', label)
       problems.push(...(await verifyObject(options, label, expected)))
     }
 
-    amount(all.length, all.length, 'parts')
+    reportProgress(entries.length, entries.length, 'parts')
     return problems
   })

@@ -3,19 +3,19 @@ import { usesIptables } from '../features/proxy-mode/model.js'
 import type { Cluster } from '../model/cluster.js'
 import type { ReadyBundle } from './bundle.js'
 
-/** What decides which bundle a cluster needs. */
+/** The inputs that determine which bundle a cluster needs. */
 export interface Desired {
   kubernetesVersion: string
   /** The architecture of the machines. Default: `defaultProcessor`. */
   processor?: string | undefined
   /**
-   * Values of `only` in bundle.yaml. Programs and images with another value are neither compiled
+   * Values of `only` in bundle.yaml. Binaries and images with another value are neither compiled
    * nor downloaded.
    */
   optional?: readonly string[]
   /**
-   * For a version that is not pinned: the digest that its programs must have. Default: those that
-   * this computer got last.
+   * For an unpinned version: the digest that its binaries must have. Default: the most recently
+   * cached binaries.
    */
   kubernetesDigest?: string | undefined
 }

@@ -11,8 +11,8 @@ import {
 } from './manifest.js'
 
 /**
- * A directory with the parts of images has one file for each, named by its digest, as in the OCI
- * image layout. A file is complete or absent.
+ * Path of a blob in an image store. Each blob is a file named by its digest, as in the OCI image
+ * layout, and is either complete or absent.
  */
 export const blobPath = (directory: string, digest: string): string =>
   join(directory, 'blobs', digest.replace(':', '/'))
@@ -48,7 +48,7 @@ export const readManifest = async (directory: string, digest: string): Promise<M
   return manifest
 }
 
-/** Throws OtherPlatform, or an Error if a part is missing. */
+/** Reads an image from a store. Throws PlatformMismatchError, or an Error if a blob is missing. */
 export const readImage = async (
   directory: string,
   digest: string,

@@ -9,8 +9,8 @@ import { type Image, partsOf } from './manifest.js'
 import { fullName, isDigest, type Reference } from './reference.js'
 
 /**
- * The images that this computer has pulled, for all labs. The time of a file is that of its last
- * use.
+ * Directory of the images that this computer has pulled, shared by all labs. A file's mtime is the
+ * time of its last use.
  */
 export const imageCache = (): string => join(cacheRoot(), 'images')
 
@@ -21,8 +21,8 @@ const tagPath = (directory: string, reference: Reference): string =>
   join(directory, 'tags', sha256(fullName(reference)))
 
 /**
- * The image that a name had at its last pull. Undefined unless all of its parts are there, so that
- * a damaged one is pulled again.
+ * Returns the image that a name resolved to at its last pull. Returns undefined if a blob is
+ * missing, so that a damaged image is pulled again.
  */
 export const cachedImage = async (
   directory: string,
@@ -37,7 +37,7 @@ export const cachedImage = async (
     : undefined
 }
 
-/** Records the use of a complete image, and the content of its tag. */
+/** Records the use of a complete image, and the digest that its tag points to. */
 export const recordPull = async (
   directory: string,
   reference: Reference,
@@ -58,18 +58,18 @@ export const recordPull = async (
   await replaceFile(path, image.top.digest)
 }
 
-/** Deletes the files that were not used for `forMs`. Returns their size. */
+/** Deletes the files that were not used for `maxAgeMs`. Returns their size. */
 export const pruneImageCache = async (
   directory: string,
-  forMs: number,
+  maxAgeMs: number,
   { dryRun = false } = {},
 ): Promise<{ bytes: number }> => {
   let bytes = 0
-  for (const part of ['tags', 'blobs/sha256']) {
-    for (const name of await readdir(join(directory, part)).catch(fallBackTo([]))) {
-      const path = join(directory, part, name)
+  for (const subdirectory of ['tags', 'blobs/sha256']) {
+    for (const name of await readdir(join(directory, subdirectory)).catch(fallBackTo([]))) {
+      const path = join(directory, subdirectory, name)
       const file = await lstat(path).catch(fallBackTo(undefined))
-      if (!file || (forMs > 0 && Date.now() - file.mtimeMs < forMs)) continue
+      if (!file || (maxAgeMs > 0 && Date.now() - file.mtimeMs < maxAgeMs)) continue
 
       if (!dryRun) await rm(path, { force: true })
       bytes += file.size

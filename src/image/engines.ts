@@ -7,8 +7,8 @@ export interface EngineOptions {
   onFailure(engine: string, reason: string): void
 }
 
-const saveMs = 3_600_000
-const notInstalled = 127
+const saveTimeoutMs = 3_600_000
+const commandNotFoundExit = 127
 
 /**
  * Writes an image of a local Docker or podman to `archive`. Returns the engine that had it, or
@@ -22,27 +22,25 @@ export const saveFromEngine = async (
   const user = await sudoUserOf(process.env)
   // podman has separate images for each user.
   const engines = [['docker'], ...(user ? [[...user.prefix, 'podman']] : []), ['podman']]
-  for (const words of engines) {
-    const engine = words.at(-1) ?? ''
+  for (const command of engines) {
+    const engine = command.at(-1) ?? ''
     const { exit, stderr } = await runProcess(
-      ['/usr/bin/env', ...words, 'image', 'inspect', name],
+      ['/usr/bin/env', ...command, 'image', 'inspect', name],
       { signal, allowFailure: true },
     )
     if (exit === 0) {
-      await runProcess(['/bin/sh', '-c', 'exec "$@" > "$0"', archive, ...words, 'save', name], {
+      await runProcess(['/bin/sh', '-c', 'exec "$@" > "$0"', archive, ...command, 'save', name], {
         signal,
-        timeoutMs: saveMs,
+        timeoutMs: saveTimeoutMs,
       })
 
       return engine
     }
 
-    if (
-      exit !== notInstalled &&
-      !/no such (image|object)|image not known|failed to find image/i.test(stderr)
-    ) {
-      onFailure(engine, lastLine(stderr))
-    }
+    const isImageMissing = /no such (image|object)|image not known|failed to find image/i.test(
+      stderr,
+    )
+    if (exit !== commandNotFoundExit && !isImageMissing) onFailure(engine, lastLine(stderr))
   }
 
   return undefined

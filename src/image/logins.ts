@@ -21,13 +21,13 @@ interface LoginFile {
 }
 
 /**
- * Files with logins in the order of podman, each with the words that run a program as its owner.
+ * Lists the login files in podman's order, each with the command prefix to run as its owner.
  */
-const loginFiles = async (
+const listLoginFiles = async (
   env: NodeJS.ProcessEnv,
 ): Promise<{ path: string; prefix: string[] }[]> => {
   const home = env.HOME || homedir()
-  const own = [
+  const currentUserFiles = [
     env.REGISTRY_AUTH_FILE ||
       (env.XDG_RUNTIME_DIR
         ? join(env.XDG_RUNTIME_DIR, 'containers/auth.json')
@@ -37,7 +37,7 @@ const loginFiles = async (
   ]
 
   const user = await sudoUserOf(env)
-  const users = user
+  const sudoUserFiles = user
     ? [
         `${user.runtimeDir}/containers/auth.json`,
         `${user.home}/.config/containers/auth.json`,
@@ -45,9 +45,9 @@ const loginFiles = async (
       ]
     : []
 
-  return [...new Set([...own, ...users])].map((path) => ({
+  return [...new Set([...currentUserFiles, ...sudoUserFiles])].map((path) => ({
     path,
-    prefix: user && users.includes(path) ? user.prefix : [],
+    prefix: user && sudoUserFiles.includes(path) ? user.prefix : [],
   }))
 }
 
@@ -61,7 +61,7 @@ const readLogins = async (path: string): Promise<LoginFile> => {
   try {
     return JSON.parse(text.trim() || '{}') ?? {}
   } catch (error) {
-    // The message of the parser quotes the file, which contains passwords.
+    // The parser's message quotes the file, which contains passwords.
     discardError(error)
     throw new Error(`${path} is not valid JSON`)
   }
@@ -71,62 +71,62 @@ const readLogins = async (path: string): Promise<LoginFile> => {
  * Docker stores the login of Docker Hub as https://index.docker.io/v1/. podman also stores logins
  * for a part of a registry.
  */
-const scopeOf = (key: string): string =>
+const normalizeScope = (key: string): string =>
   key
     .replace(/^https?:\/\/([^/]+).*$/, '$1')
     .replace(/^(index|registry-1)\.docker\.io(?=\/|$)/, 'docker.io')
 
-/** The protocol of github.com/docker/docker-credential-helpers. */
+/** Queries a credential helper with the protocol of github.com/docker/docker-credential-helpers. */
 const queryHelper = async (
   helper: string,
   server: string,
   prefix: readonly string[],
 ): Promise<Login | undefined> => {
-  const program = `docker-credential-${helper}`
-  const { exit, stdout, stderr } = await runProcess(['/usr/bin/env', ...prefix, program, 'get'], {
+  const command = `docker-credential-${helper}`
+  const { exit, stdout, stderr } = await runProcess(['/usr/bin/env', ...prefix, command, 'get'], {
     stdin: server,
     timeoutMs: 15_000,
     allowFailure: true,
   })
   if (exit !== 0 && /credentials not found/i.test(stdout + stderr)) return undefined
-  if (exit !== 0) throw new Error(`${program} failed: ${lastLine(stderr || stdout)}`)
+  if (exit !== 0) throw new Error(`${command} failed: ${lastLine(stderr || stdout)}`)
 
   try {
     const { Username, Secret } = JSON.parse(stdout) as { Username: string; Secret: string }
-    const auth = (text: string): string => Buffer.from(text).toString('base64')
+    const toBase64 = (text: string): string => Buffer.from(text).toString('base64')
     return Username === '<token>'
-      ? { auth: auth('<token>:'), identitytoken: Secret }
-      : { auth: auth(`${Username}:${Secret}`) }
+      ? { auth: toBase64('<token>:'), identitytoken: Secret }
+      : { auth: toBase64(`${Username}:${Secret}`) }
   } catch (error) {
     discardError(error)
-    throw new Error(`${program} did not answer with a login`)
+    throw new Error(`${command} did not return a login`)
   }
 }
 
 /**
- * The login of this computer for an image. skopeo would not find those in the `credsStore` of
- * Docker, nor those of the user of sudo. `prefix` runs credential helpers in the network of this
- * computer. Throws an Error if a file or a helper fails.
+ * Finds the local registry login for an image. skopeo would miss those in Docker's `credsStore` and
+ * those of the sudo user. `prefix` runs credential helpers in this computer's network. Throws an
+ * Error if a file or a helper fails.
  */
 export const loginFor = async (
   { registry, repository }: Reference,
   env: NodeJS.ProcessEnv,
   prefix: readonly string[],
 ): Promise<Login | undefined> => {
-  const find = (entries: object): string | undefined =>
+  const findMostSpecificKey = (entries: object): string | undefined =>
     Object.keys(entries)
-      .filter((key) => `${registry}/${repository}/`.startsWith(`${scopeOf(key)}/`))
-      .sort((a, b) => scopeOf(b).length - scopeOf(a).length)[0]
+      .filter((key) => `${registry}/${repository}/`.startsWith(`${normalizeScope(key)}/`))
+      .sort((a, b) => normalizeScope(b).length - normalizeScope(a).length)[0]
 
-  for (const file of await loginFiles(env)) {
+  for (const file of await listLoginFiles(env)) {
     const { auths = {}, credHelpers = {}, credsStore } = await readLogins(file.path)
-    const ofHelper = find(credHelpers)
-    const key = ofHelper ?? find(auths)
+    const helperKey = findMostSpecificKey(credHelpers)
+    const key = helperKey ?? findMostSpecificKey(auths)
     if (key === undefined) continue
 
-    const stored = auths[key]?.auth ? auths[key] : undefined
-    const helper = ofHelper === undefined ? !stored && credsStore : credHelpers[key]
-    const login = helper ? await queryHelper(helper, key, [...prefix, ...file.prefix]) : stored
+    const storedLogin = auths[key]?.auth ? auths[key] : undefined
+    const helper = helperKey === undefined ? !storedLogin && credsStore : credHelpers[key]
+    const login = helper ? await queryHelper(helper, key, [...prefix, ...file.prefix]) : storedLogin
     if (login) return login
   }
 

@@ -48,15 +48,12 @@ export const parseManifest = (bytes: Buffer): Manifest => {
     : [config, ...(Array.isArray(layers) ? layers : [])]
   if (!parts.every(isDescriptor)) throw new Error('a manifest has an unknown format')
 
-  const type =
-    typeof mediaType === 'string' && /^[\w.+/-]+$/.test(mediaType)
-      ? mediaType
-      : isIndex
-        ? indexType
-        : manifestType
+  const defaultType = isIndex ? indexType : manifestType
+  const hasValidType = typeof mediaType === 'string' && /^[\w.+/-]+$/.test(mediaType)
+  const type = hasValidType ? mediaType : defaultType
 
-  const own = { mediaType: type, digest: `sha256:${sha256(bytes)}`, size: bytes.length, bytes }
-  return isIndex ? { ...own, manifests: parts, blobs: [] } : { ...own, blobs: parts }
+  const common = { mediaType: type, digest: `sha256:${sha256(bytes)}`, size: bytes.length, bytes }
+  return isIndex ? { ...common, manifests: parts, blobs: [] } : { ...common, blobs: parts }
 }
 
 export const descriptorOf = ({ mediaType, digest, size }: Descriptor): Descriptor => ({
@@ -65,10 +62,10 @@ export const descriptorOf = ({ mediaType, digest, size }: Descriptor): Descripto
   size,
 })
 
-/** That of the machines of a lab. */
+/** The platform of lab machines. */
 export const ownPlatform = (): string => `linux/${defaultProcessor()}`
 
-/** Without the first variant of an architecture, which all of its CPUs support. */
+/** Formats `os/architecture[/variant]`. Omits the baseline variant, which every CPU supports. */
 export const platformName = ({ os = 'linux', architecture, variant }: Platform): string =>
   [
     os,
@@ -86,24 +83,24 @@ export class OtherPlatform extends Error {
   }
 }
 
-/** The entry of an index that runs on the machines. Throws OtherPlatform. */
-const ownEntry = (manifests: readonly Descriptor[], platform: string): Descriptor => {
-  const own =
+/** The entry of an index that runs on the machines. Throws PlatformMismatchError. */
+const findPlatformEntry = (manifests: readonly Descriptor[], platform: string): Descriptor => {
+  const entry =
     manifests.find(
       (manifest) => manifest.platform && platformName(manifest.platform) === platform,
     ) ?? manifests.find((manifest) => !manifest.platform)
-  if (own) return own
+  if (entry) return entry
 
   // Attestations have the platform unknown/unknown.
-  const others = manifests
+  const availablePlatforms = manifests
     .map((manifest) => platformName(manifest.platform ?? {}))
     .filter((name) => !name.startsWith('unknown/'))
-  throw new OtherPlatform([...new Set(others)].join(', ') || 'no platform', platform)
+  throw new OtherPlatform([...new Set(availablePlatforms)].join(', ') || 'no platform', platform)
 }
 
 /**
- * Throws OtherPlatform if the configuration of an image names another platform. That of an artifact
- * names none.
+ * Throws PlatformMismatchError if an image's configuration names another platform. An OCI
+ * artifact's configuration names none.
  */
 export const requirePlatform = (config: Buffer, platform = ownPlatform()): void => {
   const { os = 'linux', architecture } = (JSON.parse(config.toString('utf8')) ?? {}) as Platform
@@ -113,8 +110,8 @@ export const requirePlatform = (config: Buffer, platform = ownPlatform()): void 
 }
 
 /**
- * An image as the machines need it: the manifests from its top to that of their platform, and the
- * blobs of the last one.
+ * An image resolved for one platform: the chain of manifests from the top index down to that
+ * platform, and the blobs of the last manifest.
  */
 export interface Image {
   top: Manifest
@@ -122,11 +119,11 @@ export interface Image {
   blobs: Descriptor[]
 }
 
-const deepestIndex = 4
+const maxIndexDepth = 4
 
 /**
- * Follows the indexes to the platform of the machines. Throws OtherPlatform, and the errors of
- * `read`.
+ * Follows the indexes to the platform of the machines. Throws PlatformMismatchError, and the errors
+ * of `read`.
  */
 export const followIndexes = async (
   top: Manifest,
@@ -136,8 +133,8 @@ export const followIndexes = async (
   const manifests = [top]
   let last = top
   while (last.manifests) {
-    if (manifests.length > deepestIndex) throw new Error('an index is nested too deeply')
-    last = await read(ownEntry(last.manifests, platform))
+    if (manifests.length > maxIndexDepth) throw new Error('an index is nested too deeply')
+    last = await read(findPlatformEntry(last.manifests, platform))
     manifests.push(last)
   }
 
@@ -146,5 +143,5 @@ export const followIndexes = async (
 
 /** Each file of an image once. An image can contain the same layer twice. */
 export const partsOf = ({ manifests, blobs }: Image): Descriptor[] => [
-  ...new Map([...manifests, ...blobs].map((one) => [one.digest, one])).values(),
+  ...new Map([...manifests, ...blobs].map((part) => [part.digest, part])).values(),
 ]

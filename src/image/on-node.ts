@@ -7,7 +7,7 @@ import { ownPlatform } from './manifest.js'
 import { withArchive } from './write-archive.js'
 
 /** An image in containerd's store, as `ctr images ls` prints it. */
-interface Present {
+interface NodeImage {
   digest: string
   labels: string
 }
@@ -22,36 +22,36 @@ export interface Difference {
 export interface NodeAccess {
   machine: Machine
   isLab: boolean
-  /** Directory with programs that are uploaded, but not installed yet. */
+  /** Directory with binaries that are uploaded, but not installed yet. */
   programs: string
   /**
-   * The free space on the disk with this directory below which the kubelet evicts pods. It cannot
-   * delete a pinned image instead.
+   * The kubelet's eviction threshold, in free bytes, for the disk of this directory. The kubelet
+   * cannot free space by deleting a pinned image.
    */
   evictsBelow(directory: string): Promise<number>
 }
 
 const uploadPath = '/var/lib/quorate/install/loaded-image.tar'
 /** A slow disk needs many minutes to unpack an image. */
-const importMs = 1_800_000
+const importTimeoutMs = 1_800_000
 /**
  * containerd stores the layers and unpacks them. Compressed layers grow to about three times their
  * size.
  */
 const copiesInContainerd = 4
 /** Stays free, so that an etcd member on the same disk can write while the image arrives. */
-const leastFreeBytes = 1024 ** 3
+const minFreeBytes = 1024 ** 3
 
 /** Throws machine-disk-too-small. */
-const requireSpaceFor = async (
+const requireImageSpace = async (
   { machine, evictsBelow }: NodeAccess,
   { sizeBytes }: LoadedImage,
 ): Promise<void> => {
   await requireSpace(machine, {
-    '/var/lib/quorate': { bytes: sizeBytes, reserveBytes: leastFreeBytes },
+    '/var/lib/quorate': { bytes: sizeBytes, reserveBytes: minFreeBytes },
     '/var/lib/containerd': {
       bytes: copiesInContainerd * sizeBytes,
-      reserveBytes: Math.max(leastFreeBytes, await evictsBelow('/var/lib/containerd')),
+      reserveBytes: Math.max(minFreeBytes, await evictsBelow('/var/lib/containerd')),
     },
   })
 }
@@ -62,67 +62,66 @@ export const nodeScript = (
   work: { archive?: string; loaded?: string; remove?: string; platform?: string },
 ): string => {
   const noBundle = { archives: '', tags: '', pinned: '', owner: 'quorate-loaded', programs }
-  const own = { platform: ownPlatform(), archive: '', loaded: '', remove: '', ...work }
+  const parameters = { platform: ownPlatform(), archive: '', loaded: '', remove: '', ...work }
   return guestScript(
     'install/loaded-images.sh',
-    { ...noBundle, ...own },
+    { ...noBundle, ...parameters },
     'install/import-images.sh',
   )
 }
 
 /** The scripts print the architecture after the images. */
-const platformIn = (listing: string): string => {
-  const [, processor] = /^processor (\S+)$/m.exec(listing) ?? []
-  return processor ? `linux/${processorName(processor)}` : ownPlatform()
+const parsePlatform = (listing: string): string => {
+  const [, architecture] = /^processor (\S+)$/m.exec(listing) ?? []
+  return architecture ? `linux/${processorName(architecture)}` : ownPlatform()
 }
 
-/** A node lacks only the images that exist for its platform. */
-const differenceOf = (
+/** Compares a node's listing with the loaded images that exist for its platform. */
+const diffImages = (
   listing: string,
-  { images: all, removed }: Loaded,
+  { images: allImages, removed }: Loaded,
   isLab: boolean,
   removing: readonly string[] = [],
 ): Difference => {
-  const platform = platformIn(listing)
-  const images = all.filter(({ platforms = [ownPlatform()] }) => platforms.includes(platform))
+  const platform = parsePlatform(listing)
+  const images = allImages.filter(({ platforms = [ownPlatform()] }) => platforms.includes(platform))
   const rows = listing.split('\n').map((line) => line.trim().split(/\s+/))
 
-  const present = new Map(
-    rows.map(([name = '', , digest = '', ...rest]): [string, Present] => [
+  const nodeImages = new Map(
+    rows.map(([name = '', , digest = '', ...rest]): [string, NodeImage] => [
       name,
       { digest, labels: rest.at(-1) ?? '' },
     ]),
   )
 
   // A later release may use the name for an image of the cluster itself.
-  const isOfBundle = (name: string): boolean =>
-    /quorate[^,=]*=bundle/.test(present.get(name)?.labels ?? '')
+  const isBundleImage = (name: string): boolean =>
+    /quorate[^,=]*=bundle/.test(nodeImages.get(name)?.labels ?? '')
 
   // A pull replaces the labels. That does no harm in a lab, whose kubelets delete no images.
   const isLabelled = (name: string): boolean =>
-    (present.get(name)?.labels ?? '').includes('quorate-loaded=')
+    (nodeImages.get(name)?.labels ?? '').includes('quorate-loaded=')
+
+  const isUpToDate = ({ name, digest }: LoadedImage): boolean =>
+    (isLab || isLabelled(name)) && nodeImages.get(name)?.digest === digest
+  const isRemovable = (name: string): boolean =>
+    isLabelled(name) || (removing.includes(name) && nodeImages.has(name))
 
   return {
-    missing: images.filter(
-      ({ name, digest }) =>
-        !isOfBundle(name) && !((isLab || isLabelled(name)) && present.get(name)?.digest === digest),
-    ),
-    stale: removed.filter(
-      (name) =>
-        !isOfBundle(name) && (isLabelled(name) || (removing.includes(name) && present.has(name))),
-    ),
+    missing: images.filter((image) => !isBundleImage(image.name) && !isUpToDate(image)),
+    stale: removed.filter((name) => !isBundleImage(name) && isRemovable(name)),
   }
 }
 
-/** Changes nothing. Undefined if containerd does not answer. */
+/** Compares a node with the loaded images, read-only. Undefined if containerd does not respond. */
 export const compareNode = async (
   { machine, isLab }: NodeAccess,
   loaded: Loaded,
 ): Promise<Difference | undefined> => {
-  const question =
+  const command =
     'test -S /run/containerd/containerd.sock && PATH=/usr/local/bin:$PATH ctr --namespace k8s.io images ls && echo "processor $(uname -m)"'
-  const { exit, stdout } = await machine.sh(question, { timeoutMs: 30_000, allowFailure: true })
-  return exit === 0 ? differenceOf(stdout, loaded, isLab) : undefined
+  const { exit, stdout } = await machine.sh(command, { timeoutMs: 30_000, allowFailure: true })
+  return exit === 0 ? diffImages(stdout, loaded, isLab) : undefined
 }
 
 export interface SendOptions {
@@ -135,8 +134,8 @@ export interface SendOptions {
 }
 
 /**
- * Gives a node the loaded images that it lacks, and deletes those that were removed. Returns what
- * it changed.
+ * Imports the loaded images that a node is missing, and deletes those that were removed. Returns
+ * what it changed.
  */
 export const reconcileNode = async (
   node: NodeAccess,
@@ -145,21 +144,20 @@ export const reconcileNode = async (
   { signal, onProgress, removing }: SendOptions,
 ): Promise<Difference> => {
   const { machine } = node
-  const limits = { timeoutMs: importMs, ...(signal ? { signal } : {}) }
+  const limits = { timeoutMs: importTimeoutMs, ...(signal ? { signal } : {}) }
   const { stdout: listing } = await machine.sh(nodeScript(node, {}), {
     ...limits,
     timeoutMs: 120_000,
   })
-  const [difference, platform] = [
-    differenceOf(listing, loaded, node.isLab, removing),
-    platformIn(listing),
-  ]
+  const difference = diffImages(listing, loaded, node.isLab, removing)
+  const platform = parsePlatform(listing)
+
   if (difference.stale.length > 0) {
     await machine.sh(nodeScript(node, { remove: difference.stale.join(' ') }), limits)
   }
 
   for (const image of difference.missing) {
-    await requireSpaceFor(node, image)
+    await requireImageSpace(node, image)
     await withArchive(
       directory,
       image,

@@ -2,8 +2,8 @@ import { describeError } from '../base/reason.js'
 import { OtherPlatform } from './manifest.js'
 
 /**
- * `missing` and `refused` are answers, which a cached image must not hide. `failed` means that
- * there was none.
+ * `missing` and `refused` are definite responses, which a cached image must not hide. `failed`
+ * means that there was no usable response.
  */
 export type PullFailure = 'missing' | 'refused' | 'failed'
 
@@ -18,15 +18,15 @@ export class PullError extends Error {
   }
 }
 
-export const asPullError = (error: unknown): PullError =>
-  error instanceof PullError
-    ? error
-    : new PullError(error instanceof OtherPlatform ? 'refused' : 'failed', describeError(error), {
-        cause: error,
-      })
+export const asPullError = (error: unknown): PullError => {
+  if (error instanceof PullError) return error
+
+  const kind = error instanceof OtherPlatform ? 'refused' : 'failed'
+  return new PullError(kind, describeError(error), { cause: error })
+}
 
 /** What skopeo reports, and what it means. The first match counts. */
-const causes: readonly (readonly [RegExp, PullFailure, string])[] = [
+const knownCauses: readonly (readonly [RegExp, PullFailure, string])[] = [
   [
     /skopeo.{0,3}: No such file/,
     'failed',
@@ -90,12 +90,12 @@ export const pullErrorOf = (line: string, registry: string): PullError => {
     .replaceAll('\\n', ' ')
     .trim()
 
-  for (const [pattern, kind, text] of causes) {
-    const found = pattern.exec(output)
-    if (found) {
+  for (const [pattern, kind, template] of knownCauses) {
+    const match = pattern.exec(output)
+    if (match) {
       return new PullError(
         kind,
-        text.replaceAll('{registry}', registry).replace('$1', () => found[1] ?? ''),
+        template.replaceAll('{registry}', registry).replace('$1', () => match[1] ?? ''),
         { cause: output },
       )
     }

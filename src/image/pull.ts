@@ -16,84 +16,88 @@ export interface Pull {
 }
 
 export interface PullerOptions extends Client {
-  /** Default: `ownPlatform`. */
+  /** Default: `defaultPlatform`. */
   platform?: string | undefined
   /** The value of $QUORATE_REGISTRIES. */
   allowed: string | undefined
-  /** Called when the cache answers for a registry that does not. */
+  /** Called when the cached image is used because the registry is unavailable. */
   onOffline(name: string, reason: string): void
   onProgress?(doneBytes: number, totalBytes: number): void
 }
 
-/** If the cache has a tag, its registry gets this long to say whether it has changed. */
-const timeoutMs = 8000
+/** How long to wait for the registry to resolve a tag that is already cached. */
+const tagLookupTimeoutMs = 8000
 
 /** Callers with the same key share the work that is in progress. */
-const shared = <T>(): ((key: string, work: () => Promise<T>) => Promise<T>) => {
-  const running = new Map<string, Promise<T>>()
+const createSingleFlight = <T>(): ((key: string, work: () => Promise<T>) => Promise<T>) => {
+  const inFlight = new Map<string, Promise<T>>()
   return (key, work) => {
-    const own = running.get(key) ?? work().finally(() => running.delete(key))
-    running.set(key, own)
-    return own
+    const promise = inFlight.get(key) ?? work().finally(() => inFlight.delete(key))
+    inFlight.set(key, promise)
+    return promise
   }
 }
 
 /**
- * Returns a function that pulls an image into the cache, once for all callers. It asks the registry
- * what a tag means now; if there is no answer, the cache decides. It throws a PullError.
+ * Returns a function that pulls an image into the cache; concurrent callers share a pull. It
+ * resolves a tag at the registry, and falls back to the cache if the registry is unavailable. It
+ * throws a PullError.
  */
 export const openPuller = (options: PullerOptions): ((reference: Reference) => Promise<Pull>) => {
-  const { folder, platform } = options
-  const [oneLookup, oneDownload] = [shared<Pull>(), shared<void>()]
+  const { folder: directory, platform } = options
+  const shareLookup = createSingleFlight<Pull>()
+  const shareDownload = createSingleFlight<void>()
 
-  const manifestOf = async (reference: Reference): Promise<Manifest> => {
-    const known =
+  const getManifest = async (reference: Reference): Promise<Manifest> => {
+    const cachedManifest =
       reference.digest &&
-      (await readManifest(folder, reference.digest).catch(fallBackTo(undefined)))
-    if (known) return known
+      (await readManifest(directory, reference.digest).catch(fallBackTo(undefined)))
+    if (cachedManifest) return cachedManifest
 
     const manifest = await fetchManifest(options, reference)
-    await writeBlob(folder, manifest)
+    await writeBlob(directory, manifest)
     return manifest
   }
 
   const download = async (reference: Reference, { blobs }: Image): Promise<void> => {
-    const sizes = (): Promise<(number | undefined)[]> =>
-      Promise.all(blobs.map(({ digest }) => sizeAt(blobPath(folder, digest))))
+    const readSizes = (): Promise<(number | undefined)[]> =>
+      Promise.all(blobs.map(({ digest }) => sizeAt(blobPath(directory, digest))))
 
-    const sum = (all: (number | undefined)[]): number =>
-      all.reduce((total: number, one) => total + (one ?? 0), 0)
+    const sum = (values: (number | undefined)[]): number =>
+      values.reduce((total: number, value) => total + (value ?? 0), 0)
 
-    const before = await sizes()
-    if (blobs.some(({ size }, i) => before[i] !== size)) {
+    const cachedSizes = await readSizes()
+    if (blobs.some(({ size }, i) => cachedSizes[i] !== size)) {
       // skopeo trusts every file that exists.
       for (const [i, { digest, size }] of blobs.entries()) {
-        if (before[i] !== size) await rm(blobPath(folder, digest), { force: true })
+        if (cachedSizes[i] !== size) await rm(blobPath(directory, digest), { force: true })
       }
-      await fetchBlobs(options, reference, async (unfinished) =>
+      await fetchBlobs(options, reference, async (partialBytes) =>
         options.onProgress?.(
-          unfinished + sum(await sizes().catch(fallBackTo([]))),
+          partialBytes + sum(await readSizes().catch(fallBackTo([]))),
           sum(blobs.map(({ size }) => size)),
         ),
       )
     }
 
     if (blobs[0]?.mediaType?.endsWith('json')) {
-      requirePlatform(await readFile(blobPath(folder, blobs[0].digest)), platform)
+      requirePlatform(await readFile(blobPath(directory, blobs[0].digest)), platform)
     }
   }
 
-  const fromRegistry = async (reference: Reference): Promise<Pull> => {
+  const pullFromRegistry = async (reference: Reference): Promise<Pull> => {
     const image = await followIndexes(
-      await manifestOf(reference),
-      ({ digest }) => manifestOf({ ...reference, digest }),
+      await getManifest(reference),
+      ({ digest }) => getManifest({ ...reference, digest }),
       platform,
     )
 
-    const own = { ...reference, digest: (image.manifests.at(-1) ?? image.top).digest }
-    // The tag moves last, so that it always names a complete image.
-    const complete = oneDownload(own.digest, () => download(own, image))
-      .then(() => recordPull(folder, reference, image))
+    const platformReference = { ...reference, digest: (image.manifests.at(-1) ?? image.top).digest }
+    // The tag is updated last, so that it always names a complete image.
+    const complete = shareDownload(platformReference.digest, () =>
+      download(platformReference, image),
+    )
+      .then(() => recordPull(directory, reference, image))
       .catch((error: unknown) => Promise.reject(asPullError(error)))
 
     // The caller may have stopped waiting. The next pull meets the same error.
@@ -107,23 +111,26 @@ export const openPuller = (options: PullerOptions): ((reference: Reference) => P
       throw new PullError('refused', `QUORATE_REGISTRIES does not allow ${registry}`)
     }
 
-    const cached = reference.digest ? undefined : await cachedImage(folder, reference, platform)
-    const fresh = oneLookup(fullName(reference), () => fromRegistry(reference))
+    const cached = reference.digest ? undefined : await cachedImage(directory, reference, platform)
+    const lookup = shareLookup(fullName(reference), () => pullFromRegistry(reference))
 
-    const late = async (): Promise<never> => {
-      await sleep(timeoutMs, undefined, { ref: false })
-      throw new PullError('failed', `${registry} did not answer within ${timeoutMs / 1000} s`)
+    const failAfterTimeout = async (): Promise<never> => {
+      await sleep(tagLookupTimeoutMs, undefined, { ref: false })
+      throw new PullError(
+        'failed',
+        `${registry} did not respond within ${tagLookupTimeoutMs / 1000} s`,
+      )
     }
 
     try {
-      return await (cached ? Promise.race([fresh, late()]) : fresh)
+      return await (cached ? Promise.race([lookup, failAfterTimeout()]) : lookup)
     } catch (thrown) {
       options.signal?.throwIfAborted()
       const error = asPullError(thrown)
       if (!cached || error.kind !== 'failed') throw error
 
       options.onOffline(fullName(reference), error.message)
-      await recordPull(folder, reference, cached)
+      await recordPull(directory, reference, cached)
       return { image: cached, complete: Promise.resolve() }
     }
   }

@@ -22,12 +22,12 @@ import { isDigest, normalName } from './reference.js'
 export interface ArchiveEntry {
   /** Undefined if the archive has no name for it, or only a tag. */
   name: string | undefined
-  /** Throws OtherPlatform, or an Error if a part is missing. */
+  /** Throws PlatformMismatchError, or an Error if a part is missing. */
   read(): Promise<Image>
 }
 
 export interface ReadOptions {
-  /** Default: `ownPlatform`. */
+  /** Default: `defaultPlatform`. */
   platform?: string | undefined
   signal?: AbortSignal
   onProgress?(bytes: number): void
@@ -35,16 +35,16 @@ export interface ReadOptions {
 
 const magicNumbers = { gzip: '1f8b', zstd: '28b52ffd', xz: 'fd377a58', bzip2: '425a68' } as const
 
-const compressionOf = async (path: string): Promise<string | undefined> => {
+const detectCompression = async (path: string): Promise<string | undefined> => {
   const file = await open(path)
   const { buffer } = await file.read(Buffer.alloc(4), 0, 4, 0).finally(() => file.close())
-  return Object.entries(magicNumbers).find(([, start]) =>
-    buffer.toString('hex').startsWith(start),
+  return Object.entries(magicNumbers).find(([, magic]) =>
+    buffer.toString('hex').startsWith(magic),
   )?.[0]
 }
 
 /** The content of a file, without its compression. */
-const contentOf = (
+const openDecompressed = (
   path: string,
   isGzip: boolean,
   { signal, onProgress }: ReadOptions,
@@ -72,14 +72,14 @@ const unpack = async (content: Readable, directory: string): Promise<Map<string,
 
     const hash = createHash('sha256')
 
-    const hashed = async function* (): AsyncGenerator<Buffer> {
+    const readAndHash = async function* (): AsyncGenerator<Buffer> {
       for await (const chunk of body) {
         hash.update(chunk)
         yield chunk
       }
     }
 
-    await pipeline(hashed, createWriteStream(join(directory, 'unfinished'), { mode: 0o600 }))
+    await pipeline(readAndHash, createWriteStream(join(directory, 'unfinished'), { mode: 0o600 }))
     const digest = `sha256:${hash.digest('hex')}`
     await mkdir(dirname(blobPath(directory, digest)), { recursive: true })
     await rename(join(directory, 'unfinished'), blobPath(directory, digest))
@@ -89,89 +89,97 @@ const unpack = async (content: Readable, directory: string): Promise<Map<string,
   return digests
 }
 
-const smallFile = async (
+const readSmallBlob = async (
   directory: string,
   digest: string | undefined,
-  what: string,
+  description: string,
 ): Promise<Buffer> => {
   const size = digest === undefined ? undefined : await sizeAt(blobPath(directory, digest))
   if (digest === undefined || size === undefined || size > largestManifest) {
-    throw new Error(`${what} is missing or damaged`)
+    throw new Error(`${description} is missing or damaged`)
   }
   return readFile(blobPath(directory, digest))
 }
 
 /**
- * containerd and Docker write the name to an annotation of their own. podman and skopeo use that of
- * OCI, which may also be a mere tag.
+ * containerd and Docker store the name in their own annotation. podman and skopeo use the OCI
+ * annotation, which may hold only a tag.
  */
-const nameIn = ({ annotations = {} }: Descriptor): string | undefined => {
-  const standard = annotations['org.opencontainers.image.ref.name'] ?? ''
+const getImageName = ({ annotations = {} }: Descriptor): string | undefined => {
+  const ociName = annotations['org.opencontainers.image.ref.name'] ?? ''
   return normalName(
-    annotations['io.containerd.image.name'] ?? (/[:/]/.test(standard) ? standard : ''),
+    annotations['io.containerd.image.name'] ?? (/[:/]/.test(ociName) ? ociName : ''),
   )
 }
 
 /** An entry of the manifest.json that `docker save` writes. */
-interface Saved {
+interface DockerSaveEntry {
   Config: string
   RepoTags?: string[] | null
   Layers: string[]
 }
 
 /**
- * The format of Docker has no manifests. The configuration lists the digests of the uncompressed
- * layers.
+ * Generates a manifest for an image from `docker save`, which has none, and returns its digest. The
+ * layers are verified against the uncompressed digests in the image configuration.
  */
-const manifestOfSaved = async (
+const writeOciManifest = async (
   directory: string,
   files: Map<string, string>,
-  saved: Saved,
+  entry: DockerSaveEntry,
   options: ReadOptions,
 ): Promise<string> => {
-  const config = await smallFile(
+  const config = await readSmallBlob(
     directory,
-    files.get(posix.normalize(saved.Config)),
+    files.get(posix.normalize(entry.Config)),
     'the configuration',
   )
 
-  const named = /[0-9a-f]{64}/.exec(saved.Config)?.[0]
-  if (named && named !== sha256(config)) throw new Error('the configuration is damaged')
+  const digestInName = /[0-9a-f]{64}/.exec(entry.Config)?.[0]
+  if (digestInName && digestInName !== sha256(config))
+    throw new Error('the configuration is damaged')
 
-  const expected: unknown[] = JSON.parse(config.toString('utf8')).rootfs.diff_ids
+  const diffIds: unknown[] = JSON.parse(config.toString('utf8')).rootfs.diff_ids
   const layers: Descriptor[] = []
-  for (const [i, plain] of expected.entries()) {
-    const damaged = new Error(`layer ${i + 1} is missing or damaged`)
+  for (const [i, diffId] of diffIds.entries()) {
+    const damagedError = new Error(`layer ${i + 1} is missing or damaged`)
     // A layer that occurs twice is a link the second time.
-    const digest = files.get(posix.normalize(saved.Layers[i] ?? '')) ?? plain
+    const digest = files.get(posix.normalize(entry.Layers[i] ?? '')) ?? diffId
     const size = isDigest(digest) ? await sizeAt(blobPath(directory, digest)) : undefined
-    if (!isDigest(digest) || size === undefined) throw damaged
+    if (!isDigest(digest) || size === undefined) throw damagedError
 
-    if (digest !== plain) {
-      if ((await compressionOf(blobPath(directory, digest))) !== 'gzip') throw damaged
+    if (digest !== diffId) {
+      if ((await detectCompression(blobPath(directory, digest))) !== 'gzip') throw damagedError
 
       const hash = createHash('sha256')
-      for await (const chunk of contentOf(blobPath(directory, digest), true, options)) {
+      for await (const chunk of openDecompressed(blobPath(directory, digest), true, options)) {
         hash.update(chunk)
       }
-      if (`sha256:${hash.digest('hex')}` !== plain) throw damaged
+      if (`sha256:${hash.digest('hex')}` !== diffId) throw damagedError
     }
 
     layers.push({
-      mediaType: `application/vnd.oci.image.layer.v1.tar${digest === plain ? '' : '+gzip'}`,
+      mediaType: `application/vnd.oci.image.layer.v1.tar${digest === diffId ? '' : '+gzip'}`,
       digest,
       size,
     })
   }
 
-  const own = {
+  const configDescriptor = {
     mediaType: 'application/vnd.oci.image.config.v1+json',
     digest: `sha256:${sha256(config)}`,
     size: config.length,
   }
 
   const manifest = parseManifest(
-    Buffer.from(JSON.stringify({ schemaVersion: 2, mediaType: manifestType, config: own, layers })),
+    Buffer.from(
+      JSON.stringify({
+        schemaVersion: 2,
+        mediaType: manifestType,
+        config: configDescriptor,
+        layers,
+      }),
+    ),
   )
   await writeBlob(directory, manifest)
 
@@ -187,18 +195,18 @@ export const readArchive = async (
   directory: string,
   options: ReadOptions = {},
 ): Promise<ArchiveEntry[]> => {
-  const compression = await compressionOf(archive)
+  const compression = await detectCompression(archive)
   if (compression && compression !== 'gzip') {
     throw new Error(`it is compressed with ${compression}, and only gzip is supported`)
   }
 
-  const content = contentOf(archive, compression === 'gzip', options)
+  const content = openDecompressed(archive, compression === 'gzip', options)
   const files = await unpack(content, directory).finally(() => content.destroy())
 
   const read = async (digest: string): Promise<Image> => {
     const image = await readImage(directory, digest, options.platform)
     requirePlatform(
-      await smallFile(directory, image.blobs[0]?.digest, 'the configuration'),
+      await readSmallBlob(directory, image.blobs[0]?.digest, 'the configuration'),
       options.platform,
     )
 
@@ -207,10 +215,10 @@ export const readArchive = async (
 
   if (files.has('index.json')) {
     const { manifests = [] } = parseManifest(
-      await smallFile(directory, files.get('index.json'), 'index.json'),
+      await readSmallBlob(directory, files.get('index.json'), 'index.json'),
     )
     return manifests.map((manifest) => ({
-      name: nameIn(manifest),
+      name: getImageName(manifest),
       read: () => read(manifest.digest),
     }))
   }
@@ -221,21 +229,22 @@ export const readArchive = async (
     )
   }
 
-  const all: Saved[] = JSON.parse(
-    (await smallFile(directory, files.get('manifest.json'), 'manifest.json')).toString('utf8'),
+  const entries: DockerSaveEntry[] = JSON.parse(
+    (await readSmallBlob(directory, files.get('manifest.json'), 'manifest.json')).toString('utf8'),
   )
   if (
-    !Array.isArray(all) ||
-    !all.every((one) => typeof one?.Config === 'string' && Array.isArray(one.Layers))
+    !Array.isArray(entries) ||
+    !entries.every((entry) => typeof entry?.Config === 'string' && Array.isArray(entry.Layers))
   ) {
     throw new Error('manifest.json has an unknown format')
   }
 
-  const quietly = options.signal ? { signal: options.signal } : {}
-  return all.flatMap((saved) =>
-    (saved.RepoTags?.length ? saved.RepoTags : ['']).map((tag) => ({
+  const optionsWithoutProgress = options.signal ? { signal: options.signal } : {}
+  return entries.flatMap((entry) =>
+    (entry.RepoTags?.length ? entry.RepoTags : ['']).map((tag) => ({
       name: normalName(tag),
-      read: async () => read(await manifestOfSaved(directory, files, saved, quietly)),
+      read: async () =>
+        read(await writeOciManifest(directory, files, entry, optionsWithoutProgress)),
     })),
   )
 }

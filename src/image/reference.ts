@@ -14,7 +14,7 @@ export interface Reference {
 const hostPattern = /^([a-z0-9]([a-z0-9.-]*[a-z0-9])?|\[[0-9a-f:]+\])(:\d{1,5})?$/i
 const componentPattern = /^[a-z0-9]+(([._]|__|-+)[a-z0-9]+)*$/
 const tagPattern = /^\w[\w.-]{0,127}$/
-const longestName = 255
+const maxNameLength = 255
 
 export const isDigest = (text: unknown): text is string =>
   typeof text === 'string' && /^sha256:[0-9a-f]{64}$/.test(text)
@@ -22,22 +22,20 @@ export const isDigest = (text: unknown): text is string =>
 /** `nginx` is docker.io/library/nginx:latest. Undefined if the text is not the name of an image. */
 export const parseImageName = (text: string): Reference | undefined => {
   const [, name = '', tag, digest] = /^([^@]+?)(?::([^:/@]+))?(?:@(.+))?$/.exec(text) ?? []
-  if (name.length > longestName) return undefined
+  if (name.length > maxNameLength) return undefined
 
   const [first = '', ...rest] = name.split('/')
   const hasRegistry = rest.length > 0 && (/[.:]/.test(first) || first === 'localhost')
   const registry = !hasRegistry || first === 'index.docker.io' ? 'docker.io' : first
   const path = hasRegistry ? rest : [first, ...rest]
-  if (!hostPattern.test(registry) || !path.every((one) => componentPattern.test(one))) {
+  if (!hostPattern.test(registry) || !path.every((component) => componentPattern.test(component))) {
     return undefined
   }
-  if ((tag !== undefined && !tagPattern.test(tag)) || (digest !== undefined && !isDigest(digest))) {
-    return undefined
-  }
+  if (tag !== undefined && !tagPattern.test(tag)) return undefined
+  if (digest !== undefined && !isDigest(digest)) return undefined
 
-  const repository = (
-    registry === 'docker.io' && path.length === 1 ? ['library', ...path] : path
-  ).join('/')
+  const isOfficialImage = registry === 'docker.io' && path.length === 1
+  const repository = (isOfficialImage ? ['library', ...path] : path).join('/')
 
   return {
     registry,
@@ -53,24 +51,25 @@ export const parseImageName = (text: string): Reference | undefined => {
 export const fullName = ({ registry, repository, tag, digest }: Reference): string =>
   `${registry}/${repository}${digest ? `@${digest}` : `:${tag}`}`
 
-/** `fullName` of a text. Undefined if it is not the name of an image. */
+/** Expands an image name to its full form. Undefined if the text is not an image name. */
 export const normalName = (text: string): string | undefined => {
   const reference = parseImageName(text)
   return reference && fullName(reference)
 }
 
-/** The name by which pods ask for exactly this content. */
+/** The name by which pods request exactly this content. */
 export const nameByDigest = (name: string, digest: string): string =>
   `${name.replace(/(@.*|:[^:/]+)$/, '')}@${digest}`
 
-const hostOf = (registry: string): string => registry.replace(/:\d+$/, '')
+const stripPort = (registry: string): string => registry.replace(/:\d+$/, '')
 
 export const isLoopback = (registry: string): boolean =>
-  /^(localhost|127(\.\d{1,3}){3}|\[::1\])$/.test(hostOf(registry))
+  /^(localhost|127(\.\d{1,3}){3}|\[::1\])$/.test(stripPort(registry))
 
 /**
  * `allowed` is the value of $QUORATE_REGISTRIES: hosts with an optional port, separated by commas.
  * Without a value, all are allowed.
  */
 export const isAllowed = (registry: string, allowed: string | undefined): boolean =>
-  !allowed || allowed.split(',').some((one) => [registry, hostOf(registry)].includes(one.trim()))
+  !allowed ||
+  allowed.split(',').some((entry) => [registry, stripPort(registry)].includes(entry.trim()))

@@ -18,7 +18,7 @@ export interface ServerOptions {
   /** The directory with the loaded images of a lab. */
   loadedOf(lab: string): string
   log(line: string): void
-  /** The longest wait for a download before an answer begins. containerd gives up after 30 s. */
+  /** The longest wait for a download before the response begins. containerd gives up after 30 s. */
   answerMs?: number
 }
 
@@ -28,11 +28,11 @@ export interface ServerOptions {
  */
 const route = /^\/([a-z0-9-]+)\/v2\/(.+)\/(manifests|blobs)\/([^/]+)$/
 
-const statusOf = { missing: 404, refused: 403, failed: 502 } as const
+const statusByFailure = { missing: 404, refused: 403, failed: 502 } as const
 
 /**
- * containerd asks with HEAD, which has no body. It shows the reason phrase, and the kubelet copies
- * it to the events of the pod.
+ * Sends an error as the HTTP reason phrase, because containerd uses HEAD, which has no body.
+ * containerd reports the phrase, and the kubelet copies it to the pod's events.
  */
 const refuse = (response: ServerResponse, status: number, reason: string): void => {
   response
@@ -41,8 +41,8 @@ const refuse = (response: ServerResponse, status: number, reason: string): void 
 }
 
 /**
- * A registry mirror that can only be read. It forwards no request: it takes the name of an image
- * from it, and answers from the loaded images of the lab or from the cache.
+ * A read-only registry mirror for labs. It never forwards a request: it extracts the image name,
+ * and serves the image from the lab's loaded images or from the cache.
  */
 export const imageServer = ({
   cache,
@@ -52,45 +52,45 @@ export const imageServer = ({
   answerMs = 20_000,
 }: ServerOptions): Server => {
   /** The blobs of downloads that are in progress or have failed. */
-  const awaited = new Map<string, { size: number; complete: Promise<void> }>()
+  const pendingBlobs = new Map<string, { size: number; complete: Promise<void> }>()
 
-  const manifestOf = async (lab: string, reference: Reference): Promise<Manifest> => {
-    const loaded = await findLoaded(loadedOf(lab), reference)
-    if (loaded) return readManifest(loadedOf(lab), loaded)
+  const resolveManifest = async (lab: string, reference: Reference): Promise<Manifest> => {
+    const loadedDigest = await findLoaded(loadedOf(lab), reference)
+    if (loadedDigest) return readManifest(loadedOf(lab), loadedDigest)
 
-    const patience = sleep(answerMs, undefined, { ref: false })
+    const timeout = sleep(answerMs, undefined, { ref: false })
     const { image, complete } = await pull(reference)
-    for (const { digest, size } of image.blobs) awaited.set(digest, { size, complete })
+    for (const { digest, size } of image.blobs) pendingBlobs.set(digest, { size, complete })
 
     complete.then(
       () => {
-        for (const { digest } of image.blobs) awaited.delete(digest)
+        for (const { digest } of image.blobs) pendingBlobs.delete(digest)
       },
       (error: Error) => log(`${fullName(reference)}: ${error.message}`),
     )
 
-    await Promise.race([complete, patience])
+    await Promise.race([complete, timeout])
     return image.top
   }
 
   /** Whether the blob has arrived in time. Throws the error of its download. */
-  const arrives = (
+  const waitForBlob = (
     path: string,
     complete: Promise<void>,
     withinMs: number,
     signal: AbortSignal,
   ): Promise<boolean> => {
-    let ended = false
+    let isSettled = false
 
-    const end = (): void => {
-      ended = true
+    const markSettled = (): void => {
+      isSettled = true
     }
 
-    complete.catch(fallBackTo(undefined)).then(end)
+    complete.catch(fallBackTo(undefined)).then(markSettled)
 
     const attempt = async (): Promise<true | undefined> => {
       if ((await sizeAt(path)) !== undefined) return true
-      return ended ? complete.then(() => true) : undefined
+      return isSettled ? complete.then(() => true) : undefined
     }
 
     return until({ everyMs: 200, withinMs, signal }, attempt, () => false)
@@ -105,16 +105,17 @@ export const imageServer = ({
     const closed = new AbortController()
     response.once('close', () => closed.abort())
 
-    const download = awaited.get(digest)
-    const loaded = blobPath(loadedOf(lab), digest)
-    const path = (await sizeAt(loaded)) === undefined ? blobPath(cache, digest) : loaded
+    const download = pendingBlobs.get(digest)
+    const loadedPath = blobPath(loadedOf(lab), digest)
+    const path = (await sizeAt(loadedPath)) === undefined ? blobPath(cache, digest) : loadedPath
     const size = (await sizeAt(path)) ?? download?.size
     if (size === undefined) throw new PullError('missing', 'no such blob')
 
-    const isLate = download && !(await arrives(path, download.complete, answerMs, closed.signal))
+    const isLate =
+      download && !(await waitForBlob(path, download.complete, answerMs, closed.signal))
     // containerd continues an interrupted transfer from this position.
-    const from = Number(/^bytes=(\d+)-$/.exec(request.headers.range ?? '')?.[1] ?? 0)
-    const start = from < size ? from : 0
+    const rangeStart = Number(/^bytes=(\d+)-$/.exec(request.headers.range ?? '')?.[1] ?? 0)
+    const start = rangeStart < size ? rangeStart : 0
 
     response.writeHead(start > 0 ? 206 : 200, {
       'content-type': 'application/octet-stream',
@@ -125,11 +126,14 @@ export const imageServer = ({
     if (request.method === 'HEAD') return void response.end()
 
     response.flushHeaders()
-    if (isLate) await arrives(path, download.complete, Number.POSITIVE_INFINITY, closed.signal)
+    if (isLate) await waitForBlob(path, download.complete, Number.POSITIVE_INFINITY, closed.signal)
     await pipeline((await open(path)).createReadStream({ start, highWaterMark: 1 << 18 }), response)
   }
 
-  const answer = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
+  const handleRequest = async (
+    request: IncomingMessage,
+    response: ServerResponse,
+  ): Promise<void> => {
     if (request.method !== 'GET' && request.method !== 'HEAD') {
       return refuse(response, 405, 'lab machines can only pull images')
     }
@@ -146,7 +150,7 @@ export const imageServer = ({
         : refuse(response, 404, 'no such blob')
     }
 
-    const { mediaType, size, digest, bytes } = await manifestOf(lab, reference)
+    const { mediaType, size, digest, bytes } = await resolveManifest(lab, reference)
     response
       .writeHead(200, {
         'content-type': mediaType,
@@ -157,11 +161,11 @@ export const imageServer = ({
   }
 
   return createServer((request, response) => {
-    answer(request, response).catch((thrown: unknown) => {
+    handleRequest(request, response).catch((thrown: unknown) => {
       const { kind, message, cause } = asPullError(thrown)
       log(`${request.url}: ${message}${typeof cause === 'string' ? ` (${cause})` : ''}`)
       if (response.headersSent) response.destroy()
-      else refuse(response, statusOf[kind], message)
+      else refuse(response, statusByFailure[kind], message)
     })
   })
 }

@@ -13,54 +13,58 @@ import { PullError, pullErrorOf } from './pull-error.js'
 import { fullName, isLoopback, type Reference } from './reference.js'
 
 /**
- * skopeo talks to registries, so the proxy, certificate authorities, mirrors and signature policy
+ * skopeo talks to registries, so the proxy, CAs, mirrors and signature policy
  * of this computer apply.
  */
 export interface Client {
   /** The directory for blobs. */
   folder: string
-  /** Words before a command that run it in the network of this computer. */
+  /** Prefix that runs a command in this computer's network. */
   prefix: readonly string[]
   signal?: AbortSignal
 }
 
-/** containerd waits 30 s for an answer. */
-const manifestMs = 20_000
-/** A download ends if nothing arrives for this long. */
+/** containerd waits 30 s for a response. */
+const manifestTimeoutMs = 20_000
+/** A download is aborted if nothing arrives for this long. */
 const stallMs = 120_000
-const downloadMs = 6 * 3_600_000
+const downloadTimeoutMs = 6 * 3_600_000
 
 type Command = 'inspect' | 'copy'
 
-/** Throws a PullError. A helper that fails matters only if the registry requires a login. */
-const skopeo = async (
+/**
+ * Runs skopeo with the local login. A failing credential helper matters only if the registry
+ * requires a login. Throws a PullError.
+ */
+const runSkopeo = async (
   client: Client,
   scratch: string,
   command: Command,
   reference: Reference,
-  more: string[],
+  extraArgs: string[],
 ): Promise<string> => {
   const { registry } = reference
-  let withoutLogin: string | undefined
+  let loginError: string | undefined
   const login = await loginFor(reference, process.env, client.prefix).catch((error: unknown) => {
-    withoutLogin = describeError(error)
+    loginError = describeError(error)
   })
 
   // With /proc, the file has no name while it contains the password, so a killed process leaves
   // nothing.
-  const logins = await open(join(scratch, 'auth.json'), 'wx', 0o600)
+  const authHandle = await open(join(scratch, 'auth.json'), 'wx', 0o600)
   try {
-    const nameless = `/proc/${process.pid}/fd/${logins.fd}`
-    const authFile = existsSync(nameless) ? nameless : join(scratch, 'auth.json')
-    if (authFile === nameless) await rm(join(scratch, 'auth.json'))
-    await logins.writeFile(JSON.stringify({ auths: { [registry]: login } }))
+    const procPath = `/proc/${process.pid}/fd/${authHandle.fd}`
+    const authFile = existsSync(procPath) ? procPath : join(scratch, 'auth.json')
+    if (authFile === procPath) await rm(join(scratch, 'auth.json'))
+    await authHandle.writeFile(JSON.stringify({ auths: { [registry]: login } }))
 
-    const flag = command === 'copy' ? '--src-' : '--'
-    const flags = [
-      ...(login ? [`${flag}authfile=${authFile}`] : withoutLogin ? [`${flag}no-creds`] : []),
-      // Like Docker and containerd, accept plain HTTP on loopback.
-      ...(isLoopback(registry) ? [`${flag}tls-verify=false`] : []),
-    ]
+    const flagPrefix = command === 'copy' ? '--src-' : '--'
+    const flags: string[] = []
+    if (login) flags.push(`${flagPrefix}authfile=${authFile}`)
+    else if (loginError) flags.push(`${flagPrefix}no-creds`)
+
+    // Like Docker and containerd, accept plain HTTP on loopback.
+    if (isLoopback(registry)) flags.push(`${flagPrefix}tls-verify=false`)
 
     const argv = contained([
       '/usr/bin/env',
@@ -69,10 +73,10 @@ const skopeo = async (
       command,
       ...flags,
       `docker://${fullName(reference)}`,
-      ...more,
+      ...extraArgs,
     ])
 
-    const timeoutMs = command === 'copy' ? downloadMs : manifestMs
+    const timeoutMs = command === 'copy' ? downloadTimeoutMs : manifestTimeoutMs
     const result = await runProcess(argv, {
       timeoutMs,
       allowFailure: true,
@@ -91,12 +95,12 @@ const skopeo = async (
       registry,
     )
 
-    throw error.kind === 'refused' && withoutLogin
-      ? new PullError('refused', `${registry} requires a login, but ${withoutLogin}`)
+    throw error.kind === 'refused' && loginError
+      ? new PullError('refused', `${registry} requires a login, but ${loginError}`)
       : error
   } finally {
     await rm(join(scratch, 'auth.json'), { force: true })
-    await logins.close()
+    await authHandle.close()
   }
 }
 
@@ -104,7 +108,7 @@ const skopeo = async (
 export const fetchManifest = (client: Client, reference: Reference): Promise<Manifest> =>
   withScratch(client.folder, async (scratch) => {
     const manifest = parseManifest(
-      Buffer.from(await skopeo(client, scratch, 'inspect', reference, ['--raw'])),
+      Buffer.from(await runSkopeo(client, scratch, 'inspect', reference, ['--raw'])),
     )
     if (reference.digest && manifest.digest !== reference.digest) {
       throw new PullError(
@@ -116,7 +120,7 @@ export const fetchManifest = (client: Client, reference: Reference): Promise<Man
     return manifest
   })
 
-const sizeOfFiles = async (directory: string): Promise<number> => {
+const sumFileSizes = async (directory: string): Promise<number> => {
   const names = await readdir(directory).catch(fallBackTo([]))
   const sizes = await Promise.all(
     names.map((name) => sizeAt(join(directory, name)).catch(fallBackTo(0))),
@@ -126,7 +130,7 @@ const sizeOfFiles = async (directory: string): Promise<number> => {
 }
 
 /**
- * Downloads the blobs of one platform's manifest that the directory lacks, and verifies their
+ * Downloads the blobs of one platform's manifest that the directory is missing, and verifies their
  * digests. `onProgress` gets the size of the unfinished files. Throws a PullError.
  */
 export const fetchBlobs = (
@@ -135,24 +139,27 @@ export const fetchBlobs = (
   onProgress: (bytes: number) => unknown,
 ): Promise<void> =>
   withScratch(client.folder, async (scratch) => {
-    const stalled = new AbortController()
-    const stall = setTimeout(
+    const stallController = new AbortController()
+    const stallTimer = setTimeout(
       () =>
-        stalled.abort(
+        stallController.abort(
           new PullError('failed', `${reference.registry} sent nothing for ${stallMs / 1000} s`),
         ),
       stallMs,
     )
 
-    let last = 0
-    const watch = setInterval(async () => {
-      const bytes = await sizeOfFiles(scratch)
-      if (bytes !== last) stall.refresh()
-      last = bytes
+    let lastBytes = 0
+    const progressTimer = setInterval(async () => {
+      const bytes = await sumFileSizes(scratch)
+      if (bytes !== lastBytes) stallTimer.refresh()
+      lastBytes = bytes
       onProgress(bytes)
     }, 500)
 
-    const signal = AbortSignal.any([stalled.signal, ...(client.signal ? [client.signal] : [])])
+    const signal = AbortSignal.any([
+      stallController.signal,
+      ...(client.signal ? [client.signal] : []),
+    ])
     const flags = [
       '--quiet',
       '--remove-signatures',
@@ -160,8 +167,8 @@ export const fetchBlobs = (
     ]
 
     try {
-      const run = (command: Command, more: string[]): Promise<string> =>
-        skopeo({ ...client, signal }, scratch, command, reference, more)
+      const run = (command: Command, extraArgs: string[]): Promise<string> =>
+        runSkopeo({ ...client, signal }, scratch, command, reference, extraArgs)
 
       await run('copy', [`oci:${scratch}:image`, '--preserve-digests', ...flags]).catch(
         async (error: unknown) => {
@@ -181,7 +188,7 @@ export const fetchBlobs = (
         },
       )
     } finally {
-      clearInterval(watch)
-      clearTimeout(stall)
+      clearInterval(progressTimer)
+      clearTimeout(stallTimer)
     }
   })

@@ -20,14 +20,14 @@ import { fullName, isAllowed, parseImageName, type Reference } from './reference
 export interface SourceOptions {
   /** The full name that the image gets instead of its own. */
   name?: string | undefined
-  /** Default: `ownPlatform`. */
+  /** Default: `defaultPlatform`. */
   platform?: string | undefined
   emit: Emit
   signal: AbortSignal
   onProgress(doneBytes: number, totalBytes: number): void
 }
 
-const fromArchive = async (
+const readFromArchive = async (
   source: string,
   path: string,
   directory: string,
@@ -41,45 +41,47 @@ const fromArchive = async (
   })
 
   // Entries without a name beside named ones are attestations or signatures.
-  const desired = entries.some(({ name }) => name) ? entries.filter(({ name }) => name) : entries
-  const found = new Map<string, NamedImage>()
-  const others: OtherPlatform[] = []
-  const usable = new Set<string | undefined>()
+  const imageEntries = entries.some(({ name }) => name)
+    ? entries.filter(({ name }) => name)
+    : entries
+  const imagesByName = new Map<string, NamedImage>()
+  const mismatches: OtherPlatform[] = []
+  const usableNames = new Set<string | undefined>()
 
-  for (const entry of desired) {
+  for (const entry of imageEntries) {
     const image = await entry.read().catch((error: unknown) => {
       if (!(error instanceof OtherPlatform)) throw error
-      others.push(error)
+      mismatches.push(error)
     })
     if (!image) continue
 
     const name = options.name ?? entry.name
     if (name === undefined) throw problemError('image-without-name', { source })
-    if ((found.get(name)?.image ?? image).top.digest !== image.top.digest) {
+    if ((imagesByName.get(name)?.image ?? image).top.digest !== image.top.digest) {
       throw problemError('image-name-ambiguous', { source, name })
     }
     if (name.includes('@') && !name.endsWith(image.top.digest)) {
       throw new Error(`its content does not have the digest of ${name}`)
     }
 
-    found.set(name, { name, image })
-    usable.add(entry.name)
+    imagesByName.set(name, { name, image })
+    usableNames.add(entry.name)
   }
 
   // An archive can have an entry for each platform, with the same name.
-  if (desired.some(({ name }) => !usable.has(name))) {
+  if (imageEntries.some(({ name }) => !usableNames.has(name))) {
     throw new OtherPlatform(
-      [...new Set(others.map(({ has }) => has))].join(', '),
+      [...new Set(mismatches.map(({ has }) => has))].join(', '),
       options.platform ?? ownPlatform(),
     )
   }
 
-  if (found.size === 0) throw new Error('it contains no image')
+  if (imagesByName.size === 0) throw new Error('it contains no image')
 
-  return [...found.values()]
+  return [...imagesByName.values()]
 }
 
-const fromRegistry = async (
+const readFromRegistry = async (
   reference: Reference,
   directory: string,
   options: SourceOptions,
@@ -90,7 +92,7 @@ const fromRegistry = async (
   const onOffline = (name: string, reason: string): void =>
     emit({ type: 'note', level: 'warning', text: `${reason}; using ${name} from the cache` })
 
-  const { image, complete } = await openPuller({
+  const pull = openPuller({
     folder: imageCache(),
     prefix: [],
     platform,
@@ -98,9 +100,11 @@ const fromRegistry = async (
     allowed,
     onOffline,
     onProgress,
-  })(reference)
+  })
 
+  const { image, complete } = await pull(reference)
   await complete
+
   for (const { digest } of partsOf(image)) {
     await mkdir(dirname(blobPath(directory, digest)), { recursive: true })
     await copyFile(
@@ -113,7 +117,7 @@ const fromRegistry = async (
   return [{ name: options.name ?? fullName(reference), image }]
 }
 
-const fromName = async (
+const readByName = async (
   source: string,
   directory: string,
   options: SourceOptions,
@@ -144,11 +148,11 @@ const fromName = async (
     text: engine ? `${engine} has ${source}` : `asking ${reference.registry} for ${source}`,
   })
 
-  if (!engine) return fromRegistry(reference, directory, options)
+  if (!engine) return readFromRegistry(reference, directory, options)
 
-  // podman calls an image that it has built localhost/NAME, but pods ask for the name that the user
+  // podman calls an image that it has built localhost/NAME, but pods use the name that the user
   // knows.
-  return fromArchive(source, archive, directory, {
+  return readFromArchive(source, archive, directory, {
     ...options,
     name: options.name ?? fullName(reference),
   })
@@ -157,22 +161,27 @@ const fromName = async (
 const asProblem = (source: string, error: unknown): ProblemError => {
   if (error instanceof ProblemError) return error
 
-  const [cause, reason] = [{ cause: error }, describeError(error)]
-  const other = [error, (error as Error).cause].find((one) => one instanceof OtherPlatform)
-  if (other) {
+  const errorOptions = { cause: error }
+  const reason = describeError(error)
+  const mismatch = [error, (error as Error).cause].find(
+    (candidate) => candidate instanceof OtherPlatform,
+  )
+  if (mismatch) {
     return problemError(
       'image-for-other-processor',
-      { source, has: other.has, needs: other.needs },
-      cause,
+      { source, has: mismatch.has, needs: mismatch.needs },
+      errorOptions,
     )
   }
 
-  if (error instanceof PullError) return problemError('image-not-pulled', { source, reason }, cause)
+  if (error instanceof PullError)
+    return problemError('image-not-pulled', { source, reason }, errorOptions)
 
   const isFull = ['ENOSPC', 'EDQUOT'].includes((error as NodeJS.ErrnoException).code ?? '')
-  if (isFull) return problemError('disk-full', { command: `read ${source}`, said: reason }, cause)
+  if (isFull)
+    return problemError('disk-full', { command: `read ${source}`, said: reason }, errorOptions)
 
-  return problemError('image-archive-invalid', { source, reason }, cause)
+  return problemError('image-archive-invalid', { source, reason }, errorOptions)
 }
 
 /**
@@ -188,8 +197,8 @@ export const readSource = async (
   try {
     const file = await stat(source).catch(fallBackTo(undefined))
     return await (file?.isFile()
-      ? fromArchive(source, source, directory, options)
-      : fromName(source, directory, options))
+      ? readFromArchive(source, source, directory, options)
+      : readByName(source, directory, options))
   } catch (error) {
     options.signal.throwIfAborted()
     throw asProblem(source, error)
@@ -197,8 +206,8 @@ export const readSource = async (
 }
 
 /**
- * Like `readSource`, for nodes of several platforms: an image has an entry for each platform that
- * the source has. `onLacking` gets the error for a platform that it lacks, if it has another one.
+ * Like `readImageSource`, for nodes of several platforms: returns an entry for each image and
+ * available platform. Missing platforms go to `onLacking`; throws only if all are missing.
  */
 export const readForPlatforms = async (
   source: string,
@@ -206,33 +215,33 @@ export const readForPlatforms = async (
   platforms: readonly string[],
   { onLacking, ...options }: SourceOptions & { onLacking(error: ProblemError): void },
 ): Promise<NamedImage[]> => {
-  const found: NamedImage[] = []
-  const lacking: ProblemError[] = []
+  const allImages: NamedImage[] = []
+  const platformErrors: ProblemError[] = []
   for (const platform of platforms) {
     try {
       const images = await readSource(source, directory, { ...options, platform })
       // A name has one digest on all nodes.
-      const isOther = ({ name, image }: NamedImage): boolean =>
-        found.some((one) => one.name === name && one.image.top.digest !== image.top.digest)
+      const hasConflict = ({ name, image }: NamedImage): boolean =>
+        allImages.some(
+          (existing) => existing.name === name && existing.image.top.digest !== image.top.digest,
+        )
 
-      const other = images.find(isOther)
-      if (other) throw problemError('image-name-ambiguous', { source, name: other.name })
+      const conflict = images.find(hasConflict)
+      if (conflict) throw problemError('image-name-ambiguous', { source, name: conflict.name })
 
-      found.push(...images.map((image) => ({ ...image, platform })))
+      allImages.push(...images.map((image) => ({ ...image, platform })))
     } catch (error) {
-      if (
-        !(error instanceof ProblemError) ||
-        error.problem.code !== problemCodes['image-for-other-processor']
-      ) {
-        throw error
-      }
+      const isPlatformMissing =
+        error instanceof ProblemError &&
+        error.problem.code === problemCodes['image-for-other-processor']
+      if (!isPlatformMissing) throw error
 
-      lacking.push(error)
+      platformErrors.push(error)
     }
   }
 
-  if (found.length === 0) throw lacking[0]
+  if (allImages.length === 0) throw platformErrors[0]
 
-  for (const error of lacking) onLacking(error)
-  return found
+  for (const error of platformErrors) onLacking(error)
+  return allImages
 }

@@ -1,13 +1,13 @@
 import { runProcess } from '../machine/process.js'
 
 /**
- * The user who ran `sudo quorate`. Labs need root, but registry logins and images of podman usually
+ * The user who ran `sudo quorate`. Labs need root, but registry logins and podman images usually
  * belong to this user.
  */
 export interface SudoUser {
   home: string
   runtimeDir: string
-  /** Words before a command that run it as this user. */
+  /** Prefix that runs a command as this user. */
   prefix: string[]
 }
 

@@ -10,27 +10,27 @@ import { descriptorOf, indexType, partsOf } from './manifest.js'
 import { nameByDigest } from './reference.js'
 
 /**
- * Writes a loaded image as an OCI archive for `ctr images import`. It also gets the name by which
- * pods ask for its digest.
+ * Writes a loaded image as an OCI archive for `ctr images import`. The image is also listed as
+ * NAME@DIGEST, for pods that refer to it by digest.
  */
 const writeArchive = async (
   path: string,
-  folder: string,
+  directory: string,
   { name, digest }: LoadedImage,
   platform?: string,
 ): Promise<void> => {
-  const image = await readImage(folder, digest, platform).catch((error: unknown) => {
+  const image = await readImage(directory, digest, platform).catch((error: unknown) => {
     throw problemError(
       'image-store-damaged',
-      { folder, reason: `${name}: ${describeError(error)}` },
+      { folder: directory, reason: `${name}: ${describeError(error)}` },
       { cause: error },
     )
   })
 
-  await removeAbandoned(join(folder, 'archive'))
-  const manifests = [...new Set([name, nameByDigest(name, digest)])].map((one) => ({
+  await removeAbandoned(join(directory, 'archive'))
+  const manifests = [...new Set([name, nameByDigest(name, digest)])].map((imageName) => ({
     ...descriptorOf(image.top),
-    annotations: { 'io.containerd.image.name': one },
+    annotations: { 'io.containerd.image.name': imageName },
   }))
 
   await fillFile(
@@ -48,7 +48,7 @@ const writeArchive = async (
         await tarFile(
           write,
           blobPath('', part.digest),
-          blobPath(folder, part.digest),
+          blobPath(directory, part.digest),
           part.size,
           0o644,
         )
@@ -74,21 +74,21 @@ export const withArchive = async (
 ): Promise<void> => {
   const key = `${directory} ${image.name} ${image.digest} ${platform}`
   const path = besideOf(join(directory, 'archive'))
-  const own = archives.get(key) ?? {
+  const archive = archives.get(key) ?? {
     path,
     written: writeArchive(path, directory, image, platform),
     users: 0,
   }
 
-  archives.set(key, own)
-  own.users++
+  archives.set(key, archive)
+  archive.users++
   try {
-    await own.written
-    await work(own.path)
+    await archive.written
+    await work(archive.path)
   } finally {
-    if (--own.users === 0) {
+    if (--archive.users === 0) {
       archives.delete(key)
-      await rm(own.path, { force: true })
+      await rm(archive.path, { force: true })
     }
   }
 }
