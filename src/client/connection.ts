@@ -67,32 +67,28 @@ export class EndpointAgent extends Agent {
     const { host, port, dial, tls } = this.#endpoint
     call.phase = 'dial'
 
-    const started = performance.now()
-    const raw = await dial(host, port, { timeoutMs: call.connectMs, signal: call.signal })
+    const startedMs = performance.now()
+    const rawSocket = await dial(host, port, { timeoutMs: call.connectMs, signal: call.signal })
     if (call.signal.aborted) {
-      raw.destroy()
+      rawSocket.destroy()
       throw call.signal.reason
     }
 
     if (!tls) {
       call.phase = 'write'
-      return raw
+      return rawSocket
     }
 
     call.phase = 'tls'
-    return await this.#secure(
-      raw,
-      typeof tls === 'function' ? tls() : tls,
-      call,
-      protocol,
-      Math.max(1, call.connectMs - (performance.now() - started)),
-    )
+    const identity = typeof tls === 'function' ? tls() : tls
+    const remainingMs = Math.max(1, call.connectMs - (performance.now() - startedMs))
+    return await this.#startTls(rawSocket, identity, call, protocol, remainingMs)
   }
 
-  #contextOf(identity: TlsIdentity): SecureContext {
+  #getSecureContext(identity: TlsIdentity): SecureContext {
     const { ca, cert, key } = identity
-    const last = this.#identity
-    if (this.#context && last?.ca === ca && last.cert === cert && last.key === key) {
+    const previous = this.#identity
+    if (this.#context && previous?.ca === ca && previous.cert === cert && previous.key === key) {
       return this.#context
     }
 
@@ -108,18 +104,19 @@ export class EndpointAgent extends Agent {
     return this.#context
   }
 
-  #secure(
-    raw: Duplex,
+  #startTls(
+    rawSocket: Duplex,
     identity: TlsIdentity,
     call: CallState,
     protocol: Protocol,
     timeoutMs: number,
   ): Promise<TLSSocket> {
-    const secureContext = this.#contextOf(identity)
+    const secureContext = this.#getSecureContext(identity)
     const { host, serverName } = this.#endpoint
+
     return new Promise((resolve, reject) => {
       const socket = connect({
-        socket: raw,
+        socket: rawSocket,
         host,
         ...(serverName ? { servername: serverName } : {}),
         secureContext,
@@ -127,24 +124,24 @@ export class EndpointAgent extends Agent {
         ...(this.#session ? { session: this.#session } : {}),
       })
 
-      const give = (error: Error) => {
-        finish()
-        // A late error of a socket without a listener must not end the process.
+      const fail = (error: Error) => {
+        cleanUp()
+        // A late error of a socket without a listener must not crash the process.
         socket.on('error', fallBackTo(undefined))
         socket.destroy()
-        raw.destroy()
+        rawSocket.destroy()
         reject(error)
       }
 
-      const onAbort = () => give(call.signal.reason as Error)
-      const onError = (error: Error) => give(error)
-      const onClose = () => give(new Error('connection closed during the TLS handshake'))
+      const onAbort = () => fail(call.signal.reason as Error)
+      const onError = (error: Error) => fail(error)
+      const onClose = () => fail(new Error('connection closed during the TLS handshake'))
       const timer = setTimeout(
-        () => give(new Error(`no TLS handshake within ${Math.round(call.connectMs)} ms`)),
+        () => fail(new Error(`no TLS handshake within ${Math.round(call.connectMs)} ms`)),
         timeoutMs,
       )
 
-      const finish = () => {
+      const cleanUp = () => {
         clearTimeout(timer)
         call.signal.removeEventListener('abort', onAbort)
         socket.off('error', onError)
@@ -159,7 +156,7 @@ export class EndpointAgent extends Agent {
       })
 
       socket.once('secureConnect', () => {
-        finish()
+        cleanUp()
         const peer = socket.getPeerCertificate()
 
         // A resumed session has no certificate. The first one is still valid.

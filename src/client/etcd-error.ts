@@ -23,10 +23,10 @@ const codeNames: Readonly<Record<number, string>> = {
 }
 
 /**
- * After these codes, a write may be in the log or not. The other codes come from a check before the
- * proposal, or from the result.
+ * After these codes, a write may or may not be in the raft log. The other codes come from a check
+ * before the proposal, or from applying it.
  */
-const unknownCodes = new Set([1, 2, 4, 10, 13, 14])
+const unknownOutcomeCodes = new Set([1, 2, 4, 10, 13, 14])
 
 /**
  * Errors with the code UNAVAILABLE that are definite: etcd rejected the request before doing
@@ -36,8 +36,8 @@ const definiteTexts = ['unhealthy cluster', 'too many requests']
 
 /** Whether a failed write is certainly not in the log (etcd: api/v3rpc/rpctypes/error.go). */
 export const outcomeOf = (code: number, text: string): Outcome => {
-  if (definiteTexts.some((known) => text.includes(known))) return 'definite'
-  return unknownCodes.has(code) ? 'unknown' : 'definite'
+  if (definiteTexts.some((definiteText) => text.includes(definiteText))) return 'definite'
+  return unknownOutcomeCodes.has(code) ? 'unknown' : 'definite'
 }
 
 /**
@@ -54,14 +54,14 @@ export class EtcdError extends ProblemError {
     /** etcd's message without the prefix "etcdserver: ". */
     readonly text: string,
     endpoint: string,
-    what: string,
+    operation: string,
   ) {
     const outcome = outcomeOf(code, text)
     const codeName = codeNames[code] ?? `CODE_${code}`
     super(
       problem(outcome === 'definite' ? 'etcd-request-refused' : 'etcd-outcome-unknown', {
         endpoint,
-        what,
+        what: operation,
         code: codeName,
         message: text,
       }),
@@ -88,21 +88,22 @@ export const etcdErrorOf = (
   body: string | GatewayStatus,
   status: number,
   endpoint: string,
-  what: string,
+  operation: string,
 ): EtcdError => {
-  let parsed: GatewayStatus
+  let response: GatewayStatus
   try {
-    parsed = typeof body === 'string' ? (JSON.parse(body) as GatewayStatus) : body
+    response = typeof body === 'string' ? (JSON.parse(body) as GatewayStatus) : body
   } catch (error) {
     discardError(error)
     const text = String(body).trim().slice(0, 300) || `HTTP ${status}`
 
     // Not an etcd response: a wrong port, or the gateway is disabled. etcd did not receive the
     // call.
-    return new EtcdError(status === 404 ? 12 : 2, text, endpoint, what)
+    return new EtcdError(status === 404 ? 12 : 2, text, endpoint, operation)
   }
 
-  const inner = typeof parsed.error === 'object' ? parsed.error : parsed
-  const text = inner.message ?? (typeof inner.error === 'string' ? inner.error : `HTTP ${status}`)
-  return new EtcdError(inner.code ?? 2, withoutPrefix(text), endpoint, what)
+  const details = typeof response.error === 'object' ? response.error : response
+  const text =
+    details.message ?? (typeof details.error === 'string' ? details.error : `HTTP ${status}`)
+  return new EtcdError(details.code ?? 2, withoutPrefix(text), endpoint, operation)
 }

@@ -29,7 +29,7 @@ export interface RangeOptions {
   /** All keys that start with the key. */
   prefix?: boolean
   rangeEnd?: string
-  /** Read this member's own state without a quorum. It may be old. */
+  /** Read this member's own state without a quorum. It may be stale. */
   serializable?: boolean
   revision?: number
   limit?: number
@@ -37,13 +37,18 @@ export interface RangeOptions {
   countOnly?: boolean
 }
 
+/** The `range_end` field of a request. Empty if the request is for a single key. */
+export const encodeRangeEnd = (
+  key: string,
+  { prefix, rangeEnd }: Pick<RangeOptions, 'prefix' | 'rangeEnd'>,
+): { range_end?: string } => {
+  if (prefix) return { range_end: prefixEnd(key).toString('base64') }
+  return rangeEnd ? { range_end: base64Of(rangeEnd) } : {}
+}
+
 export const rangeBody = (key: string, options: RangeOptions): Record<string, unknown> => ({
   key: base64Of(key),
-  ...(options.prefix
-    ? { range_end: prefixEnd(key).toString('base64') }
-    : options.rangeEnd
-      ? { range_end: base64Of(options.rangeEnd) }
-      : {}),
+  ...encodeRangeEnd(key, options),
   ...(options.serializable ? { serializable: true } : {}),
   ...(options.revision ? { revision: options.revision } : {}),
   ...(options.limit ? { limit: options.limit } : {}),
@@ -67,17 +72,21 @@ export type Operation =
   | { range: string; options?: RangeOptions }
   | { remove: string; prefix?: boolean }
 
-const comparison = { '=': 'EQUAL', '>': 'GREATER', '<': 'LESS', '!=': 'NOT_EQUAL' } as const
+const compareResults = { '=': 'EQUAL', '>': 'GREATER', '<': 'LESS', '!=': 'NOT_EQUAL' } as const
 
 export const compareBody = ({ key, target, op = '=', to }: Compare): Record<string, unknown> => {
-  const head = { key: base64Of(key), result: comparison[op] }
+  const commonFields = { key: base64Of(key), result: compareResults[op] }
   if (target === 'value') {
-    return { ...head, target: 'VALUE', value: base64Of(typeof to === 'number' ? String(to) : to) }
+    return {
+      ...commonFields,
+      target: 'VALUE',
+      value: base64Of(typeof to === 'number' ? String(to) : to),
+    }
   }
-  if (target === 'mod') return { ...head, target: 'MOD', mod_revision: Number(to) }
-  if (target === 'create') return { ...head, target: 'CREATE', create_revision: Number(to) }
+  if (target === 'mod') return { ...commonFields, target: 'MOD', mod_revision: Number(to) }
+  if (target === 'create') return { ...commonFields, target: 'CREATE', create_revision: Number(to) }
 
-  return { ...head, target: 'VERSION', version: Number(to) }
+  return { ...commonFields, target: 'VERSION', version: Number(to) }
 }
 
 export const operationBody = (operation: Operation): Record<string, unknown> => {

@@ -9,7 +9,7 @@ import { grpcStream } from './grpc-stream.js'
 export interface SnapshotResult {
   path: string
   bytes: number
-  /** sha256 of the database, hex. The trailer and the received bytes both have it. */
+  /** sha256 of the database, hex. The trailer and the received bytes agree on it. */
   sha256: string
   /** sha256 of the whole file, hex, as sha256sum prints it. */
   fileSha256: string
@@ -29,11 +29,11 @@ export interface SnapshotOptions {
 
 const trailerBytes = 32
 /** Few large writes cost less than one for each message. */
-const writeBytes = 1024 ** 2
+const flushThresholdBytes = 1024 ** 2
 
 /**
- * Checks a snapshot as it passes. etcd appends the sha256 of the database, and `etcdutl snapshot
- * status` does not verify it.
+ * Verifies a snapshot while it is streamed. etcd appends the sha256 of the database, and `etcdutl
+ * snapshot status` does not verify it.
  */
 export class SnapshotCheck {
   readonly #hash = createHash('sha256')
@@ -41,11 +41,11 @@ export class SnapshotCheck {
   #tail: Buffer = Buffer.alloc(0)
   bytes = 0
 
-  add(part: Uint8Array): void {
-    this.bytes += part.length
-    const last = Buffer.concat([this.#tail, part.subarray(-trailerBytes)])
-    this.#hash.update(last.subarray(0, -trailerBytes)).update(part.subarray(0, -trailerBytes))
-    this.#tail = last.subarray(-trailerBytes)
+  add(chunk: Uint8Array): void {
+    this.bytes += chunk.length
+    const tails = Buffer.concat([this.#tail, chunk.subarray(-trailerBytes)])
+    this.#hash.update(tails.subarray(0, -trailerBytes)).update(chunk.subarray(0, -trailerBytes))
+    this.#tail = tails.subarray(-trailerBytes)
   }
 
   /** Returns the digests, or why the snapshot is damaged. */
@@ -77,41 +77,40 @@ export const saveSnapshot = (
 ): Promise<SnapshotResult> => {
   const { onProgress, idleMs = 30_000, durable = true, signal } = options
 
-  const fill = async (file: FileHandle): Promise<SnapshotResult> => {
+  const download = async (file: FileHandle): Promise<SnapshotResult> => {
     const check = new SnapshotCheck()
     let blobs: Buffer[] = []
-    let [held, remaining] = [0, 0]
+    let bufferedBytes = 0
+    let remainingBytes = 0
 
-    const write = async (): Promise<void> => {
+    const flush = async (): Promise<void> => {
       const block = Buffer.concat(blobs)
       blobs = []
-      held = 0
+      bufferedBytes = 0
 
-      // Unlike `write`, this continues after a partial write, and so notices a full disk.
-      const written = file.writeFile(block)
+      // Unlike `file.write`, this continues after a partial write, and so notices a full disk.
+      const pendingWrite = file.writeFile(block)
       check.add(block)
-      await written
-      onProgress?.(check.bytes, check.bytes + remaining)
+      await pendingWrite
+      onProgress?.(check.bytes, check.bytes + remainingBytes)
     }
 
-    for await (const messages of grpcStream(target, '/etcdserverpb.Maintenance/Snapshot', {
-      idleMs,
-      signal,
-    })) {
+    const stream = grpcStream(target, '/etcdserverpb.Maintenance/Snapshot', { idleMs, signal })
+    for await (const messages of stream) {
       // SnapshotResponse{2: remaining_bytes, 3: blob}
       for (const fields of messages.map(fieldsOf)) {
         const blob = fields.get(3)
         if (!Buffer.isBuffer(blob)) continue
 
         blobs.push(blob)
-        held += blob.length
-        remaining = Number(fields.get(2) ?? 0)
+        bufferedBytes += blob.length
+        remainingBytes = Number(fields.get(2) ?? 0)
       }
 
-      if (held >= writeBytes) await write()
+      if (bufferedBytes >= flushThresholdBytes) await flush()
     }
 
-    await write()
+    await flush()
     const result = check.end()
     if ('reason' in result) {
       throw problemError('snapshot-damaged', {
@@ -123,5 +122,5 @@ export const saveSnapshot = (
     return { path, ...result }
   }
 
-  return fillFile(path, fill, { durable })
+  return fillFile(path, download, { durable })
 }

@@ -1,6 +1,7 @@
 import type { EtcdMemberFacts } from '../model/observed.js'
 import { hexOf, numberOf } from './etcd-value.js'
 
+/** What one etcd member reports about itself, as in `etcdctl endpoint status`. */
 export interface EtcdStatus {
   memberId: string
   clusterId: string
@@ -53,7 +54,7 @@ export const memberOf = (raw: RawMember): EtcdMemberFacts => ({
  * The status lists alarms among its errors, as `memberID:123 alarm:NOSPACE`. The Alarm call would
  * write to the raft log.
  */
-const alarmsIn = (errors: readonly string[]): EtcdAlarm[] =>
+const parseAlarms = (errors: readonly string[]): EtcdAlarm[] =>
   errors.flatMap((text) => {
     const match = /memberID:(\d+) alarm:(\w+)/.exec(text)
     return match ? [{ memberId: hexOf(match[1]), alarm: match[2] ?? '' }] : []
@@ -87,6 +88,6 @@ export const statusOf = (raw: RawStatus): EtcdStatus => {
     dbQuotaBytes: numberOf(raw.dbSizeQuota),
     isLearner: raw.isLearner === true,
     errors,
-    alarms: alarmsIn(errors),
+    alarms: parseAlarms(errors),
   }
 }

@@ -26,11 +26,11 @@ export const bytesOf = (base64: string | undefined): Buffer => Buffer.from(base6
  */
 export const prefixEnd = (prefix: string | Uint8Array): Buffer => {
   const end = Buffer.from(prefix as string)
-  for (let at = end.length - 1; at >= 0; at--) {
-    const byte = end[at] ?? 0xff
+  for (let i = end.length - 1; i >= 0; i--) {
+    const byte = end[i] ?? 0xff
     if (byte < 0xff) {
-      end[at] = byte + 1
-      return end.subarray(0, at + 1)
+      end[i] = byte + 1
+      return end.subarray(0, i + 1)
     }
   }
 

@@ -1,6 +1,6 @@
 import { etcdErrorOf } from './etcd-error.js'
-import { type KeyValue, keyValueOf, type RawKeyValue } from './etcd-kv.js'
-import { base64Of, numberOf, prefixEnd } from './etcd-value.js'
+import { encodeRangeEnd, type KeyValue, keyValueOf, type RawKeyValue } from './etcd-kv.js'
+import { base64Of, numberOf } from './etcd-value.js'
 import type { HttpClient } from './http.js'
 import { linesOf } from './lines.js'
 
@@ -65,11 +65,7 @@ export async function* watchKeys(
     body: {
       create_request: {
         key: base64Of(key),
-        ...(options.prefix
-          ? { range_end: prefixEnd(key).toString('base64') }
-          : options.rangeEnd
-            ? { range_end: base64Of(options.rangeEnd) }
-            : {}),
+        ...encodeRangeEnd(key, options),
         ...(options.startRevision ? { start_revision: options.startRevision } : {}),
         ...(options.previous ? { prev_kv: true } : {}),
         ...(options.progress ? { progress_notify: true } : {}),
@@ -77,9 +73,8 @@ export async function* watchKeys(
     },
   })
 
-  for await (const line of linesOf(
-    stream.chunks(options.idleMs ? { idleMs: options.idleMs } : {}),
-  )) {
+  const chunks = stream.chunks(options.idleMs ? { idleMs: options.idleMs } : {})
+  for await (const line of linesOf(chunks)) {
     const { result } = JSON.parse(line) as RawMessage
     if (!result) throw etcdErrorOf(line, stream.status, http.endpoint, 'watch')
 

@@ -42,7 +42,7 @@ export interface EtcdTarget {
 }
 
 /** Calls that need a quorum: etcd itself gives up after 5 s + 2 election timeouts. */
-const quorumMs = 8000
+const quorumDeadlineMs = 8000
 
 /**
  * Client of one etcd member, over its JSON gateway. Ids are hex strings in the format of etcdctl.
@@ -96,32 +96,30 @@ export class EtcdClient {
     return this.#call<T>(path, body, { ...options, repeatable: true })
   }
 
-  #change<T>(path: string, body: object, options?: CallOptions): Promise<T> {
-    return this.#call<T>(path, body, { deadlineMs: quorumMs, ...options })
+  #write<T>(path: string, body: object, options?: CallOptions): Promise<T> {
+    return this.#call<T>(path, body, { deadlineMs: quorumDeadlineMs, ...options })
   }
 
   /** Works without quorum: only this member responds. */
   async status(options?: CallOptions): Promise<EtcdStatus> {
     const status = statusOf(await this.#read<RawStatus>('maintenance/status', {}, options))
     return status.version.startsWith('3.5.')
-      ? { ...status, dbQuotaBytes: await this.#quotaOfMetrics(options) }
+      ? { ...status, dbQuotaBytes: await this.#readQuotaFromMetrics(options) }
       : status
   }
 
   /**
-   * etcd 3.5 has its quota only there. 0 if they cannot be read. The page is large, so its value
-   * counts for a while.
+   * etcd 3.5 reports its quota only in its metrics. Returns 0 if they cannot be read. The metrics
+   * page is large, so the value is cached for a few seconds.
    */
-  async #quotaOfMetrics(options?: CallOptions): Promise<number> {
+  async #readQuotaFromMetrics(options?: CallOptions): Promise<number> {
     if (performance.now() < this.#quota.untilMs) return this.#quota.bytes
 
     const response = await this.#http
       .request({ method: 'GET', path: '/metrics', repeatable: true, ...options })
       .catch(fallBackTo(undefined))
-    const bytes = Number(
-      /^etcd_server_quota_backend_bytes (\S+)$/m.exec(response?.body.toString('utf8') ?? '')?.[1] ??
-        0,
-    )
+    const metrics = response?.body.toString('utf8') ?? ''
+    const bytes = Number(/^etcd_server_quota_backend_bytes (\S+)$/m.exec(metrics)?.[1] ?? 0)
 
     if (response) this.#quota = { bytes, untilMs: performance.now() + 5000 }
     return bytes
@@ -134,11 +132,11 @@ export class EtcdClient {
   async memberList(
     options: CallOptions & { linearizable?: boolean } = {},
   ): Promise<EtcdMemberFacts[]> {
-    const { linearizable = true, ...call } = options
+    const { linearizable = true, ...callOptions } = options
     const raw = await this.#read<{ members?: RawMember[] }>(
       'cluster/member/list',
       { linearizable },
-      call,
+      callOptions,
     )
 
     return (raw.members ?? []).map(memberOf)
@@ -162,7 +160,7 @@ export class EtcdClient {
 
   /** The id is required: etcd ignores a disarm request without a member. */
   async alarmDisarm(alarm: EtcdAlarm, options?: CallOptions): Promise<void> {
-    await this.#change(
+    await this.#write(
       'maintenance/alarm',
       { action: 'DEACTIVATE', memberID: decimalOf(alarm.memberId), alarm: alarm.alarm },
       options,
@@ -198,7 +196,7 @@ export class EtcdClient {
     peerUrls: readonly string[],
     options?: CallOptions,
   ): Promise<{ member: EtcdMemberFacts; members: EtcdMemberFacts[] }> {
-    const raw = await this.#change<{ member?: RawMember; members?: RawMember[] }>(
+    const raw = await this.#write<{ member?: RawMember; members?: RawMember[] }>(
       'cluster/member/add',
       { peerURLs: peerUrls, isLearner: true },
       options,
@@ -208,11 +206,11 @@ export class EtcdClient {
   }
 
   async memberRemove(id: string, options?: CallOptions): Promise<void> {
-    await this.#change('cluster/member/remove', { ID: decimalOf(id) }, options)
+    await this.#write('cluster/member/remove', { ID: decimalOf(id) }, options)
   }
 
   async memberPromote(id: string, options?: CallOptions): Promise<void> {
-    await this.#change('cluster/member/promote', { ID: decimalOf(id) }, options)
+    await this.#write('cluster/member/promote', { ID: decimalOf(id) }, options)
   }
 
   async memberUpdate(
@@ -220,17 +218,17 @@ export class EtcdClient {
     peerUrls: readonly string[],
     options?: CallOptions,
   ): Promise<void> {
-    await this.#change('cluster/member/update', { ID: decimalOf(id), peerURLs: peerUrls }, options)
+    await this.#write('cluster/member/update', { ID: decimalOf(id), peerURLs: peerUrls }, options)
   }
 
   /** Only the leader accepts this call. Other members return FAILED_PRECONDITION "not leader". */
   async moveLeader(toId: string, options?: CallOptions): Promise<void> {
-    await this.#change('maintenance/transfer-leadership', { targetID: decimalOf(toId) }, options)
+    await this.#write('maintenance/transfer-leadership', { targetID: decimalOf(toId) }, options)
   }
 
   /** This member serves no requests meanwhile. Default deadline 60,000. */
   async defragment(options?: CallOptions): Promise<void> {
-    await this.#change('maintenance/defragment', {}, { deadlineMs: 60_000, ...options })
+    await this.#write('maintenance/defragment', {}, { deadlineMs: 60_000, ...options })
   }
 
   /**
@@ -241,8 +239,12 @@ export class EtcdClient {
     revision: number,
     options: CallOptions & { physical?: boolean } = {},
   ): Promise<void> {
-    const { physical = false, ...call } = options
-    await this.#change('kv/compaction', { revision, physical }, { deadlineMs: 30_000, ...call })
+    const { physical = false, ...callOptions } = options
+    await this.#write(
+      'kv/compaction',
+      { revision, physical },
+      { deadlineMs: 30_000, ...callOptions },
+    )
   }
 
   async range(
@@ -254,7 +256,7 @@ export class EtcdClient {
       kvs?: RawKeyValue[]
       count?: string
       more?: boolean
-    }>('kv/range', rangeBody(key, options), callOf(options))
+    }>('kv/range', rangeBody(key, options), pickCallOptions(options))
 
     return {
       revision: numberOf(raw.header?.revision),
@@ -269,7 +271,7 @@ export class EtcdClient {
     value: string | Uint8Array,
     options?: CallOptions,
   ): Promise<{ revision: number }> {
-    const raw = await this.#change<{ header?: Header }>(
+    const raw = await this.#write<{ header?: Header }>(
       'kv/put',
       { key: base64Of(key), value: base64Of(value) },
       options,
@@ -290,7 +292,7 @@ export class EtcdClient {
     },
     options?: CallOptions,
   ): Promise<{ succeeded: boolean; revision: number; ranges: KeyValue[][] }> {
-    const raw = await this.#change<{
+    const raw = await this.#write<{
       header?: Header
       succeeded?: boolean
       responses?: { response_range?: { kvs?: RawKeyValue[] } }[]
@@ -322,7 +324,7 @@ export class EtcdClient {
   }
 }
 
-const callOf = ({ deadlineMs, connectMs, signal }: CallOptions): CallOptions => ({
+const pickCallOptions = ({ deadlineMs, connectMs, signal }: CallOptions): CallOptions => ({
   ...(deadlineMs === undefined ? {} : { deadlineMs }),
   ...(connectMs === undefined ? {} : { connectMs }),
   ...(signal === undefined ? {} : { signal }),

@@ -12,7 +12,7 @@ import { TransportError } from './transport.js'
  * for each round trip.
  */
 const windowBytes = 8 * 1024 ** 2
-/** Before each message: a byte for compression, and the length. */
+/** Size of the prefix of each gRPC message: a compression flag and the message length. */
 const prefixBytes = 5
 
 export interface StreamOptions {
@@ -61,7 +61,7 @@ async function* readMessages(
 
   let timedOut = false
 
-  const explain = (cause: unknown): unknown =>
+  const toCallError = (cause: unknown): unknown =>
     signal?.aborted
       ? signal.reason
       : new TransportError(
@@ -73,7 +73,7 @@ async function* readMessages(
         )
 
   const socket = await new EndpointAgent(target).open(call, 'h2').catch((error: unknown) => {
-    throw explain(error)
+    throw toCallError(error)
   })
   const session = connect(`${target.tls ? 'https' : 'http'}://${endpoint}`, {
     createConnection: () => socket as Socket,
@@ -88,33 +88,36 @@ async function* readMessages(
     { ':method': 'POST', ':path': method, 'content-type': 'application/grpc', te: 'trailers' },
     { signal: call.signal },
   )
-  let outcome: IncomingHttpHeaders = {}
+  let lastHeaders: IncomingHttpHeaders = {}
 
-  const note = (headers: IncomingHttpHeaders): void => {
-    outcome = headers
+  const onHeaders = (headers: IncomingHttpHeaders): void => {
+    lastHeaders = headers
     call.phase = 'body'
   }
 
-  stream.on('response', note).on('trailers', note).end(Buffer.alloc(prefixBytes))
+  stream.on('response', onHeaders).on('trailers', onHeaders).end(Buffer.alloc(prefixBytes))
   call.phase = 'first-byte'
 
   let isWaiting = true
   const timer = setTimeout(() => {
-    // A slow reader is not a silent server.
+    // The time that a slow reader takes does not count against the server.
     if (!isWaiting) return
     timedOut = true
-    stream.destroy(new Error(`silent for ${idleMs} ms`))
+    stream.destroy(new Error(`no data for ${idleMs} ms`))
   }, idleMs)
 
   try {
-    let held: Buffer = Buffer.alloc(0)
+    let buffer: Buffer = Buffer.alloc(0)
     for await (const chunk of stream as AsyncIterable<Buffer>) {
-      held = held.length === 0 ? chunk : Buffer.concat([held, chunk])
+      buffer = buffer.length === 0 ? chunk : Buffer.concat([buffer, chunk])
       const messages: Buffer[] = []
-      while (held.length >= prefixBytes && held.length >= prefixBytes + held.readUInt32BE(1)) {
-        const end = prefixBytes + held.readUInt32BE(1)
-        messages.push(held.subarray(prefixBytes, end))
-        held = held.subarray(end)
+      while (
+        buffer.length >= prefixBytes &&
+        buffer.length >= prefixBytes + buffer.readUInt32BE(1)
+      ) {
+        const end = prefixBytes + buffer.readUInt32BE(1)
+        messages.push(buffer.subarray(prefixBytes, end))
+        buffer = buffer.subarray(end)
       }
 
       isWaiting = false
@@ -123,16 +126,16 @@ async function* readMessages(
       timer.refresh()
     }
   } catch (error) {
-    throw explain(error)
+    throw toCallError(error)
   } finally {
     clearTimeout(timer)
     session.destroy()
     socket.destroy()
   }
 
-  const status = outcome['grpc-status']
-  if (status === undefined) throw explain(new Error('the response ended without a status'))
+  const status = lastHeaders['grpc-status']
+  if (status === undefined) throw toCallError(new Error('the response ended without a status'))
   if (status !== '0') {
-    throw new EtcdError(Number(status), String(outcome['grpc-message'] ?? ''), endpoint, method)
+    throw new EtcdError(Number(status), String(lastHeaders['grpc-message'] ?? ''), endpoint, method)
   }
 }

@@ -6,29 +6,29 @@ export const adminSocket = '/run/haproxy/admin.sock'
 /**
  * Splits a CSV line into fields. A quoted field may contain commas, and two quotes stand for one.
  */
-const fieldsOf = (line: string): string[] => {
+const splitCsvLine = (line: string): string[] => {
   const fields: string[] = []
   let field = ''
-  let quoted = false
+  let inQuotes = false
 
-  for (let at = 0; at < line.length; at++) {
-    const c = line[at]
-    if (quoted) {
-      if (c !== '"') {
-        field += c
-      } else if (line[at + 1] === '"') {
+  for (let i = 0; i < line.length; i++) {
+    const character = line[i]
+    if (inQuotes) {
+      if (character !== '"') {
+        field += character
+      } else if (line[i + 1] === '"') {
         field += '"'
-        at++
+        i++
       } else {
-        quoted = false
+        inQuotes = false
       }
-    } else if (c === '"') {
-      quoted = true
-    } else if (c === ',') {
+    } else if (character === '"') {
+      inQuotes = true
+    } else if (character === ',') {
       fields.push(field)
       field = ''
     } else {
-      field += c
+      field += character
     }
   }
 
@@ -42,26 +42,27 @@ const fieldsOf = (line: string): string[] => {
  */
 export const parseStat = (csv: string): Record<string, string>[] => {
   const lines = csv.split('\n').filter((line) => line.trim() !== '')
-  const head = lines.findIndex((line) => line.startsWith('# '))
-  if (head === -1) return []
+  const headerIndex = lines.findIndex((line) => line.startsWith('# '))
+  if (headerIndex === -1) return []
 
-  const names = fieldsOf((lines[head] ?? '').slice(2))
-  return lines.slice(head + 1).map((line) => {
-    const fields = fieldsOf(line)
+  const columns = splitCsvLine((lines[headerIndex] ?? '').slice(2))
+  return lines.slice(headerIndex + 1).map((line) => {
+    const fields = splitCsvLine(line)
     return Object.fromEntries(
-      names.map((name, index) => [name, fields[index] ?? '']).filter(([name]) => name !== ''),
+      columns.map((name, index) => [name, fields[index] ?? '']).filter(([name]) => name !== ''),
     )
   })
+}
+
+const isServerRow = (row: Record<string, string>): boolean => {
+  if (row.type !== undefined) return row.type === '2'
+  return row.svname !== 'FRONTEND' && row.svname !== 'BACKEND'
 }
 
 /** Servers of all backends, without haproxy's summary rows. */
 export const backendsOf = (csv: string): BackendFacts[] =>
   parseStat(csv)
-    .filter(
-      (row) =>
-        row.type === '2' ||
-        (row.type === undefined && row.svname !== 'FRONTEND' && row.svname !== 'BACKEND'),
-    )
+    .filter(isServerRow)
     .map((row) => ({
       backend: row.pxname ?? '',
       server: row.svname ?? '',

@@ -55,7 +55,7 @@ export interface HttpStream {
 
 const maxBodyBytes = 256 * 1024 * 1024
 
-const encode = (body: unknown): string | Uint8Array | undefined =>
+const encodeBody = (body: unknown): string | Uint8Array | undefined =>
   body === undefined || typeof body === 'string' || body instanceof Uint8Array
     ? body
     : JSON.stringify(body)
@@ -89,7 +89,7 @@ export class HttpClient {
   async request(options: HttpRequest): Promise<HttpResponse> {
     const repeatable = options.repeatable ?? (options.method === 'GET' || options.method === 'HEAD')
     try {
-      return await this.#once(options)
+      return await this.#requestOnce(options)
     } catch (error) {
       if (!(error instanceof TransportError) || error.timedOut) throw error
 
@@ -100,42 +100,43 @@ export class HttpClient {
       // the request is sent once more.
       if (repeatable && error.reused) {
         discardError(error)
-        return await this.#once(options)
+        return await this.#requestOnce(options)
       }
 
       throw error
     }
   }
 
-  async #once(options: HttpRequest): Promise<HttpResponse> {
+  async #requestOnce(options: HttpRequest): Promise<HttpResponse> {
     const call = await this.#start(options)
     // An API server checks the client certificate of a connection again for each request. If it has
     // expired, a new connection uses the renewed one. The request was not processed, so it is sent
     // once more.
-    if (call.answer.statusCode === 401 && call.reused) {
+    if (call.response.statusCode === 401 && call.reused) {
       call.done()
-      call.answer.destroy()
-      return await this.#once(options)
+      call.response.destroy()
+      return await this.#requestOnce(options)
     }
 
     const parts: Buffer[] = []
     let bytes = 0
     try {
-      for await (const part of call.answer as AsyncIterable<Buffer>) {
+      for await (const part of call.response as AsyncIterable<Buffer>) {
         bytes += part.length
-        if (bytes > maxBodyBytes) throw new Error(`the answer is larger than ${maxBodyBytes} bytes`)
+        if (bytes > maxBodyBytes)
+          throw new Error(`the response is larger than ${maxBodyBytes} bytes`)
         parts.push(part)
-        if (options.whileReceiving) call.extend()
+        if (options.whileReceiving) call.extendDeadline()
       }
     } catch (error) {
-      throw call.explain(error)
+      throw call.toCallError(error)
     } finally {
       call.done()
     }
 
     return {
-      status: call.answer.statusCode ?? 0,
-      headers: call.answer.headers,
+      status: call.response.statusCode ?? 0,
+      headers: call.response.headers,
       body: parts.length === 1 && parts[0] ? parts[0] : Buffer.concat(parts),
       ms: performance.now() - call.startedAt,
     }
@@ -144,36 +145,36 @@ export class HttpClient {
   /** The deadline applies until the response headers arrive, then `idleMs` of `chunks` applies. */
   async stream(options: HttpRequest): Promise<HttpStream> {
     const call = await this.#start(options)
-    call.disarm()
+    call.clearDeadline()
 
-    const { answer } = call
+    const { response } = call
 
     const close = () => {
       call.done()
-      answer.destroy()
+      response.destroy()
     }
 
     return {
-      status: answer.statusCode ?? 0,
-      headers: answer.headers,
+      status: response.statusCode ?? 0,
+      headers: response.headers,
       close,
       async *chunks({ idleMs } = {}) {
         let timer: NodeJS.Timeout | undefined
 
-        const arm = () => {
+        const restartIdleTimer = () => {
           clearTimeout(timer)
-          if (idleMs) timer = setTimeout(() => call.expire(`silent for ${idleMs} ms`), idleMs)
+          if (idleMs) timer = setTimeout(() => call.expire(`no data for ${idleMs} ms`), idleMs)
         }
 
         try {
-          arm()
-          for await (const chunk of answer as AsyncIterable<Buffer>) {
+          restartIdleTimer()
+          for await (const chunk of response as AsyncIterable<Buffer>) {
             clearTimeout(timer)
             yield chunk
-            arm()
+            restartIdleTimer()
           }
         } catch (error) {
-          throw call.explain(error)
+          throw call.toCallError(error)
         } finally {
           clearTimeout(timer)
           close()
@@ -182,23 +183,30 @@ export class HttpClient {
     }
   }
 
+  #buildHeaders(
+    options: HttpRequest,
+    body: string | Uint8Array | undefined,
+  ): Record<string, string | number> {
+    const headers: Record<string, string | number> = { host: this.endpoint, ...options.headers }
+    if (body === undefined) return headers
+
+    headers['content-length'] = typeof body === 'string' ? Buffer.byteLength(body) : body.byteLength
+    if (!('content-type' in headers)) headers['content-type'] = 'application/json'
+    return headers
+  }
+
+  /** Sends the request, and resolves when the response headers have arrived. */
   #start(options: HttpRequest): Promise<StartedCall> {
     const deadlineMs = options.deadlineMs ?? this.deadlineMs
     const connectMs = options.connectMs ?? Math.max(1, Math.round(deadlineMs * 0.75))
     const startedAt = performance.now()
-    const stop = new AbortController()
-    const state: CallState = { phase: 'dial', connectMs, signal: stop.signal }
-    const body = encode(options.body)
+    const controller = new AbortController()
+    const state: CallState = { phase: 'dial', connectMs, signal: controller.signal }
+    const body = encodeBody(options.body)
 
     if (options.signal?.aborted) return Promise.reject(options.signal.reason)
 
-    const headers: Record<string, string | number> = { host: this.endpoint, ...options.headers }
-    if (body !== undefined) {
-      headers['content-length'] =
-        typeof body === 'string' ? Buffer.byteLength(body) : body.byteLength
-      if (!('content-type' in headers)) headers['content-type'] = 'application/json'
-    }
-
+    const headers = this.#buildHeaders(options, body)
     const { host, port } = this.target
     const request = startRequest({
       method: options.method,
@@ -212,56 +220,57 @@ export class HttpClient {
 
     const span = traceRequest(this.endpoint, options.method, options.path)
     let status: number | undefined
-    let verdict: Error | undefined
-    let settle: (error: Error) => void = () => {}
+    let abortReason: Error | undefined
+    let rejectCall: (error: Error) => void = () => {}
 
-    const end = (error: Error) => {
-      verdict ??= error
-      stop.abort(error)
+    const abort = (error: Error) => {
+      abortReason ??= error
+      controller.abort(error)
       request.destroy(error)
 
       // A request that waits for a connection reports an abort only after the connection succeeds
       // or fails.
-      settle(verdict)
+      rejectCall(abortReason)
     }
 
-    const fail = (
+    const createError = (
       phase: Phase,
       reason: string,
-      rest: { cause?: unknown; timedOut?: boolean } = {},
+      details: { cause?: unknown; timedOut?: boolean } = {},
     ): TransportError =>
       new TransportError(phase, this.endpoint, reason, performance.now() - startedAt, {
-        ...rest,
+        ...details,
         reused: request.reusedSocket,
       })
 
-    const expire = (reason: string) => end(fail(state.phase, reason, { timedOut: true }))
+    const expire = (reason: string) => abort(createError(state.phase, reason, { timedOut: true }))
     const timer = setTimeout(() => expire(`no answer within ${deadlineMs} ms`), deadlineMs)
-    const onAbort = () => end(options.signal?.reason as Error)
+    const onAbort = () => abort(options.signal?.reason as Error)
     options.signal?.addEventListener('abort', onAbort, { once: true })
-    const disarm = () => clearTimeout(timer)
+    const clearDeadline = () => clearTimeout(timer)
 
     const done = () => {
       span?.end(`status ${status}`)
-      disarm()
+      clearDeadline()
       options.signal?.removeEventListener('abort', onAbort)
     }
 
-    const explain = (error: unknown): unknown => {
-      const failure = verdict ?? fail(state.phase, describeError(error), { cause: error })
+    const toCallError = (error: unknown): unknown => {
+      const failure =
+        abortReason ?? createError(state.phase, describeError(error), { cause: error })
       span?.fail(failure)
       return failure
     }
 
     return new Promise((resolve, reject) => {
-      settle = (error) => {
+      rejectCall = (error) => {
         span?.fail(error)
         done()
         reject(error)
       }
 
       request.on('error', (error) => {
-        reject(explain(error))
+        reject(toCallError(error))
         done()
       })
       request.on('socket', () => {
@@ -271,17 +280,17 @@ export class HttpClient {
         if (state.phase === 'write') state.phase = 'first-byte'
       })
 
-      request.on('response', (answer) => {
+      request.on('response', (response) => {
         state.phase = 'body'
-        status = answer.statusCode
+        status = response.statusCode
         resolve({
-          answer,
+          response,
           reused: request.reusedSocket,
           startedAt,
           done,
-          disarm,
-          extend: () => timer.refresh(),
-          explain,
+          clearDeadline,
+          extendDeadline: () => timer.refresh(),
+          toCallError,
           expire,
         })
       })
@@ -291,14 +300,18 @@ export class HttpClient {
   }
 }
 
+/** A call whose response headers have arrived, and whose body is still to be read. */
 interface StartedCall {
-  answer: IncomingMessage
-  /** On a connection that an earlier request opened. */
+  response: IncomingMessage
+  /** Whether the call uses a connection that an earlier request opened. */
   reused: boolean
   startedAt: number
+  /** Finishes the trace span, and removes the timer and the abort listener. */
   done(): void
-  disarm(): void
-  extend(): void
-  explain(error: unknown): unknown
+  clearDeadline(): void
+  extendDeadline(): void
+  /** Returns the reason why the call was aborted, or else the error as a TransportError. */
+  toCallError(error: unknown): unknown
+  /** Aborts the call as timed out. */
   expire(reason: string): void
 }

@@ -3,19 +3,21 @@ import { discardError } from '../base/trace.js'
 
 export type KubeconfigFields = Record<string, unknown>
 
-const pick = (
+const getNamedEntry = (
   list: unknown,
   name: unknown,
-  part: 'cluster' | 'user' | 'context',
+  kind: 'cluster' | 'user' | 'context',
 ): KubeconfigFields => {
-  const found = Array.isArray(list) ? list.find((one) => one?.name === name)?.[part] : undefined
-  if (!found) throw new Error(`it has no ${part} "${name ?? ''}"`)
-  return found
+  const fields = Array.isArray(list)
+    ? list.find((entry) => entry?.name === name)?.[kind]
+    : undefined
+  if (!fields) throw new Error(`it has no ${kind} "${name ?? ''}"`)
+  return fields
 }
 
 /**
- * The entries of a context, by default the current one. Throws an Error whose message quotes
- * nothing of the text.
+ * Parses a kubeconfig and returns a context, by default the current one, with its cluster and user.
+ * The message of a syntax error does not quote the kubeconfig.
  */
 export const contextIn = (
   text: string,
@@ -28,11 +30,11 @@ export const contextIn = (
     throw new Error((cause as Error).message.split('\n')[0], { cause })
   }
 
-  const context = pick(config.contexts, name ?? config['current-context'], 'context')
+  const context = getNamedEntry(config.contexts, name ?? config['current-context'], 'context')
   return {
     context,
-    cluster: pick(config.clusters, context.cluster, 'cluster'),
-    user: pick(config.users, context.user, 'user'),
+    cluster: getNamedEntry(config.clusters, context.cluster, 'cluster'),
+    user: getNamedEntry(config.users, context.user, 'user'),
   }
 }
 
@@ -44,10 +46,12 @@ export const pemField = (
   fields: KubeconfigFields,
   name: string,
 ): { text?: string; path?: string } => {
-  const [inline, path] = [fields[`${name}-data`], fields[name]]
+  const inline = fields[`${name}-data`]
   if (typeof inline === 'string' && inline) {
     return { text: Buffer.from(inline, 'base64').toString('utf8') }
   }
+
+  const path = fields[name]
   return typeof path === 'string' && path ? { path } : {}
 }
 
@@ -60,13 +64,16 @@ export const hostAndPort = (
   const url = URL.parse(text.includes('://') ? text : `https://${text}`)
   if (!url?.hostname || !/^https?:$/.test(url.protocol)) return undefined
 
-  const standard = url.protocol === 'http:' ? 80 : 443
+  const schemePort = url.protocol === 'http:' ? 80 : 443
   // A URL drops the standard port of its scheme.
-  const port = Number(url.port) || (/:\d+(\/|$)/.test(text) ? standard : (defaultPort ?? standard))
+  const hasExplicitPort = /:\d+(\/|$)/.test(text)
+  const fallbackPort = hasExplicitPort ? schemePort : (defaultPort ?? schemePort)
+  const port = Number(url.port) || fallbackPort
+
   return { host: url.hostname.replace(/^\[|\]$/g, ''), port }
 }
 
-/** The server of the current context. Undefined if the text is no usable kubeconfig. */
+/** The server of the current context. Undefined if the text is not a usable kubeconfig. */
 export const serverIn = (text: string | undefined): { host: string; port: number } | undefined => {
   try {
     return text?.includes('clusters') ? hostAndPort(contextIn(text).cluster.server) : undefined

@@ -4,7 +4,7 @@ import type { HttpResponse } from './http.js'
 import { TransportError } from './transport.js'
 
 /**
- * An error response of the API server (api-request-refused). `reason` is the one of Kubernetes:
+ * An error response of the API server (api-request-refused). `reason` comes from its Status object:
  * NotFound, Conflict, Forbidden, Expired.
  */
 export class ApiError extends ProblemError {
@@ -13,9 +13,11 @@ export class ApiError extends ProblemError {
     readonly reason: string,
     readonly text: string,
     endpoint: string,
-    what: string,
+    operation: string,
   ) {
-    super(problem('api-request-refused', { endpoint, what, status, reason, message: text }))
+    super(
+      problem('api-request-refused', { endpoint, what: operation, status, reason, message: text }),
+    )
   }
 }
 
@@ -31,8 +33,8 @@ export const isTransient = (error: unknown, ...statuses: number[]): boolean =>
  * Omits the middle of a long text: the API server names a field, quotes its whole value, and gives
  * the cause last.
  */
-export const clip = (text: string, most = 600): string =>
-  text.length > most ? `${text.slice(0, most - 200)}…${text.slice(-200)}` : text
+export const clip = (text: string, maxLength = 600): string =>
+  text.length > maxLength ? `${text.slice(0, maxLength - 200)}…${text.slice(-200)}` : text
 
 /**
  * Parses the Status object of an error. Responses of proxies and of a starting server are plain
@@ -42,22 +44,22 @@ export const apiErrorOf = (
   status: number,
   body: string,
   endpoint: string,
-  what: string,
+  operation: string,
 ): ApiError => {
   try {
-    const parsed = JSON.parse(body) as {
+    const statusObject = JSON.parse(body) as {
       code?: number
       reason?: string
       message?: string
       kind?: string
     }
-    if (parsed && typeof parsed === 'object') {
+    if (statusObject && typeof statusObject === 'object') {
       return new ApiError(
-        parsed.code ?? status,
-        parsed.reason ?? 'Unknown',
-        clip(parsed.message ?? ''),
+        statusObject.code ?? status,
+        statusObject.reason ?? 'Unknown',
+        clip(statusObject.message ?? ''),
         endpoint,
-        what,
+        operation,
       )
     }
   } catch (error) {
@@ -65,19 +67,19 @@ export const apiErrorOf = (
     discardError(error)
   }
 
-  return new ApiError(status, 'Unknown', clip(body.trim()), endpoint, what)
+  return new ApiError(status, 'Unknown', clip(body.trim()), endpoint, operation)
 }
 
-export const jsonOf = <T>(response: HttpResponse, endpoint: string, what: string): T => {
+export const jsonOf = <T>(response: HttpResponse, endpoint: string, operation: string): T => {
   const text = response.body.toString('utf8')
   if (response.status < 200 || response.status > 299) {
-    throw apiErrorOf(response.status, text, endpoint, what)
+    throw apiErrorOf(response.status, text, endpoint, operation)
   }
 
   try {
     return JSON.parse(text) as T
   } catch (error) {
     discardError(error)
-    throw new ApiError(response.status, 'Unknown', `not JSON: ${clip(text)}`, endpoint, what)
+    throw new ApiError(response.status, 'Unknown', `not JSON: ${clip(text)}`, endpoint, operation)
   }
 }

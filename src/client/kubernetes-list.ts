@@ -12,7 +12,9 @@ export interface ListOptions extends CallOptions {
   fieldSelector?: string
   /** Returns only the first page, with at most this many objects. Absent = all objects. */
   limit?: number
-  /** '0' = any version that the server has cached: fast, but possibly old. Absent = the newest. */
+  /**
+   * '0' = any version that the server has cached: fast, but possibly stale. Absent = the newest.
+   */
   resourceVersion?: string
   /** The objects contain only `metadata`. */
   metadataOnly?: boolean
@@ -21,16 +23,16 @@ export interface ListOptions extends CallOptions {
 /** The page size of kubectl and of the informers. */
 const pageSize = 500
 /** The version of a list expires when etcd is compacted, every five minutes by default. */
-const mostAttempts = 3
+const maxAttempts = 3
 
-const metadataType =
+const metadataMediaType =
   'application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json'
 
 const readPage = async <T>(
   http: HttpClient,
   path: string,
   options: ListOptions,
-  token?: string,
+  continueToken?: string,
 ): Promise<KubernetesList<T>> => {
   const {
     labelSelector,
@@ -38,22 +40,22 @@ const readPage = async <T>(
     limit = pageSize,
     resourceVersion,
     metadataOnly,
-    ...call
+    ...callOptions
   } = options
 
-  const [collection = '', given] = path.split('?')
-  const query = new URLSearchParams(given)
+  const [collection = '', queryString] = path.split('?')
+  const query = new URLSearchParams(queryString)
   if (labelSelector) query.set('labelSelector', labelSelector)
   if (fieldSelector) query.set('fieldSelector', fieldSelector)
   query.set('limit', String(limit))
 
   // The token contains the version of the first page.
-  if (token) query.set('continue', token)
+  if (continueToken) query.set('continue', continueToken)
   else if (resourceVersion) query.set('resourceVersion', resourceVersion)
 
-  const headers = { accept: metadataOnly ? metadataType : 'application/json' }
+  const headers = { accept: metadataOnly ? metadataMediaType : 'application/json' }
   const response = await http.request({
-    ...call,
+    ...callOptions,
     method: 'GET',
     path: `${collection}?${query}`,
     headers,
@@ -93,9 +95,8 @@ export const listObjects = async <T>(
     try {
       return await readPages<T>(http, path, options)
     } catch (error) {
-      if (!(error instanceof ApiError && error.status === 410) || attempt === mostAttempts) {
-        throw error
-      }
+      const isExpired = error instanceof ApiError && error.status === 410
+      if (!isExpired || attempt === maxAttempts) throw error
       discardError(error)
     }
   }

@@ -22,17 +22,20 @@ export const groupOf = ({ apiVersion }: KubernetesObject): string =>
   apiVersion.replace(/\/?[^/]*$/, '')
 
 /**
- * The kind as kubectl takes it, such as `Job` or `Job.batch.volcano.sh`. Only Kubernetes has groups
- * without a dot, and their kinds are unique.
+ * The kind as kubectl accepts it, such as `Job` or `Job.batch.volcano.sh`. Only Kubernetes has
+ * groups without a dot, and their kinds are unique.
  */
 export const fullKindOf = (object: KubernetesObject): string =>
   groupOf(object).includes('.') ? `${object.kind}.${groupOf(object)}` : object.kind
 
-/** Unlike `nameOf`, it differs between two groups that have the same kind. */
+/**
+ * Identifies an object. Unlike `formatObjectName`, it distinguishes kinds with the same name in
+ * different API groups.
+ */
 export const keyOf = (object: KubernetesObject): string =>
   nameOf({ ...object, kind: fullKindOf(object) })
 
-/** Whether the condition Ready of a node or pod is true. */
+/** Whether the Ready condition of a node or pod is true. */
 export const isReady = ({
   status,
 }: {
@@ -61,7 +64,7 @@ interface Resource {
  * Kinds that quorate creates. A lookup on the server would cost one request each. Other kinds are
  * discovered.
  */
-const known: Readonly<Record<string, Resource>> = Object.fromEntries(
+const knownResources: Readonly<Record<string, Resource>> = Object.fromEntries(
   (
     [
       ['v1', 'Namespace', 'namespaces', false],
@@ -86,11 +89,14 @@ const known: Readonly<Record<string, Resource>> = Object.fromEntries(
       ['apiextensions.k8s.io/v1', 'CustomResourceDefinition', 'customresourcedefinitions', false],
       ['batch/v1', 'Job', 'jobs', true],
     ] as const
-  ).map(([group, kind, plural, namespaced]) => [`${group}/${kind}`, { plural, namespaced }]),
+  ).map(([apiVersion, kind, plural, namespaced]) => [
+    `${apiVersion}/${kind}`,
+    { plural, namespaced },
+  ]),
 )
 
 export const knownResource = (apiVersion: string, kind: string): Resource | undefined =>
-  known[`${apiVersion}/${kind}`]
+  knownResources[`${apiVersion}/${kind}`]
 
 export const groupPath = (apiVersion: string): string =>
   apiVersion.includes('/') ? `/apis/${apiVersion}` : `/api/${apiVersion}`

@@ -6,7 +6,7 @@ import { type KubernetesObject, keyOf } from './kubernetes-object.js'
 
 /**
  * The Secret with the objects that one step last declared. It is a Secret because the flags of a
- * program can contain a password.
+ * component can contain a password.
  */
 export interface RecordPlace {
   namespace: string
@@ -26,23 +26,22 @@ export const recordObject = (
 })
 
 /**
- * The last declared objects by `keyOf`. Empty if the record is missing or damaged; the next
+ * The last declared objects by `getObjectKey`. Empty if the record is missing or damaged; the next
  * declaration writes it again.
  */
 export const readRecord = async (
   client: Pick<KubernetesClient, 'find'>,
   { namespace, name }: RecordPlace,
-  call?: CallOptions,
+  callOptions?: CallOptions,
 ): Promise<Map<string, KubernetesObject>> => {
-  const found = await client.find<{ data?: { objects?: string } }>(
+  const secret = await client.find<{ data?: { objects?: string } }>(
     `/api/v1/namespaces/${namespace}/secrets/${name}`,
-    call,
+    callOptions,
   )
 
   try {
-    const objects: KubernetesObject[] = JSON.parse(
-      gunzipSync(Buffer.from(found?.data?.objects ?? '', 'base64')).toString(),
-    )
+    const compressed = Buffer.from(secret?.data?.objects ?? '', 'base64')
+    const objects: KubernetesObject[] = JSON.parse(gunzipSync(compressed).toString())
     return new Map(objects.map((object) => [keyOf(object), object]))
   } catch (error) {
     discardError(error)

@@ -64,17 +64,17 @@ export class KubernetesClient {
    * connections and resumed TLS sessions return the certificate from before a renewal.
    */
   async showCertificate(options: CallOptions = {}): Promise<PeerCertificate | undefined> {
-    const newcomer = new KubernetesClient(this.#target)
+    const freshClient = new KubernetesClient(this.#target)
     try {
       // Any request makes a TLS handshake.
-      await newcomer.readyz(options).catch(fallBackTo(undefined))
-      return newcomer.#http.peerCertificate
+      await freshClient.readyz(options).catch(fallBackTo(undefined))
+      return freshClient.#http.peerCertificate
     } finally {
-      newcomer.close()
+      freshClient.close()
     }
   }
 
-  /** For a program that needs its own connections to this server. */
+  /** For a caller that needs its own connections to this server. */
   get target(): KubernetesTarget {
     return this.#target
   }
@@ -101,20 +101,17 @@ export class KubernetesClient {
     })
   }
 
-  async #json<T>(
+  async #requestJson<T>(
     method: string,
     path: string,
     options: CallOptions & { body?: unknown; headers?: Record<string, string> } = {},
   ): Promise<T> {
-    return jsonOf<T>(
-      await this.raw(method, path, options),
-      this.endpoint,
-      `${method} ${path.split('?')[0]}`,
-    )
+    const response = await this.raw(method, path, options)
+    return jsonOf<T>(response, this.endpoint, `${method} ${path.split('?')[0]}`)
   }
 
   get<T = KubernetesObject>(path: string, options?: CallOptions): Promise<T> {
-    return this.#json<T>('GET', path, options)
+    return this.#requestJson<T>('GET', path, options)
   }
 
   /** Like `get`, but returns undefined if the object does not exist. */
@@ -132,11 +129,11 @@ export class KubernetesClient {
   }
 
   async create(object: KubernetesObject, options?: CallOptions): Promise<KubernetesObject> {
-    return await this.#json(
-      'POST',
-      `${await this.#collection(object, options)}?fieldManager=${fieldManager}`,
-      { ...options, body: object },
-    )
+    const path = await this.#getCollectionPath(object, options)
+    return await this.#requestJson('POST', `${path}?fieldManager=${fieldManager}`, {
+      ...options,
+      body: object,
+    })
   }
 
   patch<T = KubernetesObject>(
@@ -144,15 +141,12 @@ export class KubernetesClient {
     body: unknown,
     options: CallOptions & { type?: keyof typeof patchTypes } = {},
   ): Promise<T> {
-    return this.#json<T>(
-      'PATCH',
-      `${path}${path.includes('?') ? '&' : '?'}fieldManager=${fieldManager}`,
-      {
-        ...options,
-        body,
-        headers: { 'content-type': patchTypes[options.type ?? 'merge'] },
-      },
-    )
+    const separator = path.includes('?') ? '&' : '?'
+    return this.#requestJson<T>('PATCH', `${path}${separator}fieldManager=${fieldManager}`, {
+      ...options,
+      body,
+      headers: { 'content-type': patchTypes[options.type ?? 'merge'] },
+    })
   }
 
   /**
@@ -170,19 +164,19 @@ export class KubernetesClient {
   ): Promise<KubernetesObject> {
     const path = await this.pathOf(object, options)
     const { managedFields: _, resourceVersion: __, ...metadata } = object.metadata
-    return await this.#json(
-      'PATCH',
-      `${path}?fieldManager=${options.manager ?? fieldManager}&force=${options.force !== false}${options.dryRun ? '&dryRun=All' : ''}`,
-      {
-        ...options,
-        // JSON is valid YAML, and this media type selects server-side apply.
-        body: JSON.stringify({
-          ...object,
-          metadata: { ...metadata, resourceVersion: options.ifVersion },
-        }),
-        headers: { 'content-type': 'application/apply-patch+yaml' },
-      },
-    )
+    const manager = options.manager ?? fieldManager
+    const dryRun = options.dryRun ? '&dryRun=All' : ''
+    const query = `fieldManager=${manager}&force=${options.force !== false}${dryRun}`
+
+    return await this.#requestJson('PATCH', `${path}?${query}`, {
+      ...options,
+      // JSON is valid YAML, and this media type selects server-side apply.
+      body: JSON.stringify({
+        ...object,
+        metadata: { ...metadata, resourceVersion: options.ifVersion },
+      }),
+      headers: { 'content-type': 'application/apply-patch+yaml' },
+    })
   }
 
   /** Returns false if there was nothing to delete. */
@@ -233,19 +227,19 @@ export class KubernetesClient {
   async readyz(
     options: CallOptions & { verbose?: boolean; fresh?: boolean } = {},
   ): Promise<{ ready: boolean; failed: string[]; ms: number }> {
-    const { verbose = false, fresh = false, ...call } = options
+    const { verbose = false, fresh = false, ...callOptions } = options
     const response = await this.raw('GET', verbose ? '/readyz?verbose' : '/readyz', {
-      ...call,
+      ...callOptions,
       ...(fresh ? { headers: { connection: 'close' } } : {}),
     })
     if (response.status === 200) return { ready: true, failed: [], ms: response.ms }
 
     const text = response.body.toString('utf8')
     // A failed /readyz always lists its checks: "[-]etcd failed: reason withheld".
-    const failed = [...text.matchAll(/^\[-\](\S+)/gm)].map((match) => match[1] ?? '')
+    const failedChecks = [...text.matchAll(/^\[-\](\S+)/gm)].map((match) => match[1] ?? '')
     return {
       ready: false,
-      failed: failed.length > 0 ? failed : [`HTTP ${response.status}`],
+      failed: failedChecks.length > 0 ? failedChecks : [`HTTP ${response.status}`],
       ms: response.ms,
     }
   }
@@ -287,10 +281,10 @@ export class KubernetesClient {
 
   /** Path of one object, derived from its kind. */
   async pathOf(object: KubernetesObject, options?: CallOptions): Promise<string> {
-    return `${await this.#collection(object, options)}/${encodeURIComponent(object.metadata.name)}`
+    return `${await this.#getCollectionPath(object, options)}/${encodeURIComponent(object.metadata.name)}`
   }
 
-  async #collection(object: KubernetesObject, options?: CallOptions): Promise<string> {
+  async #getCollectionPath(object: KubernetesObject, options?: CallOptions): Promise<string> {
     const resource =
       knownResource(object.apiVersion, object.kind) ?? (await this.#discover(object, options))
     return collectionPath(object.apiVersion, resource, object.metadata.namespace)
@@ -301,8 +295,8 @@ export class KubernetesClient {
     options?: CallOptions,
   ): Promise<Resource> {
     const id = `${apiVersion}/${kind}`
-    const seen = this.#discovered.get(id)
-    if (seen) return seen
+    const cachedResource = this.#discovered.get(id)
+    if (cachedResource) return cachedResource
 
     const response = await this.get<{
       resources: { name: string; kind: string; namespaced: boolean }[]

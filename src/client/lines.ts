@@ -1,3 +1,5 @@
+const newline = 0x0a
+
 /**
  * Splits a stream of bytes into lines without line ends. Also returns an unfinished last line.
  * Throws if a line is longer than `maxBytes`.
@@ -7,29 +9,29 @@ export async function* linesOf(
   maxBytes = 64 * 1024 * 1024,
 ): AsyncGenerator<string> {
   let parts: Buffer[] = []
-  let held = 0
+  let bufferedBytes = 0
   for await (const chunk of chunks) {
-    let from = 0
-    for (let at = chunk.indexOf(10); at !== -1; at = chunk.indexOf(10, from)) {
-      const tail = chunk.subarray(from, at)
+    let start = 0
+    for (let end = chunk.indexOf(newline); end !== -1; end = chunk.indexOf(newline, start)) {
+      const tail = chunk.subarray(start, end)
       const line =
         parts.length === 0
           ? tail.toString('utf8')
           : Buffer.concat([...parts, tail]).toString('utf8')
 
       parts = []
-      held = 0
-      from = at + 1
+      bufferedBytes = 0
+      start = end + 1
       if (line.length > 0) yield line
     }
 
-    if (from < chunk.length) {
-      const rest = chunk.subarray(from)
+    if (start < chunk.length) {
+      const rest = chunk.subarray(start)
       parts.push(rest)
-      held += rest.length
-      if (held > maxBytes) throw new Error(`a line is longer than ${maxBytes} bytes`)
+      bufferedBytes += rest.length
+      if (bufferedBytes > maxBytes) throw new Error(`a line is longer than ${maxBytes} bytes`)
     }
   }
 
-  if (held > 0) yield Buffer.concat(parts).toString('utf8')
+  if (bufferedBytes > 0) yield Buffer.concat(parts).toString('utf8')
 }

@@ -6,7 +6,7 @@ import { sectionIn } from '../base/ini.js'
 import { fallBackTo } from '../base/trace.js'
 import { proxyFor } from './proxy.js'
 
-/** Address and credentials of a server for S3. */
+/** Address and credentials of an S3 server. */
 export interface S3Access {
   /** `https://host:port`, or `http://` for a server in a private network. */
   endpoint: string
@@ -15,13 +15,13 @@ export interface S3Access {
   secretAccessKey: string
   /** Only for temporary credentials. */
   sessionToken?: string
-  /** Certificates that may sign the certificate of the server, PEM. */
+  /** CA certificates that verify the server, PEM. */
   authorities: string
   /** The proxy through which the server is reached. */
   proxy?: URL
 }
 
-/** The server in a profile; without one, that of Amazon S3. */
+/** The endpoint and region in the settings of an AWS profile. Defaults to Amazon S3. */
 export const serverIn = ({
   region = 'us-east-1',
   endpoint_url,
@@ -30,19 +30,19 @@ export const serverIn = ({
   endpoint: (endpoint_url ?? `https://s3.${region}.amazonaws.com`).replace(/\/+$/, ''),
 })
 
-const systemCAs = '/etc/ssl/certs/ca-certificates.crt'
+const systemCABundlePath = '/etc/ssl/certs/ca-certificates.crt'
 
-const textOf = (path: string): Promise<string> => readFile(path, 'utf8').catch(fallBackTo(''))
+const readOrEmpty = (path: string): Promise<string> => readFile(path, 'utf8').catch(fallBackTo(''))
 
-/** A file with secrets, which only its owner may read. A missing file is empty. */
-const secretsIn = async (path: string): Promise<string> => {
+/** Reads a file with secrets, which only its owner may read. A missing file is empty. */
+const readSecretFile = async (path: string): Promise<string> => {
   const mode = await stat(path).then((file) => file.mode, fallBackTo(0))
   if (mode & 0o077) throw new Error(`other users can read ${path}; run chmod 600 ${path}`)
-  return textOf(path)
+  return readOrEmpty(path)
 }
 
 /**
- * Reads address and credentials where other programs for S3 read them: the variables
+ * Reads address and credentials where other S3 tools read them: the variables
  * AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN, AWS_REGION, AWS_ENDPOINT_URL and
  * AWS_CA_BUNDLE, then the profile AWS_PROFILE in ~/.aws/credentials and ~/.aws/config. HTTPS_PROXY
  * and NO_PROXY select the proxy.
@@ -50,15 +50,18 @@ const secretsIn = async (path: string): Promise<string> => {
 export const findS3Access = async (env: NodeJS.ProcessEnv = process.env): Promise<S3Access> => {
   const profile = env.AWS_PROFILE || 'default'
   const credentialsFile = env.AWS_SHARED_CREDENTIALS_FILE || join(homedir(), '.aws', 'credentials')
-  const byVariable = Boolean(env.AWS_ACCESS_KEY_ID && env.AWS_SECRET_ACCESS_KEY)
-  const values = {
-    ...sectionIn(await textOf(env.AWS_CONFIG_FILE || join(homedir(), '.aws', 'config')), profile),
-    ...(byVariable ? {} : sectionIn(await secretsIn(credentialsFile), profile)),
+  const hasEnvCredentials = Boolean(env.AWS_ACCESS_KEY_ID && env.AWS_SECRET_ACCESS_KEY)
+  const configFile = env.AWS_CONFIG_FILE || join(homedir(), '.aws', 'config')
+  const settings = {
+    ...sectionIn(await readOrEmpty(configFile), profile),
+    ...(hasEnvCredentials ? {} : sectionIn(await readSecretFile(credentialsFile), profile)),
   }
-  const accessKeyId = byVariable ? env.AWS_ACCESS_KEY_ID : values.aws_access_key_id
-  const secretAccessKey = byVariable ? env.AWS_SECRET_ACCESS_KEY : values.aws_secret_access_key
 
-  const sessionToken = byVariable ? env.AWS_SESSION_TOKEN : values.aws_session_token
+  const accessKeyId = hasEnvCredentials ? env.AWS_ACCESS_KEY_ID : settings.aws_access_key_id
+  const secretAccessKey = hasEnvCredentials
+    ? env.AWS_SECRET_ACCESS_KEY
+    : settings.aws_secret_access_key
+  const sessionToken = hasEnvCredentials ? env.AWS_SESSION_TOKEN : settings.aws_session_token
   if (!accessKeyId || !secretAccessKey) {
     throw new Error(
       `no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or write them to ${credentialsFile}`,
@@ -68,26 +71,27 @@ export const findS3Access = async (env: NodeJS.ProcessEnv = process.env): Promis
   const region = env.AWS_REGION || env.AWS_DEFAULT_REGION
   const address = env.AWS_ENDPOINT_URL_S3 || env.AWS_ENDPOINT_URL
   const server = serverIn({
-    ...values,
+    ...settings,
     ...(region ? { region } : {}),
     ...(address ? { endpoint_url: address } : {}),
   })
 
   const { endpoint } = server
   if (!/^https?:$/.test(URL.canParse(endpoint) ? new URL(endpoint).protocol : '')) {
-    throw new Error(`${endpoint} is no address of a server`)
+    throw new Error(`${endpoint} is not an http:// or https:// address`)
   }
 
-  const bundle = env.AWS_CA_BUNDLE || values.ca_bundle
+  const caBundlePath = env.AWS_CA_BUNDLE || settings.ca_bundle
   const proxy = proxyFor(new URL(endpoint), env)
+
   return {
     ...server,
     ...(proxy ? { proxy } : {}),
     accessKeyId,
     secretAccessKey,
     ...(sessionToken ? { sessionToken } : {}),
-    authorities: bundle
-      ? await readFile(bundle, 'utf8')
-      : (await textOf(systemCAs)) || rootCertificates.join('\n'),
+    authorities: caBundlePath
+      ? await readFile(caBundlePath, 'utf8')
+      : (await readOrEmpty(systemCABundlePath)) || rootCertificates.join('\n'),
   }
 }

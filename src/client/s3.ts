@@ -9,7 +9,7 @@ import { dialThrough } from './proxy.js'
 import type { S3Access } from './s3-access.js'
 import { type Dial, TransportError } from './transport.js'
 
-/** An answer of the server other than success, with its message. */
+/** An error response of the S3 server, with its message. */
 export class S3Error extends Error {
   constructor(
     readonly status: number,
@@ -27,7 +27,7 @@ export interface S3Object {
 export interface S3Upload {
   key: string
   uploadId: string
-  /** Time of its begin, ISO 8601. */
+  /** When the upload was initiated, ISO 8601. */
   at: string
 }
 
@@ -38,31 +38,34 @@ interface S3Request {
   body?: Uint8Array | string
 }
 
-const callMs = 30_000
-/** Enough for one part over a line with 30 KB/s, and for a server that joins the parts. */
-const uploadMs = 300_000
+const callDeadlineMs = 30_000
+/** Enough for one part over a 30 KB/s link, and for a server that joins the parts. */
+const uploadDeadlineMs = 300_000
 const connectMs = 10_000
 const idleMs = 60_000
-/** Pauses before a request is repeated. */
-const pausesMs = [500, 3000]
+/** One delay for each retry. */
+const retryDelaysMs = [500, 3000]
 
 const entities: Record<string, string> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" }
 
 /**
- * The content of all elements with this name. The answers of S3 are flat, so a parser for XML is
- * not necessary.
+ * The content of all elements with this name. S3 responses are flat, so no XML parser is needed.
  */
-const elements = (xml: string, name: string): string[] =>
+const findElements = (xml: string, name: string): string[] =>
   [...xml.matchAll(new RegExp(`<${name}>([^]*?)</${name}>`, 'g'))].map(([, text = '']) =>
     text.replace(/&(\w+);/g, (whole, entity: string) => entities[entity] ?? whole),
   )
 
-const errorIn = (status: number, body: string): S3Error => {
-  const [message = elements(body, 'Code')[0] ?? `status ${status}`] = elements(body, 'Message')
+const parseS3Error = (status: number, body: string): S3Error => {
+  const message =
+    findElements(body, 'Message')[0] ?? findElements(body, 'Code')[0] ?? `status ${status}`
   return new S3Error(status, message.trim().replace(/\.$/, ''))
 }
 
-const isPassing = (error: unknown): boolean => {
+const md5Base64 = (data: Uint8Array | string): string =>
+  createHash('md5').update(data).digest('base64')
+
+const isRetryable = (error: unknown): boolean => {
   if (!(error instanceof TransportError)) {
     return error instanceof S3Error && (error.status >= 500 || error.status === 429)
   }
@@ -74,7 +77,7 @@ const isPassing = (error: unknown): boolean => {
 
 /**
  * Client for one bucket of Amazon S3 or a compatible server, which is addressed by path. Every call
- * has a deadline. Repeats a request after a passing failure. Throws S3Error or TransportError.
+ * has a deadline. Retries a request after a transient failure. Throws S3Error or TransportError.
  */
 export class S3Client {
   readonly #http: HttpClient
@@ -98,10 +101,10 @@ export class S3Client {
     const tls = isTls
       ? { tls: { ca: access.authorities }, ...(isIP(host) ? {} : { serverName: host }) }
       : {}
-    const way = access.proxy ? dialThrough(access.proxy, dial, access.authorities) : dial
+    const connect = access.proxy ? dialThrough(access.proxy, dial, access.authorities) : dial
     this.#http = new HttpClient(
-      { host, port: Number(port) || (isTls ? 443 : 80), dial: way, ...tls },
-      callMs,
+      { host, port: Number(port) || (isTls ? 443 : 80), dial: connect, ...tls },
+      callDeadlineMs,
     )
   }
 
@@ -111,8 +114,11 @@ export class S3Client {
 
   /** The objects directly below a prefix, sorted by key. */
   async list(prefix: string): Promise<S3Object[]> {
-    const found: S3Object[] = []
-    for (let token: string | undefined, more = true; more; ) {
+    const objects: S3Object[] = []
+    let token: string | undefined
+    let hasMore = true
+
+    while (hasMore) {
       const query = {
         'list-type': '2',
         delimiter: '/',
@@ -120,17 +126,18 @@ export class S3Client {
         ...(token ? { 'continuation-token': token } : {}),
       }
 
-      const body = await this.#send({ method: 'GET', query })
-      for (const item of elements(body, 'Contents')) {
-        const [[key], [size]] = [elements(item, 'Key'), elements(item, 'Size')]
-        if (key) found.push({ key, bytes: Number(size) })
+      const body = await this.#requestText({ method: 'GET', query })
+      for (const item of findElements(body, 'Contents')) {
+        const [key] = findElements(item, 'Key')
+        const [size] = findElements(item, 'Size')
+        if (key) objects.push({ key, bytes: Number(size) })
       }
 
-      token = elements(body, 'NextContinuationToken')[0]
-      more = token !== undefined && elements(body, 'IsTruncated')[0] === 'true'
+      token = findElements(body, 'NextContinuationToken')[0]
+      hasMore = token !== undefined && findElements(body, 'IsTruncated')[0] === 'true'
     }
 
-    return found
+    return objects
   }
 
   /**
@@ -138,84 +145,85 @@ export class S3Client {
    * its SHA-256.
    */
   async upload(key: string, parts: AsyncIterable<Uint8Array>): Promise<void> {
-    const [uploadId = ''] = elements(
-      await this.#send({ method: 'POST', key, query: { uploads: '' } }),
+    const [uploadId = ''] = findElements(
+      await this.#requestText({ method: 'POST', key, query: { uploads: '' } }),
       'UploadId',
     )
 
     try {
-      const tags: string[] = []
+      const etags: string[] = []
       for await (const body of parts) {
-        const query = { partNumber: String(tags.length + 1), uploadId }
-        const { headers } = await this.#answer({ method: 'PUT', key, query, body })
-        tags.push(headers.etag ?? '')
+        const query = { partNumber: String(etags.length + 1), uploadId }
+        const { headers } = await this.#requestWithRetries({ method: 'PUT', key, query, body })
+        etags.push(headers.etag ?? '')
       }
 
-      const list = tags
+      const partsXml = etags
         .map((tag, i) => `<Part><PartNumber>${i + 1}</PartNumber><ETag>${tag}</ETag></Part>`)
         .join('')
-      const body = `<CompleteMultipartUpload>${list}</CompleteMultipartUpload>`
-      const response = await this.#send({ method: 'POST', key, query: { uploadId }, body })
+      const body = `<CompleteMultipartUpload>${partsXml}</CompleteMultipartUpload>`
+      const response = await this.#requestText({ method: 'POST', key, query: { uploadId }, body })
 
-      // The server answers with success before it has joined the parts, and may still report an
+      // The server responds with success before it has joined the parts, and may still report an
       // error.
-      if (response.includes('<Error>')) throw errorIn(500, response)
+      if (response.includes('<Error>')) throw parseS3Error(500, response)
     } catch (error) {
       await this.endUpload({ key, uploadId }).catch(fallBackTo(undefined))
       throw error
     }
   }
 
-  /** Uploads that have begun and not ended. The server keeps their parts, and charges for them. */
+  /** Lists incomplete multipart uploads. The server keeps their parts, and charges for them. */
   async uploads(prefix: string): Promise<S3Upload[]> {
-    const body = await this.#send({ method: 'GET', query: { prefix, uploads: '' } })
-    return elements(body, 'Upload').map((item) => {
+    const body = await this.#requestText({ method: 'GET', query: { prefix, uploads: '' } })
+    return findElements(body, 'Upload').map((item) => {
       const [key = '', uploadId = '', at = ''] = ['Key', 'UploadId', 'Initiated'].map(
-        (name) => elements(item, name)[0],
+        (name) => findElements(item, name)[0],
       )
       return { key, uploadId, at }
     })
   }
 
   async endUpload({ key, uploadId }: Pick<S3Upload, 'key' | 'uploadId'>): Promise<void> {
-    await this.#send({ method: 'DELETE', key, query: { uploadId } })
+    await this.#requestText({ method: 'DELETE', key, query: { uploadId } })
   }
 
   async *read(key: string): AsyncGenerator<Uint8Array> {
-    const stream = await this.#http.stream(await this.#signed({ method: 'GET', key }))
+    const stream = await this.#http.stream(await this.#sign({ method: 'GET', key }))
     if (stream.status === 200) {
       yield* stream.chunks({ idleMs })
     } else {
       const parts: Buffer[] = []
       for await (const part of stream.chunks({ idleMs })) parts.push(part)
-      throw errorIn(stream.status, Buffer.concat(parts).toString('utf8'))
+      throw parseS3Error(stream.status, Buffer.concat(parts).toString('utf8'))
     }
   }
 
   async remove(key: string): Promise<void> {
-    await this.#send({ method: 'DELETE', key })
+    await this.#requestText({ method: 'DELETE', key })
   }
 
-  async #send(request: S3Request): Promise<string> {
-    return (await this.#answer(request)).body.toString('utf8')
+  async #requestText(request: S3Request): Promise<string> {
+    return (await this.#requestWithRetries(request)).body.toString('utf8')
   }
 
-  async #answer(request: S3Request): ReturnType<HttpClient['request']> {
-    for (let tries = 0; ; tries++) {
+  async #requestWithRetries(request: S3Request): ReturnType<HttpClient['request']> {
+    for (let attempt = 0; ; attempt++) {
       try {
-        const response = await this.#http.request(await this.#signed(request))
-        if (response.status >= 300) throw errorIn(response.status, response.body.toString('utf8'))
+        const response = await this.#http.request(await this.#sign(request))
+        if (response.status >= 300)
+          throw parseS3Error(response.status, response.body.toString('utf8'))
         return response
       } catch (error) {
-        const pauseMs = pausesMs[tries]
-        if (pauseMs === undefined || !isPassing(error)) throw error
+        const delayMs = retryDelaysMs[attempt]
+        if (delayMs === undefined || !isRetryable(error)) throw error
         discardError(error)
-        await sleep(pauseMs)
+        await sleep(delayMs)
       }
     }
   }
 
-  async #signed({ method, key = '', query = {}, body }: S3Request) {
+  async #sign({ method, key = '', query = {}, body }: S3Request) {
     const { region, accessKeyId, secretAccessKey, sessionToken } = this.#access
     const path = [this.bucket, ...(key === '' ? [] : key.split('/'))]
       .map(encodeURIComponent)
@@ -229,13 +237,7 @@ export class S3Client {
       headers: {
         'x-amz-content-sha256': sha256(body ?? ''),
         // A bucket with Object Lock accepts no data without it.
-        ...(method === 'PUT'
-          ? {
-              'content-md5': createHash('md5')
-                .update(body ?? '')
-                .digest('base64'),
-            }
-          : {}),
+        ...(method === 'PUT' ? { 'content-md5': md5Base64(body ?? '') } : {}),
       },
       service: 's3',
       region,
@@ -254,7 +256,7 @@ export class S3Client {
         'content-type': typeof body === 'string' ? 'application/xml' : 'application/octet-stream',
       },
       connectMs,
-      ...(body === undefined ? {} : { body, deadlineMs: uploadMs }),
+      ...(body === undefined ? {} : { body, deadlineMs: uploadDeadlineMs }),
     }
   }
 }

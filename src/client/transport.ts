@@ -24,7 +24,7 @@ export interface TlsIdentity {
 
 /**
  * Credentials, or a function that reads them for each new connection, because certificate files are
- * renewed while a program runs.
+ * renewed while the process runs.
  */
 export type TlsSource = TlsIdentity | (() => TlsIdentity)
 
@@ -37,7 +37,7 @@ export type Phase = 'dial' | 'tls' | 'write' | 'first-byte' | 'body'
 /** `unknown` = the server may have processed the call; `definite` = it certainly did not. */
 export type Outcome = 'definite' | 'unknown'
 
-const problemOf: Record<Phase, ProblemName> = {
+const problemByPhase: Record<Phase, ProblemName> = {
   dial: 'connection-failed',
   tls: 'tls-handshake-failed',
   write: 'request-not-sent',
@@ -54,7 +54,7 @@ export class TransportError extends ProblemError {
     readonly elapsedMs: number,
     options: { cause?: unknown; timedOut?: boolean; reused?: boolean } = {},
   ) {
-    super(problem(problemOf[phase], { endpoint, reason, elapsedMs: Math.round(elapsedMs) }), {
+    super(problem(problemByPhase[phase], { endpoint, reason, elapsedMs: Math.round(elapsedMs) }), {
       cause: options.cause,
     })
     this.timedOut = options.timedOut === true

@@ -16,7 +16,7 @@ export const sshPort = 22
 /**
  * Waits until sshd sends its banner. An open port is not sufficient, because systemd may have
  * opened it before sshd runs. Throws machine-boot-timed-out with the end of the console output
- * after 60 s, or as soon as the machine's container has ended.
+ * after 60 s, or as soon as the machine's container has exited.
  */
 export const waitForSsh = async (
   paths: LabPaths,
@@ -25,18 +25,20 @@ export const waitForSsh = async (
   signal?: AbortSignal,
 ): Promise<void> => {
   const startedMs = performance.now()
-  const passedMs = (): number => performance.now() - startedMs
+  const elapsedMs = (): number => performance.now() - startedMs
 
-  // False when the container has ended, so nothing will respond.
-  const greets = async (): Promise<boolean | undefined> => {
+  // True = sshd is up, undefined = poll again, false = the container has exited.
+  const pollSshd = async (): Promise<boolean | undefined> => {
     // A busy machine may need longer than one short attempt to send the banner.
-    if (await greeting(paths, address, passedMs() < 5000 ? attemptMs : 2000)) return true
+    const timeoutMs = elapsedMs() < 5000 ? attemptMs : 2000
+    if (await receivesBanner(paths, address, timeoutMs)) return true
+
     return (await isRunning(paths, machine)) ? undefined : false
   }
 
-  if (await until({ everyMs: 30, withinMs: bootDeadlineMs, signal }, greets, () => false)) return
+  if (await until({ everyMs: 30, withinMs: bootDeadlineMs, signal }, pollSshd, () => false)) return
 
-  const seconds = Math.round(passedMs() / 1000)
+  const seconds = Math.round(elapsedMs() / 1000)
   throw problemError(
     'machine-boot-timed-out',
     { seconds, console: await consoleTail(paths, machine), log: paths.machine(machine).console },
@@ -44,17 +46,21 @@ export const waitForSsh = async (
   )
 }
 
-const greeting = async (paths: LabPaths, address: string, timeoutMs: number): Promise<boolean> => {
+const receivesBanner = async (
+  paths: LabPaths,
+  address: string,
+  timeoutMs: number,
+): Promise<boolean> => {
   const socket = await dialThroughRelay(paths, address, sshPort, { timeoutMs }).catch(
     fallBackTo(undefined),
   )
   if (!socket) return false
 
-  return await new Promise((done) => {
-    const finish = (yes: boolean): void => {
+  return await new Promise((resolve) => {
+    const finish = (hasBanner: boolean): void => {
       clearTimeout(timer)
       socket.destroy()
-      done(yes)
+      resolve(hasBanner)
     }
 
     const timer = setTimeout(() => finish(false), timeoutMs)

@@ -17,48 +17,48 @@ const controllers = [
 ]
 
 /**
- * Version 1: creates a group in the hierarchy of every controller. systemd does not manage cpuset
+ * cgroup v1: creates a group in the hierarchy of every controller. systemd does not manage cpuset
  * and freezer there, so a systemd unit is not sufficient.
  */
 export const cgroupsVersion1 = (lab: string, base: string): Cgroups => {
-  const present = controllers.filter((controller) =>
+  const mountedControllers = controllers.filter((controller) =>
     existsSync(`${base}/${controller}/cgroup.procs`),
   )
-  const groupOf = (controller: string, machine: string): string =>
+  const groupPath = (controller: string, machine: string): string =>
     `${base}/${controller}/${lab}/${machine}`
 
   return {
     launch: (machine, weight, argv) =>
       [
-        `mkdir -p ${present.map((controller) => groupOf(controller, machine)).join(' ')}`,
+        `mkdir -p ${mountedControllers.map((controller) => groupPath(controller, machine)).join(' ')}`,
         // A new cpuset has no CPUs and no memory, and rejects processes, until both are copied from
         // its parent (cpuset(7)).
         `read -r cpus < ${base}/cpuset/cpuset.cpus; read -r mems < ${base}/cpuset/cpuset.mems`,
-        ...[`${base}/cpuset/${lab}`, groupOf('cpuset', machine)].map(
+        ...[`${base}/cpuset/${lab}`, groupPath('cpuset', machine)].map(
           (dir) => `echo "$cpus" > ${dir}/cpuset.cpus; echo "$mems" > ${dir}/cpuset.mems`,
         ),
-        `echo ${labWeight * 1024} > ${base}/cpu/${lab}/cpu.shares; echo ${weight * 1024} > ${groupOf('cpu', machine)}/cpu.shares`,
-        ...present.map(
+        `echo ${labWeight * 1024} > ${base}/cpu/${lab}/cpu.shares; echo ${weight * 1024} > ${groupPath('cpu', machine)}/cpu.shares`,
+        ...mountedControllers.map(
           (controller) =>
-            `echo $$ > ${groupOf(controller, machine)}/cgroup.procs${controller === 'unified' ? ' || true' : ''}`,
+            `echo $$ > ${groupPath(controller, machine)}/cgroup.procs${controller === 'unified' ? ' || true' : ''}`,
         ),
         `exec ${argv.map(shellQuote).join(' ')}`,
       ].join('\n'),
     processesOf: (machine) => [
       ...new Set(
         ['systemd', 'freezer', 'pids'].flatMap((controller) =>
-          processesBelow(groupOf(controller, machine)),
+          processesBelow(groupPath(controller, machine)),
         ),
       ),
     ],
     setFrozen: (machine, frozen) =>
-      writeFile(`${groupOf('freezer', machine)}/freezer.state`, frozen ? 'FROZEN' : 'THAWED'),
+      writeFile(`${groupPath('freezer', machine)}/freezer.state`, frozen ? 'FROZEN' : 'THAWED'),
     setWeight: (machine, weight) =>
-      writeFile(`${groupOf('cpu', machine)}/cpu.shares`, String(weight * 1024)),
+      writeFile(`${groupPath('cpu', machine)}/cpu.shares`, String(weight * 1024)),
     remove: async (machine) => {
       await Promise.all(
-        present.map((controller) =>
-          removeTree(machine ? groupOf(controller, machine) : `${base}/${controller}/${lab}`),
+        mountedControllers.map((controller) =>
+          removeTree(machine ? groupPath(controller, machine) : `${base}/${controller}/${lab}`),
         ),
       )
     },

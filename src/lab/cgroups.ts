@@ -9,13 +9,13 @@ import { discardError, fallBackTo } from '../base/trace.js'
  */
 export interface Cgroups {
   /**
-   * Shell text that creates the group of a machine if necessary, moves the shell into it, and
-   * replaces the shell with a program.
+   * Returns a script that creates the group of a machine if necessary, moves the shell into it, and
+   * replaces the shell with the command `argv`.
    */
   launch(machine: string, weight: number, argv: readonly string[]): string
   /** Every process of a machine, including those in its containers. */
   processesOf(machine: string): number[]
-  /** Stops or continues every process of a machine at once, like the pause of a hypervisor. */
+  /** Freezes or thaws every process of a machine at once, like the pause of a hypervisor. */
   setFrozen(machine: string, frozen: boolean): Promise<void>
   /**
    * Share of CPU time relative to the other machines of the lab under CPU contention. Default 1.
@@ -38,13 +38,15 @@ export const labWeight = 8
 /** Every process in a group and its subgroups. */
 export const processesBelow = (dir: string): number[] => {
   try {
-    const own = readFileSync(join(dir, 'cgroup.procs'), 'utf8')
+    const pids = readFileSync(join(dir, 'cgroup.procs'), 'utf8')
       .split('\n')
       .filter(Boolean)
       .map(Number)
-    const below = readdirSync(dir, { withFileTypes: true }).filter((entry) => entry.isDirectory())
+    const subgroups = readdirSync(dir, { withFileTypes: true }).filter((entry) =>
+      entry.isDirectory(),
+    )
 
-    return [...own, ...below.flatMap((entry) => processesBelow(join(dir, entry.name)))]
+    return [...pids, ...subgroups.flatMap((entry) => processesBelow(join(dir, entry.name)))]
   } catch (error) {
     // The group was removed in the meantime, so it has no processes.
     discardError(error)

@@ -48,8 +48,8 @@ export const mountRoot = async (
   await runLocked(paths, `machine-${machine}`, script)
 }
 
-const nspawn = (paths: LabPaths, cluster: string, machine: string): string[] => {
-  const m = paths.machine(machine)
+const buildNspawnCommand = (paths: LabPaths, cluster: string, machine: string): string[] => {
+  const machinePaths = paths.machine(machine)
   return [
     'systemd-nspawn',
     '--quiet',
@@ -57,7 +57,7 @@ const nspawn = (paths: LabPaths, cluster: string, machine: string): string[] => 
     '--keep-unit',
     `--machine=${containerName(cluster, machine)}`,
     `--hostname=${machine}`,
-    `--directory=${m.root}`,
+    `--directory=${machinePaths.root}`,
     '--boot',
     `--network-bridge=${paths.bridge}`,
     '--capability=all',
@@ -69,7 +69,7 @@ const nspawn = (paths: LabPaths, cluster: string, machine: string): string[] => 
     '--timezone=off',
     '--bind=/dev/fuse',
     '--bind=/dev/kmsg',
-    ...dataDirs.map((d) => `--bind=${m.data}/${d}:/var/lib/${d}`),
+    ...dataDirs.map((name) => `--bind=${machinePaths.data}/${name}:/var/lib/${name}`),
   ]
 }
 
@@ -82,7 +82,7 @@ const timerSlackNs = 1_000_000
 
 /**
  * Starts the container of a machine whose root is mounted. It is detached from this process and
- * continues to run when quorate ends.
+ * continues to run when quorate exits.
  */
 export const startContainer = async (
   paths: LabPaths,
@@ -90,43 +90,46 @@ export const startContainer = async (
   machine: string,
   weight: number,
 ): Promise<void> => {
-  const m = paths.machine(machine)
-  await mkdir(m.dir, { recursive: true })
+  const machinePaths = paths.machine(machine)
+  await mkdir(machinePaths.dir, { recursive: true })
 
   const launch = mountedCgroups(paths.cgroup).launch(machine, weight, [
     ...inNamespace(paths),
-    ...nspawn(paths, cluster, machine),
+    ...buildNspawnCommand(paths, cluster, machine),
   ])
-  const log = openSync(m.console, 'a', 0o600)
+  const logFd = openSync(machinePaths.console, 'a', 0o600)
 
-  // These settings apply to the shell. The program that replaces it, and all processes of the
+  // These settings apply to the shell. The command that replaces it, and all processes of the
   // machine, inherit them.
-  const own = [
+  const processSettings = [
     `echo ${timerSlackNs} >/proc/$$/timerslack_ns`,
-    // A drill has a higher priority than ordinary programs. Machines that it starts must not
+    // A drill has a higher priority than ordinary processes. Machines that it starts must not
     // inherit it.
     'renice -n 0 -p $$ >/dev/null 2>&1',
   ]
+  const script = [
+    recordItself(machinePaths.pid),
+    unlessRemoved(paths),
+    ...processSettings,
+    launch,
+  ].join('\n')
 
-  const child = spawn(
-    'sh',
-    ['-c', [recordItself(m.pid), unlessRemoved(paths), ...own, launch].join('\n')],
-    {
-      detached: true,
-      stdio: ['ignore', log, log],
-      env: {
-        PATH: process.env.PATH ?? '/usr/sbin:/usr/bin:/sbin:/bin',
-        SYSTEMD_NSPAWN_API_VFS_WRITABLE: '1',
-      },
+  const child = spawn('sh', ['-c', script], {
+    detached: true,
+    stdio: ['ignore', logFd, logFd],
+    env: {
+      PATH: process.env.PATH ?? '/usr/sbin:/usr/bin:/sbin:/bin',
+      SYSTEMD_NSPAWN_API_VFS_WRITABLE: '1',
     },
-  )
+  })
 
-  closeSync(log)
-  const failed = new Promise<never>((_, reject) => child.once('error', reject))
-  failed.catch(fallBackTo(undefined))
+  closeSync(logFd)
+  const spawnError = new Promise<never>((_, reject) => child.once('error', reject))
+  spawnError.catch(fallBackTo(undefined))
   child.unref()
-  if (child.pid === undefined) await failed
-  else await recordProcess(m.pid, child.pid)
+
+  if (child.pid === undefined) await spawnError
+  else await recordProcess(machinePaths.pid, child.pid)
 }
 
 export const consoleTail = async (paths: LabPaths, machine: string): Promise<string> =>
@@ -136,7 +139,7 @@ export const consoleTail = async (paths: LabPaths, machine: string): Promise<str
  * The machine's network interface on the bridge. nspawn truncates names to the 15 characters that
  * an interface name may have.
  */
-const cableOf = (cluster: string, machine: string): string =>
+const getVethName = (cluster: string, machine: string): string =>
   `vb-${containerName(cluster, machine)}`.slice(0, 15)
 
 /**
@@ -148,7 +151,7 @@ export const cutPower = async (
   cluster: string,
   machine: string,
 ): Promise<void> => {
-  await changeCable(paths, ['set', cableOf(cluster, machine), 'down'])
+  await runIpLink(paths, ['set', getVethName(cluster, machine), 'down'])
   await killProcesses(paths, machine)
 }
 
@@ -157,39 +160,39 @@ export const cutPower = async (
  * have an interface with the same name.
  */
 export const removeCable = (paths: LabPaths, cluster: string, machine: string): Promise<void> =>
-  changeCable(paths, ['delete', cableOf(cluster, machine)])
+  runIpLink(paths, ['delete', getVethName(cluster, machine)])
 
-const changeCable = async (paths: LabPaths, change: readonly string[]): Promise<void> => {
-  await runProcess(['ip', '-n', paths.namespace, 'link', ...change], {
+const runIpLink = async (paths: LabPaths, args: readonly string[]): Promise<void> => {
+  await runProcess(['ip', '-n', paths.namespace, 'link', ...args], {
     allowFailure: true,
     timeoutMs: 5000,
   })
 }
 
-const endDeadlineMs = 10_000
+const killDeadlineMs = 10_000
 
 /**
- * Ends every process of a machine: those in its groups, and the launcher if it has not entered them
- * yet. Frozen processes die only after they are thawed. Throws machine-not-stopping if a process
- * cannot be ended, for example because its disk hangs.
+ * Kills every process of a machine: those in its groups, and the launcher if it has not entered
+ * them yet. Frozen processes die only after they are thawed. Throws machine-not-stopping if a
+ * process cannot be killed, for example because its disk hangs.
  */
 const killProcesses = async (paths: LabPaths, machine: string): Promise<void> => {
-  const groups = mountedCgroups(paths.cgroup)
-  await groups.setFrozen(machine, false).catch(fallBackTo(undefined))
+  const cgroups = mountedCgroups(paths.cgroup)
+  await cgroups.setFrozen(machine, false).catch(fallBackTo(undefined))
 
   let pids = new Set<number>()
 
-  const end = async (): Promise<true | undefined> => {
+  const killRemaining = async (): Promise<true | undefined> => {
     const launcher = await readOwned(paths.machine(machine).pid)
-    pids = new Set([...groups.processesOf(machine), ...(launcher ? [launcher.pid] : [])])
+    pids = new Set([...cgroups.processesOf(machine), ...(launcher ? [launcher.pid] : [])])
     for (const pid of pids) endProcess(pid)
     return pids.size === 0 || undefined
   }
 
-  await until({ everyMs: 20, withinMs: endDeadlineMs }, end, () => {
+  await until({ everyMs: 20, withinMs: killDeadlineMs }, killRemaining, () => {
     throw problemError(
       'machine-not-stopping',
-      { pids: [...pids].slice(0, 5).join(' '), seconds: endDeadlineMs / 1000 },
+      { pids: [...pids].slice(0, 5).join(' '), seconds: killDeadlineMs / 1000 },
       { machine },
     )
   })
@@ -208,7 +211,7 @@ const unmountAll = async (path: string): Promise<void> => {
   const mounts = readFileSync('/proc/self/mounts', 'utf8')
     .split('\n')
     .map((line) => (line.split(' ')[1] ?? '').replaceAll('\\040', ' '))
-    .filter((at) => at === dir || at.startsWith(`${dir}/`))
+    .filter((mountPoint) => mountPoint === dir || mountPoint.startsWith(`${dir}/`))
     .reverse()
   if (mounts.length > 0) await runProcess(['umount', '-l', ...mounts], { timeoutMs: 10_000 })
 }
@@ -217,7 +220,7 @@ const unmountAll = async (path: string): Promise<void> => {
  * Files that systemd-nspawn keeps in /run for a container and leaves there when it is killed. Newer
  * versions mount a file system on unix-export.
  */
-const nspawnNotes = async (
+const listNspawnRuntimeFiles = async (
   paths: LabPaths,
   cluster: string,
   machine: string,
@@ -237,7 +240,7 @@ const removePath = async (path: string): Promise<void> => {
 }
 
 /**
- * Ends a machine and removes what the kernel and systemd-nspawn keep for it, which would prevent
+ * Stops a machine and removes what the kernel and systemd-nspawn keep for it, which would prevent
  * the next start. Its disks stay.
  */
 export const endMachine = async (
@@ -246,7 +249,7 @@ export const endMachine = async (
   machine: string,
 ): Promise<void> => {
   await killProcesses(paths, machine)
-  for (const path of await nspawnNotes(paths, cluster, machine)) await removePath(path)
+  for (const path of await listNspawnRuntimeFiles(paths, cluster, machine)) await removePath(path)
 
   // Also removes groups of containers. Otherwise kubelet would wait 3 s for each of them, in
   // sequence, before it starts anything.
@@ -254,7 +257,7 @@ export const endMachine = async (
 }
 
 /**
- * Ends a machine and removes its disks. If this is killed, the next call completes it; until then,
+ * Stops a machine and removes its disks. If this is killed, the next call completes it; until then,
  * the machine counts as not created.
  */
 export const removeMachine = async (

@@ -21,30 +21,30 @@ interface HostLimit {
  * namespaces share one neighbour table, which contains every pair of machines that communicate
  * (arp(7)).
  */
-export const limitsFor = (machines: number): HostLimit[] => {
-  const neighbours = machines * (machines + 20)
+export const limitsFor = (machineCount: number): HostLimit[] => {
+  const neighbours = machineCount * (machineCount + 20)
   return [
     {
       name: 'fs.inotify.max_user_instances',
-      needed: 40 + 20 * machines,
-      desired: Math.max(8192, 40 * machines),
+      needed: 40 + 20 * machineCount,
+      desired: Math.max(8192, 40 * machineCount),
     },
     {
       name: 'fs.inotify.max_user_watches',
-      needed: 500 * machines,
-      desired: Math.max(524_288, 10_000 * machines),
+      needed: 500 * machineCount,
+      desired: Math.max(524_288, 10_000 * machineCount),
     },
     // The processes of each container have a session keyring. root has a separate limit
     // (keyrings(7)).
-    { name: 'kernel.keys.root_maxkeys', needed: 100 * machines, desired: 1_000_000 },
-    { name: 'kernel.keys.root_maxbytes', needed: 10_000 * machines, desired: 25_000_000 },
-    { name: 'kernel.pid_max', needed: 4096 + 500 * machines, desired: 4_194_304 },
+    { name: 'kernel.keys.root_maxkeys', needed: 100 * machineCount, desired: 1_000_000 },
+    { name: 'kernel.keys.root_maxbytes', needed: 10_000 * machineCount, desired: 25_000_000 },
+    { name: 'kernel.pid_max', needed: 4096 + 500 * machineCount, desired: 4_194_304 },
     {
       name: 'kernel.threads-max',
-      needed: 4096 + 500 * machines,
-      desired: 4 * (4096 + 500 * machines),
+      needed: 4096 + 500 * machineCount,
+      desired: 4 * (4096 + 500 * machineCount),
     },
-    { name: 'fs.file-max', needed: 20_000 * machines, desired: 50_000 * machines },
+    { name: 'fs.file-max', needed: 20_000 * machineCount, desired: 50_000 * machineCount },
     { name: 'net.ipv4.neigh.default.gc_thresh3', needed: neighbours, desired: 4 * neighbours },
     {
       name: 'net.ipv4.neigh.default.gc_thresh2',
@@ -54,7 +54,7 @@ export const limitsFor = (machines: number): HostLimit[] => {
   ]
 }
 
-const pathOf = (name: string, root: string): string => `${root}/${name.replaceAll('.', '/')}`
+const getSysctlPath = (name: string, root: string): string => `${root}/${name.replaceAll('.', '/')}`
 
 /**
  * Raises limits of this computer that are too low for this number of machines; never lowers one.
@@ -62,26 +62,26 @@ const pathOf = (name: string, root: string): string => `${root}/${name.replaceAl
  * kernel-limit-too-low if one is too low and cannot be raised. `root` is for tests.
  */
 export const raiseHostLimits = async (
-  machines: number,
+  machineCount: number,
   emit: Emit = () => undefined,
   root = '/proc/sys',
 ): Promise<void> => {
-  const raised: string[] = []
-  for (const { name, needed, desired } of limitsFor(machines)) {
-    const path = pathOf(name, root)
-    const now = Number(await readFile(path, 'utf8').catch(fallBackTo('NaN')))
+  const changes: string[] = []
+  for (const { name, needed, desired } of limitsFor(machineCount)) {
+    const path = getSysctlPath(name, root)
+    const current = Number(await readFile(path, 'utf8').catch(fallBackTo('NaN')))
 
     // Raised in advance, so that another lab of the same size fits.
-    if (Number.isNaN(now) || now >= 2 * needed || now >= desired) continue
+    if (Number.isNaN(current) || current >= 2 * needed || current >= desired) continue
 
     try {
       await writeFile(path, String(desired))
-      raised.push(`${name} ${now} -> ${desired}`)
+      changes.push(`${name} ${current} -> ${desired}`)
     } catch (error) {
-      if (now < needed) {
+      if (current < needed) {
         throw problemError(
           'kernel-limit-too-low',
-          { name, now, needed, wanted: desired, machines },
+          { name, now: current, needed, wanted: desired, machines: machineCount },
           { cause: error },
         )
       }
@@ -90,11 +90,11 @@ export const raiseHostLimits = async (
     }
   }
 
-  if (raised.length > 0) {
+  if (changes.length > 0) {
     emit({
       type: 'note',
       level: 'info',
-      text: `raised limits of this computer: ${raised.join(', ')}`,
+      text: `raised limits of this computer: ${changes.join(', ')}`,
     })
   }
 }

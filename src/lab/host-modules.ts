@@ -12,8 +12,8 @@ import { problemError } from '../model/problem.js'
 /**
  * Loads br_netfilter for network plugins that connect pods with a bridge. The machines of a lab
  * share the kernel modules of this computer and cannot load this one. The kernel loads all other
- * modules that they need automatically, with modprobe, too. A computer without it may have them all
- * built in. `folder` is for tests.
+ * modules that they need on demand, for which it also uses modprobe. A computer without modprobe
+ * may have them all built in. `directory` is for tests.
  */
 export const loadBridgeFilter = async (
   emit: Emit = () => undefined,
@@ -39,12 +39,12 @@ export const loadBridgeFilter = async (
 
 /** Loads the modules that only some clusters need. Throws kernel-module-missing. */
 export const requireModules = async (cluster: Cluster): Promise<void> => {
-  const desired = {
+  const pathByModule = {
     ...proxyModules(cluster),
     ...(isDualStack(cluster) ? { ipv6: '/proc/sys/net/ipv6' } : {}),
   }
 
-  for (const [name, path] of Object.entries(desired)) {
+  for (const [name, path] of Object.entries(pathByModule)) {
     if (existsSync(path)) continue
 
     const cause = await runProcess(['modprobe', name], { timeoutMs: 10_000 }).catch(

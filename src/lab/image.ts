@@ -6,14 +6,14 @@ import { fallBackTo } from '../base/trace.js'
 export interface LabImage {
   /** Debian root file system. */
   rootfs: string
-  /** Directory tree that is mounted over it: programs, units, settings. */
+  /** Directory tree that is mounted over it: binaries, units, settings. */
   layer: string
   /** A /var/lib/containerd with all images unpacked. */
   containerd: string
   digest: string
 }
 
-/** The file with the image of a machine, in the directory of the machine. */
+/** The file in a machine's directory that records which image it was created from. */
 export const imagePath = (dir: string): string => join(dir, 'image.json')
 
 export const readImage = async (dir: string): Promise<LabImage> =>
@@ -21,14 +21,14 @@ export const readImage = async (dir: string): Promise<LabImage> =>
 
 /** The images of all lab machines on this computer, running or not. */
 export const imagesInUse = async (stateRoot: string): Promise<LabImage[]> => {
-  const entries = async (dir: string): Promise<string[]> =>
+  const listPaths = async (dir: string): Promise<string[]> =>
     (await readdir(dir).catch(fallBackTo([]))).map((name) => join(dir, name))
 
-  const labs = await entries(join(stateRoot, 'labs'))
-  const machines = (await Promise.all(labs.map((lab) => entries(join(lab, 'machines'))))).flat()
+  const labs = await listPaths(join(stateRoot, 'labs'))
+  const machines = (await Promise.all(labs.map((lab) => listPaths(join(lab, 'machines'))))).flat()
   const texts = await Promise.all(
     machines.map((dir) => readFile(imagePath(dir), 'utf8').catch(fallBackTo(undefined))),
   )
 
-  return texts.flatMap((text) => (text === undefined ? [] : [JSON.parse(text) as LabImage]))
+  return texts.filter((text) => text !== undefined).map((text) => JSON.parse(text) as LabImage)
 }

@@ -8,20 +8,21 @@ import { runLocked } from './locked.js'
 import type { MachineKeys } from './machine-root.js'
 import type { LabPaths } from './paths.js'
 
-const sizeOf = (path: string): number => statSync(path, { throwIfNoEntry: false })?.size ?? 0
+const getFileSize = (path: string): number => statSync(path, { throwIfNoEntry: false })?.size ?? 0
 
-const makeKey = async (paths: LabPaths, path: string, comment: string): Promise<void> => {
+const ensureKeyPair = async (paths: LabPaths, path: string, comment: string): Promise<void> => {
   // A power failure of the computer can leave empty files.
-  if (sizeOf(path) > 0 && sizeOf(`${path}.pub`) > 0) return
+  if (getFileSize(path) > 0 && getFileSize(`${path}.pub`) > 0) return
 
-  const [key, made] = [shellQuote(path), shellQuote(`${path}.new`)]
-  const script = `rm -f ${made} ${made}.pub; ssh-keygen -q -t ed25519 -N '' -C ${shellQuote(comment)} -f ${made} && mv ${made}.pub ${key}.pub && mv ${made} ${key}`
+  const key = shellQuote(path)
+  const newKey = shellQuote(`${path}.new`)
+  const script = `rm -f ${newKey} ${newKey}.pub; ssh-keygen -q -t ed25519 -N '' -C ${shellQuote(comment)} -f ${newKey} && mv ${newKey}.pub ${key}.pub && mv ${newKey} ${key}`
   await runLocked(paths, `key-${basename(path)}`, script)
 }
 
 /**
- * Creates the lab's own key, and a host key for each machine in advance, so that host keys are
- * verified as on real hosts.
+ * Creates the lab's SSH client key, and a host key for each machine in advance, so that host keys
+ * are verified as on real hosts.
  */
 export const labKeys = async (
   paths: LabPaths,
@@ -30,16 +31,16 @@ export const labKeys = async (
   const dir = join(paths.dir, 'keys')
   await mkdir(dir, { recursive: true, mode: 0o700 })
   await Promise.all([
-    makeKey(paths, paths.identity, 'quorate lab'),
-    ...machines.map((machine) => makeKey(paths, join(dir, machine.name), machine.name)),
+    ensureKeyPair(paths, paths.identity, 'quorate lab'),
+    ...machines.map((machine) => ensureKeyPair(paths, join(dir, machine.name), machine.name)),
   ])
 
   const authorizedKey = await readFile(`${paths.identity}.pub`, 'utf8')
   const keys = new Map<string, MachineKeys>()
 
   // Keep the keys of machines that leave the cluster, because quorate still connects to them.
-  const before = (await readFile(paths.knownHosts, 'utf8').catch(fallBackTo(''))).split('\n')
-  const known = before.filter(
+  const previousLines = (await readFile(paths.knownHosts, 'utf8').catch(fallBackTo(''))).split('\n')
+  const knownHosts = previousLines.filter(
     (line) => line !== '' && !machines.some((machine) => line.startsWith(`${machine.address} `)),
   )
 
@@ -47,9 +48,9 @@ export const labKeys = async (
     const hostKey = await readFile(join(dir, machine.name), 'utf8')
     const hostKeyPublic = await readFile(join(dir, `${machine.name}.pub`), 'utf8')
     keys.set(machine.name, { hostKey, hostKeyPublic, authorizedKey })
-    known.push(`${machine.address} ${hostKeyPublic.split(' ').slice(0, 2).join(' ')}`)
+    knownHosts.push(`${machine.address} ${hostKeyPublic.split(' ').slice(0, 2).join(' ')}`)
   }
 
-  await replaceFile(paths.knownHosts, `${known.join('\n')}\n`, { durable: false })
+  await replaceFile(paths.knownHosts, `${knownHosts.join('\n')}\n`, { durable: false })
   return keys
 }

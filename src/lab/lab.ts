@@ -45,7 +45,7 @@ export interface Lab {
   readonly fleet: Fleet
   /**
    * Throws if this computer cannot run the machines: no root, too little memory, network in use, a
-   * program that cannot be installed. To be called before long work.
+   * tool that cannot be installed. To be called before long work.
    */
   requireHost(emit?: Emit): Promise<void>
   /**
@@ -65,7 +65,7 @@ export interface Lab {
   powerOff(machine: string): Promise<void>
   freeze(machine: string): Promise<void>
   thaw(machine: string): Promise<void>
-  /** Gives one machine more CPU time than the others, from its boot on. Undefined ends this. */
+  /** Gives one machine more CPU time than the others, from its boot on. Undefined resets it. */
   favour(machine: string | undefined): Promise<void>
   /** Port on 127.0.0.1 that forwards to the endpoint. Undefined if the lab is not prepared. */
   relayPort(): Promise<number | undefined>
@@ -85,101 +85,98 @@ const persistSeconds = 600
 const balancerWeight = 8
 
 /**
- * Control planes and etcd members together get as much as all workers together. Otherwise, etcd
- * loses its leader when the pods of many workers start at the same time. On real hardware, each
- * machine has its own CPUs.
+ * Control planes and etcd members together get as much CPU time as all workers together. Otherwise,
+ * etcd loses its leader when the pods of many workers start at the same time. On real hardware,
+ * each machine has its own CPUs.
  */
-const weightOf = (cluster: Cluster, machine: string): number => {
+const getCpuWeight = (cluster: Cluster, machine: string): number => {
   const { roles } = pick(cluster.machines, machine)
   if (roles.every((role) => role === 'balancer')) return balancerWeight
   if (roles.includes('worker')) return 1
 
-  const others = cluster.machines.filter(
+  const controlMachines = cluster.machines.filter(
     (candidate) => candidate.roles.includes('control-plane') || candidate.roles.includes('etcd'),
   )
-  return Math.max(1, Math.ceil(workers(cluster).length / others.length))
+  return Math.max(1, Math.ceil(workers(cluster).length / controlMachines.length))
 }
 
 /**
  * Weight of the machine that starts first. Shared work runs in sequence anyway; if the first API
  * server is up early, this work is done while the others start.
  */
-const headStart = 8
+const favouredWeight = 8
 
+/**
+ * Returns the lab of a cluster, whose machines are systemd-nspawn containers in a private network
+ * namespace. Nothing is created before `prepare` and `boot`.
+ */
 export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
   const host = cluster.hosted?.host
   const paths = labPaths(stateRoot, cluster.name, host?.name)
-  const access = {
+  const sshSettings = {
     controlDir: controlDirOf(`lab/${cluster.name}`),
     knownHostsFile: paths.knownHosts,
     identityFile: paths.identity,
     prefix: inNamespace(paths),
     // The user's SSH settings for real hosts, such as a jump host, do not apply to lab machines.
     configFile: 'none',
-    // The default of OpenSSH is resistant to quantum computers and takes 90 ms of CPU time for each
-    // login. This network cannot be intercepted.
+    // OpenSSH's default key exchange is resistant to quantum computers and takes 90 ms of CPU time
+    // for each login. This network cannot be intercepted.
     // CPUs have instructions for AES, so it takes a third less time than the default cipher.
     options: ['KexAlgorithms=curve25519-sha256', 'Ciphers=aes128-gcm@openssh.com'],
     persistSeconds,
     keepConnection: true,
   }
 
-  const groups = mountedCgroups(paths.cgroup)
+  const cgroups = mountedCgroups(paths.cgroup)
   const machines = cluster.machines.map(({ name, address, roles }) =>
-    sshMachineOf({ name, address, roles, ssh: { user: 'root', port: sshPort } }, access),
+    sshMachineOf({ name, address, roles, ssh: { user: 'root', port: sshPort } }, sshSettings),
   )
   let keys: Promise<Map<string, MachineKeys>> | undefined
+  let favouredMachine: string | undefined
 
-  const keysOf = async (name: string): Promise<MachineKeys> => {
+  const getKeys = async (name: string): Promise<MachineKeys> => {
     keys ??= labKeys(paths, cluster.machines)
-    const own = (await keys).get(name)
-    if (!own) throw new Error(`no keys for ${name}`)
-    return own
+    const machineKeys = (await keys).get(name)
+    if (!machineKeys) throw new Error(`no keys for ${name}`)
+    return machineKeys
   }
 
   /** Creates the disk content of a machine before its first boot. */
-  const make = async (name: string, image: LabImage): Promise<LabImage> => {
-    const m = paths.machine(name)
-    if (!existsSync(m.written)) {
-      await mkdir(m.dir, { recursive: true, mode: 0o700 })
+  const ensureDisk = async (name: string, image: LabImage): Promise<LabImage> => {
+    const machinePaths = paths.machine(name)
+    if (!existsSync(machinePaths.written)) {
+      await mkdir(machinePaths.dir, { recursive: true, mode: 0o700 })
       await writeMachineRoot(
-        m.upper,
+        machinePaths.upper,
         cluster,
         pick(cluster.machines, name),
-        await keysOf(name),
+        await getKeys(name),
         image.digest,
       )
 
-      await replaceFile(imagePath(m.dir), JSON.stringify(image))
-      await writeFile(m.written, '')
+      await replaceFile(imagePath(machinePaths.dir), JSON.stringify(image))
+      await writeFile(machinePaths.written, '')
     }
 
     // A machine keeps the image that it was created from, because changing the lower layers of a
     // mounted overlay is undefined (overlayfs documentation).
-    return readImage(m.dir)
+    return readImage(machinePaths.dir)
   }
 
   const start = async (name: string, image: LabImage): Promise<void> => {
     // Removes the remains of an interrupted boot or removal, or of a power loss.
-    await (existsSync(paths.machine(name).written) ? endMachine : removeMachine)(
-      paths,
-      cluster.name,
-      name,
-    )
+    const hasDisk = existsSync(paths.machine(name).written)
+    if (hasDisk) await endMachine(paths, cluster.name, name)
+    else await removeMachine(paths, cluster.name, name)
 
     await pick(machines, name).disconnect()
     await removeCable(paths, cluster.name, name)
-    await mountRoot(paths, name, await make(name, image))
+    await mountRoot(paths, name, await ensureDisk(name, image))
 
-    await startContainer(
-      paths,
-      cluster.name,
-      name,
-      name === favoured ? headStart : weightOf(cluster, name),
-    )
+    const weight = name === favouredMachine ? favouredWeight : getCpuWeight(cluster, name)
+    await startContainer(paths, cluster.name, name, weight)
   }
-
-  let favoured: string | undefined
 
   const requireHost = async (emit: Emit = () => undefined): Promise<void> => {
     if (cluster.network.zoneSubnets) throw problemError('lab-has-one-subnet', {})
@@ -203,6 +200,28 @@ export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
     await requireModules(cluster)
   }
 
+  const prepare: Lab['prepare'] = async (emit = () => undefined, { pulls = true } = {}) => {
+    await requireHost(emit)
+    await raiseHostLimits(cluster.machines.length + (host?.machines.length ?? 0), emit)
+    if (cluster.network.plugin.kind !== 'routed') await loadBridgeFilter(emit)
+
+    await withDiskFullError('lab', async () => {
+      await endRemoval(paths)
+      if (host) await recordHostLab(paths, host.name)
+      else await makeNetwork(paths, cluster.network.machineSubnet)
+
+      keys = labKeys(paths, cluster.machines)
+      await keys
+      await startRelay(paths, outsideEntries(cluster))
+      if (!pulls) return
+
+      // A hosted cluster uses the registry of its host's lab.
+      const { name, network } = host ?? cluster
+      const gateway = gatewayOf(network.machineSubnet)
+      await startRegistry(labPaths(stateRoot, name), stateRoot, gateway, emit)
+    })
+  }
+
   return {
     paths,
     fleet: {
@@ -214,34 +233,11 @@ export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
       },
     },
     requireHost,
-    prepare: async (emit = () => undefined, { pulls = true } = {}) => {
-      await requireHost(emit)
-      await raiseHostLimits(cluster.machines.length + (host?.machines.length ?? 0), emit)
-      if (cluster.network.plugin.kind !== 'routed') await loadBridgeFilter(emit)
-
-      await diskFault('lab', async () => {
-        await endRemoval(paths)
-        if (host) await markGuest(paths, host.name)
-        else await makeNetwork(paths, cluster.network.machineSubnet)
-        keys = labKeys(paths, cluster.machines)
-        await keys
-        await startRelay(paths, outsideEntries(cluster))
-
-        const { name, network } = host ?? cluster
-        if (pulls) {
-          await startRegistry(
-            labPaths(stateRoot, name),
-            stateRoot,
-            gatewayOf(network.machineSubnet),
-            emit,
-          )
-        }
-      })
-    },
+    prepare,
     isRunning: (machine) => isRunning(paths, machine),
     boot: async (name, image, signal) => {
       const { address } = pick(cluster.machines, name)
-      if (!(await isRunning(paths, name))) await diskFault(name, () => start(name, image))
+      if (!(await isRunning(paths, name))) await withDiskFullError(name, () => start(name, image))
       await waitForSsh(paths, name, address, signal)
     },
     remove: async (name) => {
@@ -249,28 +245,35 @@ export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
       await removeMachine(paths, cluster.name, name)
     },
     powerOff: (machine) => cutPower(paths, cluster.name, machine),
-    freeze: (machine) => groups.setFrozen(machine, true),
-    thaw: (machine) => groups.setFrozen(machine, false),
+    freeze: (machine) => cgroups.setFrozen(machine, true),
+    thaw: (machine) => cgroups.setFrozen(machine, false),
     favour: async (machine) => {
-      const before = favoured
-      favoured = machine
-      if (before === undefined) return
+      const previous = favouredMachine
+      favouredMachine = machine
+      if (previous === undefined) return
 
-      // A machine that was not started, or has ended, has no group whose weight could be changed.
-      await groups.setWeight(before, weightOf(cluster, before)).catch(fallBackTo(undefined))
+      // A machine that was not started, or has stopped, has no cgroup whose weight could be
+      // changed.
+      await cgroups
+        .setWeight(previous, getCpuWeight(cluster, previous))
+        .catch(fallBackTo(undefined))
     },
     relayPort: async () => (await readRelay(paths))?.port,
   }
 }
 
 /** Converts the error of a full disk on this computer to disk-full. */
-const diskFault = async (what: string, work: () => Promise<void>): Promise<void> => {
+const withDiskFullError = async (subject: string, work: () => Promise<void>): Promise<void> => {
   try {
     await work()
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
     if (code !== 'ENOSPC' && code !== 'EDQUOT') throw error
-    throw problemError('disk-full', { command: `make ${what}`, said: message }, { cause: error })
+    throw problemError(
+      'disk-full',
+      { command: `create ${subject}`, said: message },
+      { cause: error },
+    )
   }
 }
 
@@ -278,7 +281,7 @@ const diskFault = async (what: string, work: () => Promise<void>): Promise<void>
  * Written before everything else of a hosted cluster's lab, so that `down` always knows which lab
  * owns the network.
  */
-const markGuest = async (paths: LabPaths, host: string): Promise<void> => {
+const recordHostLab = async (paths: LabPaths, host: string): Promise<void> => {
   await mkdir(paths.dir, { recursive: true, mode: 0o700 })
   await replaceFile(paths.guestOf, `${host}\n`)
 }

@@ -5,40 +5,43 @@ import type { CommandResult } from '../machine/machine.js'
 import { runProcess, shellQuote } from '../machine/process.js'
 import type { LabPaths } from './paths.js'
 
-const directoryOf = (paths: LabPaths): string => join(paths.dir, 'locks')
-const flagOf = (paths: LabPaths): string => join(paths.dir, 'removing')
+const getLocksDir = (paths: LabPaths): string => join(paths.dir, 'locks')
+const getRemovalFlagPath = (paths: LabPaths): string => join(paths.dir, 'removing')
 
 /** A shell line that exits the shell if its lab is being removed or no longer exists. */
 export const unlessRemoved = (paths: LabPaths): string =>
-  `[ -d ${shellQuote(paths.dir)} ] && [ ! -e ${shellQuote(flagOf(paths))} ] || exit 75`
+  `[ -d ${shellQuote(paths.dir)} ] && [ ! -e ${shellQuote(getRemovalFlagPath(paths))} ] || exit 75`
 
 /**
- * Runs shell text that changes a lab. Only one script at a time can run under the same name. If
- * quorate is killed, its shell continues to the end of the text, and the next caller waits for it.
- * Children inherit the lock, so it is released when the last one ends.
+ * Runs a script that changes a lab. Only one script at a time can run under the same name. If
+ * quorate is killed, its shell continues to the end of the script, and the next caller waits for
+ * it. Children inherit the lock, so it is released when the last one exits.
  */
 export const runLocked = async (
   paths: LabPaths,
   name: string,
   script: string,
 ): Promise<CommandResult> => {
-  await mkdir(directoryOf(paths), { recursive: true, mode: 0o700 })
-  const text = `${unlessRemoved(paths)}\n${script}`
-  return await runProcess(['flock', '-w', '30', join(directoryOf(paths), name), 'sh', '-c', text], {
-    timeoutMs: 60_000,
-  })
+  await mkdir(getLocksDir(paths), { recursive: true, mode: 0o700 })
+  const guardedScript = `${unlessRemoved(paths)}\n${script}`
+  return await runProcess(
+    ['flock', '-w', '30', join(getLocksDir(paths), name), 'sh', '-c', guardedScript],
+    {
+      timeoutMs: 60_000,
+    },
+  )
 }
 
 /**
  * Starts a removal: from now on, nothing can start to change the lab, and running changes are
- * awaited. Lasts until the lab's directory is removed, or until `endRemoval`.
+ * awaited. Lasts until the lab's directory is removed, or until `clearRemovalFlag`.
  */
 export const beginRemoval = async (paths: LabPaths): Promise<void> => {
-  await writeFile(flagOf(paths), '')
-  const names = await readdir(directoryOf(paths)).catch(fallBackTo([]))
+  await writeFile(getRemovalFlagPath(paths), '')
+  const names = await readdir(getLocksDir(paths)).catch(fallBackTo([]))
   await Promise.all(
     names.map((name) =>
-      runProcess(['flock', '-w', '10', join(directoryOf(paths), name), 'true'], {
+      runProcess(['flock', '-w', '10', join(getLocksDir(paths), name), 'true'], {
         allowFailure: true,
         timeoutMs: 12_000,
       }),
@@ -46,5 +49,6 @@ export const beginRemoval = async (paths: LabPaths): Promise<void> => {
   )
 }
 
-/** Ends the state of a removal that was killed. */
-export const endRemoval = (paths: LabPaths): Promise<void> => rm(flagOf(paths), { force: true })
+/** Allows changes to the lab again after an interrupted removal. */
+export const endRemoval = (paths: LabPaths): Promise<void> =>
+  rm(getRemovalFlagPath(paths), { force: true })

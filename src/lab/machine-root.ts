@@ -58,12 +58,17 @@ const unusedGenerators = [
   'gpt-auto',
   'hibernate-resume',
   'integritysetup',
-]
-  .concat(['rc-local', 'run', 'ssh', 'system-update', 'sysv', 'tpm2', 'veritysetup'])
-  .map((name) => `systemd-${name}-generator`)
+  'rc-local',
+  'run',
+  'ssh',
+  'system-update',
+  'sysv',
+  'tpm2',
+  'veritysetup',
+].map((name) => `systemd-${name}-generator`)
 
 /** Debian's default kernel settings. They would change the kernel of this computer. */
-const sharedSettings = ['10-coredump-debian.conf', '50-pid-max.conf', '99-protect-links.conf']
+const debianSysctlFiles = ['10-coredump-debian.conf', '50-pid-max.conf', '99-protect-links.conf']
 
 const sshdSettings = `PasswordAuthentication no
 PermitRootLogin prohibit-password
@@ -103,13 +108,14 @@ export const writeMachineRoot = async (
   const gateway = gatewayOf(subnet)
   const hosts = [
     '127.0.0.1 localhost',
-    ...cluster.machines.map((m) => `${m.address} ${m.name}`),
+    ...cluster.machines.map((peer) => `${peer.address} ${peer.name}`),
   ].join('\n')
+  const ipv6Line = machine.ipv6Address ? `ADDRESS6=${ipv6Of(machine)}\n` : ''
 
-  const files: [string, string, number][] = [
+  const files: [path: string, content: string, mode: number][] = [
     [
       'etc/quorate-lab',
-      `ADDRESS=${machine.address}/${prefixLength(subnet)}\nGATEWAY=${gateway}\n${machine.ipv6Address ? `ADDRESS6=${ipv6Of(machine)}\n` : ''}`,
+      `ADDRESS=${machine.address}/${prefixLength(subnet)}\nGATEWAY=${gateway}\n${ipv6Line}`,
       0o644,
     ],
     ['usr/local/sbin/quorate-lab-init', guestFile('lab/set-up-machine.sh'), 0o755],
@@ -119,7 +125,7 @@ export const writeMachineRoot = async (
     // Not loopback: CoreDNS forwards queries to this address and would query itself. The gateway
     // rejects them at once.
     ['etc/resolv.conf', `nameserver ${gateway}\noptions timeout:1 attempts:1\n`, 0o644],
-    ['etc/machine-id', `${machineId(cluster.name, machine.name)}\n`, 0o444],
+    ['etc/machine-id', `${deriveMachineId(cluster.name, machine.name)}\n`, 0o444],
     ['etc/ssh/ssh_host_ed25519_key', keys.hostKey, 0o600],
     ['etc/ssh/ssh_host_ed25519_key.pub', keys.hostKeyPublic, 0o644],
     ['etc/ssh/sshd_config.d/quorate-lab.conf', sshdSettings, 0o600],
@@ -132,38 +138,43 @@ export const writeMachineRoot = async (
   ]
 
   for (const [path, content, mode] of files) {
-    const at = join(upper, path)
-    await mkdir(dirname(at), { recursive: true })
-    await writeFile(at, content)
-    await chmod(at, mode)
+    const fullPath = join(upper, path)
+    await mkdir(dirname(fullPath), { recursive: true })
+    await writeFile(fullPath, content)
+    await chmod(fullPath, mode)
   }
 
   await chmod(join(upper, 'root'), 0o700)
   await chmod(join(upper, 'root/.ssh'), 0o700)
+  await configureSystemd(upper)
+}
+
+/** Enables the units that a lab machine needs, and masks what it does not need. */
+const configureSystemd = async (upper: string): Promise<void> => {
   await mkdir(join(upper, 'etc/systemd/system/sysinit.target.wants'), { recursive: true })
-  await symlinkOnce(
+  await ensureSymlink(
     '/etc/systemd/system/quorate-lab-init.service',
     join(upper, 'etc/systemd/system/sysinit.target.wants/quorate-lab-init.service'),
   )
   await mask(join(upper, 'etc/systemd/system'), unusedUnits)
 
-  // The image masks logind. The kubelet needs it to delay a reboot until its pods have ended, and
-  // starts it on demand.
-  await symlinkOnce(
+  // The image masks logind. The kubelet needs it to delay a reboot until its pods have terminated,
+  // and starts it on demand.
+  await ensureSymlink(
     '/lib/systemd/system/systemd-logind.service',
     join(upper, 'etc/systemd/system/systemd-logind.service'),
   )
   await mask(join(upper, 'etc/systemd/system-generators'), unusedGenerators)
-  await mask(join(upper, 'etc/sysctl.d'), sharedSettings)
+  await mask(join(upper, 'etc/sysctl.d'), debianSysctlFiles)
 }
 
 /** systemd ignores a file in /usr if the file with the same name in /etc is a link to /dev/null. */
 const mask = async (dir: string, names: readonly string[]): Promise<void> => {
   await mkdir(dir, { recursive: true })
-  await Promise.all(names.map((name) => symlinkOnce('/dev/null', join(dir, name))))
+  await Promise.all(names.map((name) => ensureSymlink('/dev/null', join(dir, name))))
 }
 
-const symlinkOnce = async (target: string, path: string): Promise<void> => {
+const ensureSymlink = async (target: string, path: string): Promise<void> => {
   await symlink(target, path).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== 'EEXIST') throw error
     discardError(error)
@@ -174,5 +185,5 @@ const symlinkOnce = async (target: string, path: string): Promise<void> => {
  * Derived from the names of cluster and machine, so a machine that is created again has the same
  * id.
  */
-const machineId = (cluster: string, machine: string): string =>
+const deriveMachineId = (cluster: string, machine: string): string =>
   sha256(`machine-id/${cluster}/${machine}`).slice(0, 32)

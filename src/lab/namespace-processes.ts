@@ -18,26 +18,24 @@ export const namespaceAt = async (path: string): Promise<string | undefined> => 
  */
 export const processesIn = async (namespace: string): Promise<number[]> => {
   const pids = (await readdir('/proc')).filter((name) => /^\d+$/.test(name))
-  const found = await Promise.all(
-    pids.map(async (pid) =>
-      (await readlink(`/proc/${pid}/ns/net`).catch(fallBackTo(''))) === namespace ? Number(pid) : 0,
-    ),
+  const namespaces = await Promise.all(
+    pids.map((pid) => readlink(`/proc/${pid}/ns/net`).catch(fallBackTo(''))),
   )
 
-  return found.filter((pid) => pid > 0 && pid !== process.pid)
+  return pids.map(Number).filter((pid, i) => namespaces[i] === namespace && pid !== process.pid)
 }
 
 /**
- * Ends every process in a namespace. So a lab needs no list of its processes, and nothing remains
+ * Kills every process in a namespace. So a lab needs no list of its processes, and nothing remains
  * if quorate was killed between the start of a process and recording its id. If a process cannot be
- * ended, its namespace stays, but this function returns.
+ * killed, its namespace stays, but this function returns.
  */
 export const endProcessesIn = async (namespace: string): Promise<void> => {
   if (namespace === (await readlink('/proc/self/ns/net'))) {
     throw new Error('that is the network of this computer')
   }
 
-  for (let round = 0; round < 100; round++) {
+  for (let attempt = 0; attempt < 100; attempt++) {
     const pids = await processesIn(namespace)
     if (pids.length === 0) return
     for (const pid of pids) endProcess(pid)
@@ -49,7 +47,7 @@ export const endProcess = (pid: number): void => {
   try {
     process.kill(pid, 'SIGKILL')
   } catch (error) {
-    // The process has just ended.
+    // The process has just exited.
     discardError(error)
   }
 }

@@ -13,42 +13,45 @@ import type { LabPaths } from './paths.js'
 import { gatewayOf } from './subnet.js'
 
 /**
- * The file that proves that a namespace belongs to this lab. It contains the name while the
+ * The file that records that a namespace belongs to this lab. It contains the name while the
  * namespace is being created, then also its inode number and the boot id of the computer.
  */
-const markOf = (paths: LabPaths): string => join(paths.dir, 'namespace')
-const pathOf = (paths: LabPaths): string => `/run/netns/${paths.namespace}`
+const getMarkerPath = (paths: LabPaths): string => join(paths.dir, 'namespace')
+const getNamespacePath = (paths: LabPaths): string => `/run/netns/${paths.namespace}`
 
-const numbered = async (paths: LabPaths): Promise<string | undefined> => {
-  const number = await namespaceAt(pathOf(paths))
-  return (
-    number &&
-    `${paths.namespace} ${number} ${(await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim()}`
-  )
+const identifyNamespace = async (paths: LabPaths): Promise<string | undefined> => {
+  const namespaceId = await namespaceAt(getNamespacePath(paths))
+  if (!namespaceId) return undefined
+
+  const bootId = await readFile('/proc/sys/kernel/random/boot_id', 'utf8')
+  return `${paths.namespace} ${namespaceId} ${bootId.trim()}`
 }
 
-type Owned = 'absent' | 'half' | 'ours' | 'foreign'
+type Ownership = 'absent' | 'incomplete' | 'ours' | 'foreign'
 
-const ownership = async (paths: LabPaths): Promise<Owned> => {
-  if (!existsSync(pathOf(paths))) return 'absent'
-  const mark = (await readFile(markOf(paths), 'utf8').catch(fallBackTo(''))).trim()
-  if (mark === paths.namespace) return 'half'
-  return mark !== '' && mark === (await numbered(paths)) ? 'ours' : 'foreign'
+const readOwnership = async (paths: LabPaths): Promise<Ownership> => {
+  if (!existsSync(getNamespacePath(paths))) return 'absent'
+
+  const marker = (await readFile(getMarkerPath(paths), 'utf8').catch(fallBackTo(''))).trim()
+  if (marker === paths.namespace) return 'incomplete'
+  return marker !== '' && marker === (await identifyNamespace(paths)) ? 'ours' : 'foreign'
 }
 
-const writeMark = async (paths: LabPaths, text: string): Promise<void> => {
-  await replaceFile(markOf(paths), `${text}\n`, { durable: false })
+const writeMarker = async (paths: LabPaths, text: string): Promise<void> => {
+  await replaceFile(getMarkerPath(paths), `${text}\n`, { durable: false })
 }
 
 /**
  * Creates a network namespace with one bridge. It has no link to the computer's own network and no
- * route to the outside, so addresses of the lab cannot conflict with others. The bridge has the
- * last address of the subnet, which is the machines' default gateway and name server. It also
- * accepts packets to every outside address (a local default route). Nothing listens there, so
- * connections are rejected at once; a timeout would cost kubeadm 10 s and keepalived 6 s. It does
- * not respond to ping, otherwise all addresses would appear to exist. Packets between machines skip
- * the firewall here. It has no rules, but costs 5 % of the CPU time of a cluster at rest. Throws
- * the problems of `requireFreeNetwork`.
+ * route to the outside, so addresses of the lab cannot conflict with others.
+ *
+ * The bridge has the last address of the subnet, which is the machines' default gateway and name
+ * server. It also accepts packets to every outside address (a local default route). Nothing listens
+ * there, so connections are rejected at once; a timeout would cost kubeadm 10 s and keepalived 6 s.
+ * It does not respond to ping, otherwise all addresses would appear to exist.
+ *
+ * Packets between machines skip the namespace's firewall, which has no rules but would cost 5 % of
+ * the CPU time of an idle cluster. Throws the problems of `requireFreeNetwork`.
  */
 export const makeNetwork = async (paths: LabPaths, subnet: string): Promise<void> => {
   if (await hasNetwork(paths)) return
@@ -56,7 +59,7 @@ export const makeNetwork = async (paths: LabPaths, subnet: string): Promise<void
   await requireFreeNetwork(paths, subnet)
   const ns = paths.namespace
   await mkdir(paths.dir, { recursive: true, mode: 0o700 })
-  await writeMark(paths, ns)
+  await writeMarker(paths, ns)
 
   const script = `set -e
 nsenter --net=/run/netns/${ns} true 2>/dev/null || { ip netns delete ${ns} 2>/dev/null || true; ip netns add ${ns}; }
@@ -70,12 +73,12 @@ nsenter --net=/run/netns/${ns} sysctl -eqw net.ipv4.ip_forward=0 net.ipv4.icmp_e
 `
 
   await runLocked(paths, 'network', script)
-  await writeMark(paths, (await numbered(paths)) ?? ns)
+  await writeMarker(paths, (await identifyNamespace(paths)) ?? ns)
 }
 
 /** Whether the network of this lab exists, so that machines of a hosted cluster can join it. */
 export const hasNetwork = async (paths: LabPaths): Promise<boolean> =>
-  (await ownership(paths)) === 'ours'
+  (await readOwnership(paths)) === 'ours'
 
 /**
  * Throws network-namespace-taken if a namespace with this name belongs to something else,
@@ -83,38 +86,38 @@ export const hasNetwork = async (paths: LabPaths): Promise<boolean> =>
  * lab already has its network.
  */
 export const requireFreeNetwork = async (paths: LabPaths, subnet: string): Promise<void> => {
-  const owned = await ownership(paths)
-  if (owned === 'foreign') {
+  const state = await readOwnership(paths)
+  if (state === 'foreign') {
     throw problemError('network-namespace-taken', { namespace: paths.namespace })
   }
-  if (owned !== 'ours') refuseOwnSubnet(subnet)
+  if (state !== 'ours') rejectLocalSubnet(subnet)
 }
 
 /**
- * The lab itself would work, because its network is isolated. But its addresses would reach other
- * machines when typed on this computer, and the file would hide that real machines have the same
- * addresses.
+ * Rejects a subnet that overlaps a local interface. The lab itself would work, because its network
+ * is isolated. But its addresses would reach other machines when typed on this computer, and the
+ * cluster file would hide that real machines have the same addresses.
  */
-const refuseOwnSubnet = (subnet: string): void => {
+const rejectLocalSubnet = (subnet: string): void => {
   for (const [name, addresses] of Object.entries(networkInterfaces())) {
-    for (const own of addresses ?? []) {
-      if (own.family === 'IPv4' && own.cidr && subnetsOverlap(subnet, own.cidr)) {
-        throw problemError('lab-subnet-in-use', { subnet, interface: name, own: own.cidr })
+    for (const address of addresses ?? []) {
+      if (address.family === 'IPv4' && address.cidr && subnetsOverlap(subnet, address.cidr)) {
+        throw problemError('lab-subnet-in-use', { subnet, interface: name, own: address.cidr })
       }
     }
   }
 }
 
 /**
- * Ends the processes in the lab's namespace and removes it, including the remains of an interrupted
- * `makeNetwork`.
+ * Kills the processes in the lab's namespace and removes it, including the remains of an
+ * interrupted `ensureLabNetwork`.
  */
 export const removeNetwork = async (paths: LabPaths): Promise<void> => {
-  const owned = await ownership(paths)
-  if (owned === 'absent' || owned === 'foreign') return
+  const state = await readOwnership(paths)
+  if (state === 'absent' || state === 'foreign') return
 
-  const number = await namespaceAt(pathOf(paths))
-  if (number) await endProcessesIn(number)
+  const namespaceId = await namespaceAt(getNamespacePath(paths))
+  if (namespaceId) await endProcessesIn(namespaceId)
   await runProcess(['ip', 'netns', 'delete', paths.namespace], {
     timeoutMs: 10_000,
     allowFailure: true,
@@ -122,11 +125,11 @@ export const removeNetwork = async (paths: LabPaths): Promise<void> => {
 
   // Processes that were entering the namespace during the first search have arrived by now, and no
   // others can enter.
-  if (number) await endProcessesIn(number)
+  if (namespaceId) await endProcessesIn(namespaceId)
 }
 
 export const inNamespace = (paths: LabPaths): readonly string[] => [
   'nsenter',
-  `--net=${pathOf(paths)}`,
+  `--net=${getNamespacePath(paths)}`,
   '--',
 ]

@@ -16,7 +16,7 @@ export const startTimeOf = async (pid: number): Promise<string | undefined> => {
   try {
     const stat = await readFile(`/proc/${pid}/stat`, 'utf8')
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-    // A zombie has ended and only waits to be reaped.
+    // A zombie has exited and only waits to be reaped.
     return fields[0] === 'Z' ? undefined : fields[19]
   } catch (error) {
     discardError(error)
@@ -24,19 +24,20 @@ export const startTimeOf = async (pid: number): Promise<string | undefined> => {
   }
 }
 
-export const isAlive = async (owned: OwnedProcess | undefined): Promise<boolean> =>
-  owned !== undefined && (await startTimeOf(owned.pid)) === owned.start
+export const isAlive = async (record: OwnedProcess | undefined): Promise<boolean> =>
+  record !== undefined && (await startTimeOf(record.pid)) === record.start
 
 export const recordProcess = async (path: string, pid: number): Promise<OwnedProcess> => {
-  const owned = { pid, start: (await startTimeOf(pid)) ?? '' }
-  await replaceFile(path, JSON.stringify(owned), { durable: false })
-  return owned
+  const record = { pid, start: (await startTimeOf(pid)) ?? '' }
+  await replaceFile(path, JSON.stringify(record), { durable: false })
+  return record
 }
 
+/** Reads a process record. Undefined if there is none, or if the process has exited. */
 export const readOwned = async (path: string): Promise<OwnedProcess | undefined> => {
   try {
-    const owned = JSON.parse(await readFile(path, 'utf8')) as OwnedProcess
-    return (await isAlive(owned)) ? owned : undefined
+    const record = JSON.parse(await readFile(path, 'utf8')) as OwnedProcess
+    return (await isAlive(record)) ? record : undefined
   } catch (error) {
     discardError(error)
     return undefined

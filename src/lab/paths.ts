@@ -47,22 +47,22 @@ export const labPaths = (stateRoot: string, cluster: string, host?: string): Lab
     bridge: 'br0',
     identity: join(dir, 'id'),
     knownHosts: join(dir, 'known_hosts'),
-    relaySocket: socketPath(dir),
+    relaySocket: getRelaySocketPath(dir),
     relayState: join(dir, 'relay.json'),
     images: join(dir, 'images'),
     cgroup: `quorate-${cluster}`,
     guestOf: join(dir, 'guest-of'),
     machine: (name) => {
-      const at = join(dir, 'machines', name)
+      const machineDir = join(dir, 'machines', name)
       return {
-        dir: at,
-        upper: join(at, 'upper'),
-        work: join(at, 'work'),
-        root: join(at, 'root'),
-        data: join(at, 'data'),
-        pid: join(at, 'leader.json'),
-        console: join(at, 'console.log'),
-        written: join(at, 'written'),
+        dir: machineDir,
+        upper: join(machineDir, 'upper'),
+        work: join(machineDir, 'work'),
+        root: join(machineDir, 'root'),
+        data: join(machineDir, 'data'),
+        pid: join(machineDir, 'leader.json'),
+        console: join(machineDir, 'console.log'),
+        written: join(machineDir, 'written'),
       }
     },
   }
@@ -72,7 +72,7 @@ export const labPaths = (stateRoot: string, cluster: string, host?: string): Lab
  * The path of a socket is limited to 107 characters (unix(7)). If the state directory has a longer
  * path, the socket is in /run.
  */
-const socketPath = (dir: string): string => {
+const getRelaySocketPath = (dir: string): string => {
   const path = join(dir, 'relay.sock')
   return path.length <= 100 ? path : `/run/quorate-${sha256(dir).slice(0, 12)}.sock`
 }

@@ -21,16 +21,16 @@ import { inNamespace } from './network.js'
 import { readOwned, recordItself } from './owned-process.js'
 import type { LabPaths } from './paths.js'
 
-const affectsPulls =
+const pullVariablePattern =
   /^((https?|no)_proxy|SSL_CERT_.*|DOCKER_CONFIG|REGISTRY_AUTH_FILE|CONTAINERS_.*|XDG_.*_(HOME|DIR)|HOME|PATH|SUDO_UID|QUORATE_REGISTRIES)$/i
 
-/** Starts the server again when it ends. After the limit, the next `up` does. */
-const supervised = (server: readonly string[]): string =>
-  `for _ in $(seq 100); do ${pasteable(server)}; sleep 1; done`
+/** Restarts the server when it exits. After the last restart, the next `up` starts it again. */
+const renderRestartLoop = (serverCommand: readonly string[]): string =>
+  `for _ in $(seq 100); do ${pasteable(serverCommand)}; sleep 1; done`
 
 /**
- * Starts the server from which the machines pull images, unless it runs with the same settings. It
- * listens on the gateway of the lab, also for the labs of hosted clusters, and ends with the
+ * Starts the registry from which the machines pull images, unless it runs with the same settings.
+ * It listens on the gateway of the lab, also for the labs of hosted clusters, and stops with the
  * network.
  */
 export const startRegistry = async (
@@ -39,7 +39,7 @@ export const startRegistry = async (
   gateway: string,
   emit: Emit,
 ): Promise<void> => {
-  const server = contained([
+  const serverCommand = contained([
     process.execPath,
     packageProgram('lab/registry-main'),
     gateway,
@@ -48,21 +48,24 @@ export const startRegistry = async (
   ])
 
   const env = { ...process.env, QUORATE_CACHE: resolve(cacheRoot()) }
-  const variables = Object.entries(process.env).filter(([name]) => affectsPulls.test(name))
-  const settings = sha256(
-    JSON.stringify([packageVersion, server, env.QUORATE_CACHE, variables.sort()]),
+  const variables = Object.entries(process.env).filter(([name]) => pullVariablePattern.test(name))
+  const settingsHash = sha256(
+    JSON.stringify([packageVersion, serverCommand, env.QUORATE_CACHE, variables.sort()]),
   )
-  const [processPath, settingsPath] = [
-    join(paths.dir, 'registry.json'),
-    join(paths.dir, 'registry.settings'),
-  ]
+  const processPath = join(paths.dir, 'registry.json')
+  const settingsPath = join(paths.dir, 'registry.settings')
 
-  const known = await readOwned(processPath)
-  if (known && (await readFile(settingsPath, 'utf8').catch(fallBackTo(''))) === settings) return
+  const runningRegistry = await readOwned(processPath)
+  if (
+    runningRegistry &&
+    (await readFile(settingsPath, 'utf8').catch(fallBackTo(''))) === settingsHash
+  )
+    return
 
-  if (known) endProcess(-known.pid)
+  // A negative id selects the whole process group.
+  if (runningRegistry) endProcess(-runningRegistry.pid)
   await rm(processPath, { force: true })
-  await replaceFile(settingsPath, settings, { durable: false })
+  await replaceFile(settingsPath, settingsHash, { durable: false })
 
   // The cluster itself needs no registry.
   if (process.env.QUORATE_REGISTRIES !== 'none') {
@@ -78,27 +81,25 @@ export const startRegistry = async (
     )
   }
 
-  const [program = 'nsenter', ...enter] = inNamespace(paths)
-  const [log, ownNetwork] = [
-    openSync(join(paths.dir, 'registry.log'), 'a', 0o600),
-    openSync('/proc/self/ns/net', 'r'),
-  ]
+  const [command = 'nsenter', ...nsenterArgs] = inNamespace(paths)
+  const logFd = openSync(join(paths.dir, 'registry.log'), 'a', 0o600)
+  const hostNamespaceFd = openSync('/proc/self/ns/net', 'r')
 
   const argv = [
-    ...enter,
+    ...nsenterArgs,
     'sh',
     '-c',
-    [unlessRemoved(paths), recordItself(processPath), supervised(server)].join('\n'),
+    [unlessRemoved(paths), recordItself(processPath), renderRestartLoop(serverCommand)].join('\n'),
   ]
 
-  const child = spawn(program, argv, {
+  const child = spawn(command, argv, {
     detached: true,
     cwd: '/',
     env,
-    stdio: ['ignore', log, log, ownNetwork],
+    stdio: ['ignore', logFd, logFd, hostNamespaceFd],
   })
 
-  for (const fd of [log, ownNetwork]) closeSync(fd)
+  for (const fd of [logFd, hostNamespaceFd]) closeSync(fd)
   await once(child, 'spawn')
   child.unref()
 }

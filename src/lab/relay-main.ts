@@ -1,7 +1,7 @@
 import { connect, createServer, type Socket } from 'node:net'
 
 /**
- * The relay program. It runs in the lab's namespace and is the only connection into it.
+ * The relay process. It runs in the lab's namespace and is the only connection into it.
  * - File descriptor 3 is a listener on 127.0.0.1 of the computer, opened before the process entered
  *   the namespace. It forwards connections to the cluster's endpoint.
  * - A unix socket, which works across network namespaces: quorate writes "HOST PORT TIMEOUT_MS\n"
@@ -9,10 +9,10 @@ import { connect, createServer, type Socket } from 'node:net'
  *
  * Arguments: socket path, then host and port of each endpoint.
  */
-const [socketPath = '', ...rest] = process.argv.slice(2)
+const [socketPath = '', ...endpointArgs] = process.argv.slice(2)
 
-const endpoints = rest.flatMap((host, i) =>
-  i % 2 === 0 ? [{ host, port: Number(rest[i + 1]) }] : [],
+const endpoints = endpointArgs.flatMap((host, i) =>
+  i % 2 === 0 ? [{ host, port: Number(endpointArgs[i + 1]) }] : [],
 )
 
 /**
@@ -25,10 +25,10 @@ const lingerMs = 10_000
  * Connects two sockets. When one closes, its remaining data is still delivered; when one fails, the
  * other is closed with an error, too.
  */
-const join = (a: Socket, b: Socket): void => {
+const pipeSockets = (client: Socket, server: Socket): void => {
   for (const [from, to] of [
-    [a, b],
-    [b, a],
+    [client, server],
+    [server, client],
   ] as const) {
     from.pipe(to)
     from.on('error', () => to.destroy())
@@ -41,7 +41,7 @@ const join = (a: Socket, b: Socket): void => {
   }
 }
 
-const open = (
+const connectTo = (
   host: string,
   port: number,
   timeoutMs: number,
@@ -65,82 +65,87 @@ const open = (
 }
 
 /** If an endpoint does not respond within this time, the next one is tried in parallel. */
-const patienceMs = 150
-let preferred = 0
+const fallbackDelayMs = 150
+let preferredIndex = 0
 
 /** Connects to the first endpoint that responds, starting with the one that was used last. */
-const openAny = (timeoutMs: number, done: (server: Socket | undefined) => void): void => {
-  let started = 0
-  let pending = 0
-  let over = false
+const connectToAnyEndpoint = (
+  timeoutMs: number,
+  done: (server: Socket | undefined) => void,
+): void => {
+  let startedCount = 0
+  let pendingCount = 0
+  let isSettled = false
   let timer: NodeJS.Timeout | undefined
 
-  const next = (): void => {
+  const tryNextEndpoint = (): void => {
     clearTimeout(timer)
-    if (over || started >= endpoints.length) return
+    if (isSettled || startedCount >= endpoints.length) return
 
-    const index = (preferred + started++) % endpoints.length
+    const index = (preferredIndex + startedCount++) % endpoints.length
     const { host, port } = endpoints[index] as { host: string; port: number }
-    pending++
-    if (started < endpoints.length) timer = setTimeout(next, patienceMs)
+    pendingCount++
+    if (startedCount < endpoints.length) timer = setTimeout(tryNextEndpoint, fallbackDelayMs)
 
-    open(host, port, timeoutMs, (error, server) => {
-      pending--
-      if (over) return void server.destroy()
+    connectTo(host, port, timeoutMs, (error, server) => {
+      pendingCount--
+      if (isSettled) return void server.destroy()
       if (!error) {
-        over = true
+        isSettled = true
         clearTimeout(timer)
-        preferred = index
+        preferredIndex = index
         return done(server)
       }
 
-      if (started < endpoints.length) return next()
+      if (startedCount < endpoints.length) return tryNextEndpoint()
 
-      if (pending === 0) {
-        over = true
+      if (pendingCount === 0) {
+        isSettled = true
         done(undefined)
       }
     })
   }
 
-  next()
+  tryNextEndpoint()
 }
 
+// Forwards the port on 127.0.0.1 to the cluster's endpoint.
 createServer((client) => {
   client.on('error', () => undefined)
-  openAny(5000, (server) => (server ? join(client, server) : client.destroy()))
+  connectToAnyEndpoint(5000, (server) => (server ? pipeSockets(client, server) : client.destroy()))
 }).listen({ fd: 3 })
 
+// Forwards a connection on the unix socket to the address in its first line.
 createServer((client) => {
   client.on('error', () => undefined)
-  let head = Buffer.alloc(0)
+  let buffer = Buffer.alloc(0)
 
   const onData = (chunk: Buffer): void => {
-    head = Buffer.concat([head, chunk])
-    const end = head.indexOf(10)
-    if (end < 0 && head.length < 300) return
+    buffer = Buffer.concat([buffer, chunk])
+    const lineEnd = buffer.indexOf(10)
+    if (lineEnd < 0 && buffer.length < 300) return
 
     client.off('data', onData)
     client.pause()
 
-    const [host = '', port = '', timeoutMs = ''] = head
-      .subarray(0, Math.max(end, 0))
+    const [host = '', port = '', timeoutMs = ''] = buffer
+      .subarray(0, Math.max(lineEnd, 0))
       .toString('utf8')
       .split(' ')
-    const rest = head.subarray(end + 1)
+    const rest = buffer.subarray(lineEnd + 1)
 
-    open(host, Number(port), Number(timeoutMs) || 5000, (error, server) => {
+    connectTo(host, Number(port), Number(timeoutMs) || 5000, (error, server) => {
       if (error) return client.end(`error ${error}\n`)
       client.write('ok\n')
       if (rest.length > 0) server.write(rest)
-      join(client, server)
+      pipeSockets(client, server)
     })
   }
 
   client.on('data', onData)
 }).listen(socketPath)
 
-// The relay continues after the command that started it. It ends by a signal, or when the lab is
+// The relay outlives the command that started it. It exits on a signal, or when the lab is
 // removed.
 process.on('SIGTERM', () => process.exit(0))
 process.on('SIGHUP', () => undefined)

@@ -36,23 +36,23 @@ const listen = (port: number): Promise<Server> =>
   })
 
 /**
- * Starts the relay of a lab unless it runs. A restarted relay keeps its port if possible, so that
- * kubeconfigs stay valid.
+ * Starts the relay, which forwards connections into the lab's network, unless it is running. A
+ * restarted relay keeps its port if possible, so that kubeconfigs stay valid.
  */
 export const startRelay = async (
   paths: LabPaths,
   endpoints: readonly { address: string; port: number }[],
 ): Promise<RelayState> => {
-  const known = await readRelay(paths)
-  const leadsTo = endpoints.map(({ address, port }) => `${address}:${port}`).join(',')
-  if (known && (await isAlive(known))) {
-    if (known.endpoint === leadsTo) return known
+  const previous = await readRelay(paths)
+  const endpoint = endpoints.map(({ address, port }) => `${address}:${port}`).join(',')
+  if (previous && (await isAlive(previous))) {
+    if (previous.endpoint === endpoint) return previous
     // The endpoint in the cluster file has changed.
     await stopRelay(paths)
   }
 
   await rm(paths.relaySocket, { force: true })
-  const server = await listen(known?.port ?? 0).catch((error: unknown) => {
+  const server = await listen(previous?.port ?? 0).catch((error: unknown) => {
     discardError(error)
     return listen(0)
   })
@@ -61,11 +61,11 @@ export const startRelay = async (
   // The listener must be in the computer's own network namespace, but the process in that of the
   // lab. So the listener is opened here and inherited.
   const fd = (server as unknown as { _handle: { fd: number } })._handle.fd
-  const [program = 'nsenter', ...enter] = inNamespace(paths)
-  const log = openSync(`${paths.dir}/relay.log`, 'a', 0o600)
+  const [command = 'nsenter', ...nsenterArgs] = inNamespace(paths)
+  const logFd = openSync(`${paths.dir}/relay.log`, 'a', 0o600)
 
   const argv = [
-    ...enter,
+    ...nsenterArgs,
     process.execPath,
     '--max-old-space-size=64',
     packageProgram('lab/relay-main'),
@@ -73,23 +73,23 @@ export const startRelay = async (
     ...endpoints.flatMap(({ address, port }) => [address, String(port)]),
   ]
 
-  const child = spawn(program, argv, { detached: true, stdio: ['ignore', log, log, fd] })
-  closeSync(log)
+  const child = spawn(command, argv, { detached: true, stdio: ['ignore', logFd, logFd, fd] })
+  closeSync(logFd)
 
-  const failed = new Promise<never>((_, reject) => child.once('error', reject))
-  failed.catch(fallBackTo(undefined))
+  const spawnError = new Promise<never>((_, reject) => child.once('error', reject))
+  spawnError.catch(fallBackTo(undefined))
   child.unref()
   server.close()
 
-  const pid = child.pid ?? (await failed)
-  const state = { pid, start: (await startTimeOf(pid)) ?? '', port, endpoint: leadsTo }
+  const pid = child.pid ?? (await spawnError)
+  const state = { pid, start: (await startTimeOf(pid)) ?? '', port, endpoint }
   await replaceFile(paths.relayState, JSON.stringify(state), { durable: false })
   return state
 }
 
 export const stopRelay = async (paths: LabPaths): Promise<void> => {
-  const known = await readRelay(paths)
-  if (known && (await isAlive(known))) process.kill(known.pid, 'SIGKILL')
+  const relay = await readRelay(paths)
+  if (relay && (await isAlive(relay))) process.kill(relay.pid, 'SIGKILL')
   await rm(paths.relaySocket, { force: true })
   await rm(paths.relayState, { force: true })
 }
@@ -112,15 +112,15 @@ export const dialThroughRelay = async (
   // A new relay needs a moment before it accepts connections, so this is retried. Its errors about
   // the target are final.
   return await until(
-    { everyMs: 30, withinMs: timeoutMs, signal, passing: isStarting },
+    { everyMs: 30, withinMs: timeoutMs, signal, passing: isRelayStarting },
     dial,
-    (last) => {
-      throw last
+    (lastError) => {
+      throw lastError
     },
   )
 }
 
-const isStarting = (error: unknown): boolean => {
+const isRelayStarting = (error: unknown): boolean => {
   const code = ((error as Error).cause as NodeJS.ErrnoException | undefined)?.code
   return code === 'ENOENT' || code === 'ECONNREFUSED'
 }
@@ -135,47 +135,47 @@ const dialOnce = (
   new Promise((resolve, reject) => {
     const socket = connect(paths.relaySocket)
 
-    const settle = (): void => {
+    const cleanUp = (): void => {
       clearTimeout(timer)
       signal?.removeEventListener('abort', onAbort)
       for (const name of ['data', 'end', 'error']) socket.removeAllListeners(name)
     }
 
-    const fail = (why: unknown): void => {
-      settle()
+    const fail = (error: unknown): void => {
+      cleanUp()
       socket.on('error', fallBackTo(undefined))
       socket.destroy()
-      reject(why)
+      reject(error)
     }
 
-    const refuse = (reason: string, cause?: unknown): void =>
+    const failUnreachable = (reason: string, cause?: unknown): void =>
       fail(problemError('machine-port-unreachable', { host, port, reason }, { cause }))
 
     const onAbort = (): void => fail(signal?.reason)
     // The relay has the same deadline. This one is a little later, so that the reason from the
     // relay is reported.
     const timer = setTimeout(
-      () => refuse(`no answer within ${Math.round(timeoutMs)} ms`),
+      () => failUnreachable(`no answer within ${Math.round(timeoutMs)} ms`),
       timeoutMs + 200,
     )
 
     signal?.addEventListener('abort', onAbort, { once: true })
-    let head = Buffer.alloc(0)
-    socket.once('error', (error) => refuse(error.message, error))
-    socket.once('end', () => refuse('the relay closed the connection'))
+    let buffer = Buffer.alloc(0)
+    socket.once('error', (error) => failUnreachable(error.message, error))
+    socket.once('end', () => failUnreachable('the relay closed the connection'))
     socket.once('connect', () => socket.write(`${host} ${port} ${Math.ceil(timeoutMs)}\n`))
 
     socket.on('data', (chunk: Buffer) => {
-      head = Buffer.concat([head, chunk])
-      const end = head.indexOf(10)
-      if (end < 0) return
+      buffer = Buffer.concat([buffer, chunk])
+      const lineEnd = buffer.indexOf(10)
+      if (lineEnd < 0) return
 
-      const response = head.subarray(0, end).toString('utf8')
-      if (response !== 'ok') return refuse(response.replace(/^error /, ''))
+      const response = buffer.subarray(0, lineEnd).toString('utf8')
+      if (response !== 'ok') return failUnreachable(response.replace(/^error /, ''))
 
-      settle()
+      cleanUp()
       socket.pause()
-      if (head.length > end + 1) socket.unshift(head.subarray(end + 1))
+      if (buffer.length > lineEnd + 1) socket.unshift(buffer.subarray(lineEnd + 1))
       resolve(socket)
     })
   })

@@ -16,8 +16,8 @@ import { stopRelay } from './relay.js'
 import { requireRoot } from './require-root.js'
 
 /**
- * Removes a lab completely: processes, connections, mounts, groups, namespace, disks. It needs only
- * the name, so it also works after a crash or if the cluster file is lost. The lab of a hosted
+ * Removes a lab completely: processes, connections, mounts, cgroups, namespace, disks. It needs
+ * only the name, so it also works after a crash or if the cluster file is lost. The lab of a hosted
  * cluster leaves the network of its host. Returns the removed machines. Throws root-required
  * without root, lab-has-hosted-clusters if labs of hosted clusters exist. If one part cannot be
  * removed, the others still are; each failure is thrown at the end as machine-not-stopping or
@@ -26,56 +26,59 @@ import { requireRoot } from './require-root.js'
 export const removeLab = async (cluster: string, stateRoot: string): Promise<string[]> => {
   const host = await hostLabOf(cluster, stateRoot)
   const paths = labPaths(stateRoot, cluster, host)
-  const removed = join(dirname(paths.dir), `.removed-${cluster}`)
-  if (!isThere(paths.dir) && !isThere(removed)) return []
+  const trashDir = join(dirname(paths.dir), `.removed-${cluster}`)
+  if (!mayExist(paths.dir) && !mayExist(trashDir)) return []
 
   requireRoot()
-  const [first, ...more] = await guestsOf(cluster, stateRoot)
+  const hostedLabs = await guestsOf(cluster, stateRoot)
+  const [first] = hostedLabs
   if (first !== undefined) {
     throw problemError('lab-has-hosted-clusters', {
       cluster,
       first,
-      guests: [first, ...more].join(', '),
+      guests: hostedLabs.join(', '),
     })
   }
 
   // Remains of a removal that was killed near its end.
-  await rm(removed, { recursive: true, force: true })
-  if (!isThere(paths.dir)) return []
+  await rm(trashDir, { recursive: true, force: true })
+  if (!mayExist(paths.dir)) return []
 
   await beginRemoval(paths)
   const machines = await machinesOfLab(paths)
-  const left: ProblemError[] = []
-  const remove = (what: string, work: Promise<unknown>): Promise<unknown> =>
-    work.catch((error: unknown) => left.push(asProblem(cluster, what, error)))
+  const failures: ProblemError[] = []
+  const tryRemove = (part: string, work: Promise<unknown>): Promise<unknown> =>
+    work.catch((error: unknown) => failures.push(toRemovalError(cluster, part, error)))
 
   // First, because the SSH connections would otherwise try to reach machines that no longer exist.
-  await remove('shared connections', endMasters(controlDirOf(`lab/${cluster}`)))
+  await tryRemove('shared connections', endMasters(controlDirOf(`lab/${cluster}`)))
   await Promise.all(
-    machines.map((machine) => remove(`machine ${machine}`, removeMachine(paths, cluster, machine))),
+    machines.map((machine) =>
+      tryRemove(`machine ${machine}`, removeMachine(paths, cluster, machine)),
+    ),
   )
-  await remove('relay', stopRelay(paths))
-  await remove('control groups', mountedCgroups(paths.cgroup).remove())
-  if (host === undefined) await remove('network', removeNetwork(paths))
-  if (left.length > 0) throw new AggregateError(left)
+  await tryRemove('relay', stopRelay(paths))
+  await tryRemove('control groups', mountedCgroups(paths.cgroup).remove())
+  if (host === undefined) await tryRemove('network', removeNetwork(paths))
+  if (failures.length > 0) throw new AggregateError(failures)
 
   // An atomic rename: later commands find either the whole directory or none.
-  await rename(paths.dir, removed)
-  await rm(removed, { recursive: true, force: true })
+  await rename(paths.dir, trashDir)
+  await rm(trashDir, { recursive: true, force: true })
   return machines
 }
 
-const asProblem = (cluster: string, what: string, error: unknown): ProblemError =>
+const toRemovalError = (cluster: string, part: string, error: unknown): ProblemError =>
   error instanceof ProblemError && error.problem.code === problemCodes['machine-not-stopping']
     ? error
     : problemError(
         'lab-not-removed',
-        { cluster, what, reason: describeError(error) },
+        { cluster, what: part, reason: describeError(error) },
         { cause: error },
       )
 
-/** If the directory cannot be read, there may be a lab. */
-const isThere = (dir: string): boolean => {
+/** Also true if permission is denied, because there may be a lab. */
+const mayExist = (dir: string): boolean => {
   try {
     return lstatSync(dir).isDirectory()
   } catch (error) {

@@ -12,13 +12,16 @@ import { runProcess } from './process.js'
  * ssh adds up to 56 characters to the directory, for the names of sockets and of their temporary
  * files.
  */
-const longestDir = (isLinux() ? 107 : 103) - 56
+const maxDirLength = (isLinux() ? 107 : 103) - 56
 
-/** The user's directory for sockets. After `su`, the variable still names that of another user. */
-const runtimeDir = (uid: number): string => {
+/**
+ * The user's directory for sockets. After `su`, XDG_RUNTIME_DIR still names that of another user.
+ */
+const findRuntimeDir = (uid: number): string => {
   const dir = process.env.XDG_RUNTIME_DIR
-  const own = dir && statSync(dir, { throwIfNoEntry: false })?.uid === uid ? [dir] : []
-  return [...own, tmpdir()].find((one) => one.length <= longestDir) ?? '/tmp'
+  const belongsToUser = dir && statSync(dir, { throwIfNoEntry: false })?.uid === uid
+  const candidates = belongsToUser ? [dir, tmpdir()] : [tmpdir()]
+  return candidates.find((candidate) => candidate.length <= maxDirLength) ?? '/tmp'
 }
 
 /**
@@ -27,7 +30,7 @@ const runtimeDir = (uid: number): string => {
  */
 export const controlDirOf = (cluster: string): string => {
   const uid = process.getuid?.() ?? 0
-  const base = uid === 0 ? '/run' : runtimeDir(uid)
+  const base = uid === 0 ? '/run' : findRuntimeDir(uid)
   return join(base, `quorate-${sha256(cluster).slice(0, 8)}`)
 }
 
@@ -37,8 +40,8 @@ export const controlDirOf = (cluster: string): string => {
  */
 export const ensureControlDir = (dir: string): void => {
   mkdirSync(dir, { recursive: true, mode: 0o700 })
-  const found = lstatSync(dir)
-  if (!found.isDirectory() || found.uid !== process.getuid?.() || (found.mode & 0o077) !== 0) {
+  const stats = lstatSync(dir)
+  if (!stats.isDirectory() || stats.uid !== process.getuid?.() || (stats.mode & 0o077) !== 0) {
     throw problemError('ssh-socket-folder-not-private', { dir })
   }
 }

@@ -9,41 +9,35 @@ import type { SshMachine } from './ssh.js'
 type Dial = Fleet['dial']
 type DialOptions = Parameters<Dial>[2]
 
-const open = (
-  to: NetConnectOpts,
+const openSocket = (
+  connectOptions: NetConnectOpts,
   host: string,
   port: number,
   { timeoutMs, signal }: DialOptions,
 ): Promise<Socket> =>
   new Promise((resolve, reject) => {
     signal?.throwIfAborted()
-    const socket = createConnection(to)
+    const socket = createConnection(connectOptions)
 
-    const settle = (): void => {
+    const cleanUp = (): void => {
       clearTimeout(timer)
       signal?.removeEventListener('abort', onAbort)
       socket.removeAllListeners('error')
     }
 
-    const fail = (why: unknown): void => {
-      settle()
+    const fail = (error: unknown): void => {
+      cleanUp()
       socket.on('error', fallBackTo(undefined))
       socket.destroy()
-      reject(why)
+      reject(error)
     }
 
     const onAbort = (): void => fail(signal?.reason)
-    const timer = setTimeout(
-      () =>
-        fail(
-          problemError('machine-port-unreachable', {
-            host,
-            port,
-            reason: `no answer within ${timeoutMs} ms`,
-          }),
-        ),
-      timeoutMs,
-    )
+    const onTimeout = (): void => {
+      const reason = `no answer within ${timeoutMs} ms`
+      fail(problemError('machine-port-unreachable', { host, port, reason }))
+    }
+    const timer = setTimeout(onTimeout, timeoutMs)
 
     signal?.addEventListener('abort', onAbort, { once: true })
     socket.once('error', (error) =>
@@ -57,14 +51,14 @@ const open = (
     )
 
     socket.once('connect', () => {
-      settle()
+      cleanUp()
       resolve(socket)
     })
   })
 
 /** Connects from this computer. */
 export const dialDirectly: Dial = (host, port, options) =>
-  open({ host, port, noDelay: true }, host, port, options)
+  openSocket({ host, port, noDelay: true }, host, port, options)
 
 /** Connects from the first of these machines that can forward the port. */
 export const dialThrough = async (
@@ -74,7 +68,7 @@ export const dialThrough = async (
   options: DialOptions,
 ): Promise<Socket> => {
   const startedMs = performance.now()
-  const late = sleep(options.timeoutMs, undefined, { ref: false }).then(() => {
+  const timeout = sleep(options.timeoutMs, undefined, { ref: false }).then(() => {
     throw problemError('machine-port-unreachable', {
       host,
       port,
@@ -84,25 +78,25 @@ export const dialThrough = async (
 
   const path = await Promise.race([
     Promise.any(gateways.map((gateway) => gateway.forward(host, port))),
-    late,
+    timeout,
   ]).catch((error: unknown) => {
-    const [first = error] = error instanceof AggregateError ? error.errors : []
+    const [cause = error] = error instanceof AggregateError ? error.errors : []
     throw problemError(
       'machine-port-unreachable',
-      { host, port, reason: describeError(first) },
-      { cause: first },
+      { host, port, reason: describeError(cause) },
+      { cause },
     )
   })
 
-  const leftMs = Math.max(1, options.timeoutMs - (performance.now() - startedMs))
-  return await open({ path }, host, port, { ...options, timeoutMs: leftMs })
+  const remainingMs = Math.max(1, options.timeoutMs - (performance.now() - startedMs))
+  return await openSocket({ path }, host, port, { ...options, timeoutMs: remainingMs })
 }
 
 /**
  * For addresses that do not belong to a machine, such as the virtual IP: the number of machines
  * that are tried.
  */
-const mostGateways = 3
+const maxGateways = 3
 
 /**
  * Connects to ports of hosts. Connects directly, or through SSH if the hosts are behind a jump host
@@ -111,49 +105,59 @@ const mostGateways = 3
  * through SSH.
  */
 export const dialHosts = (machines: readonly SshMachine[], onSsh: () => void = () => {}): Dial => {
-  let way: 'direct' | 'ssh' | undefined
+  let route: 'direct' | 'ssh' | undefined
 
-  const throughSsh: Dial = async (host, port, options) => {
-    const own = machines.filter((machine) => machine.address === host)
-    const gateways = own.length > 0 ? own : machines.slice(0, mostGateways)
+  const dialViaGateways: Dial = async (host, port, options) => {
+    const owners = machines.filter((machine) => machine.address === host)
+    const gateways = owners.length > 0 ? owners : machines.slice(0, maxGateways)
     return await dialThrough(gateways, host, port, options)
   }
 
   /** A refused connection is also a response. */
-  const isAnswer = (error: unknown): boolean =>
+  const isConnectionRefused = (error: unknown): boolean =>
     error instanceof ProblemError && /ECONNREFUSED/.test(String(error.problem.data.reason))
 
-  const findWay: Dial = async (host, port, options) => {
+  /** Dials directly, and also through SSH if that takes long. Remembers the route that works. */
+  const detectRoute: Dial = async (host, port, options) => {
     const startedMs = performance.now()
-    const direct = dialDirectly(host, port, options)
-    const answered = direct.then(
+    const directDial = dialDirectly(host, port, options)
+    const directResponded = directDial.then(
       () => true,
-      (error: unknown) => isAnswer(error),
+      (error: unknown) => isConnectionRefused(error),
     )
-    const early = await Promise.race([answered, sleep(silenceMs, undefined, { ref: false })])
-    if (early) way = 'direct'
-    if (early !== undefined) return await direct
+
+    const earlyResult = await Promise.race([
+      directResponded,
+      sleep(sshFallbackDelayMs, undefined, { ref: false }),
+    ])
+    if (earlyResult) route = 'direct'
+    if (earlyResult !== undefined) return await directDial
 
     try {
       const timeoutMs = Math.max(1, options.timeoutMs - (performance.now() - startedMs))
-      const socket = await Promise.any([direct, throughSsh(host, port, { ...options, timeoutMs })])
-      way = (await Promise.race([answered, sleep(0, false)])) ? 'direct' : 'ssh'
-      if (way === 'ssh') direct.then((late) => late.destroy(), fallBackTo(undefined))
+      const socket = await Promise.any([
+        directDial,
+        dialViaGateways(host, port, { ...options, timeoutMs }),
+      ])
+      route = (await Promise.race([directResponded, sleep(0, false)])) ? 'direct' : 'ssh'
+      if (route === 'ssh')
+        directDial.then((unusedSocket) => unusedSocket.destroy(), fallBackTo(undefined))
 
       return socket
     } catch (error) {
       discardError(error)
-      return await direct
+      return await directDial
     }
   }
 
   return async (host, port, options) => {
-    const [nearest] = machines.filter((machine) => machine.address === host).concat(machines)
-    if (way === undefined && (await nearest?.login())?.isBehindProxy) way = 'ssh'
-    if (way === 'direct' || !nearest) return await dialDirectly(host, port, options)
+    const nearest = machines.find((machine) => machine.address === host) ?? machines[0]
+    if (route === undefined && (await nearest?.login())?.isBehindProxy) route = 'ssh'
+    if (route === 'direct' || !nearest) return await dialDirectly(host, port, options)
 
-    const connection = await (way === 'ssh' ? throughSsh : findWay)(host, port, options)
-    if (way === 'ssh') onSsh()
+    const dial = route === 'ssh' ? dialViaGateways : detectRoute
+    const connection = await dial(host, port, options)
+    if (route === 'ssh') onSsh()
     return connection
   }
 }
@@ -162,4 +166,4 @@ export const dialHosts = (machines: readonly SshMachine[], onSsh: () => void = (
  * Within one network, a response takes about a millisecond. A lost packet is sent again after a
  * second.
  */
-const silenceMs = 500
+const sshFallbackDelayMs = 500

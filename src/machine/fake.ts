@@ -63,8 +63,8 @@ export class FakeMachine implements Machine {
     for (const file of files) {
       const content = Buffer.from(file.content as string)
       const mode = file.mode ?? 0o644
-      const old = this.files.get(file.path)
-      if (old?.content.equals(content) && old.mode === mode) continue
+      const existing = this.files.get(file.path)
+      if (existing?.content.equals(content) && existing.mode === mode) continue
 
       this.files.set(file.path, { content, mode })
       changed.push(file.path)

@@ -4,17 +4,19 @@ import { pause } from '../base/clock.js'
 import { discardError } from '../base/trace.js'
 
 // Locks for macOS, which has no sockets with abstract names. Its open(2) can take a lock of
-// flock(2), which ends with the process. Node has no names for these flags of <sys/fcntl.h>.
-const [sharedLock, exclusiveLock] = [0x10, 0x20]
+// flock(2), which is released when the process exits. Node has no names for these flags of
+// <sys/fcntl.h>.
+const sharedLock = 0x10
+const exclusiveLock = 0x20
 
 /**
  * Undefined if another process has a lock that conflicts. The file stays, because a process may be
  * about to lock it.
  */
-const openLocked = (name: string, lock: number): Promise<FileHandle | undefined> =>
+const openLocked = (name: string, lockFlag: number): Promise<FileHandle | undefined> =>
   open(
     `/tmp/${name}`,
-    constants.O_RDONLY | constants.O_CREAT | constants.O_NOFOLLOW | constants.O_NONBLOCK | lock,
+    constants.O_RDONLY | constants.O_CREAT | constants.O_NOFOLLOW | constants.O_NONBLOCK | lockFlag,
     0o644,
   ).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== 'EAGAIN') throw error
@@ -28,20 +30,20 @@ export const isFileLockHeld = async (name: string): Promise<boolean> => {
   return file === undefined
 }
 
-/** Node closes a file that nothing refers to. */
-const held = new Set<FileHandle>()
+/** Keeps the handles reachable, because Node closes a file when its handle is garbage collected. */
+const lockedFiles = new Set<FileHandle>()
 
 /** Returns the function that releases the lock, or undefined if another process holds it. */
 export const tryFileLock = async (name: string): Promise<(() => Promise<void>) | undefined> => {
   const file = await openLocked(name, exclusiveLock)
   if (file) {
-    held.add(file)
-    return () => file.close().finally(() => held.delete(file))
+    lockedFiles.add(file)
+    return () => file.close().finally(() => lockedFiles.delete(file))
   }
 
   if (await isFileLockHeld(name)) return undefined
 
-  // It was a process that only asked.
+  // The conflict was the brief shared lock of another process in `isFileLockHeld`.
   await pause(10)
   return tryFileLock(name)
 }

@@ -17,12 +17,12 @@ export interface Fleet {
     options: { timeoutMs: number; signal?: AbortSignal },
   ): Promise<Duplex>
   /**
-   * True for a lab on this computer, false for existing hosts. For the latter, drills require a
-   * typed name.
+   * True for a lab on this computer, false for existing hosts. On hosts, the user must confirm a
+   * drill by typing the cluster name.
    */
   readonly isLab: boolean
   /**
-   * Whether the hosts are reachable only through another host. Then other programs on this computer
+   * Whether the hosts are reachable only through another host. Then other tools on this computer
    * cannot connect to them directly.
    */
   isBehindProxy?(): Promise<boolean>
@@ -32,7 +32,7 @@ export interface Fleet {
    */
   dialsThroughSsh?(): boolean
   /** Like `dial`, but the connection starts on this machine. */
-  dialFrom?(machine: string, ...to: Parameters<Fleet['dial']>): Promise<Duplex>
+  dialFrom?(machine: string, ...args: Parameters<Fleet['dial']>): Promise<Duplex>
   /**
    * Calls `check` before each later command and connection. It throws if this process must not
    * change the hosts any more.

@@ -19,11 +19,11 @@ export interface Need {
 export const spaceScript = (directories: readonly string[]): string =>
   guestScript('machine/free-space.sh', { folders: directories.join(' ') })
 
-/** Parses the lines of `spaceScript`. */
+/** Parses the output of `renderFreeSpaceScript`. */
 export const parseSpaces = (text: string): Space[] =>
   [...text.matchAll(/^space (\S+) (\d+) (\S+) (.+)$/gm)].map(
-    ([, folder = '', free, disk = '', mount = '']) => ({
-      folder,
+    ([, directory = '', free, disk = '', mount = '']) => ({
+      folder: directory,
       freeBytes: Number(free),
       disk,
       mount,
@@ -33,41 +33,47 @@ export const parseSpaces = (text: string): Space[] =>
 const mib = 1024 ** 2
 
 /**
- * Data of machine-disk-too-small for each disk with too little space. What its directories need
- * adds up; their reserve is the same space. A directory that could not be measured has none.
+ * Returns the data of a machine-disk-too-small problem for each disk with too little space. The
+ * sizes of the directories on a disk add up, but they share one reserve, the largest. A directory
+ * that could not be measured counts as having no free space.
  */
 export const missingSpace = (
   spaces: readonly Space[],
   needs: Readonly<Record<string, Need>>,
 ): Problem['data'][] => {
-  const desired = Object.entries(needs).map(([folder, need]) => ({
+  const directories = Object.entries(needs).map(([directory, need]) => ({
     need,
-    space: spaces.find((space) => space.folder === folder) ?? {
-      folder,
+    space: spaces.find((space) => space.folder === directory) ?? {
+      folder: directory,
       freeBytes: 0,
-      disk: folder,
-      mount: folder,
+      disk: directory,
+      mount: directory,
     },
   }))
 
-  return [...new Set(desired.map(({ space }) => space.disk))].flatMap((disk) => {
-    const own = desired.filter(({ space }) => space.disk === disk)
-    const bytes =
-      own.reduce((sum, { need }) => sum + need.bytes, 0) +
-      Math.max(...own.map(({ need }) => need.reserveBytes))
-    const { freeBytes = 0, mount = disk } = own[0]?.space ?? {}
-    const [needMiB, freeMiB] = [Math.ceil(bytes / mib), Math.floor(freeBytes / mib)]
+  const shortages: Problem['data'][] = []
+  for (const disk of new Set(directories.map(({ space }) => space.disk))) {
+    const onDisk = directories.filter(({ space }) => space.disk === disk)
+    const dataBytes = onDisk.reduce((sum, { need }) => sum + need.bytes, 0)
+    const reserveBytes = Math.max(...onDisk.map(({ need }) => need.reserveBytes))
+    const needMiB = Math.ceil((dataBytes + reserveBytes) / mib)
 
-    return freeMiB >= needMiB ? [] : [{ folder: mount, freeMiB, needMiB }]
-  })
+    const { freeBytes = 0, mount = disk } = onDisk[0]?.space ?? {}
+    const freeMiB = Math.floor(freeBytes / mib)
+    if (freeMiB >= needMiB) continue
+
+    shortages.push({ folder: mount, freeMiB, needMiB })
+  }
+
+  return shortages
 }
 
-/** Throws machine-disk-too-small if a disk of the machine has less space. */
+/** Throws machine-disk-too-small if a disk of the machine has too little space. */
 export const requireSpace = async (
   machine: Machine,
   needs: Readonly<Record<string, Need>>,
 ): Promise<void> => {
   const { stdout } = await machine.sh(spaceScript(Object.keys(needs)), { timeoutMs: 30_000 })
-  const [missing] = missingSpace(parseSpaces(stdout), needs)
-  if (missing) throw problemError('machine-disk-too-small', missing, { machine: machine.name })
+  const [shortage] = missingSpace(parseSpaces(stdout), needs)
+  if (shortage) throw problemError('machine-disk-too-small', shortage, { machine: machine.name })
 }

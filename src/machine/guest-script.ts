@@ -14,10 +14,12 @@ export const guestScript = (
   const variables = Object.entries(parameters).map(
     ([name, value]) => `${name}=${shellQuote(String(value))}\n`,
   )
-  return `# guest/${path}\n${variables.join('')}${[...functions, path].map((name) => guestFile(name)).join('\n')}`
+  const body = [...functions, path].map((name) => guestFile(name)).join('\n')
+
+  return `# guest/${path}\n${variables.join('')}${body}`
 }
 
-/** Names a script in the trace. Unlike `nameOfScript`, it never quotes the text of the script. */
+/** Names a script in the trace. Unlike `describeScript`, it never quotes the text of the script. */
 export const nameScriptForTrace = (script: string): string => {
   const headers = [...script.matchAll(/^# guest\/(\S+)$/gm)].map(([, path = '']) => path)
 

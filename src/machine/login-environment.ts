@@ -3,12 +3,12 @@ import { type Cluster, machineSubnets, nodeLocalAddress } from '../model/cluster
 import { shellQuote } from './process.js'
 
 /**
- * The hosts and subnets that a machine reaches without a proxy. curl before 7.86 knows no subnets,
- * so single addresses are listed, too.
+ * The hosts and subnets that a machine reaches without a proxy. curl before 7.86 does not support
+ * subnets, so single addresses are listed, too.
  */
 export const directHosts = (cluster: Cluster, address: string): string[] => {
   const { dnsDomain } = cluster.network
-  const etcd = (cluster.etcd.external?.endpoints ?? []).map(
+  const etcdHosts = (cluster.etcd.external?.endpoints ?? []).map(
     (endpoint) => new URL(endpoint).hostname,
   )
 
@@ -16,7 +16,7 @@ export const directHosts = (cluster: Cluster, address: string): string[] => {
     address,
     ...endpointAddresses(cluster),
     nodeLocalAddress,
-    ...etcd,
+    ...etcdHosts,
     ...machineSubnets(cluster),
     ...podSubnets(cluster),
     ...serviceSubnets(cluster),
@@ -26,20 +26,20 @@ export const directHosts = (cluster: Cluster, address: string): string[] => {
 }
 
 /**
- * Shell text that comes before each script, on its first line. A login gives a script the settings
- * of the host's owner:
+ * Shell commands that precede each script, on its first line. They correct two host settings that a
+ * script inherits from the login:
  * - With a strict umask, only root could enter the directories that a script creates, such as
  *   /opt/cni.
- * - A proxy from /etc/environment would get the requests of curl for the cluster. kubeadm copies it
+ * - A proxy from /etc/environment would receive curl's requests to the cluster. kubeadm copies it
  *   into the static pods, whose requests for etcd, kubelets and webhooks would go there, too. It
  *   stays for all other hosts, such as an identity provider.
  */
-export const loginEnvironment = (direct: readonly string[] = []): string => {
-  const hosts = shellQuote(['localhost', '127.0.0.1', ...direct].join(','))
+export const loginEnvironment = (noProxyHosts: readonly string[] = []): string => {
+  const hosts = shellQuote(['localhost', '127.0.0.1', ...noProxyHosts].join(','))
   const proxies = '$http_proxy$https_proxy$all_proxy$HTTP_PROXY$HTTPS_PROXY$ALL_PROXY'
 
-  // curl accepts a star only as the whole list.
-  const owners = 'case ,$no_proxy,$NO_PROXY, in *,\\*,*) no_proxy=\\* ;; *)'
-  const both = `no_proxy=$(echo "$no_proxy,$NO_PROXY,"${hosts} | tr , '\\n' | awk 'NF && !seen[$0]++' | paste -sd ,)`
-  return `umask 022; [ -z "${proxies}" ] || { ${owners} ${both} ;; esac; export no_proxy NO_PROXY="$no_proxy"; }; `
+  // curl accepts `*` only as the whole list.
+  const keepWildcard = 'case ,$no_proxy,$NO_PROXY, in *,\\*,*) no_proxy=\\* ;; *)'
+  const mergeLists = `no_proxy=$(echo "$no_proxy,$NO_PROXY,"${hosts} | tr , '\\n' | awk 'NF && !seen[$0]++' | paste -sd ,)`
+  return `umask 022; [ -z "${proxies}" ] || { ${keepWildcard} ${mergeLists} ;; esac; export no_proxy NO_PROXY="$no_proxy"; }; `
 }

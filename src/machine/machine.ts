@@ -1,12 +1,7 @@
 import type { FileSpec } from '../model/managed-file.js'
 
-/**
- * Access to a machine. The interface is the same for lab machines, hosts over SSH, and fakes in
- * tests.
- */
-
 export interface CommandResult {
-  /** Exit status; 128+n when ended by signal n. */
+  /** Exit status; 128+n when terminated by signal n. */
   exit: number
   stdout: string
   stderr: string
@@ -25,16 +20,20 @@ export interface RunOptions {
   onLine?: (line: string) => void
 }
 
+/**
+ * Runs commands and transfers files on one machine. The interface is the same for lab machines,
+ * hosts over SSH, and fakes in tests.
+ */
 export interface Machine {
   readonly name: string
   readonly address: string
   /**
-   * Runs POSIX sh text as root. The text is passed on standard input, so it does not appear in
-   * process lists.
+   * Runs a POSIX shell script as root. The script is passed on standard input, so it does not
+   * appear in process lists.
    */
   sh(script: string, options?: RunOptions): Promise<CommandResult>
   /**
-   * Runs one program. Its arguments are visible in process lists, so they must not contain secrets.
+   * Runs one command. Its arguments are visible in process lists, so they must not contain secrets.
    */
   exec(argv: readonly string[], options?: RunOptions): Promise<CommandResult>
   /** Undefined if the file does not exist. */

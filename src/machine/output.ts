@@ -6,11 +6,11 @@ const outputLimit = 32 * 1024 * 1024
 /** Collects bytes up to the limit and drops the rest, so that the command does not block. */
 export class Kept {
   readonly #chunks: Buffer[] = []
-  #left = outputLimit
+  #remainingBytes = outputLimit
 
   push(chunk: Buffer): void {
-    if (this.#left > 0) this.#chunks.push(chunk.subarray(0, this.#left))
-    this.#left -= chunk.length
+    if (this.#remainingBytes > 0) this.#chunks.push(chunk.subarray(0, this.#remainingBytes))
+    this.#remainingBytes -= chunk.length
   }
 
   text(): string {
@@ -21,20 +21,20 @@ export class Kept {
 /** Splits chunks of bytes into lines of text. */
 export class Lines {
   readonly #decoder = new StringDecoder('utf8')
-  #rest = ''
+  #partialLine = ''
 
   constructor(private readonly onLine: (line: string) => void) {}
 
   push(chunk: Buffer): void {
-    const lines = (this.#rest + this.#decoder.write(chunk)).split('\n')
-    this.#rest = lines.pop() ?? ''
+    const lines = (this.#partialLine + this.#decoder.write(chunk)).split('\n')
+    this.#partialLine = lines.pop() ?? ''
     for (const line of lines) this.onLine(line)
   }
 
-  /** Also returns a last line without a newline. */
+  /** Emits the last line if it has no trailing newline. */
   end(): void {
-    const last = this.#rest + this.#decoder.end()
-    this.#rest = ''
-    if (last) this.onLine(last)
+    const lastLine = this.#partialLine + this.#decoder.end()
+    this.#partialLine = ''
+    if (lastLine) this.onLine(lastLine)
   }
 }

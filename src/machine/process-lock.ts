@@ -13,8 +13,8 @@ export interface ProcessLock {
   release(): Promise<void>
 }
 
-const nameOf = (key: string): string => `quorate-lock-${sha256(key).slice(0, 40)}`
-const socketOf = (key: string): string => `\0${nameOf(key)}`
+const getLockName = (key: string): string => `quorate-lock-${sha256(key).slice(0, 40)}`
+const getSocketName = (key: string): string => `\0${getLockName(key)}`
 
 /**
  * A lock that exists exactly as long as its process: a listening socket with an abstract name
@@ -22,9 +22,10 @@ const socketOf = (key: string): string => `\0${nameOf(key)}`
  * so there are no stale locks. Undefined if another process holds it.
  */
 export const tryProcessLock = async (key: string): Promise<ProcessLock | undefined> => {
-  if (!isLinux()) return tryFileLock(nameOf(key)).then((release) => release && { release })
-  const server = await bind(socketOf(key))
-  return server && { release: () => new Promise<void>((done) => server.close(() => done())) }
+  if (!isLinux()) return tryFileLock(getLockName(key)).then((release) => release && { release })
+
+  const server = await bind(getSocketName(key))
+  return server && { release: () => new Promise<void>((resolve) => server.close(() => resolve())) }
 }
 
 /**
@@ -32,30 +33,32 @@ export const tryProcessLock = async (key: string): Promise<ProcessLock | undefin
  * fail.
  */
 export const isProcessLockHeld = (key: string): Promise<boolean> =>
-  isLinux() ? isListening(key) : isFileLockHeld(nameOf(key))
+  isLinux() ? isListening(key) : isFileLockHeld(getLockName(key))
 
 const isListening = (key: string): Promise<boolean> =>
-  new Promise((done) => {
-    const socket = connect(socketOf(key), () => {
+  new Promise((resolve) => {
+    const socket = connect(getSocketName(key), () => {
       socket.destroy()
-      done(true)
+      resolve(true)
     })
 
-    // The queue of a stopped process fills up. That is another error.
+    // A suspended holder causes a different error once its listen queue is full.
     socket.on('error', (error: NodeJS.ErrnoException) => {
       discardError(error)
-      done(error.code !== 'ECONNREFUSED')
+      resolve(error.code !== 'ECONNREFUSED')
     })
   })
 
-const bootId = '/proc/sys/kernel/random/boot_id'
+const bootIdPath = '/proc/sys/kernel/random/boot_id'
 
 /**
- * What shares locks with this process, at least until a restart. Linux keeps the names per network
- * namespace.
+ * Identifies the scope in which processes share locks, at least until a reboot. On Linux, abstract
+ * socket names are scoped to a network namespace.
  */
-const scopeOfLocks = async (): Promise<string[]> => {
-  if (existsSync(bootId)) return [readFileSync(bootId, 'utf8'), readlinkSync('/proc/self/ns/net')]
+const readLockScope = async (): Promise<string[]> => {
+  if (existsSync(bootIdPath))
+    return [readFileSync(bootIdPath, 'utf8'), readlinkSync('/proc/self/ns/net')]
+
   const path = join(tmpdir(), `quorate-computer-${process.getuid?.()}`)
   await createFile(path, randomUUID())
   return [hostname(), readFileSync(path, 'utf8')]
@@ -63,14 +66,14 @@ const scopeOfLocks = async (): Promise<string[]> => {
 
 /** Identifies such a lock among those of all computers. */
 export const processLockId = async (key: string): Promise<string> =>
-  sha256([...(await scopeOfLocks()), key].join()).slice(0, 40)
+  sha256([...(await readLockScope()), key].join()).slice(0, 40)
 
 const bind = (name: string): Promise<Server | undefined> =>
-  new Promise((done, reject) => {
+  new Promise((resolve, reject) => {
     const server = createServer((socket) => socket.destroy())
     server.unref()
     server.once('error', (error: NodeJS.ErrnoException) =>
-      error.code === 'EADDRINUSE' ? done(undefined) : reject(error),
+      error.code === 'EADDRINUSE' ? resolve(undefined) : reject(error),
     )
-    server.listen(name, () => done(server))
+    server.listen(name, () => resolve(server))
   })

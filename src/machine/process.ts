@@ -13,17 +13,17 @@ import { traceChild } from './trace-child.js'
  */
 const killGraceMs = 2000
 
-const plain = /^[A-Za-z0-9_@%+=:,./-]+$/
+const shellSafePattern = /^[A-Za-z0-9_@%+=:,./-]+$/
 
 /** Quotes one argument for a POSIX shell. */
-export const shellQuote = (word: string): string =>
-  plain.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
+export const shellQuote = (argument: string): string =>
+  shellSafePattern.test(argument) ? argument : `'${argument.replaceAll("'", "'\\''")}'`
 
 /** Formats a command line so that it can be pasted into a shell. */
 export const pasteable = (argv: readonly string[]): string => argv.map(shellQuote).join(' ')
 
 export interface ProcessOptions extends RunOptions {
-  /** Return the exit status 127 instead of throwing if the program does not start. */
+  /** Return the exit status 127 instead of throwing if the command does not start. */
   allowMissing?: boolean
   cwd?: string
   /** Changes of the environment. Undefined removes a variable. */
@@ -31,7 +31,7 @@ export interface ProcessOptions extends RunOptions {
 }
 
 /**
- * Runs a program on this computer in its own process group, which is ended as a whole. Throws
+ * Runs a command on this computer in its own process group, which is killed as a whole. Throws
  * command-failed for an exit status other than 0 (unless allowed), command-timed-out at the
  * deadline, and the signal's reason on abort.
  */
@@ -40,7 +40,7 @@ export const runProcess = (
   options: ProcessOptions = {},
 ): Promise<CommandResult> => {
   const { timeoutMs = 60_000, signal, cwd, env } = options
-  const shown = pasteable(argv).slice(0, 300)
+  const command = pasteable(argv).slice(0, 300)
   const startedMs = performance.now()
 
   return new Promise((resolve, reject) => {
@@ -53,68 +53,58 @@ export const runProcess = (
     })
 
     traceChild(child, `local ${basename(argv[0])}`)
-    const forget = endWithUs(child)
+    const untrack = killOnExit(child)
     let failure: unknown
-    let grace: NodeJS.Timeout | undefined
+    let graceTimer: NodeJS.Timeout | undefined
 
-    const settle = (): void => {
+    const cleanUp = (): void => {
       clearTimeout(timer)
-      clearTimeout(grace)
-      forget()
+      clearTimeout(graceTimer)
+      untrack()
       signal?.removeEventListener('abort', onAbort)
     }
 
     const giveUp = (): void => {
-      settle()
+      cleanUp()
       for (const stream of [child.stdout, child.stderr, child.stdin]) stream.destroy()
       child.unref()
       reject(failure)
     }
 
-    const end = (why: unknown): void => {
-      failure ??= why
+    const kill = (reason: unknown): void => {
+      failure ??= reason
       killGroup(child.pid)
-      grace ??= setTimeout(giveUp, killGraceMs)
+      graceTimer ??= setTimeout(giveUp, killGraceMs)
     }
 
-    const onAbort = (): void => end(signal?.reason)
+    const onAbort = (): void => kill(signal?.reason)
     const timer = setTimeout(
-      () => end(problemError('command-timed-out', { command: shown, timeoutMs })),
+      () => kill(problemError('command-timed-out', { command, timeoutMs })),
       timeoutMs,
     )
 
     signal?.addEventListener('abort', onAbort, { once: true })
 
-    const stdout = kept(child.stdout)
-    const stderr = kept(child.stderr)
-    if (options.onLine) forLines(child.stderr, options.onLine)
+    const getStdout = collectOutput(child.stdout)
+    const getStderr = collectOutput(child.stderr)
+    if (options.onLine) forEachLine(child.stderr, options.onLine)
 
-    // A command may end without reading its input. That is not an error here.
+    // A command may exit without reading its input. That is not an error here.
     child.stdin.on('error', fallBackTo(undefined))
     child.stdin.end(options.stdin ?? '')
 
     child.on('error', (error) => {
-      settle()
-      // As a shell reports a program that it does not find.
-      const result = {
-        exit: 127,
-        stdout: '',
-        stderr: error.message,
-        ms: performance.now() - startedMs,
+      cleanUp()
+      if (failure !== undefined) return reject(failure)
+
+      // 127 is the status with which a shell reports "command not found".
+      if (options.allowMissing) {
+        const ms = performance.now() - startedMs
+        return resolve({ exit: 127, stdout: '', stderr: error.message, ms })
       }
 
-      if (failure === undefined && options.allowMissing) {
-        resolve(result)
-      } else {
-        reject(
-          failure ??
-            problemError(
-              'command-failed',
-              { command: shown, exit: 127, stderr: error.message },
-              { cause: error },
-            ),
-        )
-      }
+      const data = { command, exit: 127, stderr: error.message }
+      reject(problemError('command-failed', data, { cause: error }))
     })
 
     // After a timeout or an abort, do not wait for the output: another process may keep it open,
@@ -123,18 +113,23 @@ export const runProcess = (
       if (failure !== undefined) giveUp()
     })
 
-    child.on('close', (code, ended) => {
-      // The command was ended because of a timeout or an abort, and then exited.
+    child.on('close', (code, exitSignal) => {
+      // The command was killed because of a timeout or an abort.
       if (failure !== undefined) {
         giveUp()
         return
       }
 
-      settle()
-      const exit = code ?? 128 + (ended ? constants.signals[ended] : 0)
-      const result = { exit, stdout: stdout(), stderr: stderr(), ms: performance.now() - startedMs }
+      cleanUp()
+      const exit = code ?? 128 + (exitSignal ? constants.signals[exitSignal] : 0)
+      const result = {
+        exit,
+        stdout: getStdout(),
+        stderr: getStderr(),
+        ms: performance.now() - startedMs,
+      }
       if (exit === 0 || options.allowFailure) resolve(result)
-      else reject(commandError(shown, result))
+      else reject(commandError(command, result))
     })
   })
 }
@@ -149,12 +144,12 @@ export const commandError = (
   machine?: string,
 ): ProblemError => {
   const output = (result.stderr.trim() || result.stdout.trim()).slice(-600)
-  const where = machine === undefined ? {} : { machine }
+  const context = machine === undefined ? {} : { machine }
   if (/no space left on device|disk quota exceeded/i.test(result.stderr)) {
-    return problemError('disk-full', { command, said: lastLine(output) }, where)
+    return problemError('disk-full', { command, said: lastLine(output) }, context)
   }
 
-  return problemError('command-failed', { command, exit: result.exit, stderr: output }, where)
+  return problemError('command-failed', { command, exit: result.exit, stderr: output }, context)
 }
 
 export const lastLine = (text: string): string => text.trim().split('\n').at(-1)?.trim() ?? ''
@@ -163,34 +158,34 @@ const killGroup = (pid: number | undefined): void => {
   try {
     if (pid !== undefined) process.kill(-pid, 'SIGKILL')
   } catch (error) {
-    // The process has already ended.
+    // The process has already exited.
     discardError(error)
   }
 }
 
-const running = new Set<ChildProcess>()
+const runningChildren = new Set<ChildProcess>()
 
 /**
- * A separate process group does not receive Ctrl-C from the terminal, so this ends the command when
- * this process exits.
+ * A separate process group does not receive Ctrl-C from the terminal, so this kills the command
+ * when this process exits.
  */
-const endWithUs = (child: ChildProcess): (() => void) => {
-  if (!process.listeners('exit').includes(endAll)) process.on('exit', endAll)
-  running.add(child)
-  return () => running.delete(child)
+const killOnExit = (child: ChildProcess): (() => void) => {
+  if (!process.listeners('exit').includes(killAllChildren)) process.on('exit', killAllChildren)
+  runningChildren.add(child)
+  return () => runningChildren.delete(child)
 }
 
-const endAll = (): void => {
-  for (const child of running) killGroup(child.pid)
+const killAllChildren = (): void => {
+  for (const child of runningChildren) killGroup(child.pid)
 }
 
-const kept = (stream: NodeJS.ReadableStream): (() => string) => {
-  const bytes = new Kept()
-  stream.on('data', (chunk: Buffer) => bytes.push(chunk))
-  return () => bytes.text()
+const collectOutput = (stream: NodeJS.ReadableStream): (() => string) => {
+  const buffer = new Kept()
+  stream.on('data', (chunk: Buffer) => buffer.push(chunk))
+  return () => buffer.text()
 }
 
-const forLines = (stream: NodeJS.ReadableStream, onLine: (line: string) => void): void => {
+const forEachLine = (stream: NodeJS.ReadableStream, onLine: (line: string) => void): void => {
   const lines = new Lines(onLine)
   stream.on('data', (chunk: Buffer) => lines.push(chunk))
   stream.on('end', () => lines.end())

@@ -5,7 +5,7 @@ import { pasteable, shellQuote } from './process.js'
 export interface RemoteCommand {
   line: string
   /**
-   * Ends the command and all processes that it started, in a second session: sshd does not end
+   * Kills the command and all processes that it started, in a second session: sshd does not kill
    * processes without a terminal when the client disconnects.
    */
   killLine: string
@@ -22,17 +22,17 @@ export interface RemoteCommand {
 }
 
 /**
- * Start of a command line that runs as root. In the language of the host, or of the user, whose ssh
- * may send it, quorate would not recognise messages such as "No space left on device". The login
- * shell can be any program, so it only gets words.
+ * The prefix that runs a command as root in the C locale. In the host's locale, or the user's,
+ * which ssh may forward, quorate would not recognise messages such as "No space left on device".
+ * The login shell can be any shell, so the prefix uses no shell syntax.
  */
 export const asRoot = (user: string): string => `env LC_ALL=C ${user === 'root' ? '' : 'sudo -n '}`
 
-/** In the RHEL family, the secure_path of sudo lacks the directory of the cluster's programs. */
-const withLocalPrograms =
+/** On the RHEL family, sudo's secure_path omits the directory with the cluster's binaries. */
+const addLocalBinToPath =
   'case :$PATH: in *:/usr/local/bin:*) ;; *) PATH=/usr/local/bin:$PATH ;; esac'
 
-const startMark = (token: string): string => `quorate-start-${token}`
+const formatStartMarker = (token: string): string => `quorate-start-${token}`
 
 /**
  * Wraps a shell script whose output can be long, for the login shell of any host. `after` returns
@@ -41,23 +41,23 @@ const startMark = (token: string): string => `quorate-start-${token}`
 export const streamedCommand = (
   script: string,
 ): { line: string; after: (output: AsyncIterable<Buffer>) => AsyncGenerator<Buffer> } => {
-  const start = startMark(randomBytes(8).toString('hex'))
+  const start = formatStartMarker(randomBytes(8).toString('hex'))
   return {
     line: `sh -c ${shellQuote(`echo ${start}; ${script}`)}`,
     after: async function* (output) {
-      let before: Buffer | undefined = Buffer.alloc(0)
+      let preamble: Buffer | undefined = Buffer.alloc(0)
       for await (const chunk of output) {
-        if (!before) {
+        if (!preamble) {
           yield chunk
           continue
         }
 
-        before = Buffer.concat([before, chunk])
-        const at = before.indexOf(`${start}\n`)
-        if (at < 0) continue
+        preamble = Buffer.concat([preamble, chunk])
+        const markerIndex = preamble.indexOf(`${start}\n`)
+        if (markerIndex < 0) continue
 
-        const rest = before.subarray(at + start.length + 1)
-        before = undefined
+        const rest = preamble.subarray(markerIndex + start.length + 1)
+        preamble = undefined
 
         // Without output, the first thing that a reader gets is the error of the command.
         if (rest.length > 0) yield rest
@@ -68,58 +68,58 @@ export const streamedCommand = (
 
 /**
  * Wraps a command for a machine. Its environment contains a token that identifies the command's
- * processes. `timeout` ends them there if the connection is lost: 2 s after the deadline of
- * quorate, so that quorate's timeout is the one that is reported.
+ * processes. `timeout` kills them on the machine if the connection is lost: 2 s after the deadline
+ * of quorate, so that quorate's timeout is the one that is reported.
  */
 export const remoteCommand = (
-  words: readonly string[],
+  argv: readonly string[],
   user: string,
   timeoutMs: number,
 ): RemoteCommand => {
   const token = randomBytes(8).toString('hex')
   const mark = `quorate-exit-255-${token}`
-  const start = startMark(token)
+  const start = formatStartMarker(token)
   const seconds = Math.ceil(timeoutMs / 1000) + 2
-  const wrapper = `echo ${start}; ${withLocalPrograms}; QUORATE_RUN=${token} timeout -s KILL ${seconds} "$@"; r=$?; [ "$r" -ne 255 ] || echo ${mark} >&2; exit "$r"`
+  const wrapper = `echo ${start}; ${addLocalBinToPath}; QUORATE_RUN=${token} timeout -s KILL ${seconds} "$@"; r=$?; [ "$r" -ne 255 ] || echo ${mark} >&2; exit "$r"`
 
   // One search can miss a process that is being forked, so it is repeated.
-  const kill = `for i in 1 2 3; do p=$(grep -lsz '^QUORATE_RUN=${token}$' /proc/[0-9]*/environ | tr -dc '0-9\\n'); [ -z "$p" ] && break; kill -9 $p; done 2>/dev/null; true`
+  const killScript = `for i in 1 2 3; do p=$(grep -lsz '^QUORATE_RUN=${token}$' /proc/[0-9]*/environ | tr -dc '0-9\\n'); [ -z "$p" ] && break; kill -9 $p; done 2>/dev/null; true`
   return {
-    line: `${asRoot(user)}sh -c ${shellQuote(wrapper)} sh ${pasteable(words)}`,
-    killLine: `${asRoot(user)}sh -c ${shellQuote(kill)}`,
+    line: `${asRoot(user)}sh -c ${shellQuote(wrapper)} sh ${pasteable(argv)}`,
+    killLine: `${asRoot(user)}sh -c ${shellQuote(killScript)}`,
     mark,
     start,
   }
 }
 
-/** Printed on standard error by a command of `onlyAt` that did not run. */
+/** Printed on standard error by a `restrictToAddress` command on the wrong host. */
 export const otherHostMark = 'quorate-address-not-here'
 
 /**
- * A command that runs only on a host with this address. A new host may not have the program `ip`
+ * A command that runs only on a host with this address. A new host may not have the `ip` tool
  * yet.
  */
-export const onlyAt = (address: string, words: readonly string[]): string[] => [
+export const onlyAt = (address: string, argv: readonly string[]): string[] => [
   'sh',
   '-c',
   `grep -B1 '/32 host LOCAL' /proc/net/fib_trie | grep -qwF "$0" || { echo ${otherHostMark} >&2; exit 1; }; exec "$@"`,
   address,
-  ...words,
+  ...argv,
 ]
 
 /**
- * Returns a command that runs shell text from standard input, and that input: the text, then the
- * script's own input. `head -c` reads exactly the bytes of the text from a pipe, so a command in
- * the script cannot consume the rest of the script.
+ * Returns a command that runs a script from standard input, and that input: the script text, then
+ * the script's own input. `head -c` reads exactly the bytes of the text from a pipe, so a command
+ * in the script cannot consume the rest of the script.
  */
 export const scriptOnInput = (
   script: string,
   input: string | Uint8Array = '',
 ): { words: string[]; stdin: Buffer } => {
-  const text = Buffer.from(script, 'utf8')
-  const own = typeof input === 'string' ? Buffer.from(input, 'utf8') : Buffer.from(input)
+  const scriptBytes = Buffer.from(script, 'utf8')
+  const inputBytes = typeof input === 'string' ? Buffer.from(input, 'utf8') : Buffer.from(input)
   return {
-    words: ['sh', '-c', `s=$(head -c ${text.length}; echo x); eval "\${s%x}"`],
-    stdin: Buffer.concat([text, own]),
+    words: ['sh', '-c', `s=$(head -c ${scriptBytes.length}; echo x); eval "\${s%x}"`],
+    stdin: Buffer.concat([scriptBytes, inputBytes]),
   }
 }

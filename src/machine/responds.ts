@@ -4,15 +4,15 @@ import type { Machine } from './machine.js'
 import { isSilence } from './ssh-errors.js'
 
 /**
- * A host that is busy can miss some answers. If it is treated as gone, its pods are deleted while
- * they run, and its programs are not removed.
+ * How long a host must be unreachable to count as gone. A busy host can miss some requests. If it
+ * is treated as gone, its pods are deleted while they run, and its components are not removed.
  */
 export const goneAfterMs = 20_000
 
 /**
- * Whether a machine runs a command before a deadline. Asks again while there is no answer, because
- * a busy machine can miss some questions. Throws other errors: a machine that refuses the login may
- * still serve.
+ * Whether a machine runs a command before a deadline. Retries while there is no response, because a
+ * busy machine can miss some requests. Throws other errors: a machine that refuses the login may
+ * still serve traffic.
  */
 export const respondsEventually = (
   machine: Machine,

@@ -10,12 +10,12 @@ import { type Fields, mux, splitMessages, ssh, string, uint32 } from './ssh-mess
  * Number of bytes that a machine may send before the window is extended, and size of a packet: the
  * same as in OpenSSH (channels.h).
  */
-const window = 2 * 1024 * 1024
-const largestPiece = 32 * 1024
+const windowBytes = 2 * 1024 * 1024
+const maxPacketBytes = 32 * 1024
 
-const greetingMs = 2000
+const handshakeTimeoutMs = 2000
 
-/** Nothing was started on the machine, so the caller may try another way. */
+/** Nothing was started on the machine, so the caller may retry with an `ssh` process. */
 export class NotStarted extends Error {
   override readonly name = 'NotStarted'
 }
@@ -35,23 +35,23 @@ export class SharedConnection {
   readonly #socket: Socket
   readonly #channels = new Map<number, Channel>()
   #received: Buffer = Buffer.alloc(0)
-  #next = 0
-  #greeted: { done: () => void; fail: (why: Error) => void } | undefined
-  #proxied = false
-  #over: Error | undefined
+  #nextChannelId = 0
+  #handshake: { done: () => void; fail: (reason: Error) => void } | undefined
+  #inProxyMode = false
+  #closeReason: Error | undefined
 
   /** Throws NotStarted if there is no master at that path, or if it does not support proxy mode. */
   static async open(path: string): Promise<SharedConnection> {
     const socket = connect(path)
     const connection = new SharedConnection(socket)
     const timer = setTimeout(
-      () => socket.destroy(new NotStarted('the master does not answer')),
-      greetingMs,
+      () => socket.destroy(new NotStarted('the master does not respond')),
+      handshakeTimeoutMs,
     )
 
     try {
       await new Promise<void>((done, fail) => {
-        connection.#greeted = { done, fail }
+        connection.#handshake = { done, fail }
       })
     } catch (error) {
       socket.destroy()
@@ -66,21 +66,21 @@ export class SharedConnection {
 
   private constructor(socket: Socket) {
     this.#socket = socket
-    let why = 'the shared connection was closed'
+    let reason = 'the shared connection was closed'
     socket.on('connect', () => {
       this.#sendMux(mux.hello, uint32(mux.version))
-      this.#sendMux(mux.askProxy, uint32(0))
+      this.#sendMux(mux.proxyRequest, uint32(0))
     })
     socket.on('data', (chunk: Buffer) => this.#receive(chunk))
     socket.on('error', (error) => {
-      why = error.message
+      reason = error.message
     })
 
-    socket.on('close', () => this.#lost(new ConnectionLost(why)))
+    socket.on('close', () => this.#handleConnectionLoss(new ConnectionLost(reason)))
   }
 
   get isOpen(): boolean {
-    return this.#over === undefined
+    return this.#closeReason === undefined
   }
 
   close(): void {
@@ -97,9 +97,9 @@ export class SharedConnection {
     const startedMs = performance.now()
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted()
-      if (this.#over) throw new NotStarted(this.#over.message)
+      if (this.#closeReason) throw new NotStarted(this.#closeReason.message)
 
-      const id = this.#next++
+      const id = this.#nextChannelId++
 
       const end: Channel['end'] = (outcome) => {
         clearTimeout(timer)
@@ -120,21 +120,24 @@ export class SharedConnection {
         }
       }
 
-      const onAbort = (): void => this.#giveUp(channel, signal?.reason)
-      const timer = setTimeout(
-        () =>
-          this.#giveUp(
-            channel,
-            problemError('command-timed-out', { command: line.slice(0, 300), timeoutMs }),
-          ),
-        timeoutMs,
-      )
+      const onAbort = (): void => this.#abandon(channel, signal?.reason)
+      const onTimeout = (): void => {
+        const command = line.slice(0, 300)
+        this.#abandon(channel, problemError('command-timed-out', { command, timeoutMs }))
+      }
+      const timer = setTimeout(onTimeout, timeoutMs)
 
       signal?.addEventListener('abort', onAbort, { once: true })
       const channel = newChannel(line, options, end)
       this.#channels.set(id, channel)
       this.#socket.ref()
-      this.#send(ssh.open, string('session'), uint32(id), uint32(window), uint32(largestPiece))
+      this.#send(
+        ssh.open,
+        string('session'),
+        uint32(id),
+        uint32(windowBytes),
+        uint32(maxPacketBytes),
+      )
     })
   }
 
@@ -148,19 +151,21 @@ export class SharedConnection {
   }
 
   /**
-   * Ends the wait for a command. A channel that is not open yet cannot be closed: it is closed when
-   * it opens (#confirmed).
+   * Stops waiting for a command. A channel that is not open yet cannot be closed: it is closed when
+   * it opens (#handleOpenConfirmation).
    */
-  #giveUp(channel: Channel, why: unknown): void {
-    if (channel.peer !== undefined) this.#send(ssh.close, uint32(channel.peer))
-    channel.end({ error: why })
+  #abandon(channel: Channel, reason: unknown): void {
+    if (channel.remoteId !== undefined) this.#send(ssh.close, uint32(channel.remoteId))
+    channel.end({ error: reason })
   }
 
-  #lost(why: Error): void {
-    this.#over = why
-    this.#greeted?.fail(new NotStarted(why.message))
+  #handleConnectionLoss(reason: Error): void {
+    this.#closeReason = reason
+    this.#handshake?.fail(new NotStarted(reason.message))
     for (const channel of [...this.#channels.values()]) {
-      channel.end({ error: channel.peer === undefined ? new NotStarted(why.message) : why })
+      channel.end({
+        error: channel.remoteId === undefined ? new NotStarted(reason.message) : reason,
+      })
     }
   }
 
@@ -171,8 +176,8 @@ export class SharedConnection {
       )
       this.#received = rest
       for (const message of messages) {
-        if (this.#proxied) this.#handle(message)
-        else this.#greet(message)
+        if (this.#inProxyMode) this.#handleMessage(message)
+        else this.#handleHandshake(message)
       }
     } catch (error) {
       // The messages are not from a supported version of OpenSSH.
@@ -180,111 +185,129 @@ export class SharedConnection {
     }
   }
 
-  #greet(message: Fields): void {
+  #handleHandshake(message: Fields): void {
     const type = message.uint32()
     if (type === mux.hello) {
       const version = message.uint32()
       if (version !== mux.version) throw new Error(`the master uses version ${version}`)
-    } else if (type === mux.isProxy) {
-      this.#proxied = true
-      this.#greeted?.done()
-      this.#greeted = undefined
+    } else if (type === mux.proxyReply) {
+      this.#inProxyMode = true
+      this.#handshake?.done()
+      this.#handshake = undefined
     } else {
       throw new Error('the master has no proxy mode')
     }
   }
 
-  #handle(message: Fields): void {
-    message.byte()
+  #handleMessage(message: Fields): void {
+    message.byte() // padding length
     const type = message.byte()
     if (type < ssh.openConfirmation || type > ssh.failure) return
 
     const id = message.uint32()
     const channel = this.#channels.get(id)
     if (type === ssh.openConfirmation) {
-      this.#confirmed(channel, message)
-    }
-    // Remaining messages for a command that is no longer awaited.
-    else if (channel === undefined) {
+      this.#handleOpenConfirmation(channel, message)
       return
-    } else if (type === ssh.openFailure) {
-      channel.end({ error: new NotStarted('the machine opens no further session') })
-    } else if (type === ssh.failure) {
-      this.#giveUp(channel, new NotStarted('the machine starts no command'))
-    } else if (type === ssh.windowAdjust) {
-      channel.room += message.uint32()
-      this.#feed(channel)
-    } else if (type === ssh.data) {
-      this.#take(channel, message.string(), channel.stdout)
-    } else if (type === ssh.extendedData) {
-      message.uint32()
-      const text = message.string()
-      channel.lines?.push(text)
-      this.#take(channel, text, channel.stderr)
-    } else if (type === ssh.request) {
-      const what = message.string().toString()
-      message.byte()
-      if (what === 'exit-status') {
-        channel.exit = message.uint32()
-      } else if (what === 'exit-signal') {
-        channel.exit = 128 + (constants.signals[`SIG${message.string()}` as NodeJS.Signals] ?? 0)
+    }
+
+    // Messages can still arrive for a command that is no longer awaited.
+    if (channel !== undefined) this.#handleChannelMessage(channel, type, message)
+  }
+
+  #handleChannelMessage(channel: Channel, type: number, message: Fields): void {
+    switch (type) {
+      case ssh.openFailure:
+        channel.end({ error: new NotStarted('the machine refused to open another session') })
+        break
+      case ssh.failure:
+        this.#abandon(channel, new NotStarted('the machine refused to start the command'))
+        break
+      case ssh.windowAdjust:
+        channel.remoteWindow += message.uint32()
+        this.#sendStdin(channel)
+        break
+      case ssh.data:
+        this.#storeOutput(channel, message.string(), channel.stdout)
+        break
+      case ssh.extendedData: {
+        message.uint32() // data type code
+        const text = message.string()
+        channel.lines?.push(text)
+        this.#storeOutput(channel, text, channel.stderr)
+        break
       }
-    } else if (type === ssh.close) {
-      this.#send(ssh.close, uint32(channel.peer ?? 0))
-      channel.end(
-        channel.exit === undefined
-          ? { error: new ConnectionLost('the session ended without a status') }
-          : { exit: channel.exit },
-      )
+      case ssh.request:
+        this.#handleChannelRequest(channel, message)
+        break
+      case ssh.close:
+        this.#send(ssh.close, uint32(channel.remoteId ?? 0))
+        channel.end(
+          channel.exit === undefined
+            ? { error: new ConnectionLost('the session ended without a status') }
+            : { exit: channel.exit },
+        )
+        break
     }
   }
 
-  #confirmed(channel: Channel | undefined, message: Fields): void {
-    const peer = message.uint32()
+  #handleChannelRequest(channel: Channel, message: Fields): void {
+    const requestType = message.string().toString()
+    message.byte() // want reply
+
+    if (requestType === 'exit-status') {
+      channel.exit = message.uint32()
+    } else if (requestType === 'exit-signal') {
+      channel.exit = 128 + (constants.signals[`SIG${message.string()}` as NodeJS.Signals] ?? 0)
+    }
+  }
+
+  #handleOpenConfirmation(channel: Channel | undefined, message: Fields): void {
+    const remoteId = message.uint32()
     if (channel === undefined) {
-      this.#send(ssh.close, uint32(peer))
+      this.#send(ssh.close, uint32(remoteId))
       return
     }
 
-    channel.peer = peer
-    channel.room = message.uint32()
-    channel.piece = Math.min(message.uint32(), largestPiece)
+    channel.remoteId = remoteId
+    channel.remoteWindow = message.uint32()
+    channel.maxPacketBytes = Math.min(message.uint32(), maxPacketBytes)
 
     const wantReply = 1
     this.#send(
       ssh.request,
-      uint32(peer),
+      uint32(remoteId),
       string('exec'),
       Buffer.from([wantReply]),
       string(channel.line),
     )
 
-    this.#feed(channel)
+    this.#sendStdin(channel)
   }
 
-  #feed(channel: Channel): void {
-    if (channel.peer === undefined || channel.sentEof) return
+  #sendStdin(channel: Channel): void {
+    if (channel.remoteId === undefined || channel.sentEof) return
 
-    while (channel.stdin.length > 0 && channel.room > 0) {
-      const size = Math.min(channel.stdin.length, channel.room, channel.piece)
-      this.#send(ssh.data, uint32(channel.peer), string(channel.stdin.subarray(0, size)))
+    while (channel.stdin.length > 0 && channel.remoteWindow > 0) {
+      const size = Math.min(channel.stdin.length, channel.remoteWindow, channel.maxPacketBytes)
+      this.#send(ssh.data, uint32(channel.remoteId), string(channel.stdin.subarray(0, size)))
       channel.stdin = channel.stdin.subarray(size)
-      channel.room -= size
+      channel.remoteWindow -= size
     }
 
     if (channel.stdin.length > 0) return
 
     channel.sentEof = true
-    this.#send(ssh.eof, uint32(channel.peer))
+    this.#send(ssh.eof, uint32(channel.remoteId))
   }
 
-  #take(channel: Channel, bytes: Buffer, into: Kept): void {
+  #storeOutput(channel: Channel, bytes: Buffer, output: Kept): void {
     // Copied, because the bytes are part of a larger buffer that would stay in memory with them.
-    into.push(Buffer.from(bytes))
-    channel.taken += bytes.length
-    if (channel.taken < window / 2 || channel.peer === undefined) return
+    output.push(Buffer.from(bytes))
+    channel.receivedBytes += bytes.length
+    if (channel.receivedBytes < windowBytes / 2 || channel.remoteId === undefined) return
 
-    this.#send(ssh.windowAdjust, uint32(channel.peer), uint32(channel.taken))
-    channel.taken = 0
+    this.#send(ssh.windowAdjust, uint32(channel.remoteId), uint32(channel.receivedBytes))
+    channel.receivedBytes = 0
   }
 }

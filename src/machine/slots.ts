@@ -1,15 +1,15 @@
 /**
- * Runs at most `size` tasks at once; the others wait in order. If its signal aborts, a waiting task
- * leaves the queue at once with the signal's reason.
+ * A semaphore: runs at most `size` tasks at once; the others wait in order. If its signal aborts, a
+ * waiting task leaves the queue at once with the signal's reason.
  */
 export class Slots {
-  #taken = 0
+  #inUse = 0
   readonly #queue: (() => void)[] = []
 
   constructor(private readonly size: number) {}
 
   async use<T>(work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
-    await this.#enter(signal)
+    await this.#acquire(signal)
     try {
       return await work()
     } finally {
@@ -17,30 +17,30 @@ export class Slots {
       // it first.
       const next = this.#queue.shift()
       if (next) next()
-      else this.#taken--
+      else this.#inUse--
     }
   }
 
-  #enter(signal?: AbortSignal): Promise<void> {
+  #acquire(signal?: AbortSignal): Promise<void> {
     signal?.throwIfAborted()
-    if (this.#taken < this.size) {
-      this.#taken++
+    if (this.#inUse < this.size) {
+      this.#inUse++
       return Promise.resolve()
     }
 
     return new Promise((resolve, reject) => {
-      const enter = (): void => {
-        signal?.removeEventListener('abort', leave)
+      const onSlotFree = (): void => {
+        signal?.removeEventListener('abort', onAbort)
         resolve()
       }
 
-      const leave = (): void => {
-        this.#queue.splice(this.#queue.indexOf(enter), 1)
+      const onAbort = (): void => {
+        this.#queue.splice(this.#queue.indexOf(onSlotFree), 1)
         reject(signal?.reason)
       }
 
-      signal?.addEventListener('abort', leave, { once: true })
-      this.#queue.push(enter)
+      signal?.addEventListener('abort', onAbort, { once: true })
+      this.#queue.push(onSlotFree)
     })
   }
 }

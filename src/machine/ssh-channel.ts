@@ -1,21 +1,22 @@
 import type { RunOptions } from './machine.js'
 import { Kept, Lines } from './output.js'
 
-/** One command on the machine. */
+/** The state of an SSH session channel (RFC 4254), which runs one command on the machine. */
 export interface Channel {
   line: string
   /**
-   * Channel number of the machine. Undefined until the machine has opened the channel and received
-   * the command; after that, the command may run.
+   * The machine's number for this channel. Undefined until the machine has opened the channel and
+   * received the command; after that, the command may run.
    */
-  peer: number | undefined
-  /** Remaining input, and the number of bytes that the machine accepts now. */
+  remoteId: number | undefined
+  /** Input that has not been sent yet. */
   stdin: Buffer
-  room: number
-  piece: number
+  /** The number of bytes that the machine accepts now. */
+  remoteWindow: number
+  maxPacketBytes: number
   sentEof: boolean
   /** Received bytes since the window was last extended. */
-  taken: number
+  receivedBytes: number
   exit: number | undefined
   stdout: Kept
   stderr: Kept
@@ -29,12 +30,12 @@ export const newChannel = (
   end: Channel['end'],
 ): Channel => ({
   line,
-  peer: undefined,
+  remoteId: undefined,
   stdin: Buffer.from(stdin),
-  room: 0,
-  piece: 0,
+  remoteWindow: 0,
+  maxPacketBytes: 0,
   sentEof: false,
-  taken: 0,
+  receivedBytes: 0,
   exit: undefined,
   stdout: new Kept(),
   stderr: new Kept(),

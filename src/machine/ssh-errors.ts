@@ -14,50 +14,54 @@ export const sshFailed = 255
  * `started` is false if it certainly did not start.
  */
 export const connectionError = (
-  t: SshLogin,
+  login: SshLogin,
   stderr: string,
   command: string,
   started = true,
 ): ProblemError => {
   // A lab has a network namespace only while it runs.
-  const said = /^nsenter: cannot open/m.test(stderr)
+  const output = /^nsenter: cannot open/m.test(stderr)
     ? 'its lab is not running'
     : lastLine(stderr) || 'ssh printed no error'
-  const data = { address: t.address, user: t.user, port: t.port, said }
-  const where = { machine: t.name }
-  const unknown = /No \S+ host key is known for (\S+)/.exec(stderr)?.[1]
-  if (unknown && t.jump) {
-    return problemError('host-key-unknown-behind-jump', { ...data, unknown, jump: t.jump }, where)
+  const data = { address: login.address, user: login.user, port: login.port, said: output }
+  const context = { machine: login.name }
+
+  const unknownHost = /No \S+ host key is known for (\S+)/.exec(stderr)?.[1]
+  if (unknownHost && login.jump) {
+    return problemError(
+      'host-key-unknown-behind-jump',
+      { ...data, unknown: unknownHost, jump: login.jump },
+      context,
+    )
   }
-  if (unknown) return problemError('host-key-unknown', data, where)
+  if (unknownHost) return problemError('host-key-unknown', data, context)
   if (/Host key verification failed|REMOTE HOST IDENTIFICATION/.test(stderr)) {
-    return problemError('host-key-changed', data, where)
-  }
-  // An agent with many keys can exceed MaxAuthTries. ssh prints nothing if the host ends the login,
-  // for example without a common algorithm.
-  if (
-    /Permission denied|Too many authentication failures/.test(stderr) ||
-    (!started && stderr.trim() === '')
-  ) {
-    return problemError('ssh-login-refused', data, where)
+    return problemError('host-key-changed', data, context)
   }
 
-  if (/Connection refused/.test(stderr)) return problemError('ssh-port-closed', data, where)
+  // An agent with many keys can exceed MaxAuthTries. ssh prints nothing if the host aborts the
+  // login, for example without a common algorithm.
+  const isDenied = /Permission denied|Too many authentication failures/.test(stderr)
+  const isAborted = !started && stderr.trim() === ''
+  if (isDenied || isAborted) return problemError('ssh-login-refused', data, context)
+
+  if (/Connection refused/.test(stderr)) return problemError('ssh-port-closed', data, context)
+
   // Errors before a session always contain a sentence with the host name. A session that is
   // interrupted ends with other messages, or with none.
   if (/^ssh: |connect to host|kex_exchange_identification|banner exchange/m.test(stderr)) {
-    return problemError('ssh-connection-failed', data, where)
+    return problemError('ssh-connection-failed', data, context)
   }
 
-  return problemError('ssh-connection-lost', { ...data, command }, where)
+  return problemError('ssh-connection-lost', { ...data, command }, context)
 }
 
 /**
- * While sshd handles many logins, it closes further connections at once (MaxStartups in
- * sshd_config(5), from the tenth on). This happens if many machines are behind one jump host. And
- * if sshd allows few sessions (MaxSessions), other commands can take them all before the ssh that
- * has opened the shared connection asks for its own. In both cases, nothing was started, so the
- * login can be repeated.
+ * Whether sshd dropped the connection because of one of its limits. While sshd handles many logins,
+ * it closes further connections at once (MaxStartups in sshd_config(5), from the tenth on). This
+ * happens if many machines are behind one jump host. And if sshd allows few sessions (MaxSessions),
+ * other commands can take them all before the ssh that has opened the shared connection requests
+ * its own. In both cases, nothing was started, so the login can be repeated.
  */
 export const isTurnedAway = (stderr: string): boolean =>
   /^kex_exchange_identification: .*(closed|reset)|^Failed to connect to new control master/m.test(
@@ -68,21 +72,24 @@ export const isTurnedAway = (stderr: string): boolean =>
  * Ubuntu 26.04 has another implementation of sudo, with its own messages. If there is no sudo, env
  * reports that in the language of the host.
  */
-const sudoRefusals =
+const sudoRefusalPattern =
   /^sudo(-rs)?: .*(password|terminal|tty|authenticat|not allowed|not in the sudoers)|^env: .*sudo/m
 
-/** The option requiretty. "A terminal is required to read the password" has another cause. */
-const requiresTerminal = /^sudo: .*must have a tty/m
+/**
+ * Matches sudo's requiretty option. "A terminal is required to read the password" has another
+ * cause.
+ */
+const requireTtyPattern = /^sudo: .*must have a tty/m
 
-/** The user can log in, but cannot become root. */
-export const needsSudo = (t: SshLogin, stderr: string): ProblemError | undefined => {
-  if (t.user === 'root' || !sudoRefusals.test(stderr)) return undefined
+/** Returns an error if the user can log in, but cannot become root. */
+export const needsSudo = (login: SshLogin, stderr: string): ProblemError | undefined => {
+  if (login.user === 'root' || !sudoRefusalPattern.test(stderr)) return undefined
 
-  const name = requiresTerminal.test(stderr) ? 'sudo-needs-terminal' : 'sudo-refused'
+  const name = requireTtyPattern.test(stderr) ? 'sudo-needs-terminal' : 'sudo-refused'
   return problemError(
     name,
-    { address: t.address, user: t.user, said: lastLine(stderr) },
-    { machine: t.name },
+    { address: login.address, user: login.user, said: lastLine(stderr) },
+    { machine: login.name },
   )
 }
 
@@ -91,7 +98,7 @@ export const isConnectionError = (error: unknown): error is ProblemError =>
   (/^Q300[3-8]$/.test(error.problem.code) ||
     error.problem.code === problemCodes['host-key-unknown-behind-jump'])
 
-const refusals: readonly ProblemName[] = [
+const refusalProblems: readonly ProblemName[] = [
   'host-key-changed',
   'host-key-unknown',
   'host-key-unknown-behind-jump',
@@ -102,17 +109,18 @@ const refusals: readonly ProblemName[] = [
   'sudo-needs-terminal',
 ]
 
-/** Whether a host has answered, but does not let quorate run commands. */
+/** Whether a host has responded, but does not let quorate run commands. */
 export const isRefusal = (error: unknown): boolean =>
   error instanceof ProblemError &&
-  refusals.some((name) => problemCodes[name] === error.problem.code)
+  refusalProblems.some((name) => problemCodes[name] === error.problem.code)
 
-const silent: readonly ProblemName[] = [
+const unreachableProblems: readonly ProblemName[] = [
   'command-timed-out',
   'ssh-connection-failed',
   'ssh-connection-lost',
 ]
 
-/** Whether nothing at the address has answered. A closed port or a refused login is an answer. */
+/** Whether nothing at the address has responded. A closed port or a refused login is a response. */
 export const isSilence = (error: unknown): boolean =>
-  error instanceof ProblemError && silent.some((name) => problemCodes[name] === error.problem.code)
+  error instanceof ProblemError &&
+  unreachableProblems.some((name) => problemCodes[name] === error.problem.code)

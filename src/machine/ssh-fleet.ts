@@ -10,7 +10,7 @@ import { directHosts } from './login-environment.js'
 import { SshMachine } from './ssh.js'
 import type { SshTarget } from './ssh-target.js'
 
-const destinationOf = ({
+const getSshDestination = ({
   address,
   hostName,
   ssh,
@@ -26,17 +26,17 @@ const destinationOf = ({
 
 export const sshMachineOf = (
   machine: MachineSpec,
-  rest: Omit<SshTarget, 'name' | 'address' | 'user' | 'port'>,
+  settings: Omit<SshTarget, 'name' | 'address' | 'user' | 'port'>,
 ): SshMachine => {
-  const identityFile = rest.identityFile ?? machine.ssh?.identityFile
-  const knownHostsFile = rest.knownHostsFile ?? machine.ssh?.knownHostsFile
+  const identityFile = settings.identityFile ?? machine.ssh?.identityFile
+  const knownHostsFile = settings.knownHostsFile ?? machine.ssh?.knownHostsFile
   return new SshMachine({
     name: machine.name,
-    ...destinationOf(machine),
+    ...getSshDestination(machine),
     ...(machine.ssh?.user === undefined ? {} : { user: machine.ssh.user }),
     ...(machine.ssh?.port === undefined ? {} : { port: machine.ssh.port }),
     ...(machine.ssh?.jump === undefined ? {} : { jump: machine.ssh.jump }),
-    ...rest,
+    ...settings,
     ...(identityFile ? { identityFile } : {}),
     ...(knownHostsFile ? { knownHostsFile } : {}),
   })
@@ -44,27 +44,27 @@ export const sshMachineOf = (
 
 /** Finds a machine by name. Throws unknown-machine with the existing names. */
 export const pick = <M extends { name: string }>(machines: readonly M[], name: string): M => {
-  const found = machines.find((machine) => machine.name === name)
-  if (!found) {
+  const match = machines.find((machine) => machine.name === name)
+  if (!match) {
     throw problemError('unknown-machine', {
       machine: name,
       names: machines.map((machine) => machine.name).join(', '),
     })
   }
 
-  return found
+  return match
 }
 
-/** Existing hosts, with the settings in ssh_config. */
+/** Creates the fleet for existing hosts, which are reached with the settings in ssh_config. */
 export const sshFleet = (cluster: Cluster): Fleet => {
   const controlDir = controlDirOf(cluster.name)
   let check = (): void => {}
 
   // Another command for the same cluster can run on this computer, and each closes its connections
-  // at its end.
-  const own = { controlDir, connection: randomUUID(), check: () => check() }
+  // when it exits.
+  const sharedSettings = { controlDir, connection: randomUUID(), check: () => check() }
   const machines = cluster.machines.map((machine) =>
-    sshMachineOf(machine, { ...own, direct: directHosts(cluster, machine.address) }),
+    sshMachineOf(machine, { ...sharedSettings, direct: directHosts(cluster, machine.address) }),
   )
   let isThroughSsh = false
   const dial = dialHosts(machines, () => {
@@ -79,9 +79,9 @@ export const sshFleet = (cluster: Cluster): Fleet => {
       return await dial(host, port, options)
     },
     dialsThroughSsh: () => isThroughSsh,
-    dialFrom: (name, ...to) => dialThrough([pick(machines, name)], ...to),
-    guard: (desired) => {
-      check = desired
+    dialFrom: (name, ...args) => dialThrough([pick(machines, name)], ...args),
+    guard: (newCheck) => {
+      check = newCheck
     },
     isBehindProxy: async () => (await machines[0]?.login())?.isBehindProxy === true,
     close: async () => {

@@ -27,7 +27,7 @@ export const settingIn = (output: string, key: string): string | undefined =>
  */
 export const loginOf = async (target: SshTarget): Promise<SshLogin> => {
   const { name, address, user = userInfo().username, port = 22, jump } = target
-  const asFile = {
+  const declaredLogin = {
     name,
     address,
     user,
@@ -36,7 +36,7 @@ export const loginOf = async (target: SshTarget): Promise<SshLogin> => {
     ...(jump ? { jump } : {}),
   }
 
-  if (target.configFile === 'none') return asFile
+  if (target.configFile === 'none') return declaredLogin
 
   const { exit, stdout } = await runProcess(sshArgv({ ...target, prefix: [] }, ['-G']), {
     timeoutMs: 10_000,
@@ -44,17 +44,18 @@ export const loginOf = async (target: SshTarget): Promise<SshLogin> => {
   })
 
   // If ssh rejects its configuration, the first command reports the error.
-  if (exit !== 0) return asFile
+  if (exit !== 0) return declaredLogin
 
-  const value = (key: string): string | undefined => settingIn(stdout, key)
-  const isElsewhere = target.nodeAddress !== undefined && value('hostname') !== target.nodeAddress
-  const isSet = (key: string): boolean => (value(key) ?? 'none') !== 'none'
+  const getSetting = (key: string): string | undefined => settingIn(stdout, key)
+  const usesOtherAddress =
+    target.nodeAddress !== undefined && getSetting('hostname') !== target.nodeAddress
+  const isSet = (key: string): boolean => (getSetting(key) ?? 'none') !== 'none'
 
   return {
-    ...asFile,
-    user: value('user') ?? user,
-    port: Number(value('port') ?? port),
-    isBehindProxy: isSet('proxyjump') || isSet('proxycommand') || isElsewhere,
+    ...declaredLogin,
+    user: getSetting('user') ?? user,
+    port: Number(getSetting('port') ?? port),
+    isBehindProxy: isSet('proxyjump') || isSet('proxycommand') || usesOtherAddress,
   }
 }
 
@@ -66,13 +67,11 @@ export const loginOf = async (target: SshTarget): Promise<SshLogin> => {
 export const withoutDns = (target: SshTarget): string[] => {
   if (target.resolved === undefined) return []
 
-  const [program, ...words] = sshArgv({ ...target, prefix: [] }, ['-G'])
+  const [command, ...args] = sshArgv({ ...target, prefix: [] }, ['-G'])
   // If ssh rejects its configuration, the first command reports the error.
-  const output = spawnSync(program, words, { encoding: 'utf8', timeout: 10_000 }).stdout ?? ''
-  const [host, port] = [
-    settingIn(output, 'hostname') ?? target.address,
-    settingIn(output, 'port') ?? '22',
-  ]
+  const output = spawnSync(command, args, { encoding: 'utf8', timeout: 10_000 }).stdout ?? ''
+  const host = settingIn(output, 'hostname') ?? target.address
+  const port = settingIn(output, 'port') ?? '22'
   const alias = settingIn(output, 'hostkeyalias') ?? (port === '22' ? host : `[${host}]:${port}`)
 
   return ['-o', `HostName=${target.resolved}`, '-o', `HostKeyAlias=${alias}`]

@@ -1,8 +1,8 @@
 /** Constants of OpenSSH's multiplexing protocol (PROTOCOL.mux and mux.c), version 4. */
 export const mux = {
   hello: 0x00000001,
-  askProxy: 0x1000000f,
-  isProxy: 0x8000000f,
+  proxyRequest: 0x1000000f,
+  proxyReply: 0x8000000f,
   version: 4,
 } as const
 
@@ -21,8 +21,8 @@ export const ssh = {
   failure: 100,
 } as const
 
-/** This protocol has no longer messages. */
-const largestMessage = 256 * 1024
+/** No valid message of this protocol is longer. */
+const maxMessageBytes = 256 * 1024
 
 export const uint32 = (value: number): Buffer => {
   const bytes = Buffer.alloc(4)
@@ -37,24 +37,27 @@ export const string = (value: string | Buffer): Buffer => {
 
 /** Reads the fields of one message in order. Throws RangeError after its end. */
 export class Fields {
-  #at = 0
+  #offset = 0
+
   constructor(private readonly bytes: Buffer) {}
 
   byte(): number {
-    return this.bytes.readUInt8(this.#at++)
+    return this.bytes.readUInt8(this.#offset++)
   }
+
   uint32(): number {
-    this.#at += 4
-    return this.bytes.readUInt32BE(this.#at - 4)
+    this.#offset += 4
+    return this.bytes.readUInt32BE(this.#offset - 4)
   }
+
   string(): Buffer {
     const length = this.uint32()
-    if (this.#at + length > this.bytes.length) {
+    if (this.#offset + length > this.bytes.length) {
       throw new RangeError('a string longer than its message')
     }
 
-    this.#at += length
-    return this.bytes.subarray(this.#at - length, this.#at)
+    this.#offset += length
+    return this.bytes.subarray(this.#offset - length, this.#offset)
   }
 }
 
@@ -67,7 +70,7 @@ export const splitMessages = (received: Buffer): { messages: Fields[]; rest: Buf
   let rest = received
   while (rest.length >= 4) {
     const length = rest.readUInt32BE(0)
-    if (length > largestMessage) throw new RangeError(`a message of ${length} bytes`)
+    if (length > maxMessageBytes) throw new RangeError(`a message of ${length} bytes`)
     if (rest.length < 4 + length) break
 
     messages.push(new Fields(rest.subarray(4, 4 + length)))

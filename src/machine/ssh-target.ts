@@ -1,6 +1,7 @@
 import { sha256 } from '../base/sha256.js'
 import { pasteable } from './process.js'
 
+/** How to reach one machine with OpenSSH. */
 export interface SshTarget {
   name: string
   /** What ssh connects to: an address, a host name or an alias of ssh_config. */
@@ -8,8 +9,8 @@ export interface SshTarget {
   /** The recorded address of the host name in `address`. ssh connects to it without DNS. */
   resolved?: string
   /**
-   * The address of the node, if `address` is another way to its host. Commands run only on a host
-   * that has it.
+   * The node's address, if ssh reaches its host at a different `address`. Commands run only on a
+   * host that has the node's address.
    */
   nodeAddress?: string
   /** Undefined = the setting in ssh_config, or the default of ssh. */
@@ -34,8 +35,8 @@ export interface SshTarget {
   prefix?: readonly string[]
   connectTimeoutMs?: number
   /**
-   * Users of the same machine with different values do not share a connection, so none of them ends
-   * the commands of another.
+   * Users of the same machine with different values do not share a connection, so none of them
+   * interrupts the commands of another.
    */
   connection?: string
   /** Hosts and subnets that scripts reach without the proxy of the machine. */
@@ -48,37 +49,37 @@ export interface SshTarget {
  * Path of the shared connection's socket. Its name depends on all settings of the connection, so
  * that another user or key never reuses a login.
  */
-export const controlPathOf = (t: SshTarget): string => {
-  const who = JSON.stringify([
-    t.name,
-    t.address,
-    t.user,
-    t.port,
-    t.identityFile,
-    t.knownHostsFile,
-    t.prefix,
-    t.connection,
-    ...(t.jump ? [t.jump] : []),
+export const controlPathOf = (target: SshTarget): string => {
+  const identity = JSON.stringify([
+    target.name,
+    target.address,
+    target.user,
+    target.port,
+    target.identityFile,
+    target.knownHostsFile,
+    target.prefix,
+    target.connection,
+    ...(target.jump ? [target.jump] : []),
   ])
 
-  return `${t.controlDir}/${sha256(who).slice(0, 12)}`
+  return `${target.controlDir}/${sha256(identity).slice(0, 12)}`
 }
 
 /**
  * Unlike ProxyJump, this passes the key, the trusted host keys and the ban on prompts to the last
  * jump host.
  */
-const proxyCommand = (
+const buildProxyCommand = (
   { identityFile, knownHostsFile, configFile }: SshTarget,
   jump: string,
-  seconds: number,
+  timeoutSeconds: number,
 ): string => {
   const hops = jump.split(',')
-  const last = hops.pop()
+  const lastHop = hops.pop()
   const options = [
     'BatchMode=yes',
     'StrictHostKeyChecking=yes',
-    `ConnectTimeout=${seconds}`,
+    `ConnectTimeout=${timeoutSeconds}`,
     'LogLevel=ERROR',
     ...(hops.length > 0 ? [`ProxyJump=${hops.join(',')}`] : []),
     ...(knownHostsFile
@@ -87,58 +88,61 @@ const proxyCommand = (
     ...(identityFile ? [`IdentityFile=${identityFile}`] : []),
   ]
 
-  const words = pasteable([
+  const command = pasteable([
     'ssh',
     ...(configFile ? ['-F', configFile] : []),
     ...options.flatMap((option) => ['-o', option]),
   ])
 
-  return `ProxyCommand=${words.replaceAll('%', '%%')} -W '[%h]:%p' ${pasteable([`ssh://${last}`])}`
+  return `ProxyCommand=${command.replaceAll('%', '%%')} -W '[%h]:%p' ${pasteable([`ssh://${lastHop}`])}`
 }
 
 /**
  * The ssh command line up to the host. Unknown host keys are rejected, and ssh never prompts for a
  * password.
  */
-export const sshArgv = (t: SshTarget, extra: readonly string[] = []): [string, ...string[]] => {
-  const seconds = Math.max(1, Math.ceil((t.connectTimeoutMs ?? 10_000) / 1000))
+export const sshArgv = (
+  target: SshTarget,
+  extraArgs: readonly string[] = [],
+): [string, ...string[]] => {
+  const timeoutSeconds = Math.max(1, Math.ceil((target.connectTimeoutMs ?? 10_000) / 1000))
   const options = [
     'BatchMode=yes',
     'StrictHostKeyChecking=yes',
-    `ConnectTimeout=${seconds}`,
+    `ConnectTimeout=${timeoutSeconds}`,
     'ServerAliveInterval=5',
     'ServerAliveCountMax=3',
     'ControlMaster=auto',
-    `ControlPersist=${t.persistSeconds ?? 120}`,
-    `ControlPath=${controlPathOf(t)}`,
+    `ControlPersist=${target.persistSeconds ?? 120}`,
+    `ControlPath=${controlPathOf(target)}`,
     'LogLevel=ERROR',
-    // For the user's own sessions: another command would replace quorate's, and a local port can be
-    // in use.
+    // Override what ssh_config may set for interactive sessions: a RemoteCommand would replace
+    // quorate's command, and a forwarded local port can be in use.
     'RemoteCommand=none',
     'ClearAllForwardings=yes',
-    ...(t.options ?? []),
-    ...(t.knownHostsFile
-      ? [`UserKnownHostsFile=${t.knownHostsFile}`, 'GlobalKnownHostsFile=/dev/null']
+    ...(target.options ?? []),
+    ...(target.knownHostsFile
+      ? [`UserKnownHostsFile=${target.knownHostsFile}`, 'GlobalKnownHostsFile=/dev/null']
       : []),
-    ...(t.identityFile ? [`IdentityFile=${t.identityFile}`, 'IdentitiesOnly=yes'] : []),
-    ...(t.jump ? [proxyCommand(t, t.jump, seconds)] : []),
+    ...(target.identityFile ? [`IdentityFile=${target.identityFile}`, 'IdentitiesOnly=yes'] : []),
+    ...(target.jump ? [buildProxyCommand(target, target.jump, timeoutSeconds)] : []),
   ]
 
-  const port = t.port === undefined ? [] : ['-p', String(t.port)]
-  const user = t.user === undefined ? [] : ['-l', t.user]
-  const config = t.configFile ? ['-F', t.configFile] : []
+  const port = target.port === undefined ? [] : ['-p', String(target.port)]
+  const user = target.user === undefined ? [] : ['-l', target.user]
+  const config = target.configFile ? ['-F', target.configFile] : []
 
   const argv = [
     'ssh',
     ...config,
     '-T',
-    ...extra,
-    ...options.flatMap((o) => ['-o', o]),
+    ...extraArgs,
+    ...options.flatMap((option) => ['-o', option]),
     ...port,
     ...user,
-    t.address,
+    target.address,
   ]
 
-  const [first = 'ssh', ...rest] = [...(t.prefix ?? []), ...argv]
+  const [first = 'ssh', ...rest] = [...(target.prefix ?? []), ...argv]
   return [first, ...rest]
 }

@@ -43,23 +43,23 @@ import { packFiles, unpackScript } from './write-files.js'
  */
 const maxSessions = 8
 
-/** Attempts to log in while sshd turns connections away. */
-const maxLogins = 5
+/** Attempts to log in while sshd throttles connections. */
+const maxLoginAttempts = 5
 
 /**
  * A machine that is reached with the system's OpenSSH, so that the user's ssh_config, agents, jump
  * hosts and hardware keys work. Each machine has one shared connection (ControlMaster): the first
- * command opens it with the program `ssh`, further ones use its control socket. Throws
+ * command opens it with an `ssh` process, further ones use its control socket. Throws
  * command-failed and disk-full for a failed command, command-timed-out at its deadline (the command
- * is ended on the machine), host-key-changed to sudo-refused for the connection.
+ * is killed on the machine), host-key-changed to sudo-refused for the connection.
  */
 export class SshMachine implements Machine {
   readonly name: string
   readonly address: string
   readonly #target: SshTarget
-  readonly #socket: string
+  readonly #controlPath: string
   readonly #slots = new Slots(maxSessions)
-  #withoutDns: string[] | undefined
+  #pinnedAddressOptions: string[] | undefined
   #login: Promise<SshLogin> | undefined
   readonly #forwards = new Map<string, Promise<void>>()
   #opening: Promise<ProblemError | undefined> | undefined
@@ -69,14 +69,14 @@ export class SshMachine implements Machine {
     this.name = target.name
     this.address = target.nodeAddress ?? target.resolved ?? target.address
     this.#target = target
-    this.#socket = controlPathOf(target)
+    this.#controlPath = controlPathOf(target)
   }
 
   /** The ssh command line up to the host. `quorate ssh` uses it, too. */
   argv(extra: readonly string[] = []): [string, ...string[]] {
     ensureControlDir(this.#target.controlDir)
-    this.#withoutDns ??= withoutDns(this.#target)
-    return sshArgv(this.#target, [...extra, ...this.#withoutDns])
+    this.#pinnedAddressOptions ??= withoutDns(this.#target)
+    return sshArgv(this.#target, [...extra, ...this.#pinnedAddressOptions])
   }
 
   /**
@@ -127,8 +127,8 @@ export class SshMachine implements Machine {
 
   async write(files: readonly FileSpec[]): Promise<string[]> {
     if (files.length === 0) return []
-    const shown = `write ${files.map((file) => file.path).join(' ')}`
-    const result = await this.#runScript(unpackScript, shown, { stdin: packFiles(files) })
+    const description = `write ${files.map((file) => file.path).join(' ')}`
+    const result = await this.#runScript(unpackScript, description, { stdin: packFiles(files) })
     return result.stdout.split('\n').filter(Boolean)
   }
 
@@ -146,12 +146,12 @@ export class SshMachine implements Machine {
 
     await traceCommand(
       () => `ssh ${this.name} upload ${remotePath}`,
-      () => this.#slots.use(() => this.#throughGate(copy), options.signal),
+      () => this.#slots.use(() => this.#whenConnected(copy), options.signal),
     )
   }
 
   /**
-   * Starts shell text as root, for as long as the caller wants. It is visible in process lists, so
+   * Starts a script as root, without a deadline. The script is visible in process lists, so
    * it must not contain secrets.
    */
   async stream(
@@ -159,11 +159,11 @@ export class SshMachine implements Machine {
   ): Promise<{ child: ChildProcessWithoutNullStreams; output: AsyncGenerator<Buffer> }> {
     await this.exec(['true'])
     const { line, after } = streamedCommand(script)
-    const [program, ...words] = this.argv()
-    const child = spawn(program, [...words, `${asRoot((await this.login()).user)}${line}`])
+    const [command, ...args] = this.argv()
+    const child = spawn(command, [...args, `${asRoot((await this.login()).user)}${line}`])
     traceChild(child, `ssh ${this.name} stream`)
 
-    // The end of its output shows that the command has ended.
+    // Write errors are ignored: the end of the output shows that the command has exited.
     child.stdin.on('error', fallBackTo(undefined))
     await once(child, 'spawn')
     return { child, output: after(child.stdout) }
@@ -175,20 +175,20 @@ export class SshMachine implements Machine {
    * listens at the address, connections to the socket are accepted and then closed.
    */
   async forward(host: string, port: number): Promise<string> {
-    const path = `${this.#socket}-${sha256(`${host}:${port}`).slice(0, 8)}`
-    const made = existsSync(this.#socket) ? this.#forwards.get(path) : undefined
-    const making = made ?? this.#forward(path, `${host}:${port}`)
-    this.#forwards.set(path, making)
-    making.catch((error: unknown) => {
+    const path = `${this.#controlPath}-${sha256(`${host}:${port}`).slice(0, 8)}`
+    const existingForward = existsSync(this.#controlPath) ? this.#forwards.get(path) : undefined
+    const pendingForward = existingForward ?? this.#createForward(path, `${host}:${port}`)
+    this.#forwards.set(path, pendingForward)
+    pendingForward.catch((error: unknown) => {
       discardError(error)
       return this.#forwards.delete(path)
     })
-    await making
+    await pendingForward
 
     return path
   }
 
-  async #forward(path: string, address: string): Promise<void> {
+  async #createForward(path: string, address: string): Promise<void> {
     await this.exec(['true'])
     await rm(path, { force: true })
     await runProcess([
@@ -198,7 +198,7 @@ export class SshMachine implements Machine {
       '-O',
       'forward',
       '-o',
-      `ControlPath=${this.#socket}`,
+      `ControlPath=${this.#controlPath}`,
       '-L',
       `${path}:${address}`,
       'any',
@@ -206,10 +206,10 @@ export class SshMachine implements Machine {
   }
 
   async close(): Promise<void> {
-    if (!this.#target.keepConnection) {
-      return await this.disconnect()
-    }
-    ;(await this.#shared)?.close()
+    if (!this.#target.keepConnection) return await this.disconnect()
+
+    const shared = await this.#shared
+    shared?.close()
   }
 
   /** Closes the shared connection, for example because the machine no longer exists. */
@@ -217,23 +217,27 @@ export class SshMachine implements Machine {
     const shared = await this.#shared
     this.#shared = undefined
     shared?.close()
-    await endMaster(this.#socket)
+    await endMaster(this.#controlPath)
     await Promise.all([...this.#forwards.keys()].map((path) => rm(path, { force: true })))
     this.#forwards.clear()
   }
 
-  /** `shown` appears in the trace, so it must contain only an action and paths. */
-  #runScript(script: string, shown: string, options: RunOptions): Promise<CommandResult> {
+  /** `description` appears in the trace, so it must contain only an action and paths. */
+  #runScript(script: string, description: string, options: RunOptions): Promise<CommandResult> {
     const { words, stdin } = scriptOnInput(script, options.stdin)
     return traceCommand(
-      () => `ssh ${this.name} ${shown}`,
-      () => this.#run(words, shown, { ...options, stdin }),
+      () => `ssh ${this.name} ${description}`,
+      () => this.#run(words, description, { ...options, stdin }),
     )
   }
 
-  #run(words: readonly string[], shown: string, options: RunOptions): Promise<CommandResult> {
+  #run(argv: readonly string[], description: string, options: RunOptions): Promise<CommandResult> {
     return this.#slots.use(
-      () => this.#throughGate(() => this.#once(words, shown.slice(0, 200), options), options),
+      () =>
+        this.#whenConnected(
+          () => this.#runCommand(argv, description.slice(0, 200), options),
+          options,
+        ),
       options.signal,
     )
   }
@@ -243,15 +247,15 @@ export class SshMachine implements Machine {
    * log in by itself. If it cannot be opened, all of them fail with the same error, instead of
    * waiting for the deadline in sequence.
    */
-  async #throughGate<T>(
+  async #whenConnected<T>(
     work: () => Promise<T>,
     { signal, timeoutMs = 60_000 }: RunOptions = {},
   ): Promise<T> {
     const endMs = performance.now() + timeoutMs
-    while (this.#opening && !existsSync(this.#socket)) {
-      const failed = await Promise.race([this.#opening, sleep(10)])
+    while (this.#opening && !existsSync(this.#controlPath)) {
+      const openError = await Promise.race([this.#opening, sleep(10)])
       signal?.throwIfAborted()
-      if (failed) throw failed
+      if (openError) throw openError
       if (performance.now() > endMs) {
         throw problemError(
           'command-timed-out',
@@ -261,10 +265,10 @@ export class SshMachine implements Machine {
       }
     }
 
-    if (existsSync(this.#socket)) return await work()
+    if (existsSync(this.#controlPath)) return await work()
 
-    const running = work()
-    const opening = running.then(
+    const result = work()
+    const opening = result.then(
       () => undefined,
       (error: unknown) => (isConnectionError(error) ? error : undefined),
     )
@@ -274,12 +278,12 @@ export class SshMachine implements Machine {
       if (this.#opening === opening) this.#opening = undefined
     })
 
-    return await running
+    return await result
   }
 
-  async #once(
-    words: readonly string[],
-    shown: string,
+  async #runCommand(
+    argv: readonly string[],
+    description: string,
     options: RunOptions,
   ): Promise<CommandResult> {
     const { timeoutMs = 60_000 } = options
@@ -288,7 +292,7 @@ export class SshMachine implements Machine {
 
     const { nodeAddress } = this.#target
     const command = remoteCommand(
-      nodeAddress === undefined ? words : onlyAt(nodeAddress, words),
+      nodeAddress === undefined ? argv : onlyAt(nodeAddress, argv),
       login.user,
       timeoutMs,
     )
@@ -297,31 +301,31 @@ export class SshMachine implements Machine {
     try {
       result = await this.#execute(command.line, { ...options, timeoutMs })
     } catch (error) {
-      await this.#endThere(command.killLine)
+      await this.#killRemoteCommand(command.killLine)
       if (!(error instanceof ProblemError)) throw error
 
       const data =
         error.problem.code === problemCodes['command-timed-out']
-          ? { command: shown, timeoutMs }
+          ? { command: description, timeoutMs }
           : error.problem.data
 
       throw new ProblemError({ ...error.problem, data, machine: this.name }, { cause: error.cause })
     }
 
-    const started = result.stdout.indexOf(`${command.start}\n`)
-    if (started >= 0) result.stdout = result.stdout.slice(started + command.start.length + 1)
+    // Drop what the login shell printed before the command started.
+    const markerIndex = result.stdout.indexOf(`${command.start}\n`)
+    if (markerIndex >= 0)
+      result.stdout = result.stdout.slice(markerIndex + command.start.length + 1)
+
     if (result.exit === sshFailed) {
       if (!result.stderr.includes(command.mark)) {
-        throw connectionError(login, result.stderr, shown, started >= 0)
+        throw connectionError(login, result.stderr, description, markerIndex >= 0)
       }
       result.stderr = result.stderr.replace(`${command.mark}\n`, '')
     }
 
-    if (
-      nodeAddress !== undefined &&
-      result.exit === 1 &&
-      result.stderr.includes(`${otherHostMark}\n`)
-    ) {
+    const isWrongHost = result.exit === 1 && result.stderr.includes(`${otherHostMark}\n`)
+    if (nodeAddress !== undefined && isWrongHost) {
       throw problemError(
         'ssh-address-of-other-host',
         { ssh: login.address, address: nodeAddress },
@@ -331,11 +335,11 @@ export class SshMachine implements Machine {
 
     if (result.exit === 0 || options.allowFailure) return result
 
-    throw needsSudo(login, result.stderr) ?? commandError(shown, result, this.name)
+    throw needsSudo(login, result.stderr) ?? commandError(description, result, this.name)
   }
 
   /**
-   * Uses the shared connection. Starts the program `ssh` if there is none yet, or if it accepts no
+   * Uses the shared connection. Starts an `ssh` process if there is none yet, or if it accepts no
    * further session.
    */
   async #execute(
@@ -343,7 +347,7 @@ export class SshMachine implements Machine {
     options: RunOptions & { timeoutMs: number },
   ): Promise<CommandResult> {
     const endMs = performance.now() + options.timeoutMs
-    const shared = await this.#connection()
+    const shared = await this.#getSharedConnection()
     try {
       if (shared) return await shared.exec(line, options)
     } catch (error) {
@@ -362,45 +366,39 @@ export class SshMachine implements Machine {
         allowFailure: true,
       })
 
-      // The pauses differ, so that the logins of many machines spread.
+      // The random delay spreads out the logins of many machines.
       const pauseMs = attempt * (100 + Math.random() * 400)
-      const isLast = attempt === maxLogins || performance.now() + pauseMs > endMs
+      const isLast = attempt === maxLoginAttempts || performance.now() + pauseMs > endMs
 
-      // A command that has started has printed its mark.
-      if (
-        isLast ||
-        result.exit !== sshFailed ||
-        result.stdout !== '' ||
-        !isTurnedAway(result.stderr)
-      ) {
-        return result
-      }
+      // A command that has started has printed its start marker.
+      const failedToStart = result.exit === sshFailed && result.stdout === ''
+      if (isLast || !failedToStart || !isTurnedAway(result.stderr)) return result
 
       await pause(pauseMs, options.signal)
     }
   }
 
-  async #connection(): Promise<SharedConnection | undefined> {
-    if (!existsSync(this.#socket)) return undefined
+  async #getSharedConnection(): Promise<SharedConnection | undefined> {
+    if (!existsSync(this.#controlPath)) return undefined
 
     ensureControlDir(this.#target.controlDir)
-    this.#shared ??= SharedConnection.open(this.#socket).catch(fallBackTo(undefined))
+    this.#shared ??= SharedConnection.open(this.#controlPath).catch(fallBackTo(undefined))
 
-    const asked = this.#shared
-    const connection = await asked
+    const pendingConnection = this.#shared
+    const connection = await pendingConnection
     if (connection?.isOpen) return connection
 
-    if (this.#shared === asked) this.#shared = undefined
-    // The master process of this connection ended, but there may be a new one.
-    return connection && (await this.#connection())
+    if (this.#shared === pendingConnection) this.#shared = undefined
+    // The master process of this connection exited, but there may be a new one.
+    return connection && (await this.#getSharedConnection())
   }
 
   /**
-   * Ends a command on the machine. Uses only the existing connection: without one, `timeout` on the
-   * machine ends the command.
+   * Kills a command on the machine. Uses only the existing connection: without one, `timeout` on
+   * the machine kills the command.
    */
-  async #endThere(killLine: string): Promise<void> {
-    const shared = await this.#connection()
+  async #killRemoteCommand(killLine: string): Promise<void> {
+    const shared = await this.#getSharedConnection()
     if (!shared) return
 
     await traceCommand(

@@ -12,6 +12,15 @@ import type { SshLogin } from './ssh-login.js'
 /** A transfer without progress is aborted after this time. */
 const stallMs = 60_000
 
+const toUploadError = (machine: string, path: string, stderr: string): Error => {
+  if (/no space left on device|disk quota exceeded/i.test(stderr)) {
+    const data = { command: `upload ${path}`, said: lastLine(stderr) }
+    return problemError('disk-full', data, { machine })
+  }
+
+  return problemError('upload-incomplete', { path, stderr: stderr.trim().slice(-600) }, { machine })
+}
+
 /**
  * Sends a local file over `ssh`. It is written to a temporary file, its size is compared, then it
  * is flushed and renamed. Throws upload-incomplete if it does not arrive completely, disk-full if
@@ -19,7 +28,7 @@ const stallMs = 60_000
  * the signal's reason.
  */
 export const uploadOver = async (
-  ssh: readonly [string, ...string[]],
+  sshCommand: readonly [string, ...string[]],
   target: SshLogin,
   localPath: string,
   remotePath: string,
@@ -31,24 +40,24 @@ export const uploadOver = async (
   const { words, stdin } = scriptOnInput(
     guestScript('machine/receive-file.sh', { path: remotePath, size, mode }),
   )
-  const [program, ...rest] = ssh
+  const [command, ...args] = sshCommand
 
   await new Promise<void>((resolve, reject) => {
-    const child = spawn(program, [...rest, `${asRoot(target.user)}${pasteable(words)}`], {
+    const child = spawn(command, [...args, `${asRoot(target.user)}${pasteable(words)}`], {
       stdio: ['pipe', 'ignore', 'pipe'],
     })
     const source = createReadStream(localPath, { highWaterMark: 1 << 18 })
     let stderr = ''
     let failure: unknown
 
-    const end = (why: unknown): void => {
-      failure ??= why
+    const abort = (reason: unknown): void => {
+      failure ??= reason
       source.destroy()
       child.kill('SIGKILL')
     }
 
-    const stalled = (): void =>
-      end(
+    const onStall = (): void =>
+      abort(
         problemError(
           'upload-incomplete',
           { path: remotePath, stderr: `no progress for ${stallMs / 1000} s` },
@@ -56,26 +65,26 @@ export const uploadOver = async (
         ),
       )
 
-    let timer = setTimeout(stalled, stallMs)
-    const onAbort = (): void => end(options.signal?.reason)
+    let timer = setTimeout(onStall, stallMs)
+    const onAbort = (): void => abort(options.signal?.reason)
     options.signal?.addEventListener('abort', onAbort, { once: true })
 
-    let sent = 0
+    let sentBytes = 0
     source.on('data', (chunk) => {
-      sent += chunk.length
+      sentBytes += chunk.length
       clearTimeout(timer)
-      timer = setTimeout(stalled, stallMs)
-      options.onProgress?.(sent)
+      timer = setTimeout(onStall, stallMs)
+      options.onProgress?.(sentBytes)
     })
 
-    source.on('error', end)
+    source.on('error', abort)
     child.stdin.on('error', fallBackTo(undefined))
     child.stdin.write(stdin)
     source.pipe(child.stdin)
     child.stderr.on('data', (chunk: Buffer) => {
       stderr = (stderr + chunk.toString('utf8')).slice(-2000)
     })
-    child.on('error', end)
+    child.on('error', abort)
 
     child.on('close', (code) => {
       clearTimeout(timer)
@@ -85,11 +94,7 @@ export const uploadOver = async (
       if (code === 0) return resolve()
       if (code === sshFailed) return reject(connectionError(target, stderr, `upload ${remotePath}`))
 
-      const full = /no space left on device|disk quota exceeded/i.test(stderr)
-      const data = full
-        ? { command: `upload ${remotePath}`, said: lastLine(stderr) }
-        : { path: remotePath, stderr: stderr.trim().slice(-600) }
-      reject(problemError(full ? 'disk-full' : 'upload-incomplete', data, { machine: target.name }))
+      reject(toUploadError(target.name, remotePath, stderr))
     })
   })
 }

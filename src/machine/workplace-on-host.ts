@@ -14,68 +14,71 @@ import { lastLine, pasteable } from './process.js'
 import type { SshMachine } from './ssh.js'
 import { inPrivateDirectory, tied, type WithWorkplace, type Workplace } from './workplace.js'
 
-/** /tmp and /var can forbid programs. */
-const parent = '/usr/local'
+/** Not /tmp or /var, which can be mounted noexec. */
+const parentDir = '/usr/local'
 /** No distribution gives this number to a user (systemd's list of UIDs). */
-const user = 65533
+const uid = 65533
 /** Stays free, so that an etcd member on the same disk can write. */
 const reserveBytes = 1024 ** 3
 
 /**
- * The host may serve users. So a program has no rights, gives way to all others, and is the first
- * to end if memory runs out.
+ * The host may run production workloads. So a binary runs without privileges, at the lowest CPU and
+ * I/O priority, and is the first to be killed if memory runs out.
  */
-const harmless = [
-  ...['choom', '-n', '1000', '--', 'nice', '-n', '19', 'ionice', '-c', '2', '-n', '7'],
-  ...[
-    'setpriv',
-    `--reuid=${user}`,
-    `--regid=${user}`,
-    '--clear-groups',
-    '--no-new-privs',
-    '--',
-    'env',
-    '-i',
-    'PATH=/usr/bin:/bin',
-  ],
+const unprivilegedPrefix = [
+  ...['choom', '-n', '1000', '--'],
+  ...['nice', '-n', '19'],
+  ...['ionice', '-c', '2', '-n', '7'],
+  ...['setpriv', `--reuid=${uid}`, `--regid=${uid}`, '--clear-groups', '--no-new-privs', '--'],
+  ...['env', '-i', 'PATH=/usr/bin:/bin'],
 ]
 
-/** The directory exists as long as a session, so the host also removes it if quorate is killed. */
-const inDirectoryOn = async <T>(
+/**
+ * Runs `work` with a temporary directory on the host. It exists as long as an SSH session, so the
+ * host also removes it if quorate is killed.
+ */
+const inRemoteDirectory = async <T>(
   machine: SshMachine,
   work: (directory: string) => Promise<T>,
 ): Promise<T> => {
-  const folder = `${parent}/quorate-try-${randomBytes(6).toString('hex')}`
+  const directory = `${parentDir}/quorate-try-${randomBytes(6).toString('hex')}`
   const { child, output } = await machine.stream(
-    guestScript('machine/hold-folder.sh', { folder, user }),
+    guestScript('machine/hold-folder.sh', { folder: directory, user: uid }),
   )
-  let said = ''
+  let stderr = ''
 
   child.stderr.on('data', (chunk) => {
-    said += chunk
+    stderr += chunk
   })
 
-  const ended = once(child, 'close')
+  const closeEvent = once(child, 'close')
   try {
     if ((await output.next()).done) {
-      await ended
+      await closeEvent
       throw problemError(
         'command-failed',
-        { command: `mkdir ${folder}`, exit: child.exitCode ?? 1, stderr: lastLine(said) },
+        { command: `mkdir ${directory}`, exit: child.exitCode ?? 1, stderr: lastLine(stderr) },
         { machine: machine.name },
       )
     }
 
-    return await work(folder)
+    return await work(directory)
   } finally {
     child.stdin.end()
     await output.return(undefined)
-    await ended
+    await closeEvent
   }
 }
 
-/** Each connection gets a session. That needs no forwarding, which sshd may forbid. */
-const relayTo = async (machine: SshMachine, path: string, client: Socket): Promise<void> => {
+/**
+ * Relays a connection through its own SSH session. That avoids SSH forwarding, which sshd may
+ * forbid.
+ */
+const relayToRemoteSocket = async (
+  machine: SshMachine,
+  path: string,
+  client: Socket,
+): Promise<void> => {
   client.on('error', (error: unknown) => {
     discardError(error)
     client.destroy()
@@ -88,75 +91,91 @@ const relayTo = async (machine: SshMachine, path: string, client: Socket): Promi
   await pipeline(output, client)
 }
 
+/** Uploads a file if the disk has room for `copies` of it. Returns its path on the host. */
+const uploadFile = async (
+  machine: SshMachine,
+  localPath: string,
+  remotePath: string,
+  copies: number,
+): Promise<string> => {
+  const { size } = await stat(localPath)
+  await requireSpace(machine, { [parentDir]: { bytes: copies * size, reserveBytes } })
+  await machine.upload(localPath, remotePath, { mode: 0o755 })
+
+  return remotePath
+}
+
+/** Copies the host's installed binary if it has the same digest, and otherwise uploads it. */
+const provideBinary = async (
+  machine: SshMachine,
+  name: string,
+  localPath: string,
+  remotePath: string,
+): Promise<string> => {
+  const digest = await digestOfFile(localPath)
+  const { stdout } = await machine.sh(
+    guestScript('machine/copy-own-program.sh', { name, digest, to: remotePath }),
+  )
+
+  return stdout.includes('copied') ? remotePath : uploadFile(machine, localPath, remotePath, 1)
+}
+
 /**
- * `binaries` are the paths on this computer of the programs for this host. Those that the host does
- * not have yet are uploaded.
+ * Runs binaries in a scratch directory on a host. `binaries` are the local paths of the binaries
+ * for this host, by name. Those that the host does not have yet are uploaded.
  */
 export const onHost =
   (machine: SshMachine, binaries: Readonly<Record<string, string>>): WithWorkplace =>
   (work) =>
-    inPrivateDirectory((sockets) =>
-      inDirectoryOn(machine, async (directory) => {
-        const send = async (path: string, to: string, copies: number): Promise<string> => {
-          await requireSpace(machine, {
-            [parent]: { bytes: copies * (await stat(path)).size, reserveBytes },
-          })
-          await machine.upload(path, to, { mode: 0o755 })
-
-          return to
-        }
-
-        const pathOf = memo(async (name) => {
-          const [path, to] = [binaries[name] ?? name, `${directory}/${name}`]
-          const { stdout } = await machine.sh(
-            guestScript('machine/copy-own-program.sh', {
-              name,
-              digest: await digestOfFile(path),
-              to,
-            }),
-          )
-
-          return stdout.includes('copied') ? to : send(path, to, 1)
-        })
-
+    inPrivateDirectory((socketDir) =>
+      inRemoteDirectory(machine, async (directory) => {
+        const ensureBinary = memo((name) =>
+          provideBinary(machine, name, binaries[name] ?? name, `${directory}/${name}`),
+        )
         const servers: Server[] = []
-        let runs = 0
-        const place: Workplace = {
-          run: async (program, args, { files = {}, env = {}, ...options } = {}) => {
-            const cwd = `${directory}/run-${++runs}`
+        let runCount = 0
+
+        const runner: Workplace = {
+          run: async (binary, args, { files = {}, env = {}, ...options } = {}) => {
+            const cwd = `${directory}/run-${++runCount}`
             await machine.write(
               Object.entries(files).map(([path, content]) => ({ path: `${cwd}/${path}`, content })),
             )
 
             const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`)
-            const command = pasteable([...harmless, ...variables, await pathOf(program), ...args])
+            const binaryPath = await ensureBinary(binary)
+            const command = pasteable([...unprivilegedPrefix, ...variables, binaryPath, ...args])
             return machine.sh(
-              `mkdir -p ${cwd} && chown -hR ${user}:${user} ${cwd} && cd ${cwd} && exec ${command}`,
+              `mkdir -p ${cwd} && chown -hR ${uid}:${uid} ${cwd} && cd ${cwd} && exec ${command}`,
               options,
             )
           },
-          start: async (program, args) =>
-            (
-              await machine.stream(
-                `cd ${directory} && set -- ${pasteable([...harmless, await pathOf(program), ...args])} && { ${tied}; }`,
-              )
-            ).child,
+          start: async (binary, args) => {
+            const command = pasteable([...unprivilegedPrefix, await ensureBinary(binary), ...args])
+            const { child } = await machine.stream(
+              `cd ${directory} && set -- ${command} && { ${tied}; }`,
+            )
+            return child
+          },
           // etcd needs a copy, and another one while it defragments.
-          bring: (path) => send(path, `${directory}/${basename(path)}`, 3),
+          bring: (path) => uploadFile(machine, path, `${directory}/${basename(path)}`, 3),
           socket: async (name) => {
             const server = createServer((client) =>
-              relayTo(machine, `${directory}/${name}`, client).catch((error: unknown) => {
-                discardError(error)
-                client.destroy()
-              }),
+              relayToRemoteSocket(machine, `${directory}/${name}`, client).catch(
+                (error: unknown) => {
+                  discardError(error)
+                  client.destroy()
+                },
+              ),
             )
-
             servers.push(server)
-            await once(server.listen(join(sockets, name)), 'listening')
-            return join(sockets, name)
+
+            const localPath = join(socketDir, name)
+            await once(server.listen(localPath), 'listening')
+            return localPath
           },
         }
 
-        return work(place).finally(() => servers.map((server) => server.close()))
+        return work(runner).finally(() => servers.map((server) => server.close()))
       }),
     )

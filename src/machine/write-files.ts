@@ -9,11 +9,12 @@ import { shellQuote } from './process.js'
  */
 export const packFiles = (files: readonly FileSpec[]): Buffer => {
   const parts: Buffer[] = []
-  for (const { path, content: given, mode = 0o644 } of files) {
+  for (const { path, content: source, mode = 0o644 } of files) {
     if (/[\n\r]/.test(path) || !/^\/.*[^/]$/.test(path)) {
       throw new Error(`not the absolute path of a file, on one line: ${path}`)
     }
-    const content = typeof given === 'string' ? Buffer.from(given, 'utf8') : Buffer.from(given)
+
+    const content = typeof source === 'string' ? Buffer.from(source, 'utf8') : Buffer.from(source)
     parts.push(Buffer.from(`${mode.toString(8)} ${content.length} ${path}\n`), content)
   }
 
