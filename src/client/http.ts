@@ -123,8 +123,9 @@ export class HttpClient {
     try {
       for await (const part of call.response as AsyncIterable<Buffer>) {
         bytes += part.length
-        if (bytes > maxBodyBytes)
+        if (bytes > maxBodyBytes) {
           throw new Error(`the response is larger than ${maxBodyBytes} bytes`)
+        }
         parts.push(part)
         if (options.whileReceiving) call.extendDeadline()
       }

@@ -37,8 +37,9 @@ export const proxyInEnvironment = (url: URL, env: NodeJS.ProcessEnv): URL | unde
   const variable = url.protocol === 'https:' ? 'HTTPS_PROXY' : 'HTTP_PROXY'
   const proxy = env[variable.toLowerCase()] || env[variable]
   const exceptions = (env.no_proxy || env.NO_PROXY || '').toLowerCase().split(/[\s,]+/)
-  if (!proxy || exceptions.some((entry) => entry !== '' && matchesNoProxyEntry(entry, url)))
+  if (!proxy || exceptions.some((entry) => entry !== '' && matchesNoProxyEntry(entry, url))) {
     return undefined
+  }
 
   const address = proxy.includes('://') ? proxy : `http://${proxy}`
   // The value can contain a password, so it is not shown.

@@ -211,8 +211,9 @@ export class S3Client {
     for (let attempt = 0; ; attempt++) {
       try {
         const response = await this.#http.request(await this.#sign(request))
-        if (response.status >= 300)
+        if (response.status >= 300) {
           throw parseS3Error(response.status, response.body.toString('utf8'))
+        }
         return response
       } catch (error) {
         const delayMs = retryDelaysMs[attempt]

@@ -140,8 +140,9 @@ export const dialHosts = (machines: readonly SshMachine[], onSsh: () => void = (
         dialViaGateways(host, port, { ...options, timeoutMs }),
       ])
       route = (await Promise.race([directResponded, sleep(0, false)])) ? 'direct' : 'ssh'
-      if (route === 'ssh')
+      if (route === 'ssh') {
         directDial.then((unusedSocket) => unusedSocket.destroy(), fallBackTo(undefined))
+      }
 
       return socket
     } catch (error) {

@@ -56,8 +56,9 @@ const bootIdPath = '/proc/sys/kernel/random/boot_id'
  * socket names are scoped to a network namespace.
  */
 const readLockScope = async (): Promise<string[]> => {
-  if (existsSync(bootIdPath))
+  if (existsSync(bootIdPath)) {
     return [readFileSync(bootIdPath, 'utf8'), readlinkSync('/proc/self/ns/net')]
+  }
 
   const path = join(tmpdir(), `quorate-computer-${process.getuid?.()}`)
   await createFile(path, randomUUID())

@@ -95,16 +95,15 @@ export const runProcess = (
 
     child.on('error', (error) => {
       cleanUp()
-      if (failure !== undefined) return reject(failure)
 
       // 127 is the status with which a shell reports "command not found".
-      if (options.allowMissing) {
+      if (failure === undefined && options.allowMissing) {
         const ms = performance.now() - startedMs
         return resolve({ exit: 127, stdout: '', stderr: error.message, ms })
       }
 
       const data = { command, exit: 127, stderr: error.message }
-      reject(problemError('command-failed', data, { cause: error }))
+      reject(failure ?? problemError('command-failed', data, { cause: error }))
     })
 
     // After a timeout or an abort, do not wait for the output: another process may keep it open,

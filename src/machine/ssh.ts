@@ -314,8 +314,9 @@ export class SshMachine implements Machine {
 
     // Drop what the login shell printed before the command started.
     const markerIndex = result.stdout.indexOf(`${command.start}\n`)
-    if (markerIndex >= 0)
+    if (markerIndex >= 0) {
       result.stdout = result.stdout.slice(markerIndex + command.start.length + 1)
+    }
 
     if (result.exit === sshFailed) {
       if (!result.stderr.includes(command.mark)) {

@@ -22,7 +22,7 @@ const uid = 65533
 const reserveBytes = 1024 ** 3
 
 /**
- * The host may run production workloads. So a binary runs without privileges, at the lowest CPU and
+ * The host may run production workloads. So a binary runs without privileges, at a low CPU and
  * I/O priority, and is the first to be killed if memory runs out.
  */
 const unprivilegedPrefix = [
