@@ -1,4 +1,4 @@
-// Bundles each program in a directory of compiled modules into one file, and the parts that it
+// Bundles each entry point in a directory of compiled modules into one file, and the parts that it
 // loads later. Replaces DIST/cli/main.js and so on, and keeps the single modules for the library.
 // Reading hundreds of small files would take most of the time of a short command. The page of the
 // dashboard is bundled from src/dashboard/page into DIST/page/app.js and app.css.
@@ -11,13 +11,13 @@ import { rolldown } from 'rolldown'
 
 const dist = resolve(process.argv[2] ?? 'dist')
 
-/** Every main.js and NAME-main.js is a program. */
-const programs = readdirSync(dist, { recursive: true, encoding: 'utf8' }).filter((name) =>
+/** Every main.js and NAME-main.js is an entry point. */
+const entryPoints = readdirSync(dist, { recursive: true, encoding: 'utf8' }).filter((name) =>
   /(^|[/-])main\.js$/.test(name),
 )
 
 const input = Object.fromEntries(
-  programs.map((name) => [name.replace(/\.js$/, ''), join(dist, name)]),
+  entryPoints.map((name) => [name.replace(/\.js$/, ''), join(dist, name)]),
 )
 
 const bundle = await rolldown({ input, platform: 'node', external: /^node:/, cwd: dist })
@@ -38,17 +38,17 @@ const bundlePage = async (source) => {
     tsconfig: join(source, 'tsconfig.json'),
   })
 
-  const written = await page.write({
+  const pageBundle = await page.write({
     file: join(dist, 'page/app.js'),
     format: 'iife',
     minify: true,
   })
 
   const { colours } = await import(pathToFileURL(join(dist, 'drill/report/html/style.js')).href)
-  const own = readdirSync(source).filter((name) => name.endsWith('.css'))
+  const cssFiles = readdirSync(source).filter((name) => name.endsWith('.css'))
   const sheets = [
     new URL(import.meta.resolve('uplot/dist/uPlot.min.css')),
-    ...own.sort().map((name) => join(source, name)),
+    ...cssFiles.sort().map((name) => join(source, name)),
   ]
 
   writeFileSync(
@@ -56,27 +56,29 @@ const bundlePage = async (source) => {
     [colours, ...sheets.map((file) => readFileSync(file, 'utf8'))].join('\n'),
   )
 
-  return written.output
+  return pageBundle.output
 }
 
 const page = await bundlePage(join(import.meta.dirname, '../src/dashboard/page'))
 
-const within = `${sep}node_modules${sep}`
+const nodeModules = `${sep}node_modules${sep}`
 
-const packageOf = (module) => {
-  const start = module.lastIndexOf(within) + within.length
-  const words = module.slice(start).split(sep)
-  return join(module.slice(0, start), ...words.slice(0, words[0]?.startsWith('@') ? 2 : 1))
+const getPackageDirectory = (module) => {
+  const start = module.lastIndexOf(nodeModules) + nodeModules.length
+  const segments = module.slice(start).split(sep)
+  return join(module.slice(0, start), ...segments.slice(0, segments[0]?.startsWith('@') ? 2 : 1))
 }
 
 const modules = [...output, ...page].flatMap((file) => ('moduleIds' in file ? file.moduleIds : []))
-const packages = [...new Set(modules.filter((id) => id.includes(within)).map(packageOf))].sort()
+const packages = [
+  ...new Set(modules.filter((id) => id.includes(nodeModules)).map(getPackageDirectory)),
+].sort()
 
-const notice = (directory) => {
+const renderNotice = (directory) => {
   const { name, version, license } = JSON.parse(
     readFileSync(join(directory, 'package.json'), 'utf8'),
   )
-  const file = readdirSync(directory).find((one) => /^licen[cs]e/i.test(one))
+  const file = readdirSync(directory).find((entry) => /^licen[cs]e/i.test(entry))
   if (file === undefined && license === undefined) {
     throw new Error(`${name} has no licence: it cannot be part of a program`)
   }
@@ -84,4 +86,7 @@ const notice = (directory) => {
   return `${name} ${version} (${license})\n\n${file === undefined ? '' : readFileSync(join(directory, file), 'utf8').trim()}\n`
 }
 
-writeFileSync(join(dist, 'THIRD-PARTY.txt'), packages.map(notice).join(`\n${'-'.repeat(80)}\n\n`))
+writeFileSync(
+  join(dist, 'THIRD-PARTY.txt'),
+  packages.map(renderNotice).join(`\n${'-'.repeat(80)}\n\n`),
+)

@@ -43,8 +43,8 @@ const layers = [
 ]
 
 /**
- * Without such an export, no index would have the content of the file, and nothing would report
- * that.
+ * The export suffix that each feature file needs. Without it, the indexes would silently omit the
+ * file.
  */
 const requiredExports = { problems: 'Codes', settings: 'Settings', check: 'Checks' }
 
@@ -59,11 +59,11 @@ const requireExports = (sources) => {
 }
 
 /**
- * @type {(sources: Sources, place: RegExp, pattern: RegExp) => { file: string, groups: string[] }[]}
+ * @type {(sources: Sources, pathPattern: RegExp, pattern: RegExp) => { file: string, groups: string[] }[]}
  */
-const matchesIn = (sources, place, pattern) =>
+const findMatches = (sources, pathPattern, pattern) =>
   Object.keys(sources)
-    .filter((file) => place.test(file))
+    .filter((file) => pathPattern.test(file))
     .sort()
     .flatMap((file) =>
       [...sources[file].matchAll(pattern)].map(([, ...groups]) => ({ file, groups })),
@@ -76,10 +76,10 @@ const importPath = (index, file) =>
     .replace(/\.ts$/, '.js')
 
 /** @type {(sources: Sources) => Sources} */
-const problemIndexes = (sources) => {
-  const place = /^(model\/codes\/|features\/[\w-]+\/problems[./])/
-  const problems = matchesIn(sources, place, /^ {2}'(Q\d+) ([^']*)':/gm)
-  const homes = new Map()
+const renderProblemIndexes = (sources) => {
+  const pathPattern = /^(model\/codes\/|features\/[\w-]+\/problems[./])/
+  const problems = findMatches(sources, pathPattern, /^ {2}'(Q\d+) ([^']*)':/gm)
+  const definingFiles = new Map()
 
   for (const { file, groups } of problems) {
     const key = groups.join(' ')
@@ -87,15 +87,17 @@ const problemIndexes = (sources) => {
       throw new Error(`src/${file}: '${key}' must have the form 'Q4002 cluster-locked'`)
     }
 
-    for (const word of groups) {
-      if (homes.has(word)) {
-        throw new Error(`${word} is defined twice: in src/${homes.get(word)} and in src/${file}`)
+    for (const codeOrName of groups) {
+      if (definingFiles.has(codeOrName)) {
+        throw new Error(
+          `${codeOrName} is defined twice: in src/${definingFiles.get(codeOrName)} and in src/${file}`,
+        )
       }
-      homes.set(word, file)
+      definingFiles.set(codeOrName, file)
     }
   }
 
-  const texts = matchesIn(sources, place, /^export const (\w+Codes)(?:: CodeEntries)? = /gm)
+  const texts = findMatches(sources, pathPattern, /^export const (\w+Codes)(?:: CodeEntries)? = /gm)
   const byCode = problems.map(({ groups }) => groups).sort(([a], [b]) => a.localeCompare(b))
   return {
     'model/problem-codes.ts': `${note}/** The code of each problem, without the texts, which are loaded only when a problem is shown. */
@@ -116,8 +118,8 @@ export type ProblemName = keyof typeof problemCodes
 }
 
 /** @type {(sources: Sources) => string} */
-const phaseIndex = (sources) => {
-  const calls = matchesIn(sources, /\.ts$/, /\bphase\(\s*'([\w/-]+)'/g)
+const renderPhaseIndex = (sources) => {
+  const calls = findMatches(sources, /\.ts$/, /\bphase\(\s*'([\w/-]+)'/g)
   const lines = [...new Set(calls.map(({ groups: [id] }) => id))].sort().map((id) => `  '${id}',\n`)
   return `${note}/** The ids in calls of \`phase\`. A dependency on a phase outside of the run counts as met, so a misspelt one must not compile. */
 export const phaseIds = [
@@ -129,17 +131,17 @@ export type PhaseId = (typeof phaseIds)[number] | \`\${string}/machine\`
 }
 
 /** @type {(sources: Sources, layer: (typeof layers)[number]) => string} */
-const layerIndex = (sources, { index, part, pattern, name, isList }) => {
-  const found = matchesIn(sources, new RegExp(`^features/[\\w-]+/${part}[./]`), pattern)
-  const namesOf = (exports) => exports.map(({ groups: [exported] }) => exported)
-  const imports = [...new Set(found.map(({ file }) => file))].map(
+const renderLayerIndex = (sources, { index, part, pattern, name, isList }) => {
+  const matches = findMatches(sources, new RegExp(`^features/[\\w-]+/${part}[./]`), pattern)
+  const listNames = (exports) => exports.map(({ groups: [exported] }) => exported)
+  const imports = [...new Set(matches.map(({ file }) => file))].map(
     (file) =>
-      `import { ${namesOf(found.filter((match) => match.file === file)).join(', ')} } from '${importPath(index, file)}'\n`,
+      `import { ${listNames(matches.filter((match) => match.file === file)).join(', ')} } from '${importPath(index, file)}'\n`,
   )
 
   const value = isList
-    ? `[${namesOf(found).join(', ')}].flat()`
-    : `{ ${namesOf(found)
+    ? `[${listNames(matches).join(', ')}].flat()`
+    : `{ ${listNames(matches)
         .map((exported) => `...${exported}`)
         .join(', ')} }`
 
@@ -154,9 +156,9 @@ const layerIndex = (sources, { index, part, pattern, name, isList }) => {
 export const indexesOf = (sources) => {
   requireExports(sources)
   return {
-    ...problemIndexes(sources),
-    'plan/phase-ids.ts': phaseIndex(sources),
-    ...Object.fromEntries(layers.map((layer) => [layer.index, layerIndex(sources, layer)])),
+    ...renderProblemIndexes(sources),
+    'plan/phase-ids.ts': renderPhaseIndex(sources),
+    ...Object.fromEntries(layers.map((layer) => [layer.index, renderLayerIndex(sources, layer)])),
   }
 }
 

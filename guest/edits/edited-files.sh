@@ -1,7 +1,8 @@
 #!/bin/sh
-# Prints the paths of the files that differ from their records. Run over SSH.
-#   records  the folder with the files as quorate last wrote them
+# Prints the paths of the files that differ from their records. Runs over SSH.
+#   records  the directory with the files as quorate last wrote them
 : "${records:?}"
+
 [ -d "$records" ] || exit 0
 find "$records" -type f -printf '/%P\n' | sort | while IFS= read -r path; do
   [ ! -f "$path" ] || cmp -s "$path" "$records$path" || echo "$path"

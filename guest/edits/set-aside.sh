@@ -1,9 +1,11 @@
 #!/bin/sh
-# Copies files that are about to be replaced, each to its own path below a folder. Run over SSH. Fails if a copy is not complete.
+# Copies files that are about to be replaced, each to its own path below a directory. Runs over SSH.
+# Fails if a copy is not complete.
 #   folder  only root can read it
 #   paths   absolute paths, one per line
 : "${folder:?}" "${paths:?}"
 set -ef
+
 umask 077
 mkdir -p "$folder"
 IFS='

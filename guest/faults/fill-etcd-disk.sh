@@ -14,7 +14,12 @@ inject() {
 
 effect() {
   on_image || { echo 'the member has no disk of its own'; return 1; }
-  if dd if=/dev/zero of="$data_dir/probe" bs=4096 count=1 2>/dev/null; then rm -f "$data_dir/probe"; echo 'there is still room'; return 1; fi
+  if dd if=/dev/zero of="$data_dir/probe" bs=4096 count=1 2>/dev/null; then
+    rm -f "$data_dir/probe"
+    echo 'there is still room'
+    return 1
+  fi
+
   rm -f "$data_dir/probe"
   echo "a write of 4 KiB is refused: $(df -k --output=avail "$data_dir" | tail -n 1 | tr -d ' ') KiB left; etcd $(pids etcd | head -n 1 | grep . || echo 'has ended')"
 }

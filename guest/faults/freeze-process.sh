@@ -1,5 +1,6 @@
 #!/bin/sh
-# Freezes every process of a program with SIGSTOP. The kernel keeps its connections open and accepts new ones, but nothing responds.
+# Freezes every process of a component with SIGSTOP. The kernel keeps its connections open and
+# accepts new ones, but nothing responds.
 . ./program.sh
 
 inject() { find_processes && signal_remembered STOP processes; }
@@ -7,10 +8,10 @@ inject() { find_processes && signal_remembered STOP processes; }
 effect() {
   [ -s processes ] || { echo 'not started'; return 1; }
   stopped=
-  while read -r p at; do
-    same "$p" "$at" || { echo "$program $p has ended"; return 1; }
-    [ "$state" = T ] || { echo "$program $p is in state $state"; return 1; }
-    stopped="$stopped${stopped:+, }$p"
+  while read -r target_pid started_at; do
+    same "$target_pid" "$started_at" || { echo "$program $target_pid has ended"; return 1; }
+    [ "$state" = T ] || { echo "$program $target_pid is in state $state"; return 1; }
+    stopped="$stopped${stopped:+, }$target_pid"
   done < processes
   echo "$program $stopped in state T"
 }
@@ -22,14 +23,15 @@ undo() {
 }
 
 undone() {
-  found=
-  for p in $(program_pids); do
-    stat_of "$p" || continue
-    [ "$state" != T ] || { echo "$program $p is stopped"; return 1; }
-    found="$p runs, state $state"
+  description=
+  for target_pid in $(program_pids); do
+    stat_of "$target_pid" || continue
+    [ "$state" != T ] || { echo "$program $target_pid is stopped"; return 1; }
+    description="$target_pid runs, state $state"
   done
-  [ -n "$found" ] || { echo "no process of $program runs"; return 1; }
-  echo "$program $found"
+
+  [ -n "$description" ] || { echo "no process of $program runs"; return 1; }
+  echo "$program $description"
 }
 
 "$1"

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Sends a signal that ends every process of a program: KILL as in a crash, TERM as in a clean stop. systemd or kubelet restarts the program.
+# Terminates every process of a component with a signal: KILL as in a crash, TERM as in a clean
+# stop. systemd or the kubelet restarts the component.
 : "${signal:?}"
 . ./program.sh
 

@@ -6,9 +6,13 @@
 has_virtual_ip() { ip -o -4 addr show | grep -qF " $virtual_ip/32 "; }
 
 inject() {
-  device=$(ip -o -4 addr show | awk -v a="$address" '{ split($4, x, "/"); if (x[1] == a) { print $2; exit } }')
+  device=$(
+    ip -o -4 addr show |
+      awk -v a="$address" '{ split($4, x, "/"); if (x[1] == a) { print $2; exit } }'
+  )
   ip addr add "$virtual_ip/32" dev "$device" || return 1
-  arping -q -U -c 3 -w 3 -I "$device" "$virtual_ip" || arping -q -A -c 3 -w 3 -I "$device" "$virtual_ip" || true
+  arping -q -U -c 3 -w 3 -I "$device" "$virtual_ip" ||
+    arping -q -A -c 3 -w 3 -I "$device" "$virtual_ip" || true
 }
 
 effect() {

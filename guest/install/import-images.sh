@@ -1,15 +1,19 @@
 #!/bin/sh
-# Imports image archives into containerd's store on a host, and removes them. Runs over SSH. After an interruption, another run continues.
-# While containerd is not running, a second one does it with only the plugins that importing needs: the real one has no configuration yet.
+# Imports image archives into containerd's store on a host, and removes them. Runs over SSH. An
+# interrupted run can be repeated.
+# While containerd is not running, a second one does it with only the plugins that importing needs:
+# the real one has no configuration yet.
 #   archives   paths, separated by spaces
-#   tags       images that containerd already has under another name, one per line: the current name and the new one
+#   tags       images that containerd already has under another name, one per line: the current name
+#              and the new one
 #   pinned     all images of the bundle that this machine uses, one per line
 #   owner      label on these images. A cluster and those that it hosts can use the same image
-#   programs   folder with programs that are uploaded, but not installed yet
+#   programs   directory with binaries that are uploaded, but not installed yet
 : "${archives?}" "${tags?}" "${pinned?}" "${owner:?}" "${programs:?}"
 set -eu
+
 export PATH="$programs:/usr/local/bin:$PATH" CONTAINERD_SUPPRESS_DEPRECATION_WARNINGS=true
-run=$(mktemp -d /run/quorate-import.XXXXXX)
+run_dir=$(mktemp -d /run/quorate-import.XXXXXX)
 pid=
 # shellcheck disable=SC2317 # called by trap
 finish() {
@@ -17,29 +21,30 @@ finish() {
     kill "$pid" 2>/dev/null || true
     wait "$pid" 2>/dev/null || true
   fi
-  rm -rf "$run"
+  rm -rf "$run_dir"
 }
+
 trap finish EXIT
 
 if systemctl is-active -q containerd; then
   socket=/run/containerd/containerd.sock
 else
-  socket=$run/c.sock
-  cat > "$run/config.toml" <<END
+  socket=$run_dir/c.sock
+  cat > "$run_dir/config.toml" <<END
 version = 3
 root = "/var/lib/containerd"
-state = "$run/state"
+state = "$run_dir/state"
 disabled_plugins = ["io.containerd.cri.v1.images", "io.containerd.cri.v1.runtime", "io.containerd.grpc.v1.cri"]
 [grpc]
 address = "$socket"
 END
-  containerd --config "$run/config.toml" > "$run/log" 2>&1 &
+  containerd --config "$run_dir/config.toml" > "$run_dir/log" 2>&1 &
   pid=$!
   tries=0
   until [ -S "$socket" ]; do
     tries=$((tries + 1))
     if [ $tries -ge 1200 ]; then
-      cat "$run/log" >&2
+      cat "$run_dir/log" >&2
       exit 1
     fi
     sleep 0.05
@@ -48,22 +53,28 @@ fi
 
 images() { ctr --address "$socket" --namespace k8s.io images "$@"; }
 
-# containerd 1.6, which an adopted node may have, knows no other way to import.
-[ -z "$archives" ] || here=$(images import --help | grep -om 1 -e --local || true)
+# An adopted node may have containerd 1.6, which has no --local and always imports that way.
+[ -z "$archives" ] || local_flag=$(images import --help | grep -om 1 -e --local || true)
 for archive in $archives; do
   # shellcheck disable=SC2086 # a flag, or none
-  images import $here "$archive" > /dev/null
+  images import $local_flag "$archive" > /dev/null
   rm -f "$archive"
 done
+
 echo "$tags" | while read -r present new; do
   [ -z "$new" ] || images tag --force "$present" "$new" > /dev/null
 done
 
-# If the disk is nearly full, the kubelet deletes unused images that are not pinned. This host may have no access to a registry that has them. The
-# images of the previous bundle are released if no other cluster uses them. Labels distinguish them from those that the owner of the host pinned.
+# If the disk is nearly full, the kubelet deletes unused images that are not pinned. This host may
+# have no access to a registry that has them. The images of the previous bundle are released if no
+# other cluster uses them. Labels distinguish them from those that the user pinned.
 for image in $(images ls -q "labels.\"$owner\"==bundle"); do
   if echo "$pinned" | grep -qxF "$image"; then continue; fi
   images label "$image" "$owner=" > /dev/null
-  images ls "name==$image" | grep -q 'quorate[^ ,=]*=bundle' || images label "$image" io.cri-containerd.pinned= > /dev/null
+  images ls "name==$image" | grep -q 'quorate[^ ,=]*=bundle' ||
+    images label "$image" io.cri-containerd.pinned= > /dev/null
 done
-for image in $pinned; do images label "$image" "$owner=bundle" io.cri-containerd.pinned=pinned > /dev/null; done
+
+for image in $pinned; do
+  images label "$image" "$owner=bundle" io.cri-containerd.pinned=pinned > /dev/null
+done

@@ -1,13 +1,16 @@
 #!/bin/sh
-# Replaces the installed programs with the uploaded ones. Running programs keep the previous file until they restart. Runs over SSH. After
-# an interruption, another run continues.
-#   from    folder of the upload. Contains `root` with the programs, `versions`, and the stamp `bundle`
+# Replaces the installed binaries with the uploaded ones. Running processes keep the previous file
+# until they restart. Runs over SSH. An interrupted run can be repeated.
+#   from    directory of the upload. Contains `root` with the binaries, `versions`, and the stamp
+#           `bundle`
 #   stamp   path of the stamp that records the installed bundle
 : "${from:?}" "${stamp:?}"
 set -eu
+
 [ -e "$from/bundle" ] || { echo 'the upload is not complete' >&2; exit 1; }
 
-# From here on, programs of both bundles may be installed. If this run is interrupted, a return to the previous bundle replaces them again.
+# From here on, binaries of both bundles may be installed. If this run is interrupted, a return to
+# the previous bundle replaces them again.
 rm -f "$stamp"
 if [ -d "$from/root" ]; then
   cd "$from/root"
@@ -16,6 +19,7 @@ if [ -d "$from/root" ]; then
     mv -f "$file" "/$file"
   done
 fi
+
 mkdir -p /usr/local/share/quorate "${stamp%/*}"
 [ ! -e "$from/versions" ] || mv -f "$from/versions" /usr/local/share/quorate/versions
 mv -f "$from/bundle" "$stamp"

@@ -1,14 +1,19 @@
 #!/bin/sh
-# Installs the packages that this host lacks. The services of new packages stay off until they are configured; every other service
-# of the host keeps running. Requires the functions of guest/packages.
-#   wanted   one line for each group: programs, services or -, packages. Commas separate programs and services. A package A|B is the first
-#            that the distribution has
-#   archive  a repository from guest/lab/pack-repository.sh, which is used instead of those of the host. Empty = none
+# Installs the packages that this host lacks. The services of new packages stay off until they are
+# configured; every other service of the host keeps running. Requires the functions of
+# guest/packages.
+#   wanted   one line for each group: binaries, services or -, packages. Commas separate binaries
+#            and services. A package A|B is the first that the distribution has
+#   archive  a repository from guest/lab/pack-repository.sh, which is used instead of those of the
+#            host. Empty = none
 : "${wanted:?}" "${archive?}"
 set -eu
+
 state=/var/lib/quorate
-# Services that are masked during the installation. If this script is killed or the host reboots, they stay off, and the next run cleans up.
-mark=$state/new-services
+
+# Services that are masked during the installation. If this script is killed or the host reboots,
+# they stay off, and the next run cleans up.
+masked_list=$state/new-services
 installed=$state/before/packages # with their services, for `quorate leave`
 mkdir -p $state
 
@@ -16,42 +21,48 @@ finish() {
   while read -r unit; do
     systemctl unmask --quiet "$unit" || true
     systemctl disable --quiet "$unit" 2>/dev/null || true
-  done < "$mark"
-  rm -f "$mark"
+  done < "$masked_list"
+  rm -f "$masked_list"
 }
 
 missing=
 record=
-: > "$mark.next"
-if [ -e "$mark" ]; then
+: > "$masked_list.next"
+if [ -e "$masked_list" ]; then
   missing=$(packages_resume)
-  if [ -z "$missing" ]; then finish; else cat "$mark" > "$mark.next"; fi
+  if [ -z "$missing" ]; then finish; else cat "$masked_list" > "$masked_list.next"; fi
 fi
 
 while read -r programs units packages; do
-  lacks=
-  for program in $(echo "$programs" | tr , ' '); do command -v "$program" > /dev/null 2>&1 || lacks=yes; done
-  [ -z "$lacks" ] && continue
+  is_missing=
+  for program in $(echo "$programs" | tr , ' '); do
+    command -v "$program" > /dev/null 2>&1 || is_missing=yes
+  done
+
+  [ -z "$is_missing" ] && continue
   missing="$missing $packages"
-  # Packages and services that exist already belong to the owner of the host.
-  new=
+
+  # Packages and services that exist already belong to the user.
+  new_packages=
   # shellcheck disable=SC2086 # a list
-  for package in $(packages_named $packages); do package_is_installed "$package" || new="$new $package"; done
-  [ -z "$new" ] || record="$record$units$new
+  for package in $(packages_named $packages); do
+    package_is_installed "$package" || new_packages="$new_packages $package"
+  done
+  [ -z "$new_packages" ] || record="$record$units$new_packages
 "
   for unit in $(echo "$units" | tr , ' '); do
-    [ "$unit" = - ] || systemctl cat "$unit" > /dev/null 2>&1 || echo "$unit" >> "$mark.next"
+    [ "$unit" = - ] || systemctl cat "$unit" > /dev/null 2>&1 || echo "$unit" >> "$masked_list.next"
   done
 done << END
 $wanted
 END
 if [ -z "$missing" ]; then
-  rm -f "$mark.next"
+  rm -f "$masked_list.next"
   exit 0
 fi
 
-mv "$mark.next" "$mark"
-while read -r unit; do systemctl mask --quiet "$unit" 2>/dev/null; done < "$mark"
+mv "$masked_list.next" "$masked_list"
+while read -r unit; do systemctl mask --quiet "$unit" 2>/dev/null; done < "$masked_list"
 
 if [ -n "$archive" ]; then
   repository=${archive%.tar}
@@ -59,7 +70,9 @@ if [ -n "$archive" ]; then
   mkdir -p "$repository/lists/partial"
   tar -xf "$archive" -C "$repository"
   echo "deb [trusted=yes] file:$repository ./" > "$repository/sources.list"
-  # Like its root file system, the packages of a lab machine are written without waiting for the disk after each file.
+
+  # Like its root file system, the packages of a lab machine are written without waiting for the
+  # disk after each file.
   cat > "$repository/apt.conf" << END
 Dir::Etc::SourceList "$repository/sources.list";
 Dir::Etc::SourceParts "-";

@@ -1,19 +1,22 @@
 #!/bin/sh
-# Prints a line for each folder: `space FOLDER BYTES DISK MOUNT`, with the free space, and where its file system is and is mounted. A folder that
-# does not exist yet will be on the file system of its parent.
+# Prints a line for each directory: `space DIRECTORY BYTES DISK MOUNT`, with the free space, and
+# where its file system is and is mounted. A directory that does not exist yet will be on the file
+# system of its parent.
 #   folders   separated by spaces
 : "${folders:?}"
-for folder in $folders; do
-  there=$folder
-  while [ ! -e "$there" ]; do
-    there=${there%/*}
-    there=${there:-/}
+
+for directory in $folders; do
+  existing_path=$directory
+  while [ ! -e "$existing_path" ]; do
+    existing_path=${existing_path%/*}
+    existing_path=${existing_path:-/}
   done
-  df -P -B1 "$there" | {
+
+  df -P -B1 "$existing_path" | {
     read -r _
     read -r disk _ _ free _ mount
     # File systems in memory have names like tmpfs, which others have, too.
     case $disk in /*) ;; *) disk=$mount ;; esac
-    echo "space $folder $free $disk $mount"
+    echo "space $directory $free $disk $mount"
   }
 done

@@ -1,6 +1,7 @@
 #!/bin/sh
 # Connects standard input and output to the Unix socket $path, until either side ends.
 : "${path:?}"
+
 # shellcheck disable=SC2016 # Perl
 exec perl -MIO::Socket::UNIX -e '
   my $socket = IO::Socket::UNIX->new(shift) or exit 1;

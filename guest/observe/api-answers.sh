@@ -1,6 +1,8 @@
 #!/bin/sh
-# Requests /readyz several times, each over a new connection, as the programs of a node do. Run over SSH on nodes.
-# Prints for each request a line "try STATUS ERROR" and the certificates of the API server, which identify it:
+# Requests /readyz several times, each over a new connection, as the components of a node do. Runs
+# over SSH on nodes.
+# Prints for each request a line "try STATUS ERROR" and the certificates of the API server, which
+# identify it:
 # as PEM, or as a line "handshake HEX" with the Certificate message of TLS.
 #   url       the API, as this node reaches it
 #   ca        file with the CA of the cluster
@@ -39,4 +41,5 @@ while [ "$tries" -gt 0 ]; do
     *) request_with_trace | summarize_trace ;;
   esac
 done
+
 exit 0

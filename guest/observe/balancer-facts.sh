@@ -1,18 +1,23 @@
 #!/bin/sh
-# Prints the state of a load balancer, one fact per line with its name first, then the statistics of haproxy. Run over SSH.
+# Prints the state of a load balancer, one fact per line with its name first, then the statistics of
+# haproxy. Runs over SSH.
 #   proxy    its systemd service, or the name of its process if it is no service
 #   config   configuration file of the proxy
-#   socket   stats socket of haproxy, or empty
-#   manager  facts.sh of the program that moves the virtual IP, with its parameters, or empty
+#   socket   haproxy stats socket, or empty
+#   manager  facts.sh of the virtual IP manager, with its parameters, or empty
 : "${proxy:?}" "${config?}" "${socket?}" "${manager?}"
+
 exec 2>/dev/null
+
 state_of() {
   case $1 in
     *.service) systemctl is-active "$1" ;;
     *) if grep -qsx "$1" /proc/[0-9]*/comm; then echo active; else echo inactive; fi ;;
   esac
 }
+
 echo "unit $(state_of "$proxy")"
+
 # Before anything that may wait, so that all balancers report their addresses at the same moment.
 echo "ip $(ip -j -4 addr show)"
 echo "ip6 $(ip -j -6 addr show scope global)"
@@ -24,6 +29,9 @@ echo stat
 if command -v socat > /dev/null; then
   echo 'show stat' | socat -t 2 - "UNIX-CONNECT:$socket"
 else
-  perl -MIO::Socket::UNIX -e 'alarm 2; $s = IO::Socket::UNIX->new(shift) or exit; print $s "show stat\n"; print <$s>' "$socket"
+  perl -MIO::Socket::UNIX \
+    -e 'alarm 2; $s = IO::Socket::UNIX->new(shift) or exit; print $s "show stat\n"; print <$s>' \
+    "$socket"
 fi
+
 exit 0

@@ -1,7 +1,9 @@
 #!/bin/sh
-# Prints all certificates that programs on this machine use, each as `file PATH` followed by the PEM text. Never prints keys.
+# Prints all certificates that components on this machine use, each as `file PATH` followed by the
+# PEM text. Never prints keys.
 
-# in_use PATH: whether it is one of kubeadm's or quorate's, or a static pod or a service names it. Others may be old copies.
+# in_use PATH: whether it is one of kubeadm's or quorate's, or a static pod or a service names it.
+# Others may be old copies.
 in_use() {
   case ${1#/etc/kubernetes/} in
     admin.conf | kubelet.conf | controller-manager.conf | scheduler.conf) ;;
@@ -15,7 +17,9 @@ in_use() {
 }
 
 # Kubespray makes pki a link.
-find /etc/kubernetes/pki/ /etc/haproxy/ca.crt /var/lib/kubelet/pki/kubelet.crt /var/lib/kubelet/pki/kubelet-client-current.pem -name '*.crt' -o -name '*-current.pem' 2>/dev/null |
+find /etc/kubernetes/pki/ /etc/haproxy/ca.crt /var/lib/kubelet/pki/kubelet.crt \
+  /var/lib/kubelet/pki/kubelet-client-current.pem -name '*.crt' \
+  -o -name '*-current.pem' 2>/dev/null |
   while read -r file; do
     in_use "$file" || continue
     echo "file $file"

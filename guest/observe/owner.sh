@@ -1,6 +1,6 @@
 #!/bin/sh
 # Prints the cluster that owns this machine, or nothing:
-#   authority DIGEST   sha256 of the certificate of the cluster's authority, the first one in its file
+#   authority DIGEST   SHA-256 of the cluster's CA certificate, the first one in its file
 #   name NAME          absent if quorate did not create the cluster
 #   applied JSON       the last change, on machines that store it
 #   intended JSON      the last change that was begun
@@ -11,9 +11,11 @@ if [ -e /etc/quorate/cluster ]; then
 elif [ -e /etc/kubernetes/pki/ca.crt ]; then
   echo "authority $(sed '/-END CERTIFICATE-/q' /etc/kubernetes/pki/ca.crt | sha256sum | cut -c1-64)"
 fi
+
 for record in applied intended; do
   [ ! -e /etc/quorate/$record.json ] || printf '%s %s\n' $record "$(cat /etc/quorate/$record.json)"
 done
+
 flags=/var/lib/kubelet/kubeadm-flags.env
 if [ -e $flags ]; then
   sed -n 's/.*--hostname-override=\([^ "]*\).*/node \1/p' $flags

@@ -1,6 +1,6 @@
 #!/bin/sh
-# What other scripts need from a package manager, for apt. dnf.sh has the same functions. All take the names of Debian, where A|B is the first
-# package that the distribution has.
+# The package manager interface of the other scripts, implemented for apt. dnf.sh has the same
+# functions. All take Debian package names, where A|B means the first that the distribution has.
 
 # The names on this host, with all alternatives.
 packages_named() { echo "$*" | tr '|' ' '; }
@@ -13,7 +13,8 @@ packages_server() {
     apt-get indextargets --format '$(URI)' | sed -n 's,^https*://\([^/:]*\).*,\1,p' | head -n 1
 }
 
-# Completes an interrupted installation. If it cannot, it prints what the next installation needs as an argument.
+# Completes an interrupted installation. If it cannot, it prints what the next installation needs as
+# an argument.
 packages_resume() {
   # Some packages were unpacked before those that they depend on.
   DEBIAN_FRONTEND=noninteractive dpkg --configure -a >&2 || echo --fix-broken
@@ -22,50 +23,72 @@ packages_resume() {
 apt_install() {
   chosen=
   for names; do
-    while [ "$names" != "${names#*|}" ] && ! LC_ALL=C apt-cache policy "${names%%|*}" | grep -q 'Candidate: [0-9]'; do names=${names#*|}; done
+    while [ "$names" != "${names#*|}" ] &&
+      ! LC_ALL=C apt-cache policy "${names%%|*}" | grep -q 'Candidate: [0-9]'; do
+      names=${names#*|}
+    done
     chosen="$chosen ${names%%|*}"
   done
+
   # needrestart would restart services of the host after an upgrade of a library.
   # shellcheck disable=SC2086 # a list of packages
   DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 \
-    apt-get install -y -qq --no-install-recommends --no-remove -o DPkg::Lock::Timeout=120 $chosen < /dev/null >&2
+    apt-get install -y -qq --no-install-recommends --no-remove \
+    -o DPkg::Lock::Timeout=120 $chosen < /dev/null >&2
 }
-# Waits for another program that updates the lists of packages, for example after a boot. apt itself waits only for the lock of dpkg.
+
+# Waits for another process that updates the lists of packages, for example after a boot. apt itself
+# waits only for the lock of dpkg.
 apt_update() {
   for _ in 1 2 3 4 5 6 7 8 9 10 11 12; do
-    said=$(LC_ALL=C apt-get update -qq 2>&1) && return
-    case $said in *'Could not get lock'*) sleep 10 ;; *) break ;; esac
+    output=$(LC_ALL=C apt-get update -qq 2>&1) && return
+    case $output in *'Could not get lock'*) sleep 10 ;; *) break ;; esac
   done
-  echo "$said" >&2
+
+  echo "$output" >&2
   return 1
 }
+
 packages_install() { apt_install "$@" || { apt_update && apt_install "$@"; }; }
 
-# Reads the lists of all repositories. Fails if one does not answer.
-packages_refresh() { timeout 120 apt-get update -qq -o APT::Update::Error-Mode=any < /dev/null > /dev/null 2>&1; }
+# Reads the lists of all repositories. Fails if one does not respond.
+packages_refresh() {
+  timeout 120 apt-get update -qq -o APT::Update::Error-Mode=any < /dev/null > /dev/null 2>&1
+}
 
 # The installed packages that were built from one source package.
 # shellcheck disable=SC2016 # a format of dpkg
 packages_of_source() { dpkg-query -W -f '${source:Package} ${Package}\n' | sed -n "s/^$1 //p"; }
 
-# Prints the lines Inst and Conf of install/newer-packages.sh, for those of the packages that are installed.
+# Prints the lines Inst and Conf of install/newer-packages.sh, for those of the packages that are
+# installed.
 packages_newer() {
   # shellcheck disable=SC2016 # a format of dpkg
-  installed=$(dpkg-query -W -f '${db:Status-Status} ${Package}\n' "$@" 2> /dev/null | sed -En 's/^(installed|unpacked|half-|triggers-)\S* //p')
+  installed=$(
+    dpkg-query -W -f '${db:Status-Status} ${Package}\n' "$@" 2> /dev/null |
+      sed -En 's/^(installed|unpacked|half-|triggers-)\S* //p'
+  )
   [ -n "$installed" ] || return 0
   # shellcheck disable=SC2086 # a list
-  changes=$(apt-get install --simulate -y --only-upgrade --no-remove --no-install-recommends $installed < /dev/null) || return
+  changes=$(
+    apt-get install --simulate -y --only-upgrade --no-remove \
+      --no-install-recommends $installed < /dev/null
+  ) || return
   echo "$changes" | sed -n '/^Inst /p; /^Conf /p'
 }
 
 # The configuration files belong to quorate, so new ones of a package are not used.
 packages_upgrade() {
-  DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 apt-get install -y -q --only-upgrade --no-remove --no-install-recommends \
-    -o DPkg::Lock::Timeout=120 -o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold "$@"
+  DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 apt-get install -y -q --only-upgrade \
+    --no-remove --no-install-recommends \
+    -o DPkg::Lock::Timeout=120 -o Dpkg::Options::=--force-confdef \
+    -o Dpkg::Options::=--force-confold "$@"
 }
+
 # Does all that `packages_upgrade` can do before a service stops.
 packages_download() {
-  DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 dpkg --force-confdef --force-confold --configure -a && packages_upgrade --download-only "$@"
+  DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 dpkg --force-confdef --force-confold \
+    --configure -a && packages_upgrade --download-only "$@"
 }
 
 packages_have_edits() { dpkg --verify "$@" 2> /dev/null | grep -q '^..5.* c /'; }

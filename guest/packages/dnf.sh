@@ -21,7 +21,8 @@ if ! command -v apt-get > /dev/null 2>&1 && command -v dnf > /dev/null 2>&1; the
 
   packages_server() {
     grep -qs '^proxy *= *[a-z]' /etc/dnf/dnf.conf ||
-      sed -En 's,^(baseurl|mirrorlist|metalink) *= *https?://([^/:]*).*,\2,p' /etc/yum.repos.d/*.repo | head -n 1
+      sed -En 's,^(baseurl|mirrorlist|metalink) *= *https?://([^/:]*).*,\2,p' \
+      /etc/yum.repos.d/*.repo | head -n 1
   }
 
   # rpm installs each package completely or not at all.
@@ -31,14 +32,25 @@ if ! command -v apt-get > /dev/null 2>&1 && command -v dnf > /dev/null 2>&1; the
   packages_install() {
     # shellcheck disable=SC2046 # a list
     dnf_yes install $(packages_named "$@") && return
-    case " $* " in *' age '*) echo 'age is in the repository EPEL: dnf install epel-release' >&2 ;; esac
-    case " $* " in *' pacemaker '*) echo 'Pacemaker is in the repository HighAvailability: dnf config-manager --set-enabled highavailability' >&2 ;; esac
+    case " $* " in
+      *' age '*) echo 'age is in the repository EPEL: dnf install epel-release' >&2 ;;
+    esac
+    case " $* " in
+      *' pacemaker '*)
+        echo 'Pacemaker is in the repository HighAvailability: dnf config-manager --set-enabled highavailability' >&2
+        ;;
+    esac
     return 1
   }
 
-  packages_refresh() { timeout 120 dnf --assumeyes --quiet --refresh --setopt='*.skip_if_unavailable=False' makecache < /dev/null > /dev/null 2>&1; }
+  packages_refresh() {
+    timeout 120 dnf --assumeyes --quiet --refresh --setopt='*.skip_if_unavailable=False' makecache \
+      < /dev/null > /dev/null 2>&1
+  }
 
-  packages_of_source() { rpm -qa --qf '%{SOURCERPM} %{NAME}\n' | sed -n "s/^$1-[^-]*-[^-]*\\.src\\.rpm //p"; }
+  packages_of_source() {
+    rpm -qa --qf '%{SOURCERPM} %{NAME}\n' | sed -n "s/^$1-[^-]*-[^-]*\\.src\\.rpm //p"
+  }
 
   packages_newer() {
     # An unreachable repository must not hide the versions of the others.
@@ -47,11 +59,14 @@ if ! command -v apt-get > /dev/null 2>&1 && command -v dnf > /dev/null 2>&1; the
       $(packages_named "$@") < /dev/null) || return
     echo "$newer" | while read -r name version; do
       # These names differ from those that the caller knows.
-      [ -z "$name" ] || ! package_is_installed "$name" || printf 'Part %s\nInst %s [%s] (%s dnf)\n' "$name" "$name" "$(rpm -q --qf '%{EVR}' "$name")" "$version"
+      [ -z "$name" ] || ! package_is_installed "$name" ||
+        printf 'Part %s\nInst %s [%s] (%s dnf)\n' "$name" "$name" \
+        "$(rpm -q --qf '%{EVR}' "$name")" "$version"
     done
   }
 
-  # Without a name, dnf would upgrade the whole host. rpm keeps a configuration file that was changed.
+  # Without a name, dnf would upgrade the whole host. rpm keeps a configuration file that was
+  # changed.
   packages_upgrade() { [ $# = 0 ] || dnf_yes --setopt='*.skip_if_unavailable=True' upgrade "$@"; }
   packages_download() { [ $# = 0 ] || packages_upgrade --downloadonly "$@"; }
 

@@ -3,4 +3,5 @@
 #   paths  separated by spaces
 : "${paths?}"
 set -e
+
 for path in $paths; do [ ! -f "$path" ] || sha256sum "$path"; done

@@ -1,11 +1,12 @@
 #!/bin/sh
-# Functions that wait for a program to start. On a loaded machine, a sound program needs minutes. It then computes, or waits for a processor or
-# the disk, while a program that is stuck sleeps. So only the time in which it sleeps counts against the limit.
+# Functions that wait for a component to start. On a loaded machine, a healthy process can need
+# minutes. It is then running, or waiting for the CPU or the disk, whereas a stuck process sleeps.
+# So only the time spent sleeping counts against the timeout.
 
-# What a busy program gets in addition. The startup probe of a static pod ends it after about that time.
+# Extra time for a busy process. The startup probe of a static pod kills it after about this long.
 busy_seconds=300
 
-# begin_wait: sets `waited`, the seconds since now, and `slept`, those that count.
+# begin_wait: resets `waited`, the elapsed seconds, and `slept`, those that count.
 begin_wait() { since=$(date +%s) waited=0 slept=0; }
 
 # is_patient SECONDS PID...: adds the time since the last call, and fails at the limit.

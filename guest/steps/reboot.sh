@@ -1,5 +1,6 @@
 #!/bin/sh
-# Reboots a machine whose services were stopped. If systemd refuses, starts them again. Runs over SSH after guest/steps/stop-serving.sh.
+# Reboots a machine whose services were stopped. If systemd refuses, starts them again. Runs over
+# SSH after guest/steps/stop-serving.sh.
 #   refused   the exit status in that case
 #   units     the services that move the virtual IP
 : "${refused:?}" "${units?}"
@@ -10,4 +11,5 @@ systemctl reboot --no-block && exit 0
 for unit in etcd.service kubelet.service $units; do
   if systemctl is-enabled --quiet "$unit" 2>/dev/null; then systemctl start --no-block "$unit"; fi
 done
+
 exit "$refused"

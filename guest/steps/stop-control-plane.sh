@@ -1,16 +1,18 @@
 #!/bin/sh
-# Functions that stop and start the control plane and the etcd member on this machine. Pods continue to run. Requires
-# guest/faults/functions.sh before it, for `pids`.
+# Functions that stop and start the control plane and the etcd member on this machine. Pods continue
+# to run. Requires guest/faults/functions.sh before it, for `pids`.
 
 control_plane='kube-apiserver kube-controller-manager kube-scheduler etcd'
 
-# Process IDs of this machine's control plane. Excludes hosted control planes, whose pods run in other namespaces.
+# Process IDs of this machine's control plane. Excludes hosted control planes, whose pods run in
+# other namespaces.
 control_plane_pids() { for program in $control_plane; do pids "$program" kube-system; done; }
 
 nothing_runs() { [ -z "$(control_plane_pids)" ] && ! ss -Hltn 'sport = :2380' | grep -q .; }
 
-# stop_control_plane: stops the kubelet first, because it would restart the pods. Uses SIGKILL, because a graceful shutdown would wait for
-# the other programs. All of them tolerate a power failure.
+# stop_control_plane: stops the kubelet first, because it would restart the pods. Uses SIGKILL,
+# because a graceful shutdown would wait for the other components. All of them tolerate a power
+# failure.
 stop_control_plane() {
   # An unfinished guest/steps/restart-static-pods.sh would start the kubelet again.
   systemctl stop quorate-restart.service 2>/dev/null

@@ -1,9 +1,11 @@
 #!/bin/sh
-# Prints why a program of the control plane rejects its new flags, or nothing. With --help, it parses them and ends. Only the image has the
-# program, so this starts the file of its running process. Runs over SSH after guest/faults/functions.sh.
+# Prints why a control plane component rejects its new flags, or nothing. With --help, it parses
+# them and exits. The binary exists only in the image, so this runs the executable of the running
+# process. Runs over SSH after guest/faults/functions.sh.
 #   program  its name
 #   flags    its flags, one per line
 : "${program:?}" "${flags?}"
+
 pid=$(own_pids "$program" | head -n 1)
 [ -n "$pid" ] || exit 0
 set -f

@@ -1,45 +1,48 @@
 import { normalize } from 'node:path'
 
 /**
- * The stages for the words of a command line, in their order and each with its `files`. A word is a
- * set, a stage, a test file or a directory. A stage that only others need has `isNamed: false`.
- * Throws if a word selects no test.
+ * Selects the stages for the command line arguments, in running order and each with its `files`. An
+ * argument is a set, a stage, a test file or a directory. A stage that is only a dependency has
+ * `isNamed: false`. Throws if an argument selects no test.
  */
-export const choose = (words, { stages, sets, files }) => {
-  const chosen = new Map()
+export const choose = (args, { stages, sets, files }) => {
+  const stagesByName = new Map()
 
-  const add = (stage, some, isNamed) => {
-    for (const name of stage.needs ?? []) add(named(name), [], false)
-    const before = chosen.get(stage.name) ?? { files: [], isNamed: false }
-    chosen.set(stage.name, {
+  const add = (stage, stageFiles, isNamed) => {
+    for (const name of stage.needs ?? []) add(findStage(name), [], false)
+    const previous = stagesByName.get(stage.name) ?? { files: [], isNamed: false }
+    stagesByName.set(stage.name, {
       ...stage,
-      files: [...new Set([...before.files, ...some])].sort(),
-      isNamed: before.isNamed || isNamed,
+      files: [...new Set([...previous.files, ...stageFiles])].sort(),
+      isNamed: previous.isNamed || isNamed,
     })
   }
 
-  const named = (name) => stages.find((stage) => stage.name === name)
+  const findStage = (name) => stages.find((stage) => stage.name === name)
 
-  for (const word of words.flatMap((one) => (Object.hasOwn(sets, one) ? sets[one] : one))) {
-    const stage = named(word)
+  for (const selector of args.flatMap((arg) => (Object.hasOwn(sets, arg) ? sets[arg] : arg))) {
+    const stage = findStage(selector)
     if (stage?.command) {
       add(stage, [], true)
       continue
     }
 
-    const path = normalize(word).replace(/\/$/, '')
-    const found = files.filter(
+    const path = normalize(selector).replace(/\/$/, '')
+    const matchingFiles = files.filter(
       stage?.owns ?? ((file) => file === path || file.startsWith(`${path}/`)),
     )
-    if (found.length === 0) {
+    if (matchingFiles.length === 0) {
       const names = [...Object.keys(sets), ...stages.map(({ name }) => name)].join(', ')
-      throw new Error(`${word} selects no test. Name a test file, a directory, or one of: ${names}`)
+      throw new Error(
+        `${selector} selects no test. Name a test file, a directory, or one of: ${names}`,
+      )
     }
 
-    for (const one of stages) {
-      if (one.owns && found.some(one.owns)) add(one, found.filter(one.owns), true)
+    for (const candidate of stages) {
+      if (candidate.owns && matchingFiles.some(candidate.owns))
+        add(candidate, matchingFiles.filter(candidate.owns), true)
     }
   }
 
-  return stages.flatMap(({ name }) => chosen.get(name) ?? [])
+  return stages.flatMap(({ name }) => stagesByName.get(name) ?? [])
 }

@@ -14,17 +14,18 @@ export const ledgerFile = 'test/ledger.json'
  */
 
 /**
- * @type {(entries: Record<string, Entry>) => string} One line for each file, so that a commit shows what has changed.
+ * Writes one line for each file, so that a commit shows what has changed.
+ * @type {(entries: Record<string, Entry>) => string}
  */
-const textOf = (entries) => {
-  const lineOf = (file) => {
+const formatLedger = (entries) => {
+  const formatEntry = (file) => {
     const fields = Object.entries(entries[file]).map(
       ([name, value]) => `"${name}": ${JSON.stringify(value)}`,
     )
     return `  ${JSON.stringify(file)}: { ${fields.join(', ')} }`
   }
 
-  return `{\n${Object.keys(entries).sort().map(lineOf).join(',\n')}\n}\n`
+  return `{\n${Object.keys(entries).sort().map(formatEntry).join(',\n')}\n}\n`
 }
 
 /**
@@ -44,7 +45,7 @@ export const openLedger = (root, files) => {
 
   const isClone = existsSync(join(root, '.git'))
 
-  const directory = () => {
+  const findMainWorktree = () => {
     const main = isClone
       ? /^worktree (.*)/.exec(git('worktree', 'list', '--porcelain'))?.[1]
       : undefined
@@ -53,7 +54,7 @@ export const openLedger = (root, files) => {
 
   /** @type {() => Record<string, Entry>} */
   const read = () => {
-    const path = join(directory(), ledgerFile)
+    const path = join(findMainWorktree(), ledgerFile)
     try {
       return existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : {}
     } catch (cause) {
@@ -66,7 +67,7 @@ export const openLedger = (root, files) => {
 
   /** @type {(file: string, entry: Entry) => void} */
   const write = (file, entry) => {
-    const main = directory()
+    const main = findMainWorktree()
     // The main worktree can have files that this one lacks.
     const isListed = (name) =>
       files.includes(name) || (!existsSync(join(root, name)) && existsSync(join(main, name)))
@@ -74,7 +75,7 @@ export const openLedger = (root, files) => {
     const entries = Object.entries({ ...read(), [file]: entry }).filter(([name]) => isListed(name))
     // Git ignores the name, so a run that is killed here leaves a clean tree.
     const draft = join(main, `${ledgerFile}.${process.pid}.tmp`)
-    writeFileSync(draft, textOf(Object.fromEntries(entries)))
+    writeFileSync(draft, formatLedger(Object.fromEntries(entries)))
     renameSync(draft, join(main, ledgerFile))
   }
 
@@ -99,9 +100,10 @@ export const openLedger = (root, files) => {
   }
 
   /**
-   * @type {(commit?: string) => number} How many commits lack in it. A commit that this clone does not have is the oldest.
+   * A commit that this clone does not have counts as the oldest.
+   * @type {(commit?: string) => number}
    */
-  const ageOf = (commit) => {
+  const countCommitsSince = (commit) => {
     const isKnown =
       commit && git('rev-list', '--ignore-missing', '--max-count=1', commit, '--') !== ''
     return isKnown ? Number(git('rev-list', '--count', `${commit}..HEAD`)) : Number.MAX_SAFE_INTEGER
@@ -111,11 +113,12 @@ export const openLedger = (root, files) => {
     tree,
 
     /**
-     * @type {() => (Entry & { file: string })[]} The files that have failed, then the others. In each group, the oldest pass is first.
+     * Lists the failed files, then the others. In each group, the oldest pass is first.
+     * @type {() => (Entry & { file: string })[]}
      */
     stalest: () => {
       const entries = read()
-      const ages = new Map(files.map((file) => [file, ageOf(entries[file]?.passed)]))
+      const ages = new Map(files.map((file) => [file, countCommitsSince(entries[file]?.passed)]))
       const rank = ({ failed }) => (failed ? 0 : 1)
       return files
         .map((file) => ({ file, ...entries[file] }))
@@ -123,8 +126,8 @@ export const openLedger = (root, files) => {
     },
 
     /**
-     * Call it before a whole file runs, and the function that it returns with the outcome. That
-     * returns why nothing was recorded.
+     * Call this before a whole file runs, and pass the outcome to the returned function. If that
+     * records nothing, it returns the reason.
      * @type {(file: string) => (result: { passed: number, failures: string[], skips: string[], ms: number }) => string | undefined}
      */
     begin: (file) => {

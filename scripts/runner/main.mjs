@@ -14,17 +14,17 @@ import { reports, runFiles } from './vitest.mjs'
 
 const totals = `${reports}/totals.json`
 const files = testFiles()
-const stagesOf = (words) => choose(words, { stages, sets, files })
-const routineFiles = stagesOf(['basic', 'integration', 'e2e']).flatMap((stage) => stage.files)
+const selectStages = (args) => choose(args, { stages, sets, files })
+const routineFiles = selectStages(['basic', 'integration', 'e2e']).flatMap((stage) => stage.files)
 
 const ledger = openLedger(
   process.cwd(),
   files.filter((file) => !routineFiles.includes(file)),
 )
 
-const minutesIn = (text, what) => {
+const parseMinutes = (text, label) => {
   const minutes = Number(text ?? Number.POSITIVE_INFINITY)
-  if (!(minutes > 0)) throw new Error(`${what} must be a number of minutes, not "${text}"`)
+  if (!(minutes > 0)) throw new Error(`${label} must be a number of minutes, not "${text}"`)
   return minutes
 }
 
@@ -33,7 +33,10 @@ const readStale = ([minutes, ...rest], { list }) => {
     throw new Error('stale chooses the tests itself: scripts/test stale [MINUTES]')
   }
 
-  const stale = { minutes: minutesIn(minutes, 'the word after stale'), entries: ledger.stalest() }
+  const stale = {
+    minutes: parseMinutes(minutes, 'the word after stale'),
+    entries: ledger.stalest(),
+  }
   const { obstacle } = ledger.tree()
   if (obstacle && !list) {
     throw new Error(
@@ -45,18 +48,18 @@ const readStale = ([minutes, ...rest], { list }) => {
 }
 
 const readCommand = () => {
-  const { values, positionals: words } = parseArgs({
+  const { values, positionals: args } = parseArgs({
     allowPositionals: true,
     options: { continue: { type: 'boolean' }, list: { type: 'boolean' } },
   })
-  const minutes = minutesIn(process.env.QUORATE_TEST_MINUTES, 'QUORATE_TEST_MINUTES')
+  const minutes = parseMinutes(process.env.QUORATE_TEST_MINUTES, 'QUORATE_TEST_MINUTES')
 
   if (values.continue && !existsSync(totals)) {
     throw new Error('there is no finished run to continue: leave out --continue')
   }
-  if (words[0] === 'stale') return { ...values, minutes, stale: readStale(words.slice(1), values) }
+  if (args[0] === 'stale') return { ...values, minutes, stale: readStale(args.slice(1), values) }
 
-  return { ...values, minutes, chosen: stagesOf(words.length > 0 ? words : ['basic']) }
+  return { ...values, minutes, chosen: selectStages(args.length > 0 ? args : ['basic']) }
 }
 
 let command
@@ -82,7 +85,7 @@ process.on('exit', endPrograms)
 mkdirSync(reports, { recursive: true })
 if (!command.continue) rmSync(totals, { force: true })
 
-const { begunMs, rows: earlier } = command.continue
+const { begunMs, rows: earlierRows } = command.continue
   ? JSON.parse(readFileSync(totals, 'utf8'))
   : { begunMs: Date.now(), rows: [] }
 
@@ -98,32 +101,32 @@ const context = {
   runFiles,
 }
 
-let rows = earlier
-let others
+let rows = earlierRows
+let omissions
 
 if (command.stale) {
   const run = async (file) => {
-    rows = (await runStages(stagesOf([file]), context, rows)).flatMap((row) => row.parts ?? row)
+    rows = (await runStages(selectStages([file]), context, rows)).flatMap((row) => row.parts ?? row)
   }
 
-  const left = await runStalest(command.stale.entries, {
+  const omittedFiles = await runStalest(command.stale.entries, {
     minutes: command.stale.minutes,
     nowMs: Date.now,
     run,
   })
 
-  others =
-    left.length > 0
-      ? [`${left.length} of the ${command.stale.entries.length} files of the ledger`]
+  omissions =
+    omittedFiles.length > 0
+      ? [`${omittedFiles.length} of the ${command.stale.entries.length} files of the ledger`]
       : []
 } else {
-  rows = await runStages(command.chosen, context, earlier)
-  others = stages
+  rows = await runStages(command.chosen, context, earlierRows)
+  omissions = stages
     .filter(({ name, owns }) => owns && !rows.some((row) => row.name === name))
     .map(({ name }) => name)
 }
 
 writeFileSync(totals, JSON.stringify({ begunMs, rows }))
 
-console.log(summary(rows, others))
+console.log(summary(rows, omissions))
 process.exitCode = rows.some((row) => row.failures.length > 0) ? 1 : 0

@@ -11,20 +11,20 @@ export const outcome = (parts = {}) => ({
 })
 
 export const sum = (outcomes) => ({
-  passed: outcomes.reduce((total, one) => total + one.passed, 0),
+  passed: outcomes.reduce((total, result) => total + result.passed, 0),
   failures: outcomes.flatMap((outcome) => outcome.failures),
   skips: outcomes.flatMap((outcome) => outcome.skips),
   repeats: outcomes.flatMap((outcome) => outcome.repeats),
 })
 
-const outcomeOfFile = (file, { status, message, assertionResults: tests }) => {
-  const failed = tests.filter((test) => test.status === 'failed')
-  const failures = failed.map(
+const parseFileResult = (file, { status, message, assertionResults: tests }) => {
+  const failedTests = tests.filter((test) => test.status === 'failed')
+  const failures = failedTests.map(
     (test) => `${file} > ${test.fullName}\n${test.failureMessages.join('\n')}`,
   )
 
   // The file could not be loaded, or one of its hooks failed.
-  if (status === 'failed' && failed.length === 0) {
+  if (status === 'failed' && failedTests.length === 0) {
     failures.push(`${file}\n${message || 'a hook failed: see the output above'}`)
   }
 
@@ -53,16 +53,16 @@ export const outcomeOfReport = (files, report, failure) => {
   }
 
   const results = new Map(report.testResults.map((result) => [relative('.', result.name), result]))
-  const all = sum(
+  const total = sum(
     files.map((file) =>
       results.has(file)
-        ? outcomeOfFile(file, results.get(file))
+        ? parseFileResult(file, results.get(file))
         : outcome({ failures: [`${file}: did not run`] }),
     ),
   )
 
-  if (failure && all.failures.length === 0) {
-    all.failures.push(`vitest ${failure}, although no test failed: see its output`)
+  if (failure && total.failures.length === 0) {
+    total.failures.push(`vitest ${failure}, although no test failed: see its output`)
   }
-  return all
+  return total
 }

@@ -4,23 +4,23 @@ import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { s3Directory } from './vitest.mjs'
 
-const run = (program, args, env = {}) => {
-  const { status, error } = spawnSync(program, args, {
+const run = (binary, args, env = {}) => {
+  const { status, error } = spawnSync(binary, args, {
     stdio: 'inherit',
     env: { ...process.env, ...env },
   })
-  if (error) console.error(`${program}: ${error.message}`)
+  if (error) console.error(`${binary}: ${error.message}`)
   if (status !== 0) process.exit(1)
 }
 
-const bundle = (...version) =>
+const buildBundle = (...version) =>
   run('node', ['dist/cli/main.js', 'bundle', 'build', ...version, '--source', 'modules', '--plain'])
 
-const work = {
-  bundle: () => bundle(),
-  // The version of Kubernetes from which the tests upgrade.
+const builders = {
+  bundle: () => buildBundle(),
+  // The Kubernetes version from which the tests upgrade.
   'old-bundle': async () =>
-    bundle((await import('../../dist/config/versions.js')).knownVersions.at(-2)),
+    buildBundle((await import('../../dist/config/versions.js')).knownVersions.at(-2)),
   'vm-kernel': () => {
     run('node_modules/.bin/tsc', ['-p', 'tsconfig.tools.json', '--outDir', '.quorate/vm/build'])
     return import('../../.quorate/vm/build/test/vm/kernel.js').then(({ ensureKernel }) =>
@@ -35,4 +35,4 @@ const work = {
   },
 }
 
-await work[process.argv[2]]()
+await builders[process.argv[2]]()

@@ -10,28 +10,28 @@ const signalGroup = (child, signal) => {
   }
 }
 
-/** Each program has a process group of its own, which Ctrl-C does not reach. */
+/** Terminates all running commands. Each has its own process group, which Ctrl-C does not reach. */
 export const endPrograms = () => {
   for (const child of running) signalGroup(child, 'SIGTERM')
 }
 
 /**
- * Runs a program, and ends it with its children after `limitMs`. Resolves with `isLate`, and with a
- * `failure` in words unless it exited with 0 in time. With `isHeld`, its output is printed at the
- * end.
+ * Runs a command, and terminates it with its children after `limitMs`. Resolves with `isLate`, and
+ * with a `failure` message unless it exited with 0 in time. With `isHeld`, its output is buffered
+ * and printed at the end.
  */
-export const runProgram = ([program, ...args], { limitMs, isHeld = false, env = {} }) =>
+export const runProgram = ([binary, ...args], { limitMs, isHeld = false, env = {} }) =>
   new Promise((resolve) => {
     const output = isHeld ? 'pipe' : 'inherit'
-    const child = spawn(program, args, {
+    const child = spawn(binary, args, {
       stdio: ['ignore', output, output],
       detached: true,
       env: { ...process.env, ...env },
     })
 
-    const said = []
+    const chunks = []
     for (const stream of [child.stdout, child.stderr]) {
-      stream?.on('data', (chunk) => said.push(chunk))
+      stream?.on('data', (chunk) => chunks.push(chunk))
     }
 
     let isLate = false
@@ -41,11 +41,11 @@ export const runProgram = ([program, ...args], { limitMs, isHeld = false, env = 
       timer = setTimeout(() => signalGroup(child, 'SIGKILL'), 10_000)
     }, limitMs)
 
-    const end = (failure) => {
+    const finish = (failure) => {
       clearTimeout(timer)
       running.delete(child)
       if (isLate) signalGroup(child, 'SIGKILL')
-      process.stdout.write(Buffer.concat(said))
+      process.stdout.write(Buffer.concat(chunks))
       resolve({
         isLate,
         failure: isLate ? `ran out of time after ${Math.round(limitMs / 1000)} s` : failure,
@@ -53,8 +53,8 @@ export const runProgram = ([program, ...args], { limitMs, isHeld = false, env = 
     }
 
     child.once('spawn', () => running.add(child))
-    child.once('error', (error) => end(error.message))
+    child.once('error', (error) => finish(error.message))
     child.once('close', (code, signal) =>
-      end(code === 0 ? undefined : `ended with ${code ?? signal}`),
+      finish(code === 0 ? undefined : `ended with ${code ?? signal}`),
     )
   })

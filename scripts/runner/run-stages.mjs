@@ -5,12 +5,12 @@ import { projectOf } from './projects.mjs'
 const minute = 60_000
 
 /** `work` gets the limit of the stage, or the time that is left for the whole run. */
-const inTime = (what, stage, { nowMs, endMs }, work) => {
-  const leftMs = endMs - nowMs()
-  if (leftMs > 0) return work(Math.min(leftMs, stage.minutes * minute))
+const runWithTimeout = (label, stage, { nowMs, endMs }, work) => {
+  const remainingMs = endMs - nowMs()
+  if (remainingMs > 0) return work(Math.min(remainingMs, stage.minutes * minute))
 
   return outcome({
-    failures: [`${what}: not started, because the time of QUORATE_TEST_MINUTES ran out`],
+    failures: [`${label}: not started, because the time of QUORATE_TEST_MINUTES ran out`],
   })
 }
 
@@ -22,7 +22,9 @@ const runAlone = async (stage, file, context) => {
   const startedMs = context.nowMs()
   const record = context.ledger.begin(file)
   const attempt = () =>
-    inTime(file, stage, context, (limitMs) => context.runFiles(projectOf(file), [file], limitMs))
+    runWithTimeout(file, stage, context, (limitMs) =>
+      context.runFiles(projectOf(file), [file], limitMs),
+    )
 
   let result = await attempt()
   // The ledger gets the first attempt, unless the end of the whole run has cut it short.
@@ -49,22 +51,22 @@ const runAlone = async (stage, file, context) => {
 }
 
 const runStage = async (stage, rows, context) => {
-  const skipped = (reason) =>
+  const skipStage = (reason) =>
     outcome({
-      skips: (stage.command ? [stage.name] : stage.files).map((what) => `${what}: ${reason}`),
+      skips: (stage.command ? [stage.name] : stage.files).map((label) => `${label}: ${reason}`),
     })
 
   const blocking = rows.filter(
     (row) => stage.needs?.includes(row.name) && !row.optional && row.passed === 0,
   )
   if (blocking.length > 0) {
-    return skipped(`needs ${blocking.map((row) => row.name).join(' and ')}, which did not pass`)
+    return skipStage(`needs ${blocking.map((row) => row.name).join(' and ')}, which did not pass`)
   }
-  if ((stage.root || stage.machines) && !context.isRoot) return skipped('needs root')
+  if ((stage.root || stage.machines) && !context.isRoot) return skipStage('needs root')
 
   context.say(`\n== ${stage.name}`)
   if (stage.command) {
-    return inTime(stage.name, stage, context, async (limitMs) => {
+    return runWithTimeout(stage.name, stage, context, async (limitMs) => {
       const { failure } = await context.runProgram(stage.command, { limitMs, isHeld: stage.beside })
       return outcome(failure ? { failures: [`${stage.name}: ${failure}`] } : { passed: 1 })
     })
@@ -79,7 +81,9 @@ const runStage = async (stage, rows, context) => {
   for (const project of new Set(stage.files.map(projectOf))) {
     const files = stage.files.filter((file) => projectOf(file) === project)
     parts.push(
-      await inTime(project, stage, context, (limitMs) => context.runFiles(project, files, limitMs)),
+      await runWithTimeout(project, stage, context, (limitMs) =>
+        context.runFiles(project, files, limitMs),
+      ),
     )
   }
 
@@ -106,32 +110,32 @@ const withoutUnexpectedSkips = (result, expectedSkips) => {
 export const runStages = async (stages, context, earlier = []) => {
   const rows = []
 
-  const rowOf = async (stage) => {
+  const runTimedStage = async (stage) => {
     const startedMs = context.nowMs()
     const result = await runStage(stage, [...earlier, ...rows], context)
-    const evaluated =
+    const finalResult =
       context.isCi || stage.forbidsSkips
         ? withoutUnexpectedSkips(result, context.expectedSkips)
         : result
 
     return {
-      ...evaluated,
+      ...finalResult,
       name: stage.name,
       optional: stage.optional,
       ms: context.nowMs() - startedMs,
     }
   }
 
-  let together = []
+  let concurrentRuns = []
   for (const stage of stages) {
     if (!stage.isNamed && earlier.some((row) => row.name === stage.name)) continue
 
-    together.push(rowOf(stage))
+    concurrentRuns.push(runTimedStage(stage))
     if (stage.beside) continue
 
-    rows.push(...(await Promise.all(together)))
-    together = []
+    rows.push(...(await Promise.all(concurrentRuns)))
+    concurrentRuns = []
   }
 
-  return [...earlier, ...rows, ...(await Promise.all(together))]
+  return [...earlier, ...rows, ...(await Promise.all(concurrentRuns))]
 }

@@ -1,7 +1,7 @@
 // The stages of the tests in their order, and the sets that the npm scripts run.
 import { projectOf } from './projects.mjs'
 
-/** They upgrade from the minor version before, which has to be compiled. */
+/** These tests upgrade from the previous minor version, which has to be compiled. */
 const upgradeFiles = ['hosted', 'in-use-upgrade', 'metrics', 'settings'].map(
   (name) => `test/changes/${name}.test.ts`,
 )
@@ -50,18 +50,18 @@ const tools = [
   ],
 ]
 
-const of =
+const inProjects =
   (...projects) =>
   (file) =>
     projects.includes(projectOf(file))
 
-const prepared = (...args) => ['node', 'scripts/runner/prepare-main.mjs', ...args]
+const prepareCommand = (...args) => ['node', 'scripts/runner/prepare-main.mjs', ...args]
 
 /**
  * A stage runs a `command`, which counts as one test, or the test files that it `owns`.
  * - The files of a stage on `machines` run one after the other. So do those of a stage with
  *   `alone`, which gives the ledger their times.
- * - `minutes` ends what hangs: the command, each project, or each file that runs alone. It allows
+ * - `minutes` is the timeout of the command, each project, or each file that runs alone. It allows
  *   for a slow computer.
  * - `needs` names stages that must pass before. They take a second if their work was done earlier.
  * - A stage with `beside` runs at the same time as the next. One with `root` is skipped for other
@@ -73,7 +73,13 @@ export const stages = [
   { name: 'build', command: ['scripts/prepare'], minutes: 10 },
   { name: 'lint', command: ['node_modules/.bin/biome', 'check', '.'], minutes: 10, beside: true },
   { name: 'types', command: ['npm', 'run', '--silent', 'types'], minutes: 10 },
-  { name: 'unit', owns: of('unit', 'timed'), minutes: 20, needs: ['build'], forbidsSkips: true },
+  {
+    name: 'unit',
+    owns: inProjects('unit', 'timed'),
+    minutes: 20,
+    needs: ['build'],
+    forbidsSkips: true,
+  },
   {
     name: 'tools',
     command: ['scripts/install-packages', ...tools],
@@ -81,22 +87,39 @@ export const stages = [
     root: true,
     optional: true,
   },
-  { name: 'system', owns: of('system', 'system-timed'), minutes: 20, needs: ['build', 'tools'] },
+  {
+    name: 'system',
+    owns: inProjects('system', 'system-timed'),
+    minutes: 20,
+    needs: ['build', 'tools'],
+  },
   { name: 'guest', command: ['scripts/check-guest'], minutes: 10, beside: true },
-  { name: 'package', owns: of('package'), minutes: 20, needs: ['tools'] },
-  { name: 'bundle', command: prepared('bundle'), minutes: 60, needs: ['build'] },
-  { name: 'real', owns: of('real'), minutes: 20, needs: ['tools', 'bundle'] },
-  { name: 'debian', owns: of('debian'), minutes: 30, needs: ['tools', 'bundle'], alone: true },
-  { name: 'in-use', owns: of('in-use'), minutes: 35, needs: ['tools', 'bundle'], machines: true },
-  { name: 'lab', owns: of('lab'), minutes: 30, needs: ['tools', 'bundle'], machines: true },
+  { name: 'package', owns: inProjects('package'), minutes: 20, needs: ['tools'] },
+  { name: 'bundle', command: prepareCommand('bundle'), minutes: 60, needs: ['build'] },
+  { name: 'real', owns: inProjects('real'), minutes: 20, needs: ['tools', 'bundle'] },
+  {
+    name: 'debian',
+    owns: inProjects('debian'),
+    minutes: 30,
+    needs: ['tools', 'bundle'],
+    alone: true,
+  },
+  {
+    name: 'in-use',
+    owns: inProjects('in-use'),
+    minutes: 35,
+    needs: ['tools', 'bundle'],
+    machines: true,
+  },
+  { name: 'lab', owns: inProjects('lab'), minutes: 30, needs: ['tools', 'bundle'], machines: true },
   {
     name: 'changes',
-    owns: (file) => of('changes')(file) && !upgradeFiles.includes(file),
+    owns: (file) => inProjects('changes')(file) && !upgradeFiles.includes(file),
     minutes: 40,
     needs: ['tools', 'bundle'],
     machines: true,
   },
-  { name: 'old-bundle', command: prepared('old-bundle'), minutes: 60, needs: ['build'] },
+  { name: 'old-bundle', command: prepareCommand('old-bundle'), minutes: 60, needs: ['build'] },
   {
     name: 'upgrade',
     owns: (file) => upgradeFiles.includes(file),
@@ -104,25 +127,31 @@ export const stages = [
     needs: ['tools', 'bundle', 'old-bundle'],
     machines: true,
   },
-  { name: 'vm-kernel', command: prepared('vm-kernel'), minutes: 60, root: true },
-  { name: 'vm', owns: of('vm'), minutes: 180, needs: ['bundle', 'vm-kernel'], machines: true },
+  { name: 'vm-kernel', command: prepareCommand('vm-kernel'), minutes: 60, root: true },
+  {
+    name: 'vm',
+    owns: inProjects('vm'),
+    minutes: 180,
+    needs: ['bundle', 'vm-kernel'],
+    machines: true,
+  },
   {
     name: 'vm-drill',
-    owns: of('vm-drill'),
+    owns: inProjects('vm-drill'),
     minutes: 180,
     needs: ['bundle', 'vm-kernel'],
     machines: true,
   },
   {
     name: 'whole-drill',
-    owns: of('whole-drill'),
+    owns: inProjects('whole-drill'),
     minutes: 90,
     needs: ['tools', 'bundle'],
     machines: true,
   },
   {
     name: 'years',
-    owns: (file) => of('years')(file) && file !== operatorsFile,
+    owns: (file) => inProjects('years')(file) && file !== operatorsFile,
     minutes: 90,
     needs: ['bundle'],
     machines: true,
@@ -136,13 +165,13 @@ export const stages = [
   },
   {
     name: 'known-problems',
-    owns: of('known-problems'),
+    owns: inProjects('known-problems'),
     minutes: 40,
     needs: ['tools', 'bundle'],
     machines: true,
   },
-  { name: 's3-server', command: prepared('s3-server'), minutes: 30 },
-  { name: 's3', owns: of('s3'), minutes: 10, needs: ['build', 's3-server'], alone: true },
+  { name: 's3-server', command: prepareCommand('s3-server'), minutes: 30 },
+  { name: 's3', owns: inProjects('s3'), minutes: 10, needs: ['build', 's3-server'], alone: true },
 ]
 
 /** What `npm test` runs. It needs only Node and git, and installs only Node packages. */
@@ -150,7 +179,7 @@ const basic = ['lint', 'types', 'unit']
 
 const integration = ['system', 'guest', 'package', 'real']
 
-/** The files of test/e2e that prove most for their time. */
+/** The files of test/e2e that cover the most for their running time. */
 const e2e = ['killed', 'life-on-hosts', 'machine-contract', 'takeover'].map(
   (name) => `test/e2e/${name}.test.ts`,
 )

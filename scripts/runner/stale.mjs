@@ -16,11 +16,11 @@ export const describeEntry = ({ file, passed, seconds, failed }) =>
  */
 export const runStalest = async (entries, { minutes, nowMs, run }) => {
   const endMs = nowMs() + minutes * 60_000
-  const left = []
+  const omittedFiles = []
   for (const { file, seconds = 0 } of entries) {
     if (nowMs() + seconds * 1000 < endMs) await run(file)
-    else left.push(file)
+    else omittedFiles.push(file)
   }
 
-  return left
+  return omittedFiles
 }

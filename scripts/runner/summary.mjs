@@ -1,9 +1,9 @@
 import { sum } from './outcome.mjs'
 
 const section = (title, texts) => (texts.length === 0 ? [] : [`\n== ${title}`, ...texts])
-const shortened = (text) => `\n${text.split('\n').slice(0, 12).join('\n')}`
+const truncate = (text) => `\n${text.split('\n').slice(0, 12).join('\n')}`
 
-const lineOf = (name, { passed, failures, skips, repeats, ms }) => {
+const formatRow = (name, { passed, failures, skips, repeats, ms }) => {
   const count = (number, word) => `${String(number).padStart(5)} ${word}`
   const counts = [
     count(passed, 'passed'),
@@ -24,14 +24,14 @@ export const summary = (rows, others) => {
   return [
     ...section(
       'failed in the first of two runs',
-      repeats.flatMap((repeat) => repeat.failures).map(shortened),
+      repeats.flatMap((repeat) => repeat.failures).map(truncate),
     ),
     ...section('skipped, so not tested', skips),
-    ...section('failed', failures.map(shortened)),
+    ...section('failed', failures.map(truncate)),
     `\n== totals, ${minutes.toFixed(1)} minutes`,
     ...rows.flatMap((row) => [
-      lineOf(row.name, row),
-      ...(row.parts ?? []).map((part) => lineOf(`  ${part.name}`, part)),
+      formatRow(row.name, row),
+      ...(row.parts ?? []).map((part) => formatRow(`  ${part.name}`, part)),
     ]),
     ...(others.length > 0
       ? [`not part of this run: ${others.join(', ')} (see CONTRIBUTING.md)`]

@@ -6,8 +6,8 @@ import { runProgram } from './process.mjs'
 export const reports = '.quorate/test'
 export const s3Directory = resolve('.quorate/s3-server')
 
-/** Variables with which the tests of a project find real programs. */
-const programsFor = async (project) => {
+/** Environment variables that tell the tests of a project where the real binaries are. */
+const getBinaryVariables = async (project) => {
   if (project === 's3') {
     return { QUORATE_S3_SERVER: process.env.QUORATE_S3_SERVER ?? `${s3Directory}/versitygw` }
   }
@@ -17,12 +17,12 @@ const programsFor = async (project) => {
     import('../../dist/bundle/ready.js'),
     import('../../dist/config/defaults.js'),
   ])
-  const found = await findBundle({ kubernetesVersion: defaults.kubernetesVersion })
+  const bundle = await findBundle({ kubernetesVersion: defaults.kubernetesVersion })
 
-  return found
+  return bundle
     ? {
-        QUORATE_ETCD_BINARY: found.binaries.etcd,
-        QUORATE_APISERVER_BINARY: found.binaries['kube-apiserver'],
+        QUORATE_ETCD_BINARY: bundle.binaries.etcd,
+        QUORATE_APISERVER_BINARY: bundle.binaries['kube-apiserver'],
       }
     : {}
 }
@@ -36,7 +36,7 @@ export const runFiles = async (project, files, limitMs) => {
   const command = ['node_modules/.bin/vitest', 'run', '--project', project, ...reporters, ...files]
   const { failure, isLate } = await runProgram(command, {
     limitMs,
-    env: await programsFor(project),
+    env: await getBinaryVariables(project),
   })
   const report = !isLate && existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : undefined
 
