@@ -20,8 +20,9 @@ const readPackageJson = (directory: string): PackageJson | undefined => {
 /** Searches upwards from this file, which may be in src, in dist, or in a chunk of the bundler. */
 const findPackage = (directory: string): { root: string; version: string } => {
   const packageJson = readPackageJson(directory)
-  if (packageJson?.name === 'quorate')
+  if (packageJson?.name === 'quorate') {
     return { root: directory, version: packageJson.version ?? 'unknown' }
+  }
   if (directory === dirname(directory)) {
     throw new Error(
       `quorate's package.json is missing above ${fileURLToPath(import.meta.url)}: install it again`,

@@ -27,7 +27,7 @@ export const machinesTime = (
   lab: Lab,
   { machines }: Cluster,
 ): { machines: number; unasked: number } => {
-  const pids = machines.flatMap(({ name }) => mountedCgroups(lab.paths.cgroup).processesOf(name))
+  const pids = machines.flatMap(({ name }) => mountedCgroups(lab.paths.cgroup).listProcesses(name))
   const unasked = pids.filter((pid) =>
     /^(kubelet|containerd|kube-controller|kube-scheduler|kube-proxy|haproxy|keepalived)$/m.test(
       readOf(pid, 'comm'),

@@ -19,7 +19,7 @@ type Lease = KubernetesObject & { spec: { renewTime: string; leaseTransitions: n
 
 const leasesOf = async ({ connections }: MeasuredCluster): Promise<Lease['spec'][]> => {
   const path = '/apis/coordination.k8s.io/v1/namespaces/kube-system/leases'
-  const { items } = await connections.anyServer.ask((client, signal) =>
+  const { items } = await connections.anyServer.request((client, signal) =>
     client.list<Lease>(path, { signal, deadlineMs: 10_000 }),
   )
 
@@ -55,7 +55,7 @@ export const deadNodesOf = async (
     involvedObject: { name: string }
   }
 
-  const { items } = await connections.anyServer.ask((client, signal) =>
+  const { items } = await connections.anyServer.request((client, signal) =>
     client.list<Event>(path, { signal, deadlineMs: 10_000 }),
   )
   const own = items.filter(({ involvedObject }) =>

@@ -39,8 +39,9 @@ export const choose = (args, { stages, sets, files }) => {
     }
 
     for (const candidate of stages) {
-      if (candidate.owns && matchingFiles.some(candidate.owns))
+      if (candidate.owns && matchingFiles.some(candidate.owns)) {
         add(candidate, matchingFiles.filter(candidate.owns), true)
+      }
     }
   }
 

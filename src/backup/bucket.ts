@@ -81,7 +81,7 @@ export const openBucket = (url: string, bucket: string, directory: string): Back
       Date.parse(at) < Date.now() - 86_400_000
 
     for (const upload of (await client.uploads(prefix)).filter(isOld)) {
-      await client.endUpload(upload)
+      await client.abortUpload(upload)
     }
   }
 

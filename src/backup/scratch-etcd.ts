@@ -46,7 +46,7 @@ const runScratchEtcd = async <T>(
 ): Promise<T> => {
   const { size } = await stat(path)
   const deadlineMs = storeDeadlineMs(size)
-  const runnerPath = await runner.bring(resolve(path))
+  const runnerPath = await runner.provideFile(resolve(path))
   const dataDir = besideOf(runnerPath)
 
   // For etcd, `host:port` is the name of the socket.
@@ -99,7 +99,7 @@ const runScratchEtcd = async <T>(
 
     try {
       await until(
-        { everyMs: 100, withinMs: deadlineMs, signal, passing: () => !hasExited },
+        { everyMs: 100, withinMs: deadlineMs, signal, isTransient: () => !hasExited },
         async () =>
           hasExited
             ? throwUnreadable(`etcd exits with its data: ${lastLine(output).slice(0, 300)}`)

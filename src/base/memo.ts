@@ -4,7 +4,7 @@ export interface Memo<T> {
   (key: string): Promise<T>
   forget(key: string): void
   /** Updates a cached value. Does nothing if the value was not requested yet. */
-  learn(key: string, change: (value: T) => T): void
+  update(key: string, change: (value: T) => T): void
 }
 
 /** Caches one value per key. Parallel callers share one request. Failures are not cached. */
@@ -24,7 +24,7 @@ export const memo = <T>(query: (key: string) => Promise<T>): Memo<T> => {
   const get = (key: string): Promise<T> => cache.get(key) ?? store(key, query(key))
   return Object.assign(get, {
     forget: (key: string) => void cache.delete(key),
-    learn: (key: string, change: (value: T) => T) => {
+    update: (key: string, change: (value: T) => T) => {
       const cached = cache.get(key)
       if (cached) store(key, cached.then(change))
     },

@@ -8,7 +8,7 @@ export interface RetryOptions {
   withinMs: number
   signal?: AbortSignal | undefined
   /** Returns true for transient errors, which are retried. By default, every error is thrown. */
-  passing?: (error: unknown) => boolean
+  isTransient?: (error: unknown) => boolean
   clock?: Clock | undefined
 }
 
@@ -18,7 +18,7 @@ export interface RetryOptions {
  * signal's reason as soon as it aborts.
  */
 export const until = async <T>(
-  { everyMs, withinMs, signal, passing = () => false, clock = realClock }: RetryOptions,
+  { everyMs, withinMs, signal, isTransient = () => false, clock = realClock }: RetryOptions,
   attempt: () => Promise<T | undefined>,
   onTimeout: (lastError: unknown) => T,
 ): Promise<T> => {
@@ -33,7 +33,7 @@ export const until = async <T>(
       if (value !== undefined) return value
     } catch (error) {
       signal?.throwIfAborted()
-      if (!passing(error)) throw error
+      if (!isTransient(error)) throw error
       discardError(error)
       lastError = error
     }

@@ -51,9 +51,9 @@ export const assemble = async (
     [...new Set([...names].map((name) => getBinaryLabel(binaryLabels, name)))].sort()
 
   const getBinaryPath = (name: string): string =>
-    join(cache.place(getBinaryLabel(binaryLabels, name)), name)
+    join(cache.getPath(getBinaryLabel(binaryLabels, name)), name)
   const debianLabel = previous?.rootfs ? labelAbove(previous.rootfs) : rootfsLabel(pins.debian)
-  const rootfs = join(cache.place(debianLabel), 'root')
+  const rootfs = join(cache.getPath(debianLabel), 'root')
   const inputs = [...getLabels(binaryLabels.keys()), ...(forLab ? [debianLabel] : [])]
 
   /** Defines a cached artefact that is built from other artefacts. */
@@ -87,8 +87,9 @@ export const assemble = async (
 
   const defineImage = (pin: ImagePin) => {
     const previousImage = previous?.images.find(({ reference }) => reference === pin.reference)
-    if (previousImage)
+    if (previousImage) {
       return { label: labelAbove(previousImage.archive), produce: async (): Promise<void> => {} }
+    }
 
     const linkage = linkages.get(pin.program)
     const needsDebian = pin.debian !== undefined || linkage?.loader !== undefined
@@ -165,7 +166,7 @@ export const assemble = async (
 
       const addWhenBuilt = async (label: string, taskSignal: AbortSignal): Promise<void> => {
         await cache.waitFor([label], taskSignal)
-        await add((await readImage(cache.place(label))).archive, taskSignal)
+        await add((await readImage(cache.getPath(label))).archive, taskSignal)
         addedCount++
         showProgress()
       }
@@ -212,13 +213,15 @@ export const assemble = async (
     source,
     optional,
     ...(kubernetesDigest ? { kubernetesDigest } : {}),
-    ...(forLab ? { rootfs, containerd: join(cache.place(store.label), 'root') } : {}),
-    layer: join(cache.place(layer.label), 'root'),
+    ...(forLab ? { rootfs, containerd: join(cache.getPath(store.label), 'root') } : {}),
+    layer: join(cache.getPath(layer.label), 'root'),
     binaries: Object.fromEntries(
       [...binaryLabels.keys()].map((name) => [name, getBinaryPath(name)]),
     ),
-    images: await Promise.all(imageLabels.map((label) => readImage(cache.place(label)))),
-    ...(forLab ? { emptyEtcdSnapshot: join(cache.place(layer.label), 'root', snapshotPath) } : {}),
+    images: await Promise.all(imageLabels.map((label) => readImage(cache.getPath(label)))),
+    ...(forLab
+      ? { emptyEtcdSnapshot: join(cache.getPath(layer.label), 'root', snapshotPath) }
+      : {}),
     digest: await contentKey(pins, dir),
     objects: await digestsOfObjects(cache.root, [...inputs, ...parts.map(({ label }) => label)]),
   }

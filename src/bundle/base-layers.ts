@@ -23,7 +23,7 @@ export interface Base {
    * Returns the path at which to add a file. /bin can be a link into /usr, which a directory in a
    * later layer would hide.
    */
-  placeOf(path: string): string
+  resolvePath(path: string): string
 }
 
 /** Path of a layer in a release's artefact. The lowest layer has index 0. */
@@ -82,8 +82,8 @@ export const readBase = async (dir: string): Promise<Base | undefined> => {
 
   if (layers.length === 0) return undefined
 
-  const placeOf = (path: string): string =>
+  const resolvePath = (path: string): string =>
     links.has(path.split('/')[1] ?? '') ? `/usr${path}` : path
 
-  return { layers, has: (path) => paths.has(path.replace(/^\/(usr\/)?/, '')), placeOf }
+  return { layers, has: (path) => paths.has(path.replace(/^\/(usr\/)?/, '')), resolvePath }
 }

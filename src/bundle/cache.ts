@@ -40,7 +40,7 @@ export interface ProduceOptions {
 export interface Cache {
   root: string
   /** Directory that an artefact has when it is finished. */
-  place(label: string): string
+  getPath(label: string): string
   /**
    * Waits until other tasks have produced these artefacts. It has no timeout of its own, so a
    * failing producer must abort the signal.
@@ -88,7 +88,7 @@ export const openCache = (root: string = cacheRoot()): Cache => {
 
   return {
     root,
-    place,
+    getPath: place,
     find,
     waitFor: async (labels, signal) => {
       await until(

@@ -18,7 +18,7 @@ const canDownload = async (
 
   const options = {
     method: 'HEAD',
-    patience: { stallMs: 2000, attempts: 1, pauseMs: 0 },
+    retry: { stallMs: 2000, attempts: 1, pauseMs: 0 },
     ...(signal ? { signal } : {}),
   } as const
 

@@ -39,8 +39,9 @@ export const download = async (options: Download): Promise<void> => {
   if (
     (await getFileSize(options.to)) > 0 &&
     (await computeDigest(options, options.to)) === options.digest
-  )
+  ) {
     return
+  }
 
   const isResumed = (await getFileSize(partialPath)) > 0
   let actualDigest = await fetchWithRetries(options, partialPath)
@@ -122,7 +123,8 @@ const fetchRest = async (
       await file.close()
     }
 
-    if (total > 0 && position !== total)
+    if (total > 0 && position !== total) {
       throw new Error(`the response ended after ${position} of ${total} bytes`)
+    }
   })
 }

@@ -16,7 +16,7 @@ import { together } from './together.js'
 import { unpackFiles } from './unpack.js'
 
 export interface ReleaseOptions extends ProduceOptions {
-  patience?: RetryOptions
+  retry?: RetryOptions
 }
 
 /** Label of the binaries of one release in the cache. */
@@ -166,8 +166,9 @@ const fetchRelease = async (
   }
 
   // If the release has no base image, the images take their files from Debian.
-  if (pin.base && !missing.delete(pin.base))
+  if (pin.base && !missing.delete(pin.base)) {
     await splitIntoLayers(baseArchive, outDir, options.signal)
+  }
 
   const missingPaths = [...missing.keys()].join(', ')
   if (pin.unpack && missingPaths) {

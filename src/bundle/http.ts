@@ -18,7 +18,7 @@ export interface HttpOptions {
   method?: 'GET' | 'HEAD'
   headers?: Record<string, string>
   signal?: AbortSignal
-  patience?: RetryOptions
+  retry?: RetryOptions
 }
 
 /** A response that a retry will not change. */
@@ -33,7 +33,7 @@ const transientStatuses = new Set([408, 425, 429, 500, 502, 503, 504])
  */
 export const withAnswer = async <T>(
   url: string,
-  { method = 'GET', headers = {}, signal, patience: { stallMs } = patience }: HttpOptions,
+  { method = 'GET', headers = {}, signal, retry: { stallMs } = patience }: HttpOptions,
   read: (response: Response, chunks: AsyncGenerator<Buffer>) => Promise<T>,
 ): Promise<T> => {
   const stallController = new AbortController()
@@ -80,7 +80,7 @@ export const withAnswer = async <T>(
  */
 export const withRetries = async <T>(
   url: string,
-  { patience: { attempts, pauseMs } = patience, signal }: HttpOptions,
+  { retry: { attempts, pauseMs } = patience, signal }: HttpOptions,
   attempt: () => Promise<T>,
   getProgress: () => number = () => 0,
 ): Promise<T> => {
@@ -90,8 +90,9 @@ export const withRetries = async <T>(
       return await attempt()
     } catch (error) {
       signal?.throwIfAborted()
-      if (error instanceof ProblemError || !(error instanceof Error) || isLocalDiskError(error))
+      if (error instanceof ProblemError || !(error instanceof Error) || isLocalDiskError(error)) {
         throw error
+      }
 
       failures = getProgress() > bestProgress ? 1 : failures + 1
       bestProgress = Math.max(bestProgress, getProgress())

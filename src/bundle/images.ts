@@ -63,7 +63,7 @@ export const contentOnBase = (
 
   return {
     layers: base.layers,
-    files: [{ path: base.placeOf(pin.path), source: getBinaryPath(pin.program), mode: 0o755 }],
+    files: [{ path: base.resolvePath(pin.path), source: getBinaryPath(pin.program), mode: 0o755 }],
   }
 }
 

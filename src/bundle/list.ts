@@ -31,7 +31,7 @@ const createManifestReader = (cache: Cache) => {
   const manifestsByLabel = new Map<string, Promise<ManifestEntry[]>>()
   return (label: string | undefined): Promise<ManifestEntry[]> => {
     if (!label || !cache.find(label)) return Promise.resolve([])
-    const manifest = manifestsByLabel.get(label) ?? readManifest(cache.place(label))
+    const manifest = manifestsByLabel.get(label) ?? readManifest(cache.getPath(label))
     manifestsByLabel.set(label, manifest)
     return manifest
   }

@@ -46,8 +46,9 @@ const listParentDirectories = (files: readonly ImageFile[]): string[] => {
 const getBlobPath = ({ digest }: { digest: string }): string => `blobs/${digest.replace(':', '/')}`
 
 const writeLayer = async (files: readonly ImageFile[], write: Write): Promise<void> => {
-  for (const dir of listParentDirectories(files))
+  for (const dir of listParentDirectories(files)) {
     await write(tarHeader(`${dir.slice(1)}/`, 0, 0o755, '5'))
+  }
   for (const file of [...files].sort((a, b) => (a.path < b.path ? -1 : 1))) {
     await tarFile(write, file.path.slice(1), file.source, (await stat(file.source)).size, file.mode)
   }
@@ -127,8 +128,9 @@ export const writeImage = async (outPath: string, spec: ImageSpec): Promise<stri
     await tarText(write, 'index.json', index)
     await tarText(write, `blobs/sha256/${sha256(manifest)}`, manifest)
     await tarText(write, `blobs/sha256/${sha256(config)}`, config)
-    for (const layer of baseLayers)
+    for (const layer of baseLayers) {
       await tarFile(write, getBlobPath(layer), layer.path, layer.size, 0o644)
+    }
     await write(tarHeader(`blobs/sha256/${layerDigest}`, layerStats.size, 0o644, '0'))
     await writeLayer(spec.files, write)
     await write(tarPadding(layerStats.size))

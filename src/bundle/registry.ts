@@ -43,8 +43,9 @@ const fetchToken = async (challenge: string, options: HttpOptions): Promise<stri
   if (!/^bearer /i.test(challenge) || !parameters.realm) return undefined
 
   const url = new URL(parameters.realm)
-  for (const key of ['service', 'scope'])
+  for (const key of ['service', 'scope']) {
     if (parameters[key]) url.searchParams.set(key, parameters[key])
+  }
 
   const response = JSON.parse((await getText(url.href, options)).text) as {
     token?: string

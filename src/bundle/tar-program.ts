@@ -43,8 +43,9 @@ export const runTar = async (
     ...(signal ? { signal } : {}),
     onLine: (line) => {
       const [, records] = /^tar: (\d+)$/.exec(line) ?? []
-      if (records)
+      if (records) {
         reportProgress(Math.min(totalBytes, Number(records) * recordBytes), totalBytes, 'bytes')
+      }
     },
   })
 

@@ -53,8 +53,9 @@ const readText = (header: Buffer, offset: number, length: number): string => {
 
 /** Octal text, or base 256 if the first bit is set (GNU, for sizes from 8 GiB). */
 const readNumber = (header: Buffer, offset: number, length: number): number => {
-  if (((header[offset] ?? 0) & 0x80) !== 0)
+  if (((header[offset] ?? 0) & 0x80) !== 0) {
     return Number(header.readBigUInt64BE(offset + length - 8))
+  }
   const digits = readText(header, offset, length).trim()
   if (!/^[0-7]*$/.test(digits)) throw new Error('not a tar archive')
   return digits === '' ? 0 : Number.parseInt(digits, 8)

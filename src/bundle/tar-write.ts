@@ -67,6 +67,7 @@ export const tarFile = async (
 export const writerOf =
   (file: FileHandle): Write =>
   async (chunk) => {
-    for (let offset = 0; offset < chunk.length; )
+    for (let offset = 0; offset < chunk.length; ) {
       offset += (await file.write(chunk, offset)).bytesWritten
+    }
   }

@@ -164,7 +164,7 @@ const copyOrDownload = async (
     ? download(unpinned, work)
     : copyFromDirectory(unpinned, origin, work))
 
-  const entries = await readManifest(work.cache.place(label))
+  const entries = await readManifest(work.cache.getPath(label))
   const digest = await computeBinariesDigest(
     release.programs,
     (name) => entries.find(({ path }) => path === name)?.is ?? '',
@@ -179,7 +179,7 @@ const copyOrDownload = async (
   }
 
   if (directory === undefined) {
-    await requireUsable(unpinned, work.cache.place(label), origin, work.options.signal)
+    await requireUsable(unpinned, work.cache.getPath(label), origin, work.options.signal)
   }
 
   return { label, digest }

@@ -23,8 +23,9 @@ const findLinkageProblem = (
   { processor: architecture, loader, libraries, glibc }: Linkage,
   desiredArchitecture: string,
 ): string | undefined => {
-  if (architecture !== desiredArchitecture)
+  if (architecture !== desiredArchitecture) {
     return `is for the architecture ${architecture}, not ${desiredArchitecture}`
+  }
   if (loader !== undefined && !glibcLoaders.includes(loader)) {
     return `needs the loader ${loader}, which machines do not have`
   }
@@ -32,8 +33,9 @@ const findLinkageProblem = (
   const missingLibraries = libraries.filter(
     (name) => !glibcLibraries.includes(name) && name !== basename(loader ?? ''),
   )
-  if (missingLibraries.length > 0)
+  if (missingLibraries.length > 0) {
     return `needs ${missingLibraries.join(' and ')}, which machines do not have`
+  }
 
   return glibc > maxGlibcMinor
     ? `needs glibc 2.${glibc}, and machines may have 2.${maxGlibcMinor}`

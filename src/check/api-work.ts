@@ -29,41 +29,42 @@ const expectNoFailures = (failures: string[] | undefined, problemName: ProblemNa
 export const apiWorkChecks: readonly Check[] = [
   defineCheck({
     id: 'cluster/writes',
-    claim: 'no failed webhook blocks new objects',
+    description: 'no failed webhook blocks new objects',
     needs: ['writes'],
     advice: true,
-    judge: (_cluster, _observed, live) => expectNoFailures(live.blockedWrites, 'writes-blocked'),
+    evaluate: (_cluster, _observed, live) => expectNoFailures(live.blockedWrites, 'writes-blocked'),
   }),
   defineCheck({
     id: 'cluster/extensions',
-    claim: 'every aggregated API is available',
+    description: 'every aggregated API is available',
     needs: ['extensions'],
     advice: true,
-    judge: (_cluster, _observed, live) =>
+    evaluate: (_cluster, _observed, live) =>
       expectNoFailures(live.deadExtensions, 'aggregated-api-down'),
   }),
   defineCheck({
     id: 'cluster/controllers',
-    claim: 'the scheduler and the controllers have the permissions for their work',
+    description: 'the scheduler and the controllers have the permissions for their work',
     needs: ['permissions'],
     advice: true,
-    judge: (_cluster, _observed, live) =>
+    evaluate: (_cluster, _observed, live) =>
       expectNoFailures(live.missingPermissions, 'controller-not-permitted'),
   }),
   defineCheck({
     id: 'cluster/objects',
-    claim: 'all objects that quorate has created exist',
+    description: 'all objects that quorate has created exist',
     needs: ['objects'],
     advice: true,
     requires: [withOwnFiles],
-    judge: (_cluster, _observed, live) => expectNoFailures(live.deletedObjects, 'objects-deleted'),
+    evaluate: (_cluster, _observed, live) =>
+      expectNoFailures(live.deletedObjects, 'objects-deleted'),
   }),
   defineCheck({
     id: 'cluster/addons',
-    claim: 'the add-ons are ready',
+    description: 'the add-ons are ready',
     needs: ['addons'],
     advice: true,
     applies: ({ addons }) => addons !== undefined,
-    judge: (_cluster, _observed, live) => expectNoFailures(live.unreadyAddons, 'addon-down'),
+    evaluate: (_cluster, _observed, live) => expectNoFailures(live.unreadyAddons, 'addon-down'),
   }),
 ]

@@ -23,11 +23,11 @@ const warnOverdue = (machine: string, evidence: string): Evaluation =>
 
 const recentBackupCheck = defineCheck({
   id: 'backup/recent',
-  claim: 'the newest scheduled backup is recent',
+  description: 'the newest scheduled backup is recent',
   needs: ['backups'],
   advice: true,
   applies: (cluster) => cluster.backup !== undefined,
-  judge: ({ backup }, observed, { backups = [] }) => {
+  evaluate: ({ backup }, observed, { backups = [] }) => {
     const reports = backups.filter(
       ({ sinceMs, outcome }) => sinceMs !== undefined && outcome !== undefined,
     )
@@ -62,7 +62,7 @@ const recentBackupCheck = defineCheck({
     if (nowMs - waitingSinceMs > maxAgeMs) return warnOverdue(firstReport.machine, age)
     if (newestMs === 0) return checkPassed(age)
 
-    const testRestoreMs = Math.max(...reports.map((report) => report.provenMs ?? 0))
+    const testRestoreMs = Math.max(...reports.map((report) => report.testRestoreMs ?? 0))
     if (testRestoreMs === 0) return checkPassed(`${age}, none was restored as a test`)
 
     return checkPassed(`${age}, last test restore ${formatAge(nowMs - testRestoreMs)} ago`)

@@ -47,11 +47,11 @@ const inspectProcess = ({ machine, running: isRunning, error }: BalancerFacts): 
 
 const runningCheck = defineCheck({
   id: 'balancer/running',
-  claim: 'the proxy runs on every balancer',
+  description: 'the proxy runs on every balancer',
   needs: ['balancers'],
   applies: hasProxy,
   requires: [withBalancerLogins],
-  judge: (cluster, observed) => {
+  evaluate: (cluster, observed) => {
     const findings = inspectProxies(cluster, observed, inspectProcess)
     return evaluateAll(findings, 'balancer-not-running', formatFindingNames)
   },
@@ -113,12 +113,12 @@ const inspectBackends = (
 
 const backendsCheck = defineCheck({
   id: 'balancer/backends',
-  claim: 'every balancer reports every API server as up',
+  description: 'every balancer reports every API server as up',
   needs: ['balancers'],
   after: ['control-plane/ready', 'hosted/reached', 'balancer/running'],
   applies: reportsBackends,
   requires: [withBalancerLogins, withBackendStates],
-  judge: (cluster, observed) => {
+  evaluate: (cluster, observed) => {
     const desiredCount =
       cluster.hosted?.service.type === 'LoadBalancer' ? 1 : apiServerCount(cluster)
     const findings = inspectProxies(cluster, observed, (facts) =>
@@ -149,7 +149,7 @@ const formatDigest = ({ value }: ValueGroup): string => value.slice(0, 12)
 
 const sameConfigCheck = defineCheck({
   id: 'balancer/same-config',
-  claim: 'all balancers have the same proxy configuration',
+  description: 'all balancers have the same proxy configuration',
   needs: ['balancers'],
   steady: true,
   // A change preserves manual edits. Its steps remove any other difference when they write the
@@ -157,7 +157,7 @@ const sameConfigCheck = defineCheck({
   userRepairs: () => true,
   applies: (cluster) => listProxyMachines(cluster).length > 1,
   requires: [withOwnConfiguration],
-  judge: (cluster, observed) => {
+  evaluate: (cluster, observed) => {
     const comparableSets = groupBy(observed.balancers, ({ machine }) =>
       listensOnlyOnVirtualIp(cluster, machine),
     )

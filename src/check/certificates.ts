@@ -34,11 +34,11 @@ const listApiServers = (cluster: Cluster, { certificates = [] }: Live): ApiEndpo
 
 const expiryCheck = defineCheck({
   id: 'certificates/valid',
-  claim: `the certificate of every API server is valid for ${toDays(lifetimes.warnMs)} days or more, or as long as its CA`,
+  description: `the certificate of every API server is valid for ${toDays(lifetimes.warnMs)} days or more, or as long as its CA`,
   needs: ['certificates'],
   after: ['control-plane/ready', 'hosted/reached'],
   steady: true,
-  judge: (cluster, observed, live) => {
+  evaluate: (cluster, observed, live) => {
     if (!live.certificates) return checkUnknown('no certificate was read')
 
     const nowMs = Date.parse(observed.at)
@@ -50,7 +50,7 @@ const expiryCheck = defineCheck({
 
       // A certificate that expires with its CA passes until then. Otherwise a CA could not be
       // replaced in its last days, because that requires a healthy cluster.
-      const minRemainingMs = certificate.endsWithAuthority ? 0 : lifetimes.warnMs
+      const minRemainingMs = certificate.expiresWithCA ? 0 : lifetimes.warnMs
       const remainingMs = certificate.notAfterMs - nowMs
       if (remainingMs < minRemainingMs) return wrong(name, describeExpiry(remainingMs))
 
@@ -69,11 +69,12 @@ const expiryCheck = defineCheck({
 
 const namesCheck = defineCheck({
   id: 'certificates/names',
-  claim: 'the certificate of every API server is valid for the endpoint and for its own address',
+  description:
+    'the certificate of every API server is valid for the endpoint and for its own address',
   needs: ['certificates'],
   after: ['control-plane/ready', 'hosted/reached'],
   steady: true,
-  judge: (cluster, _observed, live) => {
+  evaluate: (cluster, _observed, live) => {
     if (!live.certificates) return checkUnknown('no certificate was read')
 
     const { name: endpointName } = cluster.endpoint
@@ -125,7 +126,7 @@ const inspectFiles = (
 
   const expiresWithCA =
     !isCA && files.some((file) => file.isAuthority && file.notAfterMs === earliest.notAfterMs)
-  const warnMs = isCA ? lifetimes.warnAuthorityMs : lifetimes.warnMs
+  const warnMs = isCA ? lifetimes.warnCAMs : lifetimes.warnMs
   const minRemainingMs = expiresWithCA ? 0 : warnMs
   const remainingMs = earliest.notAfterMs - nowMs
   if (remainingMs >= minRemainingMs) return fine(name)
@@ -136,10 +137,10 @@ const inspectFiles = (
 /** No change waits for this check, because a change renews the certificates. */
 const leafFilesCheck = defineCheck({
   id: 'certificates/files',
-  claim: `all certificates on the nodes are valid for ${toDays(lifetimes.warnMs)} days or more, or as long as their CA`,
+  description: `all certificates on the nodes are valid for ${toDays(lifetimes.warnMs)} days or more, or as long as their CA`,
   needs: ['certificate-files'],
   advice: true,
-  judge: (cluster, observed, { certificateFiles: files = [] }) => {
+  evaluate: (cluster, observed, { certificateFiles: files = [] }) => {
     const nowMs = Date.parse(observed.at)
     const findings = nodes(cluster).map((node) =>
       inspectFiles(cluster, node, { files, kind: 'leaf', nowMs }),
@@ -152,10 +153,10 @@ const leafFilesCheck = defineCheck({
 /** No change waits for this check, because a separate command replaces a CA. */
 const caFilesCheck = defineCheck({
   id: 'certificates/authorities',
-  claim: `the certificate authorities are valid for ${toDays(lifetimes.warnAuthorityMs)} days or more`,
+  description: `the certificate authorities are valid for ${toDays(lifetimes.warnCAMs)} days or more`,
   needs: ['certificate-files'],
   advice: true,
-  judge: (cluster, observed, { certificateFiles: files = [] }) => {
+  evaluate: (cluster, observed, { certificateFiles: files = [] }) => {
     const nowMs = Date.parse(observed.at)
     const findings = nodes(cluster).map((node) =>
       inspectFiles(cluster, node, { files, kind: 'ca', nowMs }),

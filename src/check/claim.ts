@@ -31,7 +31,7 @@ export interface Check {
   /** Area and name, such as `etcd/members`. */
   id: string
   /** What is true if the check passes, as text for users. */
-  claim: string
+  description: string
   /** Required facts. If any of them could not be collected, the verdict is Unknown. */
   needs: readonly Part[]
   /**
@@ -60,7 +60,7 @@ export interface Check {
 /** The argument of `defineCheck`. `Check` documents the fields. */
 interface CheckDefinition {
   id: string
-  claim: string
+  description: string
   needs: readonly Part[]
   uses?: readonly Part[]
   after?: readonly string[]
@@ -69,7 +69,7 @@ interface CheckDefinition {
   userRepairs?: (cluster: Cluster) => boolean
   applies?: (cluster: Cluster) => boolean
   requires?: readonly Condition[]
-  judge: (cluster: Cluster, observed: Observed, live: Live) => Evaluation
+  evaluate: (cluster: Cluster, observed: Observed, live: Live) => Evaluation
 }
 
 export const checkPassed = (evidence: string): Evaluation => ({ verdict: 'True', evidence })
@@ -106,7 +106,7 @@ export const checkUnknown = (
 
 const toCheckResult = (definition: CheckDefinition, evaluation: Evaluation): CheckResult => {
   const { verdict, evidence } = evaluation
-  const identity = { id: definition.id, claim: definition.claim }
+  const identity = { id: definition.id, claim: definition.description }
   const result = { ...identity, verdict, evidence }
   if (evaluation.verdict === 'True') {
     return evaluation.notes ? { ...result, notes: evaluation.notes } : result
@@ -149,10 +149,10 @@ const evaluateWithoutFencedWorkers = (
   live: Live,
 ): Evaluation => {
   const fenced = coversWorkers(definition) ? fencedWorkers(cluster, observed) : []
-  if (fenced.length === 0) return definition.judge(cluster, observed, live)
+  if (fenced.length === 0) return definition.evaluate(cluster, observed, live)
 
   const machines = cluster.machines.filter(({ name }) => !fenced.includes(name))
-  const evaluation = definition.judge({ ...cluster, machines }, observed, live)
+  const evaluation = definition.evaluate({ ...cluster, machines }, observed, live)
   return withNote(evaluation, `fenced, and not checked: ${listed(fenced)}`)
 }
 
@@ -197,7 +197,7 @@ const listOptionalParts = (definition: CheckDefinition): Part[] => {
  */
 export const defineCheck = (definition: CheckDefinition): Check => ({
   id: definition.id,
-  claim: definition.claim,
+  description: definition.description,
   needs: definition.needs,
   uses: listOptionalParts(definition),
   after: definition.after ?? [],

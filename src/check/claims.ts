@@ -74,7 +74,7 @@ export const notApplicableTo = (cluster: Cluster): NotApplicable[] => {
 
     const evidence = lackOf(check.requires, cluster)
     if (evidence) {
-      results.push({ id: check.id, claim: check.claim, verdict: 'NotApplicable', evidence })
+      results.push({ id: check.id, claim: check.description, verdict: 'NotApplicable', evidence })
     }
   }
 

@@ -17,10 +17,10 @@ const runsOnMachines = (cluster: Cluster): boolean => cluster.hosted === undefin
 
 const readyCheck = defineCheck({
   id: 'control-plane/ready',
-  claim: 'every API server responds to /readyz at its own address',
+  description: 'every API server responds to /readyz at its own address',
   needs: ['api-servers'],
   applies: runsOnMachines,
-  judge: (cluster, observed) => {
+  evaluate: (cluster, observed) => {
     const findings = controlPlanes(cluster).map(({ name }) => {
       const facts = observed.apiServers.find((server) => server.machine === name)
       if (!facts) return notSeen(name)
@@ -36,13 +36,13 @@ const readyCheck = defineCheck({
 
 const versionsCheck = defineCheck({
   id: 'control-plane/versions',
-  claim: 'every API server runs the version in the file',
+  description: 'every API server runs the version in the file',
   needs: ['api-servers'],
   after: ['control-plane/ready'],
   steady: true,
   applies: runsOnMachines,
   requires: [withClusterFile],
-  judge: (cluster, observed) => {
+  evaluate: (cluster, observed) => {
     const findings = controlPlanes(cluster).map(({ name }) => {
       const version = observed.apiServers.find((server) => server.machine === name)?.version
       if (!version) return notSeen(name, 'version unknown')

@@ -84,11 +84,11 @@ const reportUnreadyReplicas = ({ ready, desired, unreadyPods }: Replicas): Evalu
 
 const replicasCheck = defineCheck({
   id: 'dns/replicas',
-  claim: 'all CoreDNS replicas are ready, on at least two machines',
+  description: 'all CoreDNS replicas are ready, on at least two machines',
   needs: ['pods'],
   uses: ['dns-scale'],
   applies: hasCoredns,
-  judge: (cluster, observed, { dnsScale }) => {
+  evaluate: (cluster, observed, { dnsScale }) => {
     if (observed.pods.length === 0) return checkUnknown('no pod was seen')
     if (dnsScale === 0) {
       return checkFailed('coredns-replicas-missing', 'the Deployment coredns is scaled to 0')
@@ -117,12 +117,12 @@ const replicasCheck = defineCheck({
 
 const budgetCheck = defineCheck({
   id: 'dns/budget',
-  claim: 'a PodDisruptionBudget keeps CoreDNS running while machines are drained',
+  description: 'a PodDisruptionBudget keeps CoreDNS running while machines are drained',
   needs: ['budgets'],
   steady: true,
   applies: (cluster) => hasCoredns(cluster) && desiredDnsReplicas(cluster) > 1,
   requires: [withOwnConfiguration],
-  judge: (_cluster, _observed, live) => {
+  evaluate: (_cluster, _observed, live) => {
     if (!live.budgets) return checkUnknown('the budgets were not read')
 
     const match = live.budgets.find((budget) => {

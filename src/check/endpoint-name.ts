@@ -3,11 +3,11 @@ import { type Check, checkFailed, checkPassed, checkUnknown, defineCheck, listed
 /** Verifies that the endpoint's DNS name resolves, and that all its addresses serve the API. */
 const endpointNameCheck = defineCheck({
   id: 'endpoint/name',
-  claim: 'the server in the kubeconfig leads to the API',
+  description: 'the server in the kubeconfig leads to the API',
   needs: ['endpoint-name'],
   advice: true,
   applies: ({ endpoint }) => endpoint.name !== undefined,
-  judge: ({ endpoint: { name = '' } }, _observed, { endpointName: lookup }) => {
+  evaluate: ({ endpoint: { name = '' } }, _observed, { endpointName: lookup }) => {
     if (lookup?.isLab) {
       return checkPassed(`a lab uses a relay on this computer, so ${name} was not resolved`)
     }

@@ -42,12 +42,12 @@ const inspectRoute = (
 
 const fromNodesCheck = defineCheck({
   id: 'endpoint/from-nodes',
-  claim: 'every node reaches the API through its proxy or load balancer, at each attempt',
+  description: 'every node reaches the API through its proxy or load balancer, at each attempt',
   needs: ['entries'],
   after: ['control-plane/ready', 'hosted/reached'],
   applies: hasExternalOrLocalBalancer,
   requires: [withOwnConfiguration],
-  judge: (cluster, _observed, { entries }) => {
+  evaluate: (cluster, _observed, { entries }) => {
     if (!entries) return checkUnknown('the nodes were not queried')
 
     const findings = nodes(cluster).map((machine) => {
@@ -62,12 +62,12 @@ const fromNodesCheck = defineCheck({
 
 const allServersCheck = defineCheck({
   id: 'endpoint/all-servers',
-  claim: 'the balancer uses exactly the API servers in the file',
+  description: 'the balancer uses exactly the API servers in the file',
   needs: ['entries'],
   after: ['control-plane/ready', 'endpoint/from-nodes'],
   applies: (cluster) => cluster.balancer === 'external',
   requires: [withClusterFile],
-  judge: (cluster, _observed, { entries }) => {
+  evaluate: (cluster, _observed, { entries }) => {
     if (!entries) return checkUnknown('the nodes were not queried')
 
     const workingRoutes = entries.filter((route) => route.tries > route.failed)
@@ -119,9 +119,9 @@ const reportAddress = (cluster: Cluster, address: string, text: string): Finding
 
 const fromPodsCheck = defineCheck({
   id: 'endpoint/from-pods',
-  claim: 'the Service kubernetes leads only to the API',
+  description: 'the Service kubernetes leads only to the API',
   needs: ['api-addresses'],
-  judge: (cluster, _observed, { apiAddresses }) => {
+  evaluate: (cluster, _observed, { apiAddresses }) => {
     if (!apiAddresses) return checkUnknown('the Service was not read')
 
     const desiredAddresses = listDesiredAddresses(cluster, apiAddresses)

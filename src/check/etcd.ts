@@ -153,10 +153,10 @@ const reportUnreachableMembers = (
 
 const membersCheck = defineCheck({
   id: 'etcd/members',
-  claim: 'every etcd member in the file belongs to the same etcd cluster',
+  description: 'every etcd member in the file belongs to the same etcd cluster',
   needs: ['etcd'],
   userRepairs: hasExternalEtcd,
-  judge: (cluster, observed, { otherMembers = [] }) => {
+  evaluate: (cluster, observed, { otherMembers = [] }) => {
     const reachable = listReachableMembers(observed)
     if (reachable.length === 0) return checkUnknown('no etcd member responds')
 
@@ -189,10 +189,10 @@ const knowsLeader = ({ leaderId, raftTerm }: EtcdFacts): boolean =>
 
 const leaderCheck = defineCheck({
   id: 'etcd/one-leader',
-  claim: 'all etcd members agree on a leader',
+  description: 'all etcd members agree on a leader',
   needs: ['etcd'],
   userRepairs: hasExternalEtcd,
-  judge: (cluster, observed) => {
+  evaluate: (cluster, observed) => {
     const reachable = listReachableMembers(observed)
     const leaderless = reachable.filter(
       ({ memberId, leaderId }) => memberId !== undefined && leaderId === undefined,
@@ -221,10 +221,10 @@ const leaderCheck = defineCheck({
 
 const votingCheck = defineCheck({
   id: 'etcd/voting',
-  claim: 'every etcd member votes; no learner remains',
+  description: 'every etcd member votes; no learner remains',
   needs: ['etcd'],
   userRepairs: hasExternalEtcd,
-  judge: (cluster, observed) => {
+  evaluate: (cluster, observed) => {
     const addresses = etcdMachines(cluster).map((machine) => machine.address)
     // Learners that are not in the cluster file are left to `etcd/members`. Failing on them here
     // would block the removal of a machine that never became a voter.
@@ -255,10 +255,10 @@ const votingCheck = defineCheck({
 
 const alarmCheck = defineCheck({
   id: 'etcd/no-alarm',
-  claim: 'no etcd alarm is active',
+  description: 'no etcd alarm is active',
   needs: ['etcd'],
   userRepairs: hasExternalEtcd,
-  judge: (cluster, observed) => {
+  evaluate: (cluster, observed) => {
     const getMemberName = (id: string): string =>
       observed.etcd.find((facts) => facts.memberId === id)?.machine ?? `the member ${id}`
 
@@ -304,13 +304,13 @@ const evaluateWithoutHashes = (cluster: Cluster, observed: Observed): Evaluation
 
 const hashCheck = defineCheck({
   id: 'etcd/equal-hash',
-  claim: 'all etcd members have the same data (equal hash at one revision)',
+  description: 'all etcd members have the same data (equal hash at one revision)',
   needs: ['etcd-hash'],
   after: ['etcd/members', 'etcd/one-leader'],
   // Each comparison reads all data.
   steady: true,
   userRepairs: hasExternalEtcd,
-  judge: (cluster, observed) => {
+  evaluate: (cluster, observed) => {
     if (observed.etcd.some(isTooLargeToHash)) return evaluateWithoutHashes(cluster, observed)
 
     const findings = inspectMembers(cluster, observed, (facts) =>
@@ -344,10 +344,10 @@ const toMiB = (bytes: number): number => Math.round(bytes / 1024 ** 2)
 
 const quotaCheck = defineCheck({
   id: 'etcd/space',
-  claim: 'every etcd database is below 80 % of its quota',
+  description: 'every etcd database is below 80 % of its quota',
   needs: ['etcd'],
   userRepairs: () => true,
-  judge: (cluster, observed) => {
+  evaluate: (cluster, observed) => {
     const findings = inspectMembers(cluster, observed, (facts) => {
       if (facts.dbSizeBytes === undefined) return notSeen(facts.machine, 'database size unknown')
 
@@ -366,11 +366,11 @@ const quotaCheck = defineCheck({
 
 const diskSpeedCheck = defineCheck({
   id: 'etcd/disk-speed',
-  claim: 'the disk of every etcd member stores changes within a second',
+  description: 'the disk of every etcd member stores changes within a second',
   needs: ['etcd-disks'],
   advice: true,
   applies: (cluster) => !cluster.etcd.external,
-  judge: (cluster, _observed, { etcdDisks = [] }) => {
+  evaluate: (cluster, _observed, { etcdDisks = [] }) => {
     const findings = etcdMachines(cluster).map(({ name }) => {
       const disk = etcdDisks.find(({ machine }) => machine === name)
       if (!disk || !(disk.slow >= 0)) return notSeen(name, 'its log was not read')
@@ -396,11 +396,11 @@ const logBytes = 512 * 1024 ** 2
 
 const diskSpaceCheck = defineCheck({
   id: 'etcd/disk-space',
-  claim: 'every etcd member has room for a second copy of its database',
+  description: 'every etcd member has room for a second copy of its database',
   needs: ['machines', 'etcd'],
   advice: true,
   applies: (cluster) => !cluster.etcd.external,
-  judge: (cluster, observed) => {
+  evaluate: (cluster, observed) => {
     const findings = etcdMachines(cluster).map(({ name }) => {
       const machine = observed.machines.find((candidate) => candidate.machine === name)
       const freeBytes = machine?.etcdDiskFreeBytes ?? machine?.diskFreeBytes

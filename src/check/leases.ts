@@ -75,9 +75,9 @@ const inspectLease = (component: string, observed: Observed): Finding => {
 const defineLeaseCheck = (component: string, displayName: string): Check =>
   defineCheck({
     id: `leases/${component.replace('kube-', '')}`,
-    claim: `one ${displayName} leads and keeps renewing its lease`,
+    description: `one ${displayName} leads and keeps renewing its lease`,
     needs: ['leases'],
-    judge: (_cluster, observed) => {
+    evaluate: (_cluster, observed) => {
       const finding = inspectLease(component, observed)
       return evaluateAll([finding], 'lease-expired', finding.text)
     },

@@ -82,11 +82,11 @@ const skippedUntilCloudReady = withNote(
 
 const runningCheck = defineCheck({
   id: 'load-balancer/running',
-  claim:
+  description:
     'MetalLB is ready, and so are the two pods of its test server, on different machines if possible',
   needs: ['pods'],
   applies: hasAddressPool,
-  judge: (cluster, observed) => {
+  evaluate: (cluster, observed) => {
     if (observed.pods.length === 0) return checkUnknown('no pod was seen')
     if (awaitsCloudController(cluster, observed)) return skippedUntilCloudReady
 
@@ -118,12 +118,12 @@ const runningCheck = defineCheck({
 
 const reachableCheck = defineCheck({
   id: 'load-balancer/reached',
-  claim: 'a Service of type LoadBalancer is reached from outside at an address of the pool',
+  description: 'a Service of type LoadBalancer is reached from outside at an address of the pool',
   needs: ['web'],
   uses: ['nodes'],
   after: ['load-balancer/running'],
   applies: hasAddressPool,
-  judge: (cluster, observed, { web, testPolicy }) => {
+  evaluate: (cluster, observed, { web, testPolicy }) => {
     if (awaitsCloudController(cluster, observed)) return skippedUntilCloudReady
     if (!web) return checkUnknown('the Service was not requested')
 

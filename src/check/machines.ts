@@ -24,10 +24,10 @@ const inspectMachines = (
 
 const reachableCheck = defineCheck({
   id: 'machines/reachable',
-  claim: 'every machine in the file responds',
+  description: 'every machine in the file responds',
   needs: ['machines'],
   steady: true,
-  judge: (cluster, observed) => {
+  evaluate: (cluster, observed) => {
     const findings = cluster.machines.map(({ name }) => {
       const facts = observed.machines.find(({ machine }) => machine === name)
       if (!facts) return notSeen(name)
@@ -50,11 +50,11 @@ const maxSkewMs = 500
 
 const clocksCheck = defineCheck({
   id: 'machines/clocks',
-  claim: `the clocks of the machines differ by less than ${maxSkewMs} ms`,
+  description: `the clocks of the machines differ by less than ${maxSkewMs} ms`,
   needs: ['machines'],
   steady: true,
   userRepairs: () => true,
-  judge: (cluster, observed) => {
+  evaluate: (cluster, observed) => {
     const findings = inspectMachines(cluster, observed, (facts) =>
       Number.isFinite(facts.clockSkewMs)
         ? fine(facts.machine)
@@ -96,11 +96,11 @@ const describeFullestDisk = ({ machines }: Observed): string => {
 
 const diskCheck = defineCheck({
   id: 'machines/disk',
-  claim: `every machine has ${formatGiB(minFreeBytes)} or more free disk space`,
+  description: `every machine has ${formatGiB(minFreeBytes)} or more free disk space`,
   needs: ['machines'],
   steady: true,
   userRepairs: () => true,
-  judge: (cluster, observed) => {
+  evaluate: (cluster, observed) => {
     const findings = inspectMachines(cluster, observed, (facts) => {
       // 0 can mean a full disk. If the memory is 0 too, the machine reported nothing.
       const isEmptyReport = facts.diskFreeBytes === 0 && facts.memoryBytes === 0

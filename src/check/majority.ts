@@ -44,11 +44,11 @@ export const commandsOf = (cluster: Cluster): { units: string; repair: string } 
  */
 const quorumCheck = defineCheck({
   id: 'virtual-ip/quorum',
-  claim: 'every balancer is part of the majority that decides on the virtual IP',
+  description: 'every balancer is part of the majority that decides on the virtual IP',
   needs: ['balancers'],
   applies: decidesByMajority,
   requires: [withBalancerLogins],
-  judge: (cluster, observed) => {
+  evaluate: (cluster, observed) => {
     const count = balancers(cluster).length
     const findings = perBalancer(cluster, observed, ({ machine, vote }) => {
       if (!vote) return undefined
@@ -68,11 +68,11 @@ const quorumCheck = defineCheck({
 
 const membersCheck = defineCheck({
   id: 'virtual-ip/members',
-  claim: 'every balancer counts the votes of exactly the balancers in the file',
+  description: 'every balancer counts the votes of exactly the balancers in the file',
   needs: ['balancers'],
   applies: decidesByMajority,
   requires: [withClusterFile],
-  judge: (cluster, observed) => {
+  evaluate: (cluster, observed) => {
     const desiredMembers = balancers(cluster).map(({ name }) => name)
     const findings = perBalancer(cluster, observed, ({ machine, vote = {} }) => {
       const { members, expected } = vote
@@ -92,13 +92,13 @@ const membersCheck = defineCheck({
 
 const unrestrictedCheck = defineCheck({
   id: 'virtual-ip/unrestricted',
-  claim: 'no standby, maintenance mode or constraint restricts the virtual IP',
+  description: 'no standby, maintenance mode or constraint restricts the virtual IP',
   needs: ['balancers'],
   // If a restriction keeps a balancer from taking over, `virtual-ip/standby` fails too.
   advice: true,
   applies: decidesByMajority,
   requires: [withOwnConfiguration],
-  judge: (cluster, observed) => {
+  evaluate: (cluster, observed) => {
     const findings = perBalancer(cluster, observed, ({ machine, restrictions }) => {
       if (!restrictions) return undefined
 
@@ -114,12 +114,12 @@ const unrestrictedCheck = defineCheck({
 
 const encryptedCheck = defineCheck({
   id: 'virtual-ip/encrypted',
-  claim: 'the votes of the balancers are authenticated and encrypted',
+  description: 'the votes of the balancers are authenticated and encrypted',
   needs: ['balancers'],
   advice: true,
   applies: decidesByMajority,
   requires: [withOwnConfiguration],
-  judge: (cluster, observed) => {
+  evaluate: (cluster, observed) => {
     const findings = perBalancer(cluster, observed, ({ machine, encrypted }) => {
       if (encrypted === undefined) return undefined
       return encrypted ? fine(machine) : wrong(machine, 'runs without a cipher or a hash')

@@ -39,9 +39,9 @@ const describeUninitialisedNodes = (observed: Observed): string | undefined => {
 
 const readyCheck = defineCheck({
   id: 'nodes/ready',
-  claim: 'every machine that runs pods is a Ready node',
+  description: 'every machine that runs pods is a Ready node',
   needs: ['nodes'],
-  judge: (cluster, observed) => {
+  evaluate: (cluster, observed) => {
     const findings = inspectNodes(nodes(cluster), observed, (node) => {
       if (node.ready) return fine(node.name)
       return wrong(node.name, `node is not Ready (${node.reason || 'no reason'})`)
@@ -56,11 +56,11 @@ const readyCheck = defineCheck({
 /** Only advice, because the controller can be installed only after the cluster is up. */
 const cloudCheck = defineCheck({
   id: 'nodes/cloud',
-  claim: 'the cloud controller manager has initialised every node',
+  description: 'the cloud controller manager has initialised every node',
   needs: ['nodes'],
   advice: true,
   applies: hasCloud,
-  judge: (cluster, observed) => {
+  evaluate: (cluster, observed) => {
     const findings = inspectNodes(nodes(cluster), observed, (node) => {
       if (isUninitialised(node)) return wrong(node.name, 'waits for the cloud controller manager')
       return node.providerId ? fine(node.name) : wrong(node.name, 'has no provider ID')
@@ -76,12 +76,12 @@ const listZonedNodes = (cluster: Cluster): MachineSpec[] =>
 
 const zonesCheck = defineCheck({
   id: 'nodes/zones',
-  claim: 'every node has the zone in the file',
+  description: 'every node has the zone in the file',
   needs: ['nodes'],
   steady: true,
   applies: (cluster) => listZonedNodes(cluster).length > 0,
   requires: [withClusterFile],
-  judge: (cluster, observed) => {
+  evaluate: (cluster, observed) => {
     const machines = listZonedNodes(cluster)
     const findings = inspectNodes(machines, observed, (node, { zone = '' }) => {
       if (node.zone === zone) return fine(node.name)
@@ -95,11 +95,11 @@ const zonesCheck = defineCheck({
 
 const podSubnetsCheck = defineCheck({
   id: 'nodes/pod-subnets',
-  claim: 'every node has the pod subnet to which the routes point',
+  description: 'every node has the pod subnet to which the routes point',
   needs: ['nodes'],
   steady: true,
   applies: (cluster) => cluster.network.plugin.kind === 'routed',
-  judge: (cluster, observed) => {
+  evaluate: (cluster, observed) => {
     const findings = inspectNodes(nodes(cluster), observed, (node, machine) => {
       const desiredCidrs = podCidrsOf(cluster, machine).join(' and ')
       const actualCidrs = [node.podCidr ?? 'missing', node.ipv6PodCidr ?? []].flat().join(' and ')
@@ -115,12 +115,12 @@ const podSubnetsCheck = defineCheck({
 
 const versionsCheck = defineCheck({
   id: 'nodes/versions',
-  claim: 'kubelet and kube-proxy of every node run the version in the file',
+  description: 'kubelet and kube-proxy of every node run the version in the file',
   needs: ['nodes', 'pods'],
   after: ['nodes/ready'],
   steady: true,
   requires: [withClusterFile],
-  judge: (cluster, observed) => {
+  evaluate: (cluster, observed) => {
     const { kubernetesVersion: desiredVersion } = cluster
     const proxyPods = observed.pods.filter(
       (pod) => pod.namespace === 'kube-system' && pod.labels['k8s-app'] === 'kube-proxy',
@@ -165,10 +165,10 @@ const versionsCheck = defineCheck({
 
 const pressureCheck = defineCheck({
   id: 'nodes/pressure',
-  claim: 'no node lacks disk space, memory or process IDs',
+  description: 'no node lacks disk space, memory or process IDs',
   needs: ['nodes'],
   advice: true,
-  judge: (cluster, observed) => {
+  evaluate: (cluster, observed) => {
     const findings = inspectNodes(nodes(cluster), observed, (node) => {
       if (!node.pressure) return notSeen(node.name)
       return node.pressure.length > 0 ? wrong(node.name, listed(node.pressure)) : fine(node.name)

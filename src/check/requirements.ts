@@ -11,14 +11,14 @@ export const withOwnFiles = managed('it needs the files, units and objects that 
 export const withOwnConfiguration = managed('quorate doctor inspects this configuration')
 
 export const withBalancerLogins: Condition = {
-  holds: (cluster) => balancers(cluster).every(({ name }) => hasLogin(cluster, name)),
-  otherwise: 'quorate cannot log in to every balancer',
+  isMet: (cluster) => balancers(cluster).every(({ name }) => hasLogin(cluster, name)),
+  unmetReason: 'quorate cannot log in to every balancer',
 }
 
 export const withBackendStates: Condition = {
-  holds: ({ observed }) =>
+  isMet: ({ observed }) =>
     Object.values(observed?.machines ?? {}).every(
       ({ proxy }) => !proxy || (proxy.socket && proxy.check && proxy.backend),
     ),
-  otherwise: 'haproxy has no stats socket, or does not check the API servers',
+  unmetReason: 'haproxy has no stats socket, or does not check the API servers',
 }

@@ -49,10 +49,10 @@ const inspectNode = (
  */
 const servicesCheck = defineCheck({
   id: 'nodes/services',
-  claim: 'every node runs kube-proxy, and reaches a Service and DNS',
+  description: 'every node runs kube-proxy, and reaches a Service and DNS',
   needs: ['node-services'],
   after: ['nodes/ready', 'dns/replicas'],
-  judge: (cluster, _observed, { nodeServices = [], dnsPolicy }) => {
+  evaluate: (cluster, _observed, { nodeServices = [], dnsPolicy }) => {
     const findings = nodes(cluster).map(({ name }) => {
       const facts = nodeServices.find(({ node }) => node === name)
       return inspectNode(name, facts, dnsPolicy)

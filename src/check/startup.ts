@@ -36,11 +36,11 @@ const describeUngracefulShutdown = ({ startup = [] }: Live): string | undefined 
 
 const startupCheck = defineCheck({
   id: 'machines/startup',
-  claim: 'every machine has the units, files and images that it needs after a reboot',
+  description: 'every machine has the units, files and images that it needs after a reboot',
   needs: ['startup'],
   advice: true,
   requires: [withOwnFiles],
-  judge: (cluster, _observed, live) => {
+  evaluate: (cluster, _observed, live) => {
     const findings = inspectMachines(cluster, live, 'boot')
     const evidence = `on ${findings.length} machines`
     const evaluation = evaluateAll(findings, 'machine-would-not-start', evidence)
@@ -51,11 +51,11 @@ const startupCheck = defineCheck({
 
 const upToDateCheck = defineCheck({
   id: 'machines/current',
-  claim: 'the running components of every machine match their files on disk',
+  description: 'the running components of every machine match their files on disk',
   needs: ['startup', 'machines'],
   advice: true,
   requires: [withOwnFiles],
-  judge: (cluster, observed, live) => {
+  evaluate: (cluster, observed, live) => {
     const findings = inspectMachines(cluster, live, 'stale').map((finding) => {
       const facts = observed.machines.find(({ machine }) => machine === finding.name)
       const outdatedUnit = facts?.outdated?.[0]

@@ -65,11 +65,11 @@ const evaluateHolders = (
 
 const singleHolderCheck = defineCheck({
   id: 'virtual-ip/one-holder',
-  claim: 'exactly one machine holds the virtual IP, and it is a balancer',
+  description: 'exactly one machine holds the virtual IP, and it is a balancer',
   needs: ['balancers'],
   applies: hasVirtualIp,
   requires: [withBalancerLogins],
-  judge: (cluster, observed) =>
+  evaluate: (cluster, observed) =>
     evaluateHolders(cluster, observed, cluster.endpoint.address, observed.virtualIpHolders),
 })
 
@@ -81,10 +81,10 @@ const listSecondaryAddresses = (cluster: Cluster): string[] => endpointAddresses
  */
 const secondaryAddressesCheck = defineCheck({
   id: 'virtual-ip/other-addresses',
-  claim: 'exactly one balancer holds each further address of the API',
+  description: 'exactly one balancer holds each further address of the API',
   needs: ['balancers'],
   applies: (cluster) => hasVirtualIp(cluster) && listSecondaryAddresses(cluster).length > 0,
-  judge: (cluster, observed) => {
+  evaluate: (cluster, observed) => {
     const { otherHolders = {} } = observed
     const evaluations = listSecondaryAddresses(cluster).map((address) => {
       const holders = otherHolders[address]
@@ -101,11 +101,11 @@ const secondaryAddressesCheck = defineCheck({
 /** Nobody notices a standby that does not work, until the holder fails. */
 const standbyCheck = defineCheck({
   id: 'virtual-ip/standby',
-  claim: 'every balancer has or can take over the virtual IP',
+  description: 'every balancer has or can take over the virtual IP',
   needs: ['balancers'],
   applies: hasVirtualIp,
   requires: [withBalancerLogins],
-  judge: (cluster, observed) => {
+  evaluate: (cluster, observed) => {
     const findings = perBalancer(cluster, observed, ({ machine, standby, restrictions }) => {
       if (!standby) return undefined
       if (standby === 'ready') return fine(machine)
@@ -121,9 +121,9 @@ const standbyCheck = defineCheck({
 
 const endpointCheck = defineCheck({
   id: 'endpoint/answers',
-  claim: 'the API responds to /readyz through the endpoint',
+  description: 'the API responds to /readyz through the endpoint',
   needs: ['endpoint'],
-  judge: (cluster, { endpoint }) => {
+  evaluate: (cluster, { endpoint }) => {
     const target = hasOnlyName(cluster)
       ? 'the nearest API server, without the name'
       : `${cluster.endpoint.address}:${cluster.endpoint.port}`

@@ -64,10 +64,10 @@ const selectProbedNodes = (
 
 const readyCheck = defineCheck({
   id: 'workload/ready',
-  claim: 'a test pod is ready on every worker',
+  description: 'a test pod is ready on every worker',
   needs: ['pods', 'nodes'],
   requires: [withTestPods],
-  judge: (cluster, observed, live) => {
+  evaluate: (cluster, observed, live) => {
     if (observed.pods.length === 0) return checkUnknown('no pod was seen')
 
     const pods = observed.pods.filter(isProbe)
@@ -91,7 +91,7 @@ const readyCheck = defineCheck({
 
 /** Returns the evaluation function for the probe pods' connections to one kind of target. */
 const evaluateConnections =
-  (targetKind: ProbeResponse['what'], problemName: ProblemName) =>
+  (targetKind: ProbeResponse['targetKind'], problemName: ProblemName) =>
   (cluster: Cluster, observed: Observed, live: Live): Evaluation => {
     const { probes, testPolicy } = live
     if (!probes) return checkUnknown('the probe pods were not queried')
@@ -103,7 +103,7 @@ const evaluateConnections =
     }
 
     const responses = probes.filter(
-      (probe) => probe.what === targetKind && names.includes(probe.node),
+      (probe) => probe.targetKind === targetKind && names.includes(probe.node),
     )
     const mayBeBlocked = ({ ok, detail }: ProbeResponse): boolean =>
       !ok && testPolicy !== undefined && isTimeout(detail)
@@ -142,21 +142,21 @@ export const workloadChecks: readonly Check[] = [
   defineCheck({
     ...connectionCheckDefaults,
     id: 'workload/names',
-    claim: 'a pod on every worker resolves and reaches kubernetes.default',
+    description: 'a pod on every worker resolves and reaches kubernetes.default',
     applies: hasCoredns,
-    judge: evaluateConnections('name', 'pod-cannot-reach-api'),
+    evaluate: evaluateConnections('name', 'pod-cannot-reach-api'),
   }),
   defineCheck({
     ...connectionCheckDefaults,
     id: 'workload/pods',
-    claim: 'a pod on every worker reaches a pod on another one',
+    description: 'a pod on every worker reaches a pod on another one',
     applies: (cluster) => probedMachines(cluster).length > 1,
-    judge: evaluateConnections('pod', 'pod-cannot-reach-pod'),
+    evaluate: evaluateConnections('pod', 'pod-cannot-reach-pod'),
   }),
   defineCheck({
     ...connectionCheckDefaults,
     id: 'workload/service',
-    claim: 'a pod on every worker reaches a Service',
-    judge: evaluateConnections('service', 'pod-cannot-reach-service'),
+    description: 'a pod on every worker reaches a Service',
+    evaluate: evaluateConnections('service', 'pod-cannot-reach-service'),
   }),
 ]

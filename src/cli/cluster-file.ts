@@ -97,8 +97,9 @@ export const machinesAndFile = (
   if (machines.length === 0) throw usageError('machine is missing')
 
   const [file, otherFile] = new Set(typeof flags.file === 'string' ? [...files, flags.file] : files)
-  if (otherFile !== undefined)
+  if (otherFile !== undefined) {
     throw usageError(`${file} and ${otherFile} are two cluster files; name one`)
+  }
 
   return { machines, file: ownClusterFile(file, context, command) }
 }

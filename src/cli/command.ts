@@ -38,7 +38,7 @@ export interface ArgumentSpec {
 export interface Example {
   run: string
   /** The comment that is shown with the command line. */
-  why: string
+  comment: string
 }
 
 /** The parsed command line. */

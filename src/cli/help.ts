@@ -87,7 +87,7 @@ export const commandHelp = (spec: CommandSpec, palette: Palette, columns: number
 
   lines.push(`${title('Usage')}  ${usageOf(spec)}`, '', title('Examples'))
   for (const example of spec.examples) {
-    lines.push(`  ${palette.dim(`# ${example.why}`)}`, `  ${example.run}`)
+    lines.push(`  ${palette.dim(`# ${example.comment}`)}`, `  ${example.run}`)
   }
 
   lines.push(
@@ -155,7 +155,7 @@ export const groupHelp = (
 export interface HelpSection {
   title: string
   /** Names of the top-level commands and groups, in order. */
-  words: readonly string[]
+  commands: readonly string[]
 }
 
 /** Renders `quorate --help`: one sentence, how to start, one line for each command. */
@@ -181,7 +181,7 @@ export const rootHelp = (
 
   for (const section of sections) {
     lines.push('', palette.bold(section.title))
-    for (const command of section.words) {
+    for (const command of section.commands) {
       lines.push(`  ${padTo(palette.cyan(command), nameWidth)}   ${entries.get(command) ?? ''}`)
     }
   }

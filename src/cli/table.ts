@@ -162,10 +162,10 @@ export const groups: readonly GroupSpec[] = [
 
 /** Order of the commands in `quorate --help`. */
 export const sections: readonly HelpSection[] = [
-  { title: 'Describe a cluster', words: ['advise', 'init', 'config', 'bundle'] },
+  { title: 'Describe a cluster', commands: ['advise', 'init', 'config', 'bundle'] },
   {
     title: 'Create and change a cluster',
-    words: [
+    commands: [
       'up',
       'preflight',
       'plan',
@@ -182,13 +182,16 @@ export const sections: readonly HelpSection[] = [
   },
   {
     title: 'Inspect a cluster',
-    words: ['status', 'check', 'doctor', 'dashboard', 'exporter', 'metrics', 'machines'],
+    commands: ['status', 'check', 'doctor', 'dashboard', 'exporter', 'metrics', 'machines'],
   },
-  { title: 'Protect a cluster against loss', words: ['backup', 'restore', 'recover', 'set-aside'] },
-  { title: 'Test failover', words: ['drill', 'heal', 'judge'] },
-  { title: 'Access a cluster', words: ['kubectl', 'kubeconfig', 'image', 'ssh'] },
-  { title: 'Run a command on one machine at a time', words: ['elect', 'elect-status'] },
-  { title: 'Help', words: ['explain', 'report', 'completion', 'version'] },
+  {
+    title: 'Protect a cluster against loss',
+    commands: ['backup', 'restore', 'recover', 'set-aside'],
+  },
+  { title: 'Test failover', commands: ['drill', 'heal', 'judge'] },
+  { title: 'Access a cluster', commands: ['kubectl', 'kubeconfig', 'image', 'ssh'] },
+  { title: 'Run a command on one machine at a time', commands: ['elect', 'elect-status'] },
+  { title: 'Help', commands: ['explain', 'report', 'completion', 'version'] },
 ]
 
 /** The summary of each top-level command and group. */

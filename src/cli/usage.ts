@@ -93,8 +93,9 @@ const validateArguments = (spec: CommandSpec, args: readonly string[]): void => 
       continue
     }
 
-    if (positional.choices && !positional.open)
+    if (positional.choices && !positional.open) {
       validateChoice(positional.name, value, positional.choices, spec.path)
+    }
   }
 
   const extraArgument = args[positionals.length]

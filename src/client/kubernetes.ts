@@ -162,7 +162,7 @@ export class KubernetesClient {
       ifVersion?: string | undefined
     } = {},
   ): Promise<KubernetesObject> {
-    const path = await this.pathOf(object, options)
+    const path = await this.getObjectPath(object, options)
     const { managedFields: _, resourceVersion: __, ...metadata } = object.metadata
     const manager = options.manager ?? fieldManager
     const dryRun = options.dryRun ? '&dryRun=All' : ''
@@ -280,7 +280,7 @@ export class KubernetesClient {
   }
 
   /** Path of one object, derived from its kind. */
-  async pathOf(object: KubernetesObject, options?: CallOptions): Promise<string> {
+  async getObjectPath(object: KubernetesObject, options?: CallOptions): Promise<string> {
     return `${await this.#getCollectionPath(object, options)}/${encodeURIComponent(object.metadata.name)}`
   }
 

@@ -168,7 +168,7 @@ export class S3Client {
       // error.
       if (response.includes('<Error>')) throw parseS3Error(500, response)
     } catch (error) {
-      await this.endUpload({ key, uploadId }).catch(fallBackTo(undefined))
+      await this.abortUpload({ key, uploadId }).catch(fallBackTo(undefined))
       throw error
     }
   }
@@ -184,7 +184,7 @@ export class S3Client {
     })
   }
 
-  async endUpload({ key, uploadId }: Pick<S3Upload, 'key' | 'uploadId'>): Promise<void> {
+  async abortUpload({ key, uploadId }: Pick<S3Upload, 'key' | 'uploadId'>): Promise<void> {
     await this.#requestText({ method: 'DELETE', key, query: { uploadId } })
   }
 

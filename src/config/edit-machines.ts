@@ -65,8 +65,9 @@ export const removeMachines = (text: string, names: readonly string[]): string =
     .filter((row) => names.includes(String(row.get('name'))))
     .map((row): [number, number] => {
       const [from, to] = getExtent(text, row)
-      if (!list.flow)
+      if (!list.flow) {
         return [findLineStart(text, text.lastIndexOf('-', from)), findLineEnd(text, to)]
+      }
       const commaLength = /^\s*,\s*/.exec(text.slice(to))?.[0].length ?? 0
       return commaLength > 0 ? [from, to + commaLength] : [text.lastIndexOf(',', from), to]
     })

@@ -13,12 +13,14 @@ export const withKubernetesVersion = (text: string, version: string): string => 
 
   const spec = document.get('spec', true)
   const firstKey = isMap(spec) ? spec.items[0]?.key : undefined
-  if (!isMap(spec) || !isScalar(firstKey) || !firstKey.range)
+  if (!isMap(spec) || !isScalar(firstKey) || !firstKey.range) {
     throw new Error('the file has no spec')
+  }
 
   const [offset] = firstKey.range
-  if (spec.flow)
+  if (spec.flow) {
     return `${text.slice(0, offset)}kubernetesVersion: ${version}, ${text.slice(offset)}`
+  }
 
   const indent = text.slice(text.lastIndexOf('\n', offset - 1) + 1, offset)
   return `${text.slice(0, offset)}kubernetesVersion: ${version}\n${indent}${text.slice(offset)}`

@@ -10,7 +10,7 @@ export interface Finding {
   /** Point to the name of the field, not to its value. */
   atKey?: boolean
   /** The correct name of a misspelt field. Neither it nor its fields are reported as missing. */
-  meant?: FieldPath
+  intendedPath?: FieldPath
 }
 
 export const wrong = (name: ProblemName, path: FieldPath, data: Problem['data'] = {}): Finding => ({

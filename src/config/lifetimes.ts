@@ -3,7 +3,7 @@ const dayMs = 24 * 60 * minuteMs
 
 /** How long certificates are valid, and when they are renewed. */
 export interface Lifetimes {
-  authorityMs: number
+  caMs: number
   leafMs: number
   /** A change of the cluster renews certificates that expire within this time. */
   renewMs: number
@@ -18,9 +18,9 @@ export interface Lifetimes {
    * Checks warn this long before a CA expires, because its users need the next certificate before
    * that.
    */
-  warnAuthorityMs: number
+  warnCAMs: number
   /** How often control planes check their certificates: once a day, or once a minute in tests. */
-  lookEvery: 'day' | 'minute'
+  checkEvery: 'day' | 'minute'
 }
 
 const yearMs = 365 * dayMs
@@ -48,13 +48,13 @@ export const lifetimesOf = (seconds: string | undefined): Lifetimes => {
     Math.max((count * leafMs) / 365, atLeastMs)
 
   return {
-    authorityMs: Math.max(10 * leafMs, dayMs),
+    caMs: Math.max(10 * leafMs, dayMs),
     leafMs,
     renewMs: scaleDays(30, 2.5 * minuteMs),
     selfRenewMs: scaleDays(20, 2.25 * minuteMs),
     warnMs: scaleDays(15, minuteMs / 2),
-    warnAuthorityMs: leafMs,
-    lookEvery: leafMs < yearMs ? 'minute' : 'day',
+    warnCAMs: leafMs,
+    checkEvery: leafMs < yearMs ? 'minute' : 'day',
   }
 }
 

@@ -9,7 +9,7 @@ export interface OwnedField {
    * What quorate uses on existing hosts. A file may repeat it, as a copy of kubeadm's configuration
    * does.
    */
-  same?: unknown
+  allowedValue?: unknown
   /** Why it cannot change, or what to write instead. */
   instead: string
 }
@@ -22,59 +22,69 @@ const registration = 'quorate declares the node'
 const document = 'quorate writes this version and kind'
 
 export const ownedByKubelet: readonly OwnedField[] = [
-  { field: 'apiVersion', same: 'kubelet.config.k8s.io/v1beta1', instead: document },
-  { field: 'kind', same: 'KubeletConfiguration', instead: document },
+  { field: 'apiVersion', allowedValue: 'kubelet.config.k8s.io/v1beta1', instead: document },
+  { field: 'kind', allowedValue: 'KubeletConfiguration', instead: document },
   { field: 'clusterDomain', flag: 'cluster-domain', instead: 'set spec.network.dnsDomain' },
   {
     field: 'cgroupDriver',
     flag: 'cgroup-driver',
-    same: 'systemd',
+    allowedValue: 'systemd',
     instead: 'it must be that of containerd',
   },
   {
     field: 'containerRuntimeEndpoint',
     flag: 'container-runtime-endpoint',
-    same: 'unix:///var/run/containerd/containerd.sock',
+    allowedValue: 'unix:///var/run/containerd/containerd.sock',
     instead: files,
   },
   {
     field: 'staticPodPath',
     flag: 'pod-manifest-path',
-    same: '/etc/kubernetes/manifests',
+    allowedValue: '/etc/kubernetes/manifests',
     instead: files,
   },
   {
     field: 'authentication.x509.clientCAFile',
     flag: 'client-ca-file',
-    same: '/etc/kubernetes/pki/ca.crt',
+    allowedValue: '/etc/kubernetes/pki/ca.crt',
     instead: certificates,
   },
   {
     field: 'tlsCertFile',
     flag: 'tls-cert-file',
-    same: '/var/lib/kubelet/pki/kubelet.crt',
+    allowedValue: '/var/lib/kubelet/pki/kubelet.crt',
     instead: certificates,
   },
   {
     field: 'tlsPrivateKeyFile',
     flag: 'tls-private-key-file',
-    same: '/var/lib/kubelet/pki/kubelet.key',
+    allowedValue: '/var/lib/kubelet/pki/kubelet.key',
     instead: certificates,
   },
   {
     field: 'serverTLSBootstrap',
     flag: 'rotate-server-certificates',
-    same: false,
+    allowedValue: false,
     instead: certificates,
   },
-  { field: 'rotateCertificates', flag: 'rotate-certificates', same: true, instead: certificates },
-  { field: 'enableServer', flag: 'enable-server', same: true, instead: ports },
-  { field: 'port', flag: 'port', same: 10_250, instead: ports },
-  { field: 'healthzPort', flag: 'healthz-port', same: 10_248, instead: ports },
-  { field: 'healthzBindAddress', flag: 'healthz-bind-address', same: '127.0.0.1', instead: ports },
+  {
+    field: 'rotateCertificates',
+    flag: 'rotate-certificates',
+    allowedValue: true,
+    instead: certificates,
+  },
+  { field: 'enableServer', flag: 'enable-server', allowedValue: true, instead: ports },
+  { field: 'port', flag: 'port', allowedValue: 10_250, instead: ports },
+  { field: 'healthzPort', flag: 'healthz-port', allowedValue: 10_248, instead: ports },
+  {
+    field: 'healthzBindAddress',
+    flag: 'healthz-bind-address',
+    allowedValue: '127.0.0.1',
+    instead: ports,
+  },
   { field: 'nodeStatusUpdateFrequency', flag: 'node-status-update-frequency', instead: timing },
   { field: 'nodeLeaseDurationSeconds', instead: timing },
-  { field: 'registerNode', flag: 'register-node', same: true, instead: registration },
+  { field: 'registerNode', flag: 'register-node', allowedValue: true, instead: registration },
   {
     field: 'registerWithTaints',
     flag: 'register-with-taints',
@@ -97,16 +107,16 @@ export const ownedByKubelet: readonly OwnedField[] = [
 ]
 
 export const ownedByKubeProxy: readonly OwnedField[] = [
-  { field: 'apiVersion', same: 'kubeproxy.config.k8s.io/v1alpha1', instead: document },
-  { field: 'kind', same: 'KubeProxyConfiguration', instead: document },
+  { field: 'apiVersion', allowedValue: 'kubeproxy.config.k8s.io/v1alpha1', instead: document },
+  { field: 'kind', allowedValue: 'KubeProxyConfiguration', instead: document },
   { field: 'clusterCIDR', instead: 'set spec.network.podSubnet' },
   {
     field: 'clientConnection.kubeconfig',
-    same: '/var/lib/kube-proxy/kubeconfig.conf',
+    allowedValue: '/var/lib/kube-proxy/kubeconfig.conf',
     instead: files,
   },
-  { field: 'healthzBindAddress', same: '0.0.0.0:10256', instead: ports },
-  { field: 'hostnameOverride', same: '', instead: 'it is the name of the machine' },
+  { field: 'healthzBindAddress', allowedValue: '0.0.0.0:10256', instead: ports },
+  { field: 'hostnameOverride', allowedValue: '', instead: 'it is the name of the machine' },
 ]
 
 /**

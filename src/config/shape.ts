@@ -83,7 +83,7 @@ const reportUnknownField = (
     return {
       ...wrong('unknown-field', [...path, key], data),
       atKey: true,
-      ...(intendedPath ? { meant: intendedPath } : {}),
+      ...(intendedPath ? { intendedPath } : {}),
     }
   }
 
@@ -99,8 +99,9 @@ const reportUnknownField = (
     )
 
   const suggestion = equivalent ? unusedNames.find(isEquivalent) : nearestWord(key, unusedNames)
-  if (suggestion)
+  if (suggestion) {
     return report(`did you mean ${suggestion}?`, toExplainPath(path), [...path, suggestion])
+  }
 
   const otherField = equivalent ?? (path.length < 3 ? findFieldByName(key) : undefined)
   if (!otherField) return report(`fields here: ${knownNames.join(', ')}`, toExplainPath(path))
@@ -250,7 +251,9 @@ const mergeMisspeltFields = (findings: Finding[]): Finding[] => {
     )
 
   const paired = findings.map((finding): Finding => {
-    if (finding.problem.code !== problemCodes['unknown-field'] || finding.meant) return finding
+    if (finding.problem.code !== problemCodes['unknown-field'] || finding.intendedPath) {
+      return finding
+    }
 
     const [missingField, ...otherMissingFields] = findSiblings('missing-field', finding.path)
     if (
@@ -262,11 +265,11 @@ const mergeMisspeltFields = (findings: Finding[]): Finding[] => {
     }
 
     const data = { ...finding.problem.data, hint: `did you mean ${missingField.path.at(-1)}?` }
-    return { ...finding, problem: { ...finding.problem, data }, meant: missingField.path }
+    return { ...finding, problem: { ...finding.problem, data }, intendedPath: missingField.path }
   })
 
   const intendedPaths = new Set(
-    paired.flatMap((finding) => (finding.meant ? [pathText(finding.meant)] : [])),
+    paired.flatMap((finding) => (finding.intendedPath ? [pathText(finding.intendedPath)] : [])),
   )
   const isExplained = (path: FieldPath): boolean =>
     intendedPaths.has(pathText(path)) || intendedPaths.has(pathText(path.slice(0, -1)))

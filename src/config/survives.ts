@@ -36,8 +36,9 @@ export const lostWith = (cluster: Cluster, lostMachines: readonly MachineSpec[])
     losses.push(`the majority of etcd: ${members.length === 1 ? 'its only member' : count}`)
   }
 
-  if (!cluster.hosted && countRemaining(controlPlanes(cluster)) === 0)
+  if (!cluster.hosted && countRemaining(controlPlanes(cluster)) === 0) {
     losses.push('every API server')
+  }
 
   const [total, remaining] = [balancers(cluster).length, countRemaining(balancers(cluster))]
   if (hasVirtualIp(cluster) && remaining < neededBalancers(cluster, total)) {

@@ -43,8 +43,9 @@ export const versionChangeProblem = (
 
   const isOlder = compareVersions(to, from) < 0
   if (isOlder && !isRollback) return problem('upgrade-to-older-version', { from, to })
-  if (isRollback && !isOlder && from !== to)
+  if (isRollback && !isOlder && from !== to) {
     return problem('upgrade-back-to-newer-version', { from, to })
+  }
 
   return undefined
 }

@@ -84,7 +84,7 @@ export class Logins {
   }
 
   /** The host name or address to which ssh really connects. */
-  async hostOf(destination: string): Promise<string> {
+  async resolveHost(destination: string): Promise<string> {
     return (await this.#settings(destination))('hostname') ?? destination
   }
 
@@ -93,7 +93,7 @@ export class Logins {
    * address, and its address with the host key of each of its names. They inherit the login of
    * `firstRoute`, including what ssh_config sets only for that host.
    */
-  async waysTo(
+  async listRoutes(
     address: string,
     names: readonly string[],
     firstRoute: Way,
@@ -135,7 +135,7 @@ export class Logins {
       ...explicitAccess,
     }
 
-    const hosts = await Promise.all(validNames.map((name) => this.hostOf(name)))
+    const hosts = await Promise.all(validNames.map((name) => this.resolveHost(name)))
     const { user: __, jump: ___, ...files } = explicitAccess
     const aliases = validNames.filter((name, i) => hosts[i] !== name.toLowerCase())
     const hostNames = validNames.filter((name) => !aliases.includes(name))
@@ -151,13 +151,13 @@ export class Logins {
    * Returns a stable route to the host with this permanent address. A virtual IP moves, so it only
    * selects the host key.
    */
-  async settle(route: Way, address: string, virtualIps: readonly string[]): Promise<Way> {
+  async toStableRoute(route: Way, address: string, virtualIps: readonly string[]): Promise<Way> {
     const destination = destinationOf(route)
     const { address: _, ...ssh } = route.ssh ?? {}
     if (destination === address) return { address, ssh }
     if (route.hostName && route.address === address) return route
 
-    const host = await this.hostOf(destination)
+    const host = await this.resolveHost(destination)
     const isDirect = !(await this.machine({ address: destination, ssh }).login()).isBehindProxy
     const resolvedAddress = isDirect
       ? await lookup(host, 4).then(

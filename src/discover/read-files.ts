@@ -9,7 +9,7 @@ export interface Question {
 }
 
 export interface Response<Q extends Question> {
-  question: Q
+  query: Q
   path: string
   value: string
 }
@@ -40,7 +40,7 @@ export const query = async <Q extends Question>(
     const isEncoded = question.kind === 'text' || question.kind === 'certificates'
     return [
       {
-        question,
+        query: question,
         path,
         value: isEncoded ? Buffer.from(value, 'base64').toString('utf8') : value.trim(),
       },

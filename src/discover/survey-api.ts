@@ -91,8 +91,9 @@ export const discoverApi = async (
       signal?.throwIfAborted()
       const status = error instanceof ApiError ? error.status : undefined
       const reason = status === 403 ? 'this login may not read that' : describeError(error)
-      if (status !== 404)
+      if (status !== 404) {
         failuresByReason.set(reason, [...(failuresByReason.get(reason) ?? []), resourceName])
+      }
 
       return undefined
     })

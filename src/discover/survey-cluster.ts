@@ -24,7 +24,7 @@ export interface DiscoveryRequest extends CommonLogin {
   /** Machines of an earlier discovery, whose logins have worked. */
   known?: readonly MachineSpec[]
   /** The API as the user's own kubeconfig has shown it. */
-  ofApi?: Pick<Discovery, 'api' | 'unexamined'>
+  apiDiscovery?: Pick<Discovery, 'api' | 'unexamined'>
   /** For the message about an invalid host. */
   command?: string
   signal?: AbortSignal
@@ -60,8 +60,8 @@ class ClusterSearch {
     private readonly request: DiscoveryRequest,
     private readonly logins: Logins,
   ) {
-    this.#api = request.ofApi
-      ? { ...request.ofApi, rank: 2 }
+    this.#api = request.apiDiscovery
+      ? { ...request.apiDiscovery, rank: 2 }
       : { unexamined: [], rank: Number.POSITIVE_INFINITY }
   }
 
@@ -123,7 +123,10 @@ class ClusterSearch {
     const ports = host.live.listeners
       .filter(({ program }) => ['sshd', 'systemd'].includes(program ?? ''))
       .map(({ port }) => port)
-    await this.#visit(await this.logins.waysTo(address, names, route, ports), names[0] ?? address)
+    await this.#visit(
+      await this.logins.listRoutes(address, names, route, ports),
+      names[0] ?? address,
+    )
   }
 
   /** Gives each host the name of its node, its address in the cluster, and its stable login. */
@@ -132,7 +135,11 @@ class ClusterSearch {
     const virtualIps = virtualIpsIn(discovery)
     await mapFewAtOnce([...this.#routes], maxConcurrentLogins, async ([host, route]) => {
       const identity = identityOf(host, discovery, virtualIps)
-      const { address, ...login } = await this.logins.settle(route, identity.address, virtualIps)
+      const { address, ...login } = await this.logins.toStableRoute(
+        route,
+        identity.address,
+        virtualIps,
+      )
       host.name = identity.name
       Object.assign(host.live, { address, login })
     })
@@ -144,7 +151,7 @@ class ClusterSearch {
 
     return {
       hosts: this.#hosts,
-      machineOf: getMachine,
+      getMachine,
       dial: dialHosts(this.#hosts.map(getMachine)),
       signal: this.request.signal,
     }
@@ -275,8 +282,9 @@ class ClusterSearch {
           ...(previousMachine?.roles.filter((role) => role === 'balancer') ?? []),
         ]),
       ]
-      if (!candidate && roles.length === 0 && (previousMachine || guesses.has(machine.address)))
+      if (!candidate && roles.length === 0 && (previousMachine || guesses.has(machine.address))) {
         return []
+      }
 
       return [
         { ...machine, name: previousMachine?.name ?? candidate?.names[0] ?? machine.name, roles },

@@ -77,7 +77,7 @@ const readReferencedFiles = async (
     results.push(...levelResults)
 
     const references = levelResults.flatMap(
-      ({ question: { kind, component, isScript }, path, value }) => {
+      ({ query: { kind, component, isScript }, path, value }) => {
         if (kind !== 'text' || isScript) return []
         if (component?.process.program !== 'etcd') return namedIn({ path, text: value }, component)
 
@@ -186,8 +186,8 @@ export const discoverHost = async (
 
   const getResults = (kind: Desired['kind']): Map<string, string> =>
     new Map(
-      results.flatMap(({ question, path, value }) =>
-        question.kind === kind ? [[path, value] as const] : [],
+      results.flatMap(({ query, path, value }) =>
+        query.kind === kind ? [[path, value] as const] : [],
       ),
     )
 

@@ -15,7 +15,7 @@ import type { Live } from './survey-host.js'
 
 export interface Reach {
   hosts: Live[]
-  machineOf: (host: Live) => Machine
+  getMachine: (host: Live) => Machine
   dial: Dial
   signal?: AbortSignal | undefined
 }
@@ -30,7 +30,7 @@ export type AskedApi = Pick<Discovery, 'api' | 'unexamined'> & { rank: number }
  * Uses the most privileged kubeconfig, and an API server itself rather than the endpoint,
  * which may be what is broken.
  */
-export const queryApi = async ({ hosts, machineOf, dial, signal }: Reach): Promise<AskedApi> => {
+export const queryApi = async ({ hosts, getMachine, dial, signal }: Reach): Promise<AskedApi> => {
   const kubeconfigs = hosts
     .flatMap((host) => kubeconfigsOn(host).map((kubeconfig) => ({ ...kubeconfig, host })))
     .sort((a, b) => a.rank - b.rank)
@@ -49,7 +49,7 @@ export const queryApi = async ({ hosts, machineOf, dial, signal }: Reach): Promi
 
     for (const { address, port } of [...runningServers, ...kubeconfigServers]) {
       try {
-        const credentials = await readApiLogin(machineOf(host), path)
+        const credentials = await readApiLogin(getMachine(host), path)
         // Every API server has this name in its certificate, because pods use it.
         const target = { host: address, port, serverName: 'kubernetes', dial, ...credentials }
         const result = await discoverApi(`https://${address}:${port}`, target, signal)
@@ -68,9 +68,9 @@ export const queryApi = async ({ hosts, machineOf, dial, signal }: Reach): Promi
 
 const queryMembers = async (
   host: Live,
-  { hosts, machineOf, dial, signal }: Reach,
+  { hosts, getMachine, dial, signal }: Reach,
 ): Promise<NonNullable<Discovery['etcd']>> => {
-  const tls = await readEtcdLogin(machineOf(host), host)
+  const tls = await readEtcdLogin(getMachine(host), host)
   const clients: EtcdClient[] = []
 
   const connectToMember = (url: string | undefined): { machine: string; client: EtcdClient }[] => {

@@ -16,7 +16,7 @@ export const limits = {
   totalBytes: 64 * 1024 * 1024,
   /** Files and directories. */
   entries: 20_000,
-  folderDepth: 32,
+  directoryDepth: 32,
 } as const
 
 export const tooLarge = `it is larger than ${limits.fileBytes / 2 ** 20} MiB`

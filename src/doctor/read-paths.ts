@@ -94,8 +94,8 @@ const listFiles = (
   }
 
   const walk = (directory: Entry, depth: number): void => {
-    if (depth > limits.folderDepth) {
-      return void skip(directory.path, `it is more than ${limits.folderDepth} directories deep`)
+    if (depth > limits.directoryDepth) {
+      return void skip(directory.path, `it is more than ${limits.directoryDepth} directories deep`)
     }
 
     for (const child of readDirectory(directory.absolute)) {

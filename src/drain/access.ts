@@ -7,7 +7,7 @@ import { problemError } from '../model/problem.js'
 /** The API calls that draining a node needs. */
 export type NodeClient = Pick<
   KubernetesClient,
-  'get' | 'find' | 'list' | 'patch' | 'delete' | 'pathOf' | 'raw' | 'endpoint'
+  'get' | 'find' | 'list' | 'patch' | 'delete' | 'getObjectPath' | 'raw' | 'endpoint'
 >
 
 /** Access to the Kubernetes API. The step context implements it. */
@@ -53,7 +53,7 @@ export const queryApiServer = async <T, Client extends NodeClient>(
 
   const { signal, clock } = access
   const { result } = await until(
-    { everyMs: 300, withinMs: timeoutMs, signal, clock, passing: shouldRetry },
+    { everyMs: 300, withinMs: timeoutMs, signal, clock, isTransient: shouldRetry },
     attempt,
     (lastError) => ({ result: onTimeout(lastError) }),
   )

@@ -11,7 +11,7 @@ import { recentWorkloads, type Workloads } from './workloads.js'
 
 /** Why a node is drained, and what the user allows. */
 export interface Departure {
-  how: How
+  kind: How
   /** All nodes that are drained at the same time. Default: only this node. */
   leaving?: readonly string[]
   /** Nodes that the cluster will have, including those that join first. */
@@ -62,8 +62,8 @@ const restartableAddOns: readonly string[] = [
  * losses, so do pods whose disruption budgets never allow an eviction.
  */
 export const assess = (workloads: Workloads, node: string, request: Departure): Assessment => {
-  const { how, leaving = [node], staying, standalone = 'refuse', acceptLoss } = request
-  const isTemporary = comesBack(how)
+  const { kind, leaving = [node], staying, standalone = 'refuse', acceptLoss } = request
+  const isTemporary = comesBack(kind)
   const stranded = strandedIn(workloads, leaving, staying)
 
   const staysOnNode = (pod: Pod): boolean => {
@@ -96,12 +96,12 @@ export const assess = (workloads: Workloads, node: string, request: Departure): 
     if (problem.machine !== node) return false
     if (loses === 'pod' && standalone !== 'refuse') return false
 
-    const isAddOnRestart = how === 'upgrade' && restartableAddOns.includes(application)
+    const isAddOnRestart = kind === 'upgrade' && restartableAddOns.includes(application)
     return !isAddOnRestart
   }
 
   return {
-    losses: lossesIn(workloads, leaving, how, staying).filter(isRelevant),
+    losses: lossesIn(workloads, leaving, kind, staying).filter(isRelevant),
     obstacles,
     kept,
     stranded: new Set(stranded.map(({ application }) => application)),
@@ -132,10 +132,10 @@ export const assessDrain = async (
   request: Departure,
 ): Promise<Assessment> => {
   const workloads = await recentWorkloads(access)
-  const { how } = request
+  const { kind } = request
 
   const willBeUncordoned = (other: Node): boolean =>
-    comesBack(how) && other.metadata.name !== node && cordonedFor(other) === cordonReasons[how]
+    comesBack(kind) && other.metadata.name !== node && cordonedFor(other) === cordonReasons[kind]
   const nodes = workloads.nodes.map((other) =>
     willBeUncordoned(other) ? toSchedulable(other) : other,
   )

@@ -300,7 +300,7 @@ export const drainNode = async (
   node: string,
   options: DrainOptions,
 ): Promise<Drained> => {
-  const reason = cordonReasons[options.how]
+  const reason = cordonReasons[options.kind]
   let isOwnCordon = false
   let result: Drained
 
@@ -317,6 +317,6 @@ export const drainNode = async (
     throw error
   }
 
-  if (options.how === 'drain') requirePodsMoved(node, result)
+  if (options.kind === 'drain') requirePodsMoved(node, result)
   return result
 }

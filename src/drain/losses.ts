@@ -28,7 +28,7 @@ export interface Stranded {
   application: string
   /** Its pods on the nodes that leave, the ready ones first. */
   pods: [Pod, ...Pod[]]
-  why: string
+  reason: string
 }
 
 const consequences: Readonly<Record<How, { replica: string; pod: string }>> = {
@@ -85,8 +85,9 @@ const groupLastReplicas = (
       .map(({ metadata }) => metadata.name),
   )
   for (const pod of pods) {
-    if (servingNodes.has(getNodeName(pod)) && isReady(pod))
+    if (servingNodes.has(getNodeName(pod)) && isReady(pod)) {
       podsByApplication.delete(applicationOf(pod))
+    }
   }
 
   return podsByApplication
@@ -122,7 +123,7 @@ export const strandedIn = (
     const cordonNote = tolerates(firstPod, cordonTaint)
       ? `; it tolerates the taint ${cordonTaint.key}, so it would return to ${getNodeName(firstPod)}`
       : ''
-    stranded.push({ application, pods, why: placement.explain(firstPod) + cordonNote })
+    stranded.push({ application, pods, reason: placement.explain(firstPod) + cordonNote })
   }
 
   return stranded
@@ -161,7 +162,7 @@ const findVolumeLosses = (
 
 const buildReplicaLoss = (stranded: Stranded, node: string, kind: How): Loss => {
   const { application } = stranded
-  const data = { application, node, why: stranded.why, consequence: consequences[kind].replica }
+  const data = { application, node, why: stranded.reason, consequence: consequences[kind].replica }
 
   return {
     loses: 'replica',

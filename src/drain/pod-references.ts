@@ -70,7 +70,11 @@ export const missingReference = async (
 ): Promise<string | undefined> => {
   for (const [kind, names] of Object.entries(listReferences(template))) {
     for (const name of names) {
-      const path = await client.pathOf({ apiVersion: 'v1', kind, metadata: { name, namespace } })
+      const path = await client.getObjectPath({
+        apiVersion: 'v1',
+        kind,
+        metadata: { name, namespace },
+      })
       const { status } = await client.raw('GET', path, { headers: metadataOnly })
       if (status === 404) return `the ${kind} ${name} does not exist`
     }

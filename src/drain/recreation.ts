@@ -122,7 +122,7 @@ export const whyNotRecreated = async (
   if (!owner || !serviceAccount) return undefined
 
   const namespace = pod.metadata.namespace ?? 'default'
-  const path = await client.pathOf({ ...owner, metadata: { name: owner.name, namespace } })
+  const path = await client.getObjectPath({ ...owner, metadata: { name: owner.name, namespace } })
   const controller = await client.find<Controller>(path)
   const template = controller?.spec?.template
   if (!controller || !template) return undefined
@@ -142,8 +142,9 @@ export const recreationLosses = async (
 ): Promise<Loss[]> => {
   const podByApplication = new Map<string, Pod>()
   for (const pod of pods) {
-    if (isReady(pod) && !isLeaving(pod) && controllerOf(pod))
+    if (isReady(pod) && !isLeaving(pod) && controllerOf(pod)) {
       podByApplication.set(applicationOf(pod), pod)
+    }
   }
 
   if (podByApplication.size === 0) return []

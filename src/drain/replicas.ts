@@ -34,7 +34,7 @@ export const missingReplicas = async (
   namespace: string,
   waitedMs: number,
 ): Promise<string | undefined> => {
-  const path = await client.pathOf({ apiVersion, kind, metadata: { name, namespace } })
+  const path = await client.getObjectPath({ apiVersion, kind, metadata: { name, namespace } })
   const controller = await client.find<ReplicaController>(path)
   const desired = controller?.spec?.replicas ?? 0
   const ready = controller?.status?.readyReplicas ?? 0

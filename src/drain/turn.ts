@@ -55,7 +55,7 @@ export const waitForTurn = (
   request: Departure,
   onWait: (waitingFor: string) => void,
 ): Promise<Assessment> => {
-  const { how, acceptLoss } = request
+  const { kind, acceptLoss } = request
   const clock = access.clock ?? realClock
   const absentNodes = absentNodesByAccess.get(access) ?? new Set<string>()
   absentNodesByAccess.set(access, absentNodes)
@@ -77,7 +77,7 @@ export const waitForTurn = (
     const application = findStartingApplication(workloads, node, assessment)
 
     const combinedLosses =
-      otherNodes.length > 0 ? lossesIn(workloads, [node, ...otherNodes], how) : []
+      otherNodes.length > 0 ? lossesIn(workloads, [node, ...otherNodes], kind) : []
     if (combinedLosses.some(({ loses }) => loses === 'replica')) {
       return keepWaitingFor(`${otherNodes.join(', ')} to return`, otherNodeTimeoutMs)
     }
@@ -92,7 +92,7 @@ export const waitForTurn = (
     const workloads = await readWorkloads(access)
     // Nothing is awaited from here on, so two nodes cannot take their turn at once.
     const assessment = assess(workloads, node, request)
-    if (!comesBack(how)) return assessment
+    if (!comesBack(kind)) return assessment
     if (mustWait(workloads, assessment)) return undefined
 
     absentNodes.add(node)

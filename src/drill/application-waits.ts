@@ -65,8 +65,9 @@ const waitWhile = async (
   untilMs: number,
   signal: AbortSignal,
 ): Promise<void> => {
-  while (!signal.aborted && monotonicMs() < untilMs && condition())
+  while (!signal.aborted && monotonicMs() < untilMs && condition()) {
     await pause(pollIntervalMs, signal)
+  }
 }
 
 /**

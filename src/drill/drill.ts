@@ -136,7 +136,7 @@ export const runDrill = async (
   const startedMs = monotonicMs()
   const failingChecks = await prepareCluster(environment, options)
   const accepted = new Set(failingChecks.map(({ id }) => id))
-  const hostsState = { ...(await environment.hostsNow?.()), failing: failingChecks }
+  const hostsState = { ...(await environment.readHostsState?.()), failing: failingChecks }
 
   const plan = planDrill(cluster, lab, options.select, predict, environment.kernels, hostsState)
   emit({ type: 'steps.planned', steps: plan.steps.length })

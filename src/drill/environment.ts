@@ -23,7 +23,7 @@ export interface DrillEnvironment {
   computer: ComputerFacts
   kernels: Kernels
   /** Reads the current host state, which determines the faults that can run. Absent in a lab. */
-  hostsNow?(): Promise<HostsNow>
+  readHostsState?(): Promise<HostsNow>
   /** The total time that this computer has spent suspended. */
   suspendedMs(): number
   /** Machines that may hold the virtual IP. */

@@ -26,7 +26,7 @@ const buildExpectations = (
   else if (expects.slow) fields.apiExpected = 'slow'
 
   if (expects.oneHolder) fields.oneHolder = { unseen: [] }
-  if (expects.claimSeen) fields.claimSeen = { id: expects.claimSeen, seen: false }
+  if (expects.detectedByCheck) fields.claimSeen = { id: expects.detectedByCheck, seen: false }
 
   return fields
 }

@@ -87,8 +87,9 @@ const listLocations = (
   zones: readonly string[],
 ): FaultLocation[] => {
   if (victim === 'zone') return zones.map((zone) => ({ zone }))
-  if (victim === 'each machine in turn')
+  if (victim === 'each machine in turn') {
     return cluster.machines.map(({ name }) => ({ machine: name }))
+  }
   return [{}]
 }
 
@@ -158,7 +159,7 @@ export const planDrill = (
 
   const { faults, leftOut, risks, problems } = chooseFaults(cluster, isLab, selection, kernels, {
     ...hostsState,
-    lasting: (spec) => describeLongOutage(spec, cluster, predict(spec).headline),
+    describeLongOutage: (spec) => describeLongOutage(spec, cluster, predict(spec).headline),
   })
   if (problems.length > 0) {
     throw new AggregateError(problems.map((problem) => new ProblemError(problem)))

@@ -90,7 +90,7 @@ class Elector {
         if (!term) break
 
         const termStartMs = performance.now()
-        const { ending: exit, byItself: exitedOnItsOwn } = await this.#lead(term)
+        const { ending: exit, exitedOnItsOwn } = await this.#lead(term)
         if (exit.failed && !exit.late) {
           throw problemError('elected-command-not-started', {
             command: this.#options.command[0] ?? '',
@@ -160,7 +160,7 @@ class Elector {
         // Start the guard in advance, so that a failover does not wait for it to spawn.
         if (!this.#guard?.usable) this.#guard = this.#spawnGuard()
         await this.#guard.ready
-        await lock.untilFree((holder) => this.#observeHolder(holder), signal)
+        await lock.waitUntilFree((holder) => this.#observeHolder(holder), signal)
 
         const term = await lock.take()
         this.#hasStoreResponded = true

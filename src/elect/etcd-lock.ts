@@ -159,7 +159,7 @@ export class EtcdLock implements Lock {
     return Number(response.TTL ?? 0) >= 0
   }
 
-  async untilFree(
+  async waitUntilFree(
     onHolder: (holder: Holder | undefined) => void,
     signal: AbortSignal,
   ): Promise<void> {
@@ -291,8 +291,9 @@ export class EtcdLock implements Lock {
         { ID: leaseId },
         deadlineMs,
       )
-      if (!response.result)
+      if (!response.result) {
         throw etcdErrorOf(response.error ?? {}, 200, client.endpoint, 'lease/keepalive')
+      }
       if (numberOf(response.result.TTL) <= 0) return 'lost'
 
       // A member that was the leader until a moment ago may renew a lease without a quorum (etcd

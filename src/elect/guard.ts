@@ -168,8 +168,9 @@ export class Guard extends EventEmitter<{ message: [FromGuard] }> {
 
     // Killing the group takes a single call. The search for other processes follows only if the
     // guard does not react.
-    if (this.#processTree && (pastKillDeadlineMs > 0 || pastStopDeadlineMs > 200))
+    if (this.#processTree && (pastKillDeadlineMs > 0 || pastStopDeadlineMs > 200)) {
       signalGroup(this.#processTree, 'SIGKILL')
+    }
     if (Math.max(pastKillDeadlineMs, pastStopDeadlineMs - 200) > 500) this.#killWithoutGuard()
   }
 

@@ -155,7 +155,7 @@ export class KubernetesLock implements Lock {
     }
   }
 
-  async untilFree(
+  async waitUntilFree(
     onHolder: (holder: Holder | undefined) => void,
     signal: AbortSignal,
   ): Promise<void> {

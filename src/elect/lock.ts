@@ -46,7 +46,7 @@ export interface Lock {
    * Watches the lock until it appears to be free. Calls `onHolder` whenever the holder may have
    * changed. Rejects with the signal's reason, or if the store does not respond.
    */
-  untilFree(onHolder: (holder: Holder | undefined) => void, signal: AbortSignal): Promise<void>
+  waitUntilFree(onHolder: (holder: Holder | undefined) => void, signal: AbortSignal): Promise<void>
   /** Acquires the lock if it is free. Returns undefined if another process was faster. */
   take(): Promise<Term | undefined>
   /**

@@ -6,7 +6,7 @@ export class Sleeper {
   #awake = false
 
   /** Ends the current wait and makes all later ones return at once. */
-  wakeForGood(): void {
+  interrupt(): void {
     this.#awake = true
     this.#wake?.()
   }

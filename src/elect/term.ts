@@ -33,7 +33,7 @@ export interface TermResult {
   ending: Ending
   lost?: 'taken' | 'not renewed'
   /** Whether COMMAND exited on its own, without a signal from quorate. */
-  byItself: boolean
+  exitedOnItsOwn: boolean
 }
 
 const calculateDeadlines = (renewedAt: Instant, timing: ElectTiming): Deadlines => ({
@@ -87,7 +87,7 @@ export const runTerm = async (options: TermWork): Promise<TermResult> => {
     if (!exit.failed) emit({ type: 'ended', code: exit.code, signal: exit.signal })
     await options.beforeRelease()
     isTermOver = true
-    sleeper.wakeForGood()
+    sleeper.interrupt()
 
     return exit
   })
@@ -144,7 +144,7 @@ export const runTerm = async (options: TermWork): Promise<TermResult> => {
 
   return {
     ending: exit,
-    byItself: !wasSignalled && !exit.failed,
+    exitedOnItsOwn: !wasSignalled && !exit.failed,
     ...(lossReason ? { lost: lossReason } : {}),
   }
 }

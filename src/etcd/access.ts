@@ -59,7 +59,7 @@ export const retry = <T>(
   timeoutMs = 300_000,
 ): Promise<T> =>
   until(
-    { everyMs: retryIntervalMs, withinMs: timeoutMs, signal, passing: () => true, clock },
+    { everyMs: retryIntervalMs, withinMs: timeoutMs, signal, isTransient: () => true, clock },
     attempt,
     (lastError) => {
       const reason = lastError === undefined ? 'it took too long' : describeError(lastError)

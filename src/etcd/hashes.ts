@@ -64,5 +64,5 @@ export const compareStores = (
     return isComplete && areComparable(hashes) ? hashes : undefined
   }
 
-  return until({ everyMs: 300, withinMs, signal, passing: () => true }, attempt, () => [])
+  return until({ everyMs: 300, withinMs, signal, isTransient: () => true }, attempt, () => [])
 }

@@ -44,7 +44,7 @@ const createSingleFlight = <T>(): ((key: string, work: () => Promise<T>) => Prom
  * throws a PullError.
  */
 export const openPuller = (options: PullerOptions): ((reference: Reference) => Promise<Pull>) => {
-  const { folder: directory, platform } = options
+  const { directory, platform } = options
   const shareLookup = createSingleFlight<Pull>()
   const shareDownload = createSingleFlight<void>()
 

@@ -136,8 +136,9 @@ const writeOciManifest = async (
   )
 
   const digestInName = /[0-9a-f]{64}/.exec(entry.Config)?.[0]
-  if (digestInName && digestInName !== sha256(config))
+  if (digestInName && digestInName !== sha256(config)) {
     throw new Error('the configuration is damaged')
+  }
 
   const diffIds: unknown[] = JSON.parse(config.toString('utf8')).rootfs.diff_ids
   const layers: Descriptor[] = []

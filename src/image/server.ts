@@ -16,10 +16,10 @@ export interface ServerOptions {
   cache: string
   pull(reference: Reference): Promise<Pull>
   /** The directory with the loaded images of a lab. */
-  loadedOf(lab: string): string
+  getLoadedDirectory(lab: string): string
   log(line: string): void
   /** The longest wait for a download before the response begins. containerd gives up after 30 s. */
-  answerMs?: number
+  responseTimeoutMs?: number
 }
 
 /**
@@ -47,18 +47,18 @@ const refuse = (response: ServerResponse, status: number, reason: string): void 
 export const imageServer = ({
   cache,
   pull,
-  loadedOf,
+  getLoadedDirectory,
   log,
-  answerMs = 20_000,
+  responseTimeoutMs = 20_000,
 }: ServerOptions): Server => {
   /** The blobs of downloads that are in progress or have failed. */
   const pendingBlobs = new Map<string, { size: number; complete: Promise<void> }>()
 
   const resolveManifest = async (lab: string, reference: Reference): Promise<Manifest> => {
-    const loadedDigest = await findLoaded(loadedOf(lab), reference)
-    if (loadedDigest) return readManifest(loadedOf(lab), loadedDigest)
+    const loadedDigest = await findLoaded(getLoadedDirectory(lab), reference)
+    if (loadedDigest) return readManifest(getLoadedDirectory(lab), loadedDigest)
 
-    const timeout = sleep(answerMs, undefined, { ref: false })
+    const timeout = sleep(responseTimeoutMs, undefined, { ref: false })
     const { image, complete } = await pull(reference)
     for (const { digest, size } of image.blobs) pendingBlobs.set(digest, { size, complete })
 
@@ -106,13 +106,13 @@ export const imageServer = ({
     response.once('close', () => closed.abort())
 
     const download = pendingBlobs.get(digest)
-    const loadedPath = blobPath(loadedOf(lab), digest)
+    const loadedPath = blobPath(getLoadedDirectory(lab), digest)
     const path = (await sizeAt(loadedPath)) === undefined ? blobPath(cache, digest) : loadedPath
     const size = (await sizeAt(path)) ?? download?.size
     if (size === undefined) throw new PullError('missing', 'no such blob')
 
     const isLate =
-      download && !(await waitForBlob(path, download.complete, answerMs, closed.signal))
+      download && !(await waitForBlob(path, download.complete, responseTimeoutMs, closed.signal))
     // containerd continues an interrupted transfer from this position.
     const rangeStart = Number(/^bytes=(\d+)-$/.exec(request.headers.range ?? '')?.[1] ?? 0)
     const start = rangeStart < size ? rangeStart : 0

@@ -18,7 +18,7 @@ import { fullName, isLoopback, type Reference } from './reference.js'
  */
 export interface Client {
   /** The directory for blobs. */
-  folder: string
+  directory: string
   /** Prefix that runs a command in this computer's network. */
   prefix: readonly string[]
   signal?: AbortSignal
@@ -106,7 +106,7 @@ const runSkopeo = async (
 
 /** The manifest or index exactly as the registry has it. Throws a PullError. */
 export const fetchManifest = (client: Client, reference: Reference): Promise<Manifest> =>
-  withScratch(client.folder, async (scratch) => {
+  withScratch(client.directory, async (scratch) => {
     const manifest = parseManifest(
       Buffer.from(await runSkopeo(client, scratch, 'inspect', reference, ['--raw'])),
     )
@@ -138,7 +138,7 @@ export const fetchBlobs = (
   reference: Reference,
   onProgress: (bytes: number) => unknown,
 ): Promise<void> =>
-  withScratch(client.folder, async (scratch) => {
+  withScratch(client.directory, async (scratch) => {
     const stallController = new AbortController()
     const stallTimer = setTimeout(
       () =>
@@ -163,7 +163,7 @@ export const fetchBlobs = (
     const flags = [
       '--quiet',
       '--remove-signatures',
-      `--dest-shared-blob-dir=${join(client.folder, 'blobs')}`,
+      `--dest-shared-blob-dir=${join(client.directory, 'blobs')}`,
     ]
 
     try {
@@ -184,7 +184,7 @@ export const fetchBlobs = (
           ])
 
           const bytes = Buffer.from(await run('inspect', ['--config', '--raw']))
-          await writeBlob(client.folder, { digest: `sha256:${sha256(bytes)}`, bytes })
+          await writeBlob(client.directory, { digest: `sha256:${sha256(bytes)}`, bytes })
         },
       )
     } finally {

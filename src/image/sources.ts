@@ -93,7 +93,7 @@ const readFromRegistry = async (
     emit({ type: 'note', level: 'warning', text: `${reason}; using ${name} from the cache` })
 
   const pull = openPuller({
-    folder: imageCache(),
+    directory: imageCache(),
     prefix: [],
     platform,
     signal,
@@ -174,12 +174,14 @@ const asProblem = (source: string, error: unknown): ProblemError => {
     )
   }
 
-  if (error instanceof PullError)
+  if (error instanceof PullError) {
     return problemError('image-not-pulled', { source, reason }, errorOptions)
+  }
 
   const isFull = ['ENOSPC', 'EDQUOT'].includes((error as NodeJS.ErrnoException).code ?? '')
-  if (isFull)
+  if (isFull) {
     return problemError('disk-full', { command: `read ${source}`, said: reason }, errorOptions)
+  }
 
   return problemError('image-archive-invalid', { source, reason }, errorOptions)
 }

@@ -44,7 +44,7 @@ export const cgroupsVersion1 = (lab: string, base: string): Cgroups => {
         ),
         `exec ${argv.map(shellQuote).join(' ')}`,
       ].join('\n'),
-    processesOf: (machine) => [
+    listProcesses: (machine) => [
       ...new Set(
         ['systemd', 'freezer', 'pids'].flatMap((controller) =>
           processesBelow(groupPath(controller, machine)),

@@ -9,8 +9,8 @@ const defaultWeight = 100
 /** The methods that use the cgroup files directly, with or without systemd. */
 const createCommonMethods = (
   groupPath: (machine: string) => string,
-): Pick<Cgroups, 'processesOf' | 'setFrozen'> => ({
-  processesOf: (machine) => processesBelow(groupPath(machine)),
+): Pick<Cgroups, 'listProcesses' | 'setFrozen'> => ({
+  listProcesses: (machine) => processesBelow(groupPath(machine)),
   setFrozen: (machine, frozen) =>
     writeFile(`${groupPath(machine)}/cgroup.freeze`, frozen ? '1' : '0'),
 })

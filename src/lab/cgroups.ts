@@ -14,7 +14,7 @@ export interface Cgroups {
    */
   launch(machine: string, weight: number, argv: readonly string[]): string
   /** Every process of a machine, including those in its containers. */
-  processesOf(machine: string): number[]
+  listProcesses(machine: string): number[]
   /** Freezes or thaws every process of a machine at once, like the pause of a hypervisor. */
   setFrozen(machine: string, frozen: boolean): Promise<void>
   /**

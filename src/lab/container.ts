@@ -184,7 +184,7 @@ const killProcesses = async (paths: LabPaths, machine: string): Promise<void> =>
 
   const killRemaining = async (): Promise<true | undefined> => {
     const launcher = await readOwned(paths.machine(machine).pid)
-    pids = new Set([...cgroups.processesOf(machine), ...(launcher ? [launcher.pid] : [])])
+    pids = new Set([...cgroups.listProcesses(machine), ...(launcher ? [launcher.pid] : [])])
     for (const pid of pids) endProcess(pid)
     return pids.size === 0 || undefined
   }

@@ -22,13 +22,15 @@ await pruneImageCache(cache, unusedMs).catch((error: Error) =>
 )
 
 const pull = openPuller({
-  folder: cache,
+  directory: cache,
   prefix: ['nsenter', `--net=/proc/${process.pid}/fd/3`, '--'],
   allowed: process.env.QUORATE_REGISTRIES,
   onOffline: (name, reason) => log(`${name} comes from the cache: ${reason}`),
 })
 
-imageServer({ cache, pull, loadedOf: (lab) => labPaths(stateRoot, lab).images, log }).listen(
-  Number(port),
-  address,
-)
+imageServer({
+  cache,
+  pull,
+  getLoadedDirectory: (lab) => labPaths(stateRoot, lab).images,
+  log,
+}).listen(Number(port), address)

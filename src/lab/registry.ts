@@ -59,8 +59,9 @@ export const startRegistry = async (
   if (
     runningRegistry &&
     (await readFile(settingsPath, 'utf8').catch(fallBackTo(''))) === settingsHash
-  )
+  ) {
     return
+  }
 
   // A negative id selects the whole process group.
   if (runningRegistry) endProcess(-runningRegistry.pid)

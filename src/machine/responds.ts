@@ -20,7 +20,7 @@ export const respondsEventually = (
   clock?: Clock,
 ): Promise<boolean> =>
   until(
-    { everyMs: 1000, withinMs, clock, passing: isSilence },
+    { everyMs: 1000, withinMs, clock, isTransient: isSilence },
     async () => {
       await machine.exec(['true'], { timeoutMs: 5000 })
       return true

@@ -158,7 +158,7 @@ export const onHost =
             return child
           },
           // etcd needs a copy, and another one while it defragments.
-          bring: (path) => uploadFile(machine, path, `${directory}/${basename(path)}`, 3),
+          provideFile: (path) => uploadFile(machine, path, `${directory}/${basename(path)}`, 3),
           socket: async (name) => {
             const server = createServer((client) =>
               relayToRemoteSocket(machine, `${directory}/${name}`, client).catch(

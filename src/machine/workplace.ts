@@ -27,7 +27,7 @@ export interface Workplace {
    * Makes a local file available to the binaries, and returns the path at which they find it. The
    * disk there has room for a copy.
    */
-  bring(path: string): Promise<string>
+  provideFile(path: string): Promise<string>
   /** The path on this computer for a socket in the directory. */
   socket(name: string): Promise<string>
 }
@@ -71,7 +71,7 @@ export const onThisComputer =
             cwd: directory,
             env: {},
           }),
-        bring: async (path) => path,
+        provideFile: async (path) => path,
         socket: async (name) => join(directory, name),
       })
     })

@@ -2,9 +2,9 @@ import type { Cluster } from './cluster.js'
 
 /** What a check or a fault requires of a cluster. */
 export interface Condition {
-  holds: (cluster: Cluster) => boolean
+  isMet: (cluster: Cluster) => boolean
   /** Why the check or fault does not apply if the condition is not met. */
-  otherwise: string
+  unmetReason: string
 }
 
 /**
@@ -12,13 +12,13 @@ export interface Condition {
  * files, units and objects. `reason` says which of these is needed.
  */
 export const managed = (reason: string): Condition => ({
-  holds: ({ observed }) => observed === undefined,
-  otherwise: reason,
+  isMet: ({ observed }) => observed === undefined,
+  unmetReason: reason,
 })
 
 /** Returns the reason of the first condition that the cluster does not meet. */
 export const lackOf = (conditions: readonly Condition[], cluster: Cluster): string | undefined =>
-  conditions.find(({ holds }) => !holds(cluster))?.otherwise
+  conditions.find(({ isMet: holds }) => !holds(cluster))?.unmetReason
 
 /** Whether quorate can run commands on this machine. */
 export const hasLogin = ({ observed }: Cluster, machine: string): boolean =>

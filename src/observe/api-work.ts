@@ -163,7 +163,7 @@ export const missingObjects = async (
   const failures = await mapFewAtOnce(objects, 4, async (object) => {
     try {
       await retryOnTimeout({ ...call, headers }, async (options) =>
-        client.get(await client.pathOf(object, options), options),
+        client.get(await client.getObjectPath(object, options), options),
       )
       return []
     } catch (error) {

@@ -26,7 +26,7 @@ export const observeBackups = async (
     machine: machine.name,
     ...(since ? { sinceMs: Number(since) * 1000 } : {}),
     ...(newest ? { newestMs: Number(newest) * 1000 } : {}),
-    ...(testRestore ? { provenMs: Number(testRestore) * 1000 } : {}),
+    ...(testRestore ? { testRestoreMs: Number(testRestore) * 1000 } : {}),
     ...(outcome ? { outcome } : {}),
   }
 }

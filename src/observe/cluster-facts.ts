@@ -50,7 +50,7 @@ export const contextOf = (options: ObserveOptions, connections: Connections): Pa
   cluster: options.cluster,
   fleet: options.fleet,
   connections,
-  authorities: options.adminTls.ca,
+  caCertificates: options.adminTls.ca,
   deadlineMs: (options.deadlineMs ?? 2000) + getQueueDelayMs(options.cluster),
   ...(options.signal ? { signal: withoutListenerLimit(options.signal) } : {}),
   ...(options.files ? { files: options.files } : {}),

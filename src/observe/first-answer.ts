@@ -48,7 +48,7 @@ export class FirstResponse {
    * Returns the first successful response, or throws the last error. With `nextAfterMs` 0, all
    * servers are queried at once.
    */
-  ask<T>(
+  request<T>(
     request: (client: KubernetesClient, signal: AbortSignal) => Promise<T>,
     signal?: AbortSignal,
     nextAfterMs = slowResponseMs,
@@ -92,7 +92,9 @@ export class FirstResponse {
 
           if (ready) {
             timer = setTimeout(failOverUnlessReady, laterReadyzTimeoutMs, laterReadyzTimeoutMs)
-          } else tryNextServer()
+          } else {
+            tryNextServer()
+          }
         }
 
         // The latency is known only after a connection has been established.
@@ -154,7 +156,7 @@ export class FirstResponse {
     }
 
     const findReadyServer = (): Promise<KubernetesClient | undefined> =>
-      this.ask(requireReady, signal, 0).catch(fallBackTo(undefined))
+      this.request(requireReady, signal, 0).catch(fallBackTo(undefined))
 
     return until({ everyMs: 200, withinMs, signal }, findReadyServer, () => undefined).catch(
       fallBackTo(undefined),

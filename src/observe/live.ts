@@ -85,7 +85,7 @@ export interface BackupFacts {
   /** Time of the newest backup in the directory. */
   newestMs?: number
   /** When a backup was last restored as a test. Absent if never. */
-  provenMs?: number
+  testRestoreMs?: number
   /** `ok`, or the reason why the last attempt failed. */
   outcome?: string
 }
@@ -123,7 +123,7 @@ export interface ServedCertificate {
   machine: string
   notAfterMs: number
   /** Its CA expires at the same time, so renewing it would not extend its validity. */
-  endsWithAuthority: boolean
+  expiresWithCA: boolean
   /** DNS names and IP addresses for which it is valid. */
   names: string[]
 }
@@ -132,7 +132,7 @@ export interface ServedCertificate {
 export interface ProbeResponse {
   /** Node of the probe pod. */
   node: string
-  what: 'name' | 'pod' | 'service'
+  targetKind: 'name' | 'pod' | 'service'
   /** "kubernetes.default", "w-2 (10.244.4.3)", "probe.quorate-system". */
   target: string
   ok: boolean

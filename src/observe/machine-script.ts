@@ -6,7 +6,7 @@ export interface MachineQuestions {
   /** Files whose sha256 is calculated. */
   files: readonly string[]
   /** Directories in which all files count as `files`. */
-  folders?: readonly string[]
+  directories?: readonly string[]
   /** Files whose existence is checked, such as a growing database. */
   exists?: readonly string[]
   /**
@@ -20,14 +20,14 @@ export interface MachineQuestions {
 /** Shell text that prints all facts in one round trip, for `parseMachineFacts`. */
 export const machineScript = ({
   files,
-  folders = [],
+  directories = [],
   exists = [],
   written = [],
   units,
 }: MachineQuestions): string =>
   guestScript('observe/machine-facts.sh', {
     files: files.join('\n'),
-    folders: folders.join('\n'),
+    folders: directories.join('\n'),
     present: exists.join('\n'),
     written: written.join('\n'),
     units: units.join('\n'),

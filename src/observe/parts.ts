@@ -76,7 +76,7 @@ export interface PartContext {
   fleet: Fleet
   connections: Connections
   /** Certificates of the cluster's CA, PEM. */
-  authorities: string
+  caCertificates: string
   deadlineMs: number
   signal?: AbortSignal
   /** Files whose sha256 is calculated on every machine. */
@@ -88,7 +88,7 @@ export type Sight = Partial<Omit<Observed, 'v' | 'cluster' | 'at'>> & Live
 
 /** A part that a feature defines. */
 export interface FeaturePart {
-  look(ctx: PartContext): Promise<Sight>
+  collect(ctx: PartContext): Promise<Sight>
   /** Interval while a change waits for checks, in base intervals (check/wait.ts). */
   spacing: number
   /** Interval of the watcher (operate/watch/facts.ts). */
@@ -126,7 +126,7 @@ const queryAny = <T>(
   ctx: PartContext,
   request: (client: KubernetesClient, call: CallOptions) => Promise<T>,
 ): Promise<T> =>
-  ctx.connections.anyServer.ask(
+  ctx.connections.anyServer.request(
     (client, signal) => request(client, { deadlineMs: ctx.deadlineMs, signal }),
     ctx.signal,
   )
@@ -324,14 +324,16 @@ const collectBudgets = (ctx: PartContext): Promise<Sight> =>
   }))
 
 const collectCertificates = async (ctx: PartContext): Promise<Sight> => {
-  const caExpiries = pemBlocks(ctx.authorities).map((block) => new X509Certificate(block).validTo)
+  const caExpiries = pemBlocks(ctx.caCertificates).map(
+    (block) => new X509Certificate(block).validTo,
+  )
   const certificates = await fetchServerCertificates(ctx)
 
   return {
     certificates: certificates.map(({ machine, peer }) => ({
       machine,
       notAfterMs: Date.parse(peer.valid_to),
-      endsWithAuthority: caExpiries.includes(peer.valid_to),
+      expiresWithCA: caExpiries.includes(peer.valid_to),
       names: alternativeNames(peer.subjectaltname),
     })),
   }
@@ -356,7 +358,7 @@ const collectBackups = async (ctx: PartContext): Promise<Sight> => {
 const collectProbes = async (ctx: PartContext): Promise<Sight> => {
   // Fails over late: connections inside the cluster take time, and a second API server would only
   // test the same pods again.
-  const probes = await ctx.connections.anyServer.ask(
+  const probes = await ctx.connections.anyServer.request(
     (client, signal) => queryProbes(client, ctx.cluster, { deadlineMs: ctx.deadlineMs, signal }),
     ctx.signal,
     ctx.deadlineMs,
@@ -384,7 +386,7 @@ const collectApiRoutes = async (ctx: PartContext): Promise<Sight> => {
 
 const collectWeb = async (ctx: PartContext): Promise<Sight> => {
   const dial: Fleet['dial'] = (host, port, options) => ctx.fleet.dial(host, port, options)
-  const web = await ctx.connections.anyServer.ask(
+  const web = await ctx.connections.anyServer.request(
     (client, signal) => queryWeb(client, dial, { deadlineMs: ctx.deadlineMs, signal }),
     ctx.signal,
     ctx.deadlineMs,
@@ -396,7 +398,7 @@ const collectWeb = async (ctx: PartContext): Promise<Sight> => {
 
 /** The function that collects each part. It throws only if it could collect nothing at all. */
 export const parts: Readonly<Record<Part, (ctx: PartContext) => Promise<Sight>>> = {
-  ...ofFeatureParts('look'),
+  ...ofFeatureParts('collect'),
   machines: collectMachines,
   etcd: (ctx) => collectEtcd(ctx, { hash: false }),
   'etcd-hash': (ctx) => collectEtcd(ctx, { hash: true }),

@@ -19,7 +19,7 @@ export const probedMachines = (cluster: Cluster): MachineSpec[] =>
   workers(cluster).length > 0 ? workers(cluster) : nodes(cluster)
 
 interface ConnectionTest {
-  what: ProbeResponse['what']
+  what: ProbeResponse['targetKind']
   target: string
   host: string
   port: number
@@ -42,7 +42,7 @@ const runConnectionTest = async (
     tries: '1',
   })
 
-  const identity = { node: pod.node ?? '', what: test.what, target: test.target }
+  const identity = { node: pod.node ?? '', targetKind: test.what, target: test.target }
   try {
     const response = await client.proxyPod(
       { namespace: pod.namespace, name: pod.name, port: probePort },

@@ -212,7 +212,7 @@ export const makeCa = async (commonName: string, nowMs: number): Promise<KeyPair
     subject: name,
     issuer: name,
     notBefore: toWholeSeconds(nowMs - backdateMs),
-    notAfter: toWholeSeconds(nowMs + lifetimes.authorityMs),
+    notAfter: toWholeSeconds(nowMs + lifetimes.caMs),
     publicKey,
     extensions: buildCaExtensions(asn1, commonName, publicKey),
   }
@@ -292,7 +292,7 @@ export const issueAgain = async (
     subject: name,
     issuer: name,
     notBefore,
-    notAfter: toWholeSeconds(nowMs + lifetimes.authorityMs),
+    notAfter: toWholeSeconds(nowMs + lifetimes.caMs),
     publicKey,
     extensions,
   }

@@ -50,8 +50,9 @@ const validateName = (flag: '--user' | '--group', name: string): void => {
     )
   }
 
-  if (name.startsWith('-'))
+  if (name.startsWith('-')) {
     throw usageError(`${argument} looks like a flag`, `write a name after ${flag}`)
+  }
   if (flag === '--group' && name.includes(',')) {
     throw usageError(`${argument} has a comma`, 'repeat --group for each group')
   }

@@ -98,8 +98,9 @@ const resolveNeed = (
   }
 
   const targets = index.targets.get(need.phase) ?? []
-  if (need.of === 'same')
+  if (need.of === 'same') {
     return targets.includes(machine) ? [formatSlotId(need.phase, machine)] : []
+  }
 
   return targets.map((target) => formatSlotId(need.phase, target))
 }
@@ -178,8 +179,9 @@ export const inOrder = <T extends { id: string; needs: readonly string[] }>(
   const dependentsById = new Map<string, T[]>()
   for (const slot of slots) {
     for (const need of slot.needs) {
-      if (!unmetNeeds.has(need))
+      if (!unmetNeeds.has(need)) {
         throw new Error(`step ${slot.id} needs ${need}, which does not exist`)
+      }
 
       const dependents = dependentsById.get(need)
       if (dependents) dependents.push(slot)

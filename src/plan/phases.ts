@@ -36,7 +36,7 @@ export interface Rollout {
   /** Checks that must pass before the next batch. */
   gate: readonly string[]
   /** Additional checks, unless the change replaces the API endpoint itself. */
-  entryGate: readonly string[]
+  endpointGate: readonly string[]
   /**
    * Additional checks that are required only if they passed before the change. If they failed, the
    * change may be the repair.
@@ -65,7 +65,7 @@ export const gateOf = (cluster: Cluster, checks: readonly string[]): string[] =>
 export const oneByOne: Rollout = {
   by: apiMachinesAlone,
   gate: ['etcd/members', 'etcd/one-leader', 'etcd/voting', 'control-plane/ready'],
-  entryGate: [
+  endpointGate: [
     'balancer/running',
     'virtual-ip/one-holder',
     'virtual-ip/standby',

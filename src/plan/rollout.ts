@@ -17,13 +17,13 @@ export interface Serving {
    * Machines with the etcd leader or the virtual IP. They change last among the API machines, so
    * that each of the two moves only once.
    */
-  leads: readonly string[]
+  leaders: readonly string[]
   /**
    * Machines that could not be observed. They may serve users, so they change after a gate. They
    * change last of their kind, because a worker that does not respond must not prevent the change
    * of the others.
    */
-  unseen?: readonly string[]
+  unobserved?: readonly string[]
   /**
    * Whether to change workers first. This is required for a downgrade, because the kubelet must not
    * be newer than an API server.
@@ -35,9 +35,9 @@ export interface Serving {
    */
   versionChange?: 'upgrade' | 'downgrade'
   /** Pod checks that pass now. They must still pass before each batch. */
-  holds?: readonly string[]
+  passingChecks?: readonly string[]
   /** The change replaces the API endpoint, so endpoint checks cannot pass while it runs. */
-  newEntry: boolean
+  replacesEndpoint: boolean
   /**
    * Machines that gain or lose their etcd member. Meanwhile, the member list differs from the
    * cluster file.
@@ -71,14 +71,14 @@ const chunk = <T>(items: readonly T[], size: number): T[][] =>
   )
 
 const isUnobserved = (machine: string, state: Serving): boolean =>
-  state.unseen?.includes(machine) === true
+  state.unobserved?.includes(machine) === true
 
 const listGateChecks = (cluster: Cluster, rollout: Rollout, state: Serving): string[] => {
   const baseChecks = state.movedMembers?.length
     ? rollout.gate.filter((check) => check !== 'etcd/members')
     : rollout.gate
-  const endpointChecks = state.newEntry ? [] : rollout.entryGate
-  const podChecks = rollout.podGate.filter((check) => state.holds?.includes(check))
+  const endpointChecks = state.replacesEndpoint ? [] : rollout.endpointGate
+  const podChecks = rollout.podGate.filter((check) => state.passingChecks?.includes(check))
 
   return [...gateOf(cluster, baseChecks), ...endpointChecks, ...podChecks]
 }
@@ -93,7 +93,7 @@ const sortApiMachines = (machines: readonly MachineSpec[], state: Serving): Mach
 
   const rankByState = ({ name }: MachineSpec): number => {
     if (isUnobserved(name, state)) return 2
-    return state.leads.includes(name) ? 1 : 0
+    return state.leaders.includes(name) ? 1 : 0
   }
 
   return machines.toSorted(

@@ -8,7 +8,7 @@ export const certificatesTimer = 'quorate-certificates.timer'
 /** From 03:00 on, a quarter of an hour apart; in tests, a quarter of a minute. */
 const formatOnCalendar = (position: number): string => {
   const quarter = String((position % 4) * 15).padStart(2, '0')
-  return lifetimes.lookEvery === 'day'
+  return lifetimes.checkEvery === 'day'
     ? `0${3 + (Math.floor(position / 4) % 6)}:${quarter}`
     : `*:*:${quarter}`
 }

@@ -203,7 +203,7 @@ const controllerManagerFlags = (cluster: Cluster, timing: Timing): Flag[] => [
   ['cluster-signing-cert-file', signingCaPath],
   [
     'cluster-signing-duration',
-    lifetimes.lookEvery === 'day' ? undefined : duration(lifetimes.leafMs),
+    lifetimes.checkEvery === 'day' ? undefined : duration(lifetimes.leafMs),
   ],
   // With the default of 20 requests per second, a new leader needs 5 s for the tokens of its forty
   // controllers before it does any work.
@@ -232,7 +232,7 @@ const clusterConfiguration = (
     certificatesDir: pkiDir,
     // The certificates are from quorate's own CAs. kubeadm uses the same type of key for renewals.
     encryptionAlgorithm: 'ECDSA-P256',
-    ...(lifetimes.lookEvery === 'day'
+    ...(lifetimes.checkEvery === 'day'
       ? {}
       : { certificateValidityPeriod: duration(lifetimes.leafMs) }),
     networking: {

@@ -60,8 +60,9 @@ export const startRun = (
         ...withCompatibilityFields(body),
       }
 
-      if (replayBuffer.length < maxReplayedEvents && event.type !== 'step.progress')
+      if (replayBuffer.length < maxReplayedEvents && event.type !== 'step.progress') {
         replayBuffer.push(event)
+      }
       for (const subscriber of listeners) subscriber(event)
     },
     listen: (subscriber) => {

@@ -59,7 +59,7 @@ const buildScriptParameters = (ctx: StepContext, machine: string) => {
   const proxy = proxyIn(ctx.cluster)
   const manager = findManager(ctx, machine)
 
-  const managerServices = Object.entries(manager?.files.programs ?? {}).map(
+  const managerServices = Object.entries(manager?.files.binaries ?? {}).map(
     ([unit, path]) => `${unit.replace('.service', '')}:${path}`,
   )
   const managerPackages = manager?.packages.names ?? []

@@ -29,7 +29,7 @@ import type { StepWork } from './step.js'
 const buildPluginObjectSet = ({ cluster: { network } }: StepContext): ObjectSet => ({
   record: { namespace: 'kube-system', name: 'quorate-written-plugin' },
   objects: network.plugin.kind === 'manifest' ? manifestObjects(network.plugin.text) : [],
-  fieldOf: () => 'spec.network.plugin.manifest',
+  findClusterFileField: () => 'spec.network.plugin.manifest',
 })
 
 /**
@@ -49,11 +49,14 @@ export const declarePlugin: StepWork = {
   },
 }
 
-const listDesiredObjects = ({ cluster, issuedAgain = [] }: StepContext): KubernetesObject[] => {
+const listDesiredObjects = ({
+  cluster,
+  reissuedCaCertificates = [],
+}: StepContext): KubernetesObject[] => {
   const objects = clusterObjects(cluster)
-  if (issuedAgain.length === 0) return objects
+  if (reissuedCaCertificates.length === 0) return objects
 
-  return objects.map((object) => withCa(object, issuedAgain))
+  return objects.map((object) => withCa(object, reissuedCaCertificates))
 }
 
 /**
@@ -87,8 +90,8 @@ const waitForCa = async (
   objects: readonly KubernetesObject[],
   ctx: StepContext,
 ): Promise<void> => {
-  const { issuedAgain = [], signal } = ctx
-  if (issuedAgain.length === 0) return
+  const { reissuedCaCertificates = [], signal } = ctx
+  if (reissuedCaCertificates.length === 0) return
 
   const isPublished = async (namespace: string): Promise<true | undefined> => {
     const configMap = await client.find<{ data?: Record<string, string> }>(
@@ -98,13 +101,15 @@ const waitForCa = async (
     if (!configMap) return true
 
     const caBundle = configMap.data?.['ca.crt']
-    return issuedAgain.every((certificate) => caBundle?.includes(certificate)) || undefined
+    return (
+      reissuedCaCertificates.every((certificate) => caBundle?.includes(certificate)) || undefined
+    )
   }
 
   const namespaces = new Set(objects.flatMap(({ metadata }) => metadata.namespace ?? []))
   for (const namespace of namespaces) {
     await until(
-      { everyMs: 500, withinMs: 120_000, signal, passing: isTransient },
+      { everyMs: 500, withinMs: 120_000, signal, isTransient },
       () => isPublished(namespace),
       () => {
         throw problemError('unexpected-step-error', {
@@ -142,7 +147,7 @@ export const clusterSet = (ctx: StepContext): ObjectSet => ({
       ({ kind }) => kind === 'ConfigMap',
     ),
   ],
-  fieldOf: findClusterFileField,
+  findClusterFileField,
 })
 
 /** Applies reviewed cluster objects. Deployments roll out only after kube-proxy has. */

@@ -64,7 +64,7 @@ export interface StepContext {
    * Reissued certificates of the cluster CA. Pods that started earlier may trust only the previous
    * ones.
    */
-  issuedAgain?: readonly string[]
+  reissuedCaCertificates?: readonly string[]
 
   /**
    * All files that quorate manages on this machine. Undefined in a plan if some keys were never

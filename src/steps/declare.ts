@@ -35,7 +35,7 @@ export const declare = async (
     everyMs: retryIntervalMs,
     withinMs: timeoutMs,
     signal,
-    passing: isRetryable,
+    isTransient: isRetryable,
   }
   await until(retryOptions, apply, (lastError) => {
     throw lastError

@@ -60,13 +60,13 @@ export const drainForUpgrade: StepWork = {
     return withLosses(
       ctx,
       machine,
-      { how: 'upgrade' },
+      { kind: 'upgrade' },
       { state: 'todo', reason, interrupts: ['kubelet'] },
     )
   },
   run: async (ctx, machine) => {
     await markDrained(ctx, machine)
-    await movePods(ctx, machine, `nodes/drain/${machine}`, { how: 'upgrade' })
+    await movePods(ctx, machine, `nodes/drain/${machine}`, { kind: 'upgrade' })
   },
 }
 
@@ -108,7 +108,7 @@ export const drainOnRequest = (
 ): StepWork => {
   const { standalone = 'refuse', withinMs } = request
   const options: DrainOptions = {
-    how: 'drain',
+    kind: 'drain',
     standalone,
     ...(withinMs === undefined ? {} : { withinMs }),
   }

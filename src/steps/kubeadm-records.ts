@@ -100,8 +100,9 @@ const findUploadReason = async (
   if (!kubeadmConfig || !kubeletConfig) return 'kubeadm has no records in this cluster'
 
   const uploadedDigest = kubeadmConfig.metadata.annotations?.[digestAnnotation]
-  if (uploadedDigest !== (await computeConfigDigest(ctx)))
+  if (uploadedDigest !== (await computeConfigDigest(ctx))) {
     return 'recorded with another configuration'
+  }
 
   const correction = await findClusterInfoCorrection(ctx, client)
   return correction === undefined ? undefined : 'cluster-info does not name the endpoint'

@@ -44,7 +44,7 @@ export interface Leaving {
    */
   responds: (machine: string) => Promise<boolean>
   /** Whether a machine still has parts of the cluster. False if it does not respond. */
-  isPart: (machine: string) => Promise<boolean>
+  hasClusterParts: (machine: string) => Promise<boolean>
   /** The clusters that may be running, the last complete one first. */
   running?: readonly Cluster[]
 }
@@ -117,7 +117,7 @@ const readDeparture = async (ctx: StepContext, leaving: Leaving): Promise<Depart
   )
 
   return {
-    how: 'remove',
+    kind: 'remove',
     leaving: leavingNodes.flatMap((node) => node?.metadata.name ?? []),
     staying: untaintedWorkers.map(({ name }) => name),
   }
@@ -279,7 +279,7 @@ const buildDrainWork = (leaving: Leaving, queries: CachedQueries): StepWork => (
 
 const buildStopServicesWork = (leaving: Leaving, queries: CachedQueries): StepWork => ({
   observe: async (ctx, name) => {
-    const canBeStopped = (await leaving.isPart(name)) && (await leaving.responds(name))
+    const canBeStopped = (await leaving.hasClusterParts(name)) && (await leaving.responds(name))
     if (!canBeStopped) return (await queries.blockIfRunning(ctx, name)) ?? done
 
     const refusal = await whyBalancerStays(ctx, leaving, name)
@@ -308,11 +308,12 @@ const buildRemoveMemberWork = (leaving: Leaving): StepWork => ({
 
 const buildCleanUpWork = (leaving: Leaving): StepWork => ({
   observe: async (ctx, name) => {
-    const hasLeftovers = (await findNode(ctx, leaving, name)) || (await leaving.isPart(name))
+    const hasLeftovers =
+      (await findNode(ctx, leaving, name)) || (await leaving.hasClusterParts(name))
     return hasLeftovers ? removedFromFile : done
   },
   run: async (ctx, name) => {
-    if (await leaving.isPart(name)) {
+    if (await leaving.hasClusterParts(name)) {
       await leaving.remove(name, ctx)
     } else if (!(await leaving.responds(name))) {
       const warning = problem(

@@ -14,7 +14,7 @@ export const installingMark = '/var/lib/quorate/new-services'
 export const entryPrograms = [
   '/usr/sbin/haproxy',
   '/usr/sbin/nginx',
-  ...managers.flatMap(({ packages }) => packages.programs),
+  ...managers.flatMap(({ packages }) => packages.binaries),
 ]
 
 /**
@@ -40,7 +40,7 @@ export const missingPrograms = (
   if (proxyPlace(cluster, machine)) requiredPaths.push(`/usr/sbin/${proxyIn(cluster)}`)
 
   const manager = managerOn(cluster, machine)
-  if (manager) requiredPaths.push(...manager.packages.programs)
+  if (manager) requiredPaths.push(...manager.packages.binaries)
 
   const takesBackups = cluster.backup !== undefined && machine.roles.includes('control-plane')
   if (takesBackups) requiredPaths.push(agePath)

@@ -37,7 +37,7 @@ export const questionsAbout = (files: readonly string[]): MachineQuestions => ({
     programsTrialPath,
     ...metricsPaths.filter((path) => !files.includes(path)),
   ],
-  folders: pullDirectories,
+  directories: pullDirectories,
   exists: [
     registriesScriptPath,
     etcdLog,

@@ -67,7 +67,9 @@ const handOver = async (ctx: StepContext, machine: string): Promise<string[]> =>
 
   let remainingPods: string[] = []
   if (isNode(ctx, machine)) {
-    const drainResult = await movePods(ctx, machine, `reboot/machine/${machine}`, { how: 'reboot' })
+    const drainResult = await movePods(ctx, machine, `reboot/machine/${machine}`, {
+      kind: 'reboot',
+    })
     remainingPods = drainResult.left
     await stopDaemonPods(ctx, machine)
   }
@@ -178,7 +180,7 @@ const anyNodeHasServiceRules = async (ctx: StepContext): Promise<boolean> => {
 const waitForServices = (ctx: StepContext, machine: string): Promise<true> =>
   waitUntil(
     ctx,
-    { everyMs: 300, withinMs: servicesTimeoutMs, passing: () => true },
+    { everyMs: 300, withinMs: servicesTimeoutMs, isTransient: () => true },
     () => hasServiceRules(ctx, machine),
     (cause) => {
       throw problemError(
@@ -193,7 +195,7 @@ const waitForKubelet = (ctx: StepContext, machine: string): Promise<true> =>
   waitUntil(
     ctx,
     // If this machine has the only API server, it can take minutes until it responds.
-    { everyMs: 300, withinMs: nodeReadyTimeoutMs, passing: () => true },
+    { everyMs: 300, withinMs: nodeReadyTimeoutMs, isTransient: () => true },
     () => hasReported(ctx, machine),
     (cause) => {
       throw problemError(
@@ -242,7 +244,7 @@ const observeReboot = async (
   if (bootState === 'unreachable') return { state: 'todo', reason: 'does not respond', interrupts }
 
   const status: StepStatus = { state: 'todo', reason: 'not rebooted yet', interrupts }
-  return isNode(ctx, machine) ? withLosses(ctx, machine, { how: 'reboot' }, status) : status
+  return isNode(ctx, machine) ? withLosses(ctx, machine, { kind: 'reboot' }, status) : status
 }
 
 /** What ran on a node before its reboot, and is expected there afterwards. */

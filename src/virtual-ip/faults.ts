@@ -34,7 +34,7 @@ export type ObservedManager = 'keepalived'
 
 /** What a drill does to the manager, and what it may expect of it. */
 export interface Faults {
-  programs: readonly ProgramFault[]
+  processes: readonly ProgramFault[]
   traffic: readonly TrafficFault[]
   /** The id of the fault that a quick drill includes. */
   quick: string

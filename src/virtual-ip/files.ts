@@ -26,7 +26,7 @@ export interface ManagerFiles {
    */
   configs: Readonly<Record<string, string>>
   /** For each of its `units`, the path of its binary on Debian. */
-  programs: Readonly<Record<string, string>>
+  binaries: Readonly<Record<string, string>>
   /** Further services, which start and stop with its `units`. Their restart interrupts nothing. */
   helpers: readonly string[]
   /**

@@ -4,7 +4,7 @@
  */
 export interface Packages {
   /** Paths that exist when the packages are installed. */
-  programs: readonly string[]
+  binaries: readonly string[]
   /** `A|B` = the first that the distribution has. The last one is that of Debian. */
   names: readonly string[]
   /** Source packages whose installed parts are updated together with them. */

@@ -38,7 +38,7 @@ describe('a cached result', () => {
     const { ask, asked } = counted()
     const get = memo(ask)
     const first = get('a')
-    get.learn('a', (value) => value + 100)
+    get.update('a', (value) => value + 100)
 
     expect([await first, await get('a')]).toEqual([1, 101])
     expect(asked).toEqual(['a'])
@@ -47,7 +47,7 @@ describe('a cached result', () => {
   it('is not created by an update', async () => {
     const { ask } = counted()
     const get = memo(ask)
-    get.learn('a', () => 7)
+    get.update('a', () => 7)
     expect(await get('a')).toBe(1)
   })
 })

@@ -49,7 +49,7 @@ describe('until', () => {
     }
 
     const last = await until(
-      { everyMs: 5, withinMs: 60, passing: () => true, clock },
+      { everyMs: 5, withinMs: 60, isTransient: () => true, clock },
       query,
       (error) => (error as Error).message,
     )
@@ -61,7 +61,7 @@ describe('until', () => {
     const query = (): Promise<string> => Promise.reject(new Error('forbidden'))
     await expect(until({ everyMs: 1, withinMs: 60_000 }, query, late)).rejects.toThrow('forbidden')
     await expect(
-      until({ everyMs: 1, withinMs: 60_000, passing: () => false }, query, late),
+      until({ everyMs: 1, withinMs: 60_000, isTransient: () => false }, query, late),
     ).rejects.toThrow('forbidden')
   })
 

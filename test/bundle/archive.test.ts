@@ -117,7 +117,7 @@ describe('export and import', () => {
     })
 
     expect([root, await readFile(join(root, 'version'), 'utf8')]).toEqual([
-      join(other().place(label), 'root'),
+      join(other().getPath(label), 'root'),
       '13',
     ])
   })

@@ -23,7 +23,7 @@ const get = (more: object = {}) =>
     name: 'tool',
     digest: `sha256:${digestOf(content)}`,
     to: join(dir, 'tool'),
-    patience: quick,
+    retry: quick,
     ...more,
   })
 
@@ -163,7 +163,7 @@ describe('download', () => {
       return true
     })
 
-    const failure = get({ patience: { stallMs: 1000, attempts: 2, pauseMs: 1 } })
+    const failure = get({ retry: { stallMs: 1000, attempts: 2, pauseMs: 1 } })
     await expect(failure).rejects.toMatchObject({
       problem: { code: 'Q2007', data: { reason: 'no data for 1 s' } },
     })

@@ -98,7 +98,7 @@ const serve = async (changed: Record<string, Buffer> = {}, trouble?: Trouble) =>
 
 const fetchAll = (...pins: ReleasePin[]) =>
   programsFromReleases(openCache(root), pins, (e) => events.push(e), {
-    patience: { stallMs: 5000, attempts: 2, pauseMs: 1 },
+    retry: { stallMs: 5000, attempts: 2, pauseMs: 1 },
   })
 
 beforeEach(async () => {

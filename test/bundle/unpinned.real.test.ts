@@ -193,7 +193,7 @@ it.skipIf(!base?.rootfs)(
     const cache = newCache()
     mkdirSync(join(cache.root, 'objects'))
     for (const label of Object.keys(base.objects)) {
-      symlinkSync(openCache().place(label), cache.place(label))
+      symlinkSync(openCache().getPath(label), cache.getPath(label))
     }
 
     await writeReady(

@@ -35,7 +35,7 @@ describe('the check about backups', () => {
     expect(evaluate({ sinceMs: ago(100), newestMs }, {})).toBe(
       'True: the newest is 12 h old, none was restored as a test',
     )
-    expect(evaluate({ sinceMs: ago(999), newestMs, provenMs: ago(720) })).toBe(
+    expect(evaluate({ sinceMs: ago(999), newestMs, testRestoreMs: ago(720) })).toBe(
       'True: the newest is 12 h old, last test restore 30 days ago',
     )
     expect(evaluate({ sinceMs: ago(1) })).toBe('True: there is none yet')

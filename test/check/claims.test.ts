@@ -41,7 +41,7 @@ describe('a healthy cluster', () => {
   it.each(checks.map((check) => [check.id, check] as const))('holds %s', (_, check) => {
     const shape = shapeOf(check.id)
     const result = check.evaluate(shape, healthyObserved(shape), healthyLive(shape))
-    expect(result).toMatchObject({ id: check.id, claim: check.claim, verdict: 'True' })
+    expect(result).toMatchObject({ id: check.id, claim: check.description, verdict: 'True' })
     expect(result.evidence).not.toBe('')
     expect(result.problem).toBeUndefined()
   })
@@ -124,7 +124,7 @@ describe('a cluster with a failure', () => {
 
     const verdicts = (notAfter: string) => {
       for (const certificate of live.certificates ?? []) {
-        Object.assign(certificate, { notAfterMs: Date.parse(notAfter), endsWithAuthority: true })
+        Object.assign(certificate, { notAfterMs: Date.parse(notAfter), expiresWithCA: true })
       }
       for (const file of live.certificateFiles ?? []) file.notAfterMs = Date.parse(notAfter)
 
@@ -366,7 +366,7 @@ describe('other shapes of clusters', () => {
         return {
           machine,
           notAfterMs: Date.parse('2027-11-01T00:00:00Z'),
-          endsWithAuthority: false,
+          expiresWithCA: false,
           names: [shape.endpoint.address, door?.address ?? ''],
         }
       })

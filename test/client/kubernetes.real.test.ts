@@ -45,7 +45,7 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer)('a real API server', () =
       data: { a: '1' },
     }
 
-    const path = await client.pathOf(object)
+    const path = await client.getObjectPath(object)
     await client.create(object)
     await expect(client.create(object)).rejects.toMatchObject({
       status: 409,
@@ -89,7 +89,7 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer)('a real API server', () =
   it('reports its version and discovers kinds', async () => {
     expect(await client.version()).toMatch(/^v1\./)
     expect(
-      await client.pathOf({
+      await client.getObjectPath({
         apiVersion: 'autoscaling/v2',
         kind: 'HorizontalPodAutoscaler',
         metadata: { name: 'a' },

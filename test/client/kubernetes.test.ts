@@ -146,7 +146,7 @@ describe('paths', () => {
     ],
     [{ apiVersion: 'v1', kind: 'Pod', metadata: meta }, '/api/v1/namespaces/default/pods/n'],
   ])('of %o', async (object, path) => {
-    expect(await client.pathOf(object)).toBe(path)
+    expect(await client.getObjectPath(object)).toBe(path)
   })
 
   it('of a kind that only the server knows are requested once', async () => {
@@ -157,10 +157,12 @@ describe('paths', () => {
     }
 
     seen.length = 0
-    expect(await client.pathOf(wheel)).toBe('/apis/example.com/v1/namespaces/a/wheels/n')
-    expect(await client.pathOf(wheel)).toBe('/apis/example.com/v1/namespaces/a/wheels/n')
+    expect(await client.getObjectPath(wheel)).toBe('/apis/example.com/v1/namespaces/a/wheels/n')
+    expect(await client.getObjectPath(wheel)).toBe('/apis/example.com/v1/namespaces/a/wheels/n')
     expect(seen).toHaveLength(1)
-    await expect(client.pathOf({ ...wheel, kind: 'Axle' })).rejects.toMatchObject({ status: 404 })
+    await expect(client.getObjectPath({ ...wheel, kind: 'Axle' })).rejects.toMatchObject({
+      status: 404,
+    })
   })
 })
 

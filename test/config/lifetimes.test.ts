@@ -5,13 +5,13 @@ const day = 86_400_000
 
 it('renews certificates before checks warn, and warns before they expire', () => {
   expect(lifetimesOf(undefined)).toEqual({
-    authorityMs: 3650 * day,
+    caMs: 3650 * day,
     leafMs: 365 * day,
     renewMs: 30 * day,
     selfRenewMs: 20 * day,
     warnMs: 15 * day,
-    warnAuthorityMs: 365 * day,
-    lookEvery: 'day',
+    warnCAMs: 365 * day,
+    checkEvery: 'day',
   })
 
   for (const seconds of ['240', '3600', '86400']) {

@@ -172,10 +172,10 @@ describe.skipIf(!etcd || !binary)('a live cluster', () => {
       processes: [{ program: 'kube-apiserver', flags, paths }],
     }
 
-    const machineOf = () => ({ read: (path: string) => readFile(path, 'utf8') })
+    const getMachine = () => ({ read: (path: string) => readFile(path, 'utf8') })
     const found = await queryEtcd({
       hosts: [{ name: 'cp-1', files: [], live }],
-      machineOf,
+      getMachine,
       dial: loopbackDial(),
     })
 

@@ -44,15 +44,17 @@ describe.skipIf(noSshd())('logins', () => {
   it('lend the settings of the first host to a machine that ssh_config does not know', async () => {
     const ssh = { user: 'admin', jump: 'gate' }
     const address = '192.0.2.23'
-    expect(await logins.waysTo(address, ['cp-3'], { address: 'prod' }, [22])).toEqual([
+    expect(await logins.listRoutes(address, ['cp-3'], { address: 'prod' }, [22])).toEqual([
       { address, ssh },
       { address, hostName: 'cp-3', ssh },
     ])
-    expect((await logins.waysTo(address, [], { address: 'prod' }, [2200]))[0].ssh.port).toBe(2200)
+    expect((await logins.listRoutes(address, [], { address: 'prod' }, [2200]))[0].ssh.port).toBe(
+      2200,
+    )
   })
 
   it('prefer an alias with the name of the node', async () => {
-    expect((await logins.waysTo('192.0.2.22', ['cp-2'], { address: 'prod' }, []))[0]).toEqual({
+    expect((await logins.listRoutes('192.0.2.22', ['cp-2'], { address: 'prod' }, []))[0]).toEqual({
       address: '192.0.2.22',
       ssh: { address: 'cp-2' },
     })

@@ -73,7 +73,7 @@ it('is observed as a load balancer of the owner, whose machines a drill does not
   const fault = faultTable.find(
     ({ category, victim }) => category === 'network' && victim.includes('API server'),
   )
-  expect(harmOf({ ...fault, namedOnHosts: undefined }, cluster, {})).toContain(
+  expect(harmOf({ ...fault, riskOnHosts: undefined }, cluster, {})).toContain(
     'Pacemaker runs on lb-1',
   )
 })

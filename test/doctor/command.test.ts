@@ -157,7 +157,7 @@ describe('quorate doctor', () => {
       aliases: `kind: KubeletConfiguration\na: &a b\nc:\n${'- *a\n'.repeat(limits.aliases + 1)}`,
       mac: two.replaceAll('\n', '\r'),
       template: 'listen-client-urls: {{ range .urls }}',
-      [`${'d/'.repeat(limits.folderDepth + 1)}etcd.service`]: two,
+      [`${'d/'.repeat(limits.directoryDepth + 1)}etcd.service`]: two,
     })
 
     symlinkSync('loop', join(directory, 'loop'))

@@ -6,7 +6,7 @@ import { requireOtherZonesInUse } from '../../src/drain/zones.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { ModelCluster } from './support/model.js'
 
-const options: DrainOptions = { how: 'drain' }
+const options: DrainOptions = { kind: 'drain' }
 
 const code = (name: keyof typeof problemCodes, data = {}) => ({
   problem: { code: problemCodes[name], data: expect.objectContaining(data) },
@@ -184,7 +184,7 @@ describe('draining a node', () => {
     ])
 
     const { access } = cluster
-    await drainNode(access, 'w-1', { how: 'reboot' })
+    await drainNode(access, 'w-1', { kind: 'reboot' })
 
     const seen = []
 
@@ -195,7 +195,7 @@ describe('draining a node', () => {
     }
 
     cluster.advance(5000)
-    await drainNode(access, 'w-2', { how: 'reboot', onWait })
+    await drainNode(access, 'w-2', { kind: 'reboot', onWait })
     expect([seen, on('w-1')]).toEqual([['w-1 to return', undefined], ['web-3']])
   })
 
@@ -208,7 +208,7 @@ describe('draining a node', () => {
 
     cluster.pods.get('db-1').readyAtMs = 40_000
     expect(
-      (await drainNode(cluster.access, 'w-2', { how: 'reboot', acceptLoss: true })).evicted,
+      (await drainNode(cluster.access, 'w-2', { kind: 'reboot', acceptLoss: true })).evicted,
     ).toEqual(['default/db-2'])
     expect(cluster.evictions[0].atMs).toBeGreaterThanOrEqual(40_000)
   })

@@ -105,7 +105,7 @@ it('gives the room on a node to only one application', () => {
 it('expects a place on a node that has yet to join, but no local volume', () => {
   const found = losses([pod('web', 'w-1', pinned), pod('db', 'w-1', claim)], {
     volumes: [local],
-    how: 'remove',
+    kind: 'remove',
     staying: ['w-2', 'w-3'],
   })
 
@@ -113,7 +113,7 @@ it('expects a place on a node that has yet to join, but no local volume', () => 
 })
 
 it('does not lose the disk of a zone with the last node there', () => {
-  expect(losses([], { volumes: [{ ...local, isLocal: false }], how: 'remove' })).toEqual([])
+  expect(losses([], { volumes: [{ ...local, isLocal: false }], kind: 'remove' })).toEqual([])
 })
 
 it('reads quantities', () => {

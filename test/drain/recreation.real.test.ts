@@ -122,10 +122,10 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         clock: { nowMs: () => nowMs, sleep },
       }
 
-      expect((await assessDrain(access, 'w-1', { how: 'drain' })).losses).toMatchObject([
+      expect((await assessDrain(access, 'w-1', { kind: 'drain' })).losses).toMatchObject([
         { problem: { code: 'Q4421' } },
       ])
-      await expect(drainNode(access, 'w-1', { how: 'drain' })).rejects.toMatchObject({
+      await expect(drainNode(access, 'w-1', { kind: 'drain' })).rejects.toMatchObject({
         errors: [{ problem: { code: 'Q4421' } }],
       })
       expect((await podsIn('strict')).map(({ metadata }) => metadata.deletionTimestamp)).toEqual([

@@ -97,7 +97,7 @@ describe('the faults on hosts', () => {
     const { why, ids } = planOf(
       kubeadmObserved({ noLogin: 'w-2' }),
       {},
-      { lacking: { 'lb-2': ['nft'] } },
+      { missingTools: { 'lb-2': ['nft'] } },
     )
 
     expect(why('holder-isolated')).toBe('it needs the program nft, which is missing on lb-2')

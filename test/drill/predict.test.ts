@@ -61,7 +61,7 @@ describe('predictions', () => {
   it('are plain JSON with a formula, for every fault, cluster and profile', () => {
     for (const cluster of examples.values()) {
       for (const timing of timingNames) {
-        for (const fault of faultTable.filter(({ requires }) => requires.holds(cluster))) {
+        for (const fault of faultTable.filter(({ requires }) => requires.isMet(cluster))) {
           const told = predictFault(fault, { ...cluster, timing })
           expect(JSON.parse(JSON.stringify(told))).toEqual(told)
           expect(told.headline.formula).not.toMatch(/NaN|Infinity|undefined/)

@@ -38,7 +38,7 @@ it('prepares the disks of machines during a download, and continues after its fa
   await mkdir(join(cache.root, 'objects'), { recursive: true })
   await symlink(
     dirname(original.rootfs),
-    cache.place(rootfsLabel((await readPins(desired.kubernetesVersion)).debian)),
+    cache.getPath(rootfsLabel((await readPins(desired.kubernetesVersion)).debian)),
   )
 
   const early = expect.arrayContaining([

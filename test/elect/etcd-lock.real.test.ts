@@ -40,7 +40,7 @@ describe.skipIf(!binary)('a lock that is a key of a real etcd', () => {
 
   const taken = async (one: EtcdLock): Promise<Term> => {
     for (;;) {
-      await one.untilFree(() => {}, AbortSignal.timeout(60_000))
+      await one.waitUntilFree(() => {}, AbortSignal.timeout(60_000))
       const term = await one.take()
       if (term) return term
     }
@@ -132,7 +132,7 @@ describe.skipIf(!binary)('a lock that is a key of a real etcd', () => {
     const term = await taken(a)
     const steps = []
     const waiting = b
-      .untilFree(() => steps.push('seen'), AbortSignal.timeout(60_000))
+      .waitUntilFree(() => steps.push('seen'), AbortSignal.timeout(60_000))
       .then(() => steps.push('free'))
 
     await expect.poll(() => steps).toContain('seen')

@@ -54,7 +54,7 @@ describe.skipIf(!etcdPath || !apiPath)('a lock that is a Lease of a real API ser
   }
 
   const free = async (one: KubernetesLock): Promise<void> =>
-    one.untilFree(() => {}, AbortSignal.timeout(30_000))
+    one.waitUntilFree(() => {}, AbortSignal.timeout(30_000))
 
   const taken = async (one: KubernetesLock): Promise<Term> => {
     await free(one)
@@ -86,7 +86,7 @@ describe.skipIf(!etcdPath || !apiPath)('a lock that is a Lease of a real API ser
     const [a, b] = [lock('given'), lock('given')]
     const first = await taken(a)
     let seen: Holder | undefined
-    const waiting = b.untilFree((holder) => {
+    const waiting = b.waitUntilFree((holder) => {
       seen = holder ?? seen
     }, AbortSignal.timeout(100_000))
 
@@ -131,7 +131,7 @@ describe.skipIf(!etcdPath || !apiPath)('a lock that is a Lease of a real API ser
     const [a, b] = [lock(name, 10_000), lock(name)]
     const first = await taken(a)
     let seen = false
-    const waiting = b.untilFree(() => (seen = true), AbortSignal.timeout(60_000))
+    const waiting = b.waitUntilFree(() => (seen = true), AbortSignal.timeout(60_000))
 
     await expect.poll(() => seen).toBe(true)
 

@@ -56,7 +56,7 @@ describe.skipIf(!binary)('data of the last member of three', () => {
     const isReady = async (): Promise<true | undefined> =>
       (await fetch(`${client('a')}/readyz`)).ok ? true : undefined
 
-    await until({ everyMs: 200, withinMs: 60_000, passing: () => true }, isReady, () => {
+    await until({ everyMs: 200, withinMs: 60_000, isTransient: () => true }, isReady, () => {
       throw new Error('the members do not serve')
     })
 
@@ -126,7 +126,7 @@ describe.skipIf(!binary)('data of the last member of three', () => {
     members.push(
       spawn(binary ?? '', [`--data-dir=${join(directory, 'a')}`, ...listen], { stdio: 'ignore' }),
     )
-    await until({ everyMs: 200, withinMs: 60_000, passing: () => true }, isReady, () => {
+    await until({ everyMs: 200, withinMs: 60_000, isTransient: () => true }, isReady, () => {
       throw new Error('the new cluster does not serve')
     })
 
@@ -188,7 +188,7 @@ it.skipIf(!binary)(
       await runProcess(['sh'], { stdin: `PATH=${dirname(binary ?? '')}:$PATH\n${script}` })
       cluster.restart(0)
       const write = async (): Promise<unknown> => cluster.client(0).put('/registry/a', 'again')
-      await until({ everyMs: 200, withinMs: 30_000, passing: () => true }, write, (last) => {
+      await until({ everyMs: 200, withinMs: 30_000, isTransient: () => true }, write, (last) => {
         throw last
       })
     } finally {

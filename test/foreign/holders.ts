@@ -14,7 +14,7 @@ const initOf = ({ lab }: Hosts, machine: string): number => {
     }
   }
 
-  const pid = mountedCgroups(lab.paths.cgroup).processesOf(machine).find(isInit)
+  const pid = mountedCgroups(lab.paths.cgroup).listProcesses(machine).find(isInit)
   if (pid === undefined) throw new Error(`${machine} does not run`)
 
   return pid

@@ -42,16 +42,16 @@ const startServer = async ({
   cache = directory(),
   allowed = 'localhost',
   prefix = [] as string[],
-  answerMs = 60_000,
+  responseTimeoutMs = 60_000,
 } = {}) => {
   const labs = directory()
-  const pull = openPuller({ folder: cache, prefix, allowed, onOffline: () => {} })
+  const pull = openPuller({ directory: cache, prefix, allowed, onOffline: () => {} })
   const server = imageServer({
     cache,
     pull,
-    loadedOf: (lab) => join(labs, lab),
+    getLoadedDirectory: (lab) => join(labs, lab),
     log: () => {},
-    answerMs,
+    responseTimeoutMs,
   }).listen(0, '127.0.0.1')
 
   await once(server, 'listening')
@@ -200,7 +200,7 @@ describe('a pull', () => {
     onTestFinished(() => void slow.close())
 
     const [server, host] = [
-      await startServer({ answerMs: 100 }),
+      await startServer({ responseTimeoutMs: 100 }),
       `localhost:${(slow.address() as AddressInfo).port}`,
     ]
 

@@ -33,7 +33,7 @@ describe('control groups of a lab', () => {
     file(`${scope}/payload/cgroup.procs`)
     file(`${scope}/payload/init.scope/cgroup.procs`, '13\n14\n')
 
-    expect(groups().processesOf('cp-1')).toEqual([12, 13, 14])
+    expect(groups().listProcesses('cp-1')).toEqual([12, 13, 14])
 
     await groups().setFrozen('cp-1', true)
     expect(read(`${scope}/cgroup.freeze`)).toBe('1')
@@ -52,7 +52,7 @@ describe('control groups of a lab', () => {
   it('are created directly with version 2 if systemd is not running', async () => {
     file('sys/fs/cgroup/cgroup.controllers', 'cpu memory')
     file('sys/fs/cgroup/quorate-a-b/cp-1/cgroup.procs', '12\n')
-    expect(groups().processesOf('cp-1')).toEqual([12])
+    expect(groups().listProcesses('cp-1')).toEqual([12])
 
     await groups().setFrozen('cp-1', true)
     await groups().setWeight('cp-1', 8)
@@ -84,7 +84,7 @@ describe('control groups of a lab', () => {
       file(`sys/fs/cgroup/${controller}/quorate-a-b/cp-1/cgroup.procs`, '12\n')
     }
 
-    expect(groups().processesOf('cp-1')).toEqual([12])
+    expect(groups().listProcesses('cp-1')).toEqual([12])
 
     await groups().setFrozen('cp-1', true)
     await groups().setWeight('cp-1', 8)

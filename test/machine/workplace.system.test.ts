@@ -44,7 +44,7 @@ describe.skipIf(noSshd())('a workplace', () => {
         const args = [
           '-c',
           'echo "$(cat in/file)$B$(cat "$0")"; pwd; touch new',
-          await place.bring(join(dir, 'brought')),
+          await place.provideFile(join(dir, 'brought')),
         ]
 
         return place.run('shell', args, { files: { 'in/file': 'a' }, env: { B: "b'" } })

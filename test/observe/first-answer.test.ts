@@ -20,12 +20,14 @@ const server = (...responses: Response[]): KubernetesClient => {
 describe('a request that takes long', () => {
   const asking = async (servers: KubernetesClient[], linkMs = 0) => {
     const asked: number[] = []
-    const answer = await new FirstResponse(servers, () => linkMs).ask(async (client, signal) => {
-      const index = servers.indexOf(client)
-      asked.push(index)
-      if (index === 0) await pause(600, signal)
-      return index
-    })
+    const answer = await new FirstResponse(servers, () => linkMs).request(
+      async (client, signal) => {
+        const index = servers.indexOf(client)
+        asked.push(index)
+        if (index === 0) await pause(600, signal)
+        return index
+      },
+    )
 
     return { asked, answer }
   }

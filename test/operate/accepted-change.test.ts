@@ -62,7 +62,7 @@ const refusalsOfRemoval = async (api: ModelCluster): Promise<string[]> => {
   writeFileSync(session.state.cluster, JSON.stringify(changeOf(before)))
 
   const plan = await planCluster(session, createHostsProvider(session.fleet), {
-    previous: { machines, before, begun: [], target, responds: async () => true },
+    previous: { machines, before, unfinished: [], target, responds: async () => true },
   })
 
   // The fake machines have no etcd, which blocks other steps.

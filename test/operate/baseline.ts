@@ -26,8 +26,8 @@ export const baselineOf = (
 ): Baseline => ({
   intent,
   cluster: running,
-  place: 'hosts',
-  authorities: ['own'],
+  providerName: 'hosts',
+  caDigests: ['own'],
   applied: changeOf(running),
   intended: undefined,
   files: [running],
@@ -36,10 +36,10 @@ export const baselineOf = (
   owners: new Map(
     (more.cluster ?? running).machines.map(({ name }) => [
       name,
-      { authority: 'own', name: running.name },
+      { caDigest: 'own', name: running.name },
     ]),
   ),
-  unanswered: new Map(),
+  connectionErrors: new Map(),
   absent: [],
   checks: [holds('endpoint/answers')],
   ...more,

@@ -66,11 +66,11 @@ const begin = async (): Promise<Excused> => {
 const finish = async (excused: Excused): Promise<CheckResult[]> => {
   let results: CheckResult[] = []
 
-  const hold = (now: CheckResult[]): void => {
+  const onResults = (now: CheckResult[]): void => {
     results = now
   }
 
-  await checksWork({ ...session, excused }, { changed: () => true, hold }).run(session.ctx, '')
+  await checksWork({ ...session, excused }, { changed: () => true, onResults }).run(session.ctx, '')
   return results
 }
 

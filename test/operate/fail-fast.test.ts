@@ -12,13 +12,13 @@ import { baselineOf, fails, holds } from './baseline.js'
 
 const login = { address: '10.99.0.23', user: 'root', port: 22, said: 'no' }
 
-const unanswered = new Map([
+const connectionErrors = new Map([
   ['cp-3', problemError('ssh-connection-failed', login)],
   ['cp-2', problemError('ssh-login-refused', login)],
 ])
 
 it('asks every machine again, except one that was silent or off', async () => {
-  const baseline = baselineOf({ kind: 'apply' }, { unanswered, off: ['w-1'] })
+  const baseline = baselineOf({ kind: 'apply' }, { connectionErrors, off: ['w-1'] })
 
   const query = (name, address = demo.machines.find((machine) => machine.name === name).address) =>
     failingFast({ machine: () => new FakeMachine(name, address) }, baseline)
@@ -68,7 +68,7 @@ it('the baseline sends no command to a silent machine, but sees that its etcd me
 
   const observe = async () => {
     const { checks } = await observeBaseline(
-      baselineOf({ kind: 'maintenance' }, { unanswered }),
+      baselineOf({ kind: 'maintenance' }, { connectionErrors }),
       async () => session,
     )
 
@@ -87,7 +87,7 @@ it('a plan reports the failures of the baseline without checking again', async (
   const before = [holds('endpoint/answers'), fails('nodes/ready', 'cp-3')]
   const seen = await checksWork(
     { connections: {} },
-    { changed: () => false, hold: () => {}, before },
+    { changed: () => false, onResults: () => {}, before },
   ).observe()
 
   expect(seen).toEqual({

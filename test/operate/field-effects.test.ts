@@ -519,7 +519,7 @@ const declared = async (ctx: StepContext): Promise<unknown[]> => {
       path.startsWith('/api/v1/nodes/') ? { metadata: {} } : undefined,
     create: async () => undefined,
     list: async () => ({ items: [] }),
-    pathOf: async () => '/',
+    getObjectPath: async () => '/',
   } as unknown as KubernetesClient
 
   const own = {

@@ -47,9 +47,10 @@ describe('a dead worker', () => {
 
   const absentFor = async (
     intent: Intent,
-    unanswered: Baseline['unanswered'],
+    connectionErrors: Baseline['connectionErrors'],
   ): Promise<readonly string[]> =>
-    (await observeBaseline(baselineOf(intent, { unanswered }), async () => ({}) as Session)).absent
+    (await observeBaseline(baselineOf(intent, { connectionErrors }), async () => ({}) as Session))
+      .absent
 
   it('does not prevent the reboot of another machine, and no gate waits for it', () => {
     const baseline = baselineOf(reboot('lb-1'), { checks })
@@ -135,7 +136,7 @@ describe('exchanged addresses', () => {
     "of the hosts are refused by the node's own name: $kind",
     (intent) => {
       const saying = (node: string): Baseline =>
-        baselineOf(intent, { owners: new Map([['w-1', { authority: 'own', node }]]) })
+        baselineOf(intent, { owners: new Map([['w-1', { caDigest: 'own', node }]]) })
       expect(first(saying('w-1'))).toEqual([])
       expect(first(saying('w-2'))).toEqual(['machine-at-other-address w-1'])
     },
@@ -164,10 +165,10 @@ describe('exchanged addresses', () => {
 })
 
 it('a new host must respond before the one that it replaces is touched', () => {
-  const replacing = (unanswered: Baseline['unanswered']): Baseline =>
+  const replacing = (connectionErrors: Baseline['connectionErrors']): Baseline =>
     baselineOf(
       { kind: 'apply', leaving: ['w-1'] },
-      { cluster: moved({ 'w-1': '10.99.0.99' }), unanswered },
+      { cluster: moved({ 'w-1': '10.99.0.99' }), connectionErrors },
       demo,
     )
 
@@ -208,7 +209,7 @@ it('a change is refused if the records of this computer are stale', () => {
   const knowing = (applied: Baseline['applied']): Baseline =>
     baselineOf(
       { kind: 'apply' },
-      { owners: new Map([['cp-1', { authority: 'own', ...(applied ? { applied } : {}) }]]) },
+      { owners: new Map([['cp-1', { caDigest: 'own', ...(applied ? { applied } : {}) }]]) },
     )
 
   expect(first(knowing(changeOf(demo)))).toEqual([])
@@ -249,8 +250,8 @@ describe.each([apply, reboot('w-1')])('the effects of a plan: $kind', (intent) =
 
 it('a reboot that continues waits for the pods that it has ended itself, but not for one that failed before it', () => {
   const checks = [fails('workload/pods', 'w-1')]
-  expect(excusesOf(baselineOf(reboot('w-1'), { checks, emptied: ['w-1'] })).claims).toEqual({})
-  expect(excusesOf(baselineOf(reboot('w-1'), { checks, emptied: [] })).claims).toEqual({
+  expect(excusesOf(baselineOf(reboot('w-1'), { checks, drainedNodes: ['w-1'] })).claims).toEqual({})
+  expect(excusesOf(baselineOf(reboot('w-1'), { checks, drainedNodes: [] })).claims).toEqual({
     'workload/pods': ['w-1'],
   })
 })
@@ -259,7 +260,7 @@ describe('the reboot of an etcd member while another one is down', () => {
   const added = [4, 5].map((n) => machine(`cp-${n}`, 20 + n, 'a', ['control-plane', 'etcd']))
   const five = { ...demo, machines: [...demo.machines, ...added] }
 
-  it.each([{ checks: [fails('etcd/members', 'cp-2')] }, { unanswered: silent('cp-2') }])(
+  it.each([{ checks: [fails('etcd/members', 'cp-2')] }, { connectionErrors: silent('cp-2') }])(
     'needs five members: %#',
     (down) => {
       expect(refused(baselineOf(reboot('cp-1'), down))).toEqual(['replacement-is-down cp-1'])

@@ -53,7 +53,7 @@ it('a change first reverts what a killed drill left', async () => {
 
   const work = async (): Promise<void> => void done.push('changed')
   await change(
-    { verb: 'apply', intent: { kind: 'apply' }, run: work, outcomeOf: () => ({ changed: 1 }) },
+    { verb: 'apply', intent: { kind: 'apply' }, run: work, getOutcome: () => ({ changed: 1 }) },
     target,
     options,
   )
@@ -76,7 +76,7 @@ it('no drill starts during a change that was interrupted', async () => {
         verb: 'drill',
         intent: { kind: 'drill', force },
         run: async () => 'ran',
-        outcomeOf: () => ({ changed: 0 }),
+        getOutcome: () => ({ changed: 0 }),
       },
       target,
       options,

@@ -356,7 +356,7 @@ describe('a preview', () => {
         },
       ),
     run: async () => void done.push('changed'),
-    outcomeOf: () => ({ changed: 1, checks: [] }),
+    getOutcome: () => ({ changed: 1, checks: [] }),
   }
 
   it.each([

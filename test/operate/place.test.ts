@@ -42,7 +42,7 @@ it('does not guess between a lab and hosts with the same file or name', async ()
 
   const found = (only?: 'hosts') =>
     findTarget(cluster.name, () => {}, only).then(
-      ({ state }) => state.place,
+      ({ state }) => state.providerName,
       (error: ProblemError) => error.problem.code,
     )
 

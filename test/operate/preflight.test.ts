@@ -72,8 +72,8 @@ const stopped = async (
 
   const target = { cluster, fleet, provider: createHostsProvider(fleet), state }
   const baseline = {
-    owners: new Map(members.map((name) => [name, { authority: 'own' }])),
-    unanswered: new Map(silent.map((name) => [name, new Error('no route to host')])),
+    owners: new Map(members.map((name) => [name, { caDigest: 'own' }])),
+    connectionErrors: new Map(silent.map((name) => [name, new Error('no route to host')])),
   }
 
   const errors = await validateNewHosts({

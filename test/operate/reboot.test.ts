@@ -6,7 +6,7 @@ import { stacked } from '../render/clusters.js'
 it('a reboot does not fail because the file already contains another version', () => {
   const checks = listRequiredChecks(stacked())
   const compared = checks
-    .filter(({ claim }) => claim.includes('version in the file'))
+    .filter(({ description }) => description.includes('version in the file'))
     .map(({ id }) => id)
 
   expect(compared).toEqual(['control-plane/versions', 'nodes/versions'])

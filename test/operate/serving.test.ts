@@ -38,7 +38,7 @@ it('a machine needs no repair because of an election', async () => {
   >[0]
   const seen = await observeApi(connections, new Set(['m1', 'm2', 'm3']), { ...model.clock, sleep })
 
-  expect(seen).toEqual({ impaired: new Set(), leads: new Set(['m1']) })
+  expect(seen).toEqual({ impaired: new Set(), leaders: new Set(['m1']) })
 
   model.stop('m3')
   expect(

@@ -58,7 +58,7 @@ const adopt = async (
   const request = { host: 'root@cp-1', ...startRun(), signal: new AbortController().signal }
   const error = await takeOverDiscovered(
     discovery,
-    { hosts: discovery.hosts as never, machineOf: () => machine },
+    { hosts: discovery.hosts as never, getMachine: () => machine },
     request,
   ).catch((one) => one)
 

@@ -38,7 +38,7 @@ it.each([
 })
 
 it('ends with its CA', async () => {
-  expect((await issue({}, now - lifetimes.authorityMs + 3_600_000)).expires).toBe(
+  expect((await issue({}, now - lifetimes.caMs + 3_600_000)).expires).toBe(
     '2030-01-01T01:00:00.000Z',
   )
 })

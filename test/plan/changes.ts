@@ -62,7 +62,7 @@ const hostsOf = (command: string, roles: Role[], minLength: number) =>
         .map((more) => [...new Set([...roles, ...(roles.includes('worker') ? [] : more)])]),
       zone: fc.constantFrom('a', 'b', 'c'),
       state: fc.constantFrom(...statesOf(command)),
-      leads: fc.boolean(),
+      leaders: fc.boolean(),
       leaves: fc.boolean(),
       /** Which of its steps interrupt something, as bits. */
       interrupts: fc.nat(2 ** 12 - 1),
@@ -167,12 +167,13 @@ export const changeOf = ({ command, topology, balancer, isLab, hosts }): Change 
   const serving: Serving = {
     interrupts,
     impaired: names(inState('impaired')),
-    unseen: names(inState('dead')),
-    leads: names(machines.filter(({ leads }) => leads)),
+    unobserved: names(inState('dead')),
+    leaders: names(machines.filter(({ leads }) => leads)),
     // The previous host of a moved machine still serves when the change is planned. In an upgrade,
     // the new one joins after the gates.
-    holds: inState('new', 'dead', 'impaired').some(isNode) || isMoving ? [] : oneByOne.podGate,
-    newEntry: false,
+    passingChecks:
+      inState('new', 'dead', 'impaired').some(isNode) || isMoving ? [] : oneByOne.podGate,
+    replacesEndpoint: false,
     movedMembers: [],
     ...(command === 'upgrade' ? { versionChange: 'upgrade' } : {}),
     ...(command === 'back' ? { versionChange: 'downgrade', nodesFirst: true } : {}),

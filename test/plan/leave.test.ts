@@ -18,8 +18,8 @@ it('removes machines before the others delete their routes, and checks the other
   const { slots: ordered } = rollOut(cluster, slots, {
     interrupts,
     impaired: [],
-    leads: [],
-    newEntry: false,
+    leaders: [],
+    replacesEndpoint: false,
     movedMembers: [],
   })
 

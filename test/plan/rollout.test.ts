@@ -13,8 +13,8 @@ const slots = expand(cluster, bootstrap)
 const nobody: Serving = {
   interrupts: new Set(),
   impaired: [],
-  leads: [],
-  newEntry: false,
+  leaders: [],
+  replacesEndpoint: false,
   movedMembers: [],
 }
 
@@ -39,7 +39,7 @@ const before = (all: readonly Slot[], id: string): Set<string> => {
 
 describe('a change of a cluster in service', () => {
   it('changes control planes one after another, the etcd leader last, each after a gate', () => {
-    const serving = { ...nobody, interrupts: restarts('cp-1', 'cp-2', 'cp-3'), leads: ['cp-1'] }
+    const serving = { ...nobody, interrupts: restarts('cp-1', 'cp-2', 'cp-3'), leaders: ['cp-1'] }
     const { slots: ordered, batches } = rollOut(cluster, slots, serving)
     expect(batches.map((batch) => batch.machines)).toEqual([['cp-2'], ['cp-3'], ['cp-1']])
     expect(
@@ -88,7 +88,7 @@ describe('a change of a cluster in service', () => {
     const { batches } = rollOut(cluster, slots, {
       ...nobody,
       interrupts: new Set(['balancer/start/lb-1']),
-      leads: ['lb-1'],
+      leaders: ['lb-1'],
     })
 
     expect(batches.map((batch) => batch.gate)).toEqual([
@@ -120,8 +120,12 @@ describe('a change of a cluster in service', () => {
   })
 
   it('changes machines that could not be observed last, one after another behind gates, and does not wait for a silent worker', () => {
-    const unseen = ['cp-1', 'cp-2', 'cp-3', 'w-1', 'w-2']
-    const all = rollOut(cluster, slots, { ...nobody, interrupts: restarts(...unseen), unseen })
+    const unobserved = ['cp-1', 'cp-2', 'cp-3', 'w-1', 'w-2']
+    const all = rollOut(cluster, slots, {
+      ...nobody,
+      interrupts: restarts(...unobserved),
+      unobserved,
+    })
     expect(all.batches.map((batch) => batch.machines)).toEqual([['cp-1'], ['cp-2'], ['cp-3']])
     expect(all.batches.every((batch) => batch.gate.length > 0)).toBe(true)
 
@@ -129,7 +133,7 @@ describe('a change of a cluster in service', () => {
     const { slots: ordered, batches } = rollOut(cluster, slots, {
       ...nobody,
       interrupts,
-      unseen: ['w-1'],
+      unobserved: ['w-1'],
     })
 
     expect(batches.map((batch) => batch.machines)).toEqual([['cp-1'], ['cp-2'], ['w-1']])
@@ -140,7 +144,7 @@ describe('a change of a cluster in service', () => {
 
   it('changes an API server that could not be observed before the workers, whose kubelets must not be newer', () => {
     const interrupts = new Set(['cp-1', 'cp-2', 'w-1'].map((name) => `machines/install/${name}`))
-    const { batches } = rollOut(cluster, slots, { ...nobody, interrupts, unseen: ['cp-1'] })
+    const { batches } = rollOut(cluster, slots, { ...nobody, interrupts, unobserved: ['cp-1'] })
     expect(batches.map((batch) => batch.machines)).toEqual([['cp-2'], ['cp-1'], ['w-1']])
   })
 
@@ -156,7 +160,7 @@ describe('a change of a cluster in service', () => {
     const { slots: ordered, batches } = rollOut(cluster, slots, {
       ...nobody,
       interrupts,
-      unseen: ['cp-3'],
+      unobserved: ['cp-3'],
     })
 
     const done = before(ordered, `gate/nodes/drain/${batches[0]?.machines[0]}`)
@@ -167,7 +171,7 @@ describe('a change of a cluster in service', () => {
     const { batches } = rollOut(cluster, slots, {
       ...nobody,
       interrupts: restarts('cp-1'),
-      newEntry: true,
+      replacesEndpoint: true,
     })
 
     expect(batches[0]?.gate).not.toContain('endpoint/answers')
@@ -175,8 +179,10 @@ describe('a change of a cluster in service', () => {
 
   it('waits for pods and DNS before each batch, but not if they failed before, because the change may be the repair', () => {
     const interrupts = new Set(['machines/install/w-1', 'machines/install/w-2'])
-    const gates = (holds: string[]) =>
-      rollOut(cluster, slots, { ...nobody, interrupts, holds }).batches.map(({ gate }) => gate)
+    const gates = (passingChecks: string[]) =>
+      rollOut(cluster, slots, { ...nobody, interrupts, passingChecks }).batches.map(
+        ({ gate }) => gate,
+      )
 
     for (const gate of gates(['workload/ready', 'dns/replicas'])) {
       expect(gate).toEqual(
@@ -279,7 +285,7 @@ describe('a change of a cluster in service', () => {
       const interrupts = new Set(interrupted.map((name) => `machines/install/${name}`))
       const { batches } = rollOut(mixed, expand(mixed, bootstrap), {
         ...nobody,
-        leads: ['cp-1', 'lb-1'],
+        leaders: ['cp-1', 'lb-1'],
         interrupts,
         ...serving,
       })
@@ -351,7 +357,7 @@ describe('a change of a cluster in service', () => {
       ...nobody,
       interrupts,
       nodesFirst: true,
-      unseen: ['w-2'],
+      unobserved: ['w-2'],
     })
 
     expect(before(repair, 'machines/install/cp-3')).not.toContain('machines/upload/w-2')
@@ -406,12 +412,12 @@ describe('a change of a cluster in service', () => {
           { versionChange: 'upgrade' },
           { versionChange: 'downgrade', nodesFirst: true },
         ),
-        (ids, impaired, leads, more) => {
+        (ids, impaired, leaders, more) => {
           const { slots: ordered } = rollOut(cluster, slots, {
             ...nobody,
             interrupts: new Set(ids),
             impaired,
-            leads,
+            leaders,
             ...more,
           })
 

@@ -122,8 +122,8 @@ it.skipIf(!bundle)(
 
     // Its images have other labels, and that of etcd has another tag.
     const inCache = (path: string, label = basename(dirname(path))): string => {
-      if (!cache.find(label)) symlinkSync(dirname(path), cache.place(label))
-      return join(cache.place(label), basename(path))
+      if (!cache.find(label)) symlinkSync(dirname(path), cache.getPath(label))
+      return join(cache.getPath(label), basename(path))
     }
 
     const images = bundle.images.map((image, i) => ({

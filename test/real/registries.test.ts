@@ -319,7 +319,7 @@ it.skipIf(!mayUnshare())(
         files: gone,
         folders: pullDirectories.join('\n'),
       }),
-      '/facts': machineScript({ files: [], folders: pullDirectories, units: [] }),
+      '/facts': machineScript({ files: [], directories: pullDirectories, units: [] }),
     }
 
     const script =

@@ -77,7 +77,7 @@ const plan = async (addons) => {
   }
 }
 
-const find = async (object) => server.client.find(await server.client.pathOf(object))
+const find = async (object) => server.client.find(await server.client.getObjectPath(object))
 
 const uidOf = async (object) => {
   const live = await find(object)
@@ -90,7 +90,7 @@ const edit = async (object, body) => {
     (
       await server.client.raw(
         'PATCH',
-        `${await server.client.pathOf(object)}?fieldManager=somebody`,
+        `${await server.client.getObjectPath(object)}?fieldManager=somebody`,
         { body, headers },
       )
     ).status,
@@ -475,7 +475,7 @@ describe('a workload', () => {
     expect(await check()).toEqual([])
 
     for (const object of [deployment, configMap('checked')]) {
-      await server.client.delete(await server.client.pathOf(object))
+      await server.client.delete(await server.client.getObjectPath(object))
     }
     expect(await check()).toEqual(['Deployment web: missing', 'ConfigMap default/checked: missing'])
   })

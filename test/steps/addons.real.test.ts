@@ -28,7 +28,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       return ctx({ manifests: [path], timeoutSeconds }, more)
     }
 
-    const find = async (object) => server.client.find(await server.client.pathOf(object))
+    const find = async (object) => server.client.find(await server.client.getObjectPath(object))
 
     const isThere = async (object) => {
       const live = await find(object)
@@ -121,7 +121,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       )
       expect(await Promise.all(all.map(isThere))).not.toContain(false)
 
-      await server.client.patch(await server.client.pathOf(claim('data')), {
+      await server.client.patch(await server.client.getObjectPath(claim('data')), {
         metadata: { labels: { 'quorate.dev/prune': null } },
       })
       await apply(ctx(undefined, { acceptLoss: true }))
@@ -178,7 +178,9 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       ])
 
       const status = { observedGeneration: 1, replicas: 1, readyReplicas: 1, updatedReplicas: 1 }
-      await server.client.patch(`${await server.client.pathOf(deployment)}/status`, { status })
+      await server.client.patch(`${await server.client.getObjectPath(deployment)}/status`, {
+        status,
+      })
       await apply(context)
       expect([
         await plan(context),

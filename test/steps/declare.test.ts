@@ -89,7 +89,7 @@ it('replaces pods after the CA was issued again, when they can read the new cert
   const asked = new Map<string, number>()
   const templates: Record<string, string | undefined> = {}
   const client = {
-    pathOf: async () => '/',
+    getObjectPath: async () => '/',
     find: async (path: string) => {
       if (!path.endsWith('kube-root-ca.crt')) return undefined
 
@@ -116,9 +116,13 @@ it('replaces pods after the CA was issued again, when they can read the new cert
     },
   }
 
-  const run = (issuedAgain: string[]) =>
+  const run = (reissuedCaCertificates: string[]) =>
     declareObjects.run(
-      { cluster: stacked(), issuedAgain, api: async () => client } as unknown as StepContext,
+      {
+        cluster: stacked(),
+        reissuedCaCertificates,
+        api: async () => client,
+      } as unknown as StepContext,
       '',
     )
 

@@ -47,7 +47,7 @@ const declared = async (
   }
 
   const client = {
-    pathOf: async ({ kind, metadata }) => `/${kind.toLowerCase()}s/${metadata.name}`,
+    getObjectPath: async ({ kind, metadata }) => `/${kind.toLowerCase()}s/${metadata.name}`,
     find: async (path) => found[path.split('/').slice(-2).join('/')]?.(),
     list: async () => ({
       items: Array.from({ length: nodes }, (_, i) => ({

@@ -61,7 +61,7 @@ const leavingHosts = (
       roles: ['worker'],
     })),
     responds: async () => true,
-    isPart: async (name: string) => !done.includes(`remove ${name}`),
+    hasClusterParts: async (name: string) => !done.includes(`remove ${name}`),
     remove: async (name: string) => void done.push(`remove ${name}`),
   } as unknown as Leaving
 
@@ -207,7 +207,7 @@ const observeSilent = async (
       { name: 'lb-2', address: '10.0.0.12', roles: ['balancer'] },
     ],
     responds: async () => false,
-    isPart: async () => false,
+    hasClusterParts: async () => false,
   } as unknown as Leaving
 
   return leaveWork(leaving)[phase]?.observe(ctx, phase === 'leave/end' ? 'lb-2' : 'w-1')

@@ -57,7 +57,7 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
       }
 
       const owner = await client.create({ ...type, metadata: { name, namespace: 'default' }, spec })
-      const path = await client.pathOf(owner)
+      const path = await client.getObjectPath(owner)
       await client.patch(`${path}/status`, {
         status: {
           observedGeneration: 1,
@@ -72,7 +72,7 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
 
       const startOn = async (nodeName) => {
         const metadata = { generateName: `${name}-`, namespace: 'default', labels, ownerReferences }
-        const pod = await client.pathOf(
+        const pod = await client.getObjectPath(
           await client.create({
             apiVersion: 'v1',
             kind: 'Pod',
@@ -135,7 +135,7 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
         spec: { hard },
       })
 
-      await server.client.patch(`${await server.client.pathOf(quota)}/status`, {
+      await server.client.patch(`${await server.client.getObjectPath(quota)}/status`, {
         status: { hard, used: hard },
       })
       await vi.waitUntil(() => testPodRefusal(server.client, demo, {}), { timeout: 30_000 })

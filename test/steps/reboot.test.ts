@@ -245,8 +245,8 @@ it('reboots one worker first, then up to a third together', () => {
   const { batches } = rollOut(large, slots, {
     interrupts: new Set(slots.map((slot) => slot.id)),
     impaired: [],
-    leads: [],
-    newEntry: false,
+    leaders: [],
+    replacesEndpoint: false,
     movedMembers: [],
   })
 
@@ -265,8 +265,8 @@ it('reboots machines with the API one at a time, the etcd leader and the holder 
   const { batches } = rollOut(cluster, slots, {
     interrupts,
     impaired: [],
-    leads: ['lb-1', 'cp-2'],
-    newEntry: false,
+    leaders: ['lb-1', 'cp-2'],
+    replacesEndpoint: false,
     movedMembers: [],
   })
 

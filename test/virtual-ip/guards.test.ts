@@ -32,7 +32,7 @@ const five = {
 }
 
 const outside = [fails('virtual-ip/quorum', 'lb-2'), fails('virtual-ip/standby', 'lb-2')]
-const dead = { unanswered: new Map([['lb-2', problemError('ssh-connection-failed')]]) }
+const dead = { connectionErrors: new Map([['lb-2', problemError('ssh-connection-failed')]]) }
 
 describe('the reboot of one of three balancers that vote', () => {
   it('is allowed while all work', () => expect(refused(['lb-1', 'lb-2', 'lb-3'], {})).toEqual([]))

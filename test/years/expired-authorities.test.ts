@@ -24,7 +24,7 @@ const leftMs = 230_000
 
 it('continues a cluster whose certificate authorities have expired', async () => {
   const endMs = Date.now() + leftMs
-  await openPki(stateOf(name, 'lab', state).pki, { now: () => endMs - lifetimes.authorityMs })
+  await openPki(stateOf(name, 'lab', state).pki, { now: () => endMs - lifetimes.caMs })
   process.env.QUORATE_CERTIFICATE_LIFE = '240'
   await ok(['up', path])
   delete process.env.QUORATE_CERTIFICATE_LIFE

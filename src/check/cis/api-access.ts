@@ -48,7 +48,7 @@ export const authorizers = (rule: Rule): Test =>
   })
 
 export const tokenIssuers: Test = {
-  run: ({ programs }) =>
+  run: ({ components: programs }) =>
     evaluateEach(programs['kube-apiserver'], (apiServer) => {
       const issuers = [
         apiServer.flags['oidc-issuer-url'] ?? [],

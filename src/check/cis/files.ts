@@ -13,7 +13,7 @@ export interface Files {
 export const files = (name: string, on: Files['on'], pattern: RegExp): Files => ({
   name,
   on,
-  matches: ({ path, isFolder }) => !isFolder && pattern.test(path),
+  matches: ({ path, isDirectory }) => !isDirectory && pattern.test(path),
 })
 
 /** Above this number, compliant files are only counted. Violations are always listed. */

@@ -30,7 +30,7 @@ export const podSecurity = (
   level: 'baseline' | 'restricted',
   { everywhere }: { everywhere: boolean },
 ): Test => ({
-  run: ({ programs, namespaces }) =>
+  run: ({ components: programs, namespaces }) =>
     evaluateEach(programs['kube-apiserver'], (apiServer) => {
       if (has('PodSecurity')(apiServer.flags['disable-admission-plugins'])) {
         return [false, 'the plugin PodSecurity is disabled']

@@ -60,7 +60,7 @@ export const program = (
   name: string,
   evaluate: (instance: Program) => Evaluation | undefined,
 ): Test => ({
-  run: ({ programs }) => evaluateEach(programs[component], evaluate),
+  run: ({ components: programs }) => evaluateEach(programs[component], evaluate),
   absent: `no machine of the cluster runs ${component}`,
   field: `${flagFields[component]}.${name}`,
 })

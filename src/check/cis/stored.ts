@@ -29,7 +29,7 @@ const listCertificates = (pem: string): string[] =>
   pemBlocks(pem, 'CERTIFICATE').map((block) => block.replace(/\s/g, ''))
 
 export const separateEtcdCa: Test = {
-  run: ({ programs, ca }) =>
+  run: ({ components: programs, ca }) =>
     evaluateEach(programs.etcd, ({ flags, files }) => {
       const path = flags['trusted-ca-file']
       if (!path) return [false, 'no --trusted-ca-file']

@@ -104,17 +104,17 @@ export const adopt = defineCommand({
   examples: [
     {
       run: 'quorate adopt root@10.0.0.21',
-      why: 'on the computer of a second operator, or after the first one was lost',
+      comment: 'on the computer of a second operator, or after the first one was lost',
     },
     {
       run: 'quorate adopt root@10.0.0.21 root@10.0.0.11 root@10.0.0.12 --name shop',
-      why: 'take over a kubeadm cluster with two load balancers',
+      comment: 'take over a kubeadm cluster with two load balancers',
     },
     {
       run: 'quorate adopt --observe admin@10.0.0.21 --name shop',
-      why: 'check, back up and drill a kubeadm cluster as it is',
+      comment: 'check, back up and drill a kubeadm cluster as it is',
     },
-    { run: 'quorate adopt --forget shop', why: 'stop observing it' },
+    { run: 'quorate adopt --forget shop', comment: 'stop observing it' },
   ],
   changes:
     'Nothing on the cluster. Writes keys to the state directory and the cluster file to the current directory.',

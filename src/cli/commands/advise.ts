@@ -67,12 +67,12 @@ export const advise = defineCommand({
     outputFlag(['text', 'json', 'yaml']),
   ],
   examples: [
-    { run: 'quorate advise', why: 'do I need three control planes?' },
+    { run: 'quorate advise', comment: 'do I need three control planes?' },
     {
       run: 'quorate advise --failure-interval 2y --repair-time 1h --allowed-downtime 2h',
-      why: 'with your own figures',
+      comment: 'with your own figures',
     },
-    { run: 'quorate advise prod', why: 'with the failover that the last drill measured' },
+    { run: 'quorate advise prod', comment: 'with the failover that the last drill measured' },
   ],
   changes: 'Nothing.',
   exits: [0, 1],

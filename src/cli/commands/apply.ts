@@ -19,8 +19,11 @@ export const apply = defineCommand({
     untestedFlag,
   ],
   examples: [
-    { run: 'quorate apply prod.yaml', why: 'build or update the cluster' },
-    { run: 'quorate plan prod.yaml && quorate apply prod.yaml', why: 'review the changes first' },
+    { run: 'quorate apply prod.yaml', comment: 'build or update the cluster' },
+    {
+      run: 'quorate plan prod.yaml && quorate apply prod.yaml',
+      comment: 'review the changes first',
+    },
   ],
   changes:
     'Binaries, configuration, certificates and services on the machines in the file. On this computer, only state and journal.',

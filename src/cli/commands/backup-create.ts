@@ -21,14 +21,14 @@ export const backupCreate = defineCommand({
     outputFlag(['text', 'json', 'yaml'], 'Name, size and content'),
   ],
   examples: [
-    { run: 'quorate backup create prod.yaml --to /mnt/backups', why: 'to a directory' },
+    { run: 'quorate backup create prod.yaml --to /mnt/backups', comment: 'to a directory' },
     {
       run: 'quorate backup create prod.yaml --to backup@nas:prod --recipient age1...',
-      why: 'to another computer, for the holder of a key',
+      comment: 'to another computer, for the holder of a key',
     },
     {
       run: 'quorate backup create prod.yaml --to s3://backups/prod',
-      why: 'to a bucket; quorate explain Q4119 lists the settings',
+      comment: 'to a bucket; quorate explain Q4119 lists the settings',
     },
   ],
   changes: 'Nothing on the cluster. Writes one file.',

@@ -12,7 +12,7 @@ export const backupList = defineCommand({
     },
   ],
   flags: [outputFlag(['text', 'json', 'yaml', 'name'], 'Newest first')],
-  examples: [{ run: 'quorate backup list backup@nas:prod', why: 'which backups are there?' }],
+  examples: [{ run: 'quorate backup list backup@nas:prod', comment: 'which backups are there?' }],
   changes: 'Nothing.',
   exits: [0, 1, 130],
   run: async (input, context) => {

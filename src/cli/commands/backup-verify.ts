@@ -46,11 +46,11 @@ export const backupVerify = defineCommand({
   examples: [
     {
       run: 'quorate backup verify /mnt/backups/prod-20261217T101502Z-1a2b3c4d.tar.gz.age',
-      why: 'after it was copied',
+      comment: 'after it was copied',
     },
     {
       run: 'quorate backup verify --restore prod-20261217T101502Z-1a2b3c4d.tar.gz.age',
-      why: 'would it bring the cluster back?',
+      comment: 'would it bring the cluster back?',
     },
   ],
   changes: 'Nothing on the cluster. With --restore, creates lab machines and deletes them.',

@@ -40,17 +40,17 @@ export const bundleBuild = defineCommand({
     outputFlag(['text', 'json', 'yaml', 'events'], 'The result'),
   ],
   examples: [
-    { run: 'quorate bundle build', why: 'before the first quorate up' },
-    { run: 'quorate bundle build v1.37.3', why: 'before an upgrade to this version' },
+    { run: 'quorate bundle build', comment: 'before the first quorate up' },
+    { run: 'quorate bundle build v1.37.3', comment: 'before an upgrade to this version' },
     {
       run: 'quorate bundle build v1.34.3 --from ./kubernetes/bin',
-      why: 'use your own build of Kubernetes',
+      comment: 'use your own build of Kubernetes',
     },
     {
       run: 'quorate bundle build --processor arm64',
-      why: 'for hosts of another architecture, before an export',
+      comment: 'for hosts of another architecture, before an export',
     },
-    { run: 'quorate bundle build --source releases', why: 'download instead of compiling' },
+    { run: 'quorate bundle build --source releases', comment: 'download instead of compiling' },
   ],
   changes: 'The cache of this computer, and Debian packages that the build needs. No machine.',
   exits: [0, 1, 5, 130],

@@ -7,7 +7,7 @@ export const bundleExport = defineCommand({
   examples: [
     {
       run: 'quorate bundle export quorate-bundle.tar',
-      why: 'copy it to a computer without a network',
+      comment: 'copy it to a computer without a network',
     },
   ],
   changes: 'Only the archive.',

@@ -10,7 +10,7 @@ export const bundleImport = defineCommand({
   examples: [
     {
       run: 'quorate bundle import quorate-bundle.tar && quorate up',
-      why: 'build a cluster without a network',
+      comment: 'build a cluster without a network',
     },
   ],
   changes: 'The cache of this computer.',

@@ -14,8 +14,8 @@ export const bundleList = defineCommand({
     outputFlag(['table', 'wide', 'json', 'yaml', 'name'], 'One row per component, or data'),
   ],
   examples: [
-    { run: 'quorate bundle list', why: 'what quorate installs' },
-    { run: 'quorate bundle list -o wide', why: 'with checksums' },
+    { run: 'quorate bundle list', comment: 'what quorate installs' },
+    { run: 'quorate bundle list -o wide', comment: 'with checksums' },
   ],
   changes: 'Nothing.',
   exits: [0, 2],

@@ -11,8 +11,8 @@ export const bundlePrune = defineCommand({
     outputFlag(['text', 'json', 'yaml'], 'The result, with the names of the components'),
   ],
   examples: [
-    { run: 'quorate bundle prune --dry-run', why: 'how much space it would free' },
-    { run: 'quorate bundle prune', why: 'after an update of quorate' },
+    { run: 'quorate bundle prune --dry-run', comment: 'how much space it would free' },
+    { run: 'quorate bundle prune', comment: 'after an update of quorate' },
   ],
   changes: 'The cache of this computer. No cluster.',
   exits: [0, 1],

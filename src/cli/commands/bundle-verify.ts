@@ -5,7 +5,7 @@ export const bundleVerify = defineCommand({
   path: 'bundle verify',
   summary: 'Verify the checksums of the bundle',
   flags: [outputFlag(['text', 'json', 'yaml'], 'The result')],
-  examples: [{ run: 'quorate bundle verify', why: 'after a disk error, or before an export' }],
+  examples: [{ run: 'quorate bundle verify', comment: 'after a disk error, or before an export' }],
   changes: 'Nothing.',
   exits: [0, 1, 130],
   run: async (input, context) => {

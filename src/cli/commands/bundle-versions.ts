@@ -7,7 +7,7 @@ export const bundleVersions = defineCommand({
   summary: 'List the Kubernetes versions that quorate can install',
   about: `A cluster file may name ${supportedVersions} in spec.kubernetesVersion. This lists the pinned versions, whose checksums are part of quorate, and the others that this computer has. STATUS shows whether the bundle of a version is on this computer.`,
   flags: [outputFlag(['table', 'json', 'yaml', 'name'], 'One row per version, or data')],
-  examples: [{ run: 'quorate bundle versions', why: 'before an upgrade' }],
+  examples: [{ run: 'quorate bundle versions', comment: 'before an upgrade' }],
   changes: 'Nothing.',
   exits: [0],
   run: async (input, context) => {

@@ -12,10 +12,10 @@ export const certsList = defineCommand({
     outputFlag(['text', 'wide', 'json', 'yaml'], 'First to expire on each machine, all, or data'),
   ],
   examples: [
-    { run: 'quorate certs list', why: 'how long are the certificates valid?' },
+    { run: 'quorate certs list', comment: 'how long are the certificates valid?' },
     {
       run: "quorate certs list -o json | jq '.[] | select(.daysLeft < 60)'",
-      why: 'those that expire soon',
+      comment: 'those that expire soon',
     },
   ],
   changes: 'Nothing.',

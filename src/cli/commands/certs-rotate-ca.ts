@@ -54,8 +54,11 @@ export const certsRotateCa = defineCommand({
     ...applyFlags,
   ],
   examples: [
-    { run: 'quorate certs rotate-ca prod.yaml', why: 'after a key was exposed' },
-    { run: 'quorate certs rotate-ca prod.yaml --only etcd --yes prod', why: 'one CA, in a script' },
+    { run: 'quorate certs rotate-ca prod.yaml', comment: 'after a key was exposed' },
+    {
+      run: 'quorate certs rotate-ca prod.yaml --only etcd --yes prod',
+      comment: 'one CA, in a script',
+    },
   ],
   changes:
     'Certificate authorities, all certificates, keys and kubeconfigs on all machines, and your own kubeconfig.',

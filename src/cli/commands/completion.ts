@@ -8,9 +8,15 @@ export const completion = defineCommand({
     { name: 'shell', about: 'The shell', required: true, choices: ['bash', 'zsh', 'fish'] },
   ],
   examples: [
-    { run: 'source <(quorate completion bash)', why: 'in this shell' },
-    { run: 'quorate completion bash > /etc/bash_completion.d/quorate', why: 'for every new bash' },
-    { run: 'quorate completion fish > ~/.config/fish/completions/quorate.fish', why: 'for fish' },
+    { run: 'source <(quorate completion bash)', comment: 'in this shell' },
+    {
+      run: 'quorate completion bash > /etc/bash_completion.d/quorate',
+      comment: 'for every new bash',
+    },
+    {
+      run: 'quorate completion fish > ~/.config/fish/completions/quorate.fish',
+      comment: 'for fish',
+    },
   ],
   changes: 'Nothing.',
   exits: [0],

@@ -13,8 +13,8 @@ export const configDefaults = defineCommand({
     },
   ],
   examples: [
-    { run: 'quorate config defaults prod.yaml', why: 'the effective configuration' },
-    { run: 'quorate config defaults', why: 'the built-in cluster of quorate up' },
+    { run: 'quorate config defaults prod.yaml', comment: 'the effective configuration' },
+    { run: 'quorate config defaults', comment: 'the built-in cluster of quorate up' },
   ],
   changes: 'Nothing.',
   exits: [0],

@@ -14,8 +14,8 @@ export const configExplain = defineCommand({
     { name: 'field', about: 'Path of a field, for example spec.timing; without it, all fields' },
   ],
   examples: [
-    { run: 'quorate config explain spec.timing', why: 'one field, and those inside it' },
-    { run: 'quorate config explain', why: 'every field with type and default' },
+    { run: 'quorate config explain spec.timing', comment: 'one field, and those inside it' },
+    { run: 'quorate config explain', comment: 'every field with type and default' },
   ],
   changes: 'Nothing.',
   exits: [0],

@@ -6,7 +6,8 @@ export const configSchema = defineCommand({
   examples: [
     {
       run: 'quorate config schema > cluster.schema.json',
-      why: 'name it in the first line of the file: # yaml-language-server: $schema=cluster.schema.json',
+      comment:
+        'name it in the first line of the file: # yaml-language-server: $schema=cluster.schema.json',
     },
   ],
   changes: 'Nothing.',

@@ -51,9 +51,9 @@ With the files of several clusters on one network, it also finds addresses, rout
   arguments: [{ ...ownFileArgument, variadic: true }],
   flags: [outputFlag(['text', 'json', 'yaml'], 'The problems; with several files, a list')],
   examples: [
-    { run: 'quorate config validate', why: './cluster.yaml' },
-    { run: 'quorate config validate prod.yaml -o json', why: 'for editors and pipelines' },
-    { run: 'quorate config validate prod.yaml test.yaml', why: 'two clusters on one network' },
+    { run: 'quorate config validate', comment: './cluster.yaml' },
+    { run: 'quorate config validate prod.yaml -o json', comment: 'for editors and pipelines' },
+    { run: 'quorate config validate prod.yaml test.yaml', comment: 'two clusters on one network' },
   ],
   changes: 'Nothing.',
   exits: [0],

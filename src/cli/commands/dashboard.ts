@@ -13,8 +13,11 @@ export const dashboard = defineCommand({
     { flags: '--port <port>', about: 'Port on 127.0.0.1; default: any free port', kind: 'count' },
   ],
   examples: [
-    { run: 'quorate dashboard', why: 'watch a change or a drill that runs in another terminal' },
-    { run: 'quorate dashboard --no-open --port 8400', why: 'on a server, for an SSH tunnel' },
+    {
+      run: 'quorate dashboard',
+      comment: 'watch a change or a drill that runs in another terminal',
+    },
+    { run: 'quorate dashboard --no-open --port 8400', comment: 'on a server, for an SSH tunnel' },
   ],
   changes: 'Nothing.',
   exits: [1, 130],
@@ -49,11 +52,11 @@ export const dashboard = defineCommand({
       { drift: true },
       async (watcher, stopSignal) => {
         const { name } = watcher.current().cluster
-        const { place } = watcher.state
+        const { providerName } = watcher.state
         const files = {
-          journal: journalOf(name, place),
-          lock: lockOf(name, place),
-          drills: drillsOf(name, place),
+          journal: journalOf(name, providerName),
+          lock: lockOf(name, providerName),
+          drills: drillsOf(name, providerName),
         }
 
         const server = await serveDashboard({

@@ -69,17 +69,20 @@ Each finding has its consequence and the corrected lines. It is an error if a co
     outputFlag(['text', 'json', 'yaml', 'sarif']),
   ],
   examples: [
-    { run: 'quorate doctor /etc/haproxy /etc/keepalived', why: 'this host' },
+    { run: 'quorate doctor /etc/haproxy /etc/keepalived', comment: 'this host' },
     {
       run: 'quorate doctor lb-1 lb-2 cp-1 cp-2 cp-3',
-      why: 'a directory with copies for each host',
+      comment: 'a directory with copies for each host',
     },
-    { run: 'quorate doctor --ssh admin@10.0.0.21', why: 'a live cluster, with all its machines' },
-    { run: 'quorate doctor --kubeconfig admin.conf', why: 'what the API alone shows' },
-    { run: 'quorate doctor . --diff', why: 'a patch for a repository' },
+    {
+      run: 'quorate doctor --ssh admin@10.0.0.21',
+      comment: 'a live cluster, with all its machines',
+    },
+    { run: 'quorate doctor --kubeconfig admin.conf', comment: 'what the API alone shows' },
+    { run: 'quorate doctor . --diff', comment: 'a patch for a repository' },
     {
       run: 'quorate doctor . --ignore etcd/quorum --fail-on warning -o sarif',
-      why: 'in a pipeline',
+      comment: 'in a pipeline',
     },
   ],
   changes: 'Nothing.',

@@ -12,8 +12,8 @@ export const down = defineCommand({
   arguments: [fileArgument],
   flags: [outputFlag(['text', 'json', 'yaml', 'name'], 'What was removed'), dryRunFlag],
   examples: [
-    { run: 'quorate down', why: 'the default cluster' },
-    { run: 'quorate down demo', why: 'by name, without the file' },
+    { run: 'quorate down', comment: 'the default cluster' },
+    { run: 'quorate down demo', comment: 'by name, without the file' },
   ],
   changes:
     'Deletes the machines, disks, network namespace and state of this cluster on this computer. Requires root.',

@@ -128,18 +128,18 @@ export const drill = defineCommand({
     ),
   ],
   examples: [
-    { run: 'quorate drill --list', why: 'faults and predicted outages' },
-    { run: 'quorate drill --quick', why: 'nine faults in a few minutes' },
+    { run: 'quorate drill --list', comment: 'faults and predicted outages' },
+    { run: 'quorate drill --quick', comment: 'nine faults in a few minutes' },
     {
       run: 'quorate drill --quick --probe http://web.default.svc/',
-      why: 'also measure the Service web',
+      comment: 'also measure the Service web',
     },
-    { run: 'quorate drill', why: 'all faults, with an HTML report' },
+    { run: 'quorate drill', comment: 'all faults, with an HTML report' },
     {
       run: 'quorate drill --only etcd-leader-kill,holder-power --repeat 5',
-      why: 'repeat two faults',
+      comment: 'repeat two faults',
     },
-    { run: 'quorate drill prod.yaml --only process --yes prod', why: 'on existing hosts' },
+    { run: 'quorate drill prod.yaml --only process --yes prod', comment: 'on existing hosts' },
   ],
   changes:
     'Injects one fault at a time and reverts it. Records everything in the run directory. Creates a namespace quorate-drill-... in the cluster and deletes it. On the machine of a fault, creates a directory and systemd units for the revert, and removes them.',

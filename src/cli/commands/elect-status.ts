@@ -40,11 +40,11 @@ export const electStatus = defineCommand({
   examples: [
     {
       run: 'quorate elect-status --lock reports --etcd http://127.0.0.1:2379',
-      why: 'which machine is active?',
+      comment: 'which machine is active?',
     },
     {
       run: 'quorate elect-status --lock mailer --kubeconfig /etc/mailer/kubeconfig -o json',
-      why: 'for scripts',
+      comment: 'for scripts',
     },
   ],
   changes: 'Nothing.',

@@ -58,15 +58,15 @@ export const elect = defineCommand({
   examples: [
     {
       run: 'quorate elect --lock web --etcd https://10.0.0.21:2379 --cacert ca.crt -- web-daemon',
-      why: 'run web-daemon on one of several machines; list all etcd members',
+      comment: 'run web-daemon on one of several machines; list all etcd members',
     },
     {
       run: 'quorate elect --lock mailer --kubeconfig kube.conf --namespace mail --ttl 15s -- mailer',
-      why: 'use a Kubernetes Lease',
+      comment: 'use a Kubernetes Lease',
     },
     {
       run: 'quorate elect --lock backup --etcd http://127.0.0.1:2379 --keep -- backup --once',
-      why: 'continue after COMMAND has finished',
+      comment: 'continue after COMMAND has finished',
     },
   ],
   changes: 'One key in etcd or one Kubernetes Lease, and whatever COMMAND changes.',

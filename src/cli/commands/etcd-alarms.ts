@@ -18,8 +18,8 @@ export const etcdAlarms = defineCommand({
     dryRunFlag,
   ],
   examples: [
-    { run: 'quorate etcd alarms', why: 'why does etcd reject requests?' },
-    { run: 'quorate etcd alarms --disarm', why: 'after the cause was removed by hand' },
+    { run: 'quorate etcd alarms', comment: 'why does etcd reject requests?' },
+    { run: 'quorate etcd alarms --disarm', comment: 'after the cause was removed by hand' },
   ],
   changes: 'Nothing; with --disarm, the alarms.',
   exits: [0, 1, 5],

@@ -19,7 +19,7 @@ export const etcdDefrag = defineCommand({
   examples: [
     {
       run: 'quorate etcd defrag',
-      why: 'after many objects were deleted, or when check reports a store near its quota',
+      comment: 'after many objects were deleted, or when check reports a store near its quota',
     },
   ],
   changes: 'The files of the etcd members, one at a time. No objects.',

@@ -9,7 +9,7 @@ export const etcdMembers = defineCommand({
     'Shows the member list that etcd itself uses, which determines the quorum. A learner has no vote yet. quorate apply (in a lab: up) removes members that are not in the cluster file. For sizes and alarms, use quorate etcd status.',
   arguments: [fileArgument],
   flags: [outputFlag(['table', 'json', 'yaml', 'name'], 'One row per member, or data')],
-  examples: [{ run: 'quorate etcd members', why: 'which members count for the quorum?' }],
+  examples: [{ run: 'quorate etcd members', comment: 'which members count for the quorum?' }],
   changes: 'Nothing.',
   exits: [0, 1, 5],
   run: async (input, context) => {

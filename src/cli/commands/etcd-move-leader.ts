@@ -17,7 +17,7 @@ export const etcdMoveLeader = defineCommand({
     fileArgument,
   ],
   flags: [dryRunFlag],
-  examples: [{ run: 'quorate etcd move-leader cp-1', why: 'before cp-1 is switched off' }],
+  examples: [{ run: 'quorate etcd move-leader cp-1', comment: 'before cp-1 is switched off' }],
   changes: 'The etcd leader.',
   exits: [0, 1, 5, 130],
   run: async (input, context) => {

@@ -12,7 +12,7 @@ export const etcdSnapshot = defineCommand({
     fileArgument,
   ],
   flags: [outputFlag(['text', 'json', 'yaml'], 'Size, revision and checksum')],
-  examples: [{ run: 'quorate etcd snapshot before-upgrade.db', why: 'before a risky change' }],
+  examples: [{ run: 'quorate etcd snapshot before-upgrade.db', comment: 'before a risky change' }],
   changes: 'Nothing on the cluster.',
   exits: [0, 1, 5, 130],
   run: async (input, context) => {

@@ -26,7 +26,7 @@ export const etcdStatus = defineCommand({
   examples: [
     {
       run: 'quorate etcd status',
-      why: 'which member is the leader, and how large are the databases?',
+      comment: 'which member is the leader, and how large are the databases?',
     },
   ],
   changes: 'Nothing.',

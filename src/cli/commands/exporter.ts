@@ -31,10 +31,10 @@ export const exporter = defineCommand({
     { flags: '--no-drift', about: 'Do not compare the cluster with its file' },
   ],
   examples: [
-    { run: 'quorate exporter', why: 'for a Prometheus on this computer' },
+    { run: 'quorate exporter', comment: 'for a Prometheus on this computer' },
     {
       run: 'quorate exporter cluster.yaml --listen 0.0.0.0:8407',
-      why: 'for a Prometheus elsewhere',
+      comment: 'for a Prometheus elsewhere',
     },
   ],
   changes: 'Nothing.',
@@ -54,7 +54,7 @@ export const exporter = defineCommand({
       async (watcher) => {
         const { name } = watcher.current().cluster
         const server = await serveExporter(
-          { current: () => watcher.current(), lock: lockOf(name, watcher.state.place) },
+          { current: () => watcher.current(), lock: lockOf(name, watcher.state.providerName) },
           host,
           port,
         )

@@ -11,8 +11,8 @@ export const heal = defineCommand({
   arguments: [fileArgument],
   flags: [outputFlag(['text', 'json', 'yaml'], 'What was found'), dryRunFlag],
   examples: [
-    { run: 'quorate heal', why: 'after an interrupted drill' },
-    { run: 'quorate heal prod.yaml && quorate check prod.yaml', why: 'then check the cluster' },
+    { run: 'quorate heal', comment: 'after an interrupted drill' },
+    { run: 'quorate heal prod.yaml && quorate check prod.yaml', comment: 'then check the cluster' },
   ],
   changes:
     'Removes processes, firewall rules, mounts, timers and namespaces of a drill; starts and resumes lab machines.',

@@ -7,7 +7,7 @@ export const imageList = defineCommand({
   summary: 'List the loaded images and the nodes that have them',
   arguments: [fileArgument],
   flags: [outputFlag(['text', 'json', 'yaml', 'name'])],
-  examples: [{ run: 'quorate image list', why: 'does every node have the images?' }],
+  examples: [{ run: 'quorate image list', comment: 'does every node have the images?' }],
   changes: 'Nothing.',
   exits: [0, 1, 130],
   run: async ({ args, flags }, context) => {

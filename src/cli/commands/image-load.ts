@@ -27,8 +27,8 @@ export const imageLoad = defineCommand({
     dryRunFlag,
   ],
   examples: [
-    { run: 'quorate image load web.tar', why: 'the result of docker save or podman save' },
-    { run: 'quorate image load web:1.0', why: 'an image that you have built on this computer' },
+    { run: 'quorate image load web.tar', comment: 'the result of docker save or podman save' },
+    { run: 'quorate image load web:1.0', comment: 'an image that you have built on this computer' },
   ],
   changes:
     'The images on all nodes, and the state directory, which keeps a copy. Running pods keep their image.',

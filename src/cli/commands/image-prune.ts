@@ -10,7 +10,7 @@ export const imagePrune = defineCommand({
     { flags: '--dry-run', about: 'Only show how much space it occupies' },
     outputFlag(['text', 'json', 'yaml']),
   ],
-  examples: [{ run: 'quorate image prune --dry-run', why: 'how much space it would free' }],
+  examples: [{ run: 'quorate image prune --dry-run', comment: 'how much space it would free' }],
   changes: 'The cache of this computer. No cluster.',
   exits: [0, 1],
   run: async ({ flags }, context) => {

@@ -25,7 +25,9 @@ export const imageRemove = defineCommand({
     ),
     dryRunFlag,
   ],
-  examples: [{ run: 'quorate image remove web:1.0', why: 'after the rollout of the next version' }],
+  examples: [
+    { run: 'quorate image remove web:1.0', comment: 'after the rollout of the next version' },
+  ],
   changes: 'The images on all nodes, and their copy in the state directory.',
   exits: [0, 1, 5, 130],
   run: async ({ args, flags }, context) => {

@@ -43,14 +43,17 @@ export const init = defineCommand({
     { flags: '--force', about: 'Replace an existing file' },
   ],
   examples: [
-    { run: 'quorate init > cluster.yaml', why: 'three control planes, two balancers, two workers' },
+    {
+      run: 'quorate init > cluster.yaml',
+      comment: 'three control planes, two balancers, two workers',
+    },
     {
       run: 'quorate init --hosts --name prod --control-planes 5 --workers 10 --file prod.yaml',
-      why: 'a larger one, on existing hosts',
+      comment: 'a larger one, on existing hosts',
     },
     {
       run: 'quorate init --balancers 0 --workers 0 --file small.yaml',
-      why: 'three machines with all roles',
+      comment: 'three machines with all roles',
     },
   ],
   changes: 'Only the file that --file names.',

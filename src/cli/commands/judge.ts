@@ -23,9 +23,9 @@ export const judge = defineCommand({
     { flags: '--compare <directory>', about: 'Run directory of another drill to compare with' },
   ],
   examples: [
-    { run: 'quorate judge ./drill-1', why: 'show the verdicts' },
-    { run: 'quorate judge ./drill-2 --compare ./drill-1', why: 'compare two drills' },
-    { run: 'quorate judge ./drill-1 -o junit > junit.xml', why: 'for continuous integration' },
+    { run: 'quorate judge ./drill-1', comment: 'show the verdicts' },
+    { run: 'quorate judge ./drill-2 --compare ./drill-1', comment: 'compare two drills' },
+    { run: 'quorate judge ./drill-1 -o junit > junit.xml', comment: 'for continuous integration' },
   ],
   changes: 'Nothing; with --write, the reports in the run directory.',
   exits: [0, 1, 4],

@@ -38,12 +38,12 @@ export const kubeconfig = defineCommand({
   examples: [
     {
       run: 'export KUBECONFIG=$(quorate kubeconfig --path)',
-      why: 'for kubectl, helm and k9s in this shell',
+      comment: 'for kubectl, helm and k9s in this shell',
     },
-    { run: '(umask 077; quorate kubeconfig > demo.kubeconfig)', why: 'a private copy' },
+    { run: '(umask 077; quorate kubeconfig > demo.kubeconfig)', comment: 'a private copy' },
     {
       run: '(umask 077; quorate kubeconfig --user alice --group dev --ttl 8h > alice.kubeconfig)',
-      why: 'access for a working day',
+      comment: 'access for a working day',
     },
   ],
   changes: 'Nothing in the cluster. Starts the relay if it is not running.',

@@ -9,9 +9,9 @@ export const kubectl = defineCommand({
   arguments: [{ name: 'args', about: 'Arguments for kubectl', variadic: true }],
   flags: [fileFlag],
   examples: [
-    { run: 'quorate kubectl get nodes -o wide', why: 'the nodes' },
-    { run: 'quorate kubectl apply -f app.yaml', why: 'deploy an application' },
-    { run: 'quorate kubectl --file prod.yaml get pods -A', why: 'another cluster' },
+    { run: 'quorate kubectl get nodes -o wide', comment: 'the nodes' },
+    { run: 'quorate kubectl apply -f app.yaml', comment: 'deploy an application' },
+    { run: 'quorate kubectl --file prod.yaml get pods -A', comment: 'another cluster' },
   ],
   changes: 'What the kubectl command changes in the cluster.',
   exits: [0, 1, 130],

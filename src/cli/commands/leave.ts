@@ -32,9 +32,9 @@ export const leave = defineCommand({
     dryRunFlag,
   ],
   examples: [
-    { run: 'quorate leave prod.yaml', why: 'asks for the name of the cluster' },
-    { run: 'quorate leave prod.yaml --yes prod', why: 'in a script' },
-    { run: 'quorate leave prod.yaml --gone cp-3', why: 'the host of cp-3 no longer exists' },
+    { run: 'quorate leave prod.yaml', comment: 'asks for the name of the cluster' },
+    { run: 'quorate leave prod.yaml --yes prod', comment: 'in a script' },
+    { run: 'quorate leave prod.yaml --gone cp-3', comment: 'the host of cp-3 no longer exists' },
   ],
   changes: 'Deletes the cluster with all its data. You can restore it only from a backup.',
   exits: [0, 1, 2, 5, 130],

@@ -51,12 +51,12 @@ export const machineAdd = defineCommand({
     ...applyFlags,
   ],
   examples: [
-    { run: 'quorate machine add w-3=10.0.0.33', why: 'another worker on an existing host' },
+    { run: 'quorate machine add w-3=10.0.0.33', comment: 'another worker on an existing host' },
     {
       run: 'quorate machine add cp-2=10.0.0.22 cp-3=10.0.0.23',
-      why: 'from one control plane to three',
+      comment: 'from one control plane to three',
     },
-    { run: 'quorate machine add w-3', why: 'in a lab' },
+    { run: 'quorate machine add w-3', comment: 'in a lab' },
   ],
   changes:
     'The cluster file, the new machines, and the configuration of the others, one machine at a time.',

@@ -28,8 +28,8 @@ export const machineDrain = defineCommand({
     dryRunFlag,
   ],
   examples: [
-    { run: 'quorate machine drain w-1', why: 'before work on w-1' },
-    { run: 'quorate machine uncordon w-1', why: 'after it' },
+    { run: 'quorate machine drain w-1', comment: 'before work on w-1' },
+    { run: 'quorate machine uncordon w-1', comment: 'after it' },
   ],
   changes: 'The pods of the machine. It accepts no new pods until quorate machine uncordon.',
   exits: [0, 1, 5, 130],

@@ -26,9 +26,9 @@ export const machineFence = defineCommand({
   examples: [
     {
       run: 'quorate machine fence w-2',
-      why: 'w-2 is dead, and its database does not start elsewhere',
+      comment: 'w-2 is dead, and its database does not start elsewhere',
     },
-    { run: 'quorate machine uncordon w-2', why: 'after w-2 has returned' },
+    { run: 'quorate machine uncordon w-2', comment: 'after w-2 has returned' },
   ],
   changes:
     'Deletes the pods of the machine and detaches their volumes. It accepts no pods until quorate machine uncordon, up or apply.',

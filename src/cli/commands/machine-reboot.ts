@@ -32,9 +32,12 @@ export const machineReboot = defineCommand({
     outputFlag(['text', 'json', 'yaml', 'events'], 'The result, or print events as JSON lines'),
   ],
   examples: [
-    { run: 'quorate machine reboot w-1', why: 'one machine, for example after a kernel update' },
-    { run: 'quorate machine reboot --all prod.yaml', why: 'all machines of the cluster' },
-    { run: 'quorate machine reboot --all --dry-run', why: 'show the order first' },
+    {
+      run: 'quorate machine reboot w-1',
+      comment: 'one machine, for example after a kernel update',
+    },
+    { run: 'quorate machine reboot --all prod.yaml', comment: 'all machines of the cluster' },
+    { run: 'quorate machine reboot --all --dry-run', comment: 'show the order first' },
   ],
   changes:
     'Reboots the machines. Creates a namespace quorate-drill-... in the cluster for its measurement and deletes it.',

@@ -25,8 +25,8 @@ export const machineRemove = defineCommand({
     ...applyFlags,
   ],
   examples: [
-    { run: 'quorate machine remove w-3', why: 'one worker less' },
-    { run: 'quorate machine remove cp-2 cp-3', why: 'from three control planes to one' },
+    { run: 'quorate machine remove w-3', comment: 'one worker less' },
+    { run: 'quorate machine remove cp-2 cp-3', comment: 'from three control planes to one' },
   ],
   changes:
     'The cluster file, the removed machines, and the configuration of the others, one machine at a time.',

@@ -17,10 +17,10 @@ export const machineReplace = defineCommand({
     ...applyFlags,
   ],
   examples: [
-    { run: 'quorate machine replace cp-2 prod.yaml', why: 'cp-2 came back with an empty disk' },
+    { run: 'quorate machine replace cp-2 prod.yaml', comment: 'cp-2 came back with an empty disk' },
     {
       run: 'quorate machine replace cp-2 prod.yaml --address 10.0.0.24',
-      why: 'replace the host of cp-2',
+      comment: 'replace the host of cp-2',
     },
   ],
   changes:

@@ -9,7 +9,7 @@ export const machineUncordon = defineCommand({
     'Reverts quorate machine drain, kubectl cordon and, once the machine is back, quorate machine fence. Pods that were moved do not return automatically.',
   arguments: [machineArgument, fileArgument],
   flags: [dryRunFlag],
-  examples: [{ run: 'quorate machine uncordon w-1', why: 'after the work on w-1' }],
+  examples: [{ run: 'quorate machine uncordon w-1', comment: 'after the work on w-1' }],
   changes: 'Whether the scheduler uses this machine.',
   exits: [0, 1, 5, 130],
   run: async (input, context) => {

@@ -9,8 +9,8 @@ export const machines = defineCommand({
   arguments: [fileArgument],
   flags: [outputFlag(['table', 'wide', 'json', 'yaml', 'name'], 'One row per machine, or data')],
   examples: [
-    { run: 'quorate machines', why: 'names, zones, addresses, ages' },
-    { run: 'quorate machines -o name', why: 'names only, for scripts' },
+    { run: 'quorate machines', comment: 'names, zones, addresses, ages' },
+    { run: 'quorate machines -o name', comment: 'names only, for scripts' },
   ],
   changes: 'Nothing.',
   exits: [0, 1, 5],

@@ -20,10 +20,10 @@ export const metricsConfig = defineCommand({
     outputFlag(['text', 'json', 'yaml'], 'The files that were written'),
   ],
   examples: [
-    { run: 'quorate metrics config --out monitoring', why: 'for a cluster with spec.metrics' },
+    { run: 'quorate metrics config --out monitoring', comment: 'for a cluster with spec.metrics' },
     {
       run: 'quorate metrics config prod --exporter 127.0.0.1:8407',
-      why: 'with alerts on all checks, also for an observed cluster',
+      comment: 'with alerts on all checks, also for an observed cluster',
     },
   ],
   changes: 'Nothing in the cluster. Replaces the files that it wrote before.',

@@ -16,11 +16,11 @@ export const plan = defineCommand({
     acceptLossFlag,
   ],
   examples: [
-    { run: 'quorate plan prod.yaml', why: 'what would apply change?' },
-    { run: 'quorate plan -o wide', why: 'every step with its id, state and risk' },
+    { run: 'quorate plan prod.yaml', comment: 'what would apply change?' },
+    { run: 'quorate plan -o wide', comment: 'every step with its id, state and risk' },
     {
       run: 'quorate plan prod.yaml --exit-code --quiet',
-      why: 'detect drift in a nightly job: 0 no changes, 3 changes needed',
+      comment: 'detect drift in a nightly job: 0 no changes, 3 changes needed',
     },
   ],
   changes: 'Nothing.',

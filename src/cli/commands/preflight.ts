@@ -21,9 +21,9 @@ export const preflight = defineCommand({
   examples: [
     {
       run: 'quorate preflight prod.yaml',
-      why: 'before the first apply, or before a host is added',
+      comment: 'before the first apply, or before a host is added',
     },
-    { run: 'quorate preflight prod.yaml -o json', why: 'all facts of each host' },
+    { run: 'quorate preflight prod.yaml -o json', comment: 'all facts of each host' },
   ],
   changes:
     'Nothing. For a few seconds, the hosts listen on the ports of the cluster, and hosts with etcd write to a temporary file.',

@@ -45,8 +45,8 @@ export const recover = defineCommand({
   arguments: [fileArgument],
   flags: [yesFlag, ...applyFlags],
   examples: [
-    { run: 'quorate recover prod.yaml', why: 'two of three control planes lost their disks' },
-    { run: 'quorate recover prod.yaml --yes prod', why: 'the same in a script' },
+    { run: 'quorate recover prod.yaml', comment: 'two of three control planes lost their disks' },
+    { run: 'quorate recover prod.yaml --yes prod', comment: 'the same in a script' },
   ],
   changes:
     'The data of all etcd members. Each member that responds keeps its previous data in /var/lib/etcd/before-recovery; the others keep theirs in before-join-TIME when they join again. Starts the etcd machines of a lab that are off. Clients list all objects again.',

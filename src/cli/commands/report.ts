@@ -15,8 +15,8 @@ export const report = defineCommand({
     outputFlag(['text', 'json', 'yaml'], 'The path and the content of the archive'),
   ],
   examples: [
-    { run: 'quorate report', why: 'after an unexpected error' },
-    { run: 'quorate report prod --to /tmp/prod.tar.gz', why: 'of a cluster by its name' },
+    { run: 'quorate report', comment: 'after an unexpected error' },
+    { run: 'quorate report prod --to /tmp/prod.tar.gz', comment: 'of a cluster by its name' },
   ],
   changes: 'Writes the archive.',
   exits: [0, 1, 130],

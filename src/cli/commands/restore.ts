@@ -56,11 +56,11 @@ export const restore = defineCommand({
   examples: [
     {
       run: 'quorate restore /mnt/backups/prod-20261217T101502Z-1a2b3c4d.tar.gz.age',
-      why: 'after all machines were lost or reinstalled',
+      comment: 'after all machines were lost or reinstalled',
     },
     {
       run: 'quorate restore backup@nas:prod/prod-20261217T101502Z-1a2b3c4d.tar.gz.age --key backup-key.txt',
-      why: 'from a new computer',
+      comment: 'from a new computer',
     },
   ],
   changes:

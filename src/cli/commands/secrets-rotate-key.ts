@@ -14,7 +14,10 @@ export const secretsRotateKey = defineCommand({
   arguments: [fileArgument],
   flags: applyFlags,
   examples: [
-    { run: 'quorate secrets rotate-key prod.yaml', why: 'regularly, or after the key was exposed' },
+    {
+      run: 'quorate secrets rotate-key prod.yaml',
+      comment: 'regularly, or after the key was exposed',
+    },
   ],
   changes:
     'The key on this computer and on the control planes, and the stored form of all Secrets. Their content stays.',

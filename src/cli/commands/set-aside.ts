@@ -46,7 +46,9 @@ export const setAsideList = defineCommand({
   summary: 'List the etcd data and the files that quorate kept when it replaced them',
   arguments: [fileArgument],
   flags: [outputFlag(['text', 'json', 'yaml'])],
-  examples: [{ run: 'quorate set-aside list', why: 'after a recovery, a restore or --overwrite' }],
+  examples: [
+    { run: 'quorate set-aside list', comment: 'after a recovery, a restore or --overwrite' },
+  ],
   changes: 'Nothing.',
   exits: [0, 1, 130],
   run: async ({ args, flags }, context) => {
@@ -71,7 +73,7 @@ export const setAsidePrune = defineCommand({
   arguments: [fileArgument],
   flags: [outputFlag(['text', 'json', 'yaml'], 'What was deleted'), yesFlag, dryRunFlag],
   examples: [
-    { run: 'quorate set-aside prune', why: 'frees the space when you no longer need the data' },
+    { run: 'quorate set-aside prune', comment: 'frees the space when you no longer need the data' },
   ],
   changes: 'Deletes what is set aside on the machines. Nothing that the cluster uses.',
   exits: [0, 1, 2, 5, 130],

@@ -17,14 +17,14 @@ export const ssh = defineCommand({
   ],
   flags: [{ flags: '-f, --file <file>', about: fileFlag.about }],
   examples: [
-    { run: 'quorate ssh cp-1', why: 'a root shell on cp-1' },
+    { run: 'quorate ssh cp-1', comment: 'a root shell on cp-1' },
     {
       run: 'quorate ssh cp-1 systemctl status kubelet',
-      why: 'run one command and return its exit status',
+      comment: 'run one command and return its exit status',
     },
     {
       run: 'quorate ssh --file prod.yaml lb-1 journalctl -u keepalived -n 20',
-      why: 'a machine of another cluster',
+      comment: 'a machine of another cluster',
     },
   ],
   changes:

@@ -11,8 +11,9 @@ const renderOutput = async (
 ): Promise<string[]> => {
   const { statusLines, statusTable } = await import('../draw/status.js')
   const { stdoutStyle } = await import('../draw/pen.js')
-  if (output === 'name')
+  if (output === 'name') {
     return snapshot.cluster.machines.map((machine) => `machine/${machine.name}`)
+  }
   if (output === 'wide') return statusTable(snapshot).trimEnd().split('\n')
 
   return statusLines(snapshot, stdoutStyle(context))
@@ -33,11 +34,11 @@ export const status = defineCommand({
     { flags: '--interval <seconds>', about: 'Interval of --watch', kind: 'seconds', default: 2 },
   ],
   examples: [
-    { run: 'quorate status', why: 'topology and current state' },
-    { run: 'quorate status -w', why: 'watch a failover' },
+    { run: 'quorate status', comment: 'topology and current state' },
+    { run: 'quorate status -w', comment: 'watch a failover' },
     {
       run: 'quorate status -o json | jq .observed.virtualIpHolders',
-      why: 'which machine has the virtual IP?',
+      comment: 'which machine has the virtual IP?',
     },
   ],
   changes: 'Nothing.',

@@ -16,9 +16,12 @@ export const up = defineCommand({
   ],
   flags: applyFlags,
   examples: [
-    { run: 'quorate up', why: 'three control planes, two balancers, two workers in three zones' },
-    { run: 'quorate up prod.yaml', why: 'test your own cluster file on this computer' },
-    { run: 'quorate up --output events > events.jsonl', why: 'print events as JSON lines' },
+    {
+      run: 'quorate up',
+      comment: 'three control planes, two balancers, two workers in three zones',
+    },
+    { run: 'quorate up prod.yaml', comment: 'test your own cluster file on this computer' },
+    { run: 'quorate up --output events > events.jsonl', comment: 'print events as JSON lines' },
   ],
   changes:
     'Creates machines, a network namespace and the state of the cluster on this computer. Builds the bundle and installs Debian packages if needed. Requires root.',

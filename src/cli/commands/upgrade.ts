@@ -37,13 +37,13 @@ export const upgrade = defineCommand({
   examples: [
     {
       run: 'quorate upgrade --dry-run',
-      why: 'see the order, the restarts and the predicted outage',
+      comment: 'see the order, the restarts and the predicted outage',
     },
-    { run: 'quorate upgrade --to v1.37.3 prod.yaml', why: 'upgrade a cluster' },
-    { run: 'quorate upgrade --back prod.yaml', why: 'return to the previous version' },
+    { run: 'quorate upgrade --to v1.37.3 prod.yaml', comment: 'upgrade a cluster' },
+    { run: 'quorate upgrade --back prod.yaml', comment: 'return to the previous version' },
     {
       run: 'quorate upgrade --only balancers prod.yaml',
-      why: 'install newer Debian packages of the load balancers',
+      comment: 'install newer Debian packages of the load balancers',
     },
   ],
   changes:

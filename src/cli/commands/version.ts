@@ -6,8 +6,8 @@ export const version = defineCommand({
   summary: 'Print the version of quorate',
   flags: [outputFlag(['text', 'json', 'yaml'], 'The version')],
   examples: [
-    { run: 'quorate version', why: 'one line' },
-    { run: 'quorate version -o json', why: 'with Node version and platform' },
+    { run: 'quorate version', comment: 'one line' },
+    { run: 'quorate version -o json', comment: 'with Node version and platform' },
   ],
   changes: 'Nothing.',
   exits: [0],

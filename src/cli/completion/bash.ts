@@ -19,8 +19,9 @@ const renderPositionalCases = (command: CommandWords): string[] =>
     if (positional.from === 'machine') {
       return `        ${pattern}) COMPREPLY=($(compgen -W "$(_quorate_machines)" -- "$cur")) ;;`
     }
-    if (positional.from === 'file')
+    if (positional.from === 'file') {
       return `        ${pattern}) COMPREPLY=($(compgen -f -- "$cur")) ;;`
+    }
     if (positional.from === 'words') {
       return `        ${pattern}) COMPREPLY=($(compgen -W ${quote(positional.words.join(' '))} -- "$cur")) ;;`
     }

@@ -17,7 +17,7 @@ const renderCommand = (spec: CommandSpec): string => {
   if (spec.about) parts.push(spec.about)
   parts.push(['```', usageOf(spec), '```'].join('\n'))
 
-  const examples = spec.examples.flatMap((example) => [`# ${example.why}`, example.run])
+  const examples = spec.examples.flatMap((example) => [`# ${example.comment}`, example.run])
   parts.push(['```sh', ...examples, '```'].join('\n'))
 
   if (spec.arguments?.length) {
@@ -65,7 +65,7 @@ export const commandsPage = (
     ),
   ]
 
-  for (const { title, words } of sections) {
+  for (const { title, commands: words } of sections) {
     const sectionCommands = words.flatMap((name) =>
       commands.filter((command) => command.path.split(' ')[0] === name),
     )

@@ -15,7 +15,7 @@ const limitRows = [
   ],
   ['Configurations within one file', `${limits.embedded}`, 'the file is not examined'],
   ['Aliases in a YAML document', `${limits.aliases}`, 'the file is not examined'],
-  ['Nested directories', `${limits.folderDepth}`, 'the directory is not examined'],
+  ['Nested directories', `${limits.directoryDepth}`, 'the directory is not examined'],
   ['Files and directories', `${limits.entries}`, 'nothing is examined (Q8002)'],
   ['Size of all files', `${limits.totalBytes / 2 ** 20} MiB`, 'nothing is examined (Q8002)'],
 ]

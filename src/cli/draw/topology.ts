@@ -11,7 +11,7 @@ export interface Style {
   /** Width in columns. */
   columns: number
   /** Maximum number of machines of one kind in a zone; the others are only counted. Default 4. */
-  most?: number
+  maxPerKind?: number
 }
 
 type MachineKind = 'balancer' | 'control-plane' | 'etcd' | 'worker'
@@ -106,7 +106,7 @@ const buildBox = (
   width: number,
   style: Style,
 ): Box => {
-  const limit = style.most ?? 4
+  const limit = style.maxPerKind ?? 4
   const cells = new Map<MachineKind, string[][]>()
   for (const kind of kinds) {
     const machinesOfKind = machines.filter((machine) => getKind(machine) === kind)

@@ -31,8 +31,9 @@ export const updatePlanLines = (updatePlan: UpdatePlan, style: Style): string[] 
 /** Renders the result of an update: the previous and the new versions, and the measured outage. */
 export const updateLines = (result: Updated, style: Style): string[] => {
   const { palette, glyphs } = style
-  if (result.updates.length === 0)
+  if (result.updates.length === 0) {
     return [`${palette.green(glyphs.good)} ${describeUpToDate(result)}`]
+  }
 
   const headline = `${result.cluster}: ${result.component} updated on ${plural(result.updates.length, 'machine')}`
   return [

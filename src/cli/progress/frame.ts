@@ -33,8 +33,9 @@ export const amountText = (amount: Amount): string => {
   if (amount.total > 0) parts.push(`${Math.floor((100 * amount.done) / amount.total)} %`)
 
   const msLeft = remainingMs(amount)
-  if (msLeft !== undefined && amount.done < amount.total)
+  if (msLeft !== undefined && amount.done < amount.total) {
     parts.push(`${formatEstimate(msLeft)} left`)
+  }
   return parts.join('  ')
 }
 
@@ -127,7 +128,7 @@ const renderHeader = (
   { glyphs, palette }: Look,
 ): string[] => {
   const spinner = palette.cyan(glyphs.spin[tick % glyphs.spin.length] ?? '')
-  const command = palette.bold(`${state.verb} ${state.cluster}`.trim())
+  const command = palette.bold(`${state.command} ${state.cluster}`.trim())
   const activeStages = state.stages.filter(({ ms }) => ms === undefined).map(({ title }) => title)
   const stages = activeStages.length > 0 ? palette.dim(`  ${activeStages.join(' · ')}`) : ''
   const timer = formatTimer(state.nowMs - state.startedMs)
@@ -139,7 +140,7 @@ const renderHeader = (
   const checks = [...state.checks.values()]
   const passed = checks.filter((check) => check.verdict === 'True').length
   const checkCount = checks.length > 0 ? `, ${passed} of ${checks.length} checks pass` : ''
-  const text = `${state.done} of ${total} ${stepWord(state.verb)}${checkCount}`
+  const text = `${state.done} of ${total} ${stepWord(state.command)}${checkCount}`
   const barWidth = Math.max(10, Math.min(40, columns - widthOf(text) - 4))
 
   return [headline, `  ${renderBar(state.done / total, barWidth, glyphs, palette)}  ${text}`]

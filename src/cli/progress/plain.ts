@@ -67,7 +67,9 @@ export const plainProgress = (
         print(`${event.verb} ${state.cluster}${machines}`)
       } else if (event.type === 'steps.planned') {
         // Steps can turn out to be done already.
-        print(`${state.verb === 'drill' ? '' : 'checking '}${event.steps} ${stepWord(state.verb)}`)
+        print(
+          `${state.command === 'drill' ? '' : 'checking '}${event.steps} ${stepWord(state.command)}`,
+        )
       } else if (event.type === 'drill.fault.started') {
         print(startedLine(event))
       } else if (event.type === 'step.done' && event.changed) {
@@ -84,8 +86,9 @@ export const plainProgress = (
           )
         }
       } else if (event.type !== 'check.changed' || !isThrottled(event.result.id)) {
-        for (const line of lastingLines(event, style.glyphs, style.palette, getStageTitle))
+        for (const line of lastingLines(event, style.glyphs, style.palette, getStageTitle)) {
           print(line)
+        }
       }
     },
     close: () => clearInterval(timer),

@@ -43,7 +43,7 @@ export interface StageState {
  * same result.
  */
 export interface RunState {
-  verb: string
+  command: string
   cluster: string
   startedMs: number
   nowMs: number
@@ -59,7 +59,7 @@ export interface RunState {
 }
 
 export const emptyRun = (command: string, nowMs: number): RunState => ({
-  verb: command,
+  command,
   cluster: '',
   startedMs: nowMs,
   nowMs,
@@ -166,7 +166,7 @@ export const takeEvent = (state: RunState, event: Event): void => {
   state.nowMs = Math.max(state.nowMs, Date.parse(event.at) || 0)
   switch (event.type) {
     case 'run.started':
-      state.verb = event.verb
+      state.command = event.verb
       state.cluster = `${event.cluster} (${event.place})`
       for (const machine of event.machines) ensureLane(state, machine)
       break

@@ -43,8 +43,9 @@ export const someBalancer: Rule = ({ cluster, wire }): Finding[] => {
     return []
   }
 
-  if (machines.length === 1)
+  if (machines.length === 1) {
     return [doubtful('single-balancer', path, { machine: firstBalancer.name })]
+  }
   if (machines.length <= mostBalancers) return []
 
   const firstExcess = machines[mostBalancers] ?? firstBalancer

@@ -43,9 +43,11 @@ const findOwnedOverrides = (
   path: FieldPath,
   fields: readonly OwnedField[],
 ): Finding[] =>
-  fields.flatMap(({ field, same, instead }) => {
+  fields.flatMap(({ field, allowedValue, instead }) => {
     const setting = field === undefined ? undefined : settingAt(config, field.split('.'))
-    return setting && setting.value !== same ? [owned([...path, ...setting.path], instead)] : []
+    return setting && setting.value !== allowedValue
+      ? [owned([...path, ...setting.path], instead)]
+      : []
   })
 
 /** The flags are one variable in a file that systemd and shells read. */
@@ -54,7 +56,10 @@ const plainValue = /^[^\s"'`$\\\P{ASCII}\p{Cc}]*$/u
 const validateFlags = (flags: Record<string, string>, path: FieldPath): Finding[] =>
   Object.entries(flags).flatMap(([name, value]) => {
     const ownedField = ownedByKubelet.find(({ flag }) => flag === name)
-    if (ownedField && (ownedField.same === undefined || String(ownedField.same) !== value)) {
+    if (
+      ownedField &&
+      (ownedField.allowedValue === undefined || String(ownedField.allowedValue) !== value)
+    ) {
       return [owned([...path, name], ownedField.instead)]
     }
 
@@ -85,8 +90,9 @@ export const kubeletSettings: Rule = ({ cluster }) => [
 
 export const kubeProxySettings: Rule = ({ cluster }) => {
   const path = ['spec', 'kubeProxy', 'config']
-  if (hasKubeProxy(cluster))
+  if (hasKubeProxy(cluster)) {
     return findOwnedOverrides(cluster.kubeProxy?.config, path, ownedByKubeProxy)
+  }
   if (cluster.kubeProxy?.config) return [withoutEffect(path, 'kube-proxy is not enabled')]
 
   return cluster.network.plugin.kind === 'routed'

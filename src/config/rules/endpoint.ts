@@ -213,8 +213,9 @@ export const nodeLocalAddressFree: Rule = ({ cluster, wire }) => {
       address: nodeLocalAddress,
     })
 
-  if (cluster.endpoint.address === nodeLocalAddress)
+  if (cluster.endpoint.address === nodeLocalAddress) {
     return [reportConflict(addressPath, nodeLocalAddress)]
+  }
 
   return (['machineSubnet', 'podSubnet', 'serviceSubnet'] as const)
     .filter((field) => isInside(nodeLocalAddress, cluster.network[field]))

@@ -66,8 +66,9 @@ export const etcdFlags: Rule = ({ cluster }) => {
 
   // etcd's own limits (embed.Config.Validate).
   const { heartbeatMs, electionMs } = getTiming(cluster).etcd
-  if (findings.length > 0 || (electionMs >= 5 * heartbeatMs && electionMs <= 50_000))
+  if (findings.length > 0 || (electionMs >= 5 * heartbeatMs && electionMs <= 50_000)) {
     return findings
+  }
 
   const flag = extraArgs['election-timeout'] ? 'election-timeout' : 'heartbeat-interval'
   return [

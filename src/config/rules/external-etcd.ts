@@ -23,7 +23,7 @@ export const etcdEndpoints: Rule = ({ cluster }): Finding[] => {
   const findings = endpoints.flatMap((endpoint, i): Finding[] => {
     const path = [...externalPath, 'endpoints', i]
     const reason = validateUrl(endpoint)
-    if (reason)
+    if (reason) {
       return [
         wrong('invalid-etcd-endpoint', path, {
           field: pathText(path),
@@ -31,6 +31,7 @@ export const etcdEndpoints: Rule = ({ cluster }): Finding[] => {
           why: reason,
         }),
       ]
+    }
     return endpoints.indexOf(endpoint) < i
       ? [wrong('duplicate-etcd-endpoint', path, { found: endpoint })]
       : []

@@ -58,8 +58,9 @@ const validateTaints = (machine: MachineSpec, path: FieldPath): Finding[] =>
       return reportInvalid(`KEY=VALUE:EFFECT, where EFFECT is ${listed(taintEffects, 'or')}`)
     }
     if (!isKey(key)) return reportInvalid(`a key of the form ${keySyntax}`)
-    if (value !== undefined && !namePattern.test(value))
+    if (value !== undefined && !namePattern.test(value)) {
       return reportInvalid(`a value of ${nameSyntax}`)
+    }
     if (hint) return [owned(itemPath, hint, false)]
 
     return taints.findIndex((taint) => taint.key === key && taint.effect === effect) < i

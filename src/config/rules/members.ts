@@ -77,8 +77,9 @@ export const redundancy: Rule = ({ cluster, wire }) => {
     controlPlaneMachines.length === 1 ? controlPlaneMachines[0] : undefined,
     members.length === 1 ? members[0] : undefined,
   ]
-  if (onlyControlPlane && onlyControlPlane === onlyMember)
+  if (onlyControlPlane && onlyControlPlane === onlyMember) {
     return [reportSingle(onlyControlPlane, 'control plane and etcd member', 'cluster')]
+  }
 
   return [
     ...(onlyControlPlane ? [reportSingle(onlyControlPlane, 'control plane', 'API')] : []),

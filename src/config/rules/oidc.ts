@@ -21,8 +21,9 @@ export const oidcFlags: Rule = ({ cluster }) => {
   if (!firstOidcFlag) return []
 
   const issuer = flags['oidc-issuer-url']
-  if (issuer && !issuerPattern.test(issuer))
+  if (issuer && !issuerPattern.test(issuer)) {
     return reportUnusable(wrong, 'oidc-issuer-url', issuerRule)
+  }
   if (ownApiFlags(cluster).includes('authentication-config')) {
     return reportUnusable(
       doubtful,

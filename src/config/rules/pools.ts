@@ -51,10 +51,12 @@ export const addressPools: Rule = ({ cluster }) => {
 
     const machine = cluster.machines.find((candidate) => isInPool(candidate.address))
     if (machine) return reportConflict(`the address ${machine.address} of ${machine.name}`)
-    if (overlapsPool(network.podSubnet))
+    if (overlapsPool(network.podSubnet)) {
       return reportConflict(`the pod subnet ${network.podSubnet}`)
-    if (overlapsPool(network.serviceSubnet))
+    }
+    if (overlapsPool(network.serviceSubnet)) {
       return reportConflict(`the Service subnet ${network.serviceSubnet}`)
+    }
 
     const earlierPool = pools.slice(0, i).find((pool) => pool.range && overlaps(pool.range, range))
     if (earlierPool) return reportConflict(`the pool ${earlierPool.text}`)

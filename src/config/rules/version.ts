@@ -32,8 +32,9 @@ const path = ['spec', 'kubernetesVersion']
 
 export const knownVersion: Rule = ({ cluster }) => {
   const requestedVersion = cluster.kubernetesVersion
-  if (!isSupported(requestedVersion))
+  if (!isSupported(requestedVersion)) {
     return [wrong('unknown-kubernetes-version', path, unknownVersion(requestedVersion))]
+  }
 
   const { minor } = parseVersion(requestedVersion)
 

@@ -17,7 +17,7 @@ export interface Response {
   word: string
   headline: string
   reason: string
-  remedy?: string
+  hint?: string
 }
 
 const getSortRank = ({ verdict, severity }: WatchedCheck): number => {
@@ -100,7 +100,7 @@ const findWarning = (
       word: 'Not redundant',
       headline: `${cluster.name} serves, but one more failure can stop it`,
       reason: `Serving now, with none to spare: ${describeLayers(layersWithoutSpare)}.`,
-      remedy: needsRepair ? hint : 'Add machines to the cluster file.',
+      hint: needsRepair ? hint : 'Add machines to the cluster file.',
     }
   }
   if (!needsRepair) return undefined
@@ -112,7 +112,7 @@ const findWarning = (
     word: 'Needs attention',
     headline: `${cluster.name} is redundant, but ${failedCount === 0 ? 'not complete' : failures}`,
     reason: failedChecks[0]?.evidence ?? `Serving: ${describeLayers(degradedLayers)}.`,
-    remedy: hint,
+    hint,
   }
 }
 
@@ -133,7 +133,7 @@ export const answerOf = (snapshot: Snapshot, clock: Clock): Response => {
     return {
       ...staleSummary,
       reason: `quorate dashboard has not responded since ${timeOfDay(clock.nowMs)}. This page shows what was known then.`,
-      remedy: `If it has stopped, start it again: ${commandFor('dashboard', cluster)}`,
+      hint: `If it has stopped, start it again: ${commandFor('dashboard', cluster)}`,
     }
   }
 
@@ -142,13 +142,13 @@ export const answerOf = (snapshot: Snapshot, clock: Clock): Response => {
   const hint = failedChecks[0]?.remedy ?? commandFor('check', cluster)
 
   const failure = findFailure(snapshot, clock)
-  if (failure) return { mark: 'bad', word: 'Failing', ...failure, remedy: hint }
+  if (failure) return { mark: 'bad', word: 'Failing', ...failure, hint }
 
   if (layers.some((layer) => isStale(layer, clock))) {
     return {
       ...staleSummary,
       reason: 'quorate has no current data from the cluster.',
-      remedy: hint,
+      hint,
     }
   }
   if (hasUnobservedLayer(snapshot) || layers.length === 0) {

@@ -61,13 +61,13 @@ export const Hero = ({
         <Badge mark={health.mark}>{health.word}</Badge>
         <h1 aria-live="polite">{health.headline}</h1>
         <p class="reason">{health.reason}</p>
-        {health.remedy !== undefined &&
+        {health.hint !== undefined &&
           (runningCommand ? (
             <p class="reason">
               Wait until quorate {runningCommand} has finished before you repair.
             </p>
           ) : (
-            <Remedy text={health.remedy} />
+            <Remedy text={health.hint} />
           ))}
       </div>
       <ul class="layers" aria-label="Failures that each layer survives">

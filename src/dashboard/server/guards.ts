@@ -51,8 +51,9 @@ export const guards: MiddlewareHandler = async (context, next) => {
   if (origin !== undefined && origin !== `http://${host}`) {
     return context.text('Other sites cannot read the dashboard.\n', 403)
   }
-  if (context.req.method !== 'GET')
+  if (context.req.method !== 'GET') {
     return context.text('The dashboard only reads.\n', 405, { Allow: 'GET' })
+  }
 
   return next()
 }

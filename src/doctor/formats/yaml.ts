@@ -188,12 +188,14 @@ const describeYamlError = (
   if (isNearPlaceholder || /^[ \t-]*(\.\.\.|…)/m.test(file.text)) return undefined
 
   const unclosedError = errors.find((error) => isOpenQuote(error) || isOpenBracket(error))
-  if (!unclosedError || unclosedError.pos[0] > firstError.pos[1] + 1)
+  if (!unclosedError || unclosedError.pos[0] > firstError.pos[1] + 1) {
     return errorDescriptions[firstError.code]
+  }
 
   const rest = file.text.slice(unclosedError.pos[0])
-  if (isOpenBracket(unclosedError))
+  if (isOpenBracket(unclosedError)) {
     return closesBracket(rest) ? undefined : 'a bracket is not closed'
+  }
 
   const end = rest.indexOf(unclosedError.message.includes('"') ? '"' : "'")
   return end < 0 || /^[^\\]["']\w/.test(rest.slice(end - 1, end + 2))

@@ -170,8 +170,9 @@ class Parser {
 
     checkNesting(ancestry(section).length)
     this.current = section
-    if (defaultsName && !defaults)
+    if (defaultsName && !defaults) {
       this.markUncertain(line, `the defaults ${defaultsName} are not in this file`)
+    }
     if (this.conditions.active === 'unknown') {
       this.markUncertain(line, 'a condition depends on the build or environment of haproxy')
     }

@@ -81,8 +81,9 @@ export const readLines = (
 
     const [condition = '', negation, conditionHost] = /^@(\^?)(\S+)\s*/.exec(lineText) ?? []
     // `@NAME@` is a placeholder of autoconf and of many installation scripts.
-    if (conditionHost?.endsWith('@'))
+    if (conditionHost?.endsWith('@')) {
       return void markPartial(file, line, 'a template inserts lines here')
+    }
 
     if (conditionHost !== undefined) {
       const isNegated = negation === '^'

@@ -87,8 +87,9 @@ export const otherUsesOf = (
     const otherIndex = lines.findIndex(
       (line, i) => servingDirectives[program].test(line) && !belongsToApi(path, i + 1, line),
     )
-    if (otherIndex >= 0)
+    if (otherIndex >= 0) {
       uses.push(`${program} also serves something else (${path}:${otherIndex + 1})`)
+    }
   }
 
   for (const { address = '*', port } of apiProxy.listeners) {

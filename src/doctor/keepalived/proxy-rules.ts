@@ -80,8 +80,9 @@ const notListening: Rule = {
       // IPVS forwards the virtual IP to the proxy.
       if (lastOf(config.top, 'virtual_server')) continue
       // Files without a host do not belong together if their networks differ.
-      if (file.host === undefined && getNetworkPrefix(address) !== getNetworkPrefix(virtualIp))
+      if (file.host === undefined && getNetworkPrefix(address) !== getNetworkPrefix(virtualIp)) {
         continue
+      }
 
       yield {
         host: file.host,

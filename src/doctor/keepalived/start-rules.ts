@@ -164,8 +164,9 @@ const broken: Rule = {
     }
 
     for (const balancer of balancersOf(site)) {
-      for (const problem of findStartupProblems(balancer))
+      for (const problem of findStartupProblems(balancer)) {
         yield { ...problem, ...describeEffect(balancer.name) }
+      }
     }
   },
 }

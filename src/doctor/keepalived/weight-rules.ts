@@ -92,8 +92,9 @@ const weightWithoutPreemption: Rule = {
   *check(site) {
     for (const balancer of apiBalancersOf(site)) {
       const standbys = balancer.peers.length > 0 ? balancer.peers : [balancer]
-      if (!hasOnlyWeightedChecks(balancer) || standbys.some(({ instance }) => instance.preempts))
+      if (!hasOnlyWeightedChecks(balancer) || standbys.some(({ instance }) => instance.preempts)) {
         continue
+      }
 
       yield {
         ...locateAndCorrectWeight(site, balancer),

@@ -124,8 +124,9 @@ pki of hosts that name the same endpoint.`,
       referenceFiles.set(`${endpoint} ${name}`, reference)
 
       const keys = new Set(getPublicKeys(reference.config))
-      if (reference.file.host === file.host || getPublicKeys(config).some((key) => keys.has(key)))
+      if (reference.file.host === file.host || getPublicKeys(config).some((key) => keys.has(key))) {
         continue
+      }
 
       yield {
         host: file.host,

@@ -25,8 +25,9 @@ fails, Kubernetes waits for the grace period of the node and the toleration of t
   *check({ discovery }) {
     const pods = dnsPodsOf(discovery)
     const [node, secondNode] = new Set(pods.map(({ spec }) => spec.nodeName))
-    if (node === undefined || secondNode !== undefined || (discovery.api?.nodes?.length ?? 0) < 2)
+    if (node === undefined || secondNode !== undefined || (discovery.api?.nodes?.length ?? 0) < 2) {
       return
+    }
 
     const [{ metadata }] = pods as [DiscoveredObject]
     const name = metadata.name.startsWith('kube-dns') ? 'kube-dns' : 'coredns'

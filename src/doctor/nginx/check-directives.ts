@@ -47,8 +47,9 @@ const checkUpstreamServer = (directive: Directive): Refusal | undefined => {
   const { at, values } = directive
   const [address = '', ...parameters] = values
   const invalidParameter = parameters.find((parameter) => !serverParameters.test(parameter))
-  if (invalidParameter !== undefined && directive.endLine > at.line)
+  if (invalidParameter !== undefined && directive.endLine > at.line) {
     return reportMissingSemicolon(directive)
+  }
 
   const validParameters = parameters.filter((parameter) => serverParameters.test(parameter))
   if (invalidParameter !== undefined) {
@@ -95,8 +96,9 @@ const checkInStream = (directive: Directive): Refusal | undefined => {
   }
   if (values.some(hasPlaceholder)) return undefined
   if (name === 'server' && !directive.block) return checkUpstreamServer(directive)
-  if (singleValueDirectives.includes(name) && values.length > 1)
+  if (singleValueDirectives.includes(name) && values.length > 1) {
     return reportMissingSemicolon(directive)
+  }
   if (name === 'least_conn' && values.length > 0) return reportMissingSemicolon(directive)
   if (name === 'listen' && values.some((value) => commonDirectives.includes(value))) {
     return reportMissingSemicolon(directive)

@@ -141,8 +141,9 @@ export const patchOf = ({ mistakes, fileAt, hide: redaction }: Examination, cwd:
   const changedTargets = [...targets].filter(([, { steps }]) => steps.length > 0)
   let directory = realpathSync(cwd)
 
-  while (!changedTargets.every(([path]) => isInsideAny(path, [directory])))
+  while (!changedTargets.every(([path]) => isInsideAny(path, [directory]))) {
     directory = dirname(directory)
+  }
   const lines = changedTargets.flatMap(([path, target]) =>
     renderDiff(relative(directory, path), target),
   )

@@ -26,8 +26,9 @@ const hasApiPort = (ports: Clues['serverPorts']): boolean =>
 
 const isCertainlyApi = (clues: Clues): boolean => {
   if (!hasApiPort(clues.serverPorts)) return false
-  if (hasNameMatching(clues, otherServiceNames))
+  if (hasNameMatching(clues, otherServiceNames)) {
     return hasNameMatching(clues, /api.?server|(kube|k8s).?api(?!.?gateway)/)
+  }
 
   return (
     clues.passesThrough ||

@@ -43,8 +43,9 @@ const oneBackend = (kind: ProxyKind): Rule =>
     },
     (proxy) => {
       const [server] = proxy.servers
-      if (!server || !proxy.listsAllServers || listDistinctEndpoints(proxy).length > 1)
+      if (!server || !proxy.listsAllServers || listDistinctEndpoints(proxy).length > 1) {
         return undefined
+      }
 
       const port = server.port ?? 6443
       const isLocal = isLoopback(server.address)
@@ -90,8 +91,9 @@ const twoBackends = (kind: ProxyKind): Rule =>
     },
     (proxy) => {
       const lastServer = proxy.servers.at(-1)
-      if (!lastServer || !proxy.listsAllServers || listDistinctEndpoints(proxy).length !== 2)
+      if (!lastServer || !proxy.listsAllServers || listDistinctEndpoints(proxy).length !== 2) {
         return undefined
+      }
 
       return {
         at: lastServer.at,

@@ -7,10 +7,10 @@ import type { Expectations, FaultSpec } from './fault.js'
 import { candidatesOf } from './on-hosts.js'
 
 const expectationsByHolderCount: Record<'two' | 'none', Expectations> = {
-  two: { splitIsTheFault: true, claimSeen: 'virtual-ip/one-holder' },
+  two: { splitIsTheFault: true, detectedByCheck: 'virtual-ip/one-holder' },
   none: {
     noHolder: true,
-    claimSeen: 'virtual-ip/one-holder',
+    detectedByCheck: 'virtual-ip/one-holder',
     also: { 'API server directly': 'nothing' },
   },
 }
@@ -22,8 +22,8 @@ export const ofManager = (
 ): Pick<FaultSpec, 'manager' | 'requires' | 'expects'> => ({
   manager: manager.id,
   requires: {
-    holds: (cluster) => getVipManager(cluster) === manager,
-    otherwise: `the cluster has no virtual IP that ${manager.title} moves`,
+    isMet: (cluster) => getVipManager(cluster) === manager,
+    unmetReason: `the cluster has no virtual IP that ${manager.title} moves`,
   },
   expects: holders ? expectationsByHolderCount[holders] : {},
 })

@@ -13,73 +13,73 @@ import type { ObservedManager } from '../../virtual-ip/faults.js'
 // Preconditions of faults. If a cluster does not meet one, the drill leaves the fault out and
 // reports the reason.
 
-export const always: Condition = { holds: () => true, otherwise: '' }
+export const always: Condition = { isMet: () => true, unmetReason: '' }
 
 export const withVirtualIp: Condition = {
-  holds: hasVirtualIp,
-  otherwise: 'the cluster has no virtual IP',
+  isMet: hasVirtualIp,
+  unmetReason: 'the cluster has no virtual IP',
 }
 
 export const withTwoBalancers: Condition = {
-  holds: (cluster) => hasVirtualIp(cluster) && withRole(cluster, 'balancer').length > 1,
-  otherwise: 'the cluster does not have two load balancers with a virtual IP',
+  isMet: (cluster) => hasVirtualIp(cluster) && withRole(cluster, 'balancer').length > 1,
+  unmetReason: 'the cluster does not have two load balancers with a virtual IP',
 }
 
 export const withOtherThanBalancers: Condition = {
-  holds: (cluster) =>
+  isMet: (cluster) =>
     hasVirtualIp(cluster) &&
     cluster.machines.some((machine) => !machine.roles.includes('balancer')),
-  otherwise: 'the cluster has no virtual IP, or no machine without the role balancer',
+  unmetReason: 'the cluster has no virtual IP, or no machine without the role balancer',
 }
 
 /** The other members still have a majority if one is lost. */
 export const withEtcdMajority: Condition = {
-  holds: (cluster) => getTopology(cluster) !== 'user-etcd' && etcdMachines(cluster).length >= 3,
-  otherwise: 'the cluster does not have three etcd members that quorate manages',
+  isMet: (cluster) => getTopology(cluster) !== 'user-etcd' && etcdMachines(cluster).length >= 3,
+  unmetReason: 'the cluster does not have three etcd members that quorate manages',
 }
 
 export const withServers: Condition = {
-  holds: (cluster) => apiServerCount(cluster) >= 2,
-  otherwise: 'the cluster has only one API server',
+  isMet: (cluster) => apiServerCount(cluster) >= 2,
+  unmetReason: 'the cluster has only one API server',
 }
 
 /** The control plane runs on several nodes of another cluster. */
 export const withHost: Condition = {
-  holds: (cluster) => cluster.hosted !== undefined && apiServerCount(cluster) >= 2,
-  otherwise: 'the control plane does not run on several nodes of another cluster',
+  isMet: (cluster) => cluster.hosted !== undefined && apiServerCount(cluster) >= 2,
+  unmetReason: 'the control plane does not run on several nodes of another cluster',
 }
 
 export const withWorkers: Condition = {
-  holds: (cluster) => workers(cluster).length > 0,
-  otherwise: 'the cluster has no workers',
+  isMet: (cluster) => workers(cluster).length > 0,
+  unmetReason: 'the cluster has no workers',
 }
 
 export const withControlPlaneMachines: Condition = {
-  holds: (cluster) => cluster.hosted === undefined,
-  otherwise: 'the control plane runs on the nodes of another cluster',
+  isMet: (cluster) => cluster.hosted === undefined,
+  unmetReason: 'the control plane runs on the nodes of another cluster',
 }
 
 export const withStackedEtcd: Condition = {
-  holds: (cluster) => cluster.hosted === undefined && getTopology(cluster) === 'stacked',
-  otherwise: 'etcd does not run on control plane machines',
+  isMet: (cluster) => cluster.hosted === undefined && getTopology(cluster) === 'stacked',
+  unmetReason: 'etcd does not run on control plane machines',
 }
 
 /** Workers remain if all control planes are lost. */
 export const withSeparateWorkers: Condition = {
-  holds: (cluster) =>
+  isMet: (cluster) =>
     cluster.hosted === undefined &&
     workers(cluster).some((worker) => !worker.roles.includes('control-plane')),
-  otherwise: 'the cluster has no control plane machines, or no worker besides them',
+  unmetReason: 'the cluster has no control plane machines, or no worker besides them',
 }
 
 export const withZones: Condition = {
-  holds: (cluster) => new Set(cluster.machines.map((machine) => machine.zone)).size > 1,
-  otherwise: 'the cluster has only one zone',
+  isMet: (cluster) => new Set(cluster.machines.map((machine) => machine.zone)).size > 1,
+  unmetReason: 'the cluster has only one zone',
 }
 
 export const withoutZones: Condition = {
-  holds: (cluster) => !withZones.holds(cluster) && cluster.machines.length > 1,
-  otherwise: 'the zone faults already cover every machine, or the cluster has only one machine',
+  isMet: (cluster) => !withZones.isMet(cluster) && cluster.machines.length > 1,
+  unmetReason: 'the zone faults already cover every machine, or the cluster has only one machine',
 }
 
 /** Finds a DNS name that the cluster file uses instead of an IP address. */
@@ -87,8 +87,8 @@ export const dnsNameOf = ({ endpoint, machines }: Cluster): string | undefined =
   endpoint.name ?? machines.find(({ hostName }) => hostName !== undefined)?.hostName
 
 export const withName: Condition = {
-  holds: (cluster) => dnsNameOf(cluster) !== undefined,
-  otherwise: 'neither the endpoint nor a host has a DNS name',
+  isMet: (cluster) => dnsNameOf(cluster) !== undefined,
+  unmetReason: 'neither the endpoint nor a host has a DNS name',
 }
 
 export const withEtcdTools = managed(
@@ -105,21 +105,21 @@ export const withAnnouncements = managed(
  * with systemctl.
  */
 export const withService = (component: 'proxy' | ObservedManager): Condition => ({
-  holds: ({ observed }) =>
+  isMet: ({ observed }) =>
     Object.values(observed?.machines ?? {}).every(
       (machine) => !machine[component] || machine[component].unit,
     ),
-  otherwise: `${component === 'proxy' ? 'the proxy' : component} is not a systemd service`,
+  unmetReason: `${component === 'proxy' ? 'the proxy' : component} is not a systemd service`,
 })
 
 /** systemd or kubelet can restart the component on every machine that runs it. */
 export const withRestart = (component: 'proxy' | ObservedManager | 'etcd'): Condition => ({
-  holds: ({ observed }) =>
+  isMet: ({ observed }) =>
     Object.values(observed?.machines ?? {}).every((machine) => {
       const instance = machine[component]
       if (!instance) return true
 
       return instance.unit !== undefined || instance.manifest !== undefined
     }),
-  otherwise: `neither systemd nor kubelet runs ${component === 'proxy' ? 'the proxy' : component}, so it would have to be started by hand`,
+  unmetReason: `neither systemd nor kubelet runs ${component === 'proxy' ? 'the proxy' : component}, so it would have to be started by hand`,
 })

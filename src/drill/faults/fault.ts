@@ -167,7 +167,7 @@ export interface Expectations {
    * The id of a check that must fail while the fault is active. This verifies that `quorate check`
    * detects the fault.
    */
-  claimSeen?: string
+  detectedByCheck?: string
   /** Time limit for all checks to pass again after the revert. Default 120,000. */
   redundancyMs?: number
 }
@@ -209,14 +209,14 @@ export interface FaultSpec {
    * Why users would notice the fault even in a healthy cluster, or why it may need manual repair.
    * On hosts, such a fault runs only on request. Undefined if it is harmless in this cluster.
    */
-  namedOnHosts?: string | ((cluster: Cluster) => string | undefined)
+  riskOnHosts?: string | ((cluster: Cluster) => string | undefined)
   /** Commands that the fault needs on the machines and that may be missing on hosts. */
   tools?: readonly string[]
   /**
    * The minimum kernel version for injecting the fault into this cluster. Absent or undefined if
    * every supported kernel will do.
    */
-  leastKernel?: (cluster: Cluster) => KernelVersion | undefined
+  minKernel?: (cluster: Cluster) => KernelVersion | undefined
   requires: Condition
   /** Further conditions, which every cluster that quorate manages meets. */
   alsoRequires?: readonly Condition[]

@@ -18,7 +18,7 @@ import type { FaultSpec, VictimRole } from './fault.js'
  */
 export interface HostsNow {
   /** By machine name: the tools that faults need and that are missing there. */
-  lacking?: Readonly<Record<string, readonly string[]>>
+  missingTools?: Readonly<Record<string, readonly string[]>>
   /** The checks that do not pass. */
   failing?: readonly { id: string; evidence: string }[]
   /** The nodes with a ready CoreDNS pod. */
@@ -131,7 +131,7 @@ export const obstacleOf = (
   if (hostWithoutLogin) return `quorate cannot log in to ${hostWithoutLogin}`
 
   for (const tool of fault.tools ?? []) {
-    const hostsWithoutTool = names.filter((name) => hostsState.lacking?.[name]?.includes(tool))
+    const hostsWithoutTool = names.filter((name) => hostsState.missingTools?.[name]?.includes(tool))
     if (hostsWithoutTool.length > 0) {
       return `it needs the command ${tool}, which is missing on ${hostsWithoutTool.join(', ')}`
     }
@@ -167,8 +167,9 @@ const describeDnsRisk = (
 }
 
 const describeOtherTrafficRisk = (fault: FaultSpec, cluster: Cluster): string | undefined => {
-  if (fault.category === 'process' && machineRoleByVictim[fault.victim] !== 'balancer')
+  if (fault.category === 'process' && machineRoleByVictim[fault.victim] !== 'balancer') {
     return undefined
+  }
 
   const [otherTraffic] = candidatesOf(fault, cluster).flatMap(
     ({ name }) => cluster.observed?.machines[name]?.otherTraffic ?? [],
@@ -180,8 +181,9 @@ const describeOtherTrafficRisk = (fault: FaultSpec, cluster: Cluster): string | 
 const describeFencingRisk = (fault: FaultSpec, cluster: Cluster): string | undefined => {
   for (const { name } of candidatesOf(fault, cluster)) {
     const manager = cluster.observed?.machines[name]?.resourceManager
-    if (manager)
+    if (manager) {
       return `${manager} runs on ${name}, and may move its resources or fence the machine`
+    }
   }
 
   return undefined
@@ -208,8 +210,8 @@ export const harmOf = (
   cluster: Cluster,
   hostsState: HostsNow,
 ): string | undefined => {
-  const { namedOnHosts, victim } = fault
-  const declaredRisk = typeof namedOnHosts === 'function' ? namedOnHosts(cluster) : namedOnHosts
+  const { riskOnHosts, victim } = fault
+  const declaredRisk = typeof riskOnHosts === 'function' ? riskOnHosts(cluster) : riskOnHosts
   if (declaredRisk) return declaredRisk
   if (victim === 'virtual IP holder' && balancers(cluster).length < 2) {
     return 'the cluster does not survive it, because it has only one balancer'

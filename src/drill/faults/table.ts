@@ -75,7 +75,7 @@ const describeOutdatedKernel = (
   cluster: Cluster,
   kernels: Kernels,
 ): string | undefined => {
-  const minimum = fault.leastKernel?.(cluster)
+  const minimum = fault.minKernel?.(cluster)
   if (!minimum) return undefined
 
   const outdatedEntry = Object.entries(kernels).find(([, release]) =>
@@ -96,11 +96,11 @@ const riskyCategories: readonly string[] = ['storage', 'overload', 'machine']
 /** What limits the choice of faults on hosts, in addition to the cluster's configuration. */
 export interface OnHosts extends HostsNow {
   /** Why the predicted outage is too long for a cluster with users. Undefined if it is not. */
-  lasting?: (fault: FaultSpec) => string | undefined
+  describeLongOutage?: (fault: FaultSpec) => string | undefined
 }
 
 const findRisk = (fault: FaultSpec, cluster: Cluster, hosts: OnHosts): string | undefined =>
-  fault.control ? undefined : (harmOf(fault, cluster, hosts) ?? hosts.lasting?.(fault))
+  fault.control ? undefined : (harmOf(fault, cluster, hosts) ?? hosts.describeLongOutage?.(fault))
 
 const findExclusionOnHosts = (
   fault: FaultSpec,

@@ -116,8 +116,9 @@ export const findVictims = (
     return { role: `zone ${zoneOrMachine}`.trim(), machines }
   }
 
-  if (role === 'each machine in turn')
+  if (role === 'each machine in turn') {
     return { role, machines: toList(findByName(cluster, zoneOrMachine)) }
+  }
 
   const pick: MachinePicker = (candidates) => {
     const index = Math.floor(random() * candidates.length)

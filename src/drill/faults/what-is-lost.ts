@@ -29,7 +29,7 @@ export const componentsOf = (cluster: Cluster): string[] => {
 
   const manager = getVipManager(cluster)
   if (manager) {
-    const managerComponents = new Set(manager.faults.programs.map((fault) => fault.component))
+    const managerComponents = new Set(manager.faults.processes.map((fault) => fault.component))
     components.push(proxyIn(cluster), ...managerComponents)
   }
 

@@ -21,7 +21,7 @@ export interface Window {
    * Time of the response to that success. A request that was due before the revert may succeed only
    * because of it.
    */
-  answeredMs?: number
+  respondedMs?: number
   failed: number
 }
 
@@ -52,13 +52,13 @@ export const windowsOf = (samples: readonly Sample[]): Window[] => {
         openWindow.failed++
         openWindow.successes = 0
         delete openWindow.toMs
-        delete openWindow.answeredMs
+        delete openWindow.respondedMs
       } else {
         openWindow = { fromMs: atMs, failed: 1, successes: 0 }
       }
     } else if (openWindow) {
       openWindow.toMs ??= atMs
-      openWindow.answeredMs ??= atMs + tookMs
+      openWindow.respondedMs ??= atMs + tookMs
       if (++openWindow.successes >= cleanRun) closeWindow()
     }
   }
@@ -124,7 +124,7 @@ const summarizeOutages = (samples: readonly Sample[], endMs: number): OutageSumm
   const windows = windowsOf(validSamples)
   const first = windows[0]
   const last = windows.at(-1)
-  const { toMs: recoveredMs, answeredMs: returnedMs } = last ?? {}
+  const { toMs: recoveredMs, respondedMs: returnedMs } = last ?? {}
   const outageEndMs = recoveredMs ?? endMs
   const failed = validSamples.filter((sample) => !sample.ok).length
   const requestsInOutage = first ? selectBetween(validSamples, first.fromMs, outageEndMs).length : 0
@@ -161,7 +161,7 @@ const findFaultEndMs = (
   const windowsAtRevert = windowsOf(selectBetween(samples, brokenMs, toMs)).filter(
     (window) =>
       window.fromMs < healedMs &&
-      (window.answeredMs === undefined || window.answeredMs >= healedMs),
+      (window.respondedMs === undefined || window.respondedMs >= healedMs),
   )
 
   const faultWindow = windowsAtRevert.find((window) => window.fromMs < healedMs - responseMs)

@@ -58,8 +58,8 @@ export const makeNamespace = async (
   }
 
   await until(
-    { everyMs: 300, withinMs, passing: () => true },
-    () => connections.anyServer.ask(create),
+    { everyMs: 300, withinMs, isTransient: () => true },
+    () => connections.anyServer.request(create),
     (lastError) => {
       throw problemError(
         'api-unreachable',
@@ -71,7 +71,7 @@ export const makeNamespace = async (
 
   return () =>
     connections.anyServer
-      .ask((client) => client.delete(getNamespacePath(name)))
+      .request((client) => client.delete(getNamespacePath(name)))
       .then(() => true, fallBackTo(false))
 }
 
@@ -86,14 +86,14 @@ export const waitForRemoval = (
   signal: AbortSignal,
 ): Promise<boolean> => {
   const isGone = async (): Promise<true | undefined> => {
-    const isAbsent = await connections.anyServer.ask(
+    const isAbsent = await connections.anyServer.request(
       async (client) => (await client.find(getNamespacePath(name))) === undefined,
     )
     return isAbsent ? true : undefined
   }
 
   return until<boolean>(
-    { everyMs: 500, withinMs, signal, passing: () => true },
+    { everyMs: 500, withinMs, signal, isTransient: () => true },
     isGone,
     () => false,
   ).catch(fallBackTo(false))

@@ -63,8 +63,9 @@ export const evaluateApplication = (
     causes: isDisturbed ? causesOf(facts, fault.victim.machines) : [],
   }
 
-  if (!result || sampleShortage)
+  if (!result || sampleShortage) {
     return { ...common, verdict: 'not-evaluated', says: sampleShortage?.says ?? '' }
+  }
   if (!fault.effectProof.proven) {
     return { ...common, verdict: 'not-evaluated', says: 'the fault did not take effect' }
   }
@@ -133,8 +134,9 @@ const evaluateAcrossFaults = (url: string, faults: readonly FaultReport[]): Eval
 
   const failedIds = formatFaultIds('fail')
   if (failedIds) return { verdict: 'fail', says: `failed in ${failedIds}` }
-  if (faultResults.length === 0)
+  if (faultResults.length === 0) {
     return { verdict: 'not-evaluated', says: 'was exposed to no fault' }
+  }
 
   const unevaluatedIds = formatFaultIds('not-evaluated')
   if (unevaluatedIds) {

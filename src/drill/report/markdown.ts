@@ -147,8 +147,9 @@ const renderFaults = (report: DrillReport): string[] => {
   )
 
   const unpassedFaults = report.faults.filter((fault) => fault.verdict !== 'pass')
-  if (unpassedFaults.length > 0)
+  if (unpassedFaults.length > 0) {
     lines.push('## Faults that did not pass', '', ...unpassedFaults.flatMap(renderReasons))
+  }
 
   const causeRows = report.faults.flatMap((fault) =>
     explanationsOf(fault).map((text) => [escapeText(fault.title), escapeText(text)]),

@@ -72,8 +72,9 @@ const describeUntried = ({ domains, untried, cluster }: DrillReport): Summary['u
   const untriedCount = untried?.faults.length ?? 0
 
   const parts: string[] = []
-  if (untestedDomains.length > 0)
+  if (untestedDomains.length > 0) {
     parts.push(`the loss of ${abbreviateList(untestedDomains.map(formatDomain))}`)
+  }
   if (untriedCount > 0) parts.push(plural(untriedCount, 'other fault'))
   if (parts.length === 0) return undefined
 

@@ -317,8 +317,9 @@ const describeFailedRequests = (measured: readonly ProbeResult[]): string | unde
         `${failed} of ${total} requests of ${name} (${[...new Set(errors)].join(', ')})`,
     )
 
-  if (failingClasses.length > 4)
+  if (failingClasses.length > 4) {
     descriptions.push(`requests of ${failingClasses.length - 4} more classes`)
+  }
 
   return descriptions.join(', ')
 }

@@ -34,10 +34,10 @@ export const servingEndpoints = (cluster: Cluster, facts: HostedFacts): string[]
 
 const replicas = defineCheck({
   id: 'hosted/replicas',
-  claim: 'all control plane pods are Ready, those of one component on different nodes',
+  description: 'all control plane pods are Ready, those of one component on different nodes',
   needs: ['hosted'],
   applies: isHosted,
-  judge: (cluster, _observed, { hosted: facts }) => {
+  evaluate: (cluster, _observed, { hosted: facts }) => {
     const { hosted } = cluster
     if (!facts || !hosted) return checkUnknown('the host cluster was not queried')
 
@@ -104,11 +104,11 @@ const evaluateEndpoints = (
 
 const reached = defineCheck({
   id: 'hosted/reached',
-  claim: 'an API server answers /readyz at every node of the host cluster that has one',
+  description: 'an API server answers /readyz at every node of the host cluster that has one',
   needs: ['hosted', 'api-servers'],
   after: ['hosted/replicas'],
   applies: isHosted,
-  judge: (cluster, observed, { hosted: facts }) => {
+  evaluate: (cluster, observed, { hosted: facts }) => {
     if (!facts) return checkUnknown('the host cluster was not queried')
 
     const findings = evaluateEndpoints(
@@ -129,12 +129,12 @@ const reached = defineCheck({
 
 const versions = defineCheck({
   id: 'hosted/versions',
-  claim: 'every API server in the host cluster runs the version in the file',
+  description: 'every API server in the host cluster runs the version in the file',
   needs: ['hosted', 'api-servers'],
   after: ['hosted/reached'],
   steady: true,
   applies: isHosted,
-  judge: (cluster, observed, { hosted: facts }) => {
+  evaluate: (cluster, observed, { hosted: facts }) => {
     if (!facts) return checkUnknown('the host cluster was not queried')
 
     const findings = evaluateEndpoints(cluster, observed, facts, ({ machine, version }) => {
@@ -150,12 +150,12 @@ const versions = defineCheck({
 
 const budgets = defineCheck({
   id: 'hosted/budgets',
-  claim: 'a drain in the host cluster stops at most one pod of each component at a time',
+  description: 'a drain in the host cluster stops at most one pod of each component at a time',
   needs: ['hosted'],
   after: ['hosted/replicas'],
   steady: true,
   applies: isHosted,
-  judge: (cluster, _observed, { hosted: facts }) => {
+  evaluate: (cluster, _observed, { hosted: facts }) => {
     if (!facts) return checkUnknown('the host cluster was not queried')
 
     const machine = cluster.hosted?.host.name ?? ''
@@ -173,10 +173,10 @@ const budgets = defineCheck({
 
 const address = defineCheck({
   id: 'hosted/address',
-  claim: 'the load balancer of the host cluster has assigned the address of the API servers',
+  description: 'the load balancer of the host cluster has assigned the address of the API servers',
   needs: ['hosted'],
   applies: (cluster) => cluster.hosted?.service.type === 'LoadBalancer',
-  judge: (cluster, _observed, { hosted: facts }) => {
+  evaluate: (cluster, _observed, { hosted: facts }) => {
     const service = cluster.hosted?.service
     if (!facts || service?.type !== 'LoadBalancer') {
       return checkUnknown('the host cluster was not queried')

@@ -35,7 +35,7 @@ export const observeHosted = async (
   options: { deadlineMs: number; signal?: AbortSignal },
 ): Promise<HostedFacts> => {
   const namespace = hostedNamespace(cluster.name)
-  return host.ask(async (client, signal) => {
+  return host.request(async (client, signal) => {
     const requestOptions = { deadlineMs: options.deadlineMs, signal }
     const [pods, budgets, services] = await Promise.all([
       client.list(`/api/v1/namespaces/${namespace}/pods`, requestOptions),
@@ -55,7 +55,7 @@ export const observeHosted = async (
 
 export const hostedParts = {
   hosted: {
-    look: async (ctx) => {
+    collect: async (ctx) => {
       if (!ctx.connections.host) {
         throw new Error('there are no keys of the host cluster on this computer')
       }

@@ -29,8 +29,9 @@ export const followHostedPods = (
       const facts = await observeHosted(cluster, host, { deadlineMs: everyMs, signal }).catch(
         fallBackTo(undefined),
       )
-      for (const { name, node } of facts?.pods ?? [])
+      for (const { name, node } of facts?.pods ?? []) {
         if (node !== undefined) nodeByPod.set(name, node)
+      }
       if (facts) {
         apiServerNodes = podsOf(facts, 'kube-apiserver').flatMap(({ node, phase }) =>
           phase === 'Running' && node !== undefined ? [node] : [],

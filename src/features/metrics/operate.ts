@@ -56,7 +56,7 @@ const readScrapeCredentials = async ({
   if (!connections) throw problemError('cluster-not-built', { cluster: cluster.name })
 
   const path = `/api/v1/namespaces/${metricsNamespace}/secrets/${metricsAccount}`
-  const secret = await connections.anyServer.ask((client, signal) =>
+  const secret = await connections.anyServer.request((client, signal) =>
     client.find<{ data?: Record<string, string> }>(path, { signal }),
   )
   const [token, ca] = ['token', 'ca.crt'].map((key) =>

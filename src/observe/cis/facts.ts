@@ -31,7 +31,7 @@ export interface Program {
 
 export interface FileMode {
   path: string
-  isFolder: boolean
+  isDirectory: boolean
   mode: number
   /** user:group */
   owner: string
@@ -50,7 +50,7 @@ export interface CisFacts {
   /** The Kubernetes CA certificates, PEM. */
   ca: string
   /** One result for each machine or pod where the component should run. */
-  programs: Record<ProgramName, Response<Program>[]>
+  components: Record<ProgramName, Response<Program>[]>
   files: Response<FileMode[]>[]
   /** The configuration that each kubelet has in its memory, with defaults and flags. */
   kubelets: Response<Record<string, unknown>>[]

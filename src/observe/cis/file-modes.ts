@@ -46,7 +46,7 @@ export const fileModesOn = async (
       const path = fullPath.slice(root.length)
       return {
         path,
-        isFolder: type === 'd',
+        isDirectory: type === 'd',
         mode: Number.parseInt(mode, 8),
         owner,
         isEtcdData: path === etcdDataDirectory,

@@ -42,7 +42,7 @@ const listObjects = async <T>(
   path: string,
   abortSignal: AbortSignal,
 ): Promise<T[]> =>
-  (await api.ask((client, signal) => client.list<T>(path, { deadlineMs, signal }), abortSignal))
+  (await api.request((client, signal) => client.list<T>(path, { deadlineMs, signal }), abortSignal))
     .items
 
 const listHostedInstances = (
@@ -71,7 +71,7 @@ const observeMachines = async ({
   machine,
   connections: { host },
   signal,
-}: CisSources): Promise<Pick<CisFacts, 'programs' | 'files'>> => {
+}: CisSources): Promise<Pick<CisFacts, 'components' | 'files'>> => {
   const options = { timeoutMs: deadlineMs, signal }
   const members = etcdMachines(cluster)
   const machineResults = await mapFewAtOnce(
@@ -116,7 +116,7 @@ const observeMachines = async ({
     pods ? listHostedInstances(pods, name) : listInstances(controlPlanes(cluster), name)
 
   return {
-    programs: {
+    components: {
       'kube-apiserver': listControlPlaneInstances('kube-apiserver'),
       'kube-controller-manager': listControlPlaneInstances('kube-controller-manager'),
       'kube-scheduler': listControlPlaneInstances('kube-scheduler'),
@@ -134,7 +134,7 @@ const readKubeletConfig = async (
   abortSignal: AbortSignal,
 ): Promise<Record<string, unknown>> => {
   const path = `/api/v1/nodes/${node}/proxy/configz`
-  const { kubeletconfig } = await api.ask(
+  const { kubeletconfig } = await api.request(
     (client, signal) =>
       client.get<{ kubeletconfig: Record<string, unknown> }>(path, { deadlineMs, signal }),
     abortSignal,
@@ -196,7 +196,7 @@ export const observeCis = async (sources: CisSources): Promise<CisFacts> => {
   const { cluster, ca, connections, signal } = sources
   const [machines, api] = await Promise.all([observeMachines(sources), observeApi(sources)])
 
-  const [apiServerFlags] = machines.programs['kube-apiserver'].flatMap((response) =>
+  const [apiServerFlags] = machines.components['kube-apiserver'].flatMap((response) =>
     'value' in response ? [response.value.flags] : [],
   )
   const prefix = apiServerFlags?.['etcd-prefix'] ?? cluster.etcd.external?.prefix ?? '/registry'

@@ -143,7 +143,7 @@ export const createMachineCache = (
       getFacts.forget(machine)
     },
     learn: (machine, { files = {}, units = {} }) =>
-      getFacts.learn(machine, (facts) => ({
+      getFacts.update(machine, (facts) => ({
         ...facts,
         files: { ...facts.files, ...files },
         units: { ...facts.units, ...units },

@@ -17,7 +17,7 @@ import type { Target } from './place.js'
  */
 export interface Owner {
   /** Digest of the cluster's CA. */
-  authority?: string
+  caDigest?: string
   /** The cluster name. */
   name?: string
   applied?: Applied
@@ -45,7 +45,7 @@ const parseOwnerOutput = (output: string, machine: string): Owner => {
   const intended = openChange(applied, getRecord('intended', intendedPath))
 
   return {
-    ...(caDigest ? { authority: caDigest } : {}),
+    ...(caDigest ? { caDigest } : {}),
     ...(name ? { name } : {}),
     ...(applied ? { applied } : {}),
     ...(intended ? { intended } : {}),
@@ -78,33 +78,33 @@ export interface Owners {
   /** The owner of each machine that responded. */
   owners: ReadonlyMap<string, Owner>
   /** The error of each machine that did not respond. */
-  unanswered: ReadonlyMap<string, unknown>
+  connectionErrors: ReadonlyMap<string, unknown>
 }
 
 /** Throws if a machine responds and its record cannot be read. */
 export const queryOwners = async (fleet: Fleet, names: readonly string[]): Promise<Owners> => {
   const responses = await Promise.allSettled(names.map((name) => queryOwner(fleet.machine(name))))
   const owners = new Map<string, Owner>()
-  const unanswered = new Map<string, unknown>()
+  const connectionErrors = new Map<string, unknown>()
 
   for (const [i, response] of responses.entries()) {
     const name = names[i] ?? ''
     if (response.status === 'fulfilled') owners.set(name, parseOwnerOutput(response.value, name))
-    else unanswered.set(name, response.reason)
+    else connectionErrors.set(name, response.reason)
   }
 
-  return { owners, unanswered }
+  return { owners, connectionErrors }
 }
 
 /** The hosts that belong to any cluster. */
 export const membersOf = ({ owners }: Pick<Owners, 'owners'>): Set<string> => {
-  const ownedHosts = [...owners].filter(([, owner]) => owner.authority !== undefined)
+  const ownedHosts = [...owners].filter(([, owner]) => owner.caDigest !== undefined)
   return new Set(ownedHosts.map(([name]) => name))
 }
 
 interface OwnershipFacts extends Pick<Owners, 'owners'> {
   cluster: Cluster
-  authorities: readonly string[]
+  caDigests: readonly string[]
   applied: Applied | undefined
   intended: Applied | undefined
 }
@@ -119,19 +119,19 @@ const getAddress = ({ machines }: Cluster, name: string): string =>
 export const foreignMachines = ({
   cluster,
   owners,
-  authorities: clusterCADigests,
+  caDigests: clusterCADigests,
 }: OwnershipFacts): Problem[] => {
   const members = [...owners]
     .map(([name, owner]) => ({ name, owner }))
-    .filter(({ owner }) => owner.authority !== undefined)
-  const foreign = members.filter(({ owner }) => !clusterCADigests.includes(owner.authority ?? ''))
+    .filter(({ owner }) => owner.caDigest !== undefined)
+  const foreign = members.filter(({ owner }) => !clusterCADigests.includes(owner.caDigest ?? ''))
   const [first] = foreign
   if (!first) return []
 
   // If all hosts agree on the name and the CA, they are the cluster in this file. It was created
   // from another computer, or another operator has replaced its CAs.
   const isOneCluster = members.every(
-    ({ owner }) => owner.name === cluster.name && owner.authority === first.owner.authority,
+    ({ owner }) => owner.name === cluster.name && owner.caDigest === first.owner.caDigest,
   )
   if (isOneCluster) {
     return [
@@ -155,7 +155,7 @@ export const foreignMachines = ({
 export const newerChange = ({ cluster, owners, applied, intended }: OwnershipFacts): Problem[] => {
   const hostRecords = [...owners].flatMap(([name, owner]) => {
     // A host without a CA has no other part of the cluster yet.
-    if (!owner.authority) return []
+    if (!owner.caDigest) return []
 
     const record = owner.intended ?? owner.applied
     return record ? [{ name, ...record }] : []
@@ -196,7 +196,7 @@ export const requireOwnership = async ({
     queryOwners(fleet, names),
   ])
 
-  const facts = { cluster, authorities: clusterCADigests, applied, intended, owners }
+  const facts = { cluster, caDigests: clusterCADigests, applied, intended, owners }
   requireNone(foreignMachines(facts))
   requireNone(newerChange(facts))
 

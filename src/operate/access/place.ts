@@ -53,8 +53,9 @@ const withRunningVersion = (
 ): Cluster => {
   const version = versionByDefault ? readRunningVersion(state) : undefined
   if (version === undefined) return cluster
-  if (!isSupported(version))
+  if (!isSupported(version)) {
     throw problemError('unknown-kubernetes-version', unknownVersion(version))
+  }
 
   return { ...cluster, kubernetesVersion: version }
 }

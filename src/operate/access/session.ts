@@ -10,7 +10,7 @@ import type { Excused } from '../../model/excused.js'
 import { problemError } from '../../model/problem.js'
 import type { Connections } from '../../observe/connections.js'
 import { findPki, type KeptPki, openPki, type Pki } from '../../pki/pki.js'
-import { identityFile, issuedAgain } from '../../render/identity.js'
+import { identityFile, reissuedCaCertificates } from '../../render/identity.js'
 import type { StepContext } from '../../steps/context.js'
 import type { Permissions } from '../options.js'
 import { begunMachines, possibleFiles, readIntended } from '../state/applied.js'
@@ -104,9 +104,9 @@ const createApiCache = (
 const getIdentities = (
   cluster: Cluster,
   caBundle: string,
-): Pick<StepContext, 'identities' | 'issuedAgain'> => ({
+): Pick<StepContext, 'identities' | 'reissuedCaCertificates'> => ({
   identities: pemBlocks(caBundle).map((block) => sha256(identityFile(cluster, block).content)),
-  issuedAgain: issuedAgain(caBundle),
+  reissuedCaCertificates: reissuedCaCertificates(caBundle),
 })
 
 /**
@@ -120,7 +120,8 @@ export const openSession = async (
   if (!options.readOnly) await mkdir(state.dir, { recursive: true, mode: 0o700 })
   const pki = await openSessionPki(cluster, state, options)
 
-  const host = cluster.hosted && (await openHost(cluster.hosted.host, state.place, options.signal))
+  const host =
+    cluster.hosted && (await openHost(cluster.hosted.host, state.providerName, options.signal))
   const access = await openAccess({ cluster, fleet, state }, pki, host?.connections)
   const { connections, credentials } = access
 

@@ -126,7 +126,7 @@ export const findOperated = async (
       !running.machines.some((other) => sameMachine(machine, other)),
   )
 
-  return namedMachineDiffers ? target : targetOf(reachedAs(cluster, running), state.place)
+  return namedMachineDiffers ? target : targetOf(reachedAs(cluster, running), state.providerName)
 }
 
 type ReadOnlySessionOptions = CommandOptions &

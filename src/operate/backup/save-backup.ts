@@ -180,7 +180,7 @@ const collectObserved = async (session: Session, snapshotPath: string): Promise<
     cluster: cluster.name,
     authority: caDigest(credentials.api.ca),
     at,
-    place: state.place,
+    place: state.providerName,
     observed: true as const,
   }
 
@@ -236,7 +236,7 @@ const collectManaged = async (
     cluster: cluster.name,
     authority: caDigest(cas['ca.crt'] ?? ''),
     at,
-    place: state.place,
+    place: state.providerName,
   }
 
   const manifest = buildManifest(header, newestVersion(applied, intended), snapshot, texts)

@@ -41,7 +41,7 @@ export const checkRestore = async (state: StateDir): Promise<CheckResult[]> => {
 
   const title = 'the last restore is complete'
   const evidence = evidenceByStage[unfinished.stage]
-  const applyCommand = state.place === 'lab' ? 'up' : 'apply'
+  const applyCommand = state.providerName === 'lab' ? 'up' : 'apply'
   const nextCommand = unfinished.stage === 'stop' ? `restore ${unfinished.backup}` : applyCommand
 
   return [

@@ -115,7 +115,7 @@ const listClusterParts = (
     formatJson(filterRecord(await check(file, options), names), 2)
 
   const readJournal = async (): Promise<string> => {
-    const events = await readLastEvents(journalOf(cluster.name, state.place))
+    const events = await readLastEvents(journalOf(cluster.name, state.providerName))
     return events.map((event) => formatJson(filterRecord(event, names))).join('')
   }
 

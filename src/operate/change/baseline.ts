@@ -30,7 +30,7 @@ export interface Baseline extends Identified {
    * Nodes that an interrupted command still keeps free of pods, so that their failures are caused
    * by quorate itself. Set only for commands that stop machines.
    */
-  emptied?: readonly string[]
+  drainedNodes?: readonly string[]
 }
 
 export const isOnlyWorker = ({ roles }: MachineSpec): boolean =>
@@ -43,13 +43,13 @@ export const isOnlyWorker = ({ roles }: MachineSpec): boolean =>
 const findAbsentWorkers = ({
   cluster,
   files: [running],
-  unanswered,
+  connectionErrors,
   off,
   intent,
 }: Identified): string[] => {
   const startsMachines = intent.kind === 'apply' || intent.kind === 'restore'
   const isDown = (name: string): boolean =>
-    isSilence(unanswered.get(name)) || (off.includes(name) && !startsMachines)
+    isSilence(connectionErrors.get(name)) || (off.includes(name) && !startsMachines)
 
   const isMember = (machine: MachineSpec): boolean =>
     running?.machines.some((other) => sameMachine(other, machine)) === true
@@ -129,7 +129,7 @@ export const observeBaseline = async (
   const mayBeResuming = identified.intent.stops !== undefined && failuresOf(baseline).length > 0
   if (!mayBeResuming) return baseline
 
-  return { ...baseline, emptied: await listDrainedNodes(session) }
+  return { ...baseline, drainedNodes: await listDrainedNodes(session) }
 }
 
 export const failuresOf = ({ checks }: Pick<Baseline, 'checks'>): CheckResult[] =>

@@ -75,7 +75,7 @@ export interface ChecksWorkOptions {
    */
   changed: () => boolean
   /** Receives the last results. */
-  hold: (results: CheckResult[]) => void
+  onResults: (results: CheckResult[]) => void
   /** Ids of the checks to run. Default: all required checks. */
   only?: readonly string[]
   /** Results from a moment ago, which `observe` reports instead of checking again. */
@@ -103,7 +103,7 @@ const buildChecksError = (failures: CheckResult[], total: number, ms: number): A
  */
 export const checksWork = (
   session: Session,
-  { changed, hold: onResults, only, before = [] }: ChecksWorkOptions,
+  { changed, onResults, only, before = [] }: ChecksWorkOptions,
 ): StepWork => ({
   observe: async () => {
     if (changed()) return { state: 'todo', reason: 'something changed' }
@@ -149,13 +149,13 @@ export const checksWork = (
 /** The work of the last stage of maintenance, such as a reboot or the update of one component. */
 export const checksAfterMaintenance = (
   session: Session,
-  onResults: ChecksWorkOptions['hold'] = () => {},
+  onResults: ChecksWorkOptions['onResults'] = () => {},
 ): Record<string, StepWork> =>
   finalChecks(
     session,
     checksWork(session, {
       changed: () => true,
-      hold: onResults,
+      onResults,
       only: checksWithoutVersions(session.cluster),
     }),
   )

@@ -58,7 +58,7 @@ export interface Proposal<Options extends CommandOptions = CommandOptions> {
    * Runs after the work, and warns of differences between the files and the cluster that the
    * command did not apply.
    */
-  warnOfRest?: ((context: Context<Options>) => Promise<void>) | undefined
+  warnOfUnapplied?: ((context: Context<Options>) => Promise<void>) | undefined
 }
 
 /** Result of a change, for its last event. */
@@ -79,5 +79,5 @@ export interface Command<Result, Options extends CommandOptions> extends Proposa
    * none, because nobody depends on it.
    */
   run: (context: Context<Options>, plan: Plan | undefined) => Promise<Result>
-  outcomeOf: (result: Result) => Outcome
+  getOutcome: (result: Result) => Outcome
 }

@@ -56,7 +56,7 @@ const getRunningTarget = ({ intent, files: [running] }: Identified, target: Targ
 
   const cluster = reachedAs(target.cluster, running)
   const canReuseFleet = formatAddresses({ cluster }) === formatAddresses(target)
-  return canReuseFleet ? { ...target, cluster } : targetOf(cluster, target.state.place)
+  return canReuseFleet ? { ...target, cluster } : targetOf(cluster, target.state.providerName)
 }
 
 /** Observes the baseline, runs `work` with the resulting context, and closes the session. */

@@ -184,7 +184,7 @@ const prepareRollout = async (
   const rollout = rollOut(cluster, slots, {
     ...servingState,
     interrupts: new Set(interruptions.map(({ step }) => step.id)),
-    unseen: [...unobservedMachines],
+    unobserved: [...unobservedMachines],
   })
 
   // A gate must not wait for etcd members that a later batch adds.

@@ -35,10 +35,10 @@ const findToleratedByApply = (baseline: Baseline): Excused => {
 }
 
 const listDownMachines = (baseline: Baseline): string[] => {
-  const { cluster, owners, emptied: drainedNodes = [] } = baseline
+  const { cluster, owners, drainedNodes = [] } = baseline
   const checkIds = [
     'nodes/ready',
-    ...functions.flatMap((clusterFunction) => clusterFunction.claims),
+    ...functions.flatMap((clusterFunction) => clusterFunction.checkIds),
   ]
 
   // Kubernetes takes some time to report a node whose kubelet has stopped.
@@ -67,7 +67,7 @@ const findToleratedByMaintenance = (baseline: Baseline): Excused => {
   )
   const essentialCheckIds = repairableMachines
     .flatMap((name) => lostWithout(baseline, name))
-    .flatMap((clusterFunction) => clusterFunction.claims)
+    .flatMap((clusterFunction) => clusterFunction.checkIds)
 
   const isTolerated = ({ id, machines = [] }: CheckResult): boolean => {
     if (essentialCheckIds.includes(id)) return false

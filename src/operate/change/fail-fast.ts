@@ -8,13 +8,13 @@ import type { Identified } from './identify.js'
 
 /** Undefined if the machine responded in any way, or is a different machine with the same name. */
 const findConnectionError = (
-  { cluster, files: recordedSpecs, off, unanswered }: Identified,
+  { cluster, files: recordedSpecs, off, connectionErrors }: Identified,
   machine: Machine,
 ): unknown => {
   const { name, address } = machine
   if (!cluster.machines.some((other) => sameMachine(other, machine))) return undefined
 
-  const error = unanswered.get(name)
+  const error = connectionErrors.get(name)
   if (isSilence(error)) return error
   if (!off.includes(name)) return undefined
 

@@ -15,40 +15,40 @@ import { type Baseline, impairedOf } from './baseline.js'
 export interface ClusterFunction {
   /** What messages call one of its machines. */
   name: string
-  providers: (cluster: Cluster) => MachineSpec[]
+  listMachines: (cluster: Cluster) => MachineSpec[]
   /** How many of the machines must serve. */
-  least: (total: number, cluster: Cluster) => number
+  minAvailable: (total: number, cluster: Cluster) => number
   /** The checks that fail for a machine that does not serve. */
-  claims: readonly string[]
+  checkIds: readonly string[]
   /**
    * The checks whose failure shows that a machine contributes nothing, not even a vote, so that it
    * is safe to stop. Default: all of `checkIds`.
    */
-  idleBy?: (cluster: Cluster) => readonly string[] | undefined
+  getIdleCheckIds?: (cluster: Cluster) => readonly string[] | undefined
 }
 
 export const functions: readonly ClusterFunction[] = [
   {
     name: 'API server',
-    providers: controlPlanes,
-    least: () => 1,
-    claims: ['control-plane/ready'],
+    listMachines: controlPlanes,
+    minAvailable: () => 1,
+    checkIds: ['control-plane/ready'],
   },
   {
     name: 'etcd member',
-    providers: etcdMachines,
-    least: quorumSize,
-    claims: ['etcd/members', 'etcd/one-leader', 'etcd/voting'],
+    listMachines: etcdMachines,
+    minAvailable: quorumSize,
+    checkIds: ['etcd/members', 'etcd/one-leader', 'etcd/voting'],
   },
   {
     name: 'balancer',
-    providers: (cluster) => (hasVirtualIp(cluster) ? balancers(cluster) : []),
-    least: (total, cluster) => neededBalancers(cluster, total),
-    claims: ['balancer/running', 'virtual-ip/standby', 'virtual-ip/quorum', 'virtual-ip/members'],
+    listMachines: (cluster) => (hasVirtualIp(cluster) ? balancers(cluster) : []),
+    minAvailable: (total, cluster) => neededBalancers(cluster, total),
+    checkIds: ['balancer/running', 'virtual-ip/standby', 'virtual-ip/quorum', 'virtual-ip/members'],
     // A balancer that cannot take over still votes.
-    idleBy: (cluster) => (decidesByMajority(cluster) ? ['virtual-ip/quorum'] : undefined),
+    getIdleCheckIds: (cluster) => (decidesByMajority(cluster) ? ['virtual-ip/quorum'] : undefined),
   },
-  { name: 'worker', providers: workers, least: () => 1, claims: ['nodes/ready'] },
+  { name: 'worker', listMachines: workers, minAvailable: () => 1, checkIds: ['nodes/ready'] },
 ]
 
 export interface Lost extends ClusterFunction {
@@ -68,19 +68,19 @@ export const lostWithout = (
   const { cluster } = baseline
 
   const findLoss = (clusterFunction: ClusterFunction): Lost | undefined => {
-    const members = clusterFunction.providers(cluster).map(({ name }) => name)
+    const members = clusterFunction.listMachines(cluster).map(({ name }) => name)
     if (!members.includes(machine)) return undefined
 
     const peers = members.filter((name) => name !== machine)
-    const minAvailable = clusterFunction.least(members.length, cluster)
+    const minAvailable = clusterFunction.minAvailable(members.length, cluster)
     if (peers.length < minAvailable) return { ...clusterFunction, down: [] }
 
     // Nothing is lost by stopping a machine that contributes nothing.
-    const idleCheckIds = clusterFunction.idleBy?.(cluster) ?? clusterFunction.claims
+    const idleCheckIds = clusterFunction.getIdleCheckIds?.(cluster) ?? clusterFunction.checkIds
     if (impairedOf(baseline, idleCheckIds).includes(machine)) return undefined
 
     // An impaired machine may be stopped before any other has recovered.
-    const impairedMachines = impairedOf(baseline, clusterFunction.claims)
+    const impairedMachines = impairedOf(baseline, clusterFunction.checkIds)
     const recoveredInTime = impairedMachines.includes(machine) ? [] : recoveredMachines
     const down = peers.filter(
       (name) => impairedMachines.includes(name) && !recoveredInTime.includes(name),

@@ -34,7 +34,7 @@ type GuardTable<Guard> = readonly (readonly [guard: Guard, kinds: readonly Inten
 const identityGuards: GuardTable<(identified: Identified) => Problem[]> = [
   [foreignMachines, ['apply', 'restore', 'maintenance', 'operation', 'drill']],
   [
-    ({ place, ...ownership }) => (place === 'hosts' ? newerChange(ownership) : []),
+    ({ providerName, ...ownership }) => (providerName === 'hosts' ? newerChange(ownership) : []),
     ['apply', 'restore', 'maintenance', 'drill'],
   ],
   [keptByOwner, ['removal']],

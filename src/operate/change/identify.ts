@@ -14,9 +14,9 @@ export interface Identified extends Owners {
   intent: Intent
   /** The cluster spec that the command was given. */
   cluster: Cluster
-  place: Place
+  providerName: Place
   /** Digests of the cluster's CA. Empty without keys on this computer. */
-  authorities: readonly string[]
+  caDigests: readonly string[]
   applied: Applied | undefined
   intended: Applied | undefined
   /**
@@ -75,7 +75,7 @@ export const identifyMachines = async (
   const [caDigest] = caDigests
   const owners = new Map(responses.owners)
   for (const [name, owner] of responses.owners) {
-    if (caDigest && isAdopted(name)) owners.set(name, { authority: caDigest, ...owner })
+    if (caDigest && isAdopted(name)) owners.set(name, { caDigest, ...owner })
   }
 
   return {
@@ -84,8 +84,8 @@ export const identifyMachines = async (
     takeover,
     intent,
     cluster,
-    place: state.place,
-    authorities: caDigests,
+    providerName: state.providerName,
+    caDigests,
     applied,
     intended,
     files: recordedSpecs,
@@ -95,7 +95,7 @@ export const identifyMachines = async (
 }
 
 /** Lists the machines that are off or did not respond. */
-export const unreachableOf = ({ off, unanswered }: Identified): string[] => [
+export const unreachableOf = ({ off, connectionErrors }: Identified): string[] => [
   ...off,
-  ...unanswered.keys(),
+  ...connectionErrors.keys(),
 ]

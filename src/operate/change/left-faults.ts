@@ -49,7 +49,7 @@ export const revertLeftFaults = async (
 
   if (!faults.some(({ ok }) => ok)) return
 
-  const runningTarget = targetOf(reachedAs(cluster, running), state.place)
+  const runningTarget = targetOf(reachedAs(cluster, running), state.providerName)
   await withSession(runningTarget, options, async (session) => {
     if (!session.connections) return
     await waitForChecks(await observing(session), { deadlineMs: repairedWithinMs })

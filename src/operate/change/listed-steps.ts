@@ -63,7 +63,7 @@ export const inOneStep = <Result, Options extends CommandOptions>(
       type: 'step.done',
       ...label,
       ms: performance.now() - startedMs,
-      changed: command.outcomeOf(result).changed > 0,
+      changed: command.getOutcome(result).changed > 0,
     })
 
     return result

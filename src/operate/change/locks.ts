@@ -15,7 +15,7 @@ import type { HostsLocked } from './context.js'
 /** Identifies a cluster for its lock and its journal. */
 export interface Changed {
   cluster: { name: string; machines?: readonly { name: string }[] }
-  state: { place: Place }
+  state: { providerName: Place }
 }
 
 /**
@@ -44,15 +44,20 @@ export const changing = async <T>(
 
   try {
     for (const { cluster, state } of clusters) {
-      const lock = await takeLock(lockOf(cluster.name, state.place), commandName, () => new Date())
+      const lock = await takeLock(
+        lockOf(cluster.name, state.providerName),
+        commandName,
+        () => new Date(),
+      )
       resources.unshift(lock)
     }
 
     const [{ cluster, state }] = clusters
-    if (!commandsAllowedOnObserved.test(commandName))
-      await requireNotObserved(stateOf(cluster.name, state.place))
+    if (!commandsAllowedOnObserved.test(commandName)) {
+      await requireNotObserved(stateOf(cluster.name, state.providerName))
+    }
 
-    const journal = await openJournal(journalOf(cluster.name, state.place), { listen, emit })
+    const journal = await openJournal(journalOf(cluster.name, state.providerName), { listen, emit })
     resources.unshift({ release: journal.close })
 
     const machines = cluster.machines?.map((machine) => machine.name) ?? []
@@ -60,7 +65,7 @@ export const changing = async <T>(
       type: 'run.started',
       verb: commandName,
       cluster: cluster.name,
-      place: state.place,
+      place: state.providerName,
       machines,
     })
 
@@ -96,11 +101,11 @@ export const onHosts = async <T, O extends CommandOptions>(
 
   // The lock has its own connections, because it is released after the work has closed its
   // connections.
-  const lockFleet = targetOf(cluster, state.place).fleet
+  const lockFleet = targetOf(cluster, state.providerName).fleet
 
   try {
     const hosts = meetingHosts(cluster).map((host) => lockFleet.machine(host.name))
-    const computer = await processLockId(resolve(lockOf(cluster.name, state.place)))
+    const computer = await processLockId(resolve(lockOf(cluster.name, state.providerName)))
     const lock = await takeHostLock(hosts, {
       verb: commandName,
       computer,
@@ -139,7 +144,7 @@ const slowLoginMs = 30_000
  * change the cluster between two of its parts.
  */
 export const withLocks = <Result, Options extends ChangeOptions>(
-  { verb: commandName, intent, outcomeOf: getOutcome }: Command<Result, Options>,
+  { verb: commandName, intent, getOutcome }: Command<Result, Options>,
   target: Target,
   options: Options,
   work: (options: Options & HostsLocked) => Promise<Result>,

@@ -45,8 +45,8 @@ export const change = async <Result, Options extends ChangeOptions>(
       warnOfBaseline(context, plan)
 
       const result = await command.run(context, context.baseline.served ? plan : undefined)
-      await command.warnOfRest?.(context)
-      await compareWithBaseline(context, command.outcomeOf(result).checks)
+      await command.warnOfUnapplied?.(context)
+      await compareWithBaseline(context, command.getOutcome(result).checks)
       return result
     })
   })

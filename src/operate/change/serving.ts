@@ -107,7 +107,7 @@ export const mayRepair = (
  * Lasts longer than an etcd election. A machine that misses one request, or briefly has no leader,
  * needs no repair.
  */
-const retryOptions = { everyMs: 1000, withinMs: 5000, passing: () => true }
+const retryOptions = { everyMs: 1000, withinMs: 5000, isTransient: () => true }
 
 /**
  * Finds out which of the machines have an API server or etcd member that does not serve
@@ -170,7 +170,7 @@ const listNotReadyNodes = async ({ connections }: Session): Promise<string[]> =>
   if (!connections) return []
 
   return connections.anyServer
-    .ask((client) => client.list('/api/v1/nodes', { deadlineMs: queryTimeoutMs }))
+    .request((client) => client.list('/api/v1/nodes', { deadlineMs: queryTimeoutMs }))
     .then(({ items }) =>
       items
         .map(nodeFactsOf)
@@ -256,16 +256,16 @@ export const servingOf = async (
   const direction = versionChange?.back ? 'downgrade' : 'upgrade'
 
   return {
-    holds: skipsPodChecks ? [] : passingPodChecks,
+    passingChecks: skipsPodChecks ? [] : passingPodChecks,
     impaired: cluster.machines.filter(shouldRepairFirst).map((machine) => machine.name),
-    leads: [...new Set([...api.leads, ...virtualIpHolders])],
+    leaders: [...new Set([...api.leads, ...virtualIpHolders])],
     nodesFirst: nodesFirst(
       nodes.map((node) => node.kubeletVersion),
       cluster.kubernetesVersion,
       removesEndpoint(applied?.cluster, cluster),
     ),
     ...(versionChange ? { versionChange: direction } : {}),
-    newEntry: isEndpointNew(session, applied?.cluster, begunClusters(intended)),
+    replacesEndpoint: isEndpointNew(session, applied?.cluster, begunClusters(intended)),
     movedMembers: findMovedMembers(applied?.cluster, cluster),
   }
 }

@@ -18,7 +18,7 @@ const findLastDrilledOutage = async (
   { cluster, state }: Target,
   faults: RegExp,
 ): Promise<KnownOutage | undefined> => {
-  const directory = drillsOf(cluster.name, state.place)
+  const directory = drillsOf(cluster.name, state.providerName)
   const runs = existsSync(directory) ? await readdir(directory) : []
   const reportFiles = runs.map((run) => join(directory, run, 'report.json'))
   const newestFirst = reportFiles.sort().reverse()

@@ -91,7 +91,7 @@ export const renewCertificates = async (
     : await withoutOtherEdits(fileTarget, options.emit)
 
   const edit: KeyEdit = async (pki, emit) => {
-    await renewOldCAs(lifetimes.warnAuthorityMs)(pki, emit)
+    await renewOldCAs(lifetimes.warnCAMs)(pki, emit)
     await renewLeaves(pki, Date.now())
   }
 

@@ -59,7 +59,7 @@ const discover = async ({
 
   if (hosts.length > 0) {
     const { discoverCluster } = await import('../../discover/survey-cluster.js')
-    return discoverCluster({ ...options, hosts, ...(apiDiscovery ? { ofApi: apiDiscovery } : {}) })
+    return discoverCluster({ ...options, hosts, ...(apiDiscovery ? { apiDiscovery } : {}) })
   }
 
   if (!apiDiscovery) return readPaths(paths, cwd, signal)

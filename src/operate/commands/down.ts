@@ -22,8 +22,9 @@ export const down = async (
 ): Promise<{ removed: string[]; ms: number }> => {
   const startedMs = performance.now()
   const name = await resolveLabName(fileOrName, options.emit)
-  if (options.dryRun)
+  if (options.dryRun) {
     throw new DryRun(planOfSteps(name, 'Machines on this computer', await listRemovalSteps(name)))
+  }
 
   const remove = async (): Promise<string[]> => {
     // The host cluster may contain objects of this cluster. They can be removed only while the lab
@@ -32,7 +33,7 @@ export const down = async (
     return removeLab(name, stateRoot())
   }
 
-  const lab = { cluster: { name }, state: { place: 'lab' as const } }
+  const lab = { cluster: { name }, state: { providerName: 'lab' as const } }
   const removed = await changing('down', [lab], options, remove, (machines) => ({
     ok: true,
     changed: machines.length,

@@ -51,7 +51,7 @@ export const drainMachine = async (
     verb: 'machine drain',
     intent: { kind: 'maintenance', machines: [name] },
     run,
-    outcomeOf: ({ evicted }) => ({ changed: evicted.length }),
+    getOutcome: ({ evicted }) => ({ changed: evicted.length }),
   })
 
   return change(command, target, options)
@@ -84,7 +84,7 @@ export const uncordonMachine = async (
     verb: 'machine uncordon',
     intent: { kind: 'operation', machines: [name] },
     run,
-    outcomeOf: (changed) => ({ changed: Number(changed) }),
+    getOutcome: (changed) => ({ changed: Number(changed) }),
   })
 
   return change(command, target, options)

@@ -55,7 +55,7 @@ const inspectMachines = async ({
   cluster,
   fleet,
   lab,
-}: DrillScope): Promise<{ kernels: Kernels } & Pick<HostsNow, 'lacking'>> => {
+}: DrillScope): Promise<{ kernels: Kernels } & Pick<HostsNow, 'missingTools'>> => {
   if (lab) return { kernels: { 'this computer': release() } }
 
   const requiredTools = new Set(faultTable.flatMap(({ tools = [] }) => tools))
@@ -73,7 +73,7 @@ const inspectMachines = async ({
 
   return {
     kernels: Object.fromEntries(machines.map(({ name, kernel }) => [name, kernel])),
-    lacking: Object.fromEntries(machines.map(({ name, tools }) => [name, tools])),
+    missingTools: Object.fromEntries(machines.map(({ name, tools }) => [name, tools])),
   }
 }
 
@@ -139,8 +139,9 @@ export const drillEnvironment = async (
         namespaceRemovalTimeoutMs,
         signal,
       )
-      if (!isRemoved)
+      if (!isRemoved) {
         sink.problem(`Kubernetes has not finished deleting the namespace ${namespace}`)
+      }
     }
 
     return { ...measurement, stop }
@@ -162,7 +163,7 @@ export const drillEnvironment = async (
     timing: session.ctx.timing,
     computer: await readComputerFacts(lab !== undefined),
     kernels,
-    ...(lab ? {} : { hostsNow: readHostState }),
+    ...(lab ? {} : { readHostsState: readHostState }),
     suspendedMs,
     mayHold: hasVirtualIp(cluster) ? balancers(cluster).map((balancer) => balancer.name) : [],
     predict: (spec) => predictFault(spec, cluster, { dnsOnControlPlane: dns.isOnControlPlane }),

@@ -68,7 +68,7 @@ const readComparisonRun = async (
 
 const getNewRunDirectory = ({ cluster, state }: Target): string => {
   const timestamp = new Date().toISOString().slice(0, 19).replace(/:/g, '-')
-  return join(drillsOf(cluster.name, state.place), timestamp)
+  return join(drillsOf(cluster.name, state.providerName), timestamp)
 }
 
 /**
@@ -138,13 +138,13 @@ export const drill = async (file: string | undefined, options: DrillRequest): Pr
     }
   }
 
-  const outcomeOf = ({ complete, problem }: Drilled): Outcome => ({
+  const getOutcome = ({ complete, problem }: Drilled): Outcome => ({
     ok: complete && !problem,
     changed: 0,
   })
 
   const intent = { kind: 'drill', force: options.force === true } as const
-  return change({ verb: 'drill', intent, run, outcomeOf }, target, options)
+  return change({ verb: 'drill', intent, run, getOutcome }, target, options)
 }
 
 const toFaultAccess = ({ cluster, fleet, provider }: Target): ClusterAccess => ({
@@ -156,7 +156,10 @@ const toFaultAccess = ({ cluster, fleet, provider }: Target): ClusterAccess => (
 /** A cluster and, if its control plane is hosted, the nodes of the host cluster. */
 const buildDrillScope = (target: Target): DrillScope => {
   const host = target.cluster.hosted?.host
-  return scopeOf(toFaultAccess(target), host && toFaultAccess(targetOf(host, target.state.place)))
+  return scopeOf(
+    toFaultAccess(target),
+    host && toFaultAccess(targetOf(host, target.state.providerName)),
+  )
 }
 
 /** Two runs in one directory would be evaluated as one. */
@@ -204,7 +207,7 @@ const removeNamespaces = async (
 ): Promise<void> => {
   const { signal, emit } = options
   const names = await withSession(
-    targetOf(cluster, state.place),
+    targetOf(cluster, state.providerName),
     options,
     async ({ connections }) => {
       const client = await connections?.anyServer.ready(10_000, { signal })

@@ -160,7 +160,7 @@ const changeMembers = async <T>(
     verb,
     intent: { kind: 'operation' },
     run: async ({ session }) => work(requireEtcdAccess(await session())),
-    outcomeOf: (result: T): Outcome => ({ changed: countChanges(result) }),
+    getOutcome: (result: T): Outcome => ({ changed: countChanges(result) }),
   })
 
   return change(command, target, options)

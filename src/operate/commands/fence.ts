@@ -50,7 +50,7 @@ export const fenceMachine = async (
     verb: 'machine fence',
     intent,
     run,
-    outcomeOf: () => ({ changed: 1, checks: [] }),
+    getOutcome: () => ({ changed: 1, checks: [] }),
   })
 
   return change(command, target, options)

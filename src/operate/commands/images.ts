@@ -25,7 +25,7 @@ export const withoutParts = ({ parts: _, ...image }: LoadedImage): Omit<LoadedIm
  */
 export const builtTarget = async ({ cluster, state }: Target): Promise<Target | undefined> => {
   const running = await runningFile(state)
-  return running && targetOf(reachedAs(cluster, running), state.place)
+  return running && targetOf(reachedAs(cluster, running), state.providerName)
 }
 
 interface NodeImages {

@@ -72,8 +72,8 @@ export const planLeave = async (file: string, options: CommandOptions): Promise<
     const getHostStatus = async (name: string): Promise<LeavePlan['hosts'][number]['status']> => {
       const owner = await ownerIfReached(fleet.machine(name))
       if (!owner) return 'unreachable'
-      if (!owner.authority) return 'not a member'
-      return caDigests.length === 0 || caDigests.includes(owner.authority)
+      if (!owner.caDigest) return 'not a member'
+      return caDigests.length === 0 || caDigests.includes(owner.caDigest)
         ? 'member'
         : 'of another cluster'
     }
@@ -121,7 +121,7 @@ const requireCAs = async (target: Target): Promise<string[]> => {
   const owners = await Promise.all(
     cluster.machines.map(({ name }) => ownerIfReached(fleet.machine(name))),
   )
-  const index = owners.findIndex((owner) => owner?.authority)
+  const index = owners.findIndex((owner) => owner?.caDigest)
   if (index < 0) return []
 
   throw problemError('cluster-not-known-here', {
@@ -150,7 +150,7 @@ const observeHost = async (
   })
   if (!owner) return { state: 'done' }
 
-  if (owner.authority && !caDigests.includes(owner.authority)) {
+  if (owner.caDigest && !caDigests.includes(owner.caDigest)) {
     const other = owner.name ?? 'another cluster'
     return {
       state: 'blocked',
@@ -266,7 +266,7 @@ export const leave = async (
 
   const intent = { kind: 'removal', confirmation: { typed: confirm } } as const
   const removed = await change(
-    { verb: 'leave', intent, plan, run, outcomeOf: (hosts) => ({ changed: hosts.length }) },
+    { verb: 'leave', intent, plan, run, getOutcome: (hosts) => ({ changed: hosts.length }) },
     target,
     options,
   )

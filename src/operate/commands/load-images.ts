@@ -171,7 +171,7 @@ const changeImages = async (
     }
   }
 
-  const outcomeOf = ({ machines }: ImageChange): Outcome => ({
+  const getOutcome = ({ machines }: ImageChange): Outcome => ({
     ok: machines.every((machine) => !machine.problem),
     changed: machines.filter((machine) => machine.changed).length,
   })
@@ -195,7 +195,7 @@ const changeImages = async (
         intent: { kind: 'operation' },
         plan: async () => plan,
         run: (context) => work(context.options),
-        outcomeOf,
+        getOutcome,
       },
       runningTarget,
       options,
@@ -205,7 +205,7 @@ const changeImages = async (
   // Without a cluster, only the list on this computer changes.
   if (options.dryRun) throw new DryRun(plan)
 
-  return changing(verb, [target], options, () => work(options), outcomeOf)
+  return changing(verb, [target], options, () => work(options), getOutcome)
 }
 
 /** The names of the cluster's own images, in every pinned version. */
@@ -242,7 +242,7 @@ const withoutSystemImages = async (
 const listNodePlatforms = async ({ cluster, provider, state }: Target): Promise<string[]> => {
   if (provider.isLocal) return [ownPlatform()]
 
-  const { fleet } = targetOf(cluster, state.place)
+  const { fleet } = targetOf(cluster, state.providerName)
   const queries = nodes(cluster).map(({ name }) =>
     queryProcessor(fleet.machine(name)).then(
       (architecture) => [`linux/${architecture}`],
@@ -356,7 +356,7 @@ const requireUnused = (
   options: ChangeOptions,
 ): Promise<void> =>
   withSession(
-    targetOf(runningTarget.cluster, runningTarget.state.place),
+    targetOf(runningTarget.cluster, runningTarget.state.providerName),
     options,
     async ({ ctx }) => {
       const api = await ctx.api(5000)
@@ -408,8 +408,9 @@ export const removeImages = async (
     }
 
     const imagesToRemove = images.filter(({ name }) => names.includes(name))
-    if (runningTarget && imagesToRemove.length > 0 && !options.force)
+    if (runningTarget && imagesToRemove.length > 0 && !options.force) {
       await requireUnused(runningTarget, imagesToRemove, lockedOptions)
+    }
     await removeLoaded(directory, names)
     return imagesToRemove
   })

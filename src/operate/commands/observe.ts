@@ -59,7 +59,7 @@ const getAdminCertExpiry = ({ live }: Reach['hosts'][number]): number =>
  */
 const readAdminCredentials = async (
   discovery: Discovery,
-  { hosts, machineOf }: Reach,
+  { hosts, getMachine }: Reach,
   host: string,
 ): Promise<Credentials> => {
   const refusal = (reason: string) => problemError('cluster-not-observable', { host, reason })
@@ -70,7 +70,7 @@ const readAdminCredentials = async (
   if (managedHost) {
     throw problemError('cluster-built-by-quorate', {
       host,
-      cluster: (await ownerOf(machineOf(managedHost))).name ?? 'a cluster',
+      cluster: (await ownerOf(getMachine(managedHost))).name ?? 'a cluster',
     })
   }
 
@@ -89,10 +89,11 @@ const readAdminCredentials = async (
   const [controlPlane] = controlPlanes
     .filter((machine) => textOf(machine, adminKubeconfig))
     .sort((a, b) => getAdminCertExpiry(b) - getAdminCertExpiry(a))
-  if (!controlPlane)
+  if (!controlPlane) {
     throw refusal(`no control plane has ${adminKubeconfig}, so kubeadm has not built it`)
+  }
 
-  const { tls } = await readApiLogin(machineOf(controlPlane), adminKubeconfig)
+  const { tls } = await readApiLogin(getMachine(controlPlane), adminKubeconfig)
   if (!tls.key || getAdminCertExpiry(controlPlane) < Date.now()) {
     throw refusal(
       `${adminKubeconfig} has no valid client certificate; kubeadm certs renew admin.conf`,
@@ -111,7 +112,7 @@ const readAdminCredentials = async (
     throw refusal(`it runs Kubernetes ${version}, and quorate needs 1.27 or later`)
   }
 
-  const etcd = await readEtcdLogin(machineOf(controlPlane), controlPlane)
+  const etcd = await readEtcdLogin(getMachine(controlPlane), controlPlane)
   return { api: tls, ...(etcd ? { etcd } : {}) }
 }
 
@@ -271,7 +272,7 @@ export const rediscover = async (target: Target, options: CommandOptions): Promi
   await saveObservedCluster(state, { cluster, credentials })
   await target.fleet.close()
 
-  return targetOf(cluster, state.place)
+  return targetOf(cluster, state.providerName)
 }
 
 /**

@@ -38,9 +38,9 @@ export const localSnapshot = (
     // Uses separate connections, because the command may not have opened its session yet.
     const scratchTarget = target.provider.isLocal
       ? target
-      : targetOf(target.cluster, target.state.place)
+      : targetOf(target.cluster, target.state.providerName)
     try {
-      const runInScratchDir = await bundlesOf(scratchTarget, { emit, signal, source }).workplace()
+      const runInScratchDir = await bundlesOf(scratchTarget, { emit, signal, source }).getRunner()
       return await runInScratchDir(work)
     } finally {
       if (scratchTarget !== target) await scratchTarget.fleet.close()
@@ -69,8 +69,9 @@ export const targetOfSnapshot = async (
 
   for (const [name, place] of candidates) {
     const isValidName = /^[a-z0-9-]+$/.test(name)
-    if (isValidName && resolve(stateOf(name, place).dir) === stateDir)
+    if (isValidName && resolve(stateOf(name, place).dir) === stateDir) {
       return findTarget(name, emit, place)
+    }
   }
 
   throw problemError('snapshot-needs-cluster', { name: from })
@@ -147,7 +148,7 @@ export const unpackSnapshot = async (
       cluster: cluster.name,
       authority: caDigest(localCa),
       at: at ?? (await readModificationTime(file.from)),
-      place: state.place,
+      place: state.providerName,
       versions: {
         quorate: packageVersion,
         kubernetes: kubernetes ?? applied.cluster.kubernetesVersion,

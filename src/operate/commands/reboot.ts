@@ -246,13 +246,13 @@ export const rebootMachines = async (
     return { cluster: cluster.name, machines: names, clients, checks }
   }
 
-  const outcomeOf = ({ machines, checks }: Omit<Rebooted, 'ms'>): Outcome => ({
+  const getOutcome = ({ machines, checks }: Omit<Rebooted, 'ms'>): Outcome => ({
     changed: machines.length,
     checks,
   })
 
   const result = await change(
-    { ...proposal, verb: 'machine reboot', run, outcomeOf },
+    { ...proposal, verb: 'machine reboot', run, getOutcome },
     proposal.target,
     withForcePermissions(options, request),
   )

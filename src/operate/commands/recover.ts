@@ -131,7 +131,7 @@ export const validateRemains = async (
       verb: 'recover',
       intent: { kind: 'apply', file },
       run,
-      outcomeOf: () => ({ changed: 0, checks: [] }),
+      getOutcome: () => ({ changed: 0, checks: [] }),
     },
     target,
     options,

@@ -129,8 +129,8 @@ export const restore = async (
     ],
     plan: async (context) => planRounds(context, await buildScope(context)),
     run,
-    warnOfRest: isTestRestore ? undefined : warnOfOtherAddons,
-    outcomeOf: outcomeOfApply,
+    warnOfUnapplied: isTestRestore ? undefined : warnOfOtherAddons,
+    getOutcome: outcomeOfApply,
   }
 
   try {

@@ -116,7 +116,7 @@ export const planRotation = async (
 
 /** Nodes that quorate does not manage would keep the previous CA and lose access. */
 const validateNoUnmanagedNodes = async ({ cluster, connections }: Session): Promise<Problem[]> => {
-  const nodes = await connections?.anyServer.ask((client) => client.list('/api/v1/nodes'))
+  const nodes = await connections?.anyServer.request((client) => client.list('/api/v1/nodes'))
   const nodeNames = nodes?.items.map((node) => node.metadata.name) ?? []
   const unmanagedNodes = nodeNames.filter(
     (name) => !cluster.machines.some((machine) => machine.name === name),
@@ -242,7 +242,7 @@ export const rotateCAs = async (
 
   const validate = async ({ baseline, session: getSession }: Context): Promise<Problem[]> => {
     if (isResuming) {
-      return baseline.absent.map((name) => asProblem(baseline.unanswered.get(name), name))
+      return baseline.absent.map((name) => asProblem(baseline.connectionErrors.get(name), name))
     }
     if (baseline.checks.length === 0 || failuresOf(baseline).length > 0) return []
 
@@ -257,8 +257,10 @@ export const rotateCAs = async (
 
   const areOldKeysUnused = async ({ options: lockedOptions }: Context): Promise<boolean> => {
     const rotation = (await unfinishedRotation(state.pki)) ?? {}
-    tokensInUse = await withSession(targetOf(cluster, state.place), lockedOptions, (session) =>
-      checkOldKeyUsage(session, rotation),
+    tokensInUse = await withSession(
+      targetOf(cluster, state.providerName),
+      lockedOptions,
+      (session) => checkOldKeyUsage(session, rotation),
     )
 
     return tokensInUse === undefined

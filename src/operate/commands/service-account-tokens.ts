@@ -70,10 +70,10 @@ export const tokensSignedBy = async (
   const tokenSelector = { fieldSelector: 'type=kubernetes.io/service-account-token' }
   const { anyServer } = connections
   const [pods, secrets] = await Promise.all([
-    anyServer.ask((client, signal) =>
+    anyServer.request((client, signal) =>
       client.list<Pod>('/api/v1/pods', { ...callOptions, signal, metadataOnly: true }),
     ),
-    anyServer.ask((client, signal) =>
+    anyServer.request((client, signal) =>
       client.list<TokenSecret>('/api/v1/secrets', { ...callOptions, ...tokenSelector, signal }),
     ),
   ])

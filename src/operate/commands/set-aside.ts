@@ -91,7 +91,7 @@ export const pruneSetAside = async (
     verb: 'set-aside prune',
     intent,
     run,
-    outcomeOf: (deletedItems) => ({ changed: deletedItems.length }),
+    getOutcome: (deletedItems) => ({ changed: deletedItems.length }),
   })
 
   return change(command, target, options)

@@ -97,7 +97,7 @@ const prepareUpgrade = async (file: string, request: UpgradeRequest): Promise<Pr
 
   return {
     versions,
-    target: targetOf(editedFile.cluster, target.state.place),
+    target: targetOf(editedFile.cluster, target.state.providerName),
     inFile: cluster,
     save: editedFile.save,
   }

@@ -21,7 +21,7 @@ export const proposalToApply = (
     return runValidations(allValidations, context, scope.dataLost)
   },
   plan: (context) => planRounds(context, scope),
-  warnOfRest: scope.addons === 'all' ? undefined : warnOfOtherAddons,
+  warnOfUnapplied: scope.addons === 'all' ? undefined : warnOfOtherAddons,
 })
 
 export const outcomeOfApply = ({
@@ -47,5 +47,5 @@ export const applying = (
     await notePinnedClients(context)
     return result
   },
-  outcomeOf: outcomeOfApply,
+  getOutcome: outcomeOfApply,
 })

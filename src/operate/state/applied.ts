@@ -270,7 +270,7 @@ const buildNextChange = (
  * records with the next change.
  */
 const writeToHosts = async (
-  { cluster, fleet, state: { place: providerName } }: Recorded,
+  { cluster, fleet, state: { providerName } }: Recorded,
   files: readonly FileSpec[],
   { waitForAll = false }: { waitForAll?: boolean } = {},
 ): Promise<void> => {
@@ -318,7 +318,9 @@ export const recordIntended = async (session: Recorded): Promise<void> => {
   if (change !== unfinished) await keepIntended(state, change)
 
   // Only this computer changes a lab, and its machines may not run yet.
-  if (state.place === 'hosts') await writeToHosts(session, [renderRecordFile(intendedPath, change)])
+  if (state.providerName === 'hosts') {
+    await writeToHosts(session, [renderRecordFile(intendedPath, change)])
+  }
 }
 
 /**
@@ -338,7 +340,7 @@ export const recordRestoreStage = async (
   const record = { ...change, ...(restore ? { restore } : {}) }
 
   await keepIntended(state, record)
-  if (state.place === 'hosts') {
+  if (state.providerName === 'hosts') {
     await writeToHosts(session, [renderRecordFile(intendedPath, record)], { waitForAll: true })
   }
 }

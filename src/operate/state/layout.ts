@@ -6,7 +6,7 @@ export type Place = 'lab' | 'hosts'
 
 /** The paths of one cluster's local state. */
 export interface StateDir {
-  place: Place
+  providerName: Place
   dir: string
   pki: string
   kubeconfig: string
@@ -35,7 +35,7 @@ export const stateIn = (root: string, cluster: string, providerName: Place): Sta
       : join(root, 'clusters', cluster)
 
   return {
-    place: providerName,
+    providerName,
     dir,
     pki: join(dir, 'pki'),
     kubeconfig: join(dir, 'kubeconfig'),

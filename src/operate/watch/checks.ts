@@ -74,7 +74,7 @@ export const evaluate = (
     if (!needs.every(isWatched)) {
       return {
         id: check.id,
-        claim: check.claim,
+        claim: check.description,
         verdict: 'NotApplicable',
         evidence: 'it reads all data, so only quorate check tests it',
       }

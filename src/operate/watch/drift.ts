@@ -9,8 +9,8 @@ import { proposalToApply } from '../reconcile/apply.js'
 import { lockOf, type StateDir } from '../state/state.js'
 
 /** Whether a local process is changing or drilling the cluster. Only reads the lock. */
-export const isChanging = async (cluster: string, { place }: StateDir): Promise<boolean> => {
-  const owner = await readFile(lockOf(cluster, place), 'utf8').then(
+export const isChanging = async (cluster: string, { providerName }: StateDir): Promise<boolean> => {
+  const owner = await readFile(lockOf(cluster, providerName), 'utf8').then(
     parseOwner,
     fallBackTo(undefined),
   )
@@ -56,11 +56,11 @@ export const driftIn = (plan: Plan): Pick<Drift, 'steps' | 'edits' | 'first'> | 
  */
 export const findDrift = async (
   file: string | undefined,
-  { place }: StateDir,
+  { providerName }: StateDir,
   signal: AbortSignal,
 ): Promise<ReturnType<typeof driftIn>> => {
   const emit = (): void => {}
-  const target = await findTarget(file, emit, place)
+  const target = await findTarget(file, emit, providerName)
   const { validate: _, ...proposal } = proposalToApply(
     { file, version: 'newer', leaving: 'any' },
     { addons: 'all' },

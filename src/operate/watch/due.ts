@@ -34,7 +34,7 @@ const listExpiries = (
     const earliest = byExpiry.find((certificate) => certificate.isAuthority === isCA)
     if (!earliest) continue
 
-    const warningPeriodMs = isCA ? lifetimes.warnAuthorityMs : lifetimes.renewMs
+    const warningPeriodMs = isCA ? lifetimes.warnCAMs : lifetimes.renewMs
     expiries.push({
       kind,
       what: `${earliest.path} on ${earliest.machine}`,
@@ -56,13 +56,13 @@ const listBackupTasks = (
   const schedules = backupFacts.filter(({ sinceMs }) => sinceMs !== undefined)
   if (!backup || schedules.length === 0) return []
 
-  const findLatest = (field: 'sinceMs' | 'newestMs' | 'provenMs'): number => {
+  const findLatest = (field: 'sinceMs' | 'newestMs' | 'testRestoreMs'): number => {
     const times = schedules.map((schedule) => schedule[field] ?? 0)
     return Math.max(0, ...times.filter((ms) => ms <= nowMs + clockSkewToleranceMs))
   }
 
   const newestMs = findLatest('newestMs')
-  const verifiedMs = findLatest('provenMs')
+  const verifiedMs = findLatest('testRestoreMs')
   const dueMs = (newestMs || findLatest('sinceMs')) + backup.everyHours * hourMs
 
   // The control planes check once an hour whether a backup is due.

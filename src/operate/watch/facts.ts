@@ -64,8 +64,9 @@ export const learn = (
   nowMs: number,
 ): Fact => {
   const failure = observation.unseen?.[part]
-  if (failure === undefined)
+  if (failure === undefined) {
     return { last: { sight: observation, seen: seenAt(nowMs, intervalsMs[part]) } }
+  }
   if (!previous?.last) return { failure }
 
   const { seen } = previous.last

@@ -103,7 +103,7 @@ export const partJobs = async ({
 
 /** Finds when the last drill that has a report finished. */
 const findLastDrillMs = async ({ cluster, state }: Session): Promise<number | undefined> => {
-  const directory = drillsOf(cluster.name, state.place)
+  const directory = drillsOf(cluster.name, state.providerName)
   const runs = existsSync(directory) ? await readdir(directory) : []
   const reports = runs.map((run) => join(directory, run, 'report.json'))
   const lastReport = reports.sort().findLast((path) => existsSync(path))

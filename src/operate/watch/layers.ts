@@ -76,7 +76,7 @@ const buildBalancerLayer = (
   nowMs: number,
 ) => {
   const balancerFunction = functions.find(({ name }) => name === 'balancer')
-  const names = balancerFunction?.providers(cluster).map(({ name }) => name) ?? []
+  const names = balancerFunction?.listMachines(cluster).map(({ name }) => name) ?? []
   const lastPoll = facts.balancers?.last
   const isEvaluated = checks.some(
     ({ id, verdict }) => id === 'virtual-ip/standby' && verdict !== 'NotApplicable',
@@ -99,12 +99,14 @@ const buildBalancerLayer = (
       .length
   }
 
-  const servingCount = countPassing(balancerFunction.claims)
-  const neededCount = balancerFunction.least(names.length, cluster)
+  const servingCount = countPassing(balancerFunction.checkIds)
+  const neededCount = balancerFunction.minAvailable(names.length, cluster)
   const layer = buildLayer('balancer', lastPoll.seen, names.length, servingCount, neededCount)
 
   // Where load balancers vote, one that cannot take over still counts towards the majority.
-  const voterCount = countPassing(balancerFunction.idleBy?.(cluster) ?? balancerFunction.claims)
+  const voterCount = countPassing(
+    balancerFunction.getIdleCheckIds?.(cluster) ?? balancerFunction.checkIds,
+  )
   return [{ ...layer, survives: Math.min(voterCount - neededCount, servingCount - 1) }]
 }
 

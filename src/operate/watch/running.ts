@@ -20,7 +20,7 @@ export const runningTarget = async (desired: Cluster, state: StateDir): Promise<
     : (await readObserved(state))?.cluster
   if (!cluster) throw problemError('cluster-not-built', { cluster: desired.name })
 
-  return targetOf(cluster, state.place)
+  return targetOf(cluster, state.providerName)
 }
 
 const getModifiedMs = (path: string): number | undefined => {

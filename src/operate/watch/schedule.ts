@@ -7,7 +7,7 @@ export interface Job {
 
 export interface Schedule {
   /** Reports a change in the cluster. Jobs then run sooner, as other facts may have changed too. */
-  stir(): void
+  notifyChange(): void
 }
 
 /**
@@ -54,7 +54,7 @@ export const startSchedule = (jobs: readonly Job[], signal: AbortSignal): Schedu
   }
 
   return {
-    stir: () => {
+    notifyChange: () => {
       lastChangeMs = performance.now()
       for (const job of jobs) scheduleNextRun(job)
     },

@@ -110,7 +110,7 @@ class ClusterWatcher implements Watcher {
     const hasChanged = fingerprint !== this.#last.fingerprint
     this.#last = { ...result, fingerprint }
 
-    if (hasChanged && speedUpPolls) this.#connection?.schedule.stir()
+    if (hasChanged && speedUpPolls) this.#connection?.schedule.notifyChange()
     if (hasChanged || alwaysNotify) {
       for (const listener of this.#listeners) listener(result.snapshot)
     }
@@ -203,7 +203,7 @@ class ClusterWatcher implements Watcher {
     const stopPrevious = this.#stopFollowing
     this.#stopFollowing =
       cache.holders &&
-      followHolders(targetOf(cluster, this.state.place), cache.holders, () =>
+      followHolders(targetOf(cluster, this.state.providerName), cache.holders, () =>
         this.#onHolderReport(),
       )
     await stopPrevious?.()

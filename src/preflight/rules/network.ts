@@ -61,12 +61,12 @@ export const address: Rule = (subject) => {
  * package server.
  */
 export const nameServers: Rule = (subject) => {
-  const { container, missingPrograms, nameServers: servers, unresolved } = subject.facts
+  const { container, missingBinaries, nameServers: servers, unresolved } = subject.facts
   if (unresolved) {
     return [
       error(subject, 'name-not-resolved', {
         name: unresolved,
-        programs: missingPrograms.join(', '),
+        programs: missingBinaries.join(', '),
       }),
     ]
   }

@@ -64,7 +64,7 @@ const packagesByTool: Readonly<Record<'apt' | 'dnf', Readonly<Record<string, str
 }
 
 export const firstPrograms: Rule = (subject) => {
-  const { lacks: missingTools, packageManager } = subject.facts
+  const { missingTools, packageManager } = subject.facts
   if (missingTools.length === 0 || packageManager === 'none') return []
 
   const packages = [

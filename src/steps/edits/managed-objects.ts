@@ -21,7 +21,7 @@ import {
 } from './object-record.js'
 import { setAsideObjects } from './set-aside.js'
 
-type Client = Pick<KubernetesClient, 'find' | 'pathOf' | 'apply'>
+type Client = Pick<KubernetesClient, 'find' | 'getObjectPath' | 'apply'>
 
 /** The Kubernetes objects that one step manages. */
 export interface ObjectSet {
@@ -33,7 +33,7 @@ export interface ObjectSet {
   /** Returns a live object as it will be once the step has taken it over from another add-on. */
   asTakenOver?: (live: KubernetesObject) => Promise<KubernetesObject>
   /** Returns the cluster file field with which the user could make the same edit. */
-  fieldOf?: (name: string, path: string) => string | undefined
+  findClusterFileField?: (name: string, path: string) => string | undefined
 }
 
 /** The result of comparing the desired, live and last applied versions of one object. */
@@ -105,7 +105,7 @@ const findEditedFields = ({ desired, live, written }: ObjectVersions): FieldPath
 
 const reviewObject = (
   versions: ObjectVersions,
-  { fieldOf }: ObjectSet,
+  { findClusterFileField }: ObjectSet,
   overwrite: boolean,
 ): Pick<ObjectReview, 'applied' | 'edits'> => {
   const { desired, live, written } = versions
@@ -121,7 +121,9 @@ const reviewObject = (
   const describeEdit = (paths: readonly FieldPath[]): Omit<Edit, 'kept'> => {
     const name = nameOf(desired)
     const original = withValues(live, paths, (path) => valueAt(written ?? desired, path))
-    const [field] = paths.flatMap((path) => fieldOf?.(name, formatFieldPath(path)) ?? [])
+    const [field] = paths.flatMap(
+      (path) => findClusterFileField?.(name, formatFieldPath(path)) ?? [],
+    )
 
     return { of: name, lines: objectLines(original, live), ...(field ? { field } : {}) }
   }
@@ -139,7 +141,7 @@ export const findObject = async (
   object: KubernetesObject,
 ): Promise<KubernetesObject | undefined> => {
   try {
-    return await client.find(await client.pathOf(object))
+    return await client.find(await client.getObjectPath(object))
   } catch (error) {
     // The object's kind does not exist yet.
     if (error instanceof ApiError && error.status === 404) return discardError(error)

@@ -178,8 +178,9 @@ export const onTrial = (work: StepWork, path: string): StepWork => {
       }
 
       const regressions = await harmSince(ctx, machine, record.baseline)
-      if (regressions.length > 0)
+      if (regressions.length > 0) {
         await rollBackAndFail(ctx, machine, path, record, regressions.join('; '))
+      }
 
       await close(ctx, machine, path)
       if (record.baseline.unreached?.length === 0) verifiedChanges.add(change)

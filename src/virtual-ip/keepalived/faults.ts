@@ -3,7 +3,7 @@ import type { Faults } from '../faults.js'
 const target = { component: 'keepalived', program: 'keepalived', unit: 'keepalived.service' }
 
 export const faults: Faults = {
-  programs: [
+  processes: [
     {
       id: 'keepalived-kill',
       title: 'keepalived killed on the virtual IP holder',

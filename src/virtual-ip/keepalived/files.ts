@@ -56,7 +56,7 @@ export const files: ManagerFiles = {
     renderKeepalivedDropIn(proxyIn(cluster), timing, options),
   ],
   configs: { 'keepalived.service': keepalivedConfigPath },
-  programs: { 'keepalived.service': '/usr/sbin/keepalived' },
+  binaries: { 'keepalived.service': '/usr/sbin/keepalived' },
   helpers: [],
   inNetworkUnit: ['keepalived.service'],
 }

@@ -1,7 +1,7 @@
 import type { Packages } from '../packages.js'
 
 export const packages: Packages = {
-  programs: ['/usr/sbin/keepalived'],
+  binaries: ['/usr/sbin/keepalived'],
   names: ['keepalived'],
   sources: [],
   unusedUnits: [],

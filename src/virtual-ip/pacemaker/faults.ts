@@ -7,7 +7,7 @@ const pacemaker = { component: 'Pacemaker', program: 'pacemaker*', unit: pacemak
 const packets = `udp dport ${corosyncPort}`
 
 export const faults: Faults = {
-  programs: [
+  processes: [
     {
       id: 'corosync-kill',
       title: 'Corosync killed on the virtual IP holder',

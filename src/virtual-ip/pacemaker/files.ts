@@ -69,13 +69,8 @@ Nice=-20
 ${oomScoreLine}`
 
 const renderSettings = (cluster: Cluster, timing: Timing): string => {
-  const {
-    lookMs: pollIntervalMs,
-    leaseMs,
-    marginMs,
-    consensusMs,
-    outsiderConsensusMs,
-  } = pacemakerTimes(timing)
+  const { pollIntervalMs, leaseMs, marginMs, consensusMs, outsiderConsensusMs } =
+    pacemakerTimes(timing)
   return `# Written by quorate.
 addresses='${entryAddresses(cluster).join(' ')}'
 look_ms=${pollIntervalMs}
@@ -160,7 +155,7 @@ export const files: ManagerFiles = {
     ]
   },
   configs: { [corosyncUnit]: corosyncConfigPath, [pacemakerUnit]: dropInPath(pacemakerUnit) },
-  programs: { [corosyncUnit]: '/usr/sbin/corosync', [pacemakerUnit]: '/usr/sbin/pacemakerd' },
+  binaries: { [corosyncUnit]: '/usr/sbin/corosync', [pacemakerUnit]: '/usr/sbin/pacemakerd' },
   helpers,
   inNetworkUnit: [],
 }

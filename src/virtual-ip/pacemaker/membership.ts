@@ -99,8 +99,9 @@ export const nextMove = (
   if (!leaving) return undefined
 
   const keepsQuorum = leaving.votes === 0 || presentVotes - 1 >= quorumSize(voters.length)
-  if (keepsQuorum)
+  if (keepsQuorum) {
     return { kind: 'stop', member: leaving, reason: `${leaving.name} is still a member` }
+  }
 
   return {
     kind: 'stuck',

@@ -23,11 +23,11 @@ const handOver = (): Span =>
  * runs while Pacemaker decides.
  */
 const holderLost = (timing: Timing): Span => {
-  const { tokenMs, consensusMs, marginMs, lookMs } = pacemakerTimes(timing)
+  const { tokenMs, consensusMs, marginMs, pollIntervalMs } = pacemakerTimes(timing)
   const excludedMs = tokenMs + consensusMs
   return span(
     excludedMs + marginMs,
-    excludedMs + Math.max(marginMs, decisionMs + lookMs) + startMs,
+    excludedMs + Math.max(marginMs, decisionMs + pollIntervalMs) + startMs,
     `token of ${tokenMs} ms, consensus of ${consensusMs} ms, then ${marginMs} ms for the holder to let go`,
   )
 }
@@ -50,10 +50,10 @@ const pairCut = (timing: Timing): Span =>
 
 /** The address is removed at once. The others notice at once too, because Corosync tells them. */
 const resourcesKilled = (timing: Timing): Span => {
-  const { lookMs, marginMs } = pacemakerTimes(timing)
+  const { pollIntervalMs, marginMs } = pacemakerTimes(timing)
   return span(
-    lookMs,
-    Math.max(marginMs, decisionMs + lookMs) + startMs + lookMs,
+    pollIntervalMs,
+    Math.max(marginMs, decisionMs + pollIntervalMs) + startMs + pollIntervalMs,
     'the holder leaves Corosync, and the others have to decide',
   )
 }

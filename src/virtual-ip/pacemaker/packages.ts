@@ -1,7 +1,7 @@
 import type { Packages } from '../packages.js'
 
 export const packages: Packages = {
-  programs: [
+  binaries: [
     '/usr/sbin/corosync',
     '/usr/sbin/pacemakerd',
     '/usr/sbin/cibadmin',

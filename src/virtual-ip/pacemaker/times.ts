@@ -13,7 +13,7 @@ export interface PacemakerTimes {
    */
   outsiderConsensusMs: number
   /** How often the holder tests whether the token still arrives. */
-  lookMs: number
+  pollIntervalMs: number
   /**
    * The holder removes the address if it has seen no token for this time. Longer than the pause
    * that the loss of a standby causes.
@@ -45,7 +45,7 @@ const tokenTimeoutsMs: Readonly<Record<Timing['name'], number>> = {
   'wide-area': 6000,
 }
 
-const lookMs = 500
+const pollIntervalMs = 500
 /** For the messages that install a new membership. */
 const installMs = 300
 
@@ -57,14 +57,14 @@ const installMs = 300
 export const pacemakerTimes = ({ name }: Pick<Timing, 'name'>): PacemakerTimes => {
   const tokenMs = tokenTimeoutsMs[name]
   const consensusMs = (tokenMs * 6) / 5
-  const leaseMs = tokenMs + consensusMs + installMs + lookMs
-  const marginMs = lookMs + leaseMs - consensusMs
+  const leaseMs = tokenMs + consensusMs + installMs + pollIntervalMs
+  const marginMs = pollIntervalMs + leaseMs - consensusMs
 
   return {
     tokenMs,
     consensusMs,
     outsiderConsensusMs: 5 * consensusMs,
-    lookMs,
+    pollIntervalMs,
     leaseMs,
     marginMs,
     restartMs: tokenMs + consensusMs + marginMs,

@@ -29,7 +29,7 @@ const reportOf = ({ programs = {}, ...more } = {}) =>
   evaluateCis({
     cluster: demo,
     ca: '',
-    programs: { ...Object.fromEntries(names.map((name) => [name, []])), ...programs },
+    components: { ...Object.fromEntries(names.map((name) => [name, []])), ...programs },
     files: [],
     kubelets: [],
     secrets: on({ secretbox: 1 }, 'etcd'),

@@ -280,7 +280,7 @@ export const healthyLive = (cluster: Cluster = demo): Live => ({
   certificates: controlPlanes(cluster).map((machine) => ({
     machine: machine.name,
     notAfterMs: Date.parse('2027-11-01T00:00:00Z'),
-    endsWithAuthority: false,
+    expiresWithCA: false,
     names: ['kubernetes', cluster.endpoint.address, machine.address],
   })),
   certificateFiles: nodes(cluster).flatMap(({ name: machine }) => [

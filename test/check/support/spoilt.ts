@@ -837,7 +837,7 @@ export const spoilt: readonly Spoilt[] = [
   ).flatMap(([what, check, code]) => [
     falseWhen(check, code, 'one does not', 'w-2', /w-2: .*: i\/o timeout/, (_, live) => {
       for (const probe of live.probes ?? []) {
-        if (probe.what === what && probe.node === 'w-2') {
+        if (probe.targetKind === what && probe.node === 'w-2') {
           Object.assign(probe, { ok: false, detail: 'i/o timeout' })
         }
       }

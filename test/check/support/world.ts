@@ -310,7 +310,9 @@ export class World {
     const host = query.get('host') ?? ''
     const what =
       host === 'kubernetes.default' ? 'name' : host === 'probe.quorate-system' ? 'service' : 'pod'
-    const desired = this.live.probes?.find((probe) => probe.node === node && probe.what === what)
+    const desired = this.live.probes?.find(
+      (probe) => probe.node === node && probe.targetKind === what,
+    )
     if (!desired?.ok) return [200, { errors: [desired?.detail ?? 'i/o timeout'] }]
     if (what === 'name') {
       return [200, { responses: ['Client sent an HTTP request to an HTTPS server.\n'] }]

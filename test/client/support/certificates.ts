@@ -9,7 +9,7 @@ export class TestCa {
   private constructor(private readonly root: KeyPair) {}
 
   static async make(days = 1): Promise<TestCa> {
-    return new TestCa(await makeCa('test CA', Date.now() + days * day - lifetimes.authorityMs))
+    return new TestCa(await makeCa('test CA', Date.now() + days * day - lifetimes.caMs))
   }
 
   get ca(): string {

@@ -32,7 +32,7 @@ describe('the answer of the page', () => {
     ['a layer that was never seen', changed((one) => one.layers.pop()), 'Unknown', undefined],
   ])('for %s', (_, snapshot, word, remedy) => {
     const response = answerOf(snapshot, { nowMs: Date.now(), lost: false })
-    expect([response.word, response.remedy]).toEqual([word, remedy])
+    expect([response.word, response.hint]).toEqual([word, remedy])
   })
 })
 

@@ -288,7 +288,7 @@ export class ModelCluster {
         return node
       },
       delete: async (path: string) => this.pods.delete(path.split('/').at(-1) ?? ''),
-      pathOf: async ({ apiVersion, kind, metadata }: KubernetesObject) =>
+      getObjectPath: async ({ apiVersion, kind, metadata }: KubernetesObject) =>
         `${collectionPath(apiVersion, knownResource(apiVersion, kind) ?? { plural: 'replicasets', namespaced: true }, 'default')}/${metadata.name}`,
       raw: async (_method: string, path: string) => this.#evict(path.split('/').at(-2) ?? ''),
     }

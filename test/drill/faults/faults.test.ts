@@ -40,7 +40,7 @@ interface Case {
 /** The files of each fault in every example cluster. */
 const cases: Case[] = [...examples, ['named', named]].flatMap(([file, cluster]) =>
   faultTable.flatMap((spec) => {
-    if (spec.mechanism.kind !== 'script' || !spec.requires.holds(cluster)) return []
+    if (spec.mechanism.kind !== 'script' || !spec.requires.isMet(cluster)) return []
 
     const { machines } = findVictims(spec.victim, cluster, rolesOf(cluster), randomOf(1))
     return machines.map((machine) => {
@@ -92,11 +92,11 @@ describe('the table of faults', () => {
       expect(spec.holdMs).toBeGreaterThanOrEqual(3000)
       expect(spec.settleMs).toBeGreaterThan(0)
 
-      if (spec.expects.claimSeen) {
-        expect(checks.map((check) => check.id)).toContain(spec.expects.claimSeen)
+      if (spec.expects.detectedByCheck) {
+        expect(checks.map((check) => check.id)).toContain(spec.expects.detectedByCheck)
       }
 
-      const applicable = [...examples.values(), named].filter(spec.requires.holds)
+      const applicable = [...examples.values(), named].filter(spec.requires.isMet)
       expect(applicable.length).toBeGreaterThan(0)
 
       for (const cluster of applicable) {

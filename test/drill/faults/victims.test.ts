@@ -105,7 +105,7 @@ describe('victims', () => {
 
   it('are machines of the cluster, each once, for every cluster and fault', () => {
     for (const cluster of examples.values()) {
-      for (const spec of faultTable.filter((fault) => fault.requires.holds(cluster))) {
+      for (const spec of faultTable.filter((fault) => fault.requires.isMet(cluster))) {
         const some = cluster.machines[0]?.name ?? ''
         const own: Roles = {
           etcdLeader: some,

@@ -52,7 +52,7 @@ it('uses the highest term to find the etcd leader', () => {
     memberId: string,
     leaderId: string,
     term: number,
-  ): void => record.see({ machine, atMs, answered: true, memberId, leaderId, term })
+  ): void => record.see({ machine, atMs, responded: true, memberId, leaderId, term })
 
   see('cp-1', 0, 'a', 'a', 5)
   see('cp-2', 10, 'b', 'a', 5)
@@ -62,7 +62,7 @@ it('uses the highest term to find the etcd leader', () => {
   see('cp-2', 400, 'b', '0', 6)
   see('cp-1', 420, 'a', 'a', 5)
   see('cp-2', 600, 'b', 'c', 6)
-  record.see({ machine: 'cp-1', atMs: 620, answered: false })
+  record.see({ machine: 'cp-1', atMs: 620, responded: false })
   see('cp-3', 640, 'c', 'c', 6)
 
   expect(record.held).toEqual([

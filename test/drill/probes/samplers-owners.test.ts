@@ -42,10 +42,10 @@ it('sums up gaps and overlaps of several machines', () => {
 
 it('converts the clock of a machine with the tightest limit', () => {
   const clock = new MachineClock(false, 4)
-  clock.heard(100, true, 5110)
-  clock.heard(200, false, 5203)
-  clock.heard(300, false, 5340)
+  clock.observe(100, true, 5110)
+  clock.observe(200, false, 5203)
+  clock.observe(300, false, 5340)
 
-  expect(clock.toOurs(1000)).toBe(1000 + 5003 - 2)
+  expect(clock.toLocal(1000)).toBe(1000 + 5003 - 2)
   expect(clock.uncertaintyMs).toBe(2)
 })

@@ -32,7 +32,7 @@ beforeEach(async () => {
   watcher = new Watcher({
     name: 'cp-1',
     server,
-    patience: { ...defaultDeadlines, connectMs: neverMs, pingMs: neverMs },
+    timeouts: { ...defaultDeadlines, connectMs: neverMs, pingMs: neverMs },
     totalMs: neverMs,
     namespace: 'drill',
     onEvent,

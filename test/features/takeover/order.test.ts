@@ -21,8 +21,8 @@ const ordered = (cluster, needs): Slot[] => {
   return rollOut(cluster, slots, {
     interrupts,
     impaired: [],
-    leads: [],
-    newEntry: false,
+    leaders: [],
+    replacesEndpoint: false,
     movedMembers: [],
   }).slots
 }

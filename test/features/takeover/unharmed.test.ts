@@ -107,8 +107,8 @@ it('the kubelets of many workers restart one after another', () => {
   const { batches } = rollOut(cluster, expand(cluster, bootstrap), {
     interrupts,
     impaired: [],
-    leads: [],
-    newEntry: false,
+    leaders: [],
+    replacesEndpoint: false,
     movedMembers: [],
   })
 

@@ -31,7 +31,7 @@ it('looks at once after a change, and then doubles the pauses', async () => {
   const job = noting(60)
   const schedule = startSchedule([job], never)
   await pass(30)
-  schedule.stir()
+  schedule.notifyChange()
   await pass(220)
 
   expect(job.starts).toEqual([0, 30, 36, 42, 54, 78, 126, 186, 246])
@@ -41,7 +41,7 @@ it('repeats a look that was under way during a change', async () => {
   const job = noting(60, 2)
   const schedule = startSchedule([job], never)
   await pass(1)
-  schedule.stir()
+  schedule.notifyChange()
   await pass(8)
 
   expect(job.starts).toEqual([0, 8])
@@ -51,7 +51,7 @@ it('runs a job at most ten times as often in a cluster that changes all the time
   const job = noting(600)
   const schedule = startSchedule([job], never)
   for (let second = 0; second < 200; second++) {
-    schedule.stir()
+    schedule.notifyChange()
     await pass(1)
   }
 
@@ -63,7 +63,7 @@ it('leaves no timer after its end, even if a job was running', async () => {
   const schedule = startSchedule(jobs, stop.signal)
   await pass(1)
   stop.abort()
-  schedule.stir()
+  schedule.notifyChange()
   await pass(3)
 
   expect(vi.getTimerCount()).toBe(0)

@@ -185,7 +185,7 @@ describe('a snapshot', () => {
           machine: 'cp-1',
           sinceMs: 1,
           newestMs: nowMs - dayMs,
-          provenMs: nowMs - dayMs,
+          testRestoreMs: nowMs - dayMs,
           outcome: 'ok',
         },
       ],

@@ -129,8 +129,9 @@ export const queryReadyz = (
     ]
   }
 
-  if (!refusal)
+  if (!refusal) {
     return [confirmReadyz('haproxy/no-readiness'), ...addReadyzCheck('status 200', tlsLine)]
+  }
 
   const offersCertificate = !serversOf(section).some(({ options }) => options.has('ssl'))
   return [

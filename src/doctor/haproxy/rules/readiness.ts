@@ -239,10 +239,12 @@ const healthz = backendRule(
     const check = listChecks(backend).find(({ path = '' }) =>
       /^\/(healthz|livez|version)\b/.test(path),
     )
-    if (!check?.request || !check.isDirect || findCheckFailure(site, backend, check))
+    if (!check?.request || !check.isDirect || findCheckFailure(site, backend, check)) {
       return undefined
-    if (ignoresReadiness(check, refusalBy(site, backend, check.path) !== undefined))
+    }
+    if (ignoresReadiness(check, refusalBy(site, backend, check.path) !== undefined)) {
       return undefined
+    }
 
     const refusal = refusalBy(site, backend)
     const { request } = check

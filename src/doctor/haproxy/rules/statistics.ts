@@ -25,8 +25,9 @@ const openAdmin: Rule = {
         ]
 
         const isExposed = listenersOf(page).some(({ address }) => address && !isLoopback(address))
-        if (!adminLine || !isExposed || accessControls.some((prefix) => setting(page, ...prefix)))
+        if (!adminLine || !isExposed || accessControls.some((prefix) => setting(page, ...prefix))) {
           continue
+        }
 
         yield {
           host: file.host,

@@ -23,7 +23,7 @@ const scriptByAction = {
 } as const
 
 const buildManagerProcessFaults = (manager: VirtualIpManager): FaultSpec[] =>
-  manager.faults.programs.map((fault) => {
+  manager.faults.processes.map((fault) => {
     const { id, title, description, predicted, how: action, component, program, unit } = fault
     const { observedAs } = manager.faults
     const buildCondition = action === 'stop' ? withService : withRestart

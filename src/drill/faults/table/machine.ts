@@ -67,7 +67,7 @@ const defineMachineFault = ({ kind, expects, ...rest }: MachineFaultDefinition):
   // A host can reboot itself. Cutting its power or freezing it requires access from outside.
   ...(kind === 'reboot'
     ? {
-        namedOnHosts:
+        riskOnHosts:
           "a reboot terminates the host's pods without a drain, and a host that does not start needs manual repair",
       }
     : { labOnly: true as const }),

@@ -55,13 +55,13 @@ const warnIfRunsWorkloads =
 const holderDefaults = {
   victim: 'virtual IP holder' as const,
   requires: withVirtualIp,
-  namedOnHosts: warnIfRunsWorkloads('balancer'),
+  riskOnHosts: warnIfRunsWorkloads('balancer'),
 }
 
 const leaderDefaults = {
   victim: 'etcd leader' as const,
   requires: withEtcdMajority,
-  namedOnHosts: warnIfRunsWorkloads('etcd'),
+  riskOnHosts: warnIfRunsWorkloads('etcd'),
 }
 
 const victimByPartition = {
@@ -172,7 +172,7 @@ export const networkFaults: readonly FaultSpec[] = [
     lost: nothing,
     predicted: 'holder-cut-off',
     ...holderDefaults,
-    namedOnHosts: (cluster) =>
+    riskOnHosts: (cluster) =>
       withRole(cluster, 'balancer').some((balancer) => nodes(cluster).includes(balancer))
         ? nodesNotReady
         : undefined,
@@ -190,7 +190,7 @@ export const networkFaults: readonly FaultSpec[] = [
     lost: nothing,
     predicted: 'servers-cut',
     expects: { apiLost: true, holderStays: true, headline: 'pod to Service to pod' },
-    namedOnHosts: 'the API is not available meanwhile',
+    riskOnHosts: 'the API is not available meanwhile',
     requires: withTwoBalancers,
     alsoRequires: [withWorkers, managed("it needs quorate's test pods")],
   }),
@@ -230,7 +230,7 @@ export const networkFaults: readonly FaultSpec[] = [
   packetFault({
     id: 'workers-cut',
     // 20 s covers the partition and the time until TCP retransmits the lost packets.
-    namedOnHosts: (cluster) => (nodesOutlastMs(cluster) < 20_000 ? nodesNotReady : undefined),
+    riskOnHosts: (cluster) => (nodesOutlastMs(cluster) < 20_000 ? nodesNotReady : undefined),
     title: 'Workers cut off from the endpoint',
     description:
       'Their nodes cannot report their state. Their pods must keep running and must not be evicted immediately.',
@@ -262,7 +262,7 @@ export const networkFaults: readonly FaultSpec[] = [
       expects: {
         also: { 'API server directly': 'nothing' },
         splitIsTheFault: true,
-        claimSeen: 'virtual-ip/one-holder',
+        detectedByCheck: 'virtual-ip/one-holder',
       },
       requires: withOtherThanBalancers,
     }),
@@ -300,12 +300,12 @@ export const networkFaults: readonly FaultSpec[] = [
     lost: nothing,
     predicted: 'nothing',
     expects: { also: { 'pod to Service to pod': 'nothing', DNS: 'nothing' } },
-    namedOnHosts: 'applications cannot resolve names outside the cluster meanwhile',
+    riskOnHosts: 'applications cannot resolve names outside the cluster meanwhile',
     requires: withName,
   }),
   packetFault({
     id: 'large-packets-lost',
-    namedOnHosts: warnIfRunsWorkloads('control-plane'),
+    riskOnHosts: warnIfRunsWorkloads('control-plane'),
     title: 'Packets above 1400 bytes lost at a control plane',
     description: 'A wrong MTU on the path: handshakes succeed, but large responses never arrive.',
     victim: 'another API server',

@@ -8,11 +8,11 @@ import { programs } from '../program.js'
 import { component } from '../what-is-lost.js'
 import { programFault } from './program-fault.js'
 
-const withCoredns: Condition = { holds: hasCoredns, otherwise: 'CoreDNS is not enabled' }
+const withCoredns: Condition = { isMet: hasCoredns, unmetReason: 'CoreDNS is not enabled' }
 
 const withKubeProxy: Condition = {
-  holds: (cluster) => withWorkers.holds(cluster) && hasKubeProxy(cluster),
-  otherwise: 'the cluster has no workers, or kube-proxy is not enabled',
+  isMet: (cluster) => withWorkers.isMet(cluster) && hasKubeProxy(cluster),
+  unmetReason: 'the cluster has no workers, or kube-proxy is not enabled',
 }
 
 const hasUserInstalledNodes = ({ observed, machines }: Cluster): boolean =>
@@ -40,7 +40,7 @@ const describeKubeletRestartRisk = (cluster: Cluster): string | undefined => {
 export const nodeFaults: readonly FaultSpec[] = [
   programFault({
     id: 'kubelet-stop',
-    namedOnHosts: describeKubeletRestartRisk,
+    riskOnHosts: describeKubeletRestartRisk,
     title: 'kubelet of a worker stopped',
     description: 'Its node becomes NotReady, but its pods keep serving.',
     victim: 'worker',
@@ -53,7 +53,7 @@ export const nodeFaults: readonly FaultSpec[] = [
   }),
   programFault({
     id: 'containerd-kill',
-    namedOnHosts: describeContainerdRisk,
+    riskOnHosts: describeContainerdRisk,
     title: 'containerd of a worker killed',
     description: 'Containers keep running, because their shims do.',
     victim: 'worker',
@@ -66,7 +66,7 @@ export const nodeFaults: readonly FaultSpec[] = [
   }),
   programFault({
     id: 'containerd-stop',
-    namedOnHosts: describeContainerdRisk,
+    riskOnHosts: describeContainerdRisk,
     title: 'containerd of a worker stopped',
     description: 'No container can start on that node. Running containers continue.',
     victim: 'worker',
@@ -114,7 +114,7 @@ export const nodeFaults: readonly FaultSpec[] = [
     predicted: 'nothing',
     expects: { also: { 'pod to Service to pod': 'nothing' } },
     requires: withCoredns,
-    namedOnHosts: 'applications cannot resolve any name meanwhile',
+    riskOnHosts: 'applications cannot resolve any name meanwhile',
     holdMs: 12_000,
   }),
 ]

@@ -14,7 +14,7 @@ const overloadDefaults = {
   holdMs: 20_000,
   settleMs: 3000,
   expects: { slow: true, holderStays: true, redundancyMs: 180_000 },
-  namedOnHosts: 'it slows down every client of the API',
+  riskOnHosts: 'it slows down every client of the API',
 } as const
 
 const buildListStormParameters = ({

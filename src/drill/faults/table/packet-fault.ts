@@ -67,6 +67,6 @@ export const packetFault = ({ drop, ...rest }: PacketFaultDefinition): FaultSpec
   holdMs: 10_000,
   settleMs: 2000,
   tools: ['nft'],
-  leastKernel: (cluster) => (dropsOutgoing(drop, cluster) ? minEgressKernel : undefined),
+  minKernel: (cluster) => (dropsOutgoing(drop, cluster) ? minEgressKernel : undefined),
   ...rest,
 })

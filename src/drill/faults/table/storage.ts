@@ -21,7 +21,7 @@ const storageDefaults = {
   expects: { redundancyMs: 180_000 },
   requires: withEtcdMajority,
   alsoRequires: [withEtcdTools],
-  namedOnHosts:
+  riskOnHosts:
     'it changes the data or the disk of an etcd member, and a failed revert needs manual repair',
 } as const
 
@@ -71,7 +71,7 @@ export const storageFaults: readonly FaultSpec[] = [
     goneWhen: 'the alarm is cleared, and the member serves and votes',
     lost: nothing,
     predicted: 'nothing',
-    expects: { ...storageDefaults.expects, claimSeen: 'etcd/no-alarm' },
+    expects: { ...storageDefaults.expects, detectedByCheck: 'etcd/no-alarm' },
     holdMs: 4000,
   },
   {

@@ -84,7 +84,7 @@ export const startApplications = async (
     let lastFailure = { probe: probes[0]?.url ?? '', reason: '' }
 
     const pollReadiness = async (): Promise<ApplicationFacts[] | undefined> => {
-      const currentFacts = await connections.anyServer.ask(
+      const currentFacts = await connections.anyServer.request(
         (server) =>
           Promise.all(locatedProbes.map((probe) => observeApplication(server, cluster, probe))),
         signal,
@@ -105,7 +105,7 @@ export const startApplications = async (
     }
 
     const readyFacts = await until(
-      { everyMs: 1000, withinMs, signal, passing: () => true },
+      { everyMs: 1000, withinMs, signal, isTransient: () => true },
       pollReadiness,
       (lastError) => {
         const reason =

@@ -219,7 +219,7 @@ export class Probing {
     return new Watcher({
       name,
       server,
-      patience: deadlines,
+      timeouts: deadlines,
       totalMs: deadlines.totalMs,
       namespace,
       onEvent: (event) => this.writeLine({ w: event }),

@@ -8,7 +8,7 @@ import { listPath, revisionOf, type Seen, watchPath } from './objects.js'
 export interface WatcherOptions {
   name: string
   server: Server
-  patience: RetryOptions
+  timeouts: RetryOptions
   totalMs: number
   namespace: string
   onEvent: (event: WatchEvent) => void
@@ -44,7 +44,7 @@ export class Watcher {
   #outages: { fromMs: number; toMs?: number; reason: string }[] = []
 
   constructor(private readonly options: WatcherOptions) {
-    this.#client = new Http2Client(options.server, options.patience)
+    this.#client = new Http2Client(options.server, options.timeouts)
   }
 
   get name(): string {

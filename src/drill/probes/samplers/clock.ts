@@ -21,14 +21,14 @@ export class MachineClock {
    * Call this for each line with the machine's time `remoteMs`. A machine that has rebooted has a
    * new clock.
    */
-  heard(remoteMs: number, isNewSession: boolean, nowMs = monotonicMs()): void {
+  observe(remoteMs: number, isNewSession: boolean, nowMs = monotonicMs()): void {
     if (this.isShared) return
 
     const maxOffsetMs = nowMs - remoteMs
     this.#offsetMs = isNewSession ? maxOffsetMs : Math.min(this.#offsetMs, maxOffsetMs)
   }
 
-  toOurs(remoteMs: number): number {
+  toLocal(remoteMs: number): number {
     return this.isShared ? remoteMs : remoteMs + this.#offsetMs - this.roundTripMs / 2
   }
 

@@ -9,7 +9,7 @@ const deadlineMs = 1000
 export interface MemberSight {
   machine: string
   atMs: number
-  answered: boolean
+  responded: boolean
   memberId?: string
   /** '0' = the member has no leader. */
   leaderId?: string
@@ -34,7 +34,7 @@ export class LeaderRecord {
     if (observation.memberId !== undefined) {
       this.#machinesByMemberId.set(observation.memberId, observation.machine)
     }
-    if (!observation.answered || observation.term === undefined) return
+    if (!observation.responded || observation.term === undefined) return
 
     if (observation.term > this.#term) {
       if (this.#term > 0) this.elections += observation.term - this.#term
@@ -97,10 +97,10 @@ export const sampleEtcd = (
     try {
       const status = await client.status({ deadlineMs, signal })
       const { memberId, leaderId, raftTerm, isLearner } = status
-      history.see({ machine, atMs, answered: true, memberId, leaderId, term: raftTerm, isLearner })
+      history.see({ machine, atMs, responded: true, memberId, leaderId, term: raftTerm, isLearner })
     } catch (error) {
       discardError(error)
-      if (!signal.aborted) history.see({ machine, atMs, answered: false })
+      if (!signal.aborted) history.see({ machine, atMs, responded: false })
     }
   }
 

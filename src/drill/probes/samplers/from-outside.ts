@@ -17,7 +17,7 @@ const findNetworkNamespace = async (lab: Lab, machine: string): Promise<string> 
   const namespaceId = stdout.trim()
 
   const pidsOldestFirst = mountedCgroups(lab.paths.cgroup)
-    .processesOf(machine)
+    .listProcesses(machine)
     .toSorted((a, b) => a - b)
   for (const path of pidsOldestFirst.map((pid) => `/proc/${pid}/ns/net`)) {
     if ((await readlink(path).catch(fallBackTo(''))) === namespaceId) return path

@@ -46,8 +46,8 @@ export class Ownership {
     if (Number.isNaN(remoteMs)) return
     if (kind !== 'hello' && kind !== '+' && kind !== '-' && kind !== '.') return
 
-    clock.heard(remoteMs, kind === 'hello', nowMs)
-    const atMs = clock.toOurs(remoteMs)
+    clock.observe(remoteMs, kind === 'hello', nowMs)
+    const atMs = clock.toLocal(remoteMs)
     this.heardMs = atMs
 
     const lastPeriod = this.held.at(-1)
@@ -57,7 +57,7 @@ export class Ownership {
     if (kind === '+') {
       this.#recordAddressPresent(
         atMs,
-        detail === undefined ? undefined : clock.toOurs(Number(detail)),
+        detail === undefined ? undefined : clock.toLocal(Number(detail)),
       )
     } else if (kind === '-' && lastPeriod?.open) {
       // First report of a new session: the address was lost when the previous session ended, mostly

@@ -22,7 +22,7 @@ export const startPodClients = (
 
   const discoverQueries = (): Promise<readonly Query[] | undefined> =>
     connections.anyServer
-      .ask((client) => asksOf(client, cluster.network.dnsDomain, pace), signal)
+      .request((client) => asksOf(client, cluster.network.dnsDomain, pace), signal)
       .catch(fallBackTo(undefined))
 
   void until(

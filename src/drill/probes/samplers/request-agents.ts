@@ -25,11 +25,11 @@ export class InCluster {
   line(line: string, clock: MachineClock): void {
     const [lineType, ...fields] = line.split(' ')
     if (lineType === 'hello' || lineType === '.') {
-      clock.heard(Number(fields[0]), lineType === 'hello')
+      clock.observe(Number(fields[0]), lineType === 'hello')
     } else if (lineType === 'v') {
       this.#stalls.push({
-        fromMs: clock.toOurs(Number(fields[0])),
-        toMs: clock.toOurs(Number(fields[1])),
+        fromMs: clock.toLocal(Number(fields[0])),
+        toMs: clock.toLocal(Number(fields[1])),
       })
     } else if (lineType === 's') {
       this.#addSample(fields, clock)
@@ -40,7 +40,7 @@ export class InCluster {
 
   #addSample(fields: readonly string[], clock: MachineClock): void {
     const [key = '', dueTime, duration, ...causeWords] = fields
-    const atMs = clock.toOurs(Number(dueTime))
+    const atMs = clock.toLocal(Number(dueTime))
     const tookMs = Number(duration)
     const cause = causeWords.join(' ')
 

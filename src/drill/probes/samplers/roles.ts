@@ -70,7 +70,7 @@ export const dnsNodes = async (anyServer: FirstResponse): Promise<string[]> => {
     deadlineMs: 2000,
   }
 
-  const { items } = await anyServer.ask((client, signal) =>
+  const { items } = await anyServer.request((client, signal) =>
     client.list<Pod>(path, { ...listOptions, signal }),
   )
 

@@ -73,8 +73,9 @@ const renderFailoverTile = (report: DrillReport, { worst, faults }: Summary): Ma
 
 const renderWritesTile = ({ unsafe, acknowledgedWrites }: Summary): Markup => {
   const detail = `of ${count(acknowledgedWrites)}, checked at every API server and etcd member`
-  if (unsafe > 0)
+  if (unsafe > 0) {
     return renderTile(plural(unsafe, 'fault'), 'with lost or corrupted writes', detail)
+  }
   return renderTile('0 lost', 'acknowledged writes', detail)
 }
 

@@ -70,8 +70,9 @@ const findCloseUpWindow = (
     }
 
     for (const point of lane.points) {
-      if (point.kind === 'failed')
+      if (point.kind === 'failed') {
         lastDisturbanceMs = Math.max(lastDisturbanceMs, point.atMs - originMs)
+      }
     }
   }
 

@@ -111,7 +111,9 @@ export const applyOverDefaults = async (
     if (JSON.stringify(live) === before) throw error
 
     const { managedFields, resourceVersion } = live.metadata
-    await client.patch(await client.pathOf(live), { metadata: { managedFields, resourceVersion } })
+    await client.patch(await client.getObjectPath(live), {
+      metadata: { managedFields, resourceVersion },
+    })
     return applyOverDefaults(client, object, { manager, dryRun })
   }
 }

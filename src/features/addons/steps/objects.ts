@@ -224,7 +224,7 @@ const prune = async (ctx: StepContext, set: AddonObjects): Promise<void> => {
         // A chart may have taken the object over in the meantime.
         const live = await findObject(client, object)
         if (live && ownerOf(live) === set.name) {
-          await client.delete(await client.pathOf(live), { deadlineMs: 15_000 })
+          await client.delete(await client.getObjectPath(live), { deadlineMs: 15_000 })
         }
       })
     }

@@ -93,7 +93,7 @@ export const handOver = async (
 
   // The value contains the resourceVersion, so the patch fails if the object has changed.
   await client.patch(
-    await client.pathOf(live),
+    await client.getObjectPath(live),
     [{ op: 'replace', path: '/metadata', value: handedOver(live, newOwner).metadata }],
     { type: 'json' },
   )

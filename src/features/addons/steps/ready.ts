@@ -28,7 +28,7 @@ const readFinalState = async (
   }
 
   for await (const { type, object } of client.watch(
-    dirname(await client.pathOf(lastSeen)),
+    dirname(await client.getObjectPath(lastSeen)),
     options,
   )) {
     if (type === 'DELETED') return object
@@ -123,7 +123,7 @@ export const unlessRefused = async (
     everyMs: 2000,
     withinMs: Number.POSITIVE_INFINITY,
     signal,
-    passing: () => true,
+    isTransient: () => true,
   }
 
   const rejectionWatch = until(retryOptions, () => queryApiServer({ ...ctx, signal }, poll), String)

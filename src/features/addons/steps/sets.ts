@@ -35,9 +35,9 @@ const builtIn: AddonObjects = {
   name: 'built-in',
   lossesThrough: policyLosses,
   cleanUp: removePolicyRules,
-  objects: async ({ cluster, issuedAgain = [] }, client) => {
+  objects: async ({ cluster, reissuedCaCertificates = [] }, client) => {
     const objects = builtInObjects(cluster).map((object) =>
-      issuedAgain.length > 0 ? withCa(object, issuedAgain) : object,
+      reissuedCaCertificates.length > 0 ? withCa(object, reissuedCaCertificates) : object,
     )
     return client
       ? Promise.all(objects.map((object) => withoutSecondDefault(client, object)))

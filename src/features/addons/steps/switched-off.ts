@@ -246,7 +246,7 @@ const removeComponent = async (
 ): Promise<void> => {
   const deleteAll = (objects: readonly KubernetesObject[]): Promise<unknown> =>
     queryApiServer(ctx, (client) =>
-      Promise.all(objects.map(async (object) => client.delete(await client.pathOf(object)))),
+      Promise.all(objects.map(async (object) => client.delete(await client.getObjectPath(object)))),
     )
 
   await deleteAll(leaving.filter(runsPods))

@@ -31,7 +31,7 @@ export const keysOnMachines = ({
   baseline: { owners },
 }: Context): Promise<MachineKeys[]> => {
   const members = controlPlanes(cluster).filter(
-    ({ name }) => owners.get(name)?.authority !== undefined,
+    ({ name }) => owners.get(name)?.caDigest !== undefined,
   )
 
   return Promise.all(

@@ -120,7 +120,7 @@ export const hostedSet = async (ctx: StepContext): Promise<ObjectSet | undefined
   return {
     record: { namespace: hostedNamespace(name), name: 'quorate-written' },
     objects: hostedObjects(ctx.cluster, hosted, ctx.timing, secrets),
-    fieldOf: (_, path) => {
+    findClusterFileField: (_, path) => {
       if (path === 'spec.replicas') return 'spec.controlPlane.hosted.replicas'
       return /\.(command|args)$/.test(path) ? 'spec.controlPlane.extraArgs' : undefined
     },
@@ -167,8 +167,9 @@ export const declareHosted: StepWork = {
   run: async (ctx) => {
     const client = await connectToHostApi(ctx, 30_000)
     const objectSet = await hostedSet(ctx)
-    if (!objectSet)
+    if (!objectSet) {
       throw problemError('unexpected-step-error', { reason: 'no certificates were issued' })
+    }
 
     const path = `/api/v1/namespaces/${hostedNamespace(ctx.cluster.name)}`
     const isFree = async (): Promise<true | undefined> =>

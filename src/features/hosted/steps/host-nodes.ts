@@ -20,7 +20,7 @@ export const readyNodes = async (client: KubernetesClient): Promise<Set<string>>
 }
 
 /** Kubernetes reports a failed node as NotReady after 40 s by default. */
-const retryOptions = { everyMs: 1000, withinMs: 60_000, passing: isSilence }
+const retryOptions = { everyMs: 1000, withinMs: 60_000, isTransient: isSilence }
 
 /**
  * Changes these nodes of the host cluster, in parallel. Skips a failed node, because the hosted

@@ -66,8 +66,9 @@ export const sendHostedImages: StepWork = {
     const { cluster } = hostOf(ctx)
     const { uploadToHost } = ctx
     const nodeNames = await findNodesMissingImages(ctx)
-    if (!nodeNames)
+    if (!nodeNames) {
       throw problemError('host-cluster-unreachable', { host: cluster.name, seconds: 5 })
+    }
     if (!uploadToHost) throw problemError('programs-missing', {}, { machine: nodeNames.join(', ') })
 
     await onHostNodes(ctx, nodeNames, uploadToHost)

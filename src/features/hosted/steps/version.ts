@@ -36,7 +36,7 @@ const queryHost = <T extends object>(
   }
 
   return until(
-    { everyMs, withinMs: hostTimeoutMs, signal: ctx.signal, passing: isTransient },
+    { everyMs, withinMs: hostTimeoutMs, signal: ctx.signal, isTransient },
     query,
     (lastError) => {
       throw (

@@ -24,7 +24,7 @@ import { nodeSettings, noteRuntimeSettings } from './nodes.js'
 
 export interface Wishes {
   name: string
-  folders: Directories
+  directories: Directories
   /** Leaves the load balancers under the user's management. */
   keepBalancers?: boolean | undefined
 }
@@ -56,12 +56,12 @@ const omitCommon = (settings: Mapping = {}, common: Mapping): Mapping =>
  */
 export const describeCluster = (
   discovery: Discovery,
-  { name, folders: directories, keepBalancers = false }: Wishes,
+  { name, directories, keepBalancers = false }: Wishes,
 ): Described => {
   const draft: Draft = {
     discovery,
     hosts: hostsOf(discovery),
-    folders: directories,
+    directories,
     obstacles: [],
     notes: [],
     files: [],

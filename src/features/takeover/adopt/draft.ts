@@ -37,7 +37,7 @@ export interface Host extends DiscoveredHost {
 export interface Draft {
   discovery: Discovery
   hosts: readonly Host[]
-  folders: Directories
+  directories: Directories
   obstacles: Obstacle[]
   /** What the user must know: settings that stay on the machines, or that quorate replaces. */
   notes: string[]

@@ -133,7 +133,7 @@ export const ownersEtcd = (
   ]
 
   const copyFlagFile = (flag: string, name: string): string => {
-    const path = posix.join(draft.folders.secret, name)
+    const path = posix.join(draft.directories.secret, name)
     const text = first && textOf(first.host, fileOfFlag(first, flag))
     if (text) {
       draft.files.push({ path, text })

@@ -80,7 +80,7 @@ export const copyFlagFiles = (
 
     const baseName = flag === 'config' ? 'scheduler-config' : flag.replace(/-file$/, '')
     const file = `${baseName}${posix.extname(flagOf(first, flag) ?? '')}`
-    const path = posix.join(isSecret ? draft.folders.secret : draft.folders.plain, file)
+    const path = posix.join(isSecret ? draft.directories.secret : draft.directories.plain, file)
     draft.files.push({ path, text: first.text })
     return [[flag, path]]
   })

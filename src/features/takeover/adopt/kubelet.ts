@@ -84,11 +84,13 @@ export const isOwned = (
   value: unknown,
 ): boolean => {
   if (!owned) return false
-  if (owned.same !== undefined && String(owned.same) === String(value)) return true
+  if (owned.allowedValue !== undefined && String(owned.allowedValue) === String(value)) return true
 
   const description = `${source.program} has ${name}: ${JSON.stringify(value)}`
   const hint =
-    owned.same === undefined ? 'remove the setting' : `set it to ${owned.same}, or remove it`
+    owned.allowedValue === undefined
+      ? 'remove the setting'
+      : `set it to ${owned.allowedValue}, or remove it`
 
   if (owned.instead.includes('spec.timing')) {
     draft.notes.push(`${description}. From now on ${owned.instead}.`)

@@ -131,7 +131,7 @@ export const podSettings = (
   }).flatMap(([type, content]) => {
     if (!content) return []
 
-    const path = posix.join(draft.folders.plain, `${staticPods[pod]}+${type}.yaml`)
+    const path = posix.join(draft.directories.plain, `${staticPods[pod]}+${type}.yaml`)
     draft.files.push({
       path,
       text: stringify(content, { compat: 'yaml-1.1', lineWidth: 0, aliasDuplicateObjects: false }),

@@ -34,7 +34,7 @@ export const backupBeforeTakeover = ({
   const preparation: Preparation = (session, bundles) => {
     const save: StepWork = {
       observe: async () => ({ state: 'todo', reason: 'before the first change' }),
-      run: async () => saveVerifiedBackup(session, takeover, await bundles.workplace()),
+      run: async () => saveVerifiedBackup(session, takeover, await bundles.getRunner()),
     }
 
     return { stages: [backupStage], work: { 'takeover/backup': save } }

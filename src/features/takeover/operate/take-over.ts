@@ -63,15 +63,15 @@ export interface TakenOver extends Pick<Applied, 'cluster' | 'by' | 'at' | 'gene
   takeover: Pick<Described, 'notes'>
 }
 
-type HostAccess = Pick<Reach, 'hosts' | 'machineOf'>
+type HostAccess = Pick<Reach, 'hosts' | 'getMachine'>
 
 const readHostFile = async (
-  { hosts, machineOf }: HostAccess,
+  { hosts, getMachine }: HostAccess,
   name: string,
   path: string,
 ): Promise<string | undefined> => {
   const host = hosts.find((candidate) => candidate.name === name)
-  return host && machineOf(host).read(path)
+  return host && getMachine(host).read(path)
 }
 
 /**
@@ -162,13 +162,13 @@ const createHostResolver =
  */
 const findClusterFileObstacles = async (
   discovery: Discovery,
-  options: Omit<Wishes, 'folders'>,
+  options: Omit<Wishes, 'directories'>,
 ): Promise<Obstacle[]> => {
   const directory = await mkdtemp(join(tmpdir(), 'quorate-adopt-'))
   try {
     const file = join(directory, 'cluster.yaml')
     const directories = { plain: join(directory, 'files'), secret: join(directory, 'secret') }
-    const clusterFile = describeCluster(discovery, { ...options, folders: directories })
+    const clusterFile = describeCluster(discovery, { ...options, directories })
 
     await writeClusterFiles(file, clusterFile, directories.secret)
     const { problems } = await loadClusterFile(file, createHostResolver(discovery))
@@ -200,7 +200,7 @@ const isAbsentOrIdentical = async ({ path, text }: SideFile): Promise<boolean> =
 /** Adds a number to the name until no file with different content would be replaced. */
 const chooseFileNames = async (
   discovery: Discovery,
-  options: Omit<Wishes, 'folders'>,
+  options: Omit<Wishes, 'directories'>,
   state: StateDir,
 ): Promise<Described & { file: string; secret: string }> => {
   for (let suffix = 1; ; suffix++) {
@@ -210,7 +210,7 @@ const chooseFileNames = async (
       plain: resolve(`${base}-files`),
       secret: join(state.dir, `${base}-files`),
     }
-    const clusterFile = describeCluster(discovery, { ...options, folders: directories })
+    const clusterFile = describeCluster(discovery, { ...options, directories })
     const availability = await Promise.all(
       [{ path: file, text: clusterFile.text }, ...clusterFile.files].map(isAbsentOrIdentical),
     )

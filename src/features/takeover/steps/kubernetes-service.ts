@@ -54,8 +54,9 @@ export const withKubernetesService = (
     const otherClients = [...servers].flatMap(([name, client]) =>
       name === machine ? [] : [client],
     )
-    if (!ctx.adopted?.machines.has(machine) || otherClients.length === 0)
+    if (!ctx.adopted?.machines.has(machine) || otherClients.length === 0) {
       return start.run(ctx, machine)
+    }
 
     let isRestarting = true
     let clientIndex = 0

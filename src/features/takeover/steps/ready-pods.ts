@@ -123,8 +123,9 @@ const waitForPods = async (
   }
 
   const pollPods = async (): Promise<true | undefined> => {
-    if (reportsSinceMs === undefined && (await readRenewTime()) !== initialRenewTime)
+    if (reportsSinceMs === undefined && (await readRenewTime()) !== initialRenewTime) {
       reportsSinceMs = clock.nowMs()
+    }
     // The load balancers of a new endpoint may start only after this node, and must not wait for
     // it.
     if (

@@ -46,8 +46,9 @@ export const wrongAddresses = (identified: Identified): Problem[] => {
       return [buildRefusal(machine, `says that it is ${nodeName}`)]
     }
 
-    if (intent.kind === 'apply' || recordedSpecs.length === 0 || isRecorded(identified, machine))
+    if (intent.kind === 'apply' || recordedSpecs.length === 0 || isRecorded(identified, machine)) {
       return []
+    }
 
     const recordedMachine = recordedSpecs
       .flatMap(({ machines }) => machines)
@@ -63,12 +64,12 @@ export const wrongAddresses = (identified: Identified): Problem[] => {
  * reports unreachable hosts instead.
  */
 export const silentNewHosts = (identified: Identified): Problem[] => {
-  const { cluster, served, unanswered } = identified
+  const { cluster, served, connectionErrors } = identified
   if (!served) return []
 
   return cluster.machines
-    .filter((machine) => !isRecorded(identified, machine) && unanswered.has(machine.name))
-    .map(({ name }) => asProblem(unanswered.get(name), name))
+    .filter((machine) => !isRecorded(identified, machine) && connectionErrors.has(machine.name))
+    .map(({ name }) => asProblem(connectionErrors.get(name), name))
 }
 
 /**

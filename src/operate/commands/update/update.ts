@@ -48,7 +48,7 @@ const findAppliedTarget = async (
   const applied = await readApplied(target.state)
   if (!applied) throw problemError('cluster-not-built', { cluster: target.cluster.name })
 
-  return targetOf(reachedAs(target.cluster, applied.cluster), target.state.place)
+  return targetOf(reachedAs(target.cluster, applied.cluster), target.state.providerName)
 }
 
 const buildUpdateTree = (
@@ -152,8 +152,9 @@ export const update = async (
     const checkWork = checksAfterMaintenance(session, (results) => {
       checks = results
     })
-    if (componentUpdate.prepare)
+    if (componentUpdate.prepare) {
       await asStage(options.emit, 'prepare', 'Preparation', componentUpdate.prepare)
+    }
 
     const runUpdate = () =>
       runTree(session, buildUpdateTree(component, componentUpdate, checkWork), plan)
@@ -169,7 +170,7 @@ export const update = async (
       ...proposal,
       verb: 'upgrade',
       run,
-      outcomeOf: ({ updates, checks }) => ({ changed: updates.length, checks }),
+      getOutcome: ({ updates, checks }) => ({ changed: updates.length, checks }),
     },
     target,
     options,

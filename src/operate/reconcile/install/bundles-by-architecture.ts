@@ -37,8 +37,8 @@ export interface Bundles {
    * A runner for the bundle's binaries: local if they run on this computer, otherwise on a host.
    * With `onlyCached`, it is undefined unless the binaries are cached.
    */
-  workplace(): Promise<WithWorkplace>
-  workplace(options: { onlyCached: boolean }): Promise<WithWorkplace | undefined>
+  getRunner(): Promise<WithWorkplace>
+  getRunner(options: { onlyCached: boolean }): Promise<WithWorkplace | undefined>
 }
 
 /**
@@ -177,6 +177,6 @@ export const bundlesOf = (
     main: getMainBundle,
     for: getMachineBundle,
     kubernetesDigest: getKubernetesDigest,
-    workplace: getRunner as Bundles['workplace'],
+    getRunner: getRunner as Bundles['getRunner'],
   }
 }

@@ -36,7 +36,7 @@ const agePackage = 'age - age'
 const nginxPackages = 'nginx nginx.service nginx-light libnginx-mod-stream'
 
 const formatPackageLine = (manager: VirtualIpManager): string => {
-  const { programs: binaries, unusedUnits, names } = manager.packages
+  const { binaries, unusedUnits, names } = manager.packages
   const units = [...manager.units, ...unusedUnits]
   return [binaries.join(','), units.join(','), ...names].join(' ')
 }
@@ -88,7 +88,7 @@ const uploadLabPackages = async (
   signal?: AbortSignal,
 ): Promise<string> => {
   const { stdout } = await machine.sh(
-    `{ [ ! -e ${installingMark} ] && ls ${desired.programs.join(' ')} >&2; } || sed -n 's/^VERSION_CODENAME=//p' /etc/os-release`,
+    `{ [ ! -e ${installingMark} ] && ls ${desired.binaries.join(' ')} >&2; } || sed -n 's/^VERSION_CODENAME=//p' /etc/os-release`,
   )
   const suite = stdout.trim()
   if (suite === '') return ''

@@ -91,7 +91,7 @@ const findPinnedObjects = async (
   )
 
   const searches = Object.entries(kinds).map(async ([kind, path]) => {
-    const list = await connections?.anyServer.ask((client) => client.list(path))
+    const list = await connections?.anyServer.request((client) => client.list(path))
     const items = (list?.items ?? []) as ConfigMapOrDaemonSet[]
 
     return items

@@ -33,7 +33,7 @@ export interface PreviousCluster {
   /** The cluster before this change: the last applied one, or that of an unfinished first build. */
   before: Cluster
   /** The clusters of unfinished changes. */
-  begun: Cluster[]
+  unfinished: Cluster[]
   /** Access to these machines. */
   target: Target
   responds: Leaving['responds']
@@ -54,11 +54,11 @@ export const previousMachines = async (
   const machines = previousHosts(cluster, applied, intended)
   if (machines.length === 0) return undefined
 
-  const target = targetOf({ ...before, machines }, state.place)
+  const target = targetOf({ ...before, machines }, state.providerName)
   return {
     machines,
     before,
-    begun: begunClusters(intended),
+    unfinished: begunClusters(intended),
     target,
     responds: createReachabilityCheck(target, gone),
   }
@@ -116,7 +116,7 @@ const toLeavingMachines = ({ machines, target, responds }: PreviousCluster): Lea
       fleet,
       responds,
       // A machine with another address is a new machine with the same name.
-      isPart: (name) => provisioner.hasAddress(machineOfHost(name), getSpec(name).address),
+      hasClusterParts: (name) => provisioner.hasAddress(machineOfHost(name), getSpec(name).address),
       remove: (name) => provisioner.remove(machineOfHost(name)),
     }
   }
@@ -125,11 +125,11 @@ const toLeavingMachines = ({ machines, target, responds }: PreviousCluster): Lea
     machines,
     fleet,
     responds,
-    isPart: async (name) => {
+    hasClusterParts: async (name) => {
       if (!(await responds(name))) return false
 
       const [clusterCAs, owner] = await Promise.all([ownCAs(target), ownerOf(fleet.machine(name))])
-      return owner.authority !== undefined && clusterCAs.includes(owner.authority)
+      return owner.caDigest !== undefined && clusterCAs.includes(owner.caDigest)
     },
     remove: async (name, ctx) => {
       await warnOfEtcdCopies(ctx, fleet.machine(name))
@@ -152,9 +152,9 @@ export const requireOthersGone = async (
   const previous = await previousMachines(target, declaredGone)
   if (!previous) return
 
-  const { isPart } = toLeavingMachines(previous)
+  const { hasClusterParts } = toLeavingMachines(previous)
   const isGone = async ({ name }: MachineSpec): Promise<boolean> =>
-    !(await previous.responds(name)) || !(await isPart(name))
+    !(await previous.responds(name)) || !(await hasClusterParts(name))
 
   const gone = await Promise.all(previous.machines.map(isGone)).finally(() =>
     previous.target.fleet.close(),
@@ -186,7 +186,7 @@ export const removedMachines = (
     observe: async (ctx, machine) => {
       if (!(await ctx.inService())) return { state: 'done' }
 
-      const memberships = await Promise.all(names.map(leaving.isPart))
+      const memberships = await Promise.all(names.map(leaving.hasClusterParts))
       return memberships.includes(true) ? gate.observe(ctx, machine) : { state: 'done' }
     },
   })
@@ -197,7 +197,7 @@ export const removedMachines = (
    */
   const awaitsReplacement = async (name: string): Promise<boolean> => {
     const hosts = previous.machines.filter((machine) => machineOfHost(machine.name) === name)
-    const memberships = await Promise.all(hosts.map((host) => leaving.isPart(host.name)))
+    const memberships = await Promise.all(hosts.map((host) => leaving.hasClusterParts(host.name)))
     return memberships.includes(true)
   }
 
@@ -205,11 +205,12 @@ export const removedMachines = (
     const hasReplacement = cluster.machines.some((machine) => machine.name === machineOfHost(name))
     if (!hasReplacement) return undefined
 
-    const isReachableMember = (await leaving.isPart(name)) && (await leaving.responds(name))
+    const isReachableMember =
+      (await leaving.hasClusterParts(name)) && (await leaving.responds(name))
     return isReachableMember ? leaving.fleet.machine(name) : undefined
   }
 
-  const work = leaveWork({ ...leaving, running: [previous.before, ...previous.begun] })
+  const work = leaveWork({ ...leaving, running: [previous.before, ...previous.unfinished] })
   return {
     isRunning: async (name) =>
       !previous.target.provider.provisioner || !(await awaitsReplacement(name)),
@@ -235,7 +236,7 @@ export const removedMachines = (
  */
 export const clusterWithBoth = async (
   { cluster }: Target,
-  { machines, before, begun, responds }: PreviousCluster,
+  { machines, before, unfinished, responds }: PreviousCluster,
 ): Promise<Cluster | undefined> => {
   const addsMachines = cluster.machines.some(
     (machine) => !isIn(before, machine) && !machines.some((old) => old.name === machine.name),
@@ -246,7 +247,7 @@ export const clusterWithBoth = async (
   const candidates = machines.filter((old) => isIn(before, old) && !conflictsWithFile(old))
 
   // An unfinished change may have moved etcd or the load balancers to machines that leave now.
-  const previousClusters = [before, ...begun]
+  const previousClusters = [before, ...unfinished]
   const topology = getTopology(cluster)
   const movesEtcd = previousClusters.some((previous) => getTopology(previous) !== topology)
   const movesBalancers = newBalancers(previousClusters, cluster).some((balancer) =>

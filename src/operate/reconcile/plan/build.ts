@@ -91,7 +91,7 @@ export const planCluster = async (
   const tree = await applyTree(
     session,
     { provider, getImage },
-    { changed: () => false, hold: () => {}, before },
+    { changed: () => false, onResults: () => {}, before },
     options,
   )
 
@@ -134,7 +134,7 @@ export const buildCluster = async (
   const tree = await applyTree(
     session,
     machineSource,
-    { changed: hasChanged, hold: recordChecks },
+    { changed: hasChanged, onResults: recordChecks },
     options,
   )
   await onAccepted?.()

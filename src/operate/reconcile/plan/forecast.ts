@@ -66,8 +66,9 @@ export const remaining = (
   changedMachines: ReadonlySet<string>,
 ): Plan => {
   const predictStep = (step: PlannedStep): PlannedStep => {
-    if (step.state === 'done' || !completedIds.has(step.id) || step.id === 'claims/hold')
+    if (step.state === 'done' || !completedIds.has(step.id) || step.id === 'claims/hold') {
       return step
+    }
 
     if (step.id.startsWith('machines/configure/') && changedMachines.has(step.machine ?? '')) {
       return { ...step, reason: 'its files change again' }

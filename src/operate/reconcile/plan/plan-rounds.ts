@@ -157,5 +157,5 @@ const noBundles: Bundles = {
   for: noBundle,
   main: noBundle,
   kubernetesDigest: noBundle,
-  workplace: noBundle,
+  getRunner: noBundle,
 }

@@ -72,4 +72,4 @@ export interface Scope extends Omit<BuildOptions, 'previous' | 'goal'> {
 
 /** Returns the target for a round. An intermediate cluster gets its own connections. */
 export const targetOfRound = (target: Target, { cluster }: Round): Target =>
-  cluster === target.cluster ? target : targetOf(cluster, target.state.place)
+  cluster === target.cluster ? target : targetOf(cluster, target.state.providerName)

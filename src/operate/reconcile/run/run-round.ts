@@ -159,7 +159,7 @@ const openRoundSession = async (
     readOnly: false,
     beginsAgain,
     dataLost,
-    ...(provider.provisioner ? {} : { uninspected: new Set(baseline.unanswered.keys()) }),
+    ...(provider.provisioner ? {} : { uninspected: new Set(baseline.connectionErrors.keys()) }),
     overwrite,
     acceptLoss,
     excused,
@@ -219,7 +219,7 @@ const summariseRound = (
 
   return {
     cluster: target.cluster,
-    place: target.state.place,
+    place: target.state.providerName,
     changed: changes.length,
     changes,
     ms: performance.now() - progress.startedMs,

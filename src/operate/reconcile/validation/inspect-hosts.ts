@@ -175,7 +175,7 @@ export const validateNewHosts = async ({
 }: Context<PlanOptions>): Promise<Problem[]> => {
   const { machines } = target.cluster
   const members = membersOf(baseline)
-  const unreachableHosts = members.size > 0 ? [...baseline.unanswered.keys()] : []
+  const unreachableHosts = members.size > 0 ? [...baseline.connectionErrors.keys()] : []
 
   if (target.provider.provisioner) return []
   if (machines.every(({ name }) => members.has(name) || unreachableHosts.includes(name))) return []
@@ -205,5 +205,5 @@ export const validateQueues = ({ target, baseline }: Context<PlanOptions>): Prom
   const enforcingNodes = baseline.applied?.cluster.addons?.networkPolicies
     ? membersOf(baseline)
     : []
-  return inspectQueues(target, [...enforcingNodes, ...baseline.unanswered.keys()])
+  return inspectQueues(target, [...enforcingNodes, ...baseline.connectionErrors.keys()])
 }

@@ -47,7 +47,7 @@ export const withoutOtherEdits = async (
     })
   }
 
-  return targetOf(reachedAs(cluster, lastCluster), state.place)
+  return targetOf(reachedAs(cluster, lastCluster), state.providerName)
 }
 
 /** Whether a takeover or a change of the file has not been completed. */

@@ -39,7 +39,7 @@ const findRunner = async ({
     { forLab: createsMachines, recorded },
   )
 
-  return bundles.workplace({ onlyCached: !(source && needsBundle) })
+  return bundles.getRunner({ onlyCached: !(source && needsBundle) })
 }
 
 /**

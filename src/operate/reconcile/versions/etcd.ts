@@ -101,7 +101,7 @@ export const backupBeforeEtcdVersion = ({ baseline }: Context): Preparation[] =>
       }),
       run: async ({ cluster, emit }) => {
         const backupName = `before-etcd-${etcdMinorOf(cluster)}`
-        const path = await provenBackup(session, backupName, await bundles.workplace())
+        const path = await provenBackup(session, backupName, await bundles.getRunner())
 
         emit({
           type: 'note',

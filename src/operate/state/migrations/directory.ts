@@ -129,8 +129,9 @@ const moveHistory = (root: string, name: string, providerName: Place): void => {
   }
   if (existsSync(oldDrills) && readdirSync(oldDrills).length === 0) rmdirSync(oldDrills)
 
-  if (existsSync(join(dir, journalFile)))
+  if (existsSync(join(dir, journalFile))) {
     move(join(dir, journalFile), journalIn(root, name, providerName))
+  }
   if (existsSync(join(dir, labMarker))) rmSync(join(dir, labMarker))
 }
 

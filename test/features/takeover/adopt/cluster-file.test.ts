@@ -22,7 +22,7 @@ afterEach(() => rmSync(root, { recursive: true, force: true }))
 const described = (discovery: Discovery, wishes = {}) =>
   describeCluster(discovery, {
     name: 'kubernetes',
-    folders: { plain: join(root, 'files'), secret: join(root, 'secret') },
+    directories: { plain: join(root, 'files'), secret: join(root, 'secret') },
     ...wishes,
   })
 

@@ -33,7 +33,7 @@ const adopt = ({
 
   const { text, obstacles } = describeCluster(discovery, {
     name: 'kubernetes',
-    folders: { plain: '/files', secret: '/secret' },
+    directories: { plain: '/files', secret: '/secret' },
   })
 
   return {
