@@ -1,6 +1,6 @@
 import { readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { describeError } from '../src/base/reason.js'
+import { describeError } from '../src/base/describe-error.js'
 import { measure } from './support/command.js'
 import { collect, type Figure, notMeasured, report } from './support/figures.js'
 import { script } from './support/on-machines.js'

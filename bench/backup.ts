@@ -1,11 +1,11 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import type { KubernetesObject } from '../src/client/kubernetes.js'
-import { initText } from '../src/config/init.js'
+import { renderInitialClusterFile } from '../src/config/init.js'
 import { measureDuring } from '../src/drill/probes/measure-during.js'
+import { withReadOnlySession } from '../src/operate/access/find-target.js'
 import type { Session } from '../src/operate/access/session.js'
-import { withReader } from '../src/operate/access/target.js'
-import { measuredCluster } from '../src/operate/change/measured-cluster.js'
+import { toMeasuredCluster } from '../src/operate/change/measured-cluster.js'
 import { measure } from './support/command.js'
 import { collect, figuresOf, report } from './support/figures.js'
 import { withScratch } from './support/scratch.js'
@@ -43,16 +43,25 @@ const fill = async ({ connections }: Session): Promise<void> => {
 }
 
 await withScratch(name, async ({ root, withCluster }) => {
-  const text = initText({ name, controlPlanes: 3, workers: 2, balancers: 2, zones: 3 })
+  const text = renderInitialClusterFile({
+    name,
+    controlPlanes: 3,
+    workers: 2,
+    balancers: 2,
+    zones: 3,
+  })
   const directory = join(root, 'backups')
   await withCluster(text, async (file) => {
     await measure(['up', file])
     const options = { emit: () => {}, signal: new AbortController().signal }
-    await withReader(file, options, async (session, { provider }) => {
+    await withReadOnlySession(file, options, async (session, { provider }) => {
       await fill(session)
       for (let round = 0; round < rounds; round++) {
         const work = () => measure(['backup', 'create', file, '--to', directory])
-        const { result, felt } = await measureDuring(await measuredCluster(session, provider), work)
+        const { result, felt } = await measureDuring(
+          await toMeasuredCluster(session, provider),
+          work,
+        )
         note('backup create', result.ms / 1000)
 
         note(

@@ -1,6 +1,6 @@
 import { cpus, release } from 'node:os'
 import { join } from 'node:path'
-import { initText } from '../src/config/init.js'
+import { renderInitialClusterFile } from '../src/config/init.js'
 import type { BalancerKind } from '../src/model/cluster.js'
 import { drill, inWords, quorate, type Row, rowOf } from './support/drills.js'
 import { columns, notMeasured } from './support/figures.js'
@@ -27,7 +27,7 @@ const found = new Map<BalancerKind, Map<string, Row>>()
 await withScratch('balancers', async ({ root, withCluster }) => {
   for (const kind of kinds) {
     console.error(`${kind}: building the cluster`)
-    const text = initText(
+    const text = renderInitialClusterFile(
       { name: kind, controlPlanes: 3, workers: 2, balancers: 2, zones: 3 },
       kind,
     )

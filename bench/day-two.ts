@@ -1,10 +1,10 @@
-import { initText } from '../src/config/init.js'
+import { renderInitialClusterFile } from '../src/config/init.js'
 import { loadCluster } from '../src/config/load.js'
 import { knownVersions } from '../src/config/versions.js'
 import { openLab } from '../src/lab/lab.js'
-import type { ClientFigures, Event } from '../src/model/event.js'
-import { sumOfClients } from '../src/operate/change/measured-change.js'
-import { stateRoot } from '../src/operate/state/state.js'
+import type { ClientStats, Event } from '../src/model/event.js'
+import { sumClientFigures } from '../src/operate/change/measured-change.js'
+import { getStateRoot } from '../src/operate/state/state.js'
 import { buildUpgradeBundles } from './support/bundles.js'
 import { measure } from './support/command.js'
 import { collect, figuresOf, report } from './support/figures.js'
@@ -24,7 +24,7 @@ const isDesired = (name: string): boolean => only.includes(name)
 const workers = countFrom('QUORATE_BENCH_WORKERS', 2)
 const from = knownVersions.at(-2)
 
-const text = initText({
+const text = renderInitialClusterFile({
   name: 'day-two',
   controlPlanes: 3,
   workers,
@@ -62,10 +62,10 @@ const withClients = async (
     .map((line) => JSON.parse(line) as Event)
 
   showFailures(change, events)
-  const clients = sumOfClients(
+  const clients = sumClientFigures(
     events.flatMap((event) => (event.type === 'clients.measured' ? event.clients : [])),
   )
-  const of = (name: string): ClientFigures | undefined =>
+  const of = (name: string): ClientStats | undefined =>
     clients.find((client) => client.name === name && client.requests > 0)
 
   note(
@@ -88,7 +88,7 @@ const replaced = async (file: string): Promise<void> => {
   const { cluster } = loadCluster(text, file)
   if (!cluster) throw new Error('the file does not load')
 
-  const lab = openLab(cluster, stateRoot())
+  const lab = openLab(cluster, getStateRoot())
   await lab.remove(lost)
   await lab.fleet.close()
 

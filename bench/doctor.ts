@@ -1,6 +1,6 @@
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { initText } from '../src/config/init.js'
+import { renderInitialClusterFile } from '../src/config/init.js'
 import { attempt, measure } from './support/command.js'
 import { collect, notMeasured, report } from './support/figures.js'
 import { withScratch } from './support/scratch.js'
@@ -37,7 +37,13 @@ await withScratch('doctor', async ({ root }) => {
 
   writeFileSync(
     file,
-    initText({ name: 'bench', controlPlanes: 3, workers: 2, balancers: 2, zones: 0 }),
+    renderInitialClusterFile({
+      name: 'bench',
+      controlPlanes: 3,
+      workers: 2,
+      balancers: 2,
+      zones: 0,
+    }),
   )
 
   for (let round = 0; round < rounds; round++) {

@@ -6,14 +6,14 @@ import type { FaultSpec } from '../src/drill/faults/fault.js'
 import { openFault } from '../src/drill/faults/inject/open-fault.js'
 import { faultTable } from '../src/drill/faults/table.js'
 import { findVictims } from '../src/drill/faults/victims.js'
-import { windowsOf } from '../src/drill/probes/measure.js'
+import { findOutageWindows } from '../src/drill/probes/measure.js'
 import type { MeasuredCluster } from '../src/drill/probes/measured-cluster.js'
 import { startSamplers } from '../src/drill/probes/samplers/start.js'
 import { type Clients, startClients } from '../src/drill/probes/start-clients.js'
 import { workers } from '../src/model/cluster.js'
-import { withReader } from '../src/operate/access/target.js'
-import { observing } from '../src/operate/change/claims-work.js'
-import { measuredCluster } from '../src/operate/change/measured-cluster.js'
+import { withReadOnlySession } from '../src/operate/access/find-target.js'
+import { getObserveOptions } from '../src/operate/change/check-steps.js'
+import { toMeasuredCluster } from '../src/operate/change/measured-cluster.js'
 import { raisePriority } from '../src/operate/provider/raise-priority.js'
 import { tell } from './support/drills.js'
 import { columns, median } from './support/figures.js'
@@ -106,7 +106,7 @@ const waitForOutage = async (clients: Clients, fromMs: number): Promise<Outage |
       .flatMap((one) => (one.probe === 'new connection' ? one.samples : []))
     if (samples.filter((sample) => sample.void).length > 0.2 * samples.length) return undefined
 
-    const windows = windowsOf(samples.sort((a, b) => a.atMs - b.atMs))
+    const windows = findOutageWindows(samples.sort((a, b) => a.atMs - b.atMs))
     const [first, last] = [windows[0], windows.at(-1)]
     const endMs = last ? (last.toMs ?? nowMs) : activeMs
     const isLasting = nowMs < endMs + calmMs
@@ -117,12 +117,12 @@ const waitForOutage = async (clients: Clients, fromMs: number): Promise<Outage |
 }
 
 const measureSettings = (file: string, settings: Settings): Promise<Measured> =>
-  withReader(
+  withReadOnlySession(
     file,
     { emit: tell, signal: new AbortController().signal },
     async (session, { provider }) => {
-      const access = await measuredCluster(session, provider)
-      const looking = await observing(session)
+      const access = await toMeasuredCluster(session, provider)
+      const looking = await getObserveOptions(session)
       const { cluster, fleet } = access
       const clients = await startClients(access, { rates })
 

@@ -2,7 +2,7 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ensureBundle } from '../src/bundle/ensure.js'
 import { defaults } from '../src/config/defaults.js'
-import { initText } from '../src/config/init.js'
+import { renderInitialClusterFile } from '../src/config/init.js'
 import { mirrorOf } from '../test/bundle/mirror.js'
 import { releaseServer } from '../test/bundle/release-server.js'
 import { measure } from './support/command.js'
@@ -37,7 +37,13 @@ await withScratch('first-start', async ({ root, withCluster }) => {
       note('bundle from releases', (performance.now() - startedMs) / 1000)
 
       await withCluster(
-        initText({ name: 'bench', controlPlanes: 3, workers: 2, balancers: 2, zones: 3 }),
+        renderInitialClusterFile({
+          name: 'bench',
+          controlPlanes: 3,
+          workers: 2,
+          balancers: 2,
+          zones: 3,
+        }),
         async (file) => {
           await measure(['up', file])
           note('bundle and cluster, until all checks pass', (performance.now() - startedMs) / 1000)

@@ -1,4 +1,4 @@
-import { initText } from '../src/config/init.js'
+import { renderInitialClusterFile } from '../src/config/init.js'
 import { measure } from './support/command.js'
 import { collect, report } from './support/figures.js'
 import { withScratch } from './support/scratch.js'
@@ -13,7 +13,14 @@ await withScratch('hardened', async (scratch) => {
     // Each one is first as often as the other, so that filled caches favour neither.
     for (const hardened of round % 2 === 0 ? [false, true] : [true, false]) {
       await scratch.withCluster(
-        initText({ name: 'bench', controlPlanes: 3, workers: 2, balancers: 2, zones: 3, hardened }),
+        renderInitialClusterFile({
+          name: 'bench',
+          controlPlanes: 3,
+          workers: 2,
+          balancers: 2,
+          zones: 3,
+          hardened,
+        }),
         async (file) =>
           note(
             hardened ? 'hardened' : 'none',

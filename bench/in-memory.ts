@@ -1,6 +1,6 @@
-import { initText } from '../src/config/init.js'
+import { renderInitialClusterFile } from '../src/config/init.js'
 import { loadCluster } from '../src/config/load.js'
-import { evaluateHistory } from '../src/drill/history/judge.js'
+import { evaluateHistory } from '../src/drill/history/evaluate.js'
 import { planTree } from '../src/operate/change/engine.js'
 import { simulate } from '../test/drill/history/simulate.js'
 import { fakeWorld } from '../test/operate/fake-world.js'
@@ -39,7 +39,13 @@ const judging = (revisions: boolean) => (operations: number) => {
 
 const planning = async (machines: number): Promise<number> => {
   const { cluster } = loadCluster(
-    initText({ name: 'fake', controlPlanes: 5, workers: machines - 8, balancers: 3, zones: 3 }),
+    renderInitialClusterFile({
+      name: 'fake',
+      controlPlanes: 5,
+      workers: machines - 8,
+      balancers: 3,
+      zones: 3,
+    }),
     'fake.yaml',
   )
   if (!cluster) throw new Error('the file does not load')

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { initText } from '../src/config/init.js'
+import { renderInitialClusterFile } from '../src/config/init.js'
 import type { FaultReport } from '../src/drill/report/drill-report.js'
 import { drill, inWords, quorate, rowOf } from './support/drills.js'
 import { columns, notMeasured } from './support/figures.js'
@@ -83,7 +83,7 @@ const probes = [
 ]
 
 await withScratch('mechanisms', async ({ root, withCluster }) => {
-  const text = initText(
+  const text = renderInitialClusterFile(
     { name: 'parts', controlPlanes: 3, workers: 1, balancers: 2, zones: 3 },
     'haproxy-keepalived',
   )

@@ -8,8 +8,8 @@ import type { MeasuredCluster } from '../src/drill/probes/measured-cluster.js'
 import type { Sample, Series } from '../src/drill/probes/samples.js'
 import { startClients } from '../src/drill/probes/start-clients.js'
 import { controlPlanes } from '../src/model/cluster.js'
-import { withReader } from '../src/operate/access/target.js'
-import { measuredCluster } from '../src/operate/change/measured-cluster.js'
+import { withReadOnlySession } from '../src/operate/access/find-target.js'
+import { toMeasuredCluster } from '../src/operate/change/measured-cluster.js'
 import { raisePriority } from '../src/operate/provider/raise-priority.js'
 import { tell } from './support/drills.js'
 import { columns } from './support/figures.js'
@@ -168,11 +168,11 @@ const measureFault = async (
 }
 
 const measureSettings = (file: string): Promise<string[][]> =>
-  withReader(
+  withReadOnlySession(
     file,
     { emit: tell, signal: new AbortController().signal },
     async (session, { provider }) => {
-      const access = await measuredCluster(session, provider)
+      const access = await toMeasuredCluster(session, provider)
       const clients = await startClients(access, { rates })
       try {
         const series: Samples = (fromMs, toMs) => clients.series(fromMs, toMs)

@@ -1,10 +1,10 @@
 import { pause } from '../src/base/clock.js'
-import { describeError } from '../src/base/reason.js'
+import { describeError } from '../src/base/describe-error.js'
 import type { KubernetesClient } from '../src/client/kubernetes.js'
-import { initText } from '../src/config/init.js'
+import { renderInitialClusterFile } from '../src/config/init.js'
 import { knownVersions } from '../src/config/versions.js'
-import { withReader } from '../src/operate/access/target.js'
-import { measuredCluster } from '../src/operate/change/measured-cluster.js'
+import { withReadOnlySession } from '../src/operate/access/find-target.js'
+import { toMeasuredCluster } from '../src/operate/change/measured-cluster.js'
 import { buildUpgradeBundles } from './support/bundles.js'
 import { measure } from './support/command.js'
 import { tell } from './support/drills.js'
@@ -23,7 +23,7 @@ const commands: Readonly<Record<string, string[]>> = {
 
 const only = chosenFrom(Object.keys(commands))
 
-const text = initText({
+const text = renderInitialClusterFile({
   name: 'planned',
   controlPlanes: 3,
   workers: 2,
@@ -99,11 +99,11 @@ await withScratch('planned', async ({ withCluster }) => {
   for (let round = 0; round < countFrom('QUORATE_BENCH_ROUNDS', 3); round++) {
     await withCluster(text, async (file) => {
       await measure(['up', file, '-o', 'json'])
-      await withReader(
+      await withReadOnlySession(
         file,
         { emit: tell, signal: new AbortController().signal },
         async (session, { provider }) => {
-          const { connections } = await measuredCluster(session, provider)
+          const { connections } = await toMeasuredCluster(session, provider)
           for (const name of only) await during(connections.endpoint, commands[name] ?? [], file)
         },
       )

@@ -1,10 +1,10 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { initText } from '../src/config/init.js'
+import { renderInitialClusterFile } from '../src/config/init.js'
 import { SshMachine } from '../src/machine/ssh.js'
 import { problemCodes } from '../src/model/problem-codes.js'
-import { findRunning } from '../src/operate/access/target.js'
+import { findRunningTarget } from '../src/operate/access/find-target.js'
 import { pauseImage } from '../src/render/containerd.js'
 import { attempt, measure } from './support/command.js'
 import { collect, type Figure, notMeasured, report } from './support/figures.js'
@@ -18,7 +18,13 @@ const states = chosenFrom(['all machines respond', 'one is silent', 'one is off'
 const rounds = countFrom('QUORATE_BENCH_ROUNDS', 3)
 const connectSeconds = 10
 const name = 'refusals'
-const text = initText({ name, controlPlanes: 3, workers: 2, balancers: 1, zones: 0 })
+const text = renderInitialClusterFile({
+  name,
+  controlPlanes: 3,
+  workers: 2,
+  balancers: 1,
+  zones: 0,
+})
 
 const { values, note } = collect()
 
@@ -75,7 +81,7 @@ await withScratch(name, ({ root, withCluster }) =>
       ['up that would overwrite an edit', 'edit-in-the-way', ['up', retimed]],
     ]
 
-    const { provider, fleet } = await findRunning(file, () => {})
+    const { provider, fleet } = await findRunningTarget(file, () => {})
     for (const state of states) {
       if (state === 'one is silent') await on(['cp-3'], script('fall-silent'))
       if (state === 'one is off') await provider.power?.powerOff('cp-3')

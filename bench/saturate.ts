@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { cpus, loadavg, release } from 'node:os'
-import { type Moves, watchMoves } from '../src/operate/commands/watch-moves.js'
+import { type FailoverCounts, watchMoves } from '../src/operate/commands/watch-moves.js'
 import { measure } from './support/command.js'
 import { tell } from './support/drills.js'
 import { report } from './support/figures.js'
@@ -46,7 +46,7 @@ const still = (scratch: Scratch, minutes: number): Promise<void> =>
     console.error(`fast: ${cpus().length} cores saturated for ${minutes} minutes`)
     const before = await rejections(file)
     const loops = saturate()
-    let moves: Moves
+    let moves: FailoverCounts
 
     try {
       moves = await watchMoves(file, minutes * 60_000, {

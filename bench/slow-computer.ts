@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { parseProcessorTimes, processTimeMs } from '../src/base/processor-time.js'
-import { initText } from '../src/config/init.js'
+import { parseCpuTimes, readProcessCpuMs } from '../src/base/cpu-time.js'
+import { renderInitialClusterFile } from '../src/config/init.js'
 import type { DrillReport } from '../src/drill/report/drill-report.js'
 import { runProcess } from '../src/machine/process.js'
 import { main, measure } from './support/command.js'
@@ -37,7 +37,7 @@ const probeTimes = (): Map<number, number> => {
   for (const pid of readdirSync('/proc').map(Number).filter(Number.isInteger)) {
     try {
       if (isProbe(readFileSync(`/proc/${pid}/cmdline`, 'utf8').replaceAll('\0', ' '))) {
-        times.set(pid, processTimeMs(pid))
+        times.set(pid, readProcessCpuMs(pid))
       }
     } catch {
       // The process has ended. Its last reading counts.
@@ -51,7 +51,7 @@ const drillOnce = async (
   file: string,
   out: string,
 ): Promise<{ drilled: DrillReport; passed: boolean; probes: number; busy: number }> => {
-  const processorNow = () => parseProcessorTimes(readFileSync('/proc/stat', 'utf8'), [processor])
+  const processorNow = () => parseCpuTimes(readFileSync('/proc/stat', 'utf8'), [processor])
   const [start, before, latest] = [processorNow(), probeTimes(), new Map<number, number>()]
   const argv = [
     'taskset',
@@ -93,10 +93,13 @@ let passes = 0
 
 await withScratch(name, ({ root, withCluster }) =>
   withCluster(
-    initText({ name, controlPlanes: 3, workers: 2, balancers: 2, zones: 3 }).replace(
-      /timing: \S+/,
-      'timing: fast',
-    ),
+    renderInitialClusterFile({
+      name,
+      controlPlanes: 3,
+      workers: 2,
+      balancers: 2,
+      zones: 3,
+    }).replace(/timing: \S+/, 'timing: fast'),
     async (file) => {
       await measure(['up', file])
       for (let run = 1; run <= repeat; run++) {

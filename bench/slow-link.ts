@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { stringify } from 'yaml'
 import { openLab } from '../src/lab/lab.js'
-import { inNamespace } from '../src/lab/network.js'
+import { buildNsenterPrefix } from '../src/lab/network.js'
 import type { MachineSpec, Role } from '../src/model/cluster.js'
 import { openLink } from '../test/e2e/link.js'
 import { quorate } from '../test/e2e/quorate.js'
@@ -64,7 +64,7 @@ try {
       file,
       stringify({ apiVersion: 'quorate.dev/v1alpha1', kind: 'Cluster', metadata: { name }, spec }),
     )
-    await msOf('apply', inNamespace(lab.paths))
+    await msOf('apply', buildNsenterPrefix(lab.paths))
     await sleep(settleMs)
 
     for (let round = 0; round < rounds; round++) {

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { initText } from '../src/config/init.js'
+import { renderInitialClusterFile } from '../src/config/init.js'
 import { measure } from './support/command.js'
 import { type Figure, median, report } from './support/figures.js'
 import { withScratch } from './support/scratch.js'
@@ -23,8 +23,20 @@ const examples = [
 ]
 
 /** The default cluster, and variants with another number of control planes. */
-const three = initText({ name: 'default', controlPlanes: 3, workers: 2, balancers: 2, zones: 3 })
-const five = initText({ name: 'five', controlPlanes: 5, workers: 2, balancers: 2, zones: 3 })
+const three = renderInitialClusterFile({
+  name: 'default',
+  controlPlanes: 3,
+  workers: 2,
+  balancers: 2,
+  zones: 3,
+})
+const five = renderInitialClusterFile({
+  name: 'five',
+  controlPlanes: 5,
+  workers: 2,
+  balancers: 2,
+  zones: 3,
+})
 
 const all: [name: string, text: string][] = [
   ['default', three],

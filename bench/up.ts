@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { ensureBundle } from '../src/bundle/ensure.js'
-import { initText } from '../src/config/init.js'
+import { renderInitialClusterFile } from '../src/config/init.js'
 import { loadCluster } from '../src/config/load.js'
 import { removeLab } from '../src/lab/remove.js'
 import { measure } from './support/command.js'
@@ -14,7 +14,7 @@ import { countFrom } from './support/settings.js'
 const rounds = countFrom('QUORATE_BENCH_ROUNDS', 3)
 
 const text = (name: string): string =>
-  initText({ name, controlPlanes: 3, workers: 2, balancers: 2, zones: 3 })
+  renderInitialClusterFile({ name, controlPlanes: 3, workers: 2, balancers: 2, zones: 3 })
 
 const { values, note } = collect()
 

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { pause } from '../src/base/clock.js'
-import { initText } from '../src/config/init.js'
+import { renderInitialClusterFile } from '../src/config/init.js'
 import type { FaultReport } from '../src/drill/report/drill-report.js'
 import { drill, quorate, requireRow } from './support/drills.js'
 import { columns, median } from './support/figures.js'
@@ -82,7 +82,7 @@ const runs: FaultReport[][] = []
 await withScratch('virtual-ip', async ({ root, withCluster }) => {
   for (const [i, kind] of kinds.entries()) {
     console.error(`${kind}: building the cluster`)
-    const text = initText(
+    const text = renderInitialClusterFile(
       { name: kind, controlPlanes: 3, workers: 0, balancers: 3, zones: 3, timing: 'fast' },
       kind,
     )

@@ -2,13 +2,13 @@ import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, relative, resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { parse } from '../src/cli/parse.js'
+import { parseCommandLine } from '../src/cli/parse.js'
 import { commands, groups } from '../src/cli/table.js'
-import { checkGiven, longFlag, shortFlag, takesValue } from '../src/cli/usage.js'
+import { longFlag, shortFlag, takesValue, validateCommandInput } from '../src/cli/usage.js'
 import { loadCluster } from '../src/config/load.js'
 import { getTiming } from '../src/config/timing.js'
 import { knownVersions } from '../src/config/versions.js'
-import { codes, forAnyCluster } from '../src/model/codes.js'
+import { codes, fillGenericCommands } from '../src/model/codes.js'
 import { ProblemError } from '../src/model/problem.js'
 import { machineFiles } from '../src/render/machine-files.js'
 import { externalEtcd, stacked } from './render/clusters.js'
@@ -199,9 +199,9 @@ const wordsOf = (line: string): string[] =>
 const wrong = (line: string): string[] => {
   try {
     const [, ...words] = wordsOf(line)
-    const parsed = parse(words, commands, groups)
+    const parsed = parseCommandLine(words, commands, groups)
     if (parsed.kind === 'run') {
-      checkGiven(parsed.spec, parsed)
+      validateCommandInput(parsed.spec, parsed)
       const index =
         parsed.spec.arguments?.findIndex(({ about }) => about.startsWith('Cluster file;')) ?? -1
       if (/^[^.]+$/.test(parsed.args[index] ?? '')) return [`${line}: needs a file, not a name`]
@@ -302,7 +302,7 @@ describe('command lines', () => {
 
   it('in explanations of problems contain no placeholders, which only messages replace', () => {
     const open = Object.values(codes).flatMap(
-      ({ explain }) => forAnyCluster(explain).match(/.*\{\w+\}.*/g) ?? [],
+      ({ explain }) => fillGenericCommands(explain).match(/.*\{\w+\}.*/g) ?? [],
     )
     expect(open).toEqual([])
   })

@@ -1,6 +1,6 @@
-import { subject } from '../src/model/subject.js'
+import { hintContext } from '../src/model/hint-context.js'
 
 // Unit tests share their modules. The cluster of an earlier file would change the remedies that
 // this one sees.
-subject.place = undefined
-subject.file = undefined
+hintContext.place = undefined
+hintContext.file = undefined

@@ -1,6 +1,6 @@
 import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { keyOf } from '../src/bundle/digest.js'
+import { computeCacheKey } from '../src/bundle/cache-key.js'
 import { runProcess } from '../src/machine/process.js'
 import { testCache } from './in-use/images.js'
 
@@ -13,19 +13,22 @@ export const goPrograms = (
   version: string,
   packages: Record<string, string>,
 ): Promise<string> =>
-  testCache.produce(`${name}-${version}-${keyOf(packages, process.arch)}`, async (out) => {
-    const module = join(out, 'module')
-    const go = (...args: string[]) =>
-      runProcess(['env', '-C', module, 'CGO_ENABLED=0', 'go', ...args], { timeoutMs: 3_600_000 })
+  testCache.produce(
+    `${name}-${version}-${computeCacheKey(packages, process.arch)}`,
+    async (out) => {
+      const module = join(out, 'module')
+      const go = (...args: string[]) =>
+        runProcess(['env', '-C', module, 'CGO_ENABLED=0', 'go', ...args], { timeoutMs: 3_600_000 })
 
-    await mkdir(module)
-    await writeFile(join(module, 'go.mod'), 'module programs\n')
-    await go('get', ...Object.values(packages).map((path) => `${path}@v${version}`))
-    for (const [program, path] of Object.entries(packages)) {
-      await go('build', '-mod=mod', '-trimpath', '-o', join(out, program), path)
-    }
-    await rm(module, { recursive: true })
-  })
+      await mkdir(module)
+      await writeFile(join(module, 'go.mod'), 'module programs\n')
+      await go('get', ...Object.values(packages).map((path) => `${path}@v${version}`))
+      for (const [program, path] of Object.entries(packages)) {
+        await go('build', '-mod=mod', '-trimpath', '-o', join(out, program), path)
+      }
+      await rm(module, { recursive: true })
+    },
+  )
 
 export const etcdOf = (version: string): Promise<string> =>
   goPrograms('etcd', version, {

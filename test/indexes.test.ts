@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { indexesOf, readSources } from '../scripts/generate-indexes.mjs'
-import { checks } from '../src/check/claims.js'
+import { checks } from '../src/check/registry.js'
 import { codes } from '../src/model/codes.js'
 import { problemCodes } from '../src/model/problem-codes.js'
 

@@ -4,7 +4,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { examine } from '../../src/doctor/examine.js'
+import { diagnoseDiscovery } from '../../src/doctor/diagnose.js'
 import type { Finding } from '../../src/doctor/finding.js'
 import { type Fault, startApiServer } from './api-servers.js'
 import { longestWaitMs, outageMs, succeeds, watch } from './clients.js'
@@ -190,7 +190,7 @@ const compare = async (one: Case, index: number): Promise<Comparison> => {
     (before, [from, to]) => before.replace(from, to),
     sound[programOf(one)],
   )
-  const { findings } = examine({
+  const { findings } = diagnoseDiscovery({
     hosts: [{ name: '', files: [{ path: 'proxy.conf', text }] }],
     unexamined: [],
   })

@@ -1,8 +1,8 @@
 import { createInterface } from 'node:readline'
+import { evaluateRecordedFault } from '../../src/drill/evaluate-fault.js'
 import { readRun } from '../../src/drill/history/store.js'
-import { evaluateRecorded } from '../../src/drill/judge-fault.js'
 import type { FaultReport, ProbeResult } from '../../src/drill/report/drill-report.js'
-import { controlsOf } from '../../src/drill/report/verdict.js'
+import { evaluateControls } from '../../src/drill/report/verdict.js'
 import type { EventBody } from '../../src/model/event.js'
 import { start } from './command.js'
 import { median } from './figures.js'
@@ -45,7 +45,7 @@ export const quorate = async (
 
 /** Throws unless both controls passed, because the other figures of such a drill mean nothing. */
 export const requireControls = (runs: readonly FaultReport[]): void => {
-  if (controlsOf(runs) === 'passed') return
+  if (evaluateControls(runs) === 'passed') return
 
   const reasons = runs.flatMap(({ id, control, reasons }) =>
     control ? reasons.map(({ says }) => `${id}: ${says}`) : [],
@@ -87,7 +87,7 @@ export const drill = async (
   const found = await readRun(out)
   const evaluated: FaultReport[] = []
   for (const one of found.faults) {
-    const fault = await evaluateRecorded(one)
+    const fault = await evaluateRecordedFault(one)
     if (fault) evaluated.push(fault)
   }
 

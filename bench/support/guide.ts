@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import { loadClusterFile } from '../../src/config/load.js'
 import type { Fleet } from '../../src/machine/fleet.js'
 import { balancers, type Cluster, controlPlanes, type TimingName } from '../../src/model/cluster.js'
@@ -133,7 +133,7 @@ export const withSettings = <T>(
       ? variants[settings]
       : { timing: settings, flags: '' }
 
-  const text = initText({
+  const text = renderInitialClusterFile({
     name: `bench-${settings}`,
     controlPlanes: 3,
     workers: 2,

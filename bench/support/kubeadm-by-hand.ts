@@ -1,4 +1,4 @@
-import { imageOfProgram } from '../../src/bundle/pins.js'
+import { getComponentImage } from '../../src/bundle/pins.js'
 import { getTiming } from '../../src/config/timing.js'
 import type { LabImage } from '../../src/lab/image.js'
 import { type Lab, openLab } from '../../src/lab/lab.js'
@@ -51,8 +51,8 @@ kind: ClusterConfiguration
 kubernetesVersion: ${c.kubernetesVersion}
 controlPlaneEndpoint: ${c.endpoint.address}:${c.endpoint.port}
 # The images of the bundle. kubeadm's defaults can be other versions.
-etcd: { local: { imageTag: ${imageOfProgram('etcd').tag} } }
-dns: { imageTag: ${imageOfProgram('coredns').tag} }
+etcd: { local: { imageTag: ${getComponentImage('etcd').tag} } }
+dns: { imageTag: ${getComponentImage('coredns').tag} }
 networking: { podSubnet: ${c.network.podSubnet}, serviceSubnet: ${c.network.serviceSubnet} }
 ---
 apiVersion: kubelet.config.k8s.io/v1beta1

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
+import { detectCgroups } from '../../src/lab/detect-cgroups.js'
 import type { Lab } from '../../src/lab/lab.js'
-import { mountedCgroups } from '../../src/lab/mounted-cgroups.js'
-import { controlDirOf } from '../../src/machine/control-dir.js'
+import { getControlDir } from '../../src/machine/control-dir.js'
 import type { Cluster } from '../../src/model/cluster.js'
 
 const readOf = (pid: number, name: string): string => {
@@ -27,7 +27,7 @@ export const machinesTime = (
   lab: Lab,
   { machines }: Cluster,
 ): { machines: number; unasked: number } => {
-  const pids = machines.flatMap(({ name }) => mountedCgroups(lab.paths.cgroup).listProcesses(name))
+  const pids = machines.flatMap(({ name }) => detectCgroups(lab.paths.cgroup).listProcesses(name))
   const unasked = pids.filter((pid) =>
     /^(kubelet|containerd|kube-controller|kube-scheduler|kube-proxy|haproxy|keepalived)$/m.test(
       readOf(pid, 'comm'),
@@ -42,7 +42,7 @@ export const machinesTime = (
  * masters of SSH.
  */
 export const carriersTime = (lab: Lab, { name }: Cluster): number => {
-  const marks = [lab.paths.relaySocket, `ssh: ${controlDirOf(`lab/${name}`)}`]
+  const marks = [lab.paths.relaySocket, `ssh: ${getControlDir(`lab/${name}`)}`]
   const pids = readdirSync('/proc').map(Number).filter(Number.isInteger)
   return timeOf(pids.filter((pid) => marks.some((mark) => readOf(pid, 'cmdline').includes(mark))))
 }

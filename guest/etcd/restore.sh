@@ -25,7 +25,7 @@ if [ -e "$staging/incoming.db" ]; then
   echo "$raise" > "$staging/raise" && echo "$id" > "$staging/id" &&
     mv "$staging/incoming.db" "$staging/etcd.db" && sync -f "$staging" || exit 1
 elif [ -e "$stamp" ]; then
-  # The restored cluster has etcd on other machines. guest/etcd/remove-former-member.sh removes what
+  # The restored cluster has etcd on other machines. guest/etcd/remove-old-member.sh removes what
   # remains.
   rm -f /etc/kubernetes/manifests/etcd.yaml
 else

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Waits until the API server of a control plane is ready. Exit 1 if it is not. Runs over SSH.
-# Requires guest/faults/functions.sh and guest/steps/patience.sh before it.
+# Requires guest/faults/functions.sh and guest/steps/startup-timeout.sh before it.
 #   ready    URL that responds when it is ready
 : "${ready:?}"
 

@@ -2,7 +2,7 @@
 # Replaces static pod manifests and kubelet files on a control plane, and waits until the components
 # are healthy with them. Rolls the files back if a previously healthy component fails.
 # guest/steps/await-restart.sh starts this script as a unit, so that it finishes without quorate,
-# and starts it again after a reboot. Requires guest/faults/functions.sh and guest/steps/patience.sh
+# and starts it again after a reboot. Requires guest/faults/functions.sh and guest/steps/startup-timeout.sh
 # before it.
 #   trial     its directory. `new` has the new files below their paths. If a component fails,
 #             `failure` gets lines "NAME VALUE"

@@ -1,10 +1,10 @@
 import {
+  type ControlPlaneTopology,
+  countToleratedFailures,
   type Downtime,
-  downtimeOf,
+  estimateDowntime,
   type Failover,
-  type Machines,
-  type Shape,
-  toleratedBy,
+  type MachineReliability,
   yearMs,
 } from './availability.js'
 
@@ -17,7 +17,7 @@ export interface KnownOutage {
   at?: string
 }
 
-export interface Assumptions extends Machines {
+export interface Assumptions extends MachineReliability {
   /** The yearly downtime that the user accepts. */
   allowedMs?: number
   cluster?: string
@@ -27,7 +27,7 @@ export interface Assumptions extends Machines {
   reboot: KnownOutage
 }
 
-export interface Option {
+export interface ControlPlaneOption {
   controlPlanes: number
   etcd: 'stacked' | 'separate'
   /** Machine count without workers. The balancers run on the control planes. */
@@ -42,12 +42,12 @@ export interface Option {
 export interface Advice {
   v: 1
   assumptions: Assumptions
-  options: Option[]
+  options: ControlPlaneOption[]
   /** Set with `allowedMs`: the smallest option that stays within it, or null if none does. */
-  recommended?: Option | null
+  recommended?: ControlPlaneOption | null
 }
 
-const commonTopologies: readonly Shape[] = [
+const commonTopologies: readonly ControlPlaneTopology[] = [
   ...[1, 3, 5].map((controlPlanes) => ({ controlPlanes, etcdMachines: 0 })),
   ...[1, 3, 5].map((controlPlanes) => ({
     controlPlanes,
@@ -59,20 +59,20 @@ const commonTopologies: readonly Shape[] = [
  * Compares the expected yearly API downtime of 1, 3 and 5 control planes, each with stacked and
  * with separate etcd.
  */
-export const adviceFor = (assumptions: Assumptions): Advice => {
+export const buildAdvice = (assumptions: Assumptions): Advice => {
   const { failure, reboot, allowedMs } = assumptions
   const failover: Failover = {
     failureMs: failure.ms ?? assumptions.repairMs,
     rebootMs: reboot.ms ?? assumptions.rebootMs,
   }
 
-  const options = commonTopologies.map((topology): Option => {
-    const downtime = downtimeOf(topology, assumptions, failover)
+  const options = commonTopologies.map((topology): ControlPlaneOption => {
+    const downtime = estimateDowntime(topology, assumptions, failover)
     return {
       controlPlanes: topology.controlPlanes,
       etcd: topology.etcdMachines === 0 ? 'stacked' : 'separate',
       machines: topology.controlPlanes + topology.etcdMachines,
-      tolerates: toleratedBy(topology),
+      tolerates: countToleratedFailures(topology),
       downtime,
       availability: 1 - downtime.totalMs / yearMs,
     }

@@ -4,7 +4,7 @@ export const yearMs = 365.25 * 86_400_000
  * Each machine works for `failureIntervalMs` on average, is then down for `repairMs`, and does so
  * independently of the others.
  */
-export interface Machines {
+export interface MachineReliability {
   failureIntervalMs: number
   repairMs: number
   /** Planned reboots of each machine in a year, one machine at a time. */
@@ -18,7 +18,7 @@ export interface Failover {
   rebootMs: number
 }
 
-export interface Shape {
+export interface ControlPlaneTopology {
   controlPlanes: number
   /** Machines that run only etcd. 0 means that each control plane runs a member. */
   etcdMachines: number
@@ -41,13 +41,13 @@ interface Group {
 
 const buildQuorumGroup = (size: number): Group => ({ size, needed: Math.floor(size / 2) + 1 })
 
-const listGroups = ({ controlPlanes, etcdMachines }: Shape): Group[] =>
+const listGroups = ({ controlPlanes, etcdMachines }: ControlPlaneTopology): Group[] =>
   etcdMachines === 0
     ? [buildQuorumGroup(controlPlanes)]
     : [{ size: controlPlanes, needed: 1 }, buildQuorumGroup(etcdMachines)]
 
 /** How many machines may be down, whichever they are. */
-export const toleratedBy = (topology: Shape): number =>
+export const countToleratedFailures = (topology: ControlPlaneTopology): number =>
   Math.min(...listGroups(topology).map(({ size, needed }) => size - needed))
 
 const countCombinations = (total: number, chosen: number): number =>
@@ -73,7 +73,10 @@ interface GroupEstimate extends Group {
   failoversPerYear: number
 }
 
-const estimateGroup = (group: Group, { failureIntervalMs, repairMs }: Machines): GroupEstimate => {
+const estimateGroup = (
+  group: Group,
+  { failureIntervalMs, repairMs }: MachineReliability,
+): GroupEstimate => {
   const downProbability = repairMs / (failureIntervalMs + repairMs)
   const states = listStateProbabilities(group, downProbability)
 
@@ -99,7 +102,11 @@ const combineAvailability = (groups: readonly GroupEstimate[]): number =>
  * failure and repair times. Failover and reboot outages are added as if they never overlapped with
  * other outages, which is accurate while they are short.
  */
-export const downtimeOf = (topology: Shape, machines: Machines, failover: Failover): Downtime => {
+export const estimateDowntime = (
+  topology: ControlPlaneTopology,
+  machines: MachineReliability,
+  failover: Failover,
+): Downtime => {
   const groups = listGroups(topology).map((group) => estimateGroup(group, machines))
   const availability = combineAvailability(groups)
   const repairsMs = Math.max(0, 1 - availability) * yearMs

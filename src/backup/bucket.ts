@@ -1,12 +1,12 @@
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { fallBackTo } from '../base/trace.js'
 import { S3Client, S3Error, type S3Upload } from '../client/s3.js'
 import { findS3Access } from '../client/s3-access.js'
 import { TransportError } from '../client/transport.js'
 import { dialDirectly } from '../machine/dial.js'
 import { problemError } from '../model/problem.js'
+import type { BackupLocation } from './location.js'
 import { parseBackupName } from './manifest.js'
-import type { BackupPlace } from './place.js'
 
 /** `s3://bucket` or `s3://bucket/directory`. */
 export const bucketUrl = /^s3:\/\/([^/]+)(?:\/(.*))?$/
@@ -38,7 +38,7 @@ async function* splitIntoParts(
 }
 
 /** A directory in a bucket of Amazon S3 or a compatible server. Throws backup-bucket-unusable. */
-export const openBucket = (url: string, bucket: string, directory: string): BackupPlace => {
+export const openBucket = (url: string, bucket: string, directory: string): BackupLocation => {
   const prefix = directory === '' ? '' : directory.replace(/\/*$/, '/')
 
   const connect = async (): Promise<{ client: S3Client; explain: (error: unknown) => unknown }> => {

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Decrypter } from 'age-encryption'
 import { createFile } from '../base/atomic-file.js'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { problemError } from '../model/problem.js'
 import { type AgeStart, headerLength, nonceBytes } from './age-stream.js'
 
@@ -46,7 +46,9 @@ const getLocalKeyPath = (stateRoot: string): string => join(stateRoot, 'backup-k
  * Returns the key of this computer, and creates it if there is none. If it is lost, nobody can
  * decrypt the backups.
  */
-export const ownKey = async (stateRoot: string): Promise<{ path: string; recipient: string }> => {
+export const ensureLocalBackupKey = async (
+  stateRoot: string,
+): Promise<{ path: string; recipient: string }> => {
   const { generateX25519Identity, identityToRecipient } = await import('age-encryption')
   const path = getLocalKeyPath(stateRoot)
   const identity = await generateX25519Identity()
@@ -117,7 +119,7 @@ const startFileForRecipients = async (recipients: readonly string[]): Promise<Ag
  * Uses the passphrase, the recipients, or by default the local key. `keyFile` is set if only the
  * key of this computer can decrypt the backup. Throws backup-key-unusable.
  */
-export const encrypterFor = async (
+export const createEncrypter = async (
   keys: BackupKeys,
   stateRoot: string,
 ): Promise<{ encrypter: Encrypter; keyFile?: string }> => {
@@ -125,7 +127,7 @@ export const encrypterFor = async (
     return { encrypter: createPassphraseEncrypter(await readPassphrase(keys.passphraseFile)) }
   }
 
-  const localKey = keys.recipients?.length ? undefined : await ownKey(stateRoot)
+  const localKey = keys.recipients?.length ? undefined : await ensureLocalBackupKey(stateRoot)
   const encrypter = (): Promise<AgeStart> =>
     startFileForRecipients(localKey ? [localKey.recipient] : (keys.recipients ?? []))
 
@@ -138,7 +140,7 @@ export const encrypterFor = async (
  * Uses the given key or passphrase, or by default the key of this computer. Throws
  * backup-key-unusable.
  */
-export const decrypterFor = async (keys: BackupKeys, stateRoot: string): Promise<Decrypter> => {
+export const createDecrypter = async (keys: BackupKeys, stateRoot: string): Promise<Decrypter> => {
   const { Decrypter } = await import('age-encryption')
   const decrypter = new Decrypter()
   if (keys.passphraseFile) decrypter.addPassphrase(await readPassphrase(keys.passphraseFile))

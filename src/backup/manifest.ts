@@ -45,7 +45,7 @@ export const appliedName = 'applied.json'
  */
 export const intendedName = 'intended.json'
 export const clusterFileName = 'cluster.yaml'
-export const leavesName = 'certificates.json'
+export const leafCertificatesName = 'certificates.json'
 export const casDir = 'authorities/'
 /** Control plane files, stored by the API server flag that refers to them. */
 export const flagsDir = 'flags/'
@@ -53,7 +53,7 @@ export const flagsDir = 'flags/'
 /** In the backup of an observed cluster: a tar archive of each machine. */
 export const machinesDir = 'machines/'
 
-export const backupEnding = '.tar.gz.age'
+export const backupExtension = '.tar.gz.age'
 /** `20261217T101502Z` */
 const formatTimestamp = (at: string): string => `${at.slice(0, 19).replace(/[-:]/g, '')}Z`
 
@@ -67,7 +67,7 @@ export const backupName = ({
   at,
   authority,
 }: Pick<Manifest, 'cluster' | 'at' | 'authority'>): string =>
-  `${cluster}-${formatTimestamp(at)}-${authority.slice(0, 8)}${backupEnding}`
+  `${cluster}-${formatTimestamp(at)}-${authority.slice(0, 8)}${backupExtension}`
 
 /** Returns the cluster and time in the name of a backup, or undefined for other files. */
 export const parseBackupName = (name: string): { cluster: string; at: string } | undefined => {
@@ -86,11 +86,13 @@ export const parseBackupName = (name: string): { cluster: string; at: string } |
  * the backup was last verified by a test restore. The time is in the name, so listing the directory
  * is enough to read it.
  */
-export const proofName = (backup: string, at: string): string =>
+export const verificationMarkerName = (backup: string, at: string): string =>
   `${backup}.proven-${formatTimestamp(at)}`
 
 /** Returns the backup and time in the name of a marker file, or undefined for other files. */
-export const parseProofName = (name: string): { backup: string; at: string } | undefined => {
+export const parseVerificationMarkerName = (
+  name: string,
+): { backup: string; at: string } | undefined => {
   const [, backup, day, time] = /^(.+\.age)\.proven-(\d{8})T(\d{6})Z$/.exec(name) ?? []
   if (backup === undefined || !day || !time) return undefined
 

@@ -8,11 +8,11 @@ import { type Manifest, manifestName, snapshotName } from './manifest.js'
 const secretMode = 0o600
 
 /** All files of a backup except the manifest and the snapshot, by name. */
-export type Contents = Readonly<Record<string, string | Buffer>>
+export type BackupFileContents = Readonly<Record<string, string | Buffer>>
 
 async function* streamTarArchive(
   manifest: Manifest,
-  texts: Contents,
+  texts: BackupFileContents,
   snapshotPath: string,
 ): AsyncGenerator<Buffer> {
   const files = { [manifestName]: JSON.stringify(manifest, undefined, 2), ...texts }
@@ -35,9 +35,9 @@ async function* streamTarArchive(
  * Creates a backup: a tar archive with the manifest first and the snapshot last, compressed and
  * encrypted.
  */
-export const pack = async (
+export const packBackup = async (
   manifest: Manifest,
-  texts: Contents,
+  texts: BackupFileContents,
   snapshotPath: string,
   encrypter: Encrypter,
 ): Promise<AsyncIterable<Uint8Array>> =>

@@ -1,10 +1,10 @@
 import { SnapshotCheck } from '../client/etcd-snapshot.js'
-import { renewedAt } from '../etcd/copies.js'
+import { parseLeaseRenewTime } from '../etcd/data-copies.js'
 import { problemError } from '../model/problem.js'
 import type { Manifest } from './manifest.js'
 import { type LocalSnapshot, withScratchEtcd } from './scratch-etcd.js'
-import { secretForms } from './secret-keys.js'
-import { takeSnapshot } from './unpack.js'
+import { listSecretForms } from './secret-keys.js'
+import { storeSnapshot } from './unpack.js'
 
 /** A bbolt database has this magic number after the header of its first page. */
 const bboltMagic = { at: 16, value: 0xed0cdaed }
@@ -12,7 +12,7 @@ const bboltMagic = { at: 16, value: 0xed0cdaed }
 /**
  * Detects whether a stream is a raw etcd snapshot or a backup. `content` replays the whole stream.
  */
-export const recognise = async (
+export const detectRawSnapshot = async (
   source: AsyncIterable<Uint8Array>,
 ): Promise<{ isRaw: boolean; content: AsyncGenerator<Uint8Array> }> => {
   async function* read(): AsyncGenerator<Uint8Array | Buffer> {
@@ -53,7 +53,7 @@ export const copyRawSnapshot = async (
     }
   }
 
-  const fileInfo = await takeSnapshot(readAndCheck(), path)
+  const fileInfo = await storeSnapshot(readAndCheck(), path)
   const result = check.end()
   if ('reason' in result) throw problemError('backup-damaged', { name, reason: result.reason })
 
@@ -79,7 +79,7 @@ export interface SnapshotFacts {
  * Reads a snapshot with a scratch etcd. Throws snapshot-unreadable, also if it has no Kubernetes
  * objects.
  */
-export const examineSnapshot = (snapshot: LocalSnapshot): Promise<SnapshotFacts> =>
+export const inspectSnapshot = (snapshot: LocalSnapshot): Promise<SnapshotFacts> =>
   withScratchEtcd(snapshot, async (client) => {
     const { revision, count: objects } = await client.range('/registry/', {
       prefix: true,
@@ -97,7 +97,7 @@ export const examineSnapshot = (snapshot: LocalSnapshot): Promise<SnapshotFacts>
       return value?.toString('latin1', 0, 4) === 'k8s\0' ? value : Buffer.alloc(0)
     }
 
-    const at = renewedAt(await readUnencryptedObject('leases', 'kube-scheduler'))
+    const at = parseLeaseRenewTime(await readUnencryptedObject('leases', 'kube-scheduler'))
 
     const kubeadmConfig = String(await readUnencryptedObject('configmaps', 'kubeadm-config'))
     const kubernetes = /kubernetesVersion: (v\d+\.\d+\.\d+)/.exec(kubeadmConfig)?.[1]
@@ -113,7 +113,7 @@ export const examineSnapshot = (snapshot: LocalSnapshot): Promise<SnapshotFacts>
       revision,
       objects,
       etcd: version,
-      forms: await secretForms(client),
+      forms: await listSecretForms(client),
       ...(at ? { at } : {}),
       ...(kubernetes ? { kubernetes } : {}),
       ...(caCertificates ? { authority: caCertificates } : {}),

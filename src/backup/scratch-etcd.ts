@@ -1,15 +1,15 @@
 import { rm, stat } from 'node:fs/promises'
 import { createConnection } from 'node:net'
 import { resolve } from 'node:path'
-import { besideOf } from '../base/atomic-file.js'
-import { describeError } from '../base/reason.js'
+import { generateTempPath } from '../base/atomic-file.js'
+import { describeError } from '../base/describe-error.js'
 import { fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
 import { EtcdClient } from '../client/etcd.js'
 import type { Dial } from '../client/transport.js'
 import { storeDeadlineMs } from '../etcd/whole-store.js'
 import { lastLine } from '../machine/process.js'
-import type { WithWorkplace, Workplace } from '../machine/workplace.js'
+import type { ScratchRunner, WithScratchRunner } from '../machine/scratch-runner.js'
 import { problemError } from '../model/problem.js'
 
 /** A snapshot on this computer, and what is needed to read it. */
@@ -18,7 +18,7 @@ export interface LocalSnapshot {
   name: string
   path: string
   /** Provides a runner that has etcd and etcdutl. */
-  withWorkplace: WithWorkplace
+  withWorkplace: WithScratchRunner
   signal?: AbortSignal | undefined
 }
 
@@ -40,14 +40,14 @@ export const withScratchEtcd = <T>(
 ): Promise<T> => snapshot.withWorkplace((runner) => runScratchEtcd(runner, snapshot, work))
 
 const runScratchEtcd = async <T>(
-  runner: Workplace,
+  runner: ScratchRunner,
   { name, path, signal }: LocalSnapshot,
   work: (client: EtcdClient) => Promise<T>,
 ): Promise<T> => {
   const { size } = await stat(path)
   const deadlineMs = storeDeadlineMs(size)
   const runnerPath = await runner.provideFile(resolve(path))
-  const dataDir = besideOf(runnerPath)
+  const dataDir = generateTempPath(runnerPath)
 
   // For etcd, `host:port` is the name of the socket.
   const [clientUrl, peerUrl] = ['unix://localhost:1', 'unix://localhost:2']

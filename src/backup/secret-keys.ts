@@ -1,5 +1,5 @@
 import type { EtcdClient } from '../client/etcd.js'
-import { plain } from '../features/encryption/render.js'
+import { identityProvider } from '../features/encryption/render.js'
 
 const rangeStart = '/registry/secrets/'
 const rangeEnd = '/registry/secrets0'
@@ -11,7 +11,7 @@ const pageSize = 50
  * Lists the forms in which Secrets are stored: `plain`, or the name of one of quorate's encryption
  * keys. Keys that the user manages are left out.
  */
-export const secretForms = async (client: Pick<EtcdClient, 'range'>): Promise<string[]> => {
+export const listSecretForms = async (client: Pick<EtcdClient, 'range'>): Promise<string[]> => {
   const forms = new Set<string>()
   for (let nextKey: string | undefined = rangeStart; nextKey !== undefined; ) {
     const { kvs, more } = await client.range(nextKey, {
@@ -24,7 +24,7 @@ export const secretForms = async (client: Pick<EtcdClient, 'range'>): Promise<st
       const prefix = value.toString('latin1', 0, 64)
       const form = prefix.startsWith('k8s:enc:')
         ? /^k8s:enc:secretbox:v1:(quorate-[0-9a-f]{12}):/.exec(prefix)?.[1]
-        : plain
+        : identityProvider
       if (form) forms.add(form)
     }
 

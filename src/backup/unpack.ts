@@ -4,7 +4,7 @@ import { dirname } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { createGunzip } from 'node:zlib'
 import type { Decrypter } from 'age-encryption'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { sha256 } from '../base/sha256.js'
 import { fallBackTo } from '../base/trace.js'
 import { readTar, type TarEntry } from '../bundle/tar-read.js'
@@ -12,7 +12,7 @@ import { ProblemError, problemError } from '../model/problem.js'
 import { decrypt } from './age-stream.js'
 import { type Manifest, manifestName, snapshotName } from './manifest.js'
 
-export interface Unpacked {
+export interface UnpackedBackup {
   manifest: Manifest
   /** Content of all files except the snapshot, by name. */
   texts: Record<string, string>
@@ -24,11 +24,11 @@ export interface Unpacked {
  * backup-place-unusable if it cannot be written, backup-key-wrong, backup-damaged if a file is
  * missing or differs, and backup-too-new if a later version of quorate made the backup.
  */
-export const unpack = async (
+export const unpackBackup = async (
   source: AsyncIterable<Uint8Array>,
   decrypter: Decrypter,
   { name, snapshotPath }: { name: string; snapshotPath?: string },
-): Promise<Unpacked> => {
+): Promise<UnpackedBackup> => {
   const damagedError = (reason: string, cause?: unknown): ProblemError =>
     problemError('backup-damaged', { name, reason }, { cause })
 
@@ -44,7 +44,7 @@ export const unpack = async (
 
     for await (const entry of readTar(archive)) {
       if (entry.path === snapshotName) {
-        actualFiles[entry.path] = await takeSnapshot(entry.body, snapshotPath)
+        actualFiles[entry.path] = await storeSnapshot(entry.body, snapshotPath)
       } else {
         const bytes = await readEntry(entry)
         actualFiles[entry.path] = { bytes: bytes.length, sha256: sha256(bytes) }
@@ -101,7 +101,7 @@ const readEntry = async ({ path, size, body }: TarEntry): Promise<Buffer> => {
 /**
  * Writes the snapshot of a backup with mode 0600, if a path is given. Throws backup-place-unusable.
  */
-export const takeSnapshot = async (
+export const storeSnapshot = async (
   body: AsyncIterable<Uint8Array>,
   path: string | undefined,
 ): Promise<{ bytes: number; sha256: string }> => {

@@ -21,13 +21,13 @@ export interface WriteOptions {
 }
 
 /** A temporary name for an unfinished file or directory, on the same file system as `path`. */
-export const besideOf = (path: string): string =>
+export const generateTempPath = (path: string): string =>
   `${path}.new-${process.pid}-${randomBytes(4).toString('hex')}`
 
 /**
  * Deletes the temporary files that a killed process left next to `path`. They may contain secrets.
  */
-export const removeAbandoned = async (path: string): Promise<void> => {
+export const removeAbandonedTempFiles = async (path: string): Promise<void> => {
   const directory = dirname(path)
   const prefix = `${basename(path)}.new-`
 
@@ -53,7 +53,7 @@ export const moveIntoPlace = async (from: string, to: string): Promise<void> => 
 }
 
 /** Adds the path to a "disk full" error, because Node.js omits it from write errors. */
-export const withPath = (error: unknown, path: string): unknown => {
+export const withErrorPath = (error: unknown, path: string): unknown => {
   const { code, path: reportedPath } = (error ?? {}) as NodeJS.ErrnoException
   const isDiskFull = code === 'ENOSPC' || code === 'EDQUOT'
   if (!isDiskFull || reportedPath !== undefined) return error
@@ -71,7 +71,7 @@ const writeViaTempFile = async <T>(
   fill: (file: FileHandle) => Promise<T>,
   commit: (tempPath: string) => Promise<void>,
 ) => {
-  const tempPath = besideOf(path)
+  const tempPath = generateTempPath(path)
 
   try {
     const file = await open(tempPath, 'wx', mode)
@@ -80,7 +80,7 @@ const writeViaTempFile = async <T>(
     return result
   } catch (error) {
     await rm(tempPath, { force: true }).catch(fallBackTo(undefined))
-    throw withPath(error, path)
+    throw withErrorPath(error, path)
   }
 }
 

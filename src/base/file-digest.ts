@@ -6,7 +6,7 @@ const smallFileBytes = 256 * 1024
 const chunkBytes = 1024 * 1024
 
 /** Returns the hex digest of a file. Large files are streamed. */
-export const digestOfFile = async (
+export const computeFileDigest = async (
   path: string,
   signal?: AbortSignal,
   algorithm: 'sha256' | 'sha512' = 'sha256',

@@ -2,7 +2,7 @@
  * Parses one section of an INI file such as ~/.aws/credentials. `[profile NAME]`, as in
  * ~/.aws/config, is the section NAME.
  */
-export const sectionIn = (text: string, section: string): Record<string, string> => {
+export const parseIniSection = (text: string, section: string): Record<string, string> => {
   const values: Record<string, string> = {}
   let isInSection = false
 

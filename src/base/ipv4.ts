@@ -45,9 +45,9 @@ export const parsePool = (text: string): Range | undefined => {
   return first <= last ? { first, last } : undefined
 }
 
-export const overlaps = (a: Range, b: Range): boolean => a.first <= b.last && b.first <= a.last
+export const rangesOverlap = (a: Range, b: Range): boolean => a.first <= b.last && b.first <= a.last
 
-export const within = (address: number, range: Range): boolean =>
+export const isInRange = (address: number, range: Range): boolean =>
   address >= range.first && address <= range.last
 
 /** Parses a subnet that has already been validated. */
@@ -58,13 +58,13 @@ const requireSubnet = (text: string): Range & { length: number } => {
 }
 
 /** Prefix length of a valid subnet: 24 of "10.99.0.0/24". */
-export const prefixLength = (subnet: string): number => requireSubnet(subnet).length
+export const getPrefixLength = (subnet: string): number => requireSubnet(subnet).length
 
 /**
  * The address at an offset from the network address of a valid subnet. Negative offsets count from
  * the end: -1 is the broadcast address.
  */
-export const addressAt = (subnet: string, offset: number): string => {
+export const getAddressAt = (subnet: string, offset: number): string => {
   const { first, last } = requireSubnet(subnet)
   return formatAddress(offset < 0 ? last + 1 + offset : first + offset)
 }
@@ -74,4 +74,4 @@ export const addressAt = (subnet: string, offset: number): string => {
  * length.
  */
 export const subnetsOverlap = (a: string, b: string): boolean =>
-  overlaps(requireSubnet(a), requireSubnet(b))
+  rangesOverlap(requireSubnet(a), requireSubnet(b))

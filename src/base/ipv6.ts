@@ -10,14 +10,14 @@ export interface Ipv6Subnet {
 const isAddress = (text: string): boolean => isIPv6(text) && !text.includes('%')
 
 /** An IPv6 address as `ip` prints it (RFC 5952). Other input is returned unchanged. */
-export const shortIpv6 = (text: string): string =>
+export const normalizeIpv6 = (text: string): string =>
   isAddress(text) ? new URL(`http://[${text}]`).hostname.slice(1, -1) : text
 
 /** Converts an address to a number. Returns undefined if the text is not an IPv6 address. */
 export const parseIpv6 = (text: string): bigint | undefined => {
   if (!isAddress(text)) return undefined
 
-  const [head = [], tail = []] = shortIpv6(text)
+  const [head = [], tail = []] = normalizeIpv6(text)
     .split('::')
     .map((part) => part.split(':').filter(Boolean))
   const groups = [...head, ...Array<string>(8 - head.length - tail.length).fill('0'), ...tail]
@@ -27,7 +27,7 @@ export const parseIpv6 = (text: string): bigint | undefined => {
 
 export const formatIpv6 = (address: bigint): string => {
   const hex = address.toString(16).padStart(32, '0')
-  return shortIpv6(hex.replace(/.{4}(?!$)/g, '$&:'))
+  return normalizeIpv6(hex.replace(/.{4}(?!$)/g, '$&:'))
 }
 
 /** Converts `ADDRESS/LENGTH` and ignores the host bits. Undefined if the text is not a CIDR. */
@@ -42,7 +42,7 @@ export const parseIpv6Subnet = (text: string): Ipv6Subnet | undefined => {
 }
 
 /** A subnet without host bits, as `ip` prints it. Other input is returned unchanged. */
-export const shortIpv6Subnet = (text: string): string => {
+export const normalizeIpv6Subnet = (text: string): string => {
   const subnet = parseIpv6Subnet(text)
   return subnet ? `${formatIpv6(subnet.first)}/${subnet.length}` : text
 }

@@ -29,7 +29,10 @@ const getEditDistance = (a: string, b: string): number => {
  * Finds the candidate that the user probably meant, ignoring case: the only one with this prefix,
  * or the nearest with at most a third of its letters wrong.
  */
-export const nearestWord = (input: string, candidates: readonly string[]): string | undefined => {
+export const findNearestWord = (
+  input: string,
+  candidates: readonly string[],
+): string | undefined => {
   const lowerInput = input.toLowerCase()
   const prefixMatches = candidates.filter(
     (word) => lowerInput.length > 1 && word.toLowerCase().startsWith(lowerInput),

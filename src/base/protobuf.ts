@@ -4,7 +4,7 @@ const wireTypes = { varint: 0, lengthDelimited: 2 }
  * Decodes a protobuf message with numbers and byte strings only. The keys are field numbers. For a
  * repeated field, returns the last value.
  */
-export const fieldsOf = (message: Buffer): Map<number, bigint | Buffer> => {
+export const decodeProtobufFields = (message: Buffer): Map<number, bigint | Buffer> => {
   const fields = new Map<number, bigint | Buffer>()
   let offset = 0
 

@@ -18,7 +18,7 @@ const reasons: Readonly<Record<string, string>> = {
 }
 
 /** Resolves a name with the system resolver, which includes /etc/hosts. */
-export const resolveHere: Resolve = async (name) => {
+export const resolveLocally: Resolve = async (name) => {
   const query = lookup(name, { family: 4, all: true }).catch((cause: NodeJS.ErrnoException) => {
     throw new Error(reasons[cause.code ?? ''] ?? cause.message, { cause })
   })

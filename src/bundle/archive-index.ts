@@ -1,5 +1,5 @@
 import { createReadStream } from 'node:fs'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { discardError } from '../base/trace.js'
 import { problemError } from '../model/problem.js'
 import { readTar } from './tar-read.js'
@@ -45,7 +45,10 @@ const readyFilePattern = /^ready-[0-9a-f]+-(modules|releases)\.json$/
  * if quorate did not create the archive, if it is incomplete, or if a name would be written outside
  * of the listed objects, directly or through a link.
  */
-export const readArchive = async (path: string, signal?: AbortSignal): Promise<ArchiveIndex> => {
+export const readBundleArchive = async (
+  path: string,
+  signal?: AbortSignal,
+): Promise<ArchiveIndex> => {
   const refuse = (reason: string, cause?: unknown): never => {
     throw problemError('invalid-bundle-archive', { path, reason }, { cause })
   }

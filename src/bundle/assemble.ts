@@ -1,29 +1,29 @@
 import { rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { runsHere } from '../base/processor.js'
+import { canRunLocally } from '../base/architecture.js'
 import { problemError } from '../model/problem.js'
-import { readBase } from './base-layers.js'
+import { readBaseImage } from './base-layers.js'
+import type { BinaryLocations, BundleBuildContext } from './binaries.js'
 import type { ReadyBundle } from './bundle.js'
+import type { BundleSpec } from './bundle-spec.js'
+import { computeCacheKey } from './cache-key.js'
 import { unpackDebian } from './debian-packages.js'
-import { keyOf } from './digest.js'
 import { withImageStore } from './image-store.js'
 import {
-  type Content,
-  contentOnBase,
-  contentWithDebian,
-  makeImage,
-  programsOfImage,
-  readImage,
+  buildPinnedImage,
+  collectContentFromDebian,
+  collectContentOnBase,
+  type ImageFilesAndLayers,
+  listImageBinaries,
+  readImageDescription,
 } from './images.js'
-import { makeLayer, programVersions, snapshotPath } from './layer.js'
+import { buildMachineLayer, getBinaryVersions, snapshotPath } from './layer.js'
 import { readLinkage } from './linkage.js'
 import type { ImagePin } from './pins.js'
-import type { Programs, ProgramsWork } from './programs.js'
-import { type Amount, shownStep } from './progress.js'
-import { contentKey, digestsOfObjects } from './ready.js'
+import { type ReportAmount, shownStep } from './progress.js'
+import { contentKey, readObjectDigests } from './ready.js'
 import { rootfsLabel } from './rootfs.js'
-import { together } from './together.js'
-import type { Desired } from './wanted.js'
+import { runTaskGroup } from './task-group.js'
 
 /** The packages with the files that images take from Debian. */
 const imagePackages = ['nftables', 'conntrack', 'netbase']
@@ -37,10 +37,10 @@ const imagePackages = ['nftables', 'conntrack', 'netbase']
  * earlier bundle with the same binaries. Its root file system and matching images are reused,
  * because building new ones needs a Debian mirror.
  */
-export const assemble = async (
-  { kubernetesVersion, optional = [], kubernetesDigest }: Desired,
-  { source, labels: binaryLabels }: Programs,
-  work: ProgramsWork,
+export const assembleBundle = async (
+  { kubernetesVersion, optional = [], kubernetesDigest }: BundleSpec,
+  { source, labels: binaryLabels }: BinaryLocations,
+  work: BundleBuildContext,
   {
     forLab = true,
     previous,
@@ -52,7 +52,7 @@ export const assemble = async (
 
   const getBinaryPath = (name: string): string =>
     join(cache.getPath(getBinaryLabel(binaryLabels, name)), name)
-  const debianLabel = previous?.rootfs ? labelAbove(previous.rootfs) : rootfsLabel(pins.debian)
+  const debianLabel = previous?.rootfs ? getParentLabel(previous.rootfs) : rootfsLabel(pins.debian)
   const rootfs = join(cache.getPath(debianLabel), 'root')
   const inputs = [...getLabels(binaryLabels.keys()), ...(forLab ? [debianLabel] : [])]
 
@@ -63,7 +63,7 @@ export const assemble = async (
     dependencies: string[],
     build: (outDir: string, signal: AbortSignal) => Promise<void>,
   ) => {
-    const label = `${name}-${keyOf(recipe, dependencies)}`
+    const label = `${name}-${computeCacheKey(recipe, dependencies)}`
 
     const produce = async (signal: AbortSignal): Promise<void> => {
       await cache.waitFor(
@@ -88,7 +88,10 @@ export const assemble = async (
   const defineImage = (pin: ImagePin) => {
     const previousImage = previous?.images.find(({ reference }) => reference === pin.reference)
     if (previousImage) {
-      return { label: labelAbove(previousImage.archive), produce: async (): Promise<void> => {} }
+      return {
+        label: getParentLabel(previousImage.archive),
+        produce: async (): Promise<void> => {},
+      }
     }
 
     const linkage = linkages.get(pin.program)
@@ -98,20 +101,20 @@ export const assemble = async (
     )
     const baseBinaries = baseRelease?.programs.slice(0, 1) ?? []
     const dependencies = [
-      ...getLabels([...programsOfImage(pin), ...baseBinaries]),
+      ...getLabels([...listImageBinaries(pin), ...baseBinaries]),
       ...(needsDebian ? [debianLabel] : []),
     ]
 
     return definePart(`image-${pin.program}`, pin, dependencies, async (outDir, signal) => {
-      const build = (content: Content): Promise<void> =>
-        makeImage(outDir, pin, pins.processor, content)
+      const build = (content: ImageFilesAndLayers): Promise<void> =>
+        buildPinnedImage(outDir, pin, pins.processor, content)
       const base =
         baseBinaries[0] === undefined
           ? undefined
-          : await readBase(dirname(getBinaryPath(baseBinaries[0])))
-      const onBase = base && contentOnBase(pin, getBinaryPath, base, linkage)
+          : await readBaseImage(dirname(getBinaryPath(baseBinaries[0])))
+      const onBase = base && collectContentOnBase(pin, getBinaryPath, base, linkage)
       if (onBase) return await build(onBase)
-      if (needsDebian && !runsHere(pins.processor)) {
+      if (needsDebian && !canRunLocally(pins.processor)) {
         throw problemError('image-needs-debian', {
           image: pin.reference,
           processor: pins.processor,
@@ -120,12 +123,12 @@ export const assemble = async (
 
       // The root file system has no ipset.
       if (!needsDebian || (cache.find(debianLabel) && !pin.iptables)) {
-        return await build(await contentWithDebian(pin, getBinaryPath, rootfs, linkage))
+        return await build(await collectContentFromDebian(pin, getBinaryPath, rootfs, linkage))
       }
 
       const debianDir = join(outDir, 'debian')
 
-      const download = (reportProgress: Amount): Promise<void> => {
+      const download = (reportProgress: ReportAmount): Promise<void> => {
         const { packages = imagePackages } = pin
         reportProgress(0, packages.length, 'packages', packages.join(', '))
         return unpackDebian(pins.debian.suite, packages, debianDir, { signal })
@@ -143,7 +146,7 @@ export const assemble = async (
         await unpackDebian(pins.debian.suite, ['libc6'], debianDir, { signal })
       }
 
-      await build(await contentWithDebian(pin, getBinaryPath, debianDir, linkage))
+      await build(await collectContentFromDebian(pin, getBinaryPath, debianDir, linkage))
       await rm(debianDir, { recursive: true })
     })
   }
@@ -154,7 +157,7 @@ export const assemble = async (
   const unpackImages = (
     outDir: string,
     signal: AbortSignal,
-    reportProgress: Amount,
+    reportProgress: ReportAmount,
   ): Promise<void> =>
     withImageStore(outDir, getBinaryPath, signal, async (add) => {
       let addedCount = 0
@@ -166,12 +169,12 @@ export const assemble = async (
 
       const addWhenBuilt = async (label: string, taskSignal: AbortSignal): Promise<void> => {
         await cache.waitFor([label], taskSignal)
-        await add((await readImage(cache.getPath(label))).archive, taskSignal)
+        await add((await readImageDescription(cache.getPath(label))).archive, taskSignal)
         addedCount++
         showProgress()
       }
 
-      await together(signal, (taskSignal) => [
+      await runTaskGroup(signal, (taskSignal) => [
         cache.waitFor(inputs, taskSignal).then(showProgress),
         ...imageLabels.map((label) => addWhenBuilt(label, taskSignal)),
       ])
@@ -191,17 +194,17 @@ export const assemble = async (
       ),
   )
 
-  const versions = programVersions(pins)
+  const versions = getBinaryVersions(pins)
   const installedLabels = getLabels(Object.values(pins.install).flat())
   const layer = definePart(
     'layer',
     [pins.install, versions, ...(forLab ? [] : ['for hosts'])],
     installedLabels,
-    (outDir, signal) => makeLayer(outDir, pins, getBinaryPath, { forLab, signal }),
+    (outDir, signal) => buildMachineLayer(outDir, pins, getBinaryPath, { forLab, signal }),
   )
 
   const parts = [...images, ...(forLab ? [store] : []), layer]
-  await together(options.signal, (signal) => [
+  await runTaskGroup(options.signal, (signal) => [
     cache.waitFor(inputs, signal),
     ...parts.map(({ produce }) => produce(signal)),
   ])
@@ -218,19 +221,21 @@ export const assemble = async (
     binaries: Object.fromEntries(
       [...binaryLabels.keys()].map((name) => [name, getBinaryPath(name)]),
     ),
-    images: await Promise.all(imageLabels.map((label) => readImage(cache.getPath(label)))),
+    images: await Promise.all(
+      imageLabels.map((label) => readImageDescription(cache.getPath(label))),
+    ),
     ...(forLab
       ? { emptyEtcdSnapshot: join(cache.getPath(layer.label), 'root', snapshotPath) }
       : {}),
     digest: await contentKey(pins, dir),
-    objects: await digestsOfObjects(cache.root, [...inputs, ...parts.map(({ label }) => label)]),
+    objects: await readObjectDigests(cache.root, [...inputs, ...parts.map(({ label }) => label)]),
   }
 }
 
 /** Label of the artefact that directly contains this path. */
-export const labelAbove = (path: string): string => basename(dirname(path))
+export const getParentLabel = (path: string): string => basename(dirname(path))
 
-const getBinaryLabel = (binaryLabels: Programs['labels'], name: string): string => {
+const getBinaryLabel = (binaryLabels: BinaryLocations['labels'], name: string): string => {
   const label = binaryLabels.get(name)
   if (!label) throw new Error(`the bundle needs ${name}, but no pin provides it`)
   return label

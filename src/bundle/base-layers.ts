@@ -2,9 +2,9 @@ import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { readFile, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { digestOfFile } from '../base/file-digest.js'
+import { computeFileDigest } from '../base/file-digest.js'
 import { readTar } from './tar-read.js'
-import { pathInArchive, unpackFiles, withContent } from './unpack.js'
+import { normalizeArchivePath, unpackFiles, withDecompressedContent } from './unpack.js'
 
 /** A layer of an official image, as it was published. */
 export interface BaseLayer {
@@ -16,7 +16,7 @@ export interface BaseLayer {
 }
 
 /** An official image on which other images are built, so that they need no Debian packages. */
-export interface Base {
+export interface BaseImage {
   layers: BaseLayer[]
   has(path: string): boolean
   /**
@@ -52,7 +52,7 @@ export const splitIntoLayers = async (
  * Reads the base image in an artefact. Returns undefined if it has no layers, for example because
  * its binaries were compiled.
  */
-export const readBase = async (dir: string): Promise<Base | undefined> => {
+export const readBaseImage = async (dir: string): Promise<BaseImage | undefined> => {
   const layers: BaseLayer[] = []
   const paths = new Set<string>()
   const links = new Set<string>()
@@ -60,14 +60,14 @@ export const readBase = async (dir: string): Promise<Base | undefined> => {
   while (existsSync(layerPath(dir, layers.length))) {
     const path = layerPath(dir, layers.length)
     const hash = createHash('sha256')
-    await withContent(path, async (content) => {
+    await withDecompressedContent(path, async (content) => {
       for await (const chunk of content) hash.update(chunk)
     })
 
-    await withContent(path, async (content) => {
+    await withDecompressedContent(path, async (content) => {
       for await (const entry of readTar(content)) {
-        paths.add(pathInArchive(entry.path).replace(/^usr\//, ''))
-        if (entry.type === '2') links.add(pathInArchive(entry.path))
+        paths.add(normalizeArchivePath(entry.path).replace(/^usr\//, ''))
+        if (entry.type === '2') links.add(normalizeArchivePath(entry.path))
       }
     })
 
@@ -75,7 +75,7 @@ export const readBase = async (dir: string): Promise<Base | undefined> => {
     layers.push({
       path,
       size,
-      digest: `sha256:${await digestOfFile(path)}`,
+      digest: `sha256:${await computeFileDigest(path)}`,
       diffId: `sha256:${hash.digest('hex')}`,
     })
   }

@@ -1,12 +1,12 @@
-import { runsHere } from '../base/processor.js'
+import { canRunLocally } from '../base/architecture.js'
 import { discardError } from '../base/trace.js'
 import type { Emit } from '../model/event.js'
 import { problemError } from '../model/problem.js'
 import type { Source } from './bundle.js'
-import { canCompile, goVersion } from './go-build.js'
-import { withAnswer } from './http.js'
+import { canCompile, readGoVersion } from './go-build.js'
+import { withHttpResponse } from './http.js'
 import type { Pins, ReleasePin } from './pins.js'
-import { mirrored } from './release-url.js'
+import { toMirrorUrl } from './release-url.js'
 
 /** Whether the server of the official releases responds within 2 s. */
 const canDownload = async (
@@ -22,7 +22,7 @@ const canDownload = async (
     ...(signal ? { signal } : {}),
   } as const
 
-  return withAnswer(mirrored(url), options, async (response) => response.ok).catch(
+  return withHttpResponse(toMirrorUrl(url), options, async (response) => response.ok).catch(
     (error: unknown) => {
       discardError(error)
       signal?.throwIfAborted()
@@ -42,7 +42,7 @@ export const chooseSources = async (
   emit: Emit,
   signal?: AbortSignal,
 ): Promise<[Source, ...Source[]]> => {
-  if (desired === 'modules' && !runsHere(processor)) {
+  if (desired === 'modules' && !canRunLocally(processor)) {
     const reason = `only Linux on ${processor} can compile runc for ${processor}`
     throw problemError('invalid-usage', {
       command: 'COMMAND --source modules',
@@ -51,9 +51,9 @@ export const chooseSources = async (
     })
   }
 
-  if (desired === 'releases' || !runsHere(processor)) return ['releases']
+  if (desired === 'releases' || !canRunLocally(processor)) return ['releases']
   if (desired === 'modules') {
-    await goVersion()
+    await readGoVersion()
     return ['modules']
   }
 

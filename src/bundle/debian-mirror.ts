@@ -1,14 +1,14 @@
 import { runProcess } from '../machine/process.js'
 
 /** Where Debian's packages come from. */
-export interface Mirror {
+export interface DebianMirror {
   url: string
   /** Whether it has the suites SUITE-updates. */
   hasUpdates: boolean
   security?: string | undefined
 }
 
-export const debianServers: Mirror = {
+export const debianServers: DebianMirror = {
   url: 'http://deb.debian.org/debian',
   hasUpdates: true,
   security: 'http://deb.debian.org/debian-security',
@@ -23,7 +23,7 @@ const debianSuitePattern =
  * `bookworm`, so a mirror has the label of Debian or, before the first `apt-get update`, a suite
  * with updates.
  */
-export const mirrorIn = (targets: string): Mirror | undefined => {
+export const findDebianMirror = (targets: string): DebianMirror | undefined => {
   const debianTargets = targets
     .split('\n')
     .map((line) => line.split(' '))
@@ -48,12 +48,12 @@ const query = async (...argv: [string, ...string[]]): Promise<string> =>
  * The mirrors to try: QUORATE_DEBIAN_MIRROR alone, or that of this computer and then Debian's,
  * because a mirror may have only one suite.
  */
-export const debianMirrors = async (): Promise<Mirror[]> => {
+export const listDebianMirrors = async (): Promise<DebianMirror[]> => {
   const configuredUrl = process.env.QUORATE_DEBIAN_MIRROR
   if (configuredUrl) return [{ url: configuredUrl, hasUpdates: false }]
 
   const format = ['--format', '$(REPO_URI) $(RELEASE) $(LABEL)']
-  const localMirror = mirrorIn(
+  const localMirror = findDebianMirror(
     (await query('apt-get', 'indextargets', ...format)) +
       (await query('apt-get', 'indextargets', '--no-release-info', ...format)),
   )
@@ -67,7 +67,7 @@ export const debianMirrors = async (): Promise<Mirror[]> => {
  * Reads the local apt's download settings: proxies, CAs and credentials. Hooks are left out,
  * because they would change this computer.
  */
-export const downloadSettings = async (): Promise<string> => {
+export const readAptSettings = async (): Promise<string> => {
   const localSettings = (await query('apt-config', 'dump'))
     .split('\n')
     .filter((line) => /^Acquire::(https?::|Check-|Retries|ForceIPv)/i.test(line))
@@ -81,8 +81,8 @@ export const downloadSettings = async (): Promise<string> => {
 }
 
 /** The lines of sources.list for a suite. */
-export const sourcesOf = (
-  { url, hasUpdates, security }: Mirror,
+export const renderSourcesList = (
+  { url, hasUpdates, security }: DebianMirror,
   suite: string,
   options = '',
 ): string =>

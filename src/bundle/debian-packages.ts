@@ -5,13 +5,18 @@ import { join } from 'node:path'
 import type { CommandResult } from '../machine/machine.js'
 import { runProcess } from '../machine/process.js'
 import { problemError } from '../model/problem.js'
-import { contained } from './contained.js'
-import { debianMirrors, downloadSettings, type Mirror, sourcesOf } from './debian-mirror.js'
+import {
+  type DebianMirror,
+  listDebianMirrors,
+  readAptSettings,
+  renderSourcesList,
+} from './debian-mirror.js'
+import { withParentDeathSignal } from './parent-death-signal.js'
 
 /** A suite on a reachable mirror, with the keyring that verifies it. */
 export interface DebianSource {
   suite: string
-  mirror: Mirror
+  mirror: DebianMirror
   keyring: string
   /** Lines for apt.conf. They can contain the password of a proxy. */
   settings: string
@@ -53,10 +58,10 @@ const aptGet = async (
   await writeFile(join(dir, 'apt.conf'), isolationSettings + source.settings)
   await writeFile(
     join(dir, 'etc/apt/sources.list'),
-    sourcesOf(source.mirror, source.suite, `[signed-by=${source.keyring}] `),
+    renderSourcesList(source.mirror, source.suite, `[signed-by=${source.keyring}] `),
   )
 
-  const argv = contained([
+  const argv = withParentDeathSignal([
     'env',
     'LC_ALL=C',
     `APT_CONFIG=${dir}/apt.conf`,
@@ -68,7 +73,7 @@ const aptGet = async (
   return runProcess(argv, { timeoutMs: 900_000, allowFailure: true, ...(signal ? { signal } : {}) })
 }
 
-const redactUrl = ({ url }: Mirror): string => url.replace(/\/\/[^/]*@/, '//')
+const redactUrl = ({ url }: DebianMirror): string => url.replace(/\/\/[^/]*@/, '//')
 
 const isUnsigned = ({ stderr }: CommandResult): boolean =>
   /NO_PUBKEY|EXPKEYSIG|Missing key/.test(stderr)
@@ -167,7 +172,7 @@ const fetchReleaseFile = (source: DebianSource, signal?: AbortSignal): Promise<C
     ),
   )
 
-const withoutUpdates = ({ url }: Mirror): Mirror => ({ url, hasUpdates: false })
+const withoutUpdates = ({ url }: DebianMirror): DebianMirror => ({ url, hasUpdates: false })
 
 /**
  * Finds a mirror with this suite, and its keys. Keys that are too old for it are used to download
@@ -180,8 +185,8 @@ export const withDebianSource = <T>(
   use: (source: DebianSource) => Promise<T>,
 ): Promise<T> =>
   withTempDirectory(async (dir) => {
-    const mirrors = await debianMirrors()
-    const settings = await downloadSettings()
+    const mirrors = await listDebianMirrors()
+    const settings = await readAptSettings()
     const keyring = await findKeyring(dir, signal)
 
     const failures: Error[] = []
@@ -229,7 +234,7 @@ export const unpackDebian = (
 /**
  * Downloads packages and their dependencies to a temporary directory. Throws as `withDebianSource`.
  */
-export const withDownloaded = (
+export const withDownloadedPackages = (
   suite: string,
   packages: readonly string[],
   options: DebianOptions,

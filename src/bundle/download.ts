@@ -1,12 +1,12 @@
 import { mkdir, open, rename, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { digestOfFile } from '../base/file-digest.js'
+import { computeFileDigest } from '../base/file-digest.js'
 import { fallBackTo } from '../base/trace.js'
 import { problemError } from '../model/problem.js'
-import { type HttpOptions, withAnswer, withRetries } from './http.js'
-import type { Response } from './request.js'
+import { type HttpOptions, withHttpResponse, withRetries } from './http.js'
+import type { DownloadResponse } from './request.js'
 
-export interface Download extends HttpOptions {
+export interface DownloadOptions extends HttpOptions {
   url: string
   /** Name for messages. */
   name: string
@@ -21,9 +21,12 @@ const getFileSize = (path: string): Promise<number> =>
   stat(path).then((stats) => stats.size, fallBackTo(0))
 
 /** Digest of a file, with the algorithm of the expected one. */
-const computeDigest = async ({ digest, signal }: Download, path: string): Promise<string> => {
+const computeDigest = async (
+  { digest, signal }: DownloadOptions,
+  path: string,
+): Promise<string> => {
   const algorithm = digest.startsWith('sha512:') ? 'sha512' : 'sha256'
-  return `${algorithm}:${await digestOfFile(path, signal, algorithm)}`
+  return `${algorithm}:${await computeFileDigest(path, signal, algorithm)}`
 }
 
 /**
@@ -31,7 +34,7 @@ const computeDigest = async ({ digest, signal }: Download, path: string): Promis
  * download stays in `to`.part, and this run or the next one resumes it. Throws download-failed if
  * the server does not deliver the file, digest-mismatch if the content is different.
  */
-export const download = async (options: Download): Promise<void> => {
+export const download = async (options: DownloadOptions): Promise<void> => {
   const partialPath = `${options.to}.part`
   await mkdir(dirname(options.to), { recursive: true })
 
@@ -63,7 +66,7 @@ export const download = async (options: Download): Promise<void> => {
   await rename(partialPath, options.to)
 }
 
-const fetchWithRetries = async (options: Download, partialPath: string): Promise<string> => {
+const fetchWithRetries = async (options: DownloadOptions, partialPath: string): Promise<string> => {
   let size = await getFileSize(partialPath)
   await withRetries(
     options.url,
@@ -76,13 +79,13 @@ const fetchWithRetries = async (options: Download, partialPath: string): Promise
 }
 
 /** Size of the whole file, from the response to a request for a range or for all of it. */
-const getTotalSize = (response: Response, offset: number): number => {
+const getTotalSize = (response: DownloadResponse, offset: number): number => {
   const [, total] = /\/(\d+)$/.exec(response.headers.get('content-range') ?? '') ?? []
   return total ? Number(total) : offset + Number(response.headers.get('content-length') ?? 0)
 }
 
 const fetchRest = async (
-  options: Download,
+  options: DownloadOptions,
   partialPath: string,
   onSize: (bytes: number) => void,
 ): Promise<void> => {
@@ -91,7 +94,7 @@ const fetchRest = async (
     ...options.headers,
     ...(existingBytes > 0 ? { range: `bytes=${existingBytes}-` } : {}),
   }
-  await withAnswer(options.url, { ...options, headers }, async (response, chunks) => {
+  await withHttpResponse(options.url, { ...options, headers }, async (response, chunks) => {
     if (response.status === 401) {
       throw problemError('download-failed', {
         url: options.url,

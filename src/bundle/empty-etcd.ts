@@ -7,7 +7,7 @@ import { discardError } from '../base/trace.js'
 import { until } from '../base/until.js'
 import { runProcess } from '../machine/process.js'
 import { problemError } from '../model/problem.js'
-import { contained } from './contained.js'
+import { withParentDeathSignal } from './parent-death-signal.js'
 
 const findFreePort = (): Promise<number> =>
   new Promise((resolve, reject) => {
@@ -23,7 +23,7 @@ const findFreePort = (): Promise<number> =>
  * Saves a snapshot of an empty etcd store. New members are restored from it with their member list
  * before their first start.
  */
-export const makeEmptySnapshot = async (
+export const createEmptySnapshot = async (
   outPath: string,
   binDir: string,
   signal?: AbortSignal,
@@ -42,7 +42,7 @@ export const makeEmptySnapshot = async (
     ['log-level', 'error'],
   ]
 
-  const [command, ...args] = contained([
+  const [command, ...args] = withParentDeathSignal([
     join(binDir, 'etcd'),
     ...flags.map(([name, value]) => `--${name}=${value}`),
   ])

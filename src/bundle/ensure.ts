@@ -1,23 +1,29 @@
-import { isPinned, versionOf } from '../config/versions.js'
+import { getVersionDetails, isPinned } from '../config/versions.js'
 import type { Emit } from '../model/event.js'
 import { problemError } from '../model/problem.js'
-import { assemble, labelAbove } from './assemble.js'
+import { assembleBundle, getParentLabel } from './assemble.js'
+import { type BinaryLocations, type BundleBuildContext, withBinaries } from './binaries.js'
 import { type Bundle, isForLabs, type ReadyBundle, type Source } from './bundle.js'
+import type { BundleSpec } from './bundle-spec.js'
 import { type Cache, openCache } from './cache.js'
 import { chooseSources } from './choose-source.js'
 import { withPause } from './pause.js'
-import { pinsDir, pinsOf, readPins } from './pins.js'
-import { type Programs, type ProgramsWork, withPrograms } from './programs.js'
-import { contentKey, readReady, readyKey, readyWithSamePrograms, writeReady } from './ready.js'
+import { pinsDir, readPins, readSelectedPins } from './pins.js'
+import {
+  contentKey,
+  findBundleWithSameBinaries,
+  readReadyBundle,
+  readyKey,
+  writeReadyBundle,
+} from './ready.js'
 import { ensureRootfs } from './rootfs.js'
-import { asDiskFull, coldBytes, requireSpace } from './space.js'
-import { together } from './together.js'
+import { asDiskFull, coldBuildBytes, requireSpace } from './space.js'
+import { runTaskGroup } from './task-group.js'
 import { ensureUnpinned } from './unpinned.js'
-import type { Desired } from './wanted.js'
 
 export type { Bundle } from './bundle.js'
 
-export interface BundleOptions extends Desired {
+export interface BundleOptions extends BundleSpec {
   /** Directory with the binaries of an unpinned Kubernetes version. */
   folder?: string | undefined
   /** If false, omits the parts that only labs need, so that root is not required. */
@@ -80,16 +86,16 @@ export const prepareBundle = async (
 
   const desired = { kubernetesVersion, optional, processor, kubernetesDigest: unpinned?.digest }
   const key = await readyKey(desired, dir)
-  const readyBundle = await readReady(cache.root, key, expandSource(options.source))
+  const readyBundle = await readReadyBundle(cache.root, key, expandSource(options.source))
   if (readyBundle && (!forLab || isForLabs(readyBundle))) {
     // New clusters get the binaries of the last written bundle.
     if (options.folder !== undefined || (unpinned && options.source === 'releases')) {
-      await writeReady(cache.root, key, readyBundle)
+      await writeReadyBundle(cache.root, key, readyBundle)
     }
     return { bundle: readyBundle, made: countingCache.made() }
   }
 
-  const pins = await pinsOf(desired, dir)
+  const pins = await readSelectedPins(desired, dir)
   // Reusing the parts of a previous bundle needs neither Go nor a network.
   const previous = await findPreviousBundle(desired, cache.root, dir, expandSource(options.source))
 
@@ -97,26 +103,29 @@ export const prepareBundle = async (
   const binariesOrSources = previous
     ? getBinaries(previous)
     : await chooseSources(readyBundle?.source ?? options.source, pins, emit, options.signal)
-  await requireSpace(cache.root, options.neededBytes ?? coldBytes)
+  await requireSpace(cache.root, options.neededBytes ?? coldBuildBytes)
   await cache.sweep()
 
   try {
-    const [bundle] = await together(options.signal, (signal) => {
+    const [bundle] = await runTaskGroup(options.signal, (signal) => {
       const work = { cache: countingCache, dir, pins, emit, options: { signal, waiting } }
 
       const assembleFrom = async (
-        { source, labels }: Programs,
-        sourceWork: ProgramsWork,
+        { source, labels }: BinaryLocations,
+        sourceWork: BundleBuildContext,
       ): Promise<ReadyBundle> => {
         const allLabels = await withPause(
           new Map([...labels, ...(unpinned?.labels ?? [])]),
           sourceWork,
         )
-        return assemble(desired, { source, labels: allLabels }, sourceWork, { forLab, previous })
+        return assembleBundle(desired, { source, labels: allLabels }, sourceWork, {
+          forLab,
+          previous,
+        })
       }
 
       const assembly = Array.isArray(binariesOrSources)
-        ? withPrograms(binariesOrSources, work, assembleFrom)
+        ? withBinaries(binariesOrSources, work, assembleFrom)
         : assembleFrom(binariesOrSources, work)
       const needsRootfs = forLab && !previous?.rootfs
       return [
@@ -127,7 +136,7 @@ export const prepareBundle = async (
       ] as const
     })
 
-    await writeReady(cache.root, key, bundle)
+    await writeReadyBundle(cache.root, key, bundle)
     return { bundle, made: countingCache.made() }
   } catch (error) {
     throw asDiskFull(error, `the bundle in ${cache.root}`)
@@ -141,8 +150,8 @@ export const prepareBundle = async (
 const ensureUnpinnedBinaries = async (
   options: BundleOptions,
   dir: string,
-  work: Pick<ProgramsWork, 'cache' | 'emit' | 'options'>,
-): Promise<{ labels: Programs['labels']; digest: string } | undefined> => {
+  work: Pick<BundleBuildContext, 'cache' | 'emit' | 'options'>,
+): Promise<{ labels: BinaryLocations['labels']; digest: string } | undefined> => {
   const { kubernetesVersion: version, folder } = options
   const { unpinned } = isPinned(version)
     ? { unpinned: undefined }
@@ -164,24 +173,28 @@ const ensureUnpinnedBinaries = async (
  * may differ, because they are replaced.
  */
 const findPreviousBundle = async (
-  desired: Desired,
+  desired: BundleSpec,
   root: string,
   dir: string,
   sources: readonly Source[],
 ): Promise<ReadyBundle | undefined> => {
   const { kubernetesVersion, kubernetesDigest, processor } = desired
-  const digest = await contentKey(await pinsOf(desired, dir), dir)
-  const match = await readyWithSamePrograms(root, { digest, kubernetesDigest, processor }, sources)
+  const digest = await contentKey(await readSelectedPins(desired, dir), dir)
+  const match = await findBundleWithSameBinaries(
+    root,
+    { digest, kubernetesDigest, processor },
+    sources,
+  )
   if (match || isPinned(kubernetesVersion)) return match
 
-  const baseVersion = versionOf(kubernetesVersion).base
+  const baseVersion = getVersionDetails(kubernetesVersion).base
   const baseSpec = { ...desired, kubernetesVersion: baseVersion, kubernetesDigest: undefined }
   return findPreviousBundle(baseSpec, root, dir, sources)
 }
 
-const getBinaries = ({ source, binaries }: ReadyBundle): Programs => ({
+const getBinaries = ({ source, binaries }: ReadyBundle): BinaryLocations => ({
   source,
-  labels: new Map(Object.entries(binaries).map(([name, path]) => [name, labelAbove(path)])),
+  labels: new Map(Object.entries(binaries).map(([name, path]) => [name, getParentLabel(path)])),
 })
 
 /** A cache that counts the artefacts created in it. */

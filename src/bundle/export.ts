@@ -1,19 +1,19 @@
 import { lstat, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
+import { getDefaultArch, toNodeArch } from '../base/architecture.js'
 import { moveIntoPlace } from '../base/atomic-file.js'
-import { defaultProcessor, nodeArch } from '../base/processor.js'
 import type { Emit } from '../model/event.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { type ArchiveIndex, indexName } from './archive-index.js'
 import type { ReadyBundle } from './bundle.js'
 import type { Cache } from './cache.js'
-import { labLabels } from './lab-rootfs.js'
+import { listLabOnlyLabels } from './lab-rootfs.js'
 import { readManifest } from './manifest.js'
 import { shownStep } from './progress.js'
-import { digestsOfObjects, readyBundles, readyName } from './ready.js'
+import { listReadyBundles, readObjectDigests, readyFileName } from './ready.js'
 import { asDiskFull } from './space.js'
-import { runTar } from './tar-program.js'
+import { runTar } from './tar-command.js'
 import { verifyObjects } from './verify.js'
 
 export interface ArchiveOptions {
@@ -29,13 +29,13 @@ const buildIndex = async (
   bundles: readonly { key: string; bundle: ReadyBundle }[],
   pinsDir?: string,
 ): Promise<ArchiveIndex> => {
-  const labObjects = await digestsOfObjects(
+  const labObjects = await readObjectDigests(
     cache.root,
-    (await labLabels(pinsDir)).filter(cache.find),
+    (await listLabOnlyLabels(pinsDir)).filter(cache.find),
   )
   const ready: Record<string, string> = {}
   for (const { key, bundle } of bundles) {
-    const name = readyName(key, bundle.source)
+    const name = readyFileName(key, bundle.source)
     ready[name] = await readFile(join(cache.root, name), 'utf8')
   }
 
@@ -43,7 +43,7 @@ const buildIndex = async (
   return {
     format: 'quorate-bundle/1',
     kubernetesVersion: [...versions].join(' and '),
-    arch: nodeArch(defaultProcessor()),
+    arch: toNodeArch(getDefaultArch()),
     ready,
     objects: Object.assign(labObjects, ...bundles.map(({ bundle }) => bundle.objects)),
   }
@@ -72,7 +72,7 @@ export const exportBundle = async (
   { cache, pinsDir, emit, signal }: ArchiveOptions,
 ): Promise<{ path: string; sizeBytes: number }> => {
   const path = resolve(file)
-  const bundles = await readyBundles(cache.root, pinsDir)
+  const bundles = await listReadyBundles(cache.root, pinsDir)
   if (bundles.length === 0) throw problemError('bundle-incomplete')
 
   const index = await buildIndex(cache, bundles, pinsDir)

@@ -2,15 +2,15 @@ import { join } from 'node:path'
 import { fallBackTo } from '../base/trace.js'
 import type { Emit } from '../model/event.js'
 import type { Cache, ProduceOptions } from './cache.js'
-import { keyOf } from './digest.js'
-import { buildInputs, buildModule, goVersion, listPackages } from './go-build.js'
+import { computeCacheKey } from './cache-key.js'
+import { buildModule, listPackages, readBuildInputs, readGoVersion } from './go-build.js'
 import { ensureHostPackages } from './host-packages.js'
 import type { ModulePin } from './pins.js'
 import { shownStep } from './progress.js'
 
 /** Label of the binaries of one module in the cache. */
 export const moduleLabel = async (dir: string, pin: ModulePin, go: string): Promise<string> =>
-  `${pin.name}-${keyOf(await buildInputs(join(dir, pin.module), pin, go))}`
+  `${pin.name}-${computeCacheKey(await readBuildInputs(join(dir, pin.module), pin, go))}`
 
 type Packages = Awaited<ReturnType<typeof listPackages>>
 
@@ -38,14 +38,14 @@ class CompileProgress {
  * another, because one uses all cores, and later ones reuse the packages of Go's standard library.
  * Throws go-missing, build-failed, cache-disk-full, go-too-old.
  */
-export const programsFromModules = async (
+export const compileModules = async (
   cache: Cache,
   dir: string,
   pins: readonly ModulePin[],
   emit: Emit,
   options: ProduceOptions,
 ): Promise<Record<string, string>> => {
-  const go = await goVersion()
+  const go = await readGoVersion()
   const labels = new Map(
     await Promise.all(pins.map(async (pin) => [pin, await moduleLabel(dir, pin, go)] as const)),
   )

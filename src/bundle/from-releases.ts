@@ -5,14 +5,14 @@ import type { Emit } from '../model/event.js'
 import { problemError } from '../model/problem.js'
 import { layerPath, splitIntoLayers } from './base-layers.js'
 import type { Cache, ProduceOptions } from './cache.js'
-import { keyOf } from './digest.js'
+import { computeCacheKey } from './cache-key.js'
 import { download } from './download.js'
 import type { HttpOptions, RetryOptions } from './http.js'
 import type { ReleasePin } from './pins.js'
 import { shownStep } from './progress.js'
-import { type ReleaseFile, releaseFiles } from './release-files.js'
-import { filled } from './release-url.js'
-import { together } from './together.js'
+import { listReleaseFiles, type ReleaseFile } from './release-files.js'
+import { fillBinaryName } from './release-url.js'
+import { runTaskGroup } from './task-group.js'
 import { unpackFiles } from './unpack.js'
 
 export interface ReleaseOptions extends ProduceOptions {
@@ -20,7 +20,8 @@ export interface ReleaseOptions extends ProduceOptions {
 }
 
 /** Label of the binaries of one release in the cache. */
-export const releaseLabel = (pin: ReleasePin): string => `${pin.name}-${keyOf('release', pin)}`
+export const releaseLabel = (pin: ReleasePin): string =>
+  `${pin.name}-${computeCacheKey('release', pin)}`
 
 /** Parallel downloads: enough to use the bandwidth, few enough for a server. */
 const concurrency = 4
@@ -55,7 +56,7 @@ class DownloadProgress {
  * is compared with the digest of its pin. Interrupted downloads are resumed. Throws digest-mismatch
  * and download-failed.
  */
-export const programsFromReleases = async (
+export const downloadReleases = async (
   cache: Cache,
   pins: readonly ReleasePin[],
   emit: Emit,
@@ -75,10 +76,10 @@ export const programsFromReleases = async (
       )
       reportProgress(0, 0, 'bytes', 'reading sizes')
 
-      const queue = await together(options.signal, (signal) =>
+      const queue = await runTaskGroup(options.signal, (signal) =>
         missing.map(async (pin) => ({
           pin,
-          files: await releaseFiles(pin, { ...options, signal }),
+          files: await listReleaseFiles(pin, { ...options, signal }),
         })),
       )
 
@@ -98,7 +99,7 @@ export const programsFromReleases = async (
         }
       }
 
-      await together(options.signal, (signal) =>
+      await runTaskGroup(options.signal, (signal) =>
         Array.from({ length: concurrency }, () => runWorker(signal)),
       )
     },
@@ -124,7 +125,9 @@ const downloadPath = (cache: Cache, pin: ReleasePin, digest: string): string =>
 
 /** Maps each binary's path in the archive to its destination on disk. */
 const mapExtractionPaths = (pin: ReleasePin, outDir: string): Map<string, string> =>
-  new Map(pin.programs.map((binary) => [filled(pin.unpack ?? '', binary), join(outDir, binary)]))
+  new Map(
+    pin.programs.map((binary) => [fillBinaryName(pin.unpack ?? '', binary), join(outDir, binary)]),
+  )
 
 const fetchRelease = async (
   cache: Cache,

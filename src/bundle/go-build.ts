@@ -1,13 +1,13 @@
 import { mkdir, readFile, rename } from 'node:fs/promises'
 import { availableParallelism, totalmem } from 'node:os'
 import { join } from 'node:path'
-import { defaultProcessor, nodeArch } from '../base/processor.js'
+import { getDefaultArch, toNodeArch } from '../base/architecture.js'
 import { fallBackTo } from '../base/trace.js'
 import { runProcess } from '../machine/process.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { problemCodes } from '../model/problem-codes.js'
-import { contained } from './contained.js'
-import { type ModulePin, moduleFiles } from './pins.js'
+import { withParentDeathSignal } from './parent-death-signal.js'
+import { listModuleFiles, type ModulePin } from './pins.js'
 
 export interface BuildProgress {
   done: number
@@ -44,7 +44,7 @@ const isOldGo = (version: string): boolean => {
  * Returns "go1.26.8". Throws go-missing if Go is not installed, go-too-old if it cannot read the
  * go.mod files.
  */
-export const goVersion = async (): Promise<string> => {
+export const readGoVersion = async (): Promise<string> => {
   const result = await runProcess(['go', 'env', 'GOVERSION'], { timeoutMs: 20_000 }).catch(
     fallBackTo(undefined),
   )
@@ -56,22 +56,23 @@ export const goVersion = async (): Promise<string> => {
   return version
 }
 
-export const canCompile = (): Promise<boolean> => goVersion().then(() => true, fallBackTo(false))
+export const canCompile = (): Promise<boolean> =>
+  readGoVersion().then(() => true, fallBackTo(false))
 
 /**
  * All inputs of `buildModule`, for the cache key. The go.sum contains the digest of every
  * source.
  */
-export const buildInputs = async (
+export const readBuildInputs = async (
   dir: string,
-  { processor = defaultProcessor(), ...pin }: ModulePin,
+  { processor = getDefaultArch(), ...pin }: ModulePin,
   go: string,
 ): Promise<unknown[]> => [
   pin,
   buildFlags(pin),
-  await Promise.all((await moduleFiles(dir)).map((name) => readFile(join(dir, name), 'utf8'))),
+  await Promise.all((await listModuleFiles(dir)).map((name) => readFile(join(dir, name), 'utf8'))),
   go,
-  nodeArch(processor),
+  toNodeArch(processor),
 ]
 
 /**
@@ -195,10 +196,10 @@ const runGo = async (
   const env = {
     ...Object.fromEntries(variables.map((variable) => variable.split('='))),
     GOOS: 'linux',
-    GOARCH: pin.processor ?? defaultProcessor(),
+    GOARCH: pin.processor ?? getDefaultArch(),
   }
 
-  const result = await runProcess(contained(['go', ...args]), {
+  const result = await runProcess(withParentDeathSignal(['go', ...args]), {
     cwd: dir,
     env,
     timeoutMs: hourMs,

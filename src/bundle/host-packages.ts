@@ -33,9 +33,9 @@ const packagesByPurpose = {
   modules: [['kmod', '/usr/sbin/modprobe:/sbin/modprobe']],
 } as const satisfies Record<string, readonly (readonly [pkg: string, files: string])[]>
 
-export type Purpose = keyof typeof packagesByPurpose
+export type HostPackagePurpose = keyof typeof packagesByPurpose
 
-const reasons: Record<Purpose, string> = {
+const reasons: Record<HostPackagePurpose, string> = {
   rootfs: 'to create the root file system of machines',
   pause: 'to compile the pause binary',
   runc: 'to compile runc',
@@ -46,7 +46,7 @@ const reasons: Record<Purpose, string> = {
 
 /** Packages whose file does not exist on this computer. */
 export const missingPackages = (
-  purpose: Purpose,
+  purpose: HostPackagePurpose,
   exists: (path: string) => boolean = existsSync,
 ): string[] =>
   packagesByPurpose[purpose]
@@ -59,7 +59,7 @@ let lastInstall: Promise<unknown> = Promise.resolve()
  * Installs what is missing for a purpose. Calls wait for each other, because apt-get runs only once
  * at a time.
  */
-export const ensureHostPackages = (emit: Emit, purpose: Purpose): Promise<void> => {
+export const ensureHostPackages = (emit: Emit, purpose: HostPackagePurpose): Promise<void> => {
   const install = lastInstall.then(() => installPackages(emit, purpose, missingPackages(purpose)))
   lastInstall = install.catch(fallBackTo(undefined))
   return install
@@ -71,7 +71,7 @@ export const ensureHostPackages = (emit: Emit, purpose: Purpose): Promise<void> 
  */
 export const installPackages = async (
   emit: Emit,
-  purpose: Purpose,
+  purpose: HostPackagePurpose,
   missing: readonly string[],
   uid = process.getuid?.(),
 ): Promise<void> => {

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { discardError } from '../base/trace.js'
 import { ProblemError, problemError } from '../model/problem.js'
-import { type Response, request } from './request.js'
+import { type DownloadResponse, request } from './request.js'
 
 export interface RetryOptions {
   /** A connection that delivers no byte for this long is closed. */
@@ -12,7 +12,7 @@ export interface RetryOptions {
   pauseMs: number
 }
 
-export const patience: RetryOptions = { stallMs: 30_000, attempts: 5, pauseMs: 500 }
+export const defaultDownloadRetries: RetryOptions = { stallMs: 30_000, attempts: 5, pauseMs: 500 }
 
 export interface HttpOptions {
   method?: 'GET' | 'HEAD'
@@ -31,10 +31,15 @@ const transientStatuses = new Set([408, 425, 429, 500, 502, 503, 504])
  * Requests a URL and passes the response to `read`. Each chunk restarts the deadline. Status codes
  * other than 2xx, 401 and 416 are errors.
  */
-export const withAnswer = async <T>(
+export const withHttpResponse = async <T>(
   url: string,
-  { method = 'GET', headers = {}, signal, retry: { stallMs } = patience }: HttpOptions,
-  read: (response: Response, chunks: AsyncGenerator<Buffer>) => Promise<T>,
+  {
+    method = 'GET',
+    headers = {},
+    signal,
+    retry: { stallMs } = defaultDownloadRetries,
+  }: HttpOptions,
+  read: (response: DownloadResponse, chunks: AsyncGenerator<Buffer>) => Promise<T>,
 ): Promise<T> => {
   const stallController = new AbortController()
   const timer = setTimeout(
@@ -80,7 +85,7 @@ export const withAnswer = async <T>(
  */
 export const withRetries = async <T>(
   url: string,
-  { retry: { attempts, pauseMs } = patience, signal }: HttpOptions,
+  { retry: { attempts, pauseMs } = defaultDownloadRetries, signal }: HttpOptions,
   attempt: () => Promise<T>,
   getProgress: () => number = () => 0,
 ): Promise<T> => {
@@ -135,7 +140,7 @@ export const getText = (
   options: HttpOptions = {},
 ): Promise<{ text: string; headers: Headers; status: number }> =>
   withRetries(url, options, () =>
-    withAnswer(url, options, async (response, chunks) => {
+    withHttpResponse(url, options, async (response, chunks) => {
       const parts: Buffer[] = []
       let size = 0
       for await (const chunk of chunks) {
@@ -153,8 +158,8 @@ export const getText = (
   )
 
 /** Size of a file, or 0 if the server does not report it. Used only for progress. */
-export const sizeAt = (url: string, options: HttpOptions = {}): Promise<number> =>
-  withAnswer(url, { ...options, method: 'HEAD' }, async (response) =>
+export const fetchContentLength = (url: string, options: HttpOptions = {}): Promise<number> =>
+  withHttpResponse(url, { ...options, method: 'HEAD' }, async (response) =>
     response.status === 200 ? Number(response.headers.get('content-length') ?? 0) : 0,
   ).catch((error: unknown) => {
     discardError(error)

@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path'
 import { discardError } from '../base/trace.js'
 import { until } from '../base/until.js'
 import { runProcess } from '../machine/process.js'
-import { contained } from './contained.js'
+import { withParentDeathSignal } from './parent-death-signal.js'
 
 /**
  * Creates a /var/lib/containerd with a temporary containerd, which unpacks each archive that `fill`
@@ -35,7 +35,7 @@ export const withImageStore = async (
   const log = openSync(join(runDir, 'log'), 'a')
   // In a mount namespace of its own: unpacking mounts each layer for a moment, and a killed build
   // must not leave a mount.
-  const [command, ...args] = contained([
+  const [command, ...args] = withParentDeathSignal([
     'unshare',
     '--mount',
     '--',

@@ -1,8 +1,8 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import type { Base } from './base-layers.js'
+import type { BaseImage } from './base-layers.js'
 import type { Bundle } from './bundle.js'
-import { glibcFor, iptablesFiles, libraryClosure } from './libraries.js'
+import { libraryClosure, listGlibcFiles, listIptablesFiles } from './libraries.js'
 import type { Linkage } from './linkage.js'
 import { type ImageSpec, writeImage } from './oci-image.js'
 import type { ImagePin } from './pins.js'
@@ -11,18 +11,18 @@ type Image = Bundle['images'][number]
 
 const descriptionName = 'image.json'
 
-export const programsOfImage = ({ program, also = [] }: ImagePin): string[] => [program, ...also]
+export const listImageBinaries = ({ program, also = [] }: ImagePin): string[] => [program, ...also]
 
 /**
  * Collects an image's binaries and the files that it takes from the Debian tree `rootfs`. Pass
  * `linkage` if the binary may be dynamically linked.
  */
-export const contentWithDebian = async (
+export const collectContentFromDebian = async (
   pin: ImagePin,
   getBinaryPath: (binary: string) => string,
   rootfs: string,
   linkage?: Linkage,
-): Promise<Content> => {
+): Promise<ImageFilesAndLayers> => {
   const binaries = [
     { path: pin.path, source: getBinaryPath(pin.program), mode: 0o755 },
     ...(pin.also ?? []).map((name) => ({
@@ -34,8 +34,8 @@ export const contentWithDebian = async (
 
   const debianFiles = await Promise.all([
     ...(pin.debian ?? []).map((path) => libraryClosure(rootfs, path)),
-    pin.iptables ? iptablesFiles(rootfs) : [],
-    linkage ? glibcFor(rootfs, linkage) : [],
+    pin.iptables ? listIptablesFiles(rootfs) : [],
+    linkage ? listGlibcFiles(rootfs, linkage) : [],
   ])
 
   const getMode = (path: string): number => (path.startsWith('/etc/') ? 0o644 : 0o755)
@@ -46,18 +46,18 @@ export const contentWithDebian = async (
 }
 
 /** The files of an image, and the layers below them. */
-export type Content = Pick<ImageSpec, 'files' | 'layers'>
+export type ImageFilesAndLayers = Pick<ImageSpec, 'files' | 'layers'>
 
 /**
  * Puts an image's binary on top of a base image. Returns undefined if the base is missing a
  * required file. If the base is the binary's own official image, nothing is added.
  */
-export const contentOnBase = (
+export const collectContentOnBase = (
   pin: ImagePin,
   getBinaryPath: (binary: string) => string,
-  base: Base,
+  base: BaseImage,
   linkage?: Linkage,
-): Content | undefined => {
+): ImageFilesAndLayers | undefined => {
   if (base.has(pin.path)) return { layers: base.layers, files: [] }
   if (linkage?.loader || !pin.debian?.every(base.has)) return undefined
 
@@ -68,11 +68,11 @@ export const contentOnBase = (
 }
 
 /** Writes the archive of an image into `dir`, and its description. */
-export const makeImage = async (
+export const buildPinnedImage = async (
   dir: string,
   pin: ImagePin,
   architecture: string,
-  content: Content,
+  content: ImageFilesAndLayers,
 ): Promise<void> => {
   const archive = `${pin.program}.tar`
   const digest = await writeImage(join(dir, archive), {
@@ -90,7 +90,7 @@ export const makeImage = async (
 }
 
 /** Reads the description that `buildPinnedImage` wrote, with an absolute path. */
-export const readImage = async (dir: string): Promise<Image> => {
+export const readImageDescription = async (dir: string): Promise<Image> => {
   const image = JSON.parse(await readFile(join(dir, descriptionName), 'utf8')) as Image
   return { ...image, archive: join(dir, image.archive) }
 }

@@ -1,22 +1,22 @@
 import { stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
-import { processorName, runsHere, supportedProcessors } from '../base/processor.js'
+import { canRunLocally, supportedArchitectures, toGoArch } from '../base/architecture.js'
 import { isSupported } from '../config/versions.js'
 import { ProblemError, problemError } from '../model/problem.js'
-import { type ArchiveIndex, readArchive } from './archive-index.js'
+import { type ArchiveIndex, readBundleArchive } from './archive-index.js'
 import type { ReadyBundle } from './bundle.js'
+import { getBundleArchitecture } from './bundle-spec.js'
 import { type Cache, type ProduceOptions, syncTree } from './cache.js'
+import { convertBundle } from './convert-bundle.js'
 import type { ArchiveOptions } from './export.js'
-import { convertBundle } from './former-bundle.js'
-import { labLabels } from './lab-rootfs.js'
+import { listLabOnlyLabels } from './lab-rootfs.js'
 import { recordOwners } from './manifest.js'
 import { pinsDir as defaultPinsDir } from './pins.js'
 import { shownStep } from './progress.js'
-import { digestsOfObjects, isCurrent, pathsOf, storeReady } from './ready.js'
+import { isCurrentReadyFile, listBundlePaths, readObjectDigests, writeReadyFile } from './ready.js'
 import { asDiskFull, requireSpace } from './space.js'
-import { runTar } from './tar-program.js'
+import { runTar } from './tar-command.js'
 import { verifyObjects } from './verify.js'
-import { processorOf } from './wanted.js'
 
 /** Only the first few mismatches are reported. */
 const maxReportedProblems = 20
@@ -40,16 +40,16 @@ export const importBundle = async (
   }: ArchiveOptions & { forLab?: boolean },
 ): Promise<{ items: number }> => {
   const path = resolve(file)
-  const index = await readArchive(path, signal)
-  const architecture = processorName(index.arch)
-  if (!supportedProcessors.includes(architecture)) {
+  const index = await readBundleArchive(path, signal)
+  const architecture = toGoArch(index.arch)
+  if (!supportedArchitectures.includes(architecture)) {
     throw problemError('invalid-bundle-archive', {
       path,
       reason: `it is for the architecture ${architecture}`,
     })
   }
 
-  const forLab = mayHaveLabs && runsHere(architecture)
+  const forLab = mayHaveLabs && canRunLocally(architecture)
 
   const adaptBundle = (bundle: ReadyBundle): ReadyBundle => ({
     processor: architecture,
@@ -60,7 +60,7 @@ export const importBundle = async (
     ([name, content]) => [name, adaptBundle(parseReadyFile(content, index, path))] as const,
   )
   const current = await Promise.all(
-    readyFiles.map(([name, bundle]) => isCurrent(name, bundle, pinsDir)),
+    readyFiles.map(([name, bundle]) => isCurrentReadyFile(name, bundle, pinsDir)),
   )
   const bundles = readyFiles.filter((_, i) => current[i])
   const outdatedBundles = readyFiles
@@ -71,7 +71,7 @@ export const importBundle = async (
     throw problemError('invalid-bundle-archive', { path, reason })
   }
 
-  const labObjectLabels = (await labLabels(pinsDir)).filter(
+  const labObjectLabels = (await listLabOnlyLabels(pinsDir)).filter(
     (label) => forLab && label in index.objects,
   )
   const importedBundles = [...bundles.map(([, bundle]) => bundle), ...outdatedBundles]
@@ -131,7 +131,7 @@ export const importBundle = async (
         bundle,
         path,
         { cache, dir: pinsDir ?? defaultPinsDir, emit, options },
-        { forLab: forLab && runsHere(processorOf(bundle)) },
+        { forLab: forLab && canRunLocally(getBundleArchitecture(bundle)) },
       )
     }
   } catch (error) {
@@ -142,7 +142,7 @@ export const importBundle = async (
     emit({
       type: 'note',
       level: 'info',
-      text: `imported for existing hosts. For a lab, import the archive ${runsHere(architecture) ? 'again as root' : `on Linux with ${architecture}`}`,
+      text: `imported for existing hosts. For a lab, import the archive ${canRunLocally(architecture) ? 'again as root' : `on Linux with ${architecture}`}`,
     })
   }
 
@@ -179,7 +179,7 @@ const parseReadyFile = (content: string, { objects }: ArchiveIndex, path: string
     const unlisted = Object.keys(bundle.objects).find((label) => !(label in objects))
     if (unlisted) return refuse(`it does not hold ${unlisted}`)
 
-    const unsafePath = pathsOf(bundle).find(
+    const unsafePath = listBundlePaths(bundle).find(
       (candidate) =>
         !/^objects\/[^/.]+\//.test(candidate) ||
         candidate.split('/').includes('..') ||
@@ -209,7 +209,7 @@ const moveIntoCache = async (
   for (const [name, bundle] of bundles) {
     // An object that existed before has the same inputs, but may have other timestamps and so
     // another digest.
-    const objects = await digestsOfObjects(cache.root, Object.keys(bundle.objects))
-    await storeReady(cache.root, name, { ...bundle, objects })
+    const objects = await readObjectDigests(cache.root, Object.keys(bundle.objects))
+    await writeReadyFile(cache.root, name, { ...bundle, objects })
   }
 }

@@ -4,9 +4,9 @@ import type { Emit } from '../model/event.js'
 import { guestFile } from '../package.js'
 import type { Packages } from '../virtual-ip/packages.js'
 import { type Cache, openCache } from './cache.js'
-import { withDownloaded } from './debian-packages.js'
-import { keyOf } from './digest.js'
-import { type Amount, shownStep } from './progress.js'
+import { computeCacheKey } from './cache-key.js'
+import { withDownloadedPackages } from './debian-packages.js'
+import { type ReportAmount, shownStep } from './progress.js'
 import { asDiskFull } from './space.js'
 
 const archiveName = 'packages.tar'
@@ -16,14 +16,14 @@ const getDebianNames = ({ names }: Packages): string[] =>
 
 /** Label in the cache. */
 export const labPackagesLabel = (suite: string, packages: Packages): string =>
-  `packages-${keyOf(suite, getDebianNames(packages), process.arch)}`
+  `packages-${computeCacheKey(suite, getDebianNames(packages), process.arch)}`
 
 /**
  * Returns an archive with an apt repository for lab machines, which have no network. It has the
  * packages with all their dependencies, so it suits a root file system of any age. It is downloaded
  * when a lab first needs it, and is not part of a bundle's digest. Throws as `withDebianSource`.
  */
-export const labPackages = async (
+export const ensureLabPackages = async (
   suite: string,
   packages: Packages,
   {
@@ -34,9 +34,9 @@ export const labPackages = async (
 ): Promise<string> => {
   const options = signal ? { signal } : {}
 
-  const buildRepository = async (outDir: string, reportProgress: Amount): Promise<void> => {
+  const buildRepository = async (outDir: string, reportProgress: ReportAmount): Promise<void> => {
     reportProgress(0, 2, 'stages', 'fetching packages')
-    await withDownloaded(suite, getDebianNames(packages), options, async (directory) => {
+    await withDownloadedPackages(suite, getDebianNames(packages), options, async (directory) => {
       reportProgress(1, 2, 'stages', 'listing packages')
       const argv = [
         'sh',
@@ -51,7 +51,7 @@ export const labPackages = async (
     })
   }
 
-  const produce = (reportProgress: Amount) =>
+  const produce = (reportProgress: ReportAmount) =>
     cache.produce(
       labPackagesLabel(suite, packages),
       (outDir) => buildRepository(outDir, reportProgress),

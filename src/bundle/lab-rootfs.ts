@@ -23,7 +23,7 @@ export const labRootfsLabels = (dir: string = pinsDir): Promise<string[]> =>
   Promise.all(labSystems.map(async (os) => rootfsLabel(await readDebianPins(os, dir))))
 
 /** Labels of the artefacts that only some labs need, and that therefore belong to no bundle. */
-export const labLabels = async (dir: string = pinsDir): Promise<string[]> => [
+export const listLabOnlyLabels = async (dir: string = pinsDir): Promise<string[]> => [
   ...(await labRootfsLabels(dir)),
   ...Object.values(suites).flatMap((suite) =>
     managers.map(({ packages }) => labPackagesLabel(suite, packages)),
@@ -41,7 +41,7 @@ const startsBalancers = async (rootfs: string): Promise<boolean> =>
  * created when a lab first needs them. They do not affect binaries or images, which are the same
  * for every operating system, as on hosts. Throws root-filesystem-failed.
  */
-export const labRootfs = async (
+export const ensureLabRootfs = async (
   bundle: Pick<Bundle, 'rootfs'>,
   os: LabSystem,
   {

@@ -1,7 +1,7 @@
 import { chmod, copyFile, link, mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { discardError } from '../base/trace.js'
-import { makeEmptySnapshot } from './empty-etcd.js'
+import { createEmptySnapshot } from './empty-etcd.js'
 import type { Pins } from './pins.js'
 
 /**
@@ -10,7 +10,7 @@ import type { Pins } from './pins.js'
  */
 export const snapshotPath = 'usr/local/share/quorate/empty-etcd.db'
 
-export const programVersions = ({ modules, unpinned }: Pins): Record<string, string> =>
+export const getBinaryVersions = ({ modules, unpinned }: Pins): Record<string, string> =>
   Object.fromEntries([
     ...(unpinned?.release.programs.map((name) => [name, unpinned.version]) ?? []),
     ...modules.flatMap((module) =>
@@ -19,7 +19,7 @@ export const programVersions = ({ modules, unpinned }: Pins): Record<string, str
   ])
 
 const renderVersionsFile = (pins: Pins): string =>
-  Object.entries(programVersions(pins))
+  Object.entries(getBinaryVersions(pins))
     .map(([name, version]) => `${name} ${version}\n`)
     .join('')
 
@@ -28,7 +28,7 @@ const renderVersionsFile = (pins: Pins): string =>
  * binaries, their versions and, for a lab, an empty etcd snapshot. The binaries are hard links
  * to the cache, so they need no space.
  */
-export const makeLayer = async (
+export const buildMachineLayer = async (
   dir: string,
   pins: Pins,
   getBinaryPath: (binary: string) => string,
@@ -51,5 +51,7 @@ export const makeLayer = async (
   const shareDir = join(root, 'usr/local/share/quorate')
   await mkdir(shareDir, { recursive: true })
   await writeFile(join(shareDir, 'versions'), renderVersionsFile(pins))
-  if (forLab) await makeEmptySnapshot(join(root, snapshotPath), join(root, 'usr/local/bin'), signal)
+  if (forLab) {
+    await createEmptySnapshot(join(root, snapshotPath), join(root, 'usr/local/bin'), signal)
+  }
 }

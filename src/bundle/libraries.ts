@@ -13,7 +13,7 @@ const findLibraryDirectory = async (root: string): Promise<string> => {
  * The files of a Debian tree for a binary that needs only glibc, in the form of `libraryClosure`.
  * Empty for a static binary.
  */
-export const glibcFor = async (
+export const listGlibcFiles = async (
   root: string,
   { loader, libraries }: Linkage,
 ): Promise<{ path: string; source: string }[]> => {
@@ -71,7 +71,9 @@ export const libraryClosure = async (
  * iptables on top of nftables, in the form of `libraryClosure`. One binary has all these names,
  * and loads an extension for each kind of rule.
  */
-export const iptablesFiles = async (root: string): Promise<{ path: string; source: string }[]> => {
+export const listIptablesFiles = async (
+  root: string,
+): Promise<{ path: string; source: string }[]> => {
   const binary = '/usr/sbin/xtables-nft-multi'
   const names = ['iptables', 'ip6tables'].flatMap((name) => [
     name,

@@ -1,15 +1,15 @@
-import { defaultProcessor, runsHere } from '../base/processor.js'
+import { canRunLocally, getDefaultArch } from '../base/architecture.js'
+import { type BinaryLocations, locateBinaries } from './binaries.js'
 import type { ReadyBundle, Source } from './bundle.js'
+import { getBundleArchitecture } from './bundle-spec.js'
 import type { Cache } from './cache.js'
 import { canCompile } from './go-build.js'
-import { programVersions } from './layer.js'
+import { getBinaryVersions } from './layer.js'
 import { type ManifestEntry, readManifest } from './manifest.js'
-import { type Pins, pinsDir, readPins, select } from './pins.js'
-import { locatePrograms, type Programs } from './programs.js'
-import { readyBundles } from './ready.js'
+import { type Pins, pinsDir, readPins, selectPins } from './pins.js'
+import { listReadyBundles } from './ready.js'
 import { rootfsLabel } from './rootfs.js'
 import { isFromDirectory } from './unpinned.js'
-import { processorOf } from './wanted.js'
 
 /**
  * One part of the bundle: a binary, an image, the root file system, or an artefact built from
@@ -43,7 +43,7 @@ const treeSize = (entries: readonly ManifestEntry[]): number =>
 const getLabel = (cache: Cache, path: string): string =>
   path.slice(cache.root.length + 1).split('/')[1] ?? ''
 
-const getBinaries = (cache: Cache, { source, binaries }: ReadyBundle): Programs => ({
+const getBinaries = (cache: Cache, { source, binaries }: ReadyBundle): BinaryLocations => ({
   source,
   labels: new Map(Object.entries(binaries).map(([name, path]) => [name, getLabel(cache, path)])),
 })
@@ -56,28 +56,29 @@ export const listBundle = async (
   cache: Cache,
   kubernetesVersion: string,
   dir: string = pinsDir,
-  architecture = defaultProcessor(),
+  architecture = getDefaultArch(),
 ): Promise<BundlePart[]> => {
-  const ready = (await readyBundles(cache.root, dir)).filter(
+  const ready = (await listReadyBundles(cache.root, dir)).filter(
     ({ desired }) =>
-      desired.kubernetesVersion === kubernetesVersion && processorOf(desired) === architecture,
+      desired.kubernetesVersion === kubernetesVersion &&
+      getBundleArchitecture(desired) === architecture,
   )
   const bundle = ready.at(-1)?.bundle
-  const pins = select(
+  const pins = selectPins(
     await readPins(kubernetesVersion, dir, architecture),
     ready.at(-1)?.desired ?? {},
   )
 
   const locations = bundle
     ? getBinaries(cache, bundle)
-    : await locatePrograms(
-        runsHere(architecture) && (await canCompile()) ? 'modules' : 'releases',
+    : await locateBinaries(
+        canRunLocally(architecture) && (await canCompile()) ? 'modules' : 'releases',
         pins,
         dir,
       )
 
   const readEntries = createManifestReader(cache)
-  const binaryParts = Object.entries(programVersions(pins)).map(
+  const binaryParts = Object.entries(getBinaryVersions(pins)).map(
     async ([name, version]): Promise<BundlePart> => {
       const part = await describeBinary(name, version.slice(1), locations, readEntries)
       if (!pins.unpinned?.release.programs.includes(name)) return part
@@ -101,7 +102,7 @@ type ManifestReader = (label: string | undefined) => Promise<ManifestEntry[]>
 const describeBinary = async (
   name: string,
   version: string,
-  { source, labels }: Programs,
+  { source, labels }: BinaryLocations,
   readEntries: ManifestReader,
 ): Promise<BundlePart> => {
   const entry = (await readEntries(labels.get(name))).find((file) => file.path === name)

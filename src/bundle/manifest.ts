@@ -1,7 +1,7 @@
 import type { Stats } from 'node:fs'
 import { lstat, readdir, readFile, readlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { digestOfFile } from '../base/file-digest.js'
+import { computeFileDigest } from '../base/file-digest.js'
 import { type Problem, problem } from '../model/problem.js'
 
 /**
@@ -33,7 +33,7 @@ const readEntry = async (
   if (stats.isDirectory()) return { ...common, kind: 'd', size: 0, is: '' }
   if (!stats.isFile()) return { ...common, kind: 'o', size: 0, is: '' }
 
-  return { ...common, kind: 'f', size: stats.size, is: await digestOfFile(fullPath, signal) }
+  return { ...common, kind: 'f', size: stats.size, is: await computeFileDigest(fullPath, signal) }
 }
 
 /**

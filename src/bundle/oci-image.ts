@@ -1,17 +1,17 @@
 import { createHash } from 'node:crypto'
 import { open, stat } from 'node:fs/promises'
 import { posix } from 'node:path'
-import { defaultProcessor } from '../base/processor.js'
+import { getDefaultArch } from '../base/architecture.js'
 import { sha256 } from '../base/sha256.js'
 import type { BaseLayer } from './base-layers.js'
 import {
+  createChunkWriter,
   tarEnd,
-  tarFile,
   tarHeader,
   tarPadding,
-  tarText,
-  type Write,
-  writerOf,
+  type WriteChunk,
+  writeTarFile,
+  writeTarText,
 } from './tar-write.js'
 
 /** A file of an image: its path in the image, and the source of its content. */
@@ -23,7 +23,7 @@ export interface ImageFile {
 
 export interface ImageSpec {
   reference: string
-  /** Default: `defaultProcessor`. */
+  /** Default: `getDefaultArch`. */
   processor?: string
   /** Base layers, below the layer with the files. */
   layers?: readonly BaseLayer[]
@@ -45,12 +45,18 @@ const listParentDirectories = (files: readonly ImageFile[]): string[] => {
 
 const getBlobPath = ({ digest }: { digest: string }): string => `blobs/${digest.replace(':', '/')}`
 
-const writeLayer = async (files: readonly ImageFile[], write: Write): Promise<void> => {
+const writeLayer = async (files: readonly ImageFile[], write: WriteChunk): Promise<void> => {
   for (const dir of listParentDirectories(files)) {
     await write(tarHeader(`${dir.slice(1)}/`, 0, 0o755, '5'))
   }
   for (const file of [...files].sort((a, b) => (a.path < b.path ? -1 : 1))) {
-    await tarFile(write, file.path.slice(1), file.source, (await stat(file.source)).size, file.mode)
+    await writeTarFile(
+      write,
+      file.path.slice(1),
+      file.source,
+      (await stat(file.source)).size,
+      file.mode,
+    )
   }
   await write(tarEnd())
 }
@@ -77,7 +83,7 @@ export const writeImage = async (outPath: string, spec: ImageSpec): Promise<stri
 
   const layers = [...baseLayers, topLayer]
   const config = JSON.stringify({
-    architecture: spec.processor ?? defaultProcessor(),
+    architecture: spec.processor ?? getDefaultArch(),
     os: 'linux',
     created: '1970-01-01T00:00:00Z',
     config: {
@@ -123,13 +129,13 @@ export const writeImage = async (outPath: string, spec: ImageSpec): Promise<stri
 
   const file = await open(outPath, 'w', 0o644)
   try {
-    const write = writerOf(file)
-    await tarText(write, 'oci-layout', '{"imageLayoutVersion":"1.0.0"}')
-    await tarText(write, 'index.json', index)
-    await tarText(write, `blobs/sha256/${sha256(manifest)}`, manifest)
-    await tarText(write, `blobs/sha256/${sha256(config)}`, config)
+    const write = createChunkWriter(file)
+    await writeTarText(write, 'oci-layout', '{"imageLayoutVersion":"1.0.0"}')
+    await writeTarText(write, 'index.json', index)
+    await writeTarText(write, `blobs/sha256/${sha256(manifest)}`, manifest)
+    await writeTarText(write, `blobs/sha256/${sha256(config)}`, config)
     for (const layer of baseLayers) {
-      await tarFile(write, getBlobPath(layer), layer.path, layer.size, 0o644)
+      await writeTarFile(write, getBlobPath(layer), layer.path, layer.size, 0o644)
     }
     await write(tarHeader(`blobs/sha256/${layerDigest}`, layerStats.size, 0o644, '0'))
     await writeLayer(spec.files, write)
@@ -143,7 +149,7 @@ export const writeImage = async (outPath: string, spec: ImageSpec): Promise<stri
       },
     ]
 
-    await tarText(write, 'manifest.json', JSON.stringify(dockerManifest))
+    await writeTarText(write, 'manifest.json', JSON.stringify(dockerManifest))
     await write(tarEnd())
   } finally {
     await file.close()

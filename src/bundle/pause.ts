@@ -1,10 +1,10 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { runProcess } from '../machine/process.js'
-import { contained } from './contained.js'
-import { keyOf } from './digest.js'
+import type { BinaryLocations, BundleBuildContext } from './binaries.js'
+import { computeCacheKey } from './cache-key.js'
 import { ensureHostPackages } from './host-packages.js'
-import type { Programs, ProgramsWork } from './programs.js'
+import { withParentDeathSignal } from './parent-death-signal.js'
 
 /**
  * Source of the pause binary: it keeps a pod's namespaces open, reaps orphaned processes, and exits
@@ -26,10 +26,10 @@ int main(int count, char **words) {
 }
 `
 
-const pauseLabel = `pause-${keyOf(pauseSource)}`
+const pauseLabel = `pause-${computeCacheKey(pauseSource)}`
 
 /** Compiles `dir`/pause. It is static, because its image contains nothing else. */
-export const makePause = async (
+export const compilePause = async (
   dir: string,
   signal?: AbortSignal,
   compiler = 'gcc',
@@ -37,7 +37,7 @@ export const makePause = async (
   const source = join(dir, 'pause.c')
   await writeFile(source, pauseSource)
   await runProcess(
-    contained([compiler, '-Os', '-static', '-s', '-o', join(dir, 'pause'), source]),
+    withParentDeathSignal([compiler, '-Os', '-static', '-s', '-o', join(dir, 'pause'), source]),
     {
       timeoutMs: 60_000,
       ...(signal ? { signal } : {}),
@@ -47,11 +47,11 @@ export const makePause = async (
 
 /** Adds the pause binary if it is missing, as it is when the binaries were compiled. */
 export const withPause = async (
-  labels: Programs['labels'],
-  { cache, emit, options }: Pick<ProgramsWork, 'cache' | 'emit' | 'options'>,
-): Promise<Programs['labels']> => {
+  labels: BinaryLocations['labels'],
+  { cache, emit, options }: Pick<BundleBuildContext, 'cache' | 'emit' | 'options'>,
+): Promise<BinaryLocations['labels']> => {
   if (labels.has('pause')) return labels
   if (!cache.find(pauseLabel)) await ensureHostPackages(emit, 'pause')
-  await cache.produce(pauseLabel, (out) => makePause(out, options.signal), options)
+  await cache.produce(pauseLabel, (out) => compilePause(out, options.signal), options)
   return new Map([...labels, ['pause', pauseLabel]])
 }

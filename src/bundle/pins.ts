@@ -2,18 +2,18 @@ import { readFileSync } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { parse } from 'yaml'
-import { defaultProcessor } from '../base/processor.js'
+import { getDefaultArch } from '../base/architecture.js'
 import { sha256 } from '../base/sha256.js'
 import {
+  getVersionDetails,
   isPinned,
   isSupported,
   parseVersion,
   supportedVersions,
-  versionOf,
 } from '../config/versions.js'
 import { problemError } from '../model/problem.js'
 import { packageFile } from '../package.js'
-import type { Desired } from './wanted.js'
+import type { BundleSpec } from './bundle-spec.js'
 
 /** Content of bundle/bundle.yaml for one Kubernetes version and one architecture. */
 export interface Pins {
@@ -39,12 +39,12 @@ export interface ModulePin {
   ldflags?: string[]
   /** Name of an optional part in bundle-spec.ts. Built only for a cluster that uses it. */
   only?: string
-  programs: ProgramPin[]
-  /** Absent = `defaultProcessor`. */
+  programs: BinaryPin[]
+  /** Absent = `getDefaultArch`. */
   processor?: string
 }
 
-export interface ProgramPin {
+export interface BinaryPin {
   tool: string
   as: string
   /** Name of the file that `go build` writes, if it differs. */
@@ -58,7 +58,7 @@ export interface ProgramPin {
  * Files that determine the binaries of a module: versions, digests of sources, and quorate's own
  * main packages.
  */
-export const moduleFiles = async (dir: string): Promise<string[]> =>
+export const listModuleFiles = async (dir: string): Promise<string[]> =>
   (await readdir(dir))
     .filter((name) => name === 'go.mod' || name === 'go.sum' || name.endsWith('.go'))
     .sort()
@@ -70,7 +70,7 @@ export const moduleDigests = async (
 ): Promise<[file: string, digest: string][]> => {
   const names = await Promise.all(
     modules.map(async (module) =>
-      (await moduleFiles(join(dir, module))).map((name) => `${module}/${name}`),
+      (await listModuleFiles(join(dir, module))).map((name) => `${module}/${name}`),
     ),
   )
 
@@ -140,7 +140,7 @@ const readDigests = async (dir: string): Promise<Map<string, string>> => {
 }
 
 /** Returns the values for the placeholders in bundle.yaml. Throws version-not-in-bundle. */
-export const placeholdersOf = (kubernetesVersion: string): Readonly<Record<string, string>> => {
+export const getPinPlaceholders = (kubernetesVersion: string): Readonly<Record<string, string>> => {
   if (!isSupported(kubernetesVersion)) {
     throw problemError('version-not-in-bundle', {
       have: supportedVersions,
@@ -148,7 +148,7 @@ export const placeholdersOf = (kubernetesVersion: string): Readonly<Record<strin
     })
   }
 
-  const { module, released, agnhost } = versionOf(kubernetesVersion)
+  const { module, released, agnhost } = getVersionDetails(kubernetesVersion)
   const minor = String(parseVersion(kubernetesVersion).minor)
   return { version: kubernetesVersion.slice(1), minor, module, released, agnhost }
 }
@@ -160,9 +160,12 @@ export const placeholdersOf = (kubernetesVersion: string): Readonly<Record<strin
 export const readPins = async (
   kubernetesVersion: string,
   dir: string = pinsDir,
-  processor = defaultProcessor(),
+  processor = getDefaultArch(),
 ): Promise<Pins> => {
-  const values: Record<string, string> = { ...placeholdersOf(kubernetesVersion), arch: processor }
+  const values: Record<string, string> = {
+    ...getPinPlaceholders(kubernetesVersion),
+    arch: processor,
+  }
   const [text, digests] = await Promise.all([
     readFile(`${dir}/bundle.yaml`, 'utf8'),
     readDigests(dir),
@@ -180,7 +183,7 @@ export const readPins = async (
   const release = releases.find(({ name }) => name === 'kubernetes')
   if (!release) throw new Error('bundle.yaml has no release of Kubernetes')
 
-  const { modules } = await readPins(versionOf(kubernetesVersion).base, dir, processor)
+  const { modules } = await readPins(getVersionDetails(kubernetesVersion).base, dir, processor)
   return {
     ...pins,
     modules: modules.map((module) => ({
@@ -209,16 +212,16 @@ const readCommonPins = (): Pins => {
 }
 
 /** Paths of all binaries that quorate installs on hosts. */
-export const installedPrograms = (): string[] =>
+export const listInstalledBinaryPaths = (): string[] =>
   Object.entries(readCommonPins().install).flatMap(([directory, names]) =>
     names.map((name) => `${directory}/${name}`),
   )
 
 const selectCommonPins = (part: string | undefined): Pins =>
-  select(readCommonPins(), { optional: part ? [part] : [] })
+  selectPins(readCommonPins(), { optional: part ? [part] : [] })
 
 /** Version of a component that is not part of Kubernetes, in a bundle with this optional part. */
-export const versionOfProgram = (
+export const getComponentVersion = (
   name: 'etcd' | 'coredns' | 'containerd',
   part?: string,
 ): string | undefined =>
@@ -227,7 +230,7 @@ export const versionOfProgram = (
     .find((binary) => binary.as === name)?.version
 
 /** Image of a component that is not part of Kubernetes, in a bundle with this optional part. */
-export const imageOfProgram = (
+export const getComponentImage = (
   name: 'etcd' | 'coredns',
   part?: string,
 ): { reference: string; tag: string } => {
@@ -237,14 +240,14 @@ export const imageOfProgram = (
 }
 
 /** The pins of the parts that a cluster needs. Throws version-not-in-bundle. */
-export const pinsOf = async (desired: Desired, dir: string = pinsDir): Promise<Pins> =>
-  select(await readPins(desired.kubernetesVersion, dir, desired.processor), desired)
+export const readSelectedPins = async (desired: BundleSpec, dir: string = pinsDir): Promise<Pins> =>
+  selectPins(await readPins(desired.kubernetesVersion, dir, desired.processor), desired)
 
 /**
  * Selects the parts that this cluster needs. An optional part replaces the default part that has
  * the same binaries.
  */
-export const select = (pins: Pins, { optional = [] }: Pick<Desired, 'optional'>): Pins => {
+export const selectPins = (pins: Pins, { optional = [] }: Pick<BundleSpec, 'optional'>): Pins => {
   const listBinaryNames = ({ programs }: ModulePin): string[] => programs.map(({ as }) => as)
   const isChosen = ({ only }: { only?: string }): boolean =>
     only !== undefined && optional.includes(only)

@@ -1,7 +1,7 @@
 import type { Emit } from '../model/event.js'
 import { ProblemError, problem } from '../model/problem.js'
 
-export type Amount = (done: number, total: number, unit: string, note?: string) => void
+export type ReportAmount = (done: number, total: number, unit: string, note?: string) => void
 
 /**
  * Shows `work` as a step with progress. The step starts at the first progress report, so cached
@@ -12,7 +12,7 @@ export const shownStep = async <T>(
   emit: Emit,
   id: string,
   title: string,
-  work: (reportProgress: Amount) => Promise<T>,
+  work: (reportProgress: ReportAmount) => Promise<T>,
   signal?: AbortSignal,
 ): Promise<T> => {
   let startedMs: number | undefined

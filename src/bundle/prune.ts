@@ -3,10 +3,10 @@ import { lstat, readdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fallBackTo } from '../base/trace.js'
 import type { Cache } from './cache.js'
-import { labLabels } from './lab-rootfs.js'
-import { readyBundles, readyName } from './ready.js'
+import { listLabOnlyLabels } from './lab-rootfs.js'
+import { listReadyBundles, readyFileName } from './ready.js'
 
-export interface Pruned {
+export interface CachePruneResult {
   /** Labels of the artefacts that are not used. */
   names: string[]
   /** Bytes that deleting them frees. */
@@ -56,11 +56,11 @@ const countFreedBytes = async (directories: readonly string[]): Promise<number> 
 export const pruneCache = async (
   cache: Cache,
   { used, pinsDir, dryRun = false }: PruneOptions,
-): Promise<Pruned> => {
+): Promise<CachePruneResult> => {
   const objectsDir = join(cache.root, 'objects')
-  const ready = await readyBundles(cache.root, pinsDir)
+  const ready = await listReadyBundles(cache.root, pinsDir)
   const bundleLabels = ready.flatMap(({ bundle }) => Object.keys(bundle.objects))
-  const neededLabels = new Set([...bundleLabels, ...(await labLabels(pinsDir))])
+  const neededLabels = new Set([...bundleLabels, ...(await listLabOnlyLabels(pinsDir))])
   const paths = [...used, existsSync(mountsPath) ? await readFile(mountsPath, 'utf8') : '']
   const names: string[] = []
 
@@ -77,7 +77,7 @@ export const pruneCache = async (
   }
   if (dryRun) return result
 
-  const currentReadyFiles = ready.map(({ key, bundle }) => readyName(key, bundle.source))
+  const currentReadyFiles = ready.map(({ key, bundle }) => readyFileName(key, bundle.source))
   for (const name of await readdir(cache.root).catch(fallBackTo([]))) {
     if (/^ready-.*\.json$/.test(name) && !currentReadyFiles.includes(name)) {
       await rm(join(cache.root, name), { force: true })

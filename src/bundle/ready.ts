@@ -1,20 +1,20 @@
 import { existsSync } from 'node:fs'
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
+import { toNodeArch } from '../base/architecture.js'
 import { replaceFile } from '../base/atomic-file.js'
-import { nodeArch } from '../base/processor.js'
 import { sha256 } from '../base/sha256.js'
 import { discardError } from '../base/trace.js'
 import { compareVersions } from '../config/version-change.js'
 import { isPinned, isSupported, kubernetesVersions } from '../config/versions.js'
 import { type Bundle, isForLabs, type ReadyBundle, type Source } from './bundle.js'
+import { type BundleSpec, getBundleArchitecture, toBundleSpec } from './bundle-spec.js'
 import { cacheRoot } from './cache.js'
-import { keyOf } from './digest.js'
-import { programVersions } from './layer.js'
+import { computeCacheKey } from './cache-key.js'
+import { getBinaryVersions } from './layer.js'
 import { manifestName } from './manifest.js'
-import { moduleDigests, type Pins, pinsDir, pinsOf, placeholdersOf } from './pins.js'
-import { sameProgramsAs } from './same-programs.js'
-import { type Desired, desiredOf, processorOf } from './wanted.js'
+import { getPinPlaceholders, moduleDigests, type Pins, pinsDir, readSelectedPins } from './pins.js'
+import { sameBinariesAs } from './same-binaries.js'
 
 /**
  * Increase this if the same pins produce different content. Bundles of older versions are then
@@ -31,7 +31,7 @@ export const contentKey = async (
   { modules, install, images, debian }: Pins,
   dir: string,
 ): Promise<string> =>
-  keyOf(
+  computeCacheKey(
     recipeVersion,
     [modules, install, images, debian],
     await moduleDigests(
@@ -45,8 +45,8 @@ export const contentKey = async (
  * versions, the selected parts and the architecture. Computed from the unparsed files, to keep a
  * warm start fast.
  */
-export const readyKey = async (desired: Desired, dir: string = pinsDir): Promise<string> => {
-  const values = placeholdersOf(desired.kubernetesVersion)
+export const readyKey = async (desired: BundleSpec, dir: string = pinsDir): Promise<string> => {
+  const values = getPinPlaceholders(desired.kubernetesVersion)
   const otherVersionModules = Object.values(kubernetesVersions)
     .map(({ module }) => module)
     .filter((module) => module !== values.module)
@@ -63,19 +63,19 @@ export const readyKey = async (desired: Desired, dir: string = pinsDir): Promise
   const extraInputs = optional.filter((name) => name !== 'metallb').sort()
   if (!isPinned(desired.kubernetesVersion)) extraInputs.push(desired.kubernetesDigest ?? '')
 
-  return keyOf(
+  return computeCacheKey(
     recipeVersion,
     sha256(pins),
     files,
     values,
     optional.includes('metallb'),
-    nodeArch(processorOf(desired)),
+    toNodeArch(getBundleArchitecture(desired)),
     ...extraInputs,
   )
 }
 
 /** Name of a ready file, which describes a finished bundle in the cache root. */
-export const readyName = (key: string, source: Source): string => `ready-${key}-${source}.json`
+export const readyFileName = (key: string, source: Source): string => `ready-${key}-${source}.json`
 
 /** Applies `transform` to every path of a bundle. */
 const mapPaths = (bundle: ReadyBundle, transform: (path: string) => string): ReadyBundle => ({
@@ -92,7 +92,7 @@ const mapPaths = (bundle: ReadyBundle, transform: (path: string) => string): Rea
 })
 
 /** Every path of a bundle. */
-export const pathsOf = (bundle: ReadyBundle): string[] => [
+export const listBundlePaths = (bundle: ReadyBundle): string[] => [
   ...(isForLabs(bundle) ? [bundle.rootfs, bundle.containerd] : []),
   bundle.layer,
   ...(bundle.emptyEtcdSnapshot ? [bundle.emptyEtcdSnapshot] : []),
@@ -104,7 +104,7 @@ export const pathsOf = (bundle: ReadyBundle): string[] => [
  * The finished bundle for a key, if it is complete. A warm start only reads one small file and
  * checks that each path exists.
  */
-export const readReady = async (
+export const readReadyBundle = async (
   root: string,
   key: string,
   sources: readonly Source[],
@@ -112,10 +112,10 @@ export const readReady = async (
   for (const source of sources) {
     try {
       const stored = JSON.parse(
-        await readFile(join(root, readyName(key, source)), 'utf8'),
+        await readFile(join(root, readyFileName(key, source)), 'utf8'),
       ) as ReadyBundle
       const bundle = mapPaths(stored, (path) => join(root, path))
-      await Promise.all(pathsOf(bundle).map((path) => stat(path)))
+      await Promise.all(listBundlePaths(bundle).map((path) => stat(path)))
 
       return bundle
     } catch (error) {
@@ -132,7 +132,7 @@ const listStoredBundles = async (root: string): Promise<{ key: string; bundle: R
   const names = existsSync(root) ? await readdir(root) : []
   const reads = names.sort().map(async (name) => {
     const [, key, source] = /^ready-([0-9a-f]+)-(\w+)\.json$/.exec(name) ?? []
-    const bundle = key && (await readReady(root, key, [source as Source]))
+    const bundle = key && (await readReadyBundle(root, key, [source as Source]))
     return bundle ? [{ key, bundle, writtenMs: (await stat(join(root, name))).mtimeMs }] : []
   })
 
@@ -145,15 +145,15 @@ const listBundlesByArchitecture = async (
 ): Promise<ReadyBundle[]> =>
   (await listStoredBundles(root))
     .map(({ bundle }) => bundle)
-    .filter((bundle) => processorOf(bundle) === processorOf({ processor }))
+    .filter((bundle) => getBundleArchitecture(bundle) === getBundleArchitecture({ processor }))
 
 /**
  * The finished bundles with the desired Kubernetes binaries, whatever their other parts, newest
  * first.
  */
-export const bundlesWithKubernetes = async (
+export const listBundlesWithKubernetes = async (
   root: string,
-  { kubernetesVersion, kubernetesDigest, processor }: Desired,
+  { kubernetesVersion, kubernetesDigest, processor }: BundleSpec,
 ): Promise<ReadyBundle[]> =>
   (await listBundlesByArchitecture(root, processor)).filter(
     (bundle) =>
@@ -165,13 +165,13 @@ export const bundlesWithKubernetes = async (
  * A finished bundle of another version of quorate, with the same binaries as the bundle with this
  * digest.
  */
-export const readyWithSamePrograms = async (
+export const findBundleWithSameBinaries = async (
   root: string,
   {
     digest,
     kubernetesDigest,
     processor,
-  }: Pick<Bundle, 'digest'> & Pick<Desired, 'kubernetesDigest' | 'processor'>,
+  }: Pick<Bundle, 'digest'> & Pick<BundleSpec, 'kubernetesDigest' | 'processor'>,
   sources: readonly Source[],
 ): Promise<ReadyBundle | undefined> => {
   const stored = (await listBundlesByArchitecture(root, processor)).filter(
@@ -180,26 +180,26 @@ export const readyWithSamePrograms = async (
       (kubernetesDigest ?? bundle.kubernetesDigest) === bundle.kubernetesDigest,
   )
 
-  const matches = [digest, sameProgramsAs[digest]].flatMap((candidate) =>
+  const matches = [digest, sameBinariesAs[digest]].flatMap((candidate) =>
     stored.filter((bundle) => bundle.digest === candidate),
   )
   return matches.find(isForLabs) ?? matches[0]
 }
 
 /** Paths are stored relative to the cache, so that an archive of it works on another computer. */
-export const writeReady = (root: string, key: string, bundle: ReadyBundle): Promise<void> =>
-  storeReady(
+export const writeReadyBundle = (root: string, key: string, bundle: ReadyBundle): Promise<void> =>
+  writeReadyFile(
     root,
-    readyName(key, bundle.source),
+    readyFileName(key, bundle.source),
     mapPaths(bundle, (path) => path.slice(root.length + 1)),
   )
 
 /** Writes a ready file whose paths are already relative, atomically. */
-export const storeReady = (root: string, name: string, stored: ReadyBundle): Promise<void> =>
+export const writeReadyFile = (root: string, name: string, stored: ReadyBundle): Promise<void> =>
   replaceFile(join(root, name), JSON.stringify(stored, undefined, 2), { mode: 0o644 })
 
 /** sha256 of each object's manifest, by label. */
-export const digestsOfObjects = async (
+export const readObjectDigests = async (
   root: string,
   labels: readonly string[],
 ): Promise<Record<string, string>> => {
@@ -214,30 +214,30 @@ export const digestsOfObjects = async (
 const allSources: readonly Source[] = ['modules', 'releases']
 
 /** Whether this version of quorate stores a bundle under this name. */
-export const isCurrent = async (
+export const isCurrentReadyFile = async (
   name: string,
   bundle: ReadyBundle,
   dir?: string,
 ): Promise<boolean> =>
   isSupported(bundle.kubernetesVersion) &&
-  name === readyName(await readyKey(desiredOf(bundle), dir), bundle.source)
+  name === readyFileName(await readyKey(toBundleSpec(bundle), dir), bundle.source)
 
 /**
  * Every finished bundle of these pins, by Kubernetes version, then by the number of optional
  * parts, then the oldest first.
  */
-export const readyBundles = async (
+export const listReadyBundles = async (
   root: string,
   dir?: string,
-): Promise<{ key: string; desired: Desired; bundle: ReadyBundle }[]> => {
+): Promise<{ key: string; desired: BundleSpec; bundle: ReadyBundle }[]> => {
   const currentBundles = []
   for (const { key, bundle } of await listStoredBundles(root)) {
-    if (await isCurrent(readyName(key, bundle.source), bundle, dir)) {
-      currentBundles.push({ key, desired: desiredOf(bundle), bundle })
+    if (await isCurrentReadyFile(readyFileName(key, bundle.source), bundle, dir)) {
+      currentBundles.push({ key, desired: toBundleSpec(bundle), bundle })
     }
   }
 
-  const countParts = ({ optional = [] }: Desired): number => optional.length
+  const countParts = ({ optional = [] }: BundleSpec): number => optional.length
   return currentBundles
     .reverse()
     .sort(
@@ -247,12 +247,12 @@ export const readyBundles = async (
 }
 
 /** The bundle of a cluster, if it is ready. Creates nothing. */
-export const findBundle = async (desired: Desired): Promise<ReadyBundle | undefined> => {
+export const findBundle = async (desired: BundleSpec): Promise<ReadyBundle | undefined> => {
   const [latest] = isPinned(desired.kubernetesVersion)
     ? []
-    : await bundlesWithKubernetes(cacheRoot(), desired)
+    : await listBundlesWithKubernetes(cacheRoot(), desired)
 
-  return readReady(
+  return readReadyBundle(
     cacheRoot(),
     await readyKey({ ...desired, kubernetesDigest: latest?.kubernetesDigest }),
     allSources,
@@ -263,21 +263,25 @@ export const findBundle = async (desired: Desired): Promise<ReadyBundle | undefi
  * The digest and binary versions of a cluster's bundle. Without a finished bundle, they are derived
  * from the pins, which is slower.
  */
-export const contentOf = async (desired: Desired): Promise<Pick<Bundle, 'digest' | 'versions'>> => {
+export const getBundleContent = async (
+  desired: BundleSpec,
+): Promise<Pick<Bundle, 'digest' | 'versions'>> => {
   const bundle = await findBundle(desired)
   if (bundle) return bundle
-  const pins = await pinsOf(desired)
-  return { digest: await contentKey(pins, pinsDir), versions: programVersions(pins) }
+  const pins = await readSelectedPins(desired)
+  return { digest: await contentKey(pins, pinsDir), versions: getBinaryVersions(pins) }
 }
 
 /** Paths of the binaries of a cluster's bundle, if the cache has them. Creates nothing. */
-export const findBinaries = async (desired: Desired): Promise<Bundle['binaries'] | undefined> => {
+export const findBinaries = async (
+  desired: BundleSpec,
+): Promise<Bundle['binaries'] | undefined> => {
   const bundle = await findBundle(desired)
   if (bundle) return bundle.binaries
 
-  const equivalentBundle = await readyWithSamePrograms(
+  const equivalentBundle = await findBundleWithSameBinaries(
     cacheRoot(),
-    { ...(await contentOf(desired)), processor: desired.processor },
+    { ...(await getBundleContent(desired)), processor: desired.processor },
     allSources,
   )
   return equivalentBundle?.binaries

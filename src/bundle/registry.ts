@@ -1,8 +1,8 @@
-import { defaultProcessor } from '../base/processor.js'
+import { getDefaultArch } from '../base/architecture.js'
 import { sha256 } from '../base/sha256.js'
 import { problemError } from '../model/problem.js'
 import { getText, type HttpOptions } from './http.js'
-import { mirrored } from './release-url.js'
+import { toMirrorUrl } from './release-url.js'
 
 /** A layer of an image: its address, and the headers of the request. */
 export interface LayerSource {
@@ -60,14 +60,14 @@ const fetchToken = async (challenge: string, options: HttpOptions): Promise<stri
  * binaries. `digest` is that of the image's manifest or index. Throws digest-mismatch,
  * download-failed.
  */
-export const imageLayers = async (
+export const listImageLayers = async (
   reference: string,
   digest: string,
   options: HttpOptions = {},
-  architecture = defaultProcessor(),
+  architecture = getDefaultArch(),
 ): Promise<LayerSource[]> => {
   const { host, name } = parseReference(reference)
-  const baseUrl = mirrored(`https://${host}/v2/${name}`)
+  const baseUrl = toMirrorUrl(`https://${host}/v2/${name}`)
   const headers: Record<string, string> = { accept: acceptedMediaTypes }
 
   const fetchManifest = async (

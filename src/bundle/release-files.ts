@@ -1,8 +1,8 @@
 import { problemError } from '../model/problem.js'
-import { getText, type HttpOptions, sizeAt } from './http.js'
+import { fetchContentLength, getText, type HttpOptions } from './http.js'
 import type { ReleasePin } from './pins.js'
-import { imageLayers } from './registry.js'
-import { mirrored } from './release-url.js'
+import { listImageLayers } from './registry.js'
+import { toMirrorUrl } from './release-url.js'
 
 /** One file to download, with its digest and size. */
 export interface ReleaseFile {
@@ -19,7 +19,7 @@ export interface ReleaseFile {
  * The file of a release, or the layers of its image, the last one first. Throws digest-mismatch,
  * download-failed.
  */
-export const releaseFiles = async (
+export const listReleaseFiles = async (
   { url = '', image, digest, processor }: ReleasePin,
   options: HttpOptions,
 ): Promise<ReleaseFile[]> => {
@@ -32,29 +32,29 @@ export const releaseFiles = async (
   }
 
   if (image) {
-    return (await imageLayers(image, digest, options, processor)).map((layer) => ({
+    return (await listImageLayers(image, digest, options, processor)).map((layer) => ({
       ...layer,
       name: image,
     }))
   }
 
-  const downloadUrl = mirrored(upstreamUrl)
+  const downloadUrl = toMirrorUrl(upstreamUrl)
   return [
     {
       name: upstreamUrl.split('/').at(-1) ?? upstreamUrl,
       url: downloadUrl,
       digest,
-      size: await sizeAt(downloadUrl, options),
+      size: await fetchContentLength(downloadUrl, options),
     },
   ]
 }
 
 /** Kubernetes publishes the checksum of each file next to it. Throws download-failed. */
-export const publishedDigest = async (
+export const fetchPublishedDigest = async (
   upstreamUrl: string,
   options: HttpOptions,
 ): Promise<string> => {
-  const url = `${mirrored(upstreamUrl)}.sha512`
+  const url = `${toMirrorUrl(upstreamUrl)}.sha512`
   const [checksum] = /^[0-9a-f]{128}\b/.exec((await getText(url, options)).text.trim()) ?? []
   if (!checksum) {
     throw problemError('download-failed', { url, reason: 'the response is not a checksum' })

@@ -3,10 +3,10 @@ import * as http from 'node:http'
 import * as https from 'node:https'
 import type { Duplex } from 'node:stream'
 import { fallBackTo } from '../base/trace.js'
-import { proxyInEnvironment } from '../client/proxy.js'
-import { trustedCAs } from './authorities.js'
+import { findProxyInEnvironment } from '../client/proxy.js'
+import { trustedCAs } from './trusted-cas.js'
 
-export interface Response {
+export interface DownloadResponse {
   status: number
   /** Whether the status is 2xx. */
   ok: boolean
@@ -24,8 +24,11 @@ interface RequestOptions {
  * The proxy for a download; `fetch` uses none in Node 20. As in Go, this computer itself is never
  * reached through a proxy.
  */
-export const proxyFor = (url: URL, env: NodeJS.ProcessEnv = process.env): URL | undefined =>
-  /^(localhost|127\..*|\[::1\])$/.test(url.hostname) ? undefined : proxyInEnvironment(url, env)
+export const findDownloadProxy = (
+  url: URL,
+  env: NodeJS.ProcessEnv = process.env,
+): URL | undefined =>
+  /^(localhost|127\..*|\[::1\])$/.test(url.hostname) ? undefined : findProxyInEnvironment(url, env)
 
 const getHttpModule = ({ protocol }: URL): typeof http | typeof https =>
   protocol === 'https:' ? https : http
@@ -69,7 +72,7 @@ const send = async (
   url: URL,
   { signal, ...options }: RequestOptions,
 ): Promise<http.IncomingMessage> => {
-  const proxy = proxyFor(url)
+  const proxy = findDownloadProxy(url)
   const headers = {
     ...options.headers,
     host: url.host,
@@ -102,7 +105,10 @@ const send = async (
 const maxRedirects = 5
 
 /** Requests an address and follows redirects. Credentials are sent only to the first server. */
-export const request = async (address: string, options: RequestOptions): Promise<Response> => {
+export const request = async (
+  address: string,
+  options: RequestOptions,
+): Promise<DownloadResponse> => {
   let url = new URL(address)
   let { headers } = options
   for (let redirects = 0; ; redirects++) {

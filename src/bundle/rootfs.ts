@@ -4,13 +4,13 @@ import { runProcess, shellQuote } from '../machine/process.js'
 import type { Emit } from '../model/event.js'
 import { problemError } from '../model/problem.js'
 import type { Cache, ProduceOptions } from './cache.js'
-import { contained } from './contained.js'
-import { debianServers, sourcesOf } from './debian-mirror.js'
+import { computeCacheKey } from './cache-key.js'
+import { debianServers, renderSourcesList } from './debian-mirror.js'
 import { type DebianSource, withDebianSource } from './debian-packages.js'
-import { keyOf } from './digest.js'
 import { ensureHostPackages } from './host-packages.js'
+import { withParentDeathSignal } from './parent-death-signal.js'
 import type { Pins } from './pins.js'
-import { type Amount, shownStep } from './progress.js'
+import { type ReportAmount, shownStep } from './progress.js'
 
 /** Documentation and translations, which a machine does not need. */
 const excludedPaths = [
@@ -47,14 +47,14 @@ const renderSetupHook = (debian: Pins['debian']): string =>
 
 /** Label of the root file system in the cache. */
 export const rootfsLabel = (debian: Pins['debian']): string =>
-  `rootfs-${keyOf(debian, dpkgSetupHook, renderSetupHook(debian), process.arch)}`
+  `rootfs-${computeCacheKey(debian, dpkgSetupHook, renderSetupHook(debian), process.arch)}`
 
 /**
  * Resets apt to Debian's servers. The local settings can contain passwords, and an exported root
  * file system is used on other computers.
  */
 const renderMirrorResetHook = (suite: string): string =>
-  `rm -f "$1"/etc/apt/apt.conf.d/99mmdebstrap "$1"/etc/apt/sources.list.d/*; printf %s ${shellQuote(sourcesOf(debianServers, suite))} > "$1"/etc/apt/sources.list`
+  `rm -f "$1"/etc/apt/apt.conf.d/99mmdebstrap "$1"/etc/apt/sources.list.d/*; printf %s ${shellQuote(renderSourcesList(debianServers, suite))} > "$1"/etc/apt/sources.list`
 
 const stages = [
   'fetching package lists',
@@ -73,12 +73,12 @@ const buildRootfs = async (
   dir: string,
   debian: Pins['debian'],
   source: DebianSource,
-  reportProgress: Amount,
+  reportProgress: ReportAmount,
   signal?: AbortSignal,
 ): Promise<void> => {
   const [settingsPath, sourcesPath] = [join(dir, 'apt.conf'), join(dir, 'sources.list')]
   await writeFile(settingsPath, source.settings, { mode: 0o600 })
-  await writeFile(sourcesPath, sourcesOf(source.mirror, debian.suite), { mode: 0o600 })
+  await writeFile(sourcesPath, renderSourcesList(source.mirror, debian.suite), { mode: 0o600 })
 
   const argv: [string, ...string[]] = [
     'mmdebstrap',
@@ -106,7 +106,7 @@ const buildRootfs = async (
     showStage()
   }
 
-  const result = await runProcess(contained(argv, { alone: true }), {
+  const result = await runProcess(withParentDeathSignal(argv, { alone: true }), {
     timeoutMs: 900_000,
     allowFailure: true,
     onLine,
@@ -130,12 +130,12 @@ export const ensureRootfs = async (
   const label = rootfsLabel(debian)
   if (!cache.find(label)) await ensureHostPackages(emit, 'rootfs')
 
-  const build = (outDir: string, reportProgress: Amount): Promise<void> =>
+  const build = (outDir: string, reportProgress: ReportAmount): Promise<void> =>
     withDebianSource(debian.suite, options, (source) =>
       buildRootfs(outDir, debian, source, reportProgress, options.signal),
     )
 
-  const produce = (reportProgress: Amount) =>
+  const produce = (reportProgress: ReportAmount) =>
     cache.produce(label, (outDir) => build(outDir, reportProgress), options)
   const dir = await shownStep(
     emit,

@@ -1,8 +1,8 @@
 import { memo } from '../base/memo.js'
-import { pinsDir, readPins, select } from './pins.js'
+import { optionalPartNames } from './bundle-spec.js'
+import { pinsDir, readPins, selectPins } from './pins.js'
 import { contentKey } from './ready.js'
-import { sameProgramsAs } from './same-programs.js'
-import { optionalNames } from './wanted.js'
+import { sameBinariesAs } from './same-binaries.js'
 
 const listSubsets = (names: readonly string[]): string[][] =>
   names.reduce<string[][]>(
@@ -17,8 +17,10 @@ const listSubsets = (names: readonly string[]): string[][] =>
 export const digestsWithSameBuilds = memo(async (kubernetesVersion: string): Promise<string[]> => {
   const pins = await readPins(kubernetesVersion)
   const digests = await Promise.all(
-    listSubsets(optionalNames).map((optional) => contentKey(select(pins, { optional }), pinsDir)),
+    listSubsets(optionalPartNames).map((optional) =>
+      contentKey(selectPins(pins, { optional }), pinsDir),
+    ),
   )
 
-  return digests.flatMap((digest) => [digest, sameProgramsAs[digest] ?? []].flat())
+  return digests.flatMap((digest) => [digest, sameBinariesAs[digest] ?? []].flat())
 })

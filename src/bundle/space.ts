@@ -6,7 +6,7 @@ import { problemCodes } from '../model/problem-codes.js'
  * Disk space for a build with an empty cache: binaries 0.9 GB, images 0.6, their unpacked store
  * 1.1, root file system 0.4, plus temporary files.
  */
-export const coldBytes = 5 * 1024 ** 3
+export const coldBuildBytes = 5 * 1024 ** 3
 
 const toMebibytes = (bytes: number): number => Math.round(bytes / 1024 ** 2)
 

@@ -3,7 +3,7 @@ import type { FileHandle } from 'node:fs/promises'
 
 const blockBytes = 512
 
-export type Write = (chunk: Buffer) => Promise<void>
+export type WriteChunk = (chunk: Buffer) => Promise<void>
 
 /**
  * One ustar header (POSIX.1-1988). Timestamps and owners are zero, so the same content produces the
@@ -33,7 +33,11 @@ export const tarPadding = (size: number): Buffer =>
 /** Two empty blocks end an archive. */
 export const tarEnd = (): Buffer => Buffer.alloc(2 * blockBytes)
 
-export const tarText = async (write: Write, path: string, content: string): Promise<void> => {
+export const writeTarText = async (
+  write: WriteChunk,
+  path: string,
+  content: string,
+): Promise<void> => {
   const bytes = Buffer.from(content)
   await write(tarHeader(path, bytes.length, 0o644, '0'))
   await write(bytes)
@@ -44,8 +48,8 @@ export const tarText = async (write: Write, path: string, content: string): Prom
  * Copies a file of `size` bytes. If the file changes during the copy, this throws instead of
  * writing a damaged archive.
  */
-export const tarFile = async (
-  write: Write,
+export const writeTarFile = async (
+  write: WriteChunk,
   path: string,
   source: string,
   size: number,
@@ -64,8 +68,8 @@ export const tarFile = async (
 }
 
 /** Returns a function that writes complete chunks to a file. */
-export const writerOf =
-  (file: FileHandle): Write =>
+export const createChunkWriter =
+  (file: FileHandle): WriteChunk =>
   async (chunk) => {
     for (let offset = 0; offset < chunk.length; ) {
       offset += (await file.write(chunk, offset)).bytesWritten

@@ -2,9 +2,9 @@ import { createReadStream } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { createGunzip } from 'node:zlib'
 import { readTar } from './tar-read.js'
-import { writerOf } from './tar-write.js'
+import { createChunkWriter } from './tar-write.js'
 
-export const pathInArchive = (path: string): string => path.replace(/^(\.?\/)+/, '')
+export const normalizeArchivePath = (path: string): string => path.replace(/^(\.?\/)+/, '')
 
 /** Checks for gzip's two magic bytes (RFC 1952). */
 const isGzip = async (path: string): Promise<boolean> => {
@@ -18,7 +18,7 @@ const isGzip = async (path: string): Promise<boolean> => {
 }
 
 /** Provides the content of a file, compressed by gzip or not. `read` may stop before its end. */
-export const withContent = async (
+export const withDecompressedContent = async (
   path: string,
   read: (content: AsyncIterable<Buffer>) => Promise<void>,
 ): Promise<void> => {
@@ -51,13 +51,13 @@ export const unpackFiles = async (
   const extract = async (source: AsyncIterable<Buffer>): Promise<void> => {
     for await (const entry of readTar(source)) {
       signal?.throwIfAborted()
-      const path = pathInArchive(entry.path)
+      const path = normalizeArchivePath(entry.path)
       const destination = destinations.get(path)
       if (destination === undefined || entry.type !== '0') continue
 
       const file = await open(destination, 'w', 0o755)
       try {
-        const write = writerOf(file)
+        const write = createChunkWriter(file)
         for await (const chunk of entry.body) await write(chunk)
       } finally {
         await file.close()
@@ -68,6 +68,6 @@ export const unpackFiles = async (
     }
   }
 
-  await withContent(archive, extract)
+  await withDecompressedContent(archive, extract)
   return extractedPaths
 }

@@ -1,26 +1,26 @@
 import { existsSync } from 'node:fs'
 import { chmod, copyFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
-import { digestOfFile } from '../base/file-digest.js'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
+import { computeFileDigest } from '../base/file-digest.js'
 import { sha256 } from '../base/sha256.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { type ProblemName, problemCodes } from '../model/problem-codes.js'
-import { labelAbove } from './assemble.js'
+import { getParentLabel } from './assemble.js'
+import type { BundleBuildContext } from './binaries.js'
 import type { Source } from './bundle.js'
-import { keyOf } from './digest.js'
-import { programsFromReleases, releaseLabel } from './from-releases.js'
+import { computeCacheKey } from './cache-key.js'
+import { downloadReleases, releaseLabel } from './from-releases.js'
 import { readManifest } from './manifest.js'
 import type { Pins } from './pins.js'
-import type { ProgramsWork } from './programs.js'
 import { shownStep } from './progress.js'
-import { bundlesWithKubernetes } from './ready.js'
-import { publishedDigest } from './release-files.js'
-import { mirrored } from './release-url.js'
-import { whyUnusable } from './usable-program.js'
+import { listBundlesWithKubernetes } from './ready.js'
+import { fetchPublishedDigest } from './release-files.js'
+import { toMirrorUrl } from './release-url.js'
+import { findBinaryProblem } from './validate-binary.js'
 
 type UnpinnedRelease = NonNullable<Pins['unpinned']>
-type BuildContext = Pick<ProgramsWork, 'cache' | 'emit' | 'options'>
+type BuildContext = Pick<BundleBuildContext, 'cache' | 'emit' | 'options'>
 
 export interface UnpinnedRequest {
   source: Source | 'auto'
@@ -62,7 +62,7 @@ const requireUsable = async (
   signal?: AbortSignal,
 ): Promise<void> => {
   for (const binary of release.programs) {
-    const reason = await whyUnusable(join(dir, binary), version, signal, release.processor)
+    const reason = await findBinaryProblem(join(dir, binary), version, signal, release.processor)
     if (reason) {
       throw problemError('kubernetes-programs-unusable', {
         version,
@@ -97,13 +97,13 @@ const copyFromDirectory = async (
     async (reportProgress) => {
       reportProgress(0, release.programs.length, 'parts', origin)
       const digest = await computeBinariesDigest(release.programs, (name) =>
-        digestOfFile(join(origin, name), options.signal),
+        computeFileDigest(join(origin, name), options.signal),
       ).catch((error: unknown) => {
         options.signal?.throwIfAborted()
         throw unusableError(describeError(error), error)
       })
 
-      const label = directoryPrefix + keyOf(version, digest)
+      const label = directoryPrefix + computeCacheKey(version, digest)
 
       const copy = async (outDir: string): Promise<void> => {
         for (const name of release.programs) {
@@ -127,8 +127,8 @@ const download = async (
   { cache, emit, options }: BuildContext,
 ): Promise<string> => {
   try {
-    const pin = { ...release, digest: await publishedDigest(release.url ?? '', options) }
-    await programsFromReleases(cache, [pin], emit, options, {
+    const pin = { ...release, digest: await fetchPublishedDigest(release.url ?? '', options) }
+    await downloadReleases(cache, [pin], emit, options, {
       step: 'bundle/kubernetes',
       title: 'Kubernetes binaries',
     })
@@ -159,7 +159,7 @@ const copyOrDownload = async (
     })
   }
 
-  const origin = directory === undefined ? mirrored(release.url ?? '') : resolve(directory)
+  const origin = directory === undefined ? toMirrorUrl(release.url ?? '') : resolve(directory)
   const label = await (directory === undefined
     ? download(unpinned, work)
     : copyFromDirectory(unpinned, origin, work))
@@ -199,7 +199,7 @@ export const ensureUnpinned = async (
   const { source, folder: directory, kubernetesDigest: expected } = request
   const bundles =
     directory === undefined
-      ? await bundlesWithKubernetes(work.cache.root, {
+      ? await listBundlesWithKubernetes(work.cache.root, {
           kubernetesVersion: version,
           processor: unpinned.release.processor,
         })
@@ -207,7 +207,7 @@ export const ensureUnpinned = async (
 
   const candidates = bundles.map(
     (bundle): CachedBinaries => ({
-      label: labelAbove(bundle.binaries.kubelet ?? ''),
+      label: getParentLabel(bundle.binaries.kubelet ?? ''),
       digest: bundle.kubernetesDigest ?? '',
     }),
   )

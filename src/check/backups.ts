@@ -5,7 +5,7 @@ import {
   checkUnknown,
   defineCheck,
   type Evaluation,
-} from './claim.js'
+} from './check.js'
 
 const hourMs = 3_600_000
 /** How far a backup's timestamp may be ahead of the local clock. */

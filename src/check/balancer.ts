@@ -1,33 +1,37 @@
 import { groupBy } from '../base/group-by.js'
 import { apiServerCount, type Cluster, type MachineSpec } from '../model/cluster.js'
 import type { BalancerFacts, Observed } from '../model/observed.js'
-import { proxyIn } from '../model/proxy.js'
-import { apiEndpoints, proxyPlace } from '../render/endpoint.js'
+import { getProxyKind } from '../model/proxy.js'
+import { apiEndpoints, getProxyBinding } from '../render/endpoint.js'
 import { nginxNeedsNonlocalBind } from '../render/nginx.js'
 import {
   type Check,
   defineCheck,
-  evaluateAll,
+  evaluateFindings,
   type Finding,
-  fine,
+  findingFailed,
+  findingOk,
+  findingUnknown,
   formatFindingNames,
-  listed,
-  notSeen,
-  wrong,
-} from './claim.js'
+  formatNameList,
+} from './check.js'
 import { groupMachinesByValue, reportDisagreement, type ValueGroup } from './disagreement.js'
-import { withBackendStates, withBalancerLogins, withOwnConfiguration } from './requirements.js'
+import {
+  needsBackendStates,
+  needsBalancerLogins,
+  needsManagedConfiguration,
+} from './requirements.js'
 
 type Backend = BalancerFacts['backends'][number]
 
 const listProxyMachines = (cluster: Cluster): MachineSpec[] =>
-  cluster.machines.filter((machine) => proxyPlace(cluster, machine) !== undefined)
+  cluster.machines.filter((machine) => getProxyBinding(cluster, machine) !== undefined)
 
 const hasProxy = (cluster: Cluster): boolean => listProxyMachines(cluster).length > 0
 
 /** Open-source nginx does not report the state of its backends. */
 const reportsBackends = (cluster: Cluster): boolean =>
-  hasProxy(cluster) && proxyIn(cluster) === 'haproxy'
+  hasProxy(cluster) && getProxyKind(cluster) === 'haproxy'
 
 const inspectProxies = (
   cluster: Cluster,
@@ -36,24 +40,24 @@ const inspectProxies = (
 ): Finding[] =>
   listProxyMachines(cluster).flatMap(({ name }) => {
     const facts = observed.balancers.find((balancer) => balancer.machine === name)
-    if (!facts) return notSeen(name)
+    if (!facts) return findingUnknown(name)
     return facts.reachable === false
-      ? notSeen(name, facts.error ?? 'not reachable')
+      ? findingUnknown(name, facts.error ?? 'not reachable')
       : inspect(facts)
   })
 
 const inspectProcess = ({ machine, running: isRunning, error }: BalancerFacts): Finding =>
-  isRunning ? fine(machine) : wrong(machine, error ?? 'the proxy does not run')
+  isRunning ? findingOk(machine) : findingFailed(machine, error ?? 'the proxy does not run')
 
 const runningCheck = defineCheck({
   id: 'balancer/running',
   description: 'the proxy runs on every balancer',
   needs: ['balancers'],
   applies: hasProxy,
-  requires: [withBalancerLogins],
+  requires: [needsBalancerLogins],
   evaluate: (cluster, observed) => {
     const findings = inspectProxies(cluster, observed, inspectProcess)
-    return evaluateAll(findings, 'balancer-not-running', formatFindingNames)
+    return evaluateFindings(findings, 'balancer-not-running', formatFindingNames)
   },
 })
 
@@ -96,19 +100,19 @@ const inspectBackends = (
   if (downServers.length > maxDown) {
     return downServers.map(({ server, status, checkStatus }) => {
       const reason = checkStatus ? ` (${checkStatus})` : ''
-      return wrong(facts.machine, `${server} is ${status}${reason}`, { machine: server })
+      return findingFailed(facts.machine, `${server} is ${status}${reason}`, { machine: server })
     })
   }
 
-  if (rows.length === 0) return notSeen(facts.machine, 'haproxy reports no backends')
+  if (rows.length === 0) return findingUnknown(facts.machine, 'haproxy reports no backends')
 
   // In an observed cluster, `doctor` reports the servers that the proxy does not know.
   const upCount = new Set(rows.map(({ server }) => server)).size - downServers.length
   if (upCount < desiredCount && !cluster.observed) {
-    return wrong(facts.machine, `uses ${upCount} API servers, the file has ${desiredCount}`)
+    return findingFailed(facts.machine, `uses ${upCount} API servers, the file has ${desiredCount}`)
   }
 
-  return fine(facts.machine)
+  return findingOk(facts.machine)
 }
 
 const backendsCheck = defineCheck({
@@ -117,7 +121,7 @@ const backendsCheck = defineCheck({
   needs: ['balancers'],
   after: ['control-plane/ready', 'hosted/reached', 'balancer/running'],
   applies: reportsBackends,
-  requires: [withBalancerLogins, withBackendStates],
+  requires: [needsBalancerLogins, needsBackendStates],
   evaluate: (cluster, observed) => {
     const desiredCount =
       cluster.hosted?.service.type === 'LoadBalancer' ? 1 : apiServerCount(cluster)
@@ -127,7 +131,7 @@ const backendsCheck = defineCheck({
 
     const servers = cluster.observed ? 'all' : `${desiredCount} of ${desiredCount}`
     const evidence = `${servers} up on ${formatFindingNames(findings)}`
-    return evaluateAll(findings, 'balancer-backend-down', evidence)
+    return evaluateFindings(findings, 'balancer-backend-down', evidence)
   },
 })
 
@@ -156,7 +160,7 @@ const sameConfigCheck = defineCheck({
   // files.
   userRepairs: () => true,
   applies: (cluster) => listProxyMachines(cluster).length > 1,
-  requires: [withOwnConfiguration],
+  requires: [needsManagedConfiguration],
   evaluate: (cluster, observed) => {
     const comparableSets = groupBy(observed.balancers, ({ machine }) =>
       listensOnlyOnVirtualIp(cluster, machine),
@@ -165,14 +169,16 @@ const sameConfigCheck = defineCheck({
 
     const conflict = groupsPerSet.find((groups) => groups.length > 1)
     if (conflict) {
-      const details = conflict.map((group) => `${listed(group.machines)} ${formatDigest(group)}`)
+      const details = conflict.map(
+        (group) => `${formatNameList(group.machines)} ${formatDigest(group)}`,
+      )
       return reportDisagreement('balancer-configurations-differ', conflict, details.join('; '))
     }
 
     const findings = inspectProxies(cluster, observed, ({ machine, configSum }) =>
-      configSum ? fine(machine) : notSeen(machine, 'its configuration was not read'),
+      configSum ? findingOk(machine) : findingUnknown(machine, 'its configuration was not read'),
     )
-    return evaluateAll(
+    return evaluateFindings(
       findings,
       'balancer-configurations-differ',
       () => `sha256 ${groupsPerSet.flat().map(formatDigest).join(' and ')}`,

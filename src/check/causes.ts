@@ -28,7 +28,7 @@ const findCause = (causes: readonly Cause[], result: CheckResult): Cause | undef
  * machines up to what users see, so the first failure on a machine explains the later results
  * there. The first failure overall explains the Unknown results that name no machine.
  */
-export const causesOf = (results: readonly CheckResult[]): Cause[] => {
+export const groupByRootCause = (results: readonly CheckResult[]): Cause[] => {
   const failures = results
     .filter(({ verdict }) => verdict !== 'True')
     .sort((a, b) => getRank(a) - getRank(b))

@@ -7,13 +7,13 @@ import {
   type Check,
   checkUnknown,
   defineCheck,
-  evaluateAll,
+  evaluateFindings,
   type Finding,
-  fine,
-  listed,
-  notSeen,
-  wrong,
-} from './claim.js'
+  findingFailed,
+  findingOk,
+  findingUnknown,
+  formatNameList,
+} from './check.js'
 
 const dayMs = 86_400_000
 
@@ -45,20 +45,20 @@ const expiryCheck = defineCheck({
     const findings = listApiServers(cluster, live).map(({ name }): Finding => {
       const certificate = live.certificates?.find(({ machine }) => machine === name)
       if (!certificate || !Number.isFinite(certificate.notAfterMs - nowMs)) {
-        return notSeen(name, 'showed no certificate')
+        return findingUnknown(name, 'showed no certificate')
       }
 
       // A certificate that expires with its CA passes until then. Otherwise a CA could not be
       // replaced in its last days, because that requires a healthy cluster.
       const minRemainingMs = certificate.expiresWithCA ? 0 : lifetimes.warnMs
       const remainingMs = certificate.notAfterMs - nowMs
-      if (remainingMs < minRemainingMs) return wrong(name, describeExpiry(remainingMs))
+      if (remainingMs < minRemainingMs) return findingFailed(name, describeExpiry(remainingMs))
 
-      return fine(name, `${toDays(remainingMs)} days`)
+      return findingOk(name, `${toDays(remainingMs)} days`)
     })
 
     const hasExpired = live.certificates.some((certificate) => certificate.notAfterMs < nowMs)
-    return evaluateAll(
+    return evaluateFindings(
       findings,
       'certificate-expiring',
       `${findings[0]?.text} or more left`,
@@ -86,18 +86,20 @@ const namesCheck = defineCheck({
 
     const findings = listApiServers(cluster, live).map(({ name, address }): Finding => {
       const certificate = live.certificates?.find(({ machine }) => machine === name)
-      if (!certificate) return notSeen(name, 'showed no certificate')
+      if (!certificate) return findingUnknown(name, 'showed no certificate')
 
       const missingNames = [...requiredNames, address].filter(
         (altName) => !certificate.names.includes(altName),
       )
-      return missingNames.length > 0 ? wrong(name, `lacks ${listed(missingNames)}`) : fine(name)
+      return missingNames.length > 0
+        ? findingFailed(name, `lacks ${formatNameList(missingNames)}`)
+        : findingOk(name)
     })
 
-    return evaluateAll(
+    return evaluateFindings(
       findings,
       'certificate-name-missing',
-      `${listed(requiredNames)} in all ${findings.length}`,
+      `${formatNameList(requiredNames)} in all ${findings.length}`,
     )
   },
 })
@@ -121,7 +123,7 @@ const inspectFiles = (
     .filter((file) => file.machine === name && file.isAuthority === isCA && !isUnused(file.path))
     .sort((a, b) => a.notAfterMs - b.notAfterMs)
   if (!earliest || !Number.isFinite(earliest.notAfterMs - nowMs)) {
-    return notSeen(name, 'showed no certificate')
+    return findingUnknown(name, 'showed no certificate')
   }
 
   const expiresWithCA =
@@ -129,9 +131,9 @@ const inspectFiles = (
   const warnMs = isCA ? lifetimes.warnCAMs : lifetimes.warnMs
   const minRemainingMs = expiresWithCA ? 0 : warnMs
   const remainingMs = earliest.notAfterMs - nowMs
-  if (remainingMs >= minRemainingMs) return fine(name)
+  if (remainingMs >= minRemainingMs) return findingOk(name)
 
-  return wrong(name, `${earliest.path} ${describeExpiry(remainingMs)}`)
+  return findingFailed(name, `${earliest.path} ${describeExpiry(remainingMs)}`)
 }
 
 /** No change waits for this check, because a change renews the certificates. */
@@ -146,7 +148,12 @@ const leafFilesCheck = defineCheck({
       inspectFiles(cluster, node, { files, kind: 'leaf', nowMs }),
     )
 
-    return evaluateAll(findings, 'certificate-expiring', `on ${findings.length} nodes`, 'warning')
+    return evaluateFindings(
+      findings,
+      'certificate-expiring',
+      `on ${findings.length} nodes`,
+      'warning',
+    )
   },
 })
 
@@ -162,7 +169,12 @@ const caFilesCheck = defineCheck({
       inspectFiles(cluster, node, { files, kind: 'ca', nowMs }),
     )
 
-    return evaluateAll(findings, 'authority-expiring', `on ${findings.length} nodes`, 'warning')
+    return evaluateFindings(
+      findings,
+      'authority-expiring',
+      `on ${findings.length} nodes`,
+      'warning',
+    )
   },
 })
 

@@ -1,16 +1,16 @@
 import { type Cluster, controlPlanes } from '../model/cluster.js'
-import { reasonNotReady } from '../observe/api-facts.js'
+import { summarizeReadyzFailures } from '../observe/api-facts.js'
 import {
   type Check,
   defineCheck,
-  evaluateAll,
-  fine,
+  describeNotReady,
+  evaluateFindings,
+  findingFailed,
+  findingOk,
+  findingUnknown,
   formatFindingNames,
-  notSeen,
-  stateOf,
-  wrong,
-} from './claim.js'
-import { withClusterFile } from './requirements.js'
+} from './check.js'
+import { needsClusterFile } from './requirements.js'
 
 /** Hosted control planes have their own checks. */
 const runsOnMachines = (cluster: Cluster): boolean => cluster.hosted === undefined
@@ -23,14 +23,18 @@ const readyCheck = defineCheck({
   evaluate: (cluster, observed) => {
     const findings = controlPlanes(cluster).map(({ name }) => {
       const facts = observed.apiServers.find((server) => server.machine === name)
-      if (!facts) return notSeen(name)
+      if (!facts) return findingUnknown(name)
 
       return facts.ready
-        ? fine(name)
-        : wrong(name, stateOf('API server', reasonNotReady(facts.failed)))
+        ? findingOk(name)
+        : findingFailed(name, describeNotReady('API server', summarizeReadyzFailures(facts.failed)))
     })
 
-    return evaluateAll(findings, 'api-server-not-ready', `${formatFindingNames(findings)} ready`)
+    return evaluateFindings(
+      findings,
+      'api-server-not-ready',
+      `${formatFindingNames(findings)} ready`,
+    )
   },
 })
 
@@ -41,18 +45,18 @@ const versionsCheck = defineCheck({
   after: ['control-plane/ready'],
   steady: true,
   applies: runsOnMachines,
-  requires: [withClusterFile],
+  requires: [needsClusterFile],
   evaluate: (cluster, observed) => {
     const findings = controlPlanes(cluster).map(({ name }) => {
       const version = observed.apiServers.find((server) => server.machine === name)?.version
-      if (!version) return notSeen(name, 'version unknown')
+      if (!version) return findingUnknown(name, 'version unknown')
 
       return version === cluster.kubernetesVersion
-        ? fine(name)
-        : wrong(name, `runs ${version} instead of ${cluster.kubernetesVersion}`)
+        ? findingOk(name)
+        : findingFailed(name, `runs ${version} instead of ${cluster.kubernetesVersion}`)
     })
 
-    return evaluateAll(findings, 'api-server-version-differs', cluster.kubernetesVersion)
+    return evaluateFindings(findings, 'api-server-version-differs', cluster.kubernetesVersion)
   },
 })
 

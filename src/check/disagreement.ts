@@ -1,6 +1,6 @@
 import { groupBy } from '../base/group-by.js'
 import type { ProblemName } from '../model/problem-codes.js'
-import { checkFailed, type Evaluation } from './claim.js'
+import { checkFailed, type Evaluation } from './check.js'
 
 /** Machines that report the same value, such as a hash or an etcd leader. */
 export interface ValueGroup {

@@ -15,11 +15,11 @@ import {
   checkUnknown,
   defineCheck,
   type Evaluation,
-  listed,
+  formatNameList,
   withNote,
-} from './claim.js'
-import { type Replicas, replicasOf } from './replicas.js'
-import { withOwnConfiguration } from './requirements.js'
+} from './check.js'
+import { getReplicaStatus, type ReplicaStatus } from './replicas.js'
+import { needsManagedConfiguration } from './requirements.js'
 
 /**
  * Also matches the name, because the user's own pods may carry the label to join the same Service.
@@ -40,7 +40,7 @@ const describeFallback = (
   )
   if (controlPlaneNodes.length === 0 || !prefersDnsOnWorkers(cluster)) return undefined
 
-  const risk = `CoreDNS runs on ${listed(controlPlaneNodes)}, so DNS queries would fail while all control planes are down`
+  const risk = `CoreDNS runs on ${formatNameList(controlPlaneNodes)}, so DNS queries would fail while all control planes are down`
   // quorate never moves the only replica, because DNS would be down meanwhile.
   return readyReplicas > 1
     ? `${risk}. Once a worker can take it, applying the cluster file moves it back`
@@ -50,16 +50,16 @@ const describeFallback = (
 const describeSingleNode = (cluster: Cluster, dnsNodes: readonly string[]): string | undefined => {
   const couldSpread = nodes(cluster).length > 1 && desiredDnsReplicas(cluster) > 1
   return dnsNodes.length === 1 && couldSpread
-    ? `CoreDNS runs only on ${listed(dnsNodes)}`
+    ? `CoreDNS runs only on ${formatNameList(dnsNodes)}`
     : undefined
 }
 
 /** `scale` is the replica count of the live Deployment, if it was read. */
-const getDnsReplicas = (cluster: Cluster, observed: Observed, scale?: number): Replicas => {
+const getDnsReplicas = (cluster: Cluster, observed: Observed, scale?: number): ReplicaStatus => {
   // Replicas beyond those in the cluster file are up to the user or an autoscaler.
   const configuredCount = cluster.observed ? (scale ?? 1) : desiredDnsReplicas(cluster)
 
-  return replicasOf(cluster, observed, {
+  return getReplicaStatus(cluster, observed, {
     pods: observed.pods.filter(isCoreDns),
     declaredReplicas: Math.min(configuredCount, scale ?? configuredCount),
     eligibleMachines: nodes(cluster),
@@ -72,7 +72,7 @@ const getDnsReplicas = (cluster: Cluster, observed: Observed, scale?: number): R
   })
 }
 
-const reportUnreadyReplicas = ({ ready, desired, unreadyPods }: Replicas): Evaluation => {
+const reportUnreadyReplicas = ({ ready, desired, unreadyPods }: ReplicaStatus): Evaluation => {
   const [firstPod] = unreadyPods
   const reason = firstPod ? `; ${firstPod.name}: ${firstPod.reason ?? firstPod.phase}` : ''
 
@@ -104,12 +104,12 @@ const replicasCheck = defineCheck({
     if (mustSpread && !isSpread) {
       return checkFailed(
         'coredns-replicas-missing',
-        `all replicas run on ${listed(machines)}`,
+        `all replicas run on ${formatNameList(machines)}`,
         machines[0] ? { machine: machines[0] } : {},
       )
     }
 
-    let evaluation = checkPassed(`${ready} on ${listed(machines)}`)
+    let evaluation = checkPassed(`${ready} on ${formatNameList(machines)}`)
     evaluation = withNote(evaluation, describeSingleNode(cluster, machines))
     return withNote(evaluation, describeFallback(cluster, machines, ready))
   },
@@ -121,7 +121,7 @@ const budgetCheck = defineCheck({
   needs: ['budgets'],
   steady: true,
   applies: (cluster) => hasCoredns(cluster) && desiredDnsReplicas(cluster) > 1,
-  requires: [withOwnConfiguration],
+  requires: [needsManagedConfiguration],
   evaluate: (_cluster, _observed, live) => {
     if (!live.budgets) return checkUnknown('the budgets were not read')
 

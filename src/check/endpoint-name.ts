@@ -1,4 +1,11 @@
-import { type Check, checkFailed, checkPassed, checkUnknown, defineCheck, listed } from './claim.js'
+import {
+  type Check,
+  checkFailed,
+  checkPassed,
+  checkUnknown,
+  defineCheck,
+  formatNameList,
+} from './check.js'
 
 /** Verifies that the endpoint's DNS name resolves, and that all its addresses serve the API. */
 const endpointNameCheck = defineCheck({
@@ -29,12 +36,14 @@ const endpointNameCheck = defineCheck({
     if (failedAddresses.length > 0) {
       return checkFailed(
         'endpoint-name-leads-elsewhere',
-        `${name} leads to ${listed(failedAddresses)}`,
+        `${name} leads to ${formatNameList(failedAddresses)}`,
         details,
       )
     }
 
-    return checkPassed(`${name} leads to ${listed(lookup.addresses.map(({ address }) => address))}`)
+    return checkPassed(
+      `${name} leads to ${formatNameList(lookup.addresses.map(({ address }) => address))}`,
+    )
   },
 })
 

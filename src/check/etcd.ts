@@ -1,6 +1,6 @@
 import { discardError } from '../base/trace.js'
-import { fullShare } from '../etcd/reclaim.js'
-import { isTooLargeToHash, mostHashedBytes } from '../etcd/whole-store.js'
+import { nearlyFullRatio } from '../etcd/reclaim.js'
+import { isTooLargeToHash, maxHashedBytes } from '../etcd/whole-store.js'
 import { type Cluster, etcdMachines, quorumSize } from '../model/cluster.js'
 import type { EtcdFacts, EtcdMemberFacts, Observed } from '../model/observed.js'
 import {
@@ -8,17 +8,17 @@ import {
   checkFailed,
   checkUnknown,
   defineCheck,
+  describeNotReady,
   type Evaluation,
-  evaluateAll,
+  evaluateFindings,
   type Finding,
-  fine,
+  findingFailed,
+  findingOk,
+  findingUnknown,
   formatFindingNames,
-  listed,
-  notSeen,
-  stateOf,
+  formatNameList,
   withNote,
-  wrong,
-} from './claim.js'
+} from './check.js'
 import { groupMachinesByValue, reportDisagreement } from './disagreement.js'
 
 /**
@@ -47,11 +47,11 @@ const inspectMembers = (
 ): Finding[] =>
   listExpectedMembers(cluster).map((name) => {
     const facts = findMemberFacts(observed, name)
-    if (!facts) return notSeen(name)
+    if (!facts) return findingUnknown(name)
 
     return facts.reachable
       ? inspect(facts)
-      : notSeen(name, `does not respond (${facts.error ?? 'no reason'})`)
+      : findingUnknown(name, `does not respond (${facts.error ?? 'no reason'})`)
   })
 
 const parseHostname = (url: string): string => {
@@ -71,14 +71,14 @@ const inspectMemberList = (
 ): Finding => {
   const { machine, members } = facts
   if (!members || members.length === 0 || !facts.clusterId) {
-    return notSeen(machine, 'member list unknown')
+    return findingUnknown(machine, 'member list unknown')
   }
 
   if (cluster.etcd.external) {
     const unstartedMember = members.find((member) => member.name === '' && !member.isLearner)
     return unstartedMember
-      ? wrong(machine, `lists member ${unstartedMember.id}, which never started`)
-      : fine(machine)
+      ? findingFailed(machine, `lists member ${unstartedMember.id}, which never started`)
+      : findingOk(machine)
   }
 
   const namesByAddress = new Map(etcdMachines(cluster).map((spec) => [spec.address, spec.name]))
@@ -91,7 +91,7 @@ const inspectMemberList = (
       const label = `${member.name || member.id} (${member.peerUrls.join(', ')})`
       // A voting member that is down uses up etcd's failure tolerance.
       if (!member.isLearner && !reachableExtraIds.includes(member.id)) {
-        return wrong(
+        return findingFailed(
           machine,
           `lists member ${label}, which is not in the file and does not respond`,
         )
@@ -101,11 +101,13 @@ const inspectMemberList = (
       continue
     }
 
-    if (member.name === undefined) return notSeen(machine, 'started members unknown')
+    if (member.name === undefined) return findingUnknown(machine, 'started members unknown')
     if (member.name === '') {
-      return wrong(machine, `lists ${namesByAddress.get(host)}, which never started`)
+      return findingFailed(machine, `lists ${namesByAddress.get(host)}, which never started`)
     }
-    if (listedAddresses.has(host)) return wrong(machine, `lists ${namesByAddress.get(host)} twice`)
+    if (listedAddresses.has(host)) {
+      return findingFailed(machine, `lists ${namesByAddress.get(host)} twice`)
+    }
 
     listedAddresses.add(host)
   }
@@ -113,11 +115,16 @@ const inspectMemberList = (
   const missingNames = [...namesByAddress]
     .filter(([address]) => !listedAddresses.has(address))
     .map(([, name]) => name)
-  if (missingNames.length > 0) return wrong(machine, `does not list ${listed(missingNames)}`)
+  if (missingNames.length > 0) {
+    return findingFailed(machine, `does not list ${formatNameList(missingNames)}`)
+  }
 
-  if (extraMembers.length === 0) return fine(machine)
+  if (extraMembers.length === 0) return findingOk(machine)
 
-  return fine(machine, `etcd also has ${listed(extraMembers)}, which the file does not name`)
+  return findingOk(
+    machine,
+    `etcd also has ${formatNameList(extraMembers)}, which the file does not name`,
+  )
 }
 
 const describeImpact = (spareVotes: number): string => {
@@ -139,9 +146,9 @@ const reportUnreachableMembers = (
   const data = { effect: describeImpact(spareVotes), ...hint }
 
   const findings = unreachable.map(({ machine, error = 'no response' }) =>
-    wrong(machine, stateOf('etcd', error), { data }),
+    findingFailed(machine, describeNotReady('etcd', error), { data }),
   )
-  const evaluation = evaluateAll(findings, 'etcd-member-not-running', '')
+  const evaluation = evaluateFindings(findings, 'etcd-member-not-running', '')
 
   // Without a quorum, the other members cannot serve requests either.
   if (spareVotes < 0 && evaluation.verdict !== 'True') {
@@ -163,7 +170,9 @@ const membersCheck = defineCheck({
     const withClusterId = reachable.filter(({ clusterId }) => clusterId)
     const groups = groupMachinesByValue(withClusterId, ({ clusterId }) => clusterId ?? '')
     if (groups.length > 1) {
-      const details = groups.map(({ value, machines }) => `${listed(machines)} in cluster ${value}`)
+      const details = groups.map(
+        ({ value, machines }) => `${formatNameList(machines)} in cluster ${value}`,
+      )
       return reportDisagreement('etcd-members-differ', groups, details.join('; '))
     }
 
@@ -180,7 +189,7 @@ const membersCheck = defineCheck({
     )
     const evidence = `${formatFindingNames(findings)} in cluster ${groups[0]?.value}`
 
-    return withNote(evaluateAll(findings, 'etcd-members-differ', evidence), findings[0]?.text)
+    return withNote(evaluateFindings(findings, 'etcd-members-differ', evidence), findings[0]?.text)
   },
 })
 
@@ -198,7 +207,7 @@ const leaderCheck = defineCheck({
       ({ memberId, leaderId }) => memberId !== undefined && leaderId === undefined,
     )
     if (leaderless[0]) {
-      const evidence = `${listed(leaderless.map(({ machine }) => machine))}: no leader`
+      const evidence = `${formatNameList(leaderless.map(({ machine }) => machine))}: no leader`
       return checkFailed('etcd-without-agreed-leader', evidence, { machine: leaderless[0].machine })
     }
 
@@ -207,15 +216,19 @@ const leaderCheck = defineCheck({
       return `${leader?.machine ?? leaderId}, term ${raftTerm}`
     })
     if (groups.length > 1) {
-      const details = groups.map(({ value, machines }) => `${listed(machines)} name ${value}`)
+      const details = groups.map(
+        ({ value, machines }) => `${formatNameList(machines)} name ${value}`,
+      )
       return reportDisagreement('etcd-without-agreed-leader', groups, details.join('; '))
     }
 
     const findings = inspectMembers(cluster, observed, (facts) =>
-      knowsLeader(facts) ? fine(facts.machine) : notSeen(facts.machine, 'leader unknown'),
+      knowsLeader(facts)
+        ? findingOk(facts.machine)
+        : findingUnknown(facts.machine, 'leader unknown'),
     )
     const evidence = `${formatFindingNames(findings)} name ${groups[0]?.value}`
-    return evaluateAll(findings, 'etcd-without-agreed-leader', evidence)
+    return evaluateFindings(findings, 'etcd-without-agreed-leader', evidence)
   },
 })
 
@@ -232,20 +245,22 @@ const votingCheck = defineCheck({
       peerUrls.some((url) => addresses.includes(parseHostname(url)))
 
     const findings = inspectMembers(cluster, observed, (facts) => {
-      if (facts.isLearner === undefined) return notSeen(facts.machine, 'voting state unknown')
-      if (facts.isLearner) return wrong(facts.machine, 'is a learner')
+      if (facts.isLearner === undefined) {
+        return findingUnknown(facts.machine, 'voting state unknown')
+      }
+      if (facts.isLearner) return findingFailed(facts.machine, 'is a learner')
 
       const learner = facts.members?.find((member) => member.isLearner && isExpected(member))
       if (!facts.members?.every((member) => typeof member.isLearner === 'boolean')) {
-        return notSeen(facts.machine, 'voting members unknown')
+        return findingUnknown(facts.machine, 'voting members unknown')
       }
 
       return learner
-        ? wrong(facts.machine, `lists the learner ${learner.name || learner.id}`)
-        : fine(facts.machine)
+        ? findingFailed(facts.machine, `lists the learner ${learner.name || learner.id}`)
+        : findingOk(facts.machine)
     })
 
-    return evaluateAll(
+    return evaluateFindings(
       findings,
       'etcd-member-is-learner',
       `${findings.length} of ${findings.length} vote`,
@@ -263,7 +278,7 @@ const alarmCheck = defineCheck({
       observed.etcd.find((facts) => facts.memberId === id)?.machine ?? `the member ${id}`
 
     const findings = inspectMembers(cluster, observed, (facts) =>
-      facts.alarms ? fine(facts.machine) : notSeen(facts.machine, 'alarms unknown'),
+      facts.alarms ? findingOk(facts.machine) : findingUnknown(facts.machine, 'alarms unknown'),
     )
 
     // Several members can report the same alarm, so the description serves as a unique key.
@@ -275,7 +290,7 @@ const alarmCheck = defineCheck({
 
     // CORRUPT sorts before NOSPACE. It is more urgent, because etcd then rejects reads too.
     const [mostUrgent] = [...alarms.values()].sort((a, b) => a.alarm.localeCompare(b.alarm))
-    if (!mostUrgent) return evaluateAll(findings, 'etcd-alarm', 'none')
+    if (!mostUrgent) return evaluateFindings(findings, 'etcd-alarm', 'none')
 
     const problemName = mostUrgent.alarm === 'CORRUPT' ? 'etcd-data-corrupt' : 'etcd-alarm'
     const evidence = [...alarms.keys()].join('; ')
@@ -296,10 +311,10 @@ const evaluateWithoutHashes = (cluster: Cluster, observed: Observed): Evaluation
   const evidence = cluster.etcd.external
     ? 'no alarm CORRUPT'
     : 'etcd compares them after each compaction, and has no alarm CORRUPT'
-  const findings = inspectMembers(cluster, observed, ({ machine }) => fine(machine))
-  const limit = `quorate does not compare databases above ${mostHashedBytes / 1024 ** 2} MiB, because that would delay writes`
+  const findings = inspectMembers(cluster, observed, ({ machine }) => findingOk(machine))
+  const limit = `quorate does not compare databases above ${maxHashedBytes / 1024 ** 2} MiB, because that would delay writes`
 
-  return evaluateAll(findings, 'etcd-data-differs', `${evidence}; ${limit}`)
+  return evaluateFindings(findings, 'etcd-data-differs', `${evidence}; ${limit}`)
 }
 
 const hashCheck = defineCheck({
@@ -314,7 +329,9 @@ const hashCheck = defineCheck({
     if (observed.etcd.some(isTooLargeToHash)) return evaluateWithoutHashes(cluster, observed)
 
     const findings = inspectMembers(cluster, observed, (facts) =>
-      facts.hash === undefined ? notSeen(facts.machine, 'returned no hash') : fine(facts.machine),
+      facts.hash === undefined
+        ? findingUnknown(facts.machine, 'returned no hash')
+        : findingOk(facts.machine),
     )
     const withHash = listReachableMembers(observed).filter(({ hash }) => hash !== undefined)
 
@@ -329,12 +346,14 @@ const hashCheck = defineCheck({
     const revision = withHash[0]?.hashRevision
     const groups = groupMachinesByValue(withHash, ({ hash }) => hash ?? '')
     if (groups.length > 1) {
-      const details = groups.map(({ value, machines }) => `${listed(machines)} ${value}`).join('; ')
+      const details = groups
+        .map(({ value, machines }) => `${formatNameList(machines)} ${value}`)
+        .join('; ')
       return reportDisagreement('etcd-data-differs', groups, `${details} at revision ${revision}`)
     }
 
     const evidence = `${withHash[0]?.hash} at revision ${revision} on all ${withHash.length}`
-    return evaluateAll(findings, 'etcd-data-differs', evidence)
+    return evaluateFindings(findings, 'etcd-data-differs', evidence)
   },
 })
 
@@ -349,18 +368,20 @@ const quotaCheck = defineCheck({
   userRepairs: () => true,
   evaluate: (cluster, observed) => {
     const findings = inspectMembers(cluster, observed, (facts) => {
-      if (facts.dbSizeBytes === undefined) return notSeen(facts.machine, 'database size unknown')
+      if (facts.dbSizeBytes === undefined) {
+        return findingUnknown(facts.machine, 'database size unknown')
+      }
 
       const quota = facts.dbQuotaBytes ?? defaultQuotaBytes
       const text = `${toMiB(facts.dbSizeBytes)} of ${toMiB(quota)} MiB`
-      return facts.dbSizeBytes > quota * fullShare
-        ? wrong(facts.machine, text)
-        : fine(facts.machine, text)
+      return facts.dbSizeBytes > quota * nearlyFullRatio
+        ? findingFailed(facts.machine, text)
+        : findingOk(facts.machine, text)
     })
 
     const sizes = listReachableMembers(observed).map(({ dbSizeBytes }) => dbSizeBytes ?? 0)
     const evidence = `at most ${toMiB(Math.max(...sizes))} MiB on ${findings.length} members`
-    return evaluateAll(findings, 'etcd-nearly-full', evidence)
+    return evaluateFindings(findings, 'etcd-nearly-full', evidence)
   },
 })
 
@@ -373,19 +394,19 @@ const diskSpeedCheck = defineCheck({
   evaluate: (cluster, _observed, { etcdDisks = [] }) => {
     const findings = etcdMachines(cluster).map(({ name }) => {
       const disk = etcdDisks.find(({ machine }) => machine === name)
-      if (!disk || !(disk.slow >= 0)) return notSeen(name, 'its log was not read')
+      if (!disk || !(disk.slow >= 0)) return findingUnknown(name, 'its log was not read')
 
       // An isolated slow write can come from a pause of the whole machine.
-      if (disk.slow <= 2) return fine(name)
+      if (disk.slow <= 2) return findingOk(name)
 
       const longestSeconds = (disk.longestMs / 1000).toFixed(1)
-      return wrong(
+      return findingFailed(
         name,
         `${disk.slow} changes took longer in the last 10 minutes, one of them ${longestSeconds} s`,
       )
     })
 
-    return evaluateAll(findings, 'etcd-disk-slow', `on ${findings.length} members`, 'warning')
+    return evaluateFindings(findings, 'etcd-disk-slow', `on ${findings.length} members`, 'warning')
   },
 })
 
@@ -406,14 +427,16 @@ const diskSpaceCheck = defineCheck({
       const freeBytes = machine?.etcdDiskFreeBytes ?? machine?.diskFreeBytes
       const databaseBytes = findMemberFacts(observed, name)?.dbSizeBytes
       if (!machine?.reachable || freeBytes === undefined || databaseBytes === undefined) {
-        return notSeen(name, 'free space unknown')
+        return findingUnknown(name, 'free space unknown')
       }
 
       const text = `${toMiB(freeBytes)} MiB free, ${toMiB(databaseBytes + logBytes)} MiB needed`
-      return freeBytes < databaseBytes + logBytes ? wrong(name, text) : fine(name, text)
+      return freeBytes < databaseBytes + logBytes
+        ? findingFailed(name, text)
+        : findingOk(name, text)
     })
 
-    return evaluateAll(findings, 'etcd-disk-nearly-full', `on ${findings.length} members`)
+    return evaluateFindings(findings, 'etcd-disk-nearly-full', `on ${findings.length} members`)
   },
 })
 

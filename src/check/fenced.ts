@@ -6,7 +6,7 @@ import type { Observed } from '../model/observed.js'
  * second role is still checked, because the cluster needs that role. If all workers are fenced,
  * none is skipped.
  */
-export const fencedWorkers = (cluster: Cluster, observed: Observed): string[] => {
+export const listFencedWorkers = (cluster: Cluster, observed: Observed): string[] => {
   const fenced = workers(cluster).filter(
     ({ name, roles }) =>
       roles.length === 1 && observed.nodes.some((node) => node.name === name && node.fenced),

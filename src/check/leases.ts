@@ -2,12 +2,12 @@ import type { LeaseFacts, MachineFacts, Observed } from '../model/observed.js'
 import {
   type Check,
   defineCheck,
-  evaluateAll,
+  evaluateFindings,
   type Finding,
-  fine,
-  notSeen,
-  wrong,
-} from './claim.js'
+  findingFailed,
+  findingOk,
+  findingUnknown,
+} from './check.js'
 
 /**
  * Lease holders are named `<host name>_<uuid>` (client-go leader election in every Kubernetes
@@ -41,7 +41,7 @@ const restartMs = 5000
  * component that has just started waits a full lease duration before it takes over, so after a
  * restart on the only control plane there is briefly no leader.
  */
-export const electionLeftMs = (observed: Observed): number => {
+export const getRemainingElectionMs = (observed: Observed): number => {
   const remainingTimes = observed.leases
     .filter((lease) => getLeaseAgeMs(lease, observed) >= lease.durationMs)
     .map((lease) => 2 * lease.durationMs + restartMs - getLeaseAgeMs(lease, observed))
@@ -52,24 +52,24 @@ export const electionLeftMs = (observed: Observed): number => {
 const formatSeconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`
 
 const inspectLease = (component: string, observed: Observed): Finding => {
-  if (observed.leases.length === 0) return notSeen(component, 'no lease was seen')
+  if (observed.leases.length === 0) return findingUnknown(component, 'no lease was seen')
 
   // Other leases exist, so a missing one was never created: the component never had a leader.
   const lease = observed.leases.find(({ name }) => name === component)
-  if (!lease) return wrong(component, 'the lease does not exist')
-  if (!lease.holder) return wrong(component, 'the lease has no holder')
+  if (!lease) return findingFailed(component, 'the lease does not exist')
+  if (!lease.holder) return findingFailed(component, 'the lease has no holder')
 
   const hasValidTimes = lease.durationMs > 0 && Number.isFinite(lease.renewAgeMs)
-  if (!hasValidTimes) return notSeen(component, 'the lease has no valid times')
+  if (!hasValidTimes) return findingUnknown(component, 'the lease has no valid times')
 
   const ageMs = getLeaseAgeMs(lease, observed)
   const machine = findHolderMachine(lease, observed)?.machine
   const holder = machine ?? getHolderHostname(lease)
   const age = formatSeconds(Math.max(0, ageMs))
   const text = `${holder} renewed ${age} ago, valid for ${formatSeconds(lease.durationMs)}`
-  if (ageMs < lease.durationMs) return fine(component, text)
+  if (ageMs < lease.durationMs) return findingOk(component, text)
 
-  return wrong(component, text, machine ? { machine } : {})
+  return findingFailed(component, text, machine ? { machine } : {})
 }
 
 const defineLeaseCheck = (component: string, displayName: string): Check =>
@@ -79,7 +79,7 @@ const defineLeaseCheck = (component: string, displayName: string): Check =>
     needs: ['leases'],
     evaluate: (_cluster, observed) => {
       const finding = inspectLease(component, observed)
-      return evaluateAll([finding], 'lease-expired', finding.text)
+      return evaluateFindings([finding], 'lease-expired', finding.text)
     },
   })
 

@@ -2,8 +2,8 @@ import { metallbNamespace } from '../features/addons/render/metallb.js'
 import type { Cluster } from '../model/cluster.js'
 import { uninitializedTaint } from '../model/node.js'
 import type { Observed, PodFacts } from '../model/observed.js'
-import { probedMachines } from '../observe/probes.js'
-import { isTimeout } from '../observe/restrictions.js'
+import { listProbedMachines } from '../observe/probes.js'
+import { isTimeoutMessage } from '../observe/restrictions.js'
 import { probeNamespace } from '../render/probe.js'
 import { webName } from '../render/web.js'
 import {
@@ -12,14 +12,14 @@ import {
   checkPassed,
   checkUnknown,
   defineCheck,
-  evaluateAll,
+  evaluateFindings,
   type Finding,
-  fine,
-  listed,
+  findingFailed,
+  findingOk,
+  formatNameList,
   withNote,
-  wrong,
-} from './claim.js'
-import { isActive, isStranded, type Replicas, replicasOf } from './replicas.js'
+} from './check.js'
+import { getReplicaStatus, isActivePod, isStrandedPod, type ReplicaStatus } from './replicas.js'
 
 const hasAddressPool = (cluster: Cluster): boolean => cluster.loadBalancer !== undefined
 
@@ -30,13 +30,13 @@ const filterMetallbPods = (pods: readonly PodFacts[], component: string): PodFac
   pods.filter((pod) => pod.namespace === metallbNamespace && pod.labels.component === component)
 
 const expectReadyPod = (name: string, pods: readonly PodFacts[], textIfNone: string): Finding => {
-  if (pods.some((pod) => pod.ready)) return fine(name)
+  if (pods.some((pod) => pod.ready)) return findingOk(name)
 
   const [pod] = pods
-  if (!pod) return wrong(name, textIfNone)
+  if (!pod) return findingFailed(name, textIfNone)
 
   const details = pod.node ? { machine: pod.node } : {}
-  return wrong(name, `${pod.name}: ${pod.reason || pod.phase}`, details)
+  return findingFailed(name, `${pod.name}: ${pod.reason || pod.phase}`, details)
 }
 
 /** Returns a finding for each node that should run a speaker. Speakers tolerate no taints. */
@@ -49,7 +49,7 @@ const inspectSpeakers = (
   const isTainted = (name: string): boolean =>
     observed.nodes.some((node) => node.name === name && (node.taints || node.fenced))
 
-  return probedMachines(cluster)
+  return listProbedMachines(cluster)
     .filter(({ name }) => !isTainted(name))
     .map(({ name }) => {
       const nodeSpeakers = speakers.filter((pod) => pod.node === name)
@@ -57,19 +57,19 @@ const inspectSpeakers = (
     })
 }
 
-const inspectTestServer = (status: Replicas): Finding => {
-  if (status.isSpread && status.ready >= status.desired) return fine('web')
+const inspectTestServer = (status: ReplicaStatus): Finding => {
+  if (status.isSpread && status.ready >= status.desired) return findingOk('web')
 
   const machine = status.unreadyPods[0]?.node ?? status.machines[0]
-  const text = `${status.ready} of ${status.desired} ready, on ${listed(status.machines)}`
-  return wrong('web', text, machine ? { machine } : {})
+  const text = `${status.ready} of ${status.desired} ready, on ${formatNameList(status.machines)}`
+  return findingFailed('web', text, machine ? { machine } : {})
 }
 
 /**
  * MetalLB cannot start before a cloud controller, which the user installs when the cluster is up.
  */
 const awaitsCloudController = (cluster: Cluster, observed: Observed): boolean =>
-  probedMachines(cluster).every(({ name }) =>
+  listProbedMachines(cluster).every(({ name }) =>
     observed.nodes.some(
       (node) => node.name === name && node.taints?.includes(uninitializedTaint.key),
     ),
@@ -90,25 +90,25 @@ const runningCheck = defineCheck({
     if (observed.pods.length === 0) return checkUnknown('no pod was seen')
     if (awaitsCloudController(cluster, observed)) return skippedUntilCloudReady
 
-    const pods = observed.pods.filter(isActive)
-    const testServer = replicasOf(cluster, observed, {
+    const pods = observed.pods.filter(isActivePod)
+    const testServer = getReplicaStatus(cluster, observed, {
       pods: pods.filter(isTestServerPod),
       declaredReplicas: 2,
-      eligibleMachines: probedMachines(cluster),
+      eligibleMachines: listProbedMachines(cluster),
     })
 
     const controllers = filterMetallbPods(pods, 'controller')
     const isControllerStranded =
-      controllers.length > 0 && controllers.every((pod) => isStranded(cluster, observed, pod))
+      controllers.length > 0 && controllers.every((pod) => isStrandedPod(cluster, observed, pod))
     const controllerFinding = isControllerStranded
-      ? fine('controller')
+      ? findingOk('controller')
       : expectReadyPod('controller', controllers, 'there is no controller')
 
     const speakerFindings = inspectSpeakers(cluster, observed, pods)
-    const evaluation = evaluateAll(
+    const evaluation = evaluateFindings(
       [controllerFinding, ...speakerFindings, inspectTestServer(testServer)],
       'metallb-not-ready',
-      `${speakerFindings.length} speakers; web server on ${listed(testServer.machines)}`,
+      `${speakerFindings.length} speakers; web server on ${formatNameList(testServer.machines)}`,
     )
     if (!isControllerStranded) return evaluation
 
@@ -131,7 +131,7 @@ const reachableCheck = defineCheck({
     const target = web.address ? `${web.address}${announcement}` : 'the web server'
     if (web.ok) return checkPassed(`${target}: ${web.detail} responded`)
 
-    if (testPolicy && isTimeout(web.detail)) {
+    if (testPolicy && isTimeoutMessage(web.detail)) {
       return withNote(
         checkPassed(`${target}: not tested`),
         `test pods are not reached: the NetworkPolicy ${testPolicy} may forbid it`,

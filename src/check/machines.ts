@@ -4,12 +4,12 @@ import {
   type Check,
   checkFailed,
   defineCheck,
-  evaluateAll,
+  evaluateFindings,
   type Finding,
-  fine,
-  notSeen,
-  wrong,
-} from './claim.js'
+  findingFailed,
+  findingOk,
+  findingUnknown,
+} from './check.js'
 
 const inspectMachines = (
   cluster: Cluster,
@@ -18,8 +18,10 @@ const inspectMachines = (
 ): Finding[] =>
   cluster.machines.map(({ name }) => {
     const facts = observed.machines.find(({ machine }) => machine === name)
-    if (!facts) return notSeen(name)
-    return facts.reachable ? inspect(facts) : notSeen(name, facts.error ?? 'does not respond')
+    if (!facts) return findingUnknown(name)
+    return facts.reachable
+      ? inspect(facts)
+      : findingUnknown(name, facts.error ?? 'does not respond')
   })
 
 const reachableCheck = defineCheck({
@@ -30,14 +32,14 @@ const reachableCheck = defineCheck({
   evaluate: (cluster, observed) => {
     const findings = cluster.machines.map(({ name }) => {
       const facts = observed.machines.find(({ machine }) => machine === name)
-      if (!facts) return notSeen(name)
+      if (!facts) return findingUnknown(name)
 
       return facts.reachable
-        ? fine(name)
-        : wrong(name, `does not respond over SSH (${facts.error ?? 'no reason'})`)
+        ? findingOk(name)
+        : findingFailed(name, `does not respond over SSH (${facts.error ?? 'no reason'})`)
     })
 
-    return evaluateAll(
+    return evaluateFindings(
       findings,
       'machine-not-answering',
       `${findings.length} of ${findings.length}`,
@@ -57,8 +59,8 @@ const clocksCheck = defineCheck({
   evaluate: (cluster, observed) => {
     const findings = inspectMachines(cluster, observed, (facts) =>
       Number.isFinite(facts.clockSkewMs)
-        ? fine(facts.machine)
-        : notSeen(facts.machine, 'has no clock'),
+        ? findingOk(facts.machine)
+        : findingUnknown(facts.machine, 'has no clock'),
     )
 
     const machinesBySkew = observed.machines
@@ -79,7 +81,7 @@ const clocksCheck = defineCheck({
       })
     }
 
-    return evaluateAll(findings, 'clocks-differ', `within ${spreadMs} ms`)
+    return evaluateFindings(findings, 'clocks-differ', `within ${spreadMs} ms`)
   },
 })
 
@@ -105,15 +107,15 @@ const diskCheck = defineCheck({
       // 0 can mean a full disk. If the memory is 0 too, the machine reported nothing.
       const isEmptyReport = facts.diskFreeBytes === 0 && facts.memoryBytes === 0
       if (!(facts.diskFreeBytes >= 0) || isEmptyReport) {
-        return notSeen(facts.machine, 'free space unknown')
+        return findingUnknown(facts.machine, 'free space unknown')
       }
 
       return facts.diskFreeBytes < minFreeBytes
-        ? wrong(facts.machine, `${formatGiB(facts.diskFreeBytes)} free`)
-        : fine(facts.machine)
+        ? findingFailed(facts.machine, `${formatGiB(facts.diskFreeBytes)} free`)
+        : findingOk(facts.machine)
     })
 
-    return evaluateAll(findings, 'disk-nearly-full', () => describeFullestDisk(observed))
+    return evaluateFindings(findings, 'disk-nearly-full', () => describeFullestDisk(observed))
   },
 })
 

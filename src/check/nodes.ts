@@ -1,20 +1,20 @@
-import { podCidrsOf } from '../config/pod-cidr.js'
+import { listPodCidrs } from '../config/pod-cidr.js'
 import { parseVersion } from '../config/versions.js'
 import { type Cluster, type MachineSpec, nodes } from '../model/cluster.js'
-import { hasCloud, hasKubeProxy, uninitializedTaint } from '../model/node.js'
+import { hasCloudProvider, hasKubeProxy, uninitializedTaint } from '../model/node.js'
 import type { NodeFacts, Observed } from '../model/observed.js'
 import {
   type Check,
   defineCheck,
-  evaluateAll,
+  evaluateFindings,
   type Finding,
-  fine,
-  listed,
-  notSeen,
+  findingFailed,
+  findingOk,
+  findingUnknown,
+  formatNameList,
   withNote,
-  wrong,
-} from './claim.js'
-import { withClusterFile } from './requirements.js'
+} from './check.js'
+import { needsClusterFile } from './requirements.js'
 
 const inspectNodes = (
   machines: readonly MachineSpec[],
@@ -23,7 +23,9 @@ const inspectNodes = (
 ): Finding[] =>
   machines.map((machine) => {
     const facts = observed.nodes.find((node) => node.name === machine.name)
-    return facts ? inspect(facts, machine) : wrong(machine.name, 'is not registered as a node')
+    return facts
+      ? inspect(facts, machine)
+      : findingFailed(machine.name, 'is not registered as a node')
   })
 
 const isUninitialised = ({ taints }: NodeFacts): boolean =>
@@ -33,7 +35,7 @@ const isUninitialised = ({ taints }: NodeFacts): boolean =>
 const describeUninitialisedNodes = (observed: Observed): string | undefined => {
   const names = observed.nodes.filter(isUninitialised).map(({ name }) => name)
   return names.length > 0
-    ? `no ordinary pod runs on ${listed(names)} until your cloud controller manager has initialised them`
+    ? `no ordinary pod runs on ${formatNameList(names)} until your cloud controller manager has initialised them`
     : undefined
 }
 
@@ -43,12 +45,12 @@ const readyCheck = defineCheck({
   needs: ['nodes'],
   evaluate: (cluster, observed) => {
     const findings = inspectNodes(nodes(cluster), observed, (node) => {
-      if (node.ready) return fine(node.name)
-      return wrong(node.name, `node is not Ready (${node.reason || 'no reason'})`)
+      if (node.ready) return findingOk(node.name)
+      return findingFailed(node.name, `node is not Ready (${node.reason || 'no reason'})`)
     })
 
     const evidence = `${findings.length} of ${findings.length} Ready`
-    const evaluation = evaluateAll(findings, 'node-not-ready', evidence)
+    const evaluation = evaluateFindings(findings, 'node-not-ready', evidence)
     return withNote(evaluation, describeUninitialisedNodes(observed))
   },
 })
@@ -59,15 +61,17 @@ const cloudCheck = defineCheck({
   description: 'the cloud controller manager has initialised every node',
   needs: ['nodes'],
   advice: true,
-  applies: hasCloud,
+  applies: hasCloudProvider,
   evaluate: (cluster, observed) => {
     const findings = inspectNodes(nodes(cluster), observed, (node) => {
-      if (isUninitialised(node)) return wrong(node.name, 'waits for the cloud controller manager')
-      return node.providerId ? fine(node.name) : wrong(node.name, 'has no provider ID')
+      if (isUninitialised(node)) {
+        return findingFailed(node.name, 'waits for the cloud controller manager')
+      }
+      return node.providerId ? findingOk(node.name) : findingFailed(node.name, 'has no provider ID')
     })
 
     const evidence = `${findings.length} of ${findings.length} nodes`
-    return evaluateAll(findings, 'node-not-initialised', evidence)
+    return evaluateFindings(findings, 'node-not-initialised', evidence)
   },
 })
 
@@ -80,16 +84,16 @@ const zonesCheck = defineCheck({
   needs: ['nodes'],
   steady: true,
   applies: (cluster) => listZonedNodes(cluster).length > 0,
-  requires: [withClusterFile],
+  requires: [needsClusterFile],
   evaluate: (cluster, observed) => {
     const machines = listZonedNodes(cluster)
     const findings = inspectNodes(machines, observed, (node, { zone = '' }) => {
-      if (node.zone === zone) return fine(node.name)
-      return wrong(node.name, `zone ${node.zone ?? 'missing'} instead of ${zone}`)
+      if (node.zone === zone) return findingOk(node.name)
+      return findingFailed(node.name, `zone ${node.zone ?? 'missing'} instead of ${zone}`)
     })
 
     const zoneNames = [...new Set(machines.map(({ zone }) => zone ?? ''))].sort()
-    return evaluateAll(findings, 'node-zone-differs', listed(zoneNames))
+    return evaluateFindings(findings, 'node-zone-differs', formatNameList(zoneNames))
   },
 })
 
@@ -101,15 +105,15 @@ const podSubnetsCheck = defineCheck({
   applies: (cluster) => cluster.network.plugin.kind === 'routed',
   evaluate: (cluster, observed) => {
     const findings = inspectNodes(nodes(cluster), observed, (node, machine) => {
-      const desiredCidrs = podCidrsOf(cluster, machine).join(' and ')
+      const desiredCidrs = listPodCidrs(cluster, machine).join(' and ')
       const actualCidrs = [node.podCidr ?? 'missing', node.ipv6PodCidr ?? []].flat().join(' and ')
-      if (actualCidrs === desiredCidrs) return fine(node.name)
+      if (actualCidrs === desiredCidrs) return findingOk(node.name)
 
-      return wrong(node.name, `pod subnet ${actualCidrs}, routes lead to ${desiredCidrs}`)
+      return findingFailed(node.name, `pod subnet ${actualCidrs}, routes lead to ${desiredCidrs}`)
     })
 
     const evidence = `${findings.length} subnets of ${cluster.network.podSubnet}`
-    return evaluateAll(findings, 'node-pod-subnet-differs', evidence)
+    return evaluateFindings(findings, 'node-pod-subnet-differs', evidence)
   },
 })
 
@@ -119,7 +123,7 @@ const versionsCheck = defineCheck({
   needs: ['nodes', 'pods'],
   after: ['nodes/ready'],
   steady: true,
-  requires: [withClusterFile],
+  requires: [needsClusterFile],
   evaluate: (cluster, observed) => {
     const { kubernetesVersion: desiredVersion } = cluster
     const proxyPods = observed.pods.filter(
@@ -136,7 +140,7 @@ const versionsCheck = defineCheck({
           parseVersion(kubeletVersion).minor ===
             parseVersion(keep.kubeletVersion ?? desiredVersion).minor
         if (kubeletVersion !== desiredVersion && !isKeptVersion) {
-          return wrong(
+          return findingFailed(
             name,
             `kubelet runs ${kubeletVersion || 'an unknown version'} instead of ${desiredVersion}`,
           )
@@ -150,12 +154,12 @@ const versionsCheck = defineCheck({
         )
 
         return hasCurrentProxy || !hasKubeProxy(cluster)
-          ? fine(name)
-          : wrong(name, `kube-proxy ${desiredVersion} is not ready`)
+          ? findingOk(name)
+          : findingFailed(name, `kube-proxy ${desiredVersion} is not ready`)
       },
     )
 
-    return evaluateAll(
+    return evaluateFindings(
       findings,
       'node-version-differs',
       hasKubeProxy(cluster) ? desiredVersion : `${desiredVersion}; kube-proxy is not enabled`,
@@ -170,11 +174,13 @@ const pressureCheck = defineCheck({
   advice: true,
   evaluate: (cluster, observed) => {
     const findings = inspectNodes(nodes(cluster), observed, (node) => {
-      if (!node.pressure) return notSeen(node.name)
-      return node.pressure.length > 0 ? wrong(node.name, listed(node.pressure)) : fine(node.name)
+      if (!node.pressure) return findingUnknown(node.name)
+      return node.pressure.length > 0
+        ? findingFailed(node.name, formatNameList(node.pressure))
+        : findingOk(node.name)
     })
 
-    return evaluateAll(findings, 'node-under-pressure', `on ${findings.length} nodes`)
+    return evaluateFindings(findings, 'node-under-pressure', `on ${findings.length} nodes`)
   },
 })
 

@@ -5,14 +5,14 @@ import type { NodeFacts, Observed, PodFacts } from '../model/observed.js'
  * False for pods that have completed, were evicted or are being deleted. Their controller has
  * replaced them.
  */
-export const isActive = ({ phase, reason }: PodFacts): boolean =>
+export const isActivePod = ({ phase, reason }: PodFacts): boolean =>
   phase !== 'Succeeded' && phase !== 'Failed' && reason !== 'Terminating'
 
 const isInClusterFile = (cluster: Cluster, nodeName: string): boolean =>
   cluster.machines.some(({ name }) => name === nodeName)
 
 /** Whether a pod is down on a node that the cluster file does not manage. */
-export const isStranded = (cluster: Cluster, observed: Observed, pod: PodFacts): boolean => {
+export const isStrandedPod = (cluster: Cluster, observed: Observed, pod: PodFacts): boolean => {
   if (pod.node === undefined || isInClusterFile(cluster, pod.node)) return false
   return !pod.ready || observed.nodes.some((node) => node.name === pod.node && !node.ready)
 }
@@ -29,7 +29,7 @@ interface SpreadDeployment {
   mayShareNode?: boolean
 }
 
-export interface Replicas {
+export interface ReplicaStatus {
   /** Number of replicas that must be ready, at least one. */
   desired: number
   ready: number
@@ -58,14 +58,14 @@ const listSchedulableNodes = (
  * stranded replicas, and replicas that cannot be scheduled because the user has cordoned or tainted
  * nodes.
  */
-export const replicasOf = (
+export const getReplicaStatus = (
   cluster: Cluster,
   observed: Observed,
   deployment: SpreadDeployment,
-): Replicas => {
+): ReplicaStatus => {
   const { pods, declaredReplicas, eligibleMachines, mayShareNode } = deployment
-  const activePods = pods.filter(isActive)
-  const expectedPods = activePods.filter((pod) => !isStranded(cluster, observed, pod))
+  const activePods = pods.filter(isActivePod)
+  const expectedPods = activePods.filter((pod) => !isStrandedPod(cluster, observed, pod))
   const strandedCount = activePods.length - expectedPods.length
   const readyPods = expectedPods.filter((pod) => pod.ready)
 

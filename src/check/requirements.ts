@@ -1,21 +1,25 @@
 import { balancers } from '../model/cluster.js'
-import { type Condition, hasLogin, managed } from '../model/condition.js'
+import { type Condition, hasLogin, requiresManagedCluster } from '../model/condition.js'
 
 // Preconditions for `Check.requires`. Each has the reason that users see if a check is not
 // applicable to an observed cluster.
 
-export const withClusterFile = managed('there is no cluster file to compare with')
-export const withTestPods = managed("it needs quorate's test pods")
-export const withOwnFiles = managed('it needs the files, units and objects that quorate installs')
+export const needsClusterFile = requiresManagedCluster('there is no cluster file to compare with')
+export const needsTestPods = requiresManagedCluster("it needs quorate's test pods")
+export const needsManagedFiles = requiresManagedCluster(
+  'it needs the files, units and objects that quorate installs',
+)
 /** For checks that find configuration mistakes, which do not make an observed cluster unhealthy. */
-export const withOwnConfiguration = managed('quorate doctor inspects this configuration')
+export const needsManagedConfiguration = requiresManagedCluster(
+  'quorate doctor inspects this configuration',
+)
 
-export const withBalancerLogins: Condition = {
+export const needsBalancerLogins: Condition = {
   isMet: (cluster) => balancers(cluster).every(({ name }) => hasLogin(cluster, name)),
   unmetReason: 'quorate cannot log in to every balancer',
 }
 
-export const withBackendStates: Condition = {
+export const needsBackendStates: Condition = {
   isMet: ({ observed }) =>
     Object.values(observed?.machines ?? {}).every(
       ({ proxy }) => !proxy || (proxy.socket && proxy.check && proxy.backend),

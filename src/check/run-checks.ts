@@ -2,30 +2,30 @@ import { setTimeout } from 'node:timers/promises'
 import { pause } from '../base/clock.js'
 import type { CheckResult } from '../model/check.js'
 import type { Observed } from '../model/observed.js'
-import { lookAtParts, type ObserveOptions } from '../observe/cluster-facts.js'
+import { type ObserveOptions, observeParts } from '../observe/cluster-facts.js'
 import type { Part } from '../observe/parts.js'
-import type { Check } from './claim.js'
-import { listChecks, listRequiredChecks, selectChecks } from './claims.js'
-import { electionLeftMs } from './leases.js'
+import type { Check } from './check.js'
+import { getRemainingElectionMs } from './leases.js'
+import { listChecks, listRequiredChecks, selectChecks } from './registry.js'
 
 /**
  * The parts to collect for these checks. `etcd-hash` includes the member status, so it replaces
  * `etcd`.
  */
-export const partsFor = (checks: readonly Check[]): Part[] => {
+export const listPartsForChecks = (checks: readonly Check[]): Part[] => {
   const parts = new Set(checks.flatMap((check) => [...check.needs, ...check.uses]))
   if (parts.has('etcd-hash')) parts.delete('etcd')
   return [...parts]
 }
 
-export interface ExamineOptions extends ObserveOptions {
+export interface RunChecksOptions extends ObserveOptions {
   /** Selects checks whose id starts with one of these. */
   only?: readonly string[]
   /** Default: true. If false, only the checks that must pass before a cluster counts as up. */
   withAdvice?: boolean
 }
 
-export interface Examined {
+export interface CheckRun {
   observed: Observed
   results: CheckResult[]
 }
@@ -34,22 +34,23 @@ export interface Examined {
  * Collects the facts once and evaluates every check that applies to this cluster. Unreachable
  * components do not throw; only the reason of the caller's signal is thrown.
  */
-export const examineCluster = async (ctx: ExamineOptions): Promise<Examined> => {
+export const observeAndCheck = async (ctx: RunChecksOptions): Promise<CheckRun> => {
   const candidates =
     ctx.withAdvice === false ? listRequiredChecks(ctx.cluster) : listChecks(ctx.cluster)
   const checks = selectChecks(candidates, ctx.only)
 
   // Machine facts are always included: lease ages need the machines' clocks, and any machine could
   // hold the virtual IP.
-  const parts = checks.length > 0 ? [...new Set<Part>(['machines', ...partsFor(checks)])] : []
-  const { observed, live } = await lookAtParts(ctx, parts)
+  const parts =
+    checks.length > 0 ? [...new Set<Part>(['machines', ...listPartsForChecks(checks)])] : []
+  const { observed, live } = await observeParts(ctx, parts)
 
   return { observed, results: checks.map((check) => check.evaluate(ctx.cluster, observed, live)) }
 }
 
 /** Returns only the results of `observeAndCheck`. */
-export const checkCluster = async (ctx: ExamineOptions): Promise<CheckResult[]> =>
-  (await examineCluster(ctx)).results
+export const checkCluster = async (ctx: RunChecksOptions): Promise<CheckResult[]> =>
+  (await observeAndCheck(ctx)).results
 
 /** The pause between attempts. It outlasts a garbage collection or the start of many pods. */
 const recheckPauseMs = 1000
@@ -61,7 +62,7 @@ const listFailures = (results: readonly CheckResult[]): CheckResult[] =>
 
 /** Repeats the checks that did not pass, and keeps the other results. */
 const recheckFailures = async (
-  ctx: ExamineOptions,
+  ctx: RunChecksOptions,
   results: readonly CheckResult[],
 ): Promise<CheckResult[]> => {
   const newResults = await checkCluster({ ...ctx, only: listFailures(results).map(({ id }) => id) })
@@ -84,9 +85,9 @@ const fingerprintFailures = (results: readonly CheckResult[]): string =>
  *
  * Throws only the reason of the caller's signal.
  */
-export const confirmCluster = async (ctx: ExamineOptions): Promise<CheckResult[]> => {
-  let { results, observed } = await examineCluster(ctx)
-  const electedAtMs = performance.now() + electionLeftMs(observed)
+export const checkUntilStable = async (ctx: RunChecksOptions): Promise<CheckResult[]> => {
+  let { results, observed } = await observeAndCheck(ctx)
+  const electedAtMs = performance.now() + getRemainingElectionMs(observed)
   const awaitsLeader = (): boolean =>
     performance.now() < electedAtMs &&
     listFailures(results).some(({ id }) => id.startsWith('leases/'))
@@ -118,7 +119,7 @@ const settleTimeoutMs = 60_000
  * be too busy to respond in time. Repeats the failing checks for at most a minute, until the same
  * ones keep failing although all machines respond.
  */
-export const checkWhenCalm = async (ctx: ExamineOptions): Promise<CheckResult[]> => {
+export const checkAfterRestart = async (ctx: RunChecksOptions): Promise<CheckResult[]> => {
   let results = await checkCluster(ctx)
 
   for (let waitedMs = 0; waitedMs < settleTimeoutMs; waitedMs += settlePauseMs) {

@@ -1,18 +1,18 @@
 import { nodes } from '../model/cluster.js'
 import { hasCoredns, hasKubeProxy } from '../model/node.js'
 import type { NodeServices } from '../observe/live.js'
-import { isTimeout } from '../observe/restrictions.js'
+import { isTimeoutMessage } from '../observe/restrictions.js'
 import {
   type Check,
   defineCheck,
-  evaluateAll,
+  evaluateFindings,
   type Finding,
-  fine,
-  listed,
-  notSeen,
+  findingFailed,
+  findingOk,
+  findingUnknown,
+  formatNameList,
   withNote,
-  wrong,
-} from './claim.js'
+} from './check.js'
 
 const isAcceptable = (result: string): boolean => ['ok', 'no-route', 'off'].includes(result)
 
@@ -22,22 +22,22 @@ const inspectNode = (
   dnsPolicy: string | undefined,
 ): Finding => {
   const { proxy, service, dns, error } = facts ?? {}
-  if (!proxy || !service || !dns) return notSeen(name, error)
+  if (!proxy || !service || !dns) return findingUnknown(name, error)
 
-  const mayBeBlockedByPolicy = dnsPolicy && isTimeout(dns)
+  const mayBeBlockedByPolicy = dnsPolicy && isTimeoutMessage(dns)
   const failures: string[] = []
   if (!isAcceptable(proxy)) failures.push(`kube-proxy ${proxy}`)
   if (!isAcceptable(service)) failures.push(`the Service kubernetes is not reached (${service})`)
   if (!isAcceptable(dns) && !mayBeBlockedByPolicy) failures.push(`DNS does not respond (${dns})`)
-  if (failures.length > 0) return wrong(name, failures.join(', '))
+  if (failures.length > 0) return findingFailed(name, failures.join(', '))
 
   if (service === 'no-route') {
-    return fine(name, 'Services were not tested from hosts without a default route')
+    return findingOk(name, 'Services were not tested from hosts without a default route')
   }
 
-  if (dns === 'ok' || dns === 'off') return fine(name)
+  if (dns === 'ok' || dns === 'off') return findingOk(name)
 
-  return fine(
+  return findingOk(
     name,
     `DNS was not tested from the nodes: the NetworkPolicy ${dnsPolicy} may forbid it`,
   )
@@ -64,10 +64,10 @@ const servicesCheck = defineCheck({
 
     let evidence = `${findings.length} of ${findings.length} nodes`
     if (disabledAddons.length > 0) {
-      evidence += `; not enabled, and not tested: ${listed(disabledAddons)}`
+      evidence += `; not enabled, and not tested: ${formatNameList(disabledAddons)}`
     }
 
-    const evaluation = evaluateAll(findings, 'node-cannot-reach-services', evidence)
+    const evaluation = evaluateFindings(findings, 'node-cannot-reach-services', evidence)
     return withNote(evaluation, findings.find(({ text }) => text)?.text)
   },
 })

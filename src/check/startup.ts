@@ -3,15 +3,15 @@ import type { Live } from '../observe/live.js'
 import {
   type Check,
   defineCheck,
-  evaluateAll,
+  evaluateFindings,
   type Finding,
-  fine,
-  listed,
-  notSeen,
+  findingFailed,
+  findingOk,
+  findingUnknown,
+  formatNameList,
   withNote,
-  wrong,
-} from './claim.js'
-import { withOwnFiles } from './requirements.js'
+} from './check.js'
+import { needsManagedFiles } from './requirements.js'
 
 const inspectMachines = (
   cluster: Cluster,
@@ -21,8 +21,8 @@ const inspectMachines = (
   cluster.machines.map(({ name }) => {
     const facts = startup.find(({ machine }) => machine === name)
     const failures = facts?.[kind]
-    if (!failures) return notSeen(name, facts?.error)
-    return failures.length > 0 ? wrong(name, failures.join(', ')) : fine(name)
+    if (!failures) return findingUnknown(name, facts?.error)
+    return failures.length > 0 ? findingFailed(name, failures.join(', ')) : findingOk(name)
   })
 
 const describeUngracefulShutdown = ({ startup = [] }: Live): string | undefined => {
@@ -31,7 +31,7 @@ const describeUngracefulShutdown = ({ startup = [] }: Live): string | undefined 
 
   const hint =
     'the kubelet needs systemd-logind and a shutdownGracePeriod. Until then, use quorate machine reboot'
-  return `no graceful node shutdown on ${listed(names)}, so a reboot fails requests to its pods: ${hint}`
+  return `no graceful node shutdown on ${formatNameList(names)}, so a reboot fails requests to its pods: ${hint}`
 }
 
 const startupCheck = defineCheck({
@@ -39,11 +39,11 @@ const startupCheck = defineCheck({
   description: 'every machine has the units, files and images that it needs after a reboot',
   needs: ['startup'],
   advice: true,
-  requires: [withOwnFiles],
+  requires: [needsManagedFiles],
   evaluate: (cluster, _observed, live) => {
     const findings = inspectMachines(cluster, live, 'boot')
     const evidence = `on ${findings.length} machines`
-    const evaluation = evaluateAll(findings, 'machine-would-not-start', evidence)
+    const evaluation = evaluateFindings(findings, 'machine-would-not-start', evidence)
 
     return withNote(evaluation, describeUngracefulShutdown(live))
   },
@@ -54,17 +54,21 @@ const upToDateCheck = defineCheck({
   description: 'the running components of every machine match their files on disk',
   needs: ['startup', 'machines'],
   advice: true,
-  requires: [withOwnFiles],
+  requires: [needsManagedFiles],
   evaluate: (cluster, observed, live) => {
     const findings = inspectMachines(cluster, live, 'stale').map((finding) => {
       const facts = observed.machines.find(({ machine }) => machine === finding.name)
       const outdatedUnit = facts?.outdated?.[0]
       if (finding.state !== 'ok' || !outdatedUnit) return finding
 
-      return wrong(finding.name, `${outdatedUnit} runs a binary that was replaced`)
+      return findingFailed(finding.name, `${outdatedUnit} runs a binary that was replaced`)
     })
 
-    return evaluateAll(findings, 'program-differs-from-files', `on ${findings.length} machines`)
+    return evaluateFindings(
+      findings,
+      'program-differs-from-files',
+      `on ${findings.length} machines`,
+    )
   },
 })
 

@@ -1,5 +1,5 @@
 import { endpointAddresses } from '../features/dual-stack/model.js'
-import { balancers, type Cluster, hasOnlyName, hasVirtualIp } from '../model/cluster.js'
+import { balancers, type Cluster, hasVirtualIp, isEndpointNameOnly } from '../model/cluster.js'
 import type { Observed } from '../model/observed.js'
 import {
   type Check,
@@ -8,14 +8,14 @@ import {
   checkUnknown,
   defineCheck,
   type Evaluation,
-  evaluateAll,
-  fine,
+  evaluateFindings,
+  findingFailed,
+  findingOk,
   formatFindingNames,
-  listed,
-  wrong,
-} from './claim.js'
-import { commandsOf, majorityChecks, perBalancer } from './majority.js'
-import { withBalancerLogins } from './requirements.js'
+  formatNameList,
+} from './check.js'
+import { needsBalancerLogins } from './requirements.js'
+import { getVipHintData, inspectBalancers, majorityChecks } from './virtual-ip-quorum.js'
 
 const evaluateHolders = (
   cluster: Cluster,
@@ -24,9 +24,9 @@ const evaluateHolders = (
   holders: readonly string[],
 ): Evaluation => {
   const balancerNames = balancers(cluster).map((balancer) => balancer.name)
-  const data = { address, units: commandsOf(cluster).units }
+  const data = { address, units: getVipHintData(cluster).units }
   if (holders.length > 1) {
-    return checkFailed('virtual-ip-duplicated', `${listed(holders)} hold ${address}`, {
+    return checkFailed('virtual-ip-duplicated', `${formatNameList(holders)} hold ${address}`, {
       machine: holders[1] ?? '',
       data,
     })
@@ -48,7 +48,7 @@ const evaluateHolders = (
   if (unreachableNames.length > 0) {
     const holderNote = holder ? `; ${holder} holds ${address}` : ''
     return checkUnknown(
-      `${listed(unreachableNames)} not reachable${holderNote}`,
+      `${formatNameList(unreachableNames)} not reachable${holderNote}`,
       unreachableNames[0],
     )
   }
@@ -68,7 +68,7 @@ const singleHolderCheck = defineCheck({
   description: 'exactly one machine holds the virtual IP, and it is a balancer',
   needs: ['balancers'],
   applies: hasVirtualIp,
-  requires: [withBalancerLogins],
+  requires: [needsBalancerLogins],
   evaluate: (cluster, observed) =>
     evaluateHolders(cluster, observed, cluster.endpoint.address, observed.virtualIpHolders),
 })
@@ -104,18 +104,18 @@ const standbyCheck = defineCheck({
   description: 'every balancer has or can take over the virtual IP',
   needs: ['balancers'],
   applies: hasVirtualIp,
-  requires: [withBalancerLogins],
+  requires: [needsBalancerLogins],
   evaluate: (cluster, observed) => {
-    const findings = perBalancer(cluster, observed, ({ machine, standby, restrictions }) => {
+    const findings = inspectBalancers(cluster, observed, ({ machine, standby, restrictions }) => {
       if (!standby) return undefined
-      if (standby === 'ready') return fine(machine)
+      if (standby === 'ready') return findingOk(machine)
 
       const cause = restrictions?.find((restriction) => restriction.what === standby)
-      const repair = cause?.undo ?? commandsOf(cluster).repair
-      return wrong(machine, standby, { data: { repair } })
+      const repair = cause?.undo ?? getVipHintData(cluster).repair
+      return findingFailed(machine, standby, { data: { repair } })
     })
 
-    return evaluateAll(findings, 'balancer-cannot-take-over', formatFindingNames)
+    return evaluateFindings(findings, 'balancer-cannot-take-over', formatFindingNames)
   },
 })
 
@@ -124,7 +124,7 @@ const endpointCheck = defineCheck({
   description: 'the API responds to /readyz through the endpoint',
   needs: ['endpoint'],
   evaluate: (cluster, { endpoint }) => {
-    const target = hasOnlyName(cluster)
+    const target = isEndpointNameOnly(cluster)
       ? 'the nearest API server, without the name'
       : `${cluster.endpoint.address}:${cluster.endpoint.port}`
     if (!endpoint) return checkUnknown(`${target} was not queried`)
@@ -140,7 +140,7 @@ const endpointCheck = defineCheck({
 })
 
 /** Checks of the virtual IP, and of the API endpoint whether or not it is a virtual IP. */
-export const entryClaims: readonly Check[] = [
+export const virtualIpChecks: readonly Check[] = [
   ...majorityChecks,
   singleHolderCheck,
   secondaryAddressesCheck,

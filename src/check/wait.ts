@@ -1,15 +1,19 @@
 import type { CheckResult } from '../model/check.js'
-import { contextOf, join, type ObserveOptions } from '../observe/cluster-facts.js'
+import {
+  buildPartContext,
+  mergeObservations,
+  type ObserveOptions,
+} from '../observe/cluster-facts.js'
 import { openConnections } from '../observe/connections.js'
 import {
-  lookAt,
-  ofFeatureParts,
+  observePart,
   type Part,
   type PartContext,
-  type Sight,
+  type PartObservation,
+  pickFromFeatureParts,
 } from '../observe/parts.js'
-import type { Check } from './claim.js'
-import { listRequiredChecks, selectChecks } from './claims.js'
+import type { Check } from './check.js'
+import { listRequiredChecks, selectChecks } from './registry.js'
 
 export interface WaitOptions {
   /** Give up after this long. */
@@ -65,7 +69,7 @@ const pollIntervals: Readonly<Record<Part, number>> = {
   entries: 10,
   balancers: 2,
   machines: 5,
-  ...ofFeatureParts('spacing'),
+  ...pickFromFeatureParts('spacing'),
 }
 
 /** When the last check passes, results older than this must be confirmed. */
@@ -82,7 +86,7 @@ const defaults: Required<Omit<WaitOptions, 'deadlineMs'>> = {
 class CheckPoller {
   readonly #results = new Map<string, CheckResult>()
   readonly #passedAtMs = new Map<string, number>()
-  readonly #observations = new Map<Part, Sight>()
+  readonly #observations = new Map<Part, PartObservation>()
   readonly #nextPollAtMs = new Map<Part, number>()
   readonly #partsInFlight = new Set<Part>()
   readonly #seenFingerprints = new Set<string>()
@@ -92,7 +96,7 @@ class CheckPoller {
 
   constructor(
     private readonly checks: readonly Check[],
-    private readonly collect: (part: Part) => Promise<Sight>,
+    private readonly collect: (part: Part) => Promise<PartObservation>,
     private readonly ctx: PartContext,
     private readonly options: Required<WaitOptions>,
   ) {}
@@ -223,7 +227,7 @@ class CheckPoller {
   #evaluate(check: Check): CheckResult {
     const parts = [...check.needs, ...check.uses]
     const observations = parts.flatMap((part) => this.#observations.get(part) ?? [])
-    const { observed, live } = join(this.ctx.cluster, observations)
+    const { observed, live } = mergeObservations(this.ctx.cluster, observations)
 
     return check.evaluate(this.ctx.cluster, observed, live)
   }
@@ -261,7 +265,7 @@ const reportNotChecked = (check: Check, { cluster }: ObserveOptions): CheckResul
       : 'not checked in time'
 
   const unseen = Object.fromEntries(check.needs.map((part) => [part, reason]))
-  const { observed } = join(cluster, [])
+  const { observed } = mergeObservations(cluster, [])
   return check.evaluate(cluster, { ...observed, unseen }, {})
 }
 
@@ -284,8 +288,8 @@ export const waitForChecks = async (
     : abortController.signal
 
   try {
-    const partContext = contextOf({ deadlineMs: 1500, ...ctx, signal }, connections)
-    const collect = (part: Part): Promise<Sight> => lookAt(part, partContext)
+    const partContext = buildPartContext({ deadlineMs: 1500, ...ctx, signal }, connections)
+    const collect = (part: Part): Promise<PartObservation> => observePart(part, partContext)
     const poller = new CheckPoller(checks, collect, partContext, { ...defaults, ...options })
     const ok = await poller.run()
 

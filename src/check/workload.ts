@@ -3,23 +3,23 @@ import { hasCoredns } from '../model/node.js'
 import type { Observed } from '../model/observed.js'
 import type { ProblemName } from '../model/problem-codes.js'
 import type { Live, ProbeResponse } from '../observe/live.js'
-import { isProbe, probedMachines } from '../observe/probes.js'
-import { isTimeout } from '../observe/restrictions.js'
+import { isProbePod, listProbedMachines } from '../observe/probes.js'
+import { isTimeoutMessage } from '../observe/restrictions.js'
 import {
   type Check,
   checkPassed,
   checkUnknown,
   defineCheck,
   type Evaluation,
-  evaluateAll,
-  fine,
-  listed,
-  notSeen,
+  evaluateFindings,
+  findingFailed,
+  findingOk,
+  findingUnknown,
+  formatNameList,
   withNote,
-  wrong,
-} from './claim.js'
-import { isActive } from './replicas.js'
-import { withTestPods } from './requirements.js'
+} from './check.js'
+import { isActivePod } from './replicas.js'
+import { needsTestPods } from './requirements.js'
 
 const controlPlaneTaint = 'node-role.kubernetes.io/control-plane'
 
@@ -30,7 +30,7 @@ const selectProbedNodes = (
   { probeRefusal }: Live,
 ): { names: string[]; note?: string } => {
   const hasPod = (name: string): boolean =>
-    observed.pods.some((pod) => isProbe(pod) && isActive(pod) && pod.node === name)
+    observed.pods.some((pod) => isProbePod(pod) && isActivePod(pod) && pod.node === name)
 
   const repelsProbe = ({ name, roles }: MachineSpec): boolean => {
     const node = observed.nodes.find((candidate) => candidate.name === name)
@@ -43,7 +43,7 @@ const selectProbedNodes = (
     return Boolean(node?.reserved || node?.fenced || isDedicated)
   }
 
-  const eligibleNodes = probedMachines(cluster)
+  const eligibleNodes = listProbedMachines(cluster)
     .filter((machine) => !repelsProbe(machine))
     .map(({ name }) => name)
   if (eligibleNodes.length === 0) {
@@ -58,7 +58,7 @@ const selectProbedNodes = (
 
   return {
     names: eligibleNodes.filter(hasPod),
-    note: `a policy refuses the test pod of ${listed(refusedNodes)}: ${probeRefusal}`,
+    note: `a policy refuses the test pod of ${formatNameList(refusedNodes)}: ${probeRefusal}`,
   }
 }
 
@@ -66,26 +66,26 @@ const readyCheck = defineCheck({
   id: 'workload/ready',
   description: 'a test pod is ready on every worker',
   needs: ['pods', 'nodes'],
-  requires: [withTestPods],
+  requires: [needsTestPods],
   evaluate: (cluster, observed, live) => {
     if (observed.pods.length === 0) return checkUnknown('no pod was seen')
 
-    const pods = observed.pods.filter(isProbe)
+    const pods = observed.pods.filter(isProbePod)
     const { names, note } = selectProbedNodes(cluster, observed, live)
     if (names.length === 0) return withNote(checkPassed('not tested'), note)
 
     const findings = names.map((name) => {
       const nodePods = pods.filter((pod) => pod.node === name)
-      if (nodePods.some((pod) => pod.ready)) return fine(name)
+      if (nodePods.some((pod) => pod.ready)) return findingOk(name)
 
-      const unreadyPod = nodePods.find(isActive) ?? nodePods[0]
-      if (!unreadyPod) return wrong(name, 'no probe pod yet')
+      const unreadyPod = nodePods.find(isActivePod) ?? nodePods[0]
+      if (!unreadyPod) return findingFailed(name, 'no probe pod yet')
 
       const reason = unreadyPod.reason || unreadyPod.phase || 'not ready'
-      return wrong(name, `${unreadyPod.name}: ${reason}`)
+      return findingFailed(name, `${unreadyPod.name}: ${reason}`)
     })
 
-    return withNote(evaluateAll(findings, 'probe-pod-not-ready', listed(names)), note)
+    return withNote(evaluateFindings(findings, 'probe-pod-not-ready', formatNameList(names)), note)
   },
 })
 
@@ -106,26 +106,26 @@ const evaluateConnections =
       (probe) => probe.targetKind === targetKind && names.includes(probe.node),
     )
     const mayBeBlocked = ({ ok, detail }: ProbeResponse): boolean =>
-      !ok && testPolicy !== undefined && isTimeout(detail)
+      !ok && testPolicy !== undefined && isTimeoutMessage(detail)
 
     const findings = names.map((name) => {
       const nodeResponses = responses.filter(({ node }) => node === name)
-      if (nodeResponses.length === 0) return notSeen(name, 'its probe pod was not queried')
+      if (nodeResponses.length === 0) return findingUnknown(name, 'its probe pod was not queried')
 
       const failure = nodeResponses.find((response) => !response.ok && !mayBeBlocked(response))
-      return failure ? wrong(name, `${failure.target}: ${failure.detail}`) : fine(name)
+      return failure ? findingFailed(name, `${failure.target}: ${failure.detail}`) : findingOk(name)
     })
 
     if (responses.some(mayBeBlocked)) {
       return withNote(
-        evaluateAll(findings, problemName, 'not tested'),
+        evaluateFindings(findings, problemName, 'not tested'),
         `test pods are not reached: the NetworkPolicy ${testPolicy} may forbid it`,
       )
     }
 
     const targets = [...new Set(responses.map(({ target }) => target))]
-    const evidence = `${listed(names)} reach ${listed(targets)}`
-    return withNote(evaluateAll(findings, problemName, evidence), note)
+    const evidence = `${formatNameList(names)} reach ${formatNameList(targets)}`
+    return withNote(evaluateFindings(findings, problemName, evidence), note)
   }
 
 const connectionCheckDefaults = {
@@ -133,7 +133,7 @@ const connectionCheckDefaults = {
   uses: ['pods'],
   // These checks cannot pass before DNS works, and the probe's resolver would block for 5 s.
   after: ['workload/ready', 'dns/replicas'],
-  requires: [withTestPods],
+  requires: [needsTestPods],
 } as const
 
 /** Checks the pod network as a workload sees it, from the probe pod that runs on every worker. */
@@ -150,7 +150,7 @@ export const workloadChecks: readonly Check[] = [
     ...connectionCheckDefaults,
     id: 'workload/pods',
     description: 'a pod on every worker reaches a pod on another one',
-    applies: (cluster) => probedMachines(cluster).length > 1,
+    applies: (cluster) => listProbedMachines(cluster).length > 1,
     evaluate: evaluateConnections('pod', 'pod-cannot-reach-pod'),
   }),
   defineCheck({

@@ -1,9 +1,9 @@
 import type { Plan } from '../model/plan.js'
-import type { FlagSpec, Given } from './command.js'
+import type { CommandInput, FlagSpec } from './command.js'
 import type { Context } from './context.js'
+import type { ApplyOptions, ApplyResult, MachineChange, Operations } from './operations.js'
 import { outputFlag, printStructured } from './output/format.js'
-import { acceptLossFlag, overwriteFlag, permissionsOf } from './permission-flags.js'
-import type { ApplyOptions, ApplyResult, MachineChange, Operations } from './verbs.js'
+import { acceptLossFlag, overwriteFlag, parsePermissionFlags } from './permission-flags.js'
 
 export const dryRunFlag: FlagSpec = {
   flags: '--dry-run',
@@ -30,17 +30,17 @@ export const goneFlag: FlagSpec = {
     'Removed machines that no longer exist, comma-separated; necessary if another host has their address and refuses the login',
 }
 
-export const goneOf = ({ flags: { gone } }: Given): string[] =>
+export const parseGoneFlag = ({ flags: { gone } }: CommandInput): string[] =>
   typeof gone === 'string' ? gone.split(',') : []
 
 /**
  * Runs a command that applies a cluster file, such as `up` or `apply`. Shows progress, then prints
  * the result in the requested format and returns the exit status.
  */
-export const finishApply = async (
+export const runApplyCommand = async (
   command: string,
   file: string | undefined,
-  input: Given,
+  input: CommandInput,
   context: Context,
   work: (operations: Operations, options: ApplyOptions) => Promise<ApplyResult>,
 ): Promise<number> => {
@@ -56,17 +56,17 @@ export const finishApply = async (
       ...run,
       signal: context.signal,
       source,
-      gone: goneOf(input),
-      ...permissionsOf(input),
+      gone: parseGoneFlag(input),
+      ...parsePermissionFlags(input),
     }),
   )
 
   if (output !== 'events' && !(await printStructured(result, output, context))) {
-    const [{ summaryLines }, { stdoutStyle }] = await Promise.all([
+    const [{ renderApplySummary }, { stdoutStyle }] = await Promise.all([
       import('./draw/summary.js'),
-      import('./draw/pen.js'),
+      import('./draw/stdout-style.js'),
     ])
-    context.out.write(`${summaryLines(result, file, stdoutStyle(context)).join('\n')}\n`)
+    context.out.write(`${renderApplySummary(result, file, stdoutStyle(context)).join('\n')}\n`)
   }
 
   if (result.checks.some((check) => check.verdict !== 'True')) return 4
@@ -77,30 +77,30 @@ export const finishApply = async (
 
 /** Prints a plan as text, JSON or YAML. Returns the exit status of a dry run. */
 export const printPlan = async (plan: Plan, output: unknown, context: Context): Promise<number> => {
-  if (await printStructured(plan, output, context)) return dryRunStatus(plan)
+  if (await printStructured(plan, output, context)) return getDryRunExitStatus(plan)
 
-  const [{ planLines }, { stdoutStyle }] = await Promise.all([
+  const [{ renderPlan }, { stdoutStyle }] = await Promise.all([
     import('./draw/plan.js'),
-    import('./draw/pen.js'),
+    import('./draw/stdout-style.js'),
   ])
-  context.out.write(`${planLines(plan, stdoutStyle(context)).join('\n')}\n`)
+  context.out.write(`${renderPlan(plan, stdoutStyle(context)).join('\n')}\n`)
 
-  return dryRunStatus(plan)
+  return getDryRunExitStatus(plan)
 }
 
-export const dryRunStatus = (plan: Plan): number =>
+export const getDryRunExitStatus = (plan: Plan): number =>
   plan.refusals?.length || plan.steps.some((step) => step.state === 'blocked') ? 1 : 0
 
 /** Runs a command that adds, removes or replaces machines. */
-export const finishMachineChange = async (
+export const runMachineChangeCommand = async (
   command: string,
   file: string | undefined,
-  input: Given,
+  input: CommandInput,
   context: Context,
   prepare: (operations: Operations) => Promise<MachineChange>,
 ): Promise<number> => {
   const change = await prepare(await context.load.operations())
-  return finishApply(command, file, input, context, (operations, options) =>
+  return runApplyCommand(command, file, input, context, (operations, options) =>
     operations.applyMachineChange(change, options),
   )
 }

@@ -1,4 +1,4 @@
-import type { FlagSpec, Given } from './command.js'
+import type { CommandInput, FlagSpec } from './command.js'
 import type { Context } from './context.js'
 
 export const yesFlag: FlagSpec = {
@@ -7,21 +7,21 @@ export const yesFlag: FlagSpec = {
 }
 
 /** Whether there is a terminal on which the user can answer a prompt. */
-export const canAsk = ({ err }: Context): boolean =>
+export const isInteractive = ({ err }: Context): boolean =>
   process.stdin.isTTY === true && err.isTTY === true
 
 /**
  * Prints what would be lost and asks for the name of the cluster. Returns the value of `--yes` if
  * it is set, and undefined if there is no terminal.
  */
-export const askName = async (
+export const promptForClusterName = async (
   warning: readonly string[],
-  { flags }: Given,
+  { flags }: CommandInput,
   context: Context,
 ): Promise<string | undefined> => {
   context.err.write(`${warning.join('\n')}\n`)
   if (typeof flags.yes === 'string') return flags.yes
-  if (context.dryRun || !canAsk(context)) return undefined
+  if (context.dryRun || !isInteractive(context)) return undefined
 
   const { createInterface } = await import('node:readline/promises')
   const reader = createInterface({ input: process.stdin, output: process.stderr })

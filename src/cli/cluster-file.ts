@@ -1,9 +1,9 @@
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { isRoomy } from '../config/roomy.js'
+import { fitsDefaultCluster } from '../config/lab-memory.js'
+import { hintContext } from '../model/hint-context.js'
 import { problemError } from '../model/problem.js'
-import { subject } from '../model/subject.js'
-import type { ArgumentSpec, FlagSpec, Given } from './command.js'
+import type { ArgumentSpec, CommandInput, FlagSpec } from './command.js'
 import type { Context } from './context.js'
 
 export const fileArgument: ArgumentSpec = {
@@ -14,7 +14,7 @@ export const fileArgument: ArgumentSpec = {
 }
 
 /** For commands that do not fall back to the built-in cluster. */
-export const ownFileArgument: ArgumentSpec = {
+export const requiredFileArgument: ArgumentSpec = {
   name: 'file',
   about: 'Cluster file; without one: $QUORATE_FILE, then ./cluster.yaml',
   completes: 'file',
@@ -35,11 +35,14 @@ export const machineArgument: ArgumentSpec = {
  * Chooses the cluster file: the argument, then $QUORATE_FILE, then ./cluster.yaml. Returns
  * undefined for the built-in cluster.
  */
-export const clusterFile = (argument: string | undefined, context: Context): string | undefined => {
+export const resolveClusterFile = (
+  argument: string | undefined,
+  context: Context,
+): string | undefined => {
   const isFile =
     argument !== undefined &&
     statSync(resolve(context.cwd, argument), { throwIfNoEntry: false })?.isFile()
-  subject.file = isFile ? argument : undefined
+  hintContext.file = isFile ? argument : undefined
 
   if (argument) return argument
   if (context.env.QUORATE_FILE) return context.env.QUORATE_FILE
@@ -50,14 +53,14 @@ export const clusterFile = (argument: string | undefined, context: Context): str
 /**
  * Like `resolveClusterFile`, but throws cluster-file-missing instead of using the built-in cluster.
  */
-export const ownClusterFile = (
+export const requireClusterFile = (
   argument: string | undefined,
   context: Context,
   command: string,
 ): string => {
-  const file = clusterFile(argument, context)
+  const file = resolveClusterFile(argument, context)
   // Suggest the `init` command whose output matches this computer's built-in cluster.
-  const init = `quorate init --profile none${isRoomy() ? '' : ' --balancers 0 --workers 0'}`
+  const init = `quorate init --profile none${fitsDefaultCluster() ? '' : ' --balancers 0 --workers 0'}`
   if (file === undefined) throw problemError('cluster-file-missing', { command, init })
 
   return file
@@ -84,8 +87,8 @@ const isClusterFile = (argument: string, { cwd }: Context): boolean => {
  * Parses the arguments of a command that takes several machines. The cluster file can be among
  * them, or the value of --file.
  */
-export const machinesAndFile = (
-  { args, flags }: Given,
+export const parseMachinesAndFile = (
+  { args, flags }: CommandInput,
   context: Context,
   command: string,
 ): { machines: string[]; file: string } => {
@@ -101,5 +104,5 @@ export const machinesAndFile = (
     throw usageError(`${file} and ${otherFile} are two cluster files; name one`)
   }
 
-  return { machines, file: ownClusterFile(file, context, command) }
+  return { machines, file: requireClusterFile(file, context, command) }
 }

@@ -42,7 +42,7 @@ export interface Example {
 }
 
 /** The parsed command line. */
-export interface Given {
+export interface CommandInput {
   /** Positional arguments in order. A variadic argument fills the end of the list. */
   args: string[]
   flags: Record<string, string | string[] | number | boolean | undefined>
@@ -70,7 +70,7 @@ export interface CommandSpec {
   passThrough?: boolean
   /** With `passThrough`: also passes on unknown flags before that argument. */
   passUnknownFlags?: boolean
-  run(input: Given, context: Context): Promise<number>
+  run(input: CommandInput, context: Context): Promise<number>
 }
 
 /** A group of subcommands, such as 'config'. */

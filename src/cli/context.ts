@@ -15,7 +15,7 @@ export interface Sink {
  * Size of a terminal. Some report 0, for example in containers and under `script`, because nobody
  * has set their size.
  */
-export const sizeOf = ({ columns, rows }: Sink): { columns: number; rows: number } => ({
+export const getTerminalSize = ({ columns, rows }: Sink): { columns: number; rows: number } => ({
   columns: columns || 80,
   rows: rows || 24,
 })

@@ -1,6 +1,6 @@
-import type { LockPlace } from '../elect/open-lock.js'
+import type { LockLocation } from '../elect/open-lock.js'
 import { problemError } from '../model/problem.js'
-import type { FlagSpec, Given } from './command.js'
+import type { CommandInput, FlagSpec } from './command.js'
 
 /** Flags for the name and the store of a lock, the same for all election commands. */
 export const lockFlags: readonly FlagSpec[] = [
@@ -22,7 +22,7 @@ const toNonEmptyString = (value: unknown): string | undefined =>
   typeof value === 'string' && value !== '' ? value : undefined
 
 /** Reads the lock's name and store from the flags. Throws lock-options-invalid without --lock. */
-export const lockPlace = (flags: Given['flags']): LockPlace => {
+export const parseLockFlags = (flags: CommandInput['flags']): LockLocation => {
   const name = toNonEmptyString(flags.lock)
   if (!name) throw problemError('lock-options-invalid', { what: '--lock NAME is missing' })
 
@@ -37,7 +37,7 @@ export const lockPlace = (flags: Given['flags']): LockPlace => {
     'namespace',
   ] as const
 
-  const location: LockPlace = { name }
+  const location: LockLocation = { name }
   for (const field of fields) {
     const value = toNonEmptyString(flags[field])
     if (value !== undefined) location[field] = value

@@ -87,7 +87,7 @@ const ascii: Glyphs = {
  * Selects ASCII if requested, if the locale is not UTF-8, and on the Linux console, whose font
  * lacks the other characters.
  */
-export const glyphsFor = (env: Readonly<Record<string, string | undefined>>): Glyphs => {
+export const selectGlyphs = (env: Readonly<Record<string, string | undefined>>): Glyphs => {
   const locale = env.LC_ALL || env.LC_CTYPE || env.LANG
   const isNonUtf8 = locale !== undefined && locale !== '' && !/utf-?8/i.test(locale)
   return env.QUORATE_ASCII || isNonUtf8 || env.TERM === 'linux' ? ascii : unicode

@@ -1,5 +1,5 @@
 import { type CommandSpec, exitStatuses, type FlagSpec, type GroupSpec } from './command.js'
-import { type Palette, padTo, widthOf } from './style.js'
+import { displayWidth, type Palette, padTo } from './style.js'
 
 /** Flags of all commands. */
 export const commonFlags: readonly FlagSpec[] = [
@@ -23,7 +23,7 @@ export const environment: readonly { name: string; about: string }[] = [
   { name: 'NO_COLOR, FORCE_COLOR', about: 'Disable or force colours' },
 ]
 
-export const usageOf = (spec: CommandSpec): string => {
+export const formatUsage = (spec: CommandSpec): string => {
   const positionals = (spec.arguments ?? []).map((argument) => {
     const name = argument.variadic ? `${argument.name}...` : argument.name
     return argument.required ? `<${name}>` : `[${name}]`
@@ -35,12 +35,12 @@ export const usageOf = (spec: CommandSpec): string => {
 }
 
 /** Breaks each line of a text into lines of this width. */
-export const wrap = (text: string, width: number): string[] => {
+export const wrapLines = (text: string, width: number): string[] => {
   const lines: string[] = []
   for (const paragraph of text.trim().split('\n')) {
     let line = ''
     for (const word of paragraph.trim().split(/\s+/)) {
-      if (line && widthOf(line) + 1 + widthOf(word) > width) {
+      if (line && displayWidth(line) + 1 + displayWidth(word) > width) {
         lines.push(line)
         line = word
       } else {
@@ -59,9 +59,9 @@ const renderDefinitions = (
   palette: Palette,
   columns: number,
 ): string[] => {
-  const nameWidth = Math.min(30, Math.max(...rows.map(([name]) => widthOf(name))))
+  const nameWidth = Math.min(30, Math.max(...rows.map(([name]) => displayWidth(name))))
   return rows.flatMap(([name, about]) => {
-    const [first = '', ...rest] = wrap(about, Math.max(30, columns - nameWidth - 5))
+    const [first = '', ...rest] = wrapLines(about, Math.max(30, columns - nameWidth - 5))
     return [
       `  ${padTo(palette.cyan(name), nameWidth)}   ${first}`,
       ...rest.map((line) => `  ${' '.repeat(nameWidth)}   ${line}`),
@@ -78,14 +78,14 @@ const toFlagRows = (flags: readonly FlagSpec[]): [string, string][] =>
 /**
  * Renders the help page of one command: purpose, usage, examples, changes, flags, exit statuses.
  */
-export const commandHelp = (spec: CommandSpec, palette: Palette, columns: number): string => {
+export const renderCommandHelp = (spec: CommandSpec, palette: Palette, columns: number): string => {
   const width = Math.min(columns, 100)
   const title = (text: string) => palette.bold(text)
 
   const lines = [`${title(`quorate ${spec.path}`)}  ${spec.summary}`, '']
-  if (spec.about) lines.push(...wrap(spec.about, width), '')
+  if (spec.about) lines.push(...wrapLines(spec.about, width), '')
 
-  lines.push(`${title('Usage')}  ${usageOf(spec)}`, '', title('Examples'))
+  lines.push(`${title('Usage')}  ${formatUsage(spec)}`, '', title('Examples'))
   for (const example of spec.examples) {
     lines.push(`  ${palette.dim(`# ${example.comment}`)}`, `  ${example.run}`)
   }
@@ -93,7 +93,7 @@ export const commandHelp = (spec: CommandSpec, palette: Palette, columns: number
   lines.push(
     '',
     title('What it changes'),
-    ...wrap(spec.changes, width - 2).map((line) => `  ${line}`),
+    ...wrapLines(spec.changes, width - 2).map((line) => `  ${line}`),
   )
 
   if (spec.arguments?.length) {
@@ -113,7 +113,7 @@ export const commandHelp = (spec: CommandSpec, palette: Palette, columns: number
     ...renderDefinitions(toFlagRows(commonFlags), palette, width),
   )
 
-  const exits = exitsOf(spec).map((status): [string, string] => [
+  const exits = listExitStatuses(spec).map((status): [string, string] => [
     String(status),
     exitStatuses[status],
   ])
@@ -126,7 +126,7 @@ export const commandHelp = (spec: CommandSpec, palette: Palette, columns: number
  * Lists a command's exit statuses. Always includes 2, because wrong usage is possible with every
  * command.
  */
-export const exitsOf = (spec: CommandSpec): (keyof typeof exitStatuses)[] => {
+export const listExitStatuses = (spec: CommandSpec): (keyof typeof exitStatuses)[] => {
   const statuses = new Set([...spec.exits, 2 as const])
   return (Object.keys(exitStatuses).map(Number) as (keyof typeof exitStatuses)[]).filter((status) =>
     statuses.has(status),
@@ -134,7 +134,7 @@ export const exitsOf = (spec: CommandSpec): (keyof typeof exitStatuses)[] => {
 }
 
 /** Renders the help page of a command group. */
-export const groupHelp = (
+export const renderGroupHelp = (
   group: GroupSpec,
   commands: readonly CommandSpec[],
   palette: Palette,
@@ -159,16 +159,16 @@ export interface HelpSection {
 }
 
 /** Renders `quorate --help`: one sentence, how to start, one line for each command. */
-export const rootHelp = (
+export const renderRootHelp = (
   sections: readonly HelpSection[],
   entries: ReadonlyMap<string, string>,
   palette: Palette,
   columns: number,
 ): string => {
   const width = Math.min(columns, 100)
-  const nameWidth = Math.max(...[...entries.keys()].map(widthOf))
+  const nameWidth = Math.max(...[...entries.keys()].map(displayWidth))
   const lines = [
-    ...wrap(
+    ...wrapLines(
       'quorate builds highly available Kubernetes clusters from one file, on this computer or on existing hosts, and tests that they survive failures.',
       width,
     ),

@@ -1,5 +1,5 @@
 import type { BackupKeys } from '../backup/keys.js'
-import type { FlagSpec, Given } from './command.js'
+import type { CommandInput, FlagSpec } from './command.js'
 
 const passphraseFlag: FlagSpec = {
   flags: '--passphrase-file <file>',
@@ -23,7 +23,9 @@ export const decryptFlags: readonly FlagSpec[] = [
   passphraseFlag,
 ]
 
-export const keysOf = ({ flags: { recipient, key, passphraseFile } }: Given): BackupKeys => ({
+export const parseKeyFlags = ({
+  flags: { recipient, key, passphraseFile },
+}: CommandInput): BackupKeys => ({
   ...(typeof recipient === 'string'
     ? { recipients: recipient.split(',').map((publicKey) => publicKey.trim()) }
     : {}),

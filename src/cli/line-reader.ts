@@ -1,14 +1,14 @@
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { discardError } from '../base/trace.js'
-import { mayHoldSecret } from '../config/typed-secrets.js'
+import { mayHoldSecret } from '../config/redact.js'
 import type { Position } from '../model/problem.js'
 
 /**
  * Reads lines of the user's files for error messages, each file once. Undefined for unreadable
  * files, standard input and secrets.
  */
-export const lineReader = (cwd: string): ((position: Position) => string | undefined) => {
+export const createLineReader = (cwd: string): ((position: Position) => string | undefined) => {
   const files = new Map<string, string[]>()
   return (position) => {
     let lines = files.get(position.file)

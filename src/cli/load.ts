@@ -1,9 +1,9 @@
-import type { Pruned } from '../bundle/prune.js'
-import type { LoadedFile } from '../config/together.js'
+import type { CachePruneResult } from '../bundle/prune.js'
+import type { LoadedFile } from '../config/load-together.js'
 import type { Emit } from '../model/event.js'
 import type { Problem } from '../model/problem.js'
 import type { watchCluster } from '../operate/watch/watch.js'
-import type { Operations } from './verbs.js'
+import type { Operations } from './operations.js'
 
 export interface InitOptions {
   name: string
@@ -86,7 +86,7 @@ export interface BundleOperations {
     options: { emit: Emit; signal: AbortSignal },
   ): Promise<{ path: string; sizeBytes: number }>
   importFrom(file: string, options: { emit: Emit; signal: AbortSignal }): Promise<{ items: number }>
-  prune(options: { dryRun: boolean }): Promise<Pruned>
+  prune(options: { dryRun: boolean }): Promise<CachePruneResult>
 }
 
 /** Imports large modules when a command first needs them. */

@@ -1,5 +1,5 @@
 import type { SshAccess } from '../model/cluster.js'
-import type { FlagSpec, Given } from './command.js'
+import type { CommandInput, FlagSpec } from './command.js'
 
 /** For commands that log in to hosts without a cluster file. */
 export const loginFlags: readonly FlagSpec[] = [
@@ -14,9 +14,9 @@ export const loginFlags: readonly FlagSpec[] = [
   },
 ]
 
-export const loginIn = ({
+export const parseLoginFlags = ({
   flags: { identity, knownHosts, jump },
-}: Given): Pick<SshAccess, 'identityFile' | 'knownHostsFile' | 'jump'> => ({
+}: CommandInput): Pick<SshAccess, 'identityFile' | 'knownHostsFile' | 'jump'> => ({
   ...(typeof identity === 'string' ? { identityFile: identity } : {}),
   ...(typeof knownHosts === 'string' ? { knownHostsFile: knownHosts } : {}),
   ...(typeof jump === 'string' ? { jump } : {}),

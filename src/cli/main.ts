@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 import { runCli } from './run.js'
-import { interrupts } from './signals.js'
+import { handleInterrupts } from './signals.js'
 
 const [minMajor, minMinor] = [20, 19]
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
@@ -16,7 +16,7 @@ if (major < minMajor || (major === minMajor && minor < minMinor)) {
 // `sudo` drops Go's directory.
 process.env.PATH = `${process.env.PATH ?? ''}:/usr/sbin:/sbin:/usr/local/go/bin`
 
-const signals = interrupts(process.stderr, (status) => process.exit(status))
+const signals = handleInterrupts(process.stderr, (status) => process.exit(status))
 
 // Output can fail when the terminal or pipe closes, or the disk is full. A running change must then
 // stop at a safe point, not crash. Once the command is done, a closed pipe is not an error (quorate

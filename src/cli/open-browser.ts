@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import type { Context } from './context.js'
 
 type Env = Context['env']
@@ -20,7 +20,7 @@ const desktopVariables = [
  * Chooses the command that opens a URL for the user. Under sudo, the browser runs as the invoking
  * user, without root's environment.
  */
-export const openerFor = (env: Env, uid: number | undefined): Opener => {
+export const selectOpener = (env: Env, uid: number | undefined): Opener => {
   const browserCommand =
     env.BROWSER?.split(':')[0]
       ?.split(/\s+/)
@@ -61,7 +61,7 @@ export const openBrowser = (
   env: Env,
   onFailure: (reason: string) => void,
 ): void => {
-  const opener = openerFor(env, process.getuid?.())
+  const opener = selectOpener(env, process.getuid?.())
   if ('not' in opener) {
     onFailure(opener.not)
     return

@@ -1,13 +1,13 @@
 import { Command, CommanderError } from 'commander'
-import { nearestWord } from '../base/nearest-word.js'
+import { findNearestWord } from '../base/nearest-word.js'
 import { problemError } from '../model/problem.js'
 import type { CommandSpec, FlagSpec, GroupSpec } from './command.js'
 import { commonFlags } from './help.js'
-import { unknownCommand } from './unknown-command.js'
+import { findUnknownCommand } from './unknown-command.js'
 import { flagKey, longFlag, takesValue } from './usage.js'
 
 /** Result of parsing a command line. */
-export type Parsed =
+export type ParsedCommandLine =
   | { kind: 'run'; spec: CommandSpec; args: string[]; flags: Record<string, unknown> }
   | { kind: 'help'; path: string; flags: Record<string, unknown> }
 
@@ -46,7 +46,7 @@ const buildParser = (
   argv: readonly string[],
   commands: readonly CommandSpec[],
   groups: readonly GroupSpec[],
-  onParsed: (parsed: Parsed) => void,
+  onParsed: (parsed: ParsedCommandLine) => void,
 ): Command => {
   // Registering every command's flags would take a tenth of the run time of `--help`, so only the
   // commands that appear in the arguments are registered.
@@ -89,7 +89,7 @@ const addCommand = (
   spec: CommandSpec,
   root: Command,
   parents: ReadonlyMap<string, Command>,
-  onParsed: (parsed: Parsed) => void,
+  onParsed: (parsed: ParsedCommandLine) => void,
 ): void => {
   const segments = spec.path.split(' ')
   const parent = segments.length > 1 ? parents.get(segments[0] ?? '') : root
@@ -142,7 +142,7 @@ const toFlagError = (
   }
 
   const knownFlags = [...(spec?.flags ?? []), ...commonFlags].map(longFlag)
-  const suggestion = nearestWord(name, knownFlags)
+  const suggestion = findNearestWord(name, knownFlags)
   const hint = suggestion
     ? `did you mean ${suggestion}?`
     : `quorate ${spec ? `${spec.path} ` : ''}--help lists its flags`
@@ -158,16 +158,16 @@ const toFlagError = (
  * Parses a command line into a command with raw values, or a request for help. Throws
  * unknown-command, unknown-flag, invalid-usage.
  */
-export const parse = (
+export const parseCommandLine = (
   rawArguments: readonly string[],
   commands: readonly CommandSpec[],
   groups: readonly GroupSpec[],
-): Parsed => {
+): ParsedCommandLine => {
   const argv = rawArguments[0] === 'help' ? [...rawArguments.slice(1), '--help'] : rawArguments
-  const commandError = unknownCommand(argv, commands, groups)
+  const commandError = findUnknownCommand(argv, commands, groups)
   if (commandError) throw commandError
 
-  let parsed: Parsed | undefined
+  let parsed: ParsedCommandLine | undefined
   const root = buildParser(argv, commands, groups, (value) => {
     parsed = value
   })

@@ -1,5 +1,5 @@
 import type { Permissions } from '../operate/options.js'
-import type { FlagSpec, Given } from './command.js'
+import type { CommandInput, FlagSpec } from './command.js'
 
 export const overwriteFlag: FlagSpec = {
   flags: '--overwrite',
@@ -11,7 +11,7 @@ export const acceptLossFlag: FlagSpec = {
   about: 'Continue even if an application loses its last replica, a volume or an address',
 }
 
-export const permissionsOf = ({ flags }: Given): Permissions => ({
+export const parsePermissionFlags = ({ flags }: CommandInput): Permissions => ({
   overwrite: flags.overwrite === true,
   acceptLoss: flags.acceptLoss === true,
 })

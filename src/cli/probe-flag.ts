@@ -1,4 +1,4 @@
-import type { FlagSpec, Given } from './command.js'
+import type { CommandInput, FlagSpec } from './command.js'
 
 export const probeFlag: FlagSpec = {
   flags: '--probe <url>',
@@ -7,5 +7,5 @@ export const probeFlag: FlagSpec = {
   kind: 'list',
 }
 
-export const probesOf = ({ flags }: Given): { probes?: readonly string[] } =>
+export const parseProbeFlag = ({ flags }: CommandInput): { probes?: readonly string[] } =>
   Array.isArray(flags.probe) ? { probes: flags.probe } : {}

@@ -1,7 +1,7 @@
-import { describe } from '../model/codes.js'
+import { getProblemTexts } from '../model/codes.js'
 import { type Position, type Problem, ProblemError, problem } from '../model/problem.js'
-import { ownDiskProblem } from '../run/own-disk.js'
-import { sourceLine } from './source-line.js'
+import { toLocalDiskProblem } from '../run/local-disk.js'
+import { formatSourceLine } from './source-line.js'
 import type { Palette } from './style.js'
 
 const renderExcerpt = (
@@ -12,7 +12,7 @@ const renderExcerpt = (
   const text = readLine(position)
   if (text === undefined) return []
 
-  const { shown, caret, length } = sourceLine(text, position.column)
+  const { shown, caret, length } = formatSourceLine(text, position.column)
   const number = String(position.line).padStart(6)
   return [
     `${palette.dim(`${number} |`)} ${shown}`,
@@ -24,12 +24,12 @@ const renderExcerpt = (
  * Renders a problem: its message and location, the source line with a marker, and the hint.
  * `readLine` returns the source line at a position, or undefined.
  */
-export const problemLines = (
+export const renderProblem = (
   problem: Problem,
   palette: Palette,
   readLine: (position: Position) => string | undefined,
 ): string[] => {
-  const description = describe(problem)
+  const description = getProblemTexts(problem)
   const label = problem.severity === 'warning' ? palette.yellow('warning') : palette.red('error')
   const machine =
     problem.machine && !description.message.includes(problem.machine)
@@ -70,13 +70,13 @@ const mergeProblems = (problems: readonly Problem[]): Problem[] => {
 }
 
 /** Renders several problems in order, and one hint about `quorate explain`. */
-export const problemsText = (
+export const renderProblems = (
   problems: readonly Problem[],
   palette: Palette,
   readLine: (position: Position) => string | undefined,
 ): string => {
   const blocks = mergeProblems(problems).map((problem) =>
-    problemLines(problem, palette, readLine).join('\n'),
+    renderProblem(problem, palette, readLine).join('\n'),
   )
   const listCodes = (severity: Problem['severity']): string[] =>
     problems.filter((problem) => problem.severity === severity).map((problem) => problem.code)
@@ -87,40 +87,40 @@ export const problemsText = (
 }
 
 /** The exit status of the first error. 0 if there are only warnings. */
-export const exitOf = (problems: readonly Problem[]): number => {
+export const getProblemsExitStatus = (problems: readonly Problem[]): number => {
   const first = problems.find((problem) => problem.severity === 'error')
-  return first ? describe(first).exit : 0
+  return first ? getProblemTexts(first).exit : 0
 }
 
 /** All ProblemErrors in a thrown value, including those of parallel failures, each once. */
-export const problemErrorsOf = (thrown: unknown): ProblemError[] => {
+export const collectProblemErrors = (thrown: unknown): ProblemError[] => {
   if (thrown instanceof ProblemError) return [thrown]
-  if (thrown instanceof AggregateError) return thrown.errors.flatMap(problemErrorsOf)
+  if (thrown instanceof AggregateError) return thrown.errors.flatMap(collectProblemErrors)
   return []
 }
 
 /**
  * The problems in a thrown value. An error without a code is a defect of quorate: unexpected-error.
  */
-export const problemsOf = (thrown: unknown): Problem[] => {
-  const errors = problemErrorsOf(thrown)
+export const toProblems = (thrown: unknown): Problem[] => {
+  const errors = collectProblemErrors(thrown)
   if (errors.length > 0) return errors.map((error) => error.problem)
 
   const reason = thrown instanceof Error ? thrown.message : String(thrown)
-  return [ownDiskProblem(thrown) ?? problem('unexpected-error', { reason })]
+  return [toLocalDiskProblem(thrown) ?? problem('unexpected-error', { reason })]
 }
 
 /**
  * The causes of an error, outermost first, one line each: problems as text, other errors as their
  * message.
  */
-export const causesOf = (thrown: unknown): string[] => {
+export const describeErrorCauses = (thrown: unknown): string[] => {
   const lines: string[] = []
   let current = thrown instanceof Error ? thrown.cause : undefined
   while (current instanceof Error && lines.length < 5) {
     lines.push(
       current instanceof ProblemError
-        ? `${current.problem.code}: ${describe(current.problem).message}`
+        ? `${current.problem.code}: ${getProblemTexts(current.problem).message}`
         : current.message,
     )
 

@@ -1,18 +1,18 @@
 import { printPlan } from './apply-result.js'
-import type { CommandSpec, Given } from './command.js'
-import { type Context, type Sink, sizeOf } from './context.js'
-import { commandHelp, groupHelp, rootHelp } from './help.js'
+import type { CommandInput, CommandSpec } from './command.js'
+import { type Context, getTerminalSize, type Sink } from './context.js'
+import { renderCommandHelp, renderGroupHelp, renderRootHelp } from './help.js'
 import { type Loaders, loaders } from './load.js'
-import { parse } from './parse.js'
-import { palette, wantsColour } from './style.js'
+import { parseCommandLine } from './parse.js'
+import { createPalette, shouldUseColour } from './style.js'
 import { commands, entries, groups, sections } from './table.js'
-import { checkGiven } from './usage.js'
+import { validateCommandInput } from './usage.js'
 
 /**
  * The environment of one CLI invocation. main.ts passes the real one, tests pass their
  * own.
  */
-export interface Host {
+export interface CliHost {
   out: Sink
   err: Sink
   env: Readonly<Record<string, string | undefined>>
@@ -27,14 +27,14 @@ export interface Host {
   onCommand?(spec: CommandSpec): void
 }
 
-const createContext = (host: Host, flags: Record<string, unknown>): Context => {
+const createContext = (host: CliHost, flags: Record<string, unknown>): Context => {
   const colour = flags.color === false ? false : undefined
   const isDumbTerminal = host.env.TERM === 'dumb' || Boolean(host.env.CI)
   return {
     out: host.out,
     err: host.err,
-    outPalette: palette(wantsColour(host.out, host.env, colour)),
-    errPalette: palette(wantsColour(host.err, host.env, colour)),
+    outPalette: createPalette(shouldUseColour(host.out, host.env, colour)),
+    errPalette: createPalette(shouldUseColour(host.err, host.env, colour)),
     env: host.env,
     cwd: host.cwd,
     signal: host.signal,
@@ -52,35 +52,47 @@ const createContext = (host: Host, flags: Record<string, unknown>): Context => {
 
 const printHelp = (path: string, context: Context): void => {
   const { out, outPalette: palette } = context
-  const { columns } = sizeOf(out)
+  const { columns } = getTerminalSize(out)
   const spec = commands.find((command) => command.path === path)
   const group = groups.find((candidate) => candidate.path === path)
 
-  if (spec) out.write(commandHelp(spec, palette, columns))
-  else if (group) out.write(groupHelp(group, commands, palette, columns))
-  else out.write(rootHelp(sections, entries, palette, columns))
+  if (spec) out.write(renderCommandHelp(spec, palette, columns))
+  else if (group) out.write(renderGroupHelp(group, commands, palette, columns))
+  else out.write(renderRootHelp(sections, entries, palette, columns))
 }
 
 /** Prints an error and returns the exit status. */
 const reportError = async (thrown: unknown, context: Context): Promise<number> => {
-  const [{ causesOf, exitOf, problemErrorsOf, problemsOf, problemsText }, { lineReader }] =
-    await Promise.all([import('./problems.js'), import('./line-reader.js')])
-  const problemErrors = problemErrorsOf(thrown)
-  const problems = problemsOf(thrown)
-  context.err.write(problemsText(problems, context.errPalette, lineReader(context.cwd)))
+  const [
+    {
+      describeErrorCauses,
+      getProblemsExitStatus,
+      collectProblemErrors,
+      toProblems,
+      renderProblems,
+    },
+    { createLineReader },
+  ] = await Promise.all([import('./problems.js'), import('./line-reader.js')])
+  const problemErrors = collectProblemErrors(thrown)
+  const problems = toProblems(thrown)
+  context.err.write(renderProblems(problems, context.errPalette, createLineReader(context.cwd)))
 
   if (context.verbose || problemErrors.length === 0) {
     const errors = problemErrors.length > 0 ? problemErrors : [thrown]
-    for (const line of errors.flatMap(causesOf)) {
+    for (const line of errors.flatMap(describeErrorCauses)) {
       context.err.write(`  ${context.errPalette.dim('cause:')} ${line}\n`)
     }
     if (context.verbose && thrown instanceof Error) context.err.write(`${thrown.stack}\n`)
   }
 
-  return exitOf(problems)
+  return getProblemsExitStatus(problems)
 }
 
-const runCommand = async (spec: CommandSpec, input: Given, context: Context): Promise<number> => {
+const runCommand = async (
+  spec: CommandSpec,
+  input: CommandInput,
+  context: Context,
+): Promise<number> => {
   try {
     return await spec.run(input, context)
   } catch (thrown) {
@@ -90,7 +102,11 @@ const runCommand = async (spec: CommandSpec, input: Given, context: Context): Pr
   }
 }
 
-const runWithDebug = async (spec: CommandSpec, input: Given, context: Context): Promise<number> => {
+const runWithDebug = async (
+  spec: CommandSpec,
+  input: CommandInput,
+  context: Context,
+): Promise<number> => {
   const { runTraced } = await import('./debug/run-traced.js')
   return runTraced(spec.path, context.err, () => runCommand(spec, input, context))
 }
@@ -98,7 +114,7 @@ const runWithDebug = async (spec: CommandSpec, input: Given, context: Context): 
 /**
  * Runs one command line, without the executable's name, and returns the exit status. Never throws.
  */
-export const runCli = async (argv: readonly string[], host: Host): Promise<number> => {
+export const runCli = async (argv: readonly string[], host: CliHost): Promise<number> => {
   // These flags also apply to an error from the parser.
   const earlyFlags = {
     color: argv.includes('--no-color') ? false : undefined,
@@ -107,7 +123,7 @@ export const runCli = async (argv: readonly string[], host: Host): Promise<numbe
   let context = createContext(host, earlyFlags)
 
   try {
-    const parsed = parse(argv, commands, groups)
+    const parsed = parseCommandLine(argv, commands, groups)
     context = createContext(host, parsed.flags)
     if (parsed.kind === 'help') {
       printHelp(parsed.path, context)
@@ -116,7 +132,7 @@ export const runCli = async (argv: readonly string[], host: Host): Promise<numbe
 
     host.onCommand?.(parsed.spec)
     const run = context.debug ? runWithDebug : runCommand
-    const status = await run(parsed.spec, checkGiven(parsed.spec, parsed), context)
+    const status = await run(parsed.spec, validateCommandInput(parsed.spec, parsed), context)
     return host.signal.aborted && !parsed.spec.passThrough ? 130 : status
   } catch (thrown) {
     if (host.signal.aborted && isAbort(thrown)) return 130

@@ -7,7 +7,7 @@ import type { Context } from './context.js'
  * Watches a cluster and runs a server until the signal aborts. Prints each of the watcher's
  * warnings when it appears and when it is resolved.
  */
-export const serveWatched = async (
+export const watchAndServe = async (
   file: string | undefined,
   { signal, err, load }: Context,
   { drift }: { drift: boolean },

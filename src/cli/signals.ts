@@ -17,7 +17,7 @@ export interface Interrupts {
  * send SIGHUP. Node cancels the effect of `nohup`, so a process without a terminal ignores SIGHUP
  * here.
  */
-export const interrupts = (
+export const handleInterrupts = (
   err: { write(text: string): unknown; isTTY?: boolean },
   exit: (status: number) => void,
   hasTerminal = [0, 1, 2].some((stream) => isatty(stream)),

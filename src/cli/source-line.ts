@@ -5,7 +5,7 @@ const maxWidth = 100
  * the column. `caret` is the position of the mark in the result, `length` the number of marked
  * characters. Columns count from 1.
  */
-export const sourceLine = (
+export const formatSourceLine = (
   line: string,
   column: number,
 ): { shown: string; caret: number; length: number } => {

@@ -18,7 +18,7 @@ const colourWith = (enabled: boolean, open: number, close: number) => (text: str
  * Creates functions that colour text, or return it unchanged if `enabled` is false. The meaning
  * never depends on colours alone: marks also have different shapes.
  */
-export const palette = (enabled: boolean): Palette => {
+export const createPalette = (enabled: boolean): Palette => {
   const entries = Object.entries(ansiCodes).map(([name, [open, close]]) => [
     name,
     colourWith(enabled, open, close),
@@ -32,7 +32,7 @@ export const palette = (enabled: boolean): Palette => {
  * NO_COLOR (no-color.org) over FORCE_COLOR (force-color.org). Otherwise only terminals get colours,
  * except dumb ones.
  */
-export const wantsColour = (
+export const shouldUseColour = (
   sink: Sink,
   env: Readonly<Record<string, string | undefined>>,
   flag?: boolean,
@@ -52,14 +52,14 @@ export const stripStyle = (text: string): string => text.replace(escapes, '')
  * Number of terminal columns of a text. quorate's own texts contain no wide characters, and machine
  * names are DNS labels.
  */
-export const widthOf = (text: string): number => [...stripStyle(text)].length
+export const displayWidth = (text: string): number => [...stripStyle(text)].length
 
 export const padTo = (text: string, width: number): string =>
-  text + ' '.repeat(Math.max(0, width - widthOf(text)))
+  text + ' '.repeat(Math.max(0, width - displayWidth(text)))
 
 /** Truncates plain or coloured text with an ellipsis. Colours before that point are closed. */
-export const cutTo = (text: string, width: number): string => {
-  if (widthOf(text) <= width) return text
+export const truncateTo = (text: string, width: number): string => {
+  if (displayWidth(text) <= width) return text
   if (width <= 0) return ''
 
   let remaining = width - 1

@@ -1,4 +1,4 @@
-import { nearestWord } from '../base/nearest-word.js'
+import { findNearestWord } from '../base/nearest-word.js'
 import { type ProblemError, problemError } from '../model/problem.js'
 import type { CommandSpec, GroupSpec } from './command.js'
 import { commonFlags } from './help.js'
@@ -27,7 +27,7 @@ const suggestCommand = (argument: string, paths: readonly string[]): string | un
   const [match, secondMatch] = paths.filter((path) => path.endsWith(` ${argument}`))
 
   const findSimilar = (): string | undefined =>
-    nearestWord(
+    findNearestWord(
       argument,
       paths.filter((path) => !neverGuessed.includes(path)),
     )
@@ -39,7 +39,7 @@ const suggestCommand = (argument: string, paths: readonly string[]): string | un
  * Returns the error for a command line that starts with an unknown command, or undefined if it
  * starts with a known command or a flag.
  */
-export const unknownCommand = (
+export const findUnknownCommand = (
   argv: readonly string[],
   commands: readonly CommandSpec[],
   groups: readonly GroupSpec[],
@@ -73,7 +73,7 @@ export const unknownCommand = (
     const subcommands = paths
       .filter((path) => path.startsWith(`${group} `))
       .map((path) => path.slice(group.length + 1))
-    const closest = nearestWord(second, subcommands)
+    const closest = findNearestWord(second, subcommands)
 
     return createError(2, closest && `${group} ${closest}`)
   }

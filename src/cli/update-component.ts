@@ -1,18 +1,18 @@
 import type { Component } from '../model/component.js'
 import { problemError } from '../model/problem.js'
-import { dryRunStatus } from './apply-result.js'
-import { clusterFile } from './cluster-file.js'
-import type { Given } from './command.js'
+import { getDryRunExitStatus } from './apply-result.js'
+import { resolveClusterFile } from './cluster-file.js'
+import type { CommandInput } from './command.js'
 import type { Context } from './context.js'
+import type { ApplyOptions } from './operations.js'
 import { printStructured } from './output/format.js'
-import { permissionsOf } from './permission-flags.js'
-import { probesOf } from './probe-flag.js'
-import type { ApplyOptions } from './verbs.js'
+import { parsePermissionFlags } from './permission-flags.js'
+import { parseProbeFlag } from './probe-flag.js'
 
 /**
  * Runs `quorate upgrade --only COMPONENT`. Throws invalid-usage if combined with --to or --back.
  */
-export const updateComponent = async (input: Given, context: Context): Promise<number> => {
+export const updateComponent = async (input: CommandInput, context: Context): Promise<number> => {
   const { args, flags } = input
   const { output, dryRun } = flags
   const component = flags.only as Component
@@ -25,7 +25,7 @@ export const updateComponent = async (input: Given, context: Context): Promise<n
     })
   }
 
-  const file = clusterFile(args[0], context)
+  const file = resolveClusterFile(args[0], context)
   const [{ withProgress }, operations, view] = await Promise.all([
     import('./progress/stream.js'),
     context.load.operations(),
@@ -35,8 +35,8 @@ export const updateComponent = async (input: Given, context: Context): Promise<n
   const options = {
     signal: context.signal,
     source: flags.source as ApplyOptions['source'],
-    ...probesOf(input),
-    ...permissionsOf(input),
+    ...parseProbeFlag(input),
+    ...parsePermissionFlags(input),
   }
 
   const style = view.stdoutStyle(context)
@@ -45,17 +45,17 @@ export const updateComponent = async (input: Given, context: Context): Promise<n
       operations.planUpdate(file, component, { ...run, ...options }),
     )
     if (!(await printStructured(updatePlan, output, context))) {
-      context.out.write(`${view.updatePlanLines(updatePlan, style).join('\n')}\n`)
+      context.out.write(`${view.renderUpdatePlan(updatePlan, style).join('\n')}\n`)
     }
 
-    return dryRunStatus(updatePlan.plan)
+    return getDryRunExitStatus(updatePlan.plan)
   }
 
   const result = await withProgress('upgrade', context, output, (run) =>
     operations.update(file, component, { ...run, ...options }),
   )
   if (output !== 'events' && !(await printStructured(result, output, context))) {
-    context.out.write(`${view.updateLines(result, style).join('\n')}\n`)
+    context.out.write(`${view.renderUpdateResult(result, style).join('\n')}\n`)
   }
 
   return 0

@@ -1,6 +1,6 @@
-import { nearestWord } from '../base/nearest-word.js'
+import { findNearestWord } from '../base/nearest-word.js'
 import { problemError } from '../model/problem.js'
-import type { CommandSpec, FlagSpec, Given } from './command.js'
+import type { CommandInput, CommandSpec, FlagSpec } from './command.js'
 
 /** '--output' from '-o, --output <format>'. */
 export const longFlag = (flag: FlagSpec): string => /--[a-z-]+/.exec(flag.flags)?.[0] ?? flag.flags
@@ -46,7 +46,7 @@ const validateChoice = (
 ): void => {
   if (choices.includes(value)) return
 
-  const suggestion = nearestWord(value, choices)
+  const suggestion = findNearestWord(value, choices)
   const hint = suggestion
     ? `did you mean "${suggestion}"? All: ${choices.join(', ')}`
     : `use one of: ${choices.join(', ')}`
@@ -54,8 +54,11 @@ const validateChoice = (
   throw usageError(command, `${name} cannot be "${value}"`, hint)
 }
 
-const parseFlags = (spec: CommandSpec, rawFlags: Record<string, unknown>): Given['flags'] => {
-  const flags: Given['flags'] = {}
+const parseFlags = (
+  spec: CommandSpec,
+  rawFlags: Record<string, unknown>,
+): CommandInput['flags'] => {
+  const flags: CommandInput['flags'] = {}
 
   for (const flag of spec.flags ?? []) {
     const value = rawFlags[flagKey(flag)] ?? flag.default
@@ -112,10 +115,10 @@ const validateArguments = (spec: CommandSpec, args: readonly string[]): void => 
  * Validates a parsed command line: choices, numbers, missing and extra arguments. Fills in the
  * flags' defaults. Throws invalid-usage.
  */
-export const checkGiven = (
+export const validateCommandInput = (
   spec: CommandSpec,
   input: { args: string[]; flags: Record<string, unknown> },
-): Given => {
+): CommandInput => {
   const flags = parseFlags(spec, input.flags)
   validateArguments(spec, input.args)
 

@@ -10,7 +10,7 @@ export const versionArgument: ArgumentSpec = {
 }
 
 /** Parses a version from the command line, with or without its v. Throws version-not-in-bundle. */
-export const versionGiven = (text: unknown): string | undefined => {
+export const parseVersionArgument = (text: unknown): string | undefined => {
   if (text === undefined) return undefined
 
   const version = String(text).replace(/^V?(?=\d)/, 'v')
@@ -21,7 +21,7 @@ export const versionGiven = (text: unknown): string | undefined => {
   return version
 }
 
-export const processorFlag = {
+export const architectureFlag = {
   flags: '--processor <type>',
   about:
     'Architecture of the machines: amd64, arm64. Default: that of this computer on Linux, otherwise amd64',

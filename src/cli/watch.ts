@@ -1,8 +1,8 @@
 import { pause } from '../base/clock.js'
 import { unlessAborted } from '../base/unless-aborted.js'
-import { type Context, sizeOf } from './context.js'
+import { type Context, getTerminalSize } from './context.js'
 import { clearBelow, clearLineEnd, hideCursor, showCursor } from './progress/terminal.js'
-import { cutTo } from './style.js'
+import { truncateTo } from './style.js'
 
 export interface WatchOptions {
   context: Context
@@ -32,7 +32,7 @@ export const watch = async (
       if (lines === undefined) break
 
       if (inPlace) {
-        const size = sizeOf(out)
+        const size = getTerminalSize(out)
         const rows = size.rows - 1
         const visibleLines =
           lines.length > rows
@@ -40,7 +40,7 @@ export const watch = async (
             : lines
 
         out.write(
-          `${cursorHome}${visibleLines.map((line) => `${cutTo(line, size.columns - 1)}${clearLineEnd}\n`).join('')}${clearBelow}`,
+          `${cursorHome}${visibleLines.map((line) => `${truncateTo(line, size.columns - 1)}${clearLineEnd}\n`).join('')}${clearBelow}`,
         )
       } else {
         out.write(`${lines.join('\n')}\n`)

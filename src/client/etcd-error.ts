@@ -35,7 +35,7 @@ const unknownOutcomeCodes = new Set([1, 2, 4, 10, 13, 14])
 const definiteTexts = ['unhealthy cluster', 'too many requests']
 
 /** Whether a failed write is certainly not in the log (etcd: api/v3rpc/rpctypes/error.go). */
-export const outcomeOf = (code: number, text: string): Outcome => {
+export const classifyWriteOutcome = (code: number, text: string): Outcome => {
   if (definiteTexts.some((definiteText) => text.includes(definiteText))) return 'definite'
   return unknownOutcomeCodes.has(code) ? 'unknown' : 'definite'
 }
@@ -56,7 +56,7 @@ export class EtcdError extends ProblemError {
     endpoint: string,
     operation: string,
   ) {
-    const outcome = outcomeOf(code, text)
+    const outcome = classifyWriteOutcome(code, text)
     const codeName = codeNames[code] ?? `CODE_${code}`
     super(
       problem(outcome === 'definite' ? 'etcd-request-refused' : 'etcd-outcome-unknown', {
@@ -84,7 +84,7 @@ const withoutPrefix = (text: string): string => text.replace(/^(etcdserver|mvcc)
  * Parses an error of the gateway, from a plain response (`{error, code, message}`) or from a line
  * of a stream (`{error: {...}}`).
  */
-export const etcdErrorOf = (
+export const parseEtcdError = (
   body: string | GatewayStatus,
   status: number,
   endpoint: string,

@@ -1,4 +1,4 @@
-import { base64Of, bytesOf, numberOf, prefixEnd } from './etcd-value.js'
+import { decodeBytes, encodeBytes, getPrefixRangeEnd, parseInt64 } from './etcd-value.js'
 
 export interface KeyValue {
   key: string
@@ -17,12 +17,12 @@ export interface RawKeyValue {
   version?: string
 }
 
-export const keyValueOf = (raw: RawKeyValue): KeyValue => ({
-  key: bytesOf(raw.key).toString('utf8'),
-  value: bytesOf(raw.value),
-  createRevision: numberOf(raw.create_revision),
-  modRevision: numberOf(raw.mod_revision),
-  version: numberOf(raw.version),
+export const parseKeyValue = (raw: RawKeyValue): KeyValue => ({
+  key: decodeBytes(raw.key).toString('utf8'),
+  value: decodeBytes(raw.value),
+  createRevision: parseInt64(raw.create_revision),
+  modRevision: parseInt64(raw.mod_revision),
+  version: parseInt64(raw.version),
 })
 
 export interface RangeOptions {
@@ -42,12 +42,15 @@ export const encodeRangeEnd = (
   key: string,
   { prefix, rangeEnd }: Pick<RangeOptions, 'prefix' | 'rangeEnd'>,
 ): { range_end?: string } => {
-  if (prefix) return { range_end: prefixEnd(key).toString('base64') }
-  return rangeEnd ? { range_end: base64Of(rangeEnd) } : {}
+  if (prefix) return { range_end: getPrefixRangeEnd(key).toString('base64') }
+  return rangeEnd ? { range_end: encodeBytes(rangeEnd) } : {}
 }
 
-export const rangeBody = (key: string, options: RangeOptions): Record<string, unknown> => ({
-  key: base64Of(key),
+export const encodeRangeRequest = (
+  key: string,
+  options: RangeOptions,
+): Record<string, unknown> => ({
+  key: encodeBytes(key),
   ...encodeRangeEnd(key, options),
   ...(options.serializable ? { serializable: true } : {}),
   ...(options.revision ? { revision: options.revision } : {}),
@@ -74,13 +77,13 @@ export type Operation =
 
 const compareResults = { '=': 'EQUAL', '>': 'GREATER', '<': 'LESS', '!=': 'NOT_EQUAL' } as const
 
-export const compareBody = ({ key, target, op = '=', to }: Compare): Record<string, unknown> => {
-  const commonFields = { key: base64Of(key), result: compareResults[op] }
+export const encodeCompare = ({ key, target, op = '=', to }: Compare): Record<string, unknown> => {
+  const commonFields = { key: encodeBytes(key), result: compareResults[op] }
   if (target === 'value') {
     return {
       ...commonFields,
       target: 'VALUE',
-      value: base64Of(typeof to === 'number' ? String(to) : to),
+      value: encodeBytes(typeof to === 'number' ? String(to) : to),
     }
   }
   if (target === 'mod') return { ...commonFields, target: 'MOD', mod_revision: Number(to) }
@@ -89,18 +92,20 @@ export const compareBody = ({ key, target, op = '=', to }: Compare): Record<stri
   return { ...commonFields, target: 'VERSION', version: Number(to) }
 }
 
-export const operationBody = (operation: Operation): Record<string, unknown> => {
+export const encodeTxnOperation = (operation: Operation): Record<string, unknown> => {
   if ('put' in operation) {
-    return { request_put: { key: base64Of(operation.put), value: base64Of(operation.value) } }
+    return { request_put: { key: encodeBytes(operation.put), value: encodeBytes(operation.value) } }
   }
   if ('range' in operation) {
-    return { request_range: rangeBody(operation.range, operation.options ?? {}) }
+    return { request_range: encodeRangeRequest(operation.range, operation.options ?? {}) }
   }
 
   return {
     request_delete_range: {
-      key: base64Of(operation.remove),
-      ...(operation.prefix ? { range_end: prefixEnd(operation.remove).toString('base64') } : {}),
+      key: encodeBytes(operation.remove),
+      ...(operation.prefix
+        ? { range_end: getPrefixRangeEnd(operation.remove).toString('base64') }
+        : {}),
     },
   }
 }

@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto'
 import type { FileHandle } from 'node:fs/promises'
 import { fillFile } from '../base/atomic-file.js'
-import { fieldsOf } from '../base/protobuf.js'
+import { decodeProtobufFields } from '../base/protobuf.js'
 import { problemError } from '../model/problem.js'
 import type { Endpoint } from './connection.js'
-import { grpcStream } from './grpc-stream.js'
+import { streamGrpc } from './grpc-stream.js'
 
 export interface SnapshotResult {
   path: string
@@ -95,10 +95,10 @@ export const saveSnapshot = (
       onProgress?.(check.bytes, check.bytes + remainingBytes)
     }
 
-    const stream = grpcStream(target, '/etcdserverpb.Maintenance/Snapshot', { idleMs, signal })
+    const stream = streamGrpc(target, '/etcdserverpb.Maintenance/Snapshot', { idleMs, signal })
     for await (const messages of stream) {
       // SnapshotResponse{2: remaining_bytes, 3: blob}
-      for (const fields of messages.map(fieldsOf)) {
+      for (const fields of messages.map(decodeProtobufFields)) {
         const blob = fields.get(3)
         if (!Buffer.isBuffer(blob)) continue
 

@@ -1,5 +1,5 @@
 import type { EtcdMemberFacts } from '../model/observed.js'
-import { hexOf, numberOf } from './etcd-value.js'
+import { parseInt64, toHexId } from './etcd-value.js'
 
 /** What one etcd member reports about itself, as in `etcdctl endpoint status`. */
 export interface EtcdStatus {
@@ -27,7 +27,7 @@ export interface EtcdAlarm {
   alarm: string
 }
 
-export interface Header {
+export interface EtcdResponseHeader {
   cluster_id?: string
   member_id?: string
   revision?: string
@@ -42,8 +42,8 @@ export interface RawMember {
   isLearner?: boolean
 }
 
-export const memberOf = (raw: RawMember): EtcdMemberFacts => ({
-  id: hexOf(raw.ID),
+export const parseEtcdMember = (raw: RawMember): EtcdMemberFacts => ({
+  id: toHexId(raw.ID),
   name: raw.name ?? '',
   peerUrls: raw.peerURLs ?? [],
   clientUrls: raw.clientURLs ?? [],
@@ -57,11 +57,11 @@ export const memberOf = (raw: RawMember): EtcdMemberFacts => ({
 const parseAlarms = (errors: readonly string[]): EtcdAlarm[] =>
   errors.flatMap((text) => {
     const match = /memberID:(\d+) alarm:(\w+)/.exec(text)
-    return match ? [{ memberId: hexOf(match[1]), alarm: match[2] ?? '' }] : []
+    return match ? [{ memberId: toHexId(match[1]), alarm: match[2] ?? '' }] : []
   })
 
 export interface RawStatus {
-  header?: Header
+  header?: EtcdResponseHeader
   version?: string
   dbSize?: string
   dbSizeInUse?: string
@@ -73,19 +73,19 @@ export interface RawStatus {
   isLearner?: boolean
 }
 
-export const statusOf = (raw: RawStatus): EtcdStatus => {
+export const parseEtcdStatus = (raw: RawStatus): EtcdStatus => {
   const errors = raw.errors ?? []
   return {
-    memberId: hexOf(raw.header?.member_id),
-    clusterId: hexOf(raw.header?.cluster_id),
-    leaderId: hexOf(raw.leader),
-    revision: numberOf(raw.header?.revision),
-    raftTerm: numberOf(raw.raftTerm),
-    raftIndex: numberOf(raw.raftIndex),
+    memberId: toHexId(raw.header?.member_id),
+    clusterId: toHexId(raw.header?.cluster_id),
+    leaderId: toHexId(raw.leader),
+    revision: parseInt64(raw.header?.revision),
+    raftTerm: parseInt64(raw.raftTerm),
+    raftIndex: parseInt64(raw.raftIndex),
     version: raw.version ?? '',
-    dbSizeBytes: numberOf(raw.dbSize),
-    dbSizeInUseBytes: numberOf(raw.dbSizeInUse),
-    dbQuotaBytes: numberOf(raw.dbSizeQuota),
+    dbSizeBytes: parseInt64(raw.dbSize),
+    dbSizeInUseBytes: parseInt64(raw.dbSizeInUse),
+    dbQuotaBytes: parseInt64(raw.dbSizeQuota),
     isLearner: raw.isLearner === true,
     errors,
     alarms: parseAlarms(errors),

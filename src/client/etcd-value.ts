@@ -4,27 +4,28 @@
  */
 
 /** An id in the format of etcdctl: hex without leading zeros. */
-export const hexOf = (id: string | undefined): string => BigInt(id ?? '0').toString(16)
+export const toHexId = (id: string | undefined): string => BigInt(id ?? '0').toString(16)
 
 /** Converts a hex id to the decimal format of the gateway. */
-export const decimalOf = (hex: string): string => BigInt(`0x${hex}`).toString()
+export const toDecimalId = (hex: string): string => BigInt(`0x${hex}`).toString()
 
 /**
  * Revisions, sizes and indexes stay far below 2^53, even after a restore that increases the
  * revision by 1,000,000,000.
  */
-export const numberOf = (text: string | number | undefined): number => Number(text ?? 0)
+export const parseInt64 = (text: string | number | undefined): number => Number(text ?? 0)
 
-export const base64Of = (value: string | Uint8Array): string =>
+export const encodeBytes = (value: string | Uint8Array): string =>
   Buffer.from(value as string).toString('base64')
 
-export const bytesOf = (base64: string | undefined): Buffer => Buffer.from(base64 ?? '', 'base64')
+export const decodeBytes = (base64: string | undefined): Buffer =>
+  Buffer.from(base64 ?? '', 'base64')
 
 /**
  * End of the range of all keys with this prefix: the prefix with its last byte below 0xff
  * incremented.
  */
-export const prefixEnd = (prefix: string | Uint8Array): Buffer => {
+export const getPrefixRangeEnd = (prefix: string | Uint8Array): Buffer => {
   const end = Buffer.from(prefix as string)
   for (let i = end.length - 1; i >= 0; i--) {
     const byte = end[i] ?? 0xff

@@ -1,8 +1,8 @@
-import { etcdErrorOf } from './etcd-error.js'
-import { encodeRangeEnd, type KeyValue, keyValueOf, type RawKeyValue } from './etcd-kv.js'
-import { base64Of, numberOf } from './etcd-value.js'
+import { parseEtcdError } from './etcd-error.js'
+import { encodeRangeEnd, type KeyValue, parseKeyValue, type RawKeyValue } from './etcd-kv.js'
+import { encodeBytes, parseInt64 } from './etcd-value.js'
 import type { HttpClient } from './http.js'
-import { linesOf } from './lines.js'
+import { streamLines } from './lines.js'
 
 export interface EtcdEvent {
   type: 'put' | 'delete'
@@ -64,7 +64,7 @@ export async function* watchKeys(
     ...(options.signal ? { signal: options.signal } : {}),
     body: {
       create_request: {
-        key: base64Of(key),
+        key: encodeBytes(key),
         ...encodeRangeEnd(key, options),
         ...(options.startRevision ? { start_revision: options.startRevision } : {}),
         ...(options.previous ? { prev_kv: true } : {}),
@@ -74,19 +74,19 @@ export async function* watchKeys(
   })
 
   const chunks = stream.chunks(options.idleMs ? { idleMs: options.idleMs } : {})
-  for await (const line of linesOf(chunks)) {
+  for await (const line of streamLines(chunks)) {
     const { result } = JSON.parse(line) as RawMessage
-    if (!result) throw etcdErrorOf(line, stream.status, http.endpoint, 'watch')
+    if (!result) throw parseEtcdError(line, stream.status, http.endpoint, 'watch')
 
     yield {
-      revision: numberOf(result.header?.revision),
+      revision: parseInt64(result.header?.revision),
       created: result.created === true,
       events: (result.events ?? []).map((event) => ({
         type: event.type === 'DELETE' ? 'delete' : 'put',
-        kv: keyValueOf(event.kv ?? {}),
-        ...(event.prev_kv ? { previous: keyValueOf(event.prev_kv) } : {}),
+        kv: parseKeyValue(event.kv ?? {}),
+        ...(event.prev_kv ? { previous: parseKeyValue(event.prev_kv) } : {}),
       })),
-      ...(result.compact_revision ? { compactRevision: numberOf(result.compact_revision) } : {}),
+      ...(result.compact_revision ? { compactRevision: parseInt64(result.compact_revision) } : {}),
       ...(result.cancel_reason ? { cancelReason: result.cancel_reason } : {}),
     }
 

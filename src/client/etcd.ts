@@ -1,28 +1,28 @@
 import { fallBackTo } from '../base/trace.js'
 import type { EtcdMemberFacts } from '../model/observed.js'
-import { etcdErrorOf } from './etcd-error.js'
+import { parseEtcdError } from './etcd-error.js'
 import {
   type Compare,
-  compareBody,
+  encodeCompare,
+  encodeRangeRequest,
+  encodeTxnOperation,
   type KeyValue,
-  keyValueOf,
   type Operation,
-  operationBody,
+  parseKeyValue,
   type RangeOptions,
   type RawKeyValue,
-  rangeBody,
 } from './etcd-kv.js'
 import { type SnapshotOptions, type SnapshotResult, saveSnapshot } from './etcd-snapshot.js'
 import {
   type EtcdAlarm,
+  type EtcdResponseHeader,
   type EtcdStatus,
-  type Header,
-  memberOf,
+  parseEtcdMember,
+  parseEtcdStatus,
   type RawMember,
   type RawStatus,
-  statusOf,
 } from './etcd-status.js'
-import { base64Of, decimalOf, hexOf, numberOf } from './etcd-value.js'
+import { encodeBytes, parseInt64, toDecimalId, toHexId } from './etcd-value.js'
 import { type EtcdWatchMessage, type EtcdWatchOptions, watchKeys } from './etcd-watch.js'
 import { type CallOptions, HttpClient } from './http.js'
 import type { Dial, TlsIdentity } from './transport.js'
@@ -87,7 +87,7 @@ export class EtcdClient {
     })
 
     const text = response.body.toString('utf8')
-    if (response.status !== 200) throw etcdErrorOf(text, response.status, this.endpoint, path)
+    if (response.status !== 200) throw parseEtcdError(text, response.status, this.endpoint, path)
 
     return JSON.parse(text) as T
   }
@@ -102,7 +102,7 @@ export class EtcdClient {
 
   /** Works without quorum: only this member responds. */
   async status(options?: CallOptions): Promise<EtcdStatus> {
-    const status = statusOf(await this.#read<RawStatus>('maintenance/status', {}, options))
+    const status = parseEtcdStatus(await this.#read<RawStatus>('maintenance/status', {}, options))
     return status.version.startsWith('3.5.')
       ? { ...status, dbQuotaBytes: await this.#readQuotaFromMetrics(options) }
       : status
@@ -139,7 +139,7 @@ export class EtcdClient {
       callOptions,
     )
 
-    return (raw.members ?? []).map(memberOf)
+    return (raw.members ?? []).map(parseEtcdMember)
   }
 
   /**
@@ -153,7 +153,7 @@ export class EtcdClient {
     )
 
     return (raw.alarms ?? []).map((alarm) => ({
-      memberId: hexOf(alarm.memberID),
+      memberId: toHexId(alarm.memberID),
       alarm: alarm.alarm ?? 'NONE',
     }))
   }
@@ -162,7 +162,7 @@ export class EtcdClient {
   async alarmDisarm(alarm: EtcdAlarm, options?: CallOptions): Promise<void> {
     await this.#write(
       'maintenance/alarm',
-      { action: 'DEACTIVATE', memberID: decimalOf(alarm.memberId), alarm: alarm.alarm },
+      { action: 'DEACTIVATE', memberID: toDecimalId(alarm.memberId), alarm: alarm.alarm },
       options,
     )
   }
@@ -183,8 +183,8 @@ export class EtcdClient {
 
     return {
       hash: (raw.hash ?? 0).toString(16),
-      hashRevision: numberOf(raw.hash_revision) || revision,
-      compactRevision: numberOf(raw.compact_revision),
+      hashRevision: parseInt64(raw.hash_revision) || revision,
+      compactRevision: parseInt64(raw.compact_revision),
     }
   }
 
@@ -202,15 +202,18 @@ export class EtcdClient {
       options,
     )
 
-    return { member: memberOf(raw.member ?? {}), members: (raw.members ?? []).map(memberOf) }
+    return {
+      member: parseEtcdMember(raw.member ?? {}),
+      members: (raw.members ?? []).map(parseEtcdMember),
+    }
   }
 
   async memberRemove(id: string, options?: CallOptions): Promise<void> {
-    await this.#write('cluster/member/remove', { ID: decimalOf(id) }, options)
+    await this.#write('cluster/member/remove', { ID: toDecimalId(id) }, options)
   }
 
   async memberPromote(id: string, options?: CallOptions): Promise<void> {
-    await this.#write('cluster/member/promote', { ID: decimalOf(id) }, options)
+    await this.#write('cluster/member/promote', { ID: toDecimalId(id) }, options)
   }
 
   async memberUpdate(
@@ -218,12 +221,12 @@ export class EtcdClient {
     peerUrls: readonly string[],
     options?: CallOptions,
   ): Promise<void> {
-    await this.#write('cluster/member/update', { ID: decimalOf(id), peerURLs: peerUrls }, options)
+    await this.#write('cluster/member/update', { ID: toDecimalId(id), peerURLs: peerUrls }, options)
   }
 
   /** Only the leader accepts this call. Other members return FAILED_PRECONDITION "not leader". */
   async moveLeader(toId: string, options?: CallOptions): Promise<void> {
-    await this.#write('maintenance/transfer-leadership', { targetID: decimalOf(toId) }, options)
+    await this.#write('maintenance/transfer-leadership', { targetID: toDecimalId(toId) }, options)
   }
 
   /** This member serves no requests meanwhile. Default deadline 60,000. */
@@ -252,16 +255,16 @@ export class EtcdClient {
     options: RangeOptions & CallOptions = {},
   ): Promise<{ revision: number; kvs: KeyValue[]; count: number; more: boolean }> {
     const raw = await this.#read<{
-      header?: Header
+      header?: EtcdResponseHeader
       kvs?: RawKeyValue[]
       count?: string
       more?: boolean
-    }>('kv/range', rangeBody(key, options), pickCallOptions(options))
+    }>('kv/range', encodeRangeRequest(key, options), pickCallOptions(options))
 
     return {
-      revision: numberOf(raw.header?.revision),
-      kvs: (raw.kvs ?? []).map(keyValueOf),
-      count: numberOf(raw.count),
+      revision: parseInt64(raw.header?.revision),
+      kvs: (raw.kvs ?? []).map(parseKeyValue),
+      count: parseInt64(raw.count),
       more: raw.more === true,
     }
   }
@@ -271,13 +274,13 @@ export class EtcdClient {
     value: string | Uint8Array,
     options?: CallOptions,
   ): Promise<{ revision: number }> {
-    const raw = await this.#write<{ header?: Header }>(
+    const raw = await this.#write<{ header?: EtcdResponseHeader }>(
       'kv/put',
-      { key: base64Of(key), value: base64Of(value) },
+      { key: encodeBytes(key), value: encodeBytes(value) },
       options,
     )
 
-    return { revision: numberOf(raw.header?.revision) }
+    return { revision: parseInt64(raw.header?.revision) }
   }
 
   /**
@@ -293,24 +296,24 @@ export class EtcdClient {
     options?: CallOptions,
   ): Promise<{ succeeded: boolean; revision: number; ranges: KeyValue[][] }> {
     const raw = await this.#write<{
-      header?: Header
+      header?: EtcdResponseHeader
       succeeded?: boolean
       responses?: { response_range?: { kvs?: RawKeyValue[] } }[]
     }>(
       'kv/txn',
       {
-        compare: txn.compare.map(compareBody),
-        success: txn.success.map(operationBody),
-        failure: (txn.failure ?? []).map(operationBody),
+        compare: txn.compare.map(encodeCompare),
+        success: txn.success.map(encodeTxnOperation),
+        failure: (txn.failure ?? []).map(encodeTxnOperation),
       },
       options,
     )
 
     return {
       succeeded: raw.succeeded === true,
-      revision: numberOf(raw.header?.revision),
+      revision: parseInt64(raw.header?.revision),
       ranges: (raw.responses ?? []).flatMap((response) =>
-        response.response_range ? [(response.response_range.kvs ?? []).map(keyValueOf)] : [],
+        response.response_range ? [(response.response_range.kvs ?? []).map(parseKeyValue)] : [],
       ),
     }
   }

@@ -1,6 +1,6 @@
 import { connect, type IncomingHttpHeaders } from 'node:http2'
 import type { Socket } from 'node:net'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { fallBackTo } from '../base/trace.js'
 import { type CallState, type Endpoint, EndpointAgent } from './connection.js'
 import { EtcdError } from './etcd-error.js'
@@ -26,7 +26,7 @@ export interface StreamOptions {
  * the response as they arrive. etcd's JSON gateway is several times slower for large responses.
  * Throws EtcdError, TransportError, or the reason of the signal.
  */
-export async function* grpcStream(
+export async function* streamGrpc(
   target: Endpoint,
   method: string,
   options: StreamOptions,

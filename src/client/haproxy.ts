@@ -60,7 +60,7 @@ const isServerRow = (row: Record<string, string>): boolean => {
 }
 
 /** Servers of all backends, without haproxy's summary rows. */
-export const backendsOf = (csv: string): BackendFacts[] =>
+export const parseHaproxyBackends = (csv: string): BackendFacts[] =>
   parseStat(csv)
     .filter(isServerRow)
     .map((row) => ({
@@ -71,7 +71,7 @@ export const backendsOf = (csv: string): BackendFacts[] =>
     }))
 
 /** Counters of haproxy, as CSV for `parseStat`. Empty if haproxy does not respond. */
-export const haproxyStat = async (machine: Machine, timeoutMs: number): Promise<string> => {
+export const readHaproxyStat = async (machine: Machine, timeoutMs: number): Promise<string> => {
   const script = `printf 'show stat\\n' | socat -t 2 - UNIX-CONNECT:${adminSocket}`
   return (await machine.sh(script, { timeoutMs, allowFailure: true })).stdout
 }

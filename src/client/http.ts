@@ -1,6 +1,6 @@
 import { type IncomingHttpHeaders, type IncomingMessage, request as startRequest } from 'node:http'
 import type { PeerCertificate } from 'node:tls'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { discardError } from '../base/trace.js'
 import { type CallState, type Endpoint, EndpointAgent } from './connection.js'
 import { traceRequest } from './trace-request.js'

@@ -19,7 +19,7 @@ const getNamedEntry = (
  * Parses a kubeconfig and returns a context, by default the current one, with its cluster and user.
  * The message of a syntax error does not quote the kubeconfig.
  */
-export const contextIn = (
+export const parseKubeconfigContext = (
   text: string,
   name?: string,
 ): Record<'context' | 'cluster' | 'user', KubeconfigFields> => {
@@ -42,7 +42,7 @@ export const contextIn = (
  * A PEM field such as `client-key`: its inline text, or the path of its file as the kubeconfig has
  * it.
  */
-export const pemField = (
+export const getPemField = (
   fields: KubeconfigFields,
   name: string,
 ): { text?: string; path?: string } => {
@@ -56,7 +56,7 @@ export const pemField = (
 }
 
 /** The host and port of an http:// or https:// URL, or of HOST:PORT. */
-export const hostAndPort = (
+export const parseHostAndPort = (
   server: unknown,
   defaultPort?: number,
 ): { host: string; port: number } | undefined => {
@@ -74,9 +74,13 @@ export const hostAndPort = (
 }
 
 /** The server of the current context. Undefined if the text is not a usable kubeconfig. */
-export const serverIn = (text: string | undefined): { host: string; port: number } | undefined => {
+export const findKubeconfigServer = (
+  text: string | undefined,
+): { host: string; port: number } | undefined => {
   try {
-    return text?.includes('clusters') ? hostAndPort(contextIn(text).cluster.server) : undefined
+    return text?.includes('clusters')
+      ? parseHostAndPort(parseKubeconfigContext(text).cluster.server)
+      : undefined
   } catch (error) {
     discardError(error)
     return undefined

@@ -33,14 +33,14 @@ export const isTransient = (error: unknown, ...statuses: number[]): boolean =>
  * Omits the middle of a long text: the API server names a field, quotes its whole value, and gives
  * the cause last.
  */
-export const clip = (text: string, maxLength = 600): string =>
+export const truncateMiddle = (text: string, maxLength = 600): string =>
   text.length > maxLength ? `${text.slice(0, maxLength - 200)}…${text.slice(-200)}` : text
 
 /**
  * Parses the Status object of an error. Responses of proxies and of a starting server are plain
  * text.
  */
-export const apiErrorOf = (
+export const parseApiError = (
   status: number,
   body: string,
   endpoint: string,
@@ -57,7 +57,7 @@ export const apiErrorOf = (
       return new ApiError(
         statusObject.code ?? status,
         statusObject.reason ?? 'Unknown',
-        clip(statusObject.message ?? ''),
+        truncateMiddle(statusObject.message ?? ''),
         endpoint,
         operation,
       )
@@ -67,19 +67,29 @@ export const apiErrorOf = (
     discardError(error)
   }
 
-  return new ApiError(status, 'Unknown', clip(body.trim()), endpoint, operation)
+  return new ApiError(status, 'Unknown', truncateMiddle(body.trim()), endpoint, operation)
 }
 
-export const jsonOf = <T>(response: HttpResponse, endpoint: string, operation: string): T => {
+export const parseJsonResponse = <T>(
+  response: HttpResponse,
+  endpoint: string,
+  operation: string,
+): T => {
   const text = response.body.toString('utf8')
   if (response.status < 200 || response.status > 299) {
-    throw apiErrorOf(response.status, text, endpoint, operation)
+    throw parseApiError(response.status, text, endpoint, operation)
   }
 
   try {
     return JSON.parse(text) as T
   } catch (error) {
     discardError(error)
-    throw new ApiError(response.status, 'Unknown', `not JSON: ${clip(text)}`, endpoint, operation)
+    throw new ApiError(
+      response.status,
+      'Unknown',
+      `not JSON: ${truncateMiddle(text)}`,
+      endpoint,
+      operation,
+    )
   }
 }

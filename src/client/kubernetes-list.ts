@@ -1,6 +1,6 @@
 import { discardError } from '../base/trace.js'
 import type { CallOptions, HttpClient } from './http.js'
-import { ApiError, jsonOf } from './kubernetes-error.js'
+import { ApiError, parseJsonResponse } from './kubernetes-error.js'
 import type { KubernetesList } from './kubernetes-object.js'
 
 /**
@@ -62,7 +62,7 @@ const readPage = async <T>(
     whileReceiving: true,
   })
 
-  const page = jsonOf<KubernetesList<T>>(response, http.endpoint, `GET ${collection}`)
+  const page = parseJsonResponse<KubernetesList<T>>(response, http.endpoint, `GET ${collection}`)
   // An empty list of metadata has `items: null`.
   return { ...page, items: page.items ?? [] }
 }

@@ -14,26 +14,28 @@ export interface KubernetesObject {
   [field: string]: unknown
 }
 
-export const nameOf = ({ kind, metadata: { name, namespace } }: KubernetesObject): string =>
-  `${kind} ${namespace === undefined ? '' : `${namespace}/`}${name}`
+export const formatObjectName = ({
+  kind,
+  metadata: { name, namespace },
+}: KubernetesObject): string => `${kind} ${namespace === undefined ? '' : `${namespace}/`}${name}`
 
 /** Empty for the core group. */
-export const groupOf = ({ apiVersion }: KubernetesObject): string =>
+export const getApiGroup = ({ apiVersion }: KubernetesObject): string =>
   apiVersion.replace(/\/?[^/]*$/, '')
 
 /**
  * The kind as kubectl accepts it, such as `Job` or `Job.batch.volcano.sh`. Only Kubernetes has
  * groups without a dot, and their kinds are unique.
  */
-export const fullKindOf = (object: KubernetesObject): string =>
-  groupOf(object).includes('.') ? `${object.kind}.${groupOf(object)}` : object.kind
+export const getQualifiedKind = (object: KubernetesObject): string =>
+  getApiGroup(object).includes('.') ? `${object.kind}.${getApiGroup(object)}` : object.kind
 
 /**
  * Identifies an object. Unlike `formatObjectName`, it distinguishes kinds with the same name in
  * different API groups.
  */
-export const keyOf = (object: KubernetesObject): string =>
-  nameOf({ ...object, kind: fullKindOf(object) })
+export const getObjectKey = (object: KubernetesObject): string =>
+  formatObjectName({ ...object, kind: getQualifiedKind(object) })
 
 /** Whether the Ready condition of a node or pod is true. */
 export const isReady = ({
@@ -95,24 +97,24 @@ const knownResources: Readonly<Record<string, Resource>> = Object.fromEntries(
   ]),
 )
 
-export const knownResource = (apiVersion: string, kind: string): Resource | undefined =>
+export const findKnownResource = (apiVersion: string, kind: string): Resource | undefined =>
   knownResources[`${apiVersion}/${kind}`]
 
-export const groupPath = (apiVersion: string): string =>
+export const getApiGroupPath = (apiVersion: string): string =>
   apiVersion.includes('/') ? `/apis/${apiVersion}` : `/api/${apiVersion}`
 
 /** Path of a kind's collection. Namespaced objects without a namespace are in `default`. */
-export const collectionPath = (
+export const getCollectionPath = (
   apiVersion: string,
   resource: Resource,
   namespace?: string,
 ): string =>
   resource.namespaced
-    ? `${groupPath(apiVersion)}/namespaces/${encodeURIComponent(namespace ?? 'default')}/${resource.plural}`
-    : `${groupPath(apiVersion)}/${resource.plural}`
+    ? `${getApiGroupPath(apiVersion)}/namespaces/${encodeURIComponent(namespace ?? 'default')}/${resource.plural}`
+    : `${getApiGroupPath(apiVersion)}/${resource.plural}`
 
 export type { Resource }
 
 /** Kubernetes deletes such a Secret if its service account does not exist yet. */
-export const isAccountToken = ({ kind, type }: KubernetesObject): boolean =>
+export const isServiceAccountToken = ({ kind, type }: KubernetesObject): boolean =>
   kind === 'Secret' && type === 'kubernetes.io/service-account-token'

@@ -2,20 +2,20 @@ import { gunzipSync, gzipSync } from 'node:zlib'
 import { discardError } from '../base/trace.js'
 import type { CallOptions } from './http.js'
 import type { KubernetesClient } from './kubernetes.js'
-import { type KubernetesObject, keyOf } from './kubernetes-object.js'
+import { getObjectKey, type KubernetesObject } from './kubernetes-object.js'
 
 /**
  * The Secret with the objects that one step last declared. It is a Secret because the flags of a
  * component can contain a password.
  */
-export interface RecordPlace {
+export interface RecordLocation {
   namespace: string
   name: string
 }
 
-/** `objects` are the results of `asRecorded`. */
-export const recordObject = (
-  { namespace, name }: RecordPlace,
+/** `objects` are the results of `toRecordedObject`. */
+export const buildRecordSecret = (
+  { namespace, name }: RecordLocation,
   objects: readonly KubernetesObject[],
 ): KubernetesObject => ({
   apiVersion: 'v1',
@@ -31,7 +31,7 @@ export const recordObject = (
  */
 export const readRecord = async (
   client: Pick<KubernetesClient, 'find'>,
-  { namespace, name }: RecordPlace,
+  { namespace, name }: RecordLocation,
   callOptions?: CallOptions,
 ): Promise<Map<string, KubernetesObject>> => {
   const secret = await client.find<{ data?: { objects?: string } }>(
@@ -42,7 +42,7 @@ export const readRecord = async (
   try {
     const compressed = Buffer.from(secret?.data?.objects ?? '', 'base64')
     const objects: KubernetesObject[] = JSON.parse(gunzipSync(compressed).toString())
-    return new Map(objects.map((object) => [keyOf(object), object]))
+    return new Map(objects.map((object) => [getObjectKey(object), object]))
   } catch (error) {
     discardError(error)
     return new Map()

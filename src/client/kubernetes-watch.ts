@@ -1,7 +1,7 @@
 import type { HttpClient } from './http.js'
-import { ApiError, apiErrorOf } from './kubernetes-error.js'
+import { ApiError, parseApiError } from './kubernetes-error.js'
 import type { KubernetesObject, WatchEvent } from './kubernetes-object.js'
-import { linesOf } from './lines.js'
+import { streamLines } from './lines.js'
 
 export interface WatchOptions {
   /** Start after this version. Absent = now, and the existing objects come first. */
@@ -45,11 +45,11 @@ export async function* watchObjects<T = KubernetesObject>(
     ...(options.signal ? { signal: options.signal } : {}),
   })
 
-  const lines = linesOf(stream.chunks(options.idleMs ? { idleMs: options.idleMs } : {}))
+  const lines = streamLines(stream.chunks(options.idleMs ? { idleMs: options.idleMs } : {}))
   if (stream.status !== 200) {
     let text = ''
     for await (const line of lines) text += line
-    throw apiErrorOf(stream.status, text, http.endpoint, `watch ${path}`)
+    throw parseApiError(stream.status, text, http.endpoint, `watch ${path}`)
   }
 
   for await (const line of lines) {

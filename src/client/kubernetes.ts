@@ -1,14 +1,14 @@
 import type { PeerCertificate } from 'node:tls'
 import { discardError, fallBackTo } from '../base/trace.js'
 import { type CallOptions, HttpClient, type HttpResponse } from './http.js'
-import { ApiError, apiErrorOf, jsonOf } from './kubernetes-error.js'
+import { ApiError, parseApiError, parseJsonResponse } from './kubernetes-error.js'
 import { type ListOptions, listObjects } from './kubernetes-list.js'
 import {
-  collectionPath,
-  groupPath,
+  findKnownResource,
+  getApiGroupPath,
+  getCollectionPath,
   type KubernetesList,
   type KubernetesObject,
-  knownResource,
   type Resource,
   type WatchEvent,
 } from './kubernetes-object.js'
@@ -107,7 +107,7 @@ export class KubernetesClient {
     options: CallOptions & { body?: unknown; headers?: Record<string, string> } = {},
   ): Promise<T> {
     const response = await this.raw(method, path, options)
-    return jsonOf<T>(response, this.endpoint, `${method} ${path.split('?')[0]}`)
+    return parseJsonResponse<T>(response, this.endpoint, `${method} ${path.split('?')[0]}`)
   }
 
   get<T = KubernetesObject>(path: string, options?: CallOptions): Promise<T> {
@@ -201,7 +201,7 @@ export class KubernetesClient {
 
     if (response.status === 404) return false
     if (response.status > 299) {
-      throw apiErrorOf(
+      throw parseApiError(
         response.status,
         response.body.toString('utf8'),
         this.endpoint,
@@ -286,8 +286,8 @@ export class KubernetesClient {
 
   async #getCollectionPath(object: KubernetesObject, options?: CallOptions): Promise<string> {
     const resource =
-      knownResource(object.apiVersion, object.kind) ?? (await this.#discover(object, options))
-    return collectionPath(object.apiVersion, resource, object.metadata.namespace)
+      findKnownResource(object.apiVersion, object.kind) ?? (await this.#discover(object, options))
+    return getCollectionPath(object.apiVersion, resource, object.metadata.namespace)
   }
 
   async #discover(
@@ -300,7 +300,7 @@ export class KubernetesClient {
 
     const response = await this.get<{
       resources: { name: string; kind: string; namespaced: boolean }[]
-    }>(groupPath(apiVersion), options)
+    }>(getApiGroupPath(apiVersion), options)
     const match = response.resources.find(
       (candidate) => candidate.kind === kind && !candidate.name.includes('/'),
     )

@@ -4,7 +4,7 @@ const newline = 0x0a
  * Splits a stream of bytes into lines without line ends. Also returns an unfinished last line.
  * Throws if a line is longer than `maxBytes`.
  */
-export async function* linesOf(
+export async function* streamLines(
   chunks: AsyncIterable<Buffer>,
   maxBytes = 64 * 1024 * 1024,
 ): AsyncGenerator<string> {

@@ -1,7 +1,7 @@
 import { request } from 'node:http'
 import { BlockList, isIP } from 'node:net'
 import type { Duplex } from 'node:stream'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { type CallState, EndpointAgent } from './connection.js'
 import type { Dial } from './transport.js'
 
@@ -33,7 +33,7 @@ const matchesNoProxyEntry = (entry: string, { protocol, hostname, port }: URL): 
  * The proxy that HTTPS_PROXY or HTTP_PROXY names for an address, unless NO_PROXY covers it. As in
  * curl, the lower-case variables win.
  */
-export const proxyInEnvironment = (url: URL, env: NodeJS.ProcessEnv): URL | undefined => {
+export const findProxyInEnvironment = (url: URL, env: NodeJS.ProcessEnv): URL | undefined => {
   const variable = url.protocol === 'https:' ? 'HTTPS_PROXY' : 'HTTP_PROXY'
   const proxy = env[variable.toLowerCase()] || env[variable]
   const exceptions = (env.no_proxy || env.NO_PROXY || '').toLowerCase().split(/[\s,]+/)
@@ -54,14 +54,14 @@ export const proxyInEnvironment = (url: URL, env: NodeJS.ProcessEnv): URL | unde
  * The proxy for `dialThroughProxy`. Proxies commonly allow CONNECT only for TLS, so an http://
  * address has none.
  */
-export const proxyFor = (url: URL, env: NodeJS.ProcessEnv): URL | undefined =>
-  url.protocol === 'https:' ? proxyInEnvironment(url, env) : undefined
+export const findConnectProxy = (url: URL, env: NodeJS.ProcessEnv): URL | undefined =>
+  url.protocol === 'https:' ? findProxyInEnvironment(url, env) : undefined
 
 /**
  * Connects through a proxy with CONNECT (RFC 9110, section 9.3.6). `caBundle` verifies the
  * certificate of an https:// proxy.
  */
-export const dialThrough =
+export const dialThroughProxy =
   (proxy: URL, dial: Dial, caBundle: string): Dial =>
   (host, port, { timeoutMs, signal = new AbortController().signal }) =>
     new Promise<Duplex>((resolve, reject) => {

@@ -2,9 +2,9 @@ import { readFile, stat } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { rootCertificates } from 'node:tls'
-import { sectionIn } from '../base/ini.js'
+import { parseIniSection } from '../base/ini.js'
 import { fallBackTo } from '../base/trace.js'
-import { proxyFor } from './proxy.js'
+import { findConnectProxy } from './proxy.js'
 
 /** Address and credentials of an S3 server. */
 export interface S3Access {
@@ -22,7 +22,7 @@ export interface S3Access {
 }
 
 /** The endpoint and region in the settings of an AWS profile. Defaults to Amazon S3. */
-export const serverIn = ({
+export const getS3Server = ({
   region = 'us-east-1',
   endpoint_url,
 }: Record<string, string>): Pick<S3Access, 'endpoint' | 'region'> => ({
@@ -53,8 +53,8 @@ export const findS3Access = async (env: NodeJS.ProcessEnv = process.env): Promis
   const hasEnvCredentials = Boolean(env.AWS_ACCESS_KEY_ID && env.AWS_SECRET_ACCESS_KEY)
   const configFile = env.AWS_CONFIG_FILE || join(homedir(), '.aws', 'config')
   const settings = {
-    ...sectionIn(await readOrEmpty(configFile), profile),
-    ...(hasEnvCredentials ? {} : sectionIn(await readSecretFile(credentialsFile), profile)),
+    ...parseIniSection(await readOrEmpty(configFile), profile),
+    ...(hasEnvCredentials ? {} : parseIniSection(await readSecretFile(credentialsFile), profile)),
   }
 
   const accessKeyId = hasEnvCredentials ? env.AWS_ACCESS_KEY_ID : settings.aws_access_key_id
@@ -70,7 +70,7 @@ export const findS3Access = async (env: NodeJS.ProcessEnv = process.env): Promis
 
   const region = env.AWS_REGION || env.AWS_DEFAULT_REGION
   const address = env.AWS_ENDPOINT_URL_S3 || env.AWS_ENDPOINT_URL
-  const server = serverIn({
+  const server = getS3Server({
     ...settings,
     ...(region ? { region } : {}),
     ...(address ? { endpoint_url: address } : {}),
@@ -82,7 +82,7 @@ export const findS3Access = async (env: NodeJS.ProcessEnv = process.env): Promis
   }
 
   const caBundlePath = env.AWS_CA_BUNDLE || settings.ca_bundle
-  const proxy = proxyFor(new URL(endpoint), env)
+  const proxy = findConnectProxy(new URL(endpoint), env)
 
   return {
     ...server,

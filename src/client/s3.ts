@@ -5,7 +5,7 @@ import { AwsV4Signer } from 'aws4fetch'
 import { sha256 } from '../base/sha256.js'
 import { discardError, fallBackTo } from '../base/trace.js'
 import { HttpClient } from './http.js'
-import { dialThrough } from './proxy.js'
+import { dialThroughProxy } from './proxy.js'
 import type { S3Access } from './s3-access.js'
 import { type Dial, TransportError } from './transport.js'
 
@@ -101,7 +101,7 @@ export class S3Client {
     const tls = isTls
       ? { tls: { ca: access.authorities }, ...(isIP(host) ? {} : { serverName: host }) }
       : {}
-    const connect = access.proxy ? dialThrough(access.proxy, dial, access.authorities) : dial
+    const connect = access.proxy ? dialThroughProxy(access.proxy, dial, access.authorities) : dial
     this.#http = new HttpClient(
       { host, port: Number(port) || (isTls ? 443 : 80), dial: connect, ...tls },
       callDeadlineMs,

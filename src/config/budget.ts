@@ -12,8 +12,14 @@ import {
   workers,
 } from '../model/cluster.js'
 import { hasCoredns } from '../model/node.js'
-import { proxyIn } from '../model/proxy.js'
-import { nothing, type Span, slowestOf, span, unbounded } from '../model/span.js'
+import {
+  combineParallel,
+  noOutage,
+  type OutageSpan,
+  span,
+  unboundedOutage,
+} from '../model/outage-span.js'
+import { getProxyKind } from '../model/proxy.js'
 import type { Timing } from '../model/timing.js'
 import { getVipManager } from '../virtual-ip/managers.js'
 import {
@@ -21,13 +27,13 @@ import {
   apiServerRestartMs,
   backendDetectMs,
   backendRefusedMs,
-  carrierLostMs,
-  keptConnectionMs,
+  hostNodeLostMs,
   kubernetesServiceMs,
-  lacksChecks,
-  unansweredMs,
+  openConnectionMs,
+  proxyHasNoHealthChecks,
+  unresponsiveServerMs,
   usedTooEarlyMs,
-  withoutStoreMs,
+  withoutEtcdMs,
 } from './outage/api-server.js'
 import {
   controllersTakeoverMs,
@@ -35,17 +41,17 @@ import {
   leaseTakeoverMs,
   nodeNotReadyMs,
   podReplacementMs,
-} from './outage/cluster-parts.js'
-import { addressMoveMs, proxyKilledMs } from './outage/entry.js'
-import { etcdClientMs, etcdElectionMs, hasEtcdChecks, silentLeaderMs } from './outage/etcd.js'
-import { lostWith } from './survives.js'
+} from './outage/components.js'
+import { etcdClientMs, etcdElectionMs, hasEtcdChecks, unresponsiveLeaderMs } from './outage/etcd.js'
+import { addressMoveMs, proxyKilledMs } from './outage/virtual-ip.js'
+import { listLostFunctions } from './survives.js'
 import { getTiming } from './timing.js'
 
 /**
  * Effect of one kind of failure on users. The predicted outage is `lowMs` to `highMs`: both 0 = no
  * effect, Infinity = until repaired.
  */
-export interface OutageBudget extends Span {
+export interface OutageBudget extends OutageSpan {
   failure: string
 }
 
@@ -59,37 +65,37 @@ interface OutageContext {
 const noOtherServer = 'there is no other API server'
 
 /** One API server stops responding while the kernel of its machine still runs. */
-const predictFrozenServer = ({ cluster, timing, servers }: OutageContext): Span => {
-  if (servers < 2) return unbounded(noOtherServer)
+const predictFrozenServer = ({ cluster, timing, servers }: OutageContext): OutageSpan => {
+  if (servers < 2) return unboundedOutage(noOtherServer)
   if (cluster.balancer === 'external') return externalBalancerOutage
-  return unansweredMs(cluster, backendDetectMs(timing))
+  return unresponsiveServerMs(cluster, backendDetectMs(timing))
 }
 
 /**
  * The etcd member beside an API server exited. The server would accept requests and not respond, so
  * its machine rejects connections.
  */
-const predictServerWithoutMember = (context: OutageContext): Span => {
+const predictServerWithoutMember = (context: OutageContext): OutageSpan => {
   const { cluster, timing, servers } = context
-  if (servers < 2) return unbounded(noOtherServer)
+  if (servers < 2) return unboundedOutage(noOtherServer)
   if (cluster.balancer === 'external') return externalBalancerOutage
   if (timing.etcd.silentMs > 0) return apiGateMs(timing)
 
   const frozen = predictFrozenServer(context)
-  return Number.isFinite(frozen.highMs) ? withoutStoreMs(timing) : frozen
+  return Number.isFinite(frozen.highMs) ? withoutEtcdMs(timing) : frozen
 }
 
-const predictKilledServer = ({ cluster, timing, servers }: OutageContext): Span => {
+const predictKilledServer = ({ cluster, timing, servers }: OutageContext): OutageSpan => {
   if (servers < 2) return apiServerRestartMs()
   if (cluster.balancer === 'external') return externalBalancerOutage
-  return lacksChecks(cluster) ? usedTooEarlyMs() : backendRefusedMs(timing)
+  return proxyHasNoHealthChecks(cluster) ? usedTooEarlyMs() : backendRefusedMs(timing)
 }
 
 /** The machine of one API server is off or cut off: new connections time out. */
-const predictUnreachableServer = ({ cluster, timing, servers }: OutageContext): Span => {
-  if (servers < 2) return unbounded(noOtherServer)
+const predictUnreachableServer = ({ cluster, timing, servers }: OutageContext): OutageSpan => {
+  if (servers < 2) return unboundedOutage(noOtherServer)
   if (cluster.balancer === 'external') return externalBalancerOutage
-  if (proxyIn(cluster) === 'nginx') {
+  if (getProxyKind(cluster) === 'nginx') {
     return span(0, timing.connectMs * 2, 'connect limit, then nginx tries the next server')
   }
 
@@ -97,8 +103,8 @@ const predictUnreachableServer = ({ cluster, timing, servers }: OutageContext): 
 }
 
 /** A node of the host cluster with one of the hosted API servers. */
-const predictLostHostNode = ({ cluster, timing, servers }: OutageContext): Span =>
-  servers < 2 ? unbounded(noOtherServer) : carrierLostMs(timing, cluster.hosted)
+const predictLostHostNode = ({ cluster, timing, servers }: OutageContext): OutageSpan =>
+  servers < 2 ? unboundedOutage(noOtherServer) : hostNodeLostMs(timing, cluster.hosted)
 
 /** Cloud load balancers with default settings take 10 to 30 s. */
 const externalBalancerOutage = span(0, 30_000, 'your own balancer decides')
@@ -108,7 +114,7 @@ const externalBalancerOutage = span(0, 30_000, 'your own balancer decides')
  * only member and is taken out of service. With external etcd, all API servers continue with the
  * other members.
  */
-const predictLostLeader = (context: OutageContext): Span => {
+const predictLostLeader = (context: OutageContext): OutageSpan => {
   const { cluster, timing } = context
   const memberCount = etcdMachines(cluster).length
   if (memberCount < 3) {
@@ -120,7 +126,7 @@ const predictLostLeader = (context: OutageContext): Span => {
   if (getTopology(cluster) !== 'stacked') return election
 
   const server = predictServerWithoutMember(context)
-  return slowestOf(
+  return combineParallel(
     election,
     Number.isFinite(server.highMs)
       ? server
@@ -132,29 +138,29 @@ const predictLostLeader = (context: OutageContext): Span => {
 const predictLostMachines = (
   context: OutageContext,
   lostMachines: readonly MachineSpec[],
-): Span => {
+): OutageSpan => {
   const { cluster, timing } = context
-  const [lost] = lostWith(cluster, lostMachines)
-  if (lost) return unbounded(`it takes ${lost.split(':')[0]}`)
+  const [lost] = listLostFunctions(cluster, lostMachines)
+  if (lost) return unboundedOutage(`it takes ${lost.split(':')[0]}`)
 
   const losesRole = (role: MachineSpec['roles'][number]): boolean =>
     lostMachines.some((machine) => machine.roles.includes(role))
 
-  return slowestOf(
-    nothing('the API does not use these machines'),
+  return combineParallel(
+    noOutage('the API does not use these machines'),
     ...(hasVirtualIp(cluster) && losesRole('balancer')
       ? [addressMoveMs(cluster, 'holderLost')]
       : []),
     ...(losesRole('control-plane') ? [predictUnreachableServer(context)] : []),
     ...(!cluster.etcd.external && losesRole('etcd') ? [etcdElectionMs(timing)] : []),
     ...(getTopology(cluster) === 'external-etcd' && losesRole('etcd')
-      ? [hasEtcdChecks(cluster) ? silentLeaderMs(timing) : etcdClientMs()]
+      ? [hasEtcdChecks(cluster) ? unresponsiveLeaderMs(timing) : etcdClientMs()]
       : []),
   )
 }
 
 /** Effect on pods if one machine between them and the API is lost. */
-const predictPodApiOutage = (context: OutageContext): Span => {
+const predictPodApiOutage = (context: OutageContext): OutageSpan => {
   const { cluster } = context
   if (cluster.hosted) return predictLostHostNode(context)
   if (!podsUseBalancer(cluster)) return kubernetesServiceMs()
@@ -169,7 +175,7 @@ const predictPodApiOutage = (context: OutageContext): Span => {
         }
       : context
 
-  return slowestOf(
+  return combineParallel(
     ...[...controlPlanes(cluster), ...balancers(cluster)].map((machine) =>
       predictLostMachines(podContext, [machine]),
     ),
@@ -181,7 +187,7 @@ const predictBalancerOutages = (context: OutageContext): OutageBudget[] => {
   const manager = getVipManager(cluster)
   if (!manager) return []
 
-  const proxy = proxyIn(cluster)
+  const proxy = getProxyKind(cluster)
   const colocated = cluster.machines.filter(
     (machine) => machine.roles.includes('balancer') && machine.roles.includes('control-plane'),
   )
@@ -267,7 +273,7 @@ export const predictOutages = (cluster: Cluster): OutageBudget[] => {
     ...predictEtcdOutages(context),
     ...predictZoneOutage(context),
     ...(hasSeveralServers
-      ? [{ failure: 'open connections to a lost machine', ...keptConnectionMs(timing) }]
+      ? [{ failure: 'open connections to a lost machine', ...openConnectionMs(timing) }]
       : []),
     // With a hosted control plane, the Service sends pods to the proxy on their own node.
     ...(hasSeveralServers && cluster.hosted

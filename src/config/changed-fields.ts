@@ -32,7 +32,7 @@ const toComparableSpec = (cluster: Cluster): object => {
  * Lists the fields in which two clusters differ, such as `spec.machines.w-1.zone`, and the
  * referenced files whose content differs. Values are omitted because they can be secret.
  */
-export const changedFields = (from: Cluster, to: Cluster): string[] => {
+export const listChangedFields = (from: Cluster, to: Cluster): string[] => {
   const kubernetesVersion = (to.versionByDefault ? from : to).kubernetesVersion
   const changedFiles = Object.entries(to.localFiles ?? {}).filter(
     ([path, content]) => !isDeepStrictEqual(content, from.localFiles?.[path] ?? content),

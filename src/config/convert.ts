@@ -1,14 +1,14 @@
 import { createHash } from 'node:crypto'
 import { formatAddress, parseAddress, parseCidr } from '../base/ipv4.js'
 import {
+  type BalancedApiAddress,
   type Cluster,
   type ExternalEtcd,
   type ExtraArgs,
-  type Hosted,
+  type HostedControlPlane,
   hasEtcdPod,
   type MachineSpec,
   type NetworkPlugin,
-  type RoutedEntry,
   type SshAccess,
 } from '../model/cluster.js'
 import { type Section, type Settings, sections } from '../model/settings/sections.js'
@@ -21,7 +21,7 @@ import type { Wire, WireMachine, WireSsh } from './v1alpha1.js'
  * use it, so another pair on the network may have it, and two pairs with the same id take over each
  * other's addresses (RFC 9568, 5.2.3).
  */
-export const routerIdOf = (name: string, endpoint: string): number => {
+export const deriveRouterId = (name: string, endpoint: string): number => {
   const id =
     (createHash('sha256').update(`${name}\n${endpoint}`).digest().readUInt32BE(0) % 254) + 1
   return id >= 51 ? id + 1 : id
@@ -47,11 +47,11 @@ const convertEndpoint = ({
   spec,
 }: Wire): Pick<Cluster, 'endpoint' | 'virtualRouterId'> => {
   const { address = spec.endpoint.name ?? '', port = defaults.endpointPort } = spec.endpoint
-  const virtualRouterId = spec.virtualRouterId ?? routerIdOf(name, address)
-  const also = spec.endpoint.also?.map((item): RoutedEntry => {
+  const virtualRouterId = spec.virtualRouterId ?? deriveRouterId(name, address)
+  const also = spec.endpoint.also?.map((item): BalancedApiAddress => {
     const entry = typeof item === 'string' ? { address: item } : item
     const defaultRouterId =
-      entry.address === address ? virtualRouterId : routerIdOf(name, entry.address)
+      entry.address === address ? virtualRouterId : deriveRouterId(name, entry.address)
     return {
       address: entry.address,
       port: entry.port ?? port,
@@ -87,7 +87,7 @@ const chooseBalancer = ({ spec }: Wire): Cluster['balancer'] => {
  * The /24 that contains most machines; the first one if several are equal. So one mistyped address
  * does not make all others invalid.
  */
-export const machineSubnetOf = (addresses: readonly string[]): string => {
+export const inferMachineSubnet = (addresses: readonly string[]): string => {
   const machinesPerBlock = new Map<number, number>()
   for (const address of addresses.map(parseAddress)) {
     if (address === undefined) continue
@@ -138,13 +138,13 @@ const readTextFiles = (files: readonly LocalFile[]): Record<string, string> =>
 
 const convertService = (
   service: NonNullable<NonNullable<NonNullable<Wire['spec']['controlPlane']>['hosted']>['service']>,
-): Hosted['service'] =>
+): HostedControlPlane['service'] =>
   service.type === 'LoadBalancer'
     ? { type: 'LoadBalancer', address: service.address ?? '' }
     : { type: 'NodePort', port: service.port ?? defaults.hostedNodePort }
 
 /** Settings of a hosted control plane, including the cluster in its host file. */
-export const hostedOf = (wire: Wire, host: Cluster, hostFile: string): Hosted => ({
+export const convertHosted = (wire: Wire, host: Cluster, hostFile: string): HostedControlPlane => ({
   host,
   hostFile,
   replicas: wire.spec.controlPlane?.hosted?.replicas ?? defaults.hostedReplicas,
@@ -183,7 +183,7 @@ export const convert = (wire: Wire, files: readonly LocalFile[]): Cluster => {
       machineSubnet:
         spec.network?.machineSubnet ??
         Object.values(spec.network?.zoneSubnets ?? {})[0] ??
-        machineSubnetOf(spec.machines.map((machine) => machine.address)),
+        inferMachineSubnet(spec.machines.map((machine) => machine.address)),
       dnsDomain: spec.network?.dnsDomain ?? defaults.dnsDomain,
       plugin: convertPlugin(spec.network?.plugin),
       ...pickSettings('network', spec.network),

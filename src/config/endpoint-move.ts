@@ -1,19 +1,19 @@
 import {
-  type ApiEntry,
+  type ApiAddress,
   type Cluster,
   controlPlanes,
-  entriesOf,
-  hasOnlyName,
   hasVirtualIp,
-  sameEntry,
+  isEndpointNameOnly,
+  isSameApiEndpoint,
+  listApiEndpoints,
 } from '../model/cluster.js'
 import { type Problem, problem } from '../model/problem.js'
 import { usesRouterIds } from '../virtual-ip/managers.js'
 
-const formatEndpoint = ({ address, port }: ApiEntry): string => `${address}:${port}`
+const formatEndpoint = ({ address, port }: ApiAddress): string => `${address}:${port}`
 
-const servesApiAt = (cluster: Cluster, entry: ApiEntry): boolean =>
-  entriesOf(cluster).some((candidate) => sameEntry(candidate, entry))
+const servesApiAt = (cluster: Cluster, entry: ApiAddress): boolean =>
+  listApiEndpoints(cluster).some((candidate) => isSameApiEndpoint(candidate, entry))
 
 /**
  * Whether clients need the previous address until they know the new one. Another kind of load
@@ -27,7 +27,7 @@ const mustKeepAddress = (applied: Cluster, desired: Cluster): boolean => {
 
   return (
     sameKind &&
-    !hasOnlyName(applied) &&
+    !isEndpointNameOnly(applied) &&
     !controlPlanes(applied).some(({ address }) => address === applied.endpoint.address)
   )
 }
@@ -36,7 +36,7 @@ const mustKeepAddress = (applied: Cluster, desired: Cluster): boolean => {
  * Finds changes of the endpoint that disconnect nodes or clients. Its address can only be exchanged
  * for one that already leads to the API, and must remain in `also`.
  */
-export const refusedEndpoint = (applied: Cluster, desired: Cluster): Problem[] => {
+export const validateEndpointChange = (applied: Cluster, desired: Cluster): Problem[] => {
   const [oldValue, newValue] = [formatEndpoint(applied.endpoint), formatEndpoint(desired.endpoint)]
   if (!mustKeepAddress(applied, desired)) return []
   if (applied.hosted) {
@@ -44,7 +44,7 @@ export const refusedEndpoint = (applied: Cluster, desired: Cluster): Problem[] =
       ? []
       : [problem('field-cannot-change', { field: 'spec.endpoint', was: oldValue, now: newValue })]
   }
-  if (!hasOnlyName(desired) && !servesApiAt(applied, desired.endpoint)) {
+  if (!isEndpointNameOnly(desired) && !servesApiAt(applied, desired.endpoint)) {
     const hint = `keep ${oldValue} as spec.endpoint, add ${newValue} to spec.endpoint.also, and apply the file. Then exchange the two, and apply it again`
     return [problem('endpoint-in-use', { was: oldValue, now: newValue, next: hint })]
   }
@@ -68,13 +68,13 @@ export const refusedEndpoint = (applied: Cluster, desired: Cluster): Problem[] =
  * Finds an endpoint that an unfinished change has given to nodes and pods, and that the new file
  * leaves out. The load balancers would release it while it is in use.
  */
-export const abandonedEndpoint = (
+export const findAbandonedEndpoint = (
   applied: Cluster,
   interruptedTarget: Cluster,
   desired: Cluster,
 ): Problem[] => {
   const isInUse =
-    !sameEntry(applied.endpoint, interruptedTarget.endpoint) &&
+    !isSameApiEndpoint(applied.endpoint, interruptedTarget.endpoint) &&
     servesApiAt(applied, interruptedTarget.endpoint) &&
     mustKeepAddress(interruptedTarget, desired)
   if (!isInUse || servesApiAt(desired, interruptedTarget.endpoint)) return []
@@ -89,8 +89,10 @@ export const abandonedEndpoint = (
 
 /** Balancers with different router ids do not hear each other, so each would take the address. */
 const findChangedRouterIds = (applied: Cluster, desired: Cluster): Problem[] =>
-  entriesOf(desired).flatMap(({ address, virtualRouterId: newValue }, i) => {
-    const oldValue = entriesOf(applied).find((entry) => entry.address === address)?.virtualRouterId
+  listApiEndpoints(desired).flatMap(({ address, virtualRouterId: newValue }, i) => {
+    const oldValue = listApiEndpoints(applied).find(
+      (entry) => entry.address === address,
+    )?.virtualRouterId
     const field =
       i === 0 ? 'spec.virtualRouterId' : `virtualRouterId of ${address} in spec.endpoint.also`
     return oldValue === undefined || oldValue === newValue

@@ -1,18 +1,19 @@
 import type { Cluster } from '../model/cluster.js'
 import { defaultEtcdMinor, type EtcdMinor } from '../model/settings/etcd.js'
 
-export const etcdMinorOf = ({ etcd }: Pick<Cluster, 'etcd'>): EtcdMinor =>
+export const getEtcdMinor = ({ etcd }: Pick<Cluster, 'etcd'>): EtcdMinor =>
   etcd.version ?? defaultEtcdMinor
 
 /**
  * The optional bundle part that contains this etcd minor version. Undefined for the default
  * version, which every bundle contains.
  */
-export const etcdPartOf = (minor: EtcdMinor): string | undefined =>
+export const getEtcdBundlePart = (minor: EtcdMinor): string | undefined =>
   minor === defaultEtcdMinor ? undefined : `etcd-${minor}`
 
 /** Returns 6 for `3.6` and for `v3.6.16`. */
-export const minorNumberOf = (version: string): number => Number(/^v?\d+\.(\d+)/.exec(version)?.[1])
+export const parseMinorNumber = (version: string): number =>
+  Number(/^v?\d+\.(\d+)/.exec(version)?.[1])
 
 /** By minor version, the first patch from which etcd supports an upgrade to the next one. */
-export const upgradesFrom: Readonly<Record<number, string>> = { 5: '3.5.26', 6: '3.6.11' }
+export const minEtcdPatchForUpgrade: Readonly<Record<number, string>> = { 5: '3.5.26', 6: '3.6.11' }

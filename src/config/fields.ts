@@ -103,7 +103,7 @@ const findRow = (path: string): FieldRow | undefined =>
   fieldTable().find((row) => row.path === path)
 
 /** `spec.machines[2].address` in the notation of the table: `spec.machines[].address`. */
-export const tablePath = (path: FieldPath): string =>
+export const toTablePath = (path: FieldPath): string =>
   path.reduce<string>((parent, step) => {
     if (typeof step === 'number') return `${parent}[]`
     const childPath = parent ? `${parent}.${step}` : step
@@ -111,8 +111,10 @@ export const tablePath = (path: FieldPath): string =>
   }, '')
 
 /** The row of a field, or that of its nearest ancestor. */
-export const rowAround = (path: FieldPath): FieldRow | undefined =>
-  path.length === 0 ? undefined : (findRow(tablePath(path)) ?? rowAround(path.slice(0, -1)))
+export const findNearestFieldRow = (path: FieldPath): FieldRow | undefined =>
+  path.length === 0
+    ? undefined
+    : (findRow(toTablePath(path)) ?? findNearestFieldRow(path.slice(0, -1)))
 
 /** A path without `[]` and `*`, which a shell would expand. */
-export const plainPath = (path = ''): string => path.replace(/\[\d*\]|\.\*/g, '')
+export const toPlainPath = (path = ''): string => path.replace(/\[\d*\]|\.\*/g, '')

@@ -13,12 +13,16 @@ export interface Finding {
   intendedPath?: FieldPath
 }
 
-export const wrong = (name: ProblemName, path: FieldPath, data: Problem['data'] = {}): Finding => ({
+export const errorAt = (
+  name: ProblemName,
+  path: FieldPath,
+  data: Problem['data'] = {},
+): Finding => ({
   problem: problem(name, data),
   path,
 })
 
-export const doubtful = (
+export const warningAt = (
   name: ProblemName,
   path: FieldPath,
   data: Problem['data'] = {},
@@ -28,7 +32,7 @@ export const doubtful = (
 })
 
 /** `spec.machines[2].address`, as in messages. */
-export const pathText = (path: FieldPath): string =>
+export const formatConfigPath = (path: FieldPath): string =>
   path
     .map((segment, i) => {
       if (typeof segment === 'number') return `[${segment}]`

@@ -17,7 +17,9 @@ export interface UserFile {
 }
 
 /** All files of `controlPlane.files`. */
-export const userFilesOf = ({ controlPlane }: Pick<Cluster, 'controlPlane'>): UserFile[] =>
+export const listControlPlaneUserFiles = ({
+  controlPlane,
+}: Pick<Cluster, 'controlPlane'>): UserFile[] =>
   (['apiServer', 'controllerManager', 'scheduler'] as const).flatMap((component) => {
     const { others = [], ...pathsByFlag } = controlPlane?.files?.[component] ?? {}
     const parentField = ['spec', 'controlPlane', 'files', component]

@@ -1,32 +1,36 @@
-import { describeError } from '../base/reason.js'
-import { type Resolve, resolveHere } from '../base/resolve.js'
+import { describeError } from '../base/describe-error.js'
+import { type Resolve, resolveLocally } from '../base/resolve.js'
 import type { Cluster } from '../model/cluster.js'
-import { type Finding, wrong } from './finding.js'
-import { dnsNameFault } from './rules/names.js'
-import { listed, machinePath } from './rules/rule.js'
+import { errorAt, type Finding } from './finding.js'
+import { explainInvalidDnsName } from './rules/names.js'
+import { joinNames, machinePath } from './rules/rule.js'
 import type { Wire } from './v1alpha1.js'
 
 /** The address of a host name in a cluster file, or the reason why it has none. */
-export type Found = { address: string } | { why: string }
-export type KnownHosts = (cluster: string, host: string) => Found
-export type FindHost = (cluster: string, host: string) => Promise<Found>
+export type HostLookupResult = { address: string } | { why: string }
+export type ResolvedHosts = (cluster: string, host: string) => HostLookupResult
+export type FindHost = (cluster: string, host: string) => Promise<HostLookupResult>
 
-export const noHosts: KnownHosts = () => ({ why: 'it was not resolved' })
+export const noHosts: ResolvedHosts = () => ({ why: 'it was not resolved' })
 
 /**
  * A string that begins or ends like an IP address is a mistyped address, and is not looked up in
  * DNS.
  */
 const isHostName = (text: string): boolean =>
-  !/^\d+\.\d+\.\d+\.|(^|\.)\d+$/.test(text) && dnsNameFault(text.toLowerCase()) === undefined
+  !/^\d+\.\d+\.\d+\.|(^|\.)\d+$/.test(text) &&
+  explainInvalidDnsName(text.toLowerCase()) === undefined
 
-export const findInDns = async (host: string, resolve: Resolve = resolveHere): Promise<Found> => {
+export const findInDns = async (
+  host: string,
+  resolve: Resolve = resolveLocally,
+): Promise<HostLookupResult> => {
   try {
     const addresses = await resolve(host)
     const [address] = addresses
     return address && addresses.length === 1
       ? { address }
-      : { why: `it has the addresses ${listed(addresses)}` }
+      : { why: `it has the addresses ${joinNames(addresses)}` }
   } catch (error) {
     return { why: describeError(error) }
   }
@@ -35,7 +39,7 @@ export const findInDns = async (host: string, resolve: Resolve = resolveHere): P
 /** The file with addresses in place of host names. */
 export const withAddresses = (
   wire: Wire,
-  resolvedHosts: KnownHosts,
+  resolvedHosts: ResolvedHosts,
 ): { wire: Wire; findings: Finding[] } => {
   const findings: Finding[] = []
   const machines = wire.spec.machines.map((machine, i) => {
@@ -45,7 +49,7 @@ export const withAddresses = (
     if ('address' in lookup) return { ...machine, address: lookup.address }
 
     findings.push(
-      wrong('host-name-not-resolved', machinePath(i, 'address'), {
+      errorAt('host-name-not-resolved', machinePath(i, 'address'), {
         name: machine.name,
         host: machine.address,
         why: lookup.why,
@@ -70,11 +74,11 @@ export const withHostNames = (cluster: Cluster, original: Wire): Cluster => ({
 /**
  * Runs the synchronous `load`. If it needs host names, resolves them in parallel and runs it again.
  */
-export const loadFindingHosts = async <Result>(
-  load: (resolvedHosts: KnownHosts) => Result,
+export const loadResolvingHosts = async <Result>(
+  load: (resolvedHosts: ResolvedHosts) => Result,
   find: FindHost,
 ): Promise<Result> => {
-  const responses = new Map<string, Found>()
+  const responses = new Map<string, HostLookupResult>()
   for (;;) {
     const pendingQueries = new Map<string, [cluster: string, host: string]>()
     const result = load((cluster, host) => {

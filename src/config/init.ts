@@ -1,8 +1,8 @@
 import { formatAddress } from '../base/ipv4.js'
 import { type BalancerKind, type Cluster, hasVirtualIp, type TimingName } from '../model/cluster.js'
 import { defaults } from './defaults.js'
+import { fitsDefaultCluster } from './lab-memory.js'
 import { loadCluster } from './load.js'
-import { isRoomy } from './roomy.js'
 
 export interface InitOptions {
   name: string
@@ -101,7 +101,7 @@ const formatMachineLine = (row: MachineRow): string =>
  * Writes a new cluster file as commented YAML. Machines get zones in turn, and addresses in
  * 10.99.0.0/24.
  */
-export const initText = (
+export const renderInitialClusterFile = (
   options: InitOptions,
   balancer: BalancerKind = defaults.balancer,
 ): string => {
@@ -144,7 +144,10 @@ ${rows.map(formatMachineLine).join('\n')}
 }
 
 const loadBuiltInCluster = (machines: Omit<InitOptions, 'name' | 'zones'>): Cluster => {
-  const { cluster } = loadCluster(initText({ name: 'demo', zones: 3, ...machines }), 'demo')
+  const { cluster } = loadCluster(
+    renderInitialClusterFile({ name: 'demo', zones: 3, ...machines }),
+    'demo',
+  )
   if (!cluster) throw new Error('the built-in cluster does not load')
   return cluster
 }
@@ -164,6 +167,6 @@ export const smallCluster = (): Cluster =>
  * that every command uses the same one.
  */
 export const builtInCluster = (memoryBytes?: number): Cluster => ({
-  ...(isRoomy(memoryBytes) ? defaultCluster() : smallCluster()),
+  ...(fitsDefaultCluster(memoryBytes) ? defaultCluster() : smallCluster()),
   versionByDefault: true,
 })

@@ -36,7 +36,7 @@ const shortestMs = 4 * minuteMs
  * only tests set: ten years then pass in 40 minutes. Throws RangeError if no certificate could be
  * renewed in time.
  */
-export const lifetimesOf = (seconds: string | undefined): Lifetimes => {
+export const deriveLifetimes = (seconds: string | undefined): Lifetimes => {
   const leafMs = seconds ? Number(seconds) * 1000 : yearMs
   if (!(leafMs >= shortestMs && leafMs <= yearMs)) {
     throw new RangeError(
@@ -58,4 +58,4 @@ export const lifetimesOf = (seconds: string | undefined): Lifetimes => {
   }
 }
 
-export const lifetimes = lifetimesOf(process.env.QUORATE_CERTIFICATE_LIFE)
+export const lifetimes = deriveLifetimes(process.env.QUORATE_CERTIFICATE_LIFE)

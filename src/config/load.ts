@@ -2,31 +2,31 @@ import { readFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { type Document, LineCounter, parseDocument, visit, type YAMLError } from 'yaml'
 import { discardError } from '../base/trace.js'
-import type { Cluster, Hosted } from '../model/cluster.js'
+import type { Cluster, HostedControlPlane } from '../model/cluster.js'
 import { type Position, type Problem, problem } from '../model/problem.js'
 import { type ProblemName, problemCodes } from '../model/problem-codes.js'
-import { asMeant } from './as-meant.js'
-import { convert, hostedOf } from './convert.js'
-import { type Finding, wrong } from './finding.js'
-import { withPresentValues } from './former-values.js'
+import { coerceToSchema } from './coerce.js'
+import { convert, convertHosted } from './convert.js'
+import { replaceDeprecatedValues } from './deprecated-values.js'
+import { errorAt, type Finding } from './finding.js'
 import {
   type FindHost,
   findInDns,
-  type KnownHosts,
-  loadFindingHosts,
+  loadResolvingHosts,
   noHosts,
+  type ResolvedHosts,
   withAddresses,
   withHostNames,
 } from './host-addresses.js'
 import { withAbsolutePaths } from './local-files.js'
-import { leftoverIn } from './pasted-text.js'
-import { inOrder, locator, positionAt } from './positions.js'
-import { readShape } from './shape.js'
-import { mayHoldSecret } from './typed-secrets.js'
+import { findPasteArtifact } from './pasted-text.js'
+import { createLocator, positionAt, sortByPosition } from './positions.js'
+import { mayHoldSecret } from './redact.js'
+import { validateAgainstSchema } from './schema-errors.js'
 import type { Wire } from './v1alpha1.js'
 import { validate } from './validate.js'
 
-export interface Loaded {
+export interface ClusterLoadResult {
   /** Absent if there are errors. */
   cluster?: Cluster
   /** In the order of the file. */
@@ -108,14 +108,14 @@ const listSyntaxProblems = (
  */
 const readHostCluster = (
   wire: Wire,
-  resolvedHosts: KnownHosts,
-): { hosted?: Hosted; findings: Finding[] } => {
+  resolvedHosts: ResolvedHosts,
+): { hosted?: HostedControlPlane; findings: Finding[] } => {
   const hostFile = wire.spec.controlPlane?.hosted?.cluster
   if (hostFile === undefined) return { findings: [] }
 
   const reportUnusable = (reason: string) => ({
     findings: [
-      wrong('host-cluster-file-invalid', ['spec', 'controlPlane', 'hosted', 'cluster'], {
+      errorAt('host-cluster-file-invalid', ['spec', 'controlPlane', 'hosted', 'cluster'], {
         file: hostFile,
         reason,
       }),
@@ -130,13 +130,13 @@ const readHostCluster = (
   }
 
   const { cluster, problems } = loadText(text, hostFile, true, resolvedHosts)
-  if (cluster) return { hosted: hostedOf(wire, cluster, hostFile), findings: [] }
+  if (cluster) return { hosted: convertHosted(wire, cluster, hostFile), findings: [] }
 
   const firstError = problems.find((problem) => problem.severity === 'error')
   if (firstError?.code === problemCodes['host-cluster-is-hosted']) {
     return {
       findings: [
-        wrong('host-cluster-is-hosted', ['spec', 'controlPlane', 'hosted', 'cluster'], {
+        errorAt('host-cluster-is-hosted', ['spec', 'controlPlane', 'hosted', 'cluster'], {
           file: hostFile,
         }),
       ],
@@ -158,8 +158,8 @@ export const loadLocated = (
   text: string,
   file: string,
   find: FindHost = lookUpInDns,
-): Promise<Loaded> =>
-  loadFindingHosts((resolvedHosts) => loadText(text, file, false, resolvedHosts), find)
+): Promise<ClusterLoadResult> =>
+  loadResolvingHosts((resolvedHosts) => loadText(text, file, false, resolvedHosts), find)
 
 /**
  * `asHost` is true for the host cluster of a hosted control plane, which cannot be hosted itself.
@@ -168,8 +168,8 @@ const loadText = (
   text: string,
   file: string,
   asHost: boolean,
-  resolvedHosts: KnownHosts,
-): Loaded => {
+  resolvedHosts: ResolvedHosts,
+): ClusterLoadResult => {
   const lines = new LineCounter()
   const getPosition = (offset: number) => positionAt(lines, file, offset)
   const doc = parseDocument(text, {
@@ -180,7 +180,7 @@ const loadText = (
     version: '1.2',
   })
 
-  const leftover = leftoverIn(text)
+  const leftover = findPasteArtifact(text)
   if (leftover) {
     const data = { found: leftover.found, fix: leftover.fix }
     return { problems: [problem('pasted-text', data, { at: getPosition(leftover.offset) })] }
@@ -208,14 +208,14 @@ const loadText = (
     }
   }
 
-  const locate = locator(doc, lines, file)
-  const migration = withPresentValues(asMeant(content, doc))
-  const shape = readShape(migration.content)
-  if (!shape.wire) return { problems: inOrder(shape.findings.map(locate)) }
+  const locate = createLocator(doc, lines, file)
+  const migration = replaceDeprecatedValues(coerceToSchema(content, doc))
+  const shape = validateAgainstSchema(migration.content)
+  if (!shape.wire) return { problems: sortByPosition(shape.findings.map(locate)) }
 
   const { wire: original, files } = withAbsolutePaths(shape.wire, file)
   const { wire, findings: unresolved } = withAddresses(original, resolvedHosts)
-  if (unresolved.length > 0) return { problems: inOrder(unresolved.map(locate)) }
+  if (unresolved.length > 0) return { problems: sortByPosition(unresolved.map(locate)) }
   if (asHost && wire.spec.controlPlane?.hosted) {
     return { problems: [problem('host-cluster-is-hosted', { file })] }
   }
@@ -225,7 +225,7 @@ const loadText = (
     ...withHostNames(convert(wire, files), original),
     ...(hosted ? { hosted } : {}),
   }
-  const problems = inOrder(
+  const problems = sortByPosition(
     [...migration.findings, ...hostFindings, ...validate({ cluster, wire, files })].map(locate),
   )
 
@@ -239,7 +239,7 @@ const loadText = (
  * stage are reported together: syntax, then fields, then rules across fields. `file` is used for
  * positions and to resolve relative paths. Host names are not resolved, and so are errors.
  */
-export const loadCluster = (text: string, file: string): Omit<Loaded, 'locate'> => {
+export const loadCluster = (text: string, file: string): Omit<ClusterLoadResult, 'locate'> => {
   const { locate: _, ...result } = loadText(text, file, false, noHosts)
   return result
 }
@@ -248,7 +248,10 @@ export const loadCluster = (text: string, file: string): Omit<Loaded, 'locate'> 
  * Reads a cluster file with its positions. An unreadable file is reported as a problem. Never
  * throws.
  */
-export const loadLocatedFile = async (path: string, find?: FindHost): Promise<Loaded> => {
+export const loadLocatedFile = async (
+  path: string,
+  find?: FindHost,
+): Promise<ClusterLoadResult> => {
   let bytes: Buffer
   try {
     bytes = await readFile(path)
@@ -274,7 +277,7 @@ export const loadLocatedFile = async (path: string, find?: FindHost): Promise<Lo
 export const loadClusterFile = async (
   path: string,
   find?: FindHost,
-): Promise<Omit<Loaded, 'locate'>> => {
+): Promise<Omit<ClusterLoadResult, 'locate'>> => {
   const { locate: _, ...result } = await loadLocatedFile(path, find)
   return result
 }

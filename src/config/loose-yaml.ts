@@ -50,7 +50,7 @@ export const splitDocuments = (text: string): string[] => text.split(/^(?=---\s)
  * Parses YAML as leniently as kubectl and helm do. Throws an Error that names the line, but does
  * not quote it: it can contain a secret.
  */
-export const looseDocuments = (text: string, options: SchemaOptions = {}): Document[] => {
+export const parseLooseDocuments = (text: string, options: SchemaOptions = {}): Document[] => {
   const parse = (source: string): Document[] =>
     parseAllDocuments(source, { schema: 'failsafe', uniqueKeys: false, ...options })
 

@@ -1,5 +1,5 @@
 import { type Document, type ScalarTag, visit } from 'yaml'
-import { looseDocuments } from './loose-yaml.js'
+import { parseLooseDocuments } from './loose-yaml.js'
 
 /** A Kubernetes object in a manifest, with the fields that all kinds have. */
 export interface ManifestObject {
@@ -75,7 +75,7 @@ const flattenLists = (value: unknown): unknown[] => {
 
 /** The items of each document. */
 const parseItems = (text: string): unknown[][] =>
-  looseDocuments(text, { customTags: kubectlScalars, merge: true }).map((document) => {
+  parseLooseDocuments(text, { customTags: kubectlScalars, merge: true }).map((document) => {
     mergeInOrder(document)
     const value: unknown = document.toJS({ maxAliasCount: 10_000 })
     return value === null ? [] : flattenLists(value)
@@ -85,7 +85,10 @@ const parseItems = (text: string): unknown[][] =>
  * Parses the objects in a manifest as kubectl does, including those in lists. Throws an Error with
  * the line or the number of the invalid document.
  */
-export const manifestObjects = (text: string, { mayBeEmpty = false } = {}): ManifestObject[] => {
+export const parseManifestObjects = (
+  text: string,
+  { mayBeEmpty = false } = {},
+): ManifestObject[] => {
   const objects = parseItems(text).flatMap((items, i) => {
     if (!items.every(isManifestObject)) {
       throw new Error(`document ${i + 1} has no apiVersion, kind or metadata.name`)
@@ -101,14 +104,14 @@ export const manifestObjects = (text: string, { mayBeEmpty = false } = {}): Mani
  * All objects of an add-on can be commented out. A file without any text is more likely the output
  * of a command that has failed.
  */
-export const addonObjects = (text: string): ManifestObject[] =>
-  manifestObjects(text, { mayBeEmpty: text.trim() !== '' })
+export const parseAddonObjects = (text: string): ManifestObject[] =>
+  parseManifestObjects(text, { mayBeEmpty: text.trim() !== '' })
 
 /**
  * Parses the named objects of a rendered chart and fills in the default namespace. Cluster-scoped
  * objects get it too, and the client ignores it.
  */
-export const chartObjects = (text: string, namespace: string): ManifestObject[] =>
+export const parseChartObjects = (text: string, namespace: string): ManifestObject[] =>
   parseItems(text)
     .flat()
     .filter(isManifestObject)

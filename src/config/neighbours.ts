@@ -1,8 +1,8 @@
-import { overlaps, parseAddress, parseCidr, parsePool, within } from '../base/ipv4.js'
-import { type Cluster, entriesOf, entryAddresses } from '../model/cluster.js'
+import { isInRange, parseAddress, parseCidr, parsePool, rangesOverlap } from '../base/ipv4.js'
+import { type Cluster, listApiEndpointAddresses, listApiEndpoints } from '../model/cluster.js'
 import { problemCodes } from '../model/problem-codes.js'
 import { usesRouterIds } from '../virtual-ip/managers.js'
-import { type FieldPath, type Finding, wrong } from './finding.js'
+import { errorAt, type FieldPath, type Finding } from './finding.js'
 import { machinePath } from './rules/rule.js'
 
 /** A finding about one of several clusters. */
@@ -19,7 +19,7 @@ const etcdPrefixPath: FieldPath = ['spec', 'etcd', 'external', 'prefix']
 
 const subnetsOverlap = (subnet: string, otherSubnet: string): boolean => {
   const [block, otherBlock] = [parseCidr(subnet), parseCidr(otherSubnet)]
-  return block !== undefined && otherBlock !== undefined && overlaps(block, otherBlock)
+  return block !== undefined && otherBlock !== undefined && rangesOverlap(block, otherBlock)
 }
 
 /**
@@ -38,7 +38,7 @@ const findSharedMachines = (cluster: Cluster, other: Cluster): Finding[] =>
       other: other.name,
     }
 
-    return duplicate ? [wrong('shared-machine', machinePath(i, 'address'), data)] : []
+    return duplicate ? [errorAt('shared-machine', machinePath(i, 'address'), data)] : []
   })
 
 const findPoolConflicts = (cluster: Cluster, other: Cluster): Finding[] =>
@@ -48,16 +48,19 @@ const findPoolConflicts = (cluster: Cluster, other: Cluster): Finding[] =>
     if (!range) return []
 
     const addresses: [string, string][] = [
-      ...entryAddresses(other).map((address): [string, string] => ['the endpoint', address]),
+      ...listApiEndpointAddresses(other).map((address): [string, string] => [
+        'the endpoint',
+        address,
+      ]),
       ...other.machines.map((machine): [string, string] => [machine.name, machine.address]),
     ]
     const usedAddress = addresses.find(([, address]) => {
       const ip = parseAddress(address)
-      return ip !== undefined && within(ip, range)
+      return ip !== undefined && isInRange(ip, range)
     })
 
     const reportConflict = (user: string, address: string): Finding[] => [
-      wrong('pool-holds-other-cluster-address', path, {
+      errorAt('pool-holds-other-cluster-address', path, {
         pool: text,
         what: user,
         address,
@@ -68,7 +71,7 @@ const findPoolConflicts = (cluster: Cluster, other: Cluster): Finding[] =>
 
     const overlappingPool = other.loadBalancer?.addressPool.find((pool) => {
       const otherRange = parsePool(pool)
-      return otherRange && overlaps(otherRange, range)
+      return otherRange && rangesOverlap(otherRange, range)
     })
 
     return overlappingPool === undefined ? [] : reportConflict('the pool', overlappingPool)
@@ -88,7 +91,7 @@ const findSharedService = (
 
   return [
     {
-      ...wrong('hosted-service-taken', ['spec', 'controlPlane', 'hosted', 'service'], {
+      ...errorAt('hosted-service-taken', ['spec', 'controlPlane', 'hosted', 'service'], {
         used: exposure ?? '',
         other: otherName,
         host: hosted.host.name,
@@ -105,34 +108,34 @@ const findSharedEtcdPrefix = (cluster: Cluster, other: Cluster): Finding[] => {
   if (!sharesEtcd || prefix !== (otherEtcd?.prefix ?? '/registry')) return []
 
   const data = { other: other.name, prefix, name: cluster.name }
-  return [{ ...wrong('shared-etcd-prefix', etcdPrefixPath, data), atKey: true }]
+  return [{ ...errorAt('shared-etcd-prefix', etcdPrefixPath, data), atKey: true }]
 }
 
 const findConflicts = (cluster: Cluster, other: Cluster): Finding[] => {
   const findings: Finding[] = []
   if (cluster.name === other.name) {
-    findings.push(wrong('shared-cluster-name', namePath, { name: cluster.name }))
+    findings.push(errorAt('shared-cluster-name', namePath, { name: cluster.name }))
   }
 
-  const address = entryAddresses(cluster).find((candidate) =>
-    entryAddresses(other).includes(candidate),
+  const address = listApiEndpointAddresses(cluster).find((candidate) =>
+    listApiEndpointAddresses(other).includes(candidate),
   )
   if (address && cluster.balancer !== 'external') {
-    findings.push(wrong('shared-endpoint', endpointPath, { address, other: other.name }))
+    findings.push(errorAt('shared-endpoint', endpointPath, { address, other: other.name }))
   }
 
-  const otherRouterIds = entriesOf(other).map((entry) => entry.virtualRouterId)
-  const id = entriesOf(cluster)
+  const otherRouterIds = listApiEndpoints(other).map((entry) => entry.virtualRouterId)
+  const id = listApiEndpoints(cluster)
     .map((entry) => entry.virtualRouterId)
     .find((routerId) => otherRouterIds.includes(routerId))
   if (usesRouterIds(cluster) && usesRouterIds(other) && id) {
-    findings.push(wrong('shared-router-id', routerIdPath, { id, other: other.name }))
+    findings.push(errorAt('shared-router-id', routerIdPath, { id, other: other.name }))
   }
 
   const [subnet, otherSubnet] = [cluster.network.podSubnet, other.network.podSubnet]
   if (routesPods(cluster) && routesPods(other) && subnetsOverlap(subnet, otherSubnet)) {
     findings.push(
-      wrong('shared-pod-subnet', podSubnetPath, { subnet, otherSubnet, other: other.name }),
+      errorAt('shared-pod-subnet', podSubnetPath, { subnet, otherSubnet, other: other.name }),
     )
   }
 

@@ -21,7 +21,7 @@ const timing = 'it follows from spec.timing'
 const registration = 'quorate declares the node'
 const document = 'quorate writes this version and kind'
 
-export const ownedByKubelet: readonly OwnedField[] = [
+export const ownedKubeletFields: readonly OwnedField[] = [
   { field: 'apiVersion', allowedValue: 'kubelet.config.k8s.io/v1beta1', instead: document },
   { field: 'kind', allowedValue: 'KubeletConfiguration', instead: document },
   { field: 'clusterDomain', flag: 'cluster-domain', instead: 'set spec.network.dnsDomain' },
@@ -106,7 +106,7 @@ export const ownedByKubelet: readonly OwnedField[] = [
   ...['help', 'version'].map((flag) => ({ flag, instead: 'the kubelet would exit immediately' })),
 ]
 
-export const ownedByKubeProxy: readonly OwnedField[] = [
+export const ownedKubeProxyFields: readonly OwnedField[] = [
   { field: 'apiVersion', allowedValue: 'kubeproxy.config.k8s.io/v1alpha1', instead: document },
   { field: 'kind', allowedValue: 'KubeProxyConfiguration', instead: document },
   { field: 'clusterCIDR', instead: 'set spec.network.podSubnet' },
@@ -123,14 +123,14 @@ export const ownedByKubeProxy: readonly OwnedField[] = [
  * Finds the value that a configuration sets for a field, and its path. An ancestor that is not a
  * mapping also overrides the field, and is returned instead.
  */
-export const settingAt = (
+export const findSettingAt = (
   value: unknown,
   [key, ...rest]: readonly string[],
   path: string[] = [],
 ): { path: string[]; value: unknown } | undefined => {
   if (value === undefined) return undefined
   return key !== undefined && isMapping(value)
-    ? settingAt(value[key], rest, [...path, key])
+    ? findSettingAt(value[key], rest, [...path, key])
     : { path, value }
 }
 

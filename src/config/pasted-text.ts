@@ -1,7 +1,7 @@
 import { Lexer } from 'yaml'
 
 /** What a browser, a chat or an editor has left in a text, and what to do about it. */
-export interface Leftover {
+export interface PasteArtifact {
   offset: number
   found: string
   fix: string
@@ -30,7 +30,7 @@ const characters: readonly { pattern: RegExp; name: string; fix: string }[] = [
 ]
 
 /** Comments and text in quotes may contain any character. */
-const findStrayCharacter = (text: string): Leftover | undefined => {
+const findStrayCharacter = (text: string): PasteArtifact | undefined => {
   let offset = 0
   for (const token of new Lexer().lex(text)) {
     // The lexer also yields markers that are not in the text.
@@ -58,7 +58,7 @@ const findStrayCharacter = (text: string): Leftover | undefined => {
  * Finds the first copy-and-paste artifact in a YAML text. The text looks right to its reader, so
  * the parser's own errors would not help.
  */
-export const leftoverIn = (text: string): Leftover | undefined => {
+export const findPasteArtifact = (text: string): PasteArtifact | undefined => {
   const fence = /^(```|~~~)/m.exec(text)
   if (fence) {
     return {

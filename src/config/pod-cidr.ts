@@ -16,7 +16,7 @@ const cache = new Map<string, Map<string, string>>()
  * machine subnet (10.99.0.21 -> 10.244.21.0/24). So it needs no stored state and does not depend on
  * other machines.
  */
-export const podCidrOf = ({ network }: Cluster, { address }: MachineSpec): string => {
+export const getNodePodCidr = ({ network }: Cluster, { address }: MachineSpec): string => {
   const subnets = `${network.machineSubnet} ${network.podSubnet}`
   const cidrsByAddress = cache.get(subnets) ?? new Map<string, string>()
   cache.set(subnets, cidrsByAddress)
@@ -41,11 +41,11 @@ const calculatePodCidr = (network: Cluster['network'], address: string): string 
 }
 
 /** The /64 of a node, with the same offset as its /24. Undefined without dual stack. */
-export const ipv6PodCidrOf = (cluster: Cluster, machine: MachineSpec): string | undefined => {
+export const getIpv6PodCidr = (cluster: Cluster, machine: MachineSpec): string | undefined => {
   const pods = parseIpv6Subnet(ipv6Subnets(cluster)?.podSubnet ?? '')
   return pods && `${formatIpv6(pods.first + (BigInt(podSubnetNumber(cluster, machine)) << 64n))}/64`
 }
 
 /** `spec.podCIDRs` of a node. */
-export const podCidrsOf = (cluster: Cluster, machine: MachineSpec): string[] =>
-  [podCidrOf(cluster, machine), ipv6PodCidrOf(cluster, machine) ?? []].flat()
+export const listPodCidrs = (cluster: Cluster, machine: MachineSpec): string[] =>
+  [getNodePodCidr(cluster, machine), getIpv6PodCidr(cluster, machine) ?? []].flat()

@@ -1,7 +1,7 @@
 import { type Document, isMap, isNode, isPair, isScalar, type LineCounter, type Node } from 'yaml'
 import type { Position, Problem } from '../model/problem.js'
-import { type FieldPath, type Finding, pathText } from './finding.js'
-import { withoutSecrets } from './typed-secrets.js'
+import { type FieldPath, type Finding, formatConfigPath } from './finding.js'
+import { withoutSecrets } from './redact.js'
 
 const getStartOffset = (node: unknown): number | undefined =>
   isNode(node) && node.range ? node.range[0] : undefined
@@ -44,16 +44,21 @@ export const positionAt = (
 }
 
 /** Adds the position in the file to findings, and hides the secrets that they quote. */
-export const locator =
+export const createLocator =
   (doc: Document, lines: LineCounter, file: string) =>
   ({ problem, path, atKey }: Finding): Problem =>
     withoutSecrets({
       ...problem,
-      at: positionAt(lines, file, findFieldOffset(doc, path, atKey ?? false), pathText(path)),
+      at: positionAt(
+        lines,
+        file,
+        findFieldOffset(doc, path, atKey ?? false),
+        formatConfigPath(path),
+      ),
     })
 
 /** Problems in the order of the file. */
-export const inOrder = (problems: readonly Problem[]): Problem[] =>
+export const sortByPosition = (problems: readonly Problem[]): Problem[] =>
   [...problems].sort(
     (a, b) => (a.at?.line ?? 0) - (b.at?.line ?? 0) || (a.at?.column ?? 0) - (b.at?.column ?? 0),
   )

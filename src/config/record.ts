@@ -1,16 +1,16 @@
 import { z } from 'zod'
 import {
-  type Backups,
+  type BackupSettings,
+  type BalancedApiAddress,
   balancerKinds,
   type Cluster,
   type ExternalEtcd,
   type ExtraArgs,
-  type Hosted,
+  type HostedControlPlane,
   type HostedService,
   labSystems,
   type MachineSpec,
   type NetworkPlugin,
-  type RoutedEntry,
   roles,
   type SshAccess,
   timingNames,
@@ -91,11 +91,11 @@ const plugin = z.union([
   record<Plugin<'manifest'>>({ kind: z.literal('manifest'), path: text, text }),
 ])
 
-const entry = record<RoutedEntry>({ address: text, port: number, virtualRouterId: number })
+const entry = record<BalancedApiAddress>({ address: text, port: number, virtualRouterId: number })
 
 type Service<Type> = Extract<HostedService, { type: Type }>
 
-const hosted = record<Hosted>({
+const hosted = record<HostedControlPlane>({
   host: z.lazy(() => clusterRecord),
   hostFile: text,
   replicas: number,
@@ -141,7 +141,7 @@ export const clusterRecord: z.ZodType<Cluster> = record<Omit<Cluster, 'observed'
   }),
   dns: record<Cluster['dns']>({ replicas: number, ...sections.dns }),
   ...sections.spec,
-  backup: record<Backups>({
+  backup: record<BackupSettings>({
     folder: text,
     everyHours: number,
     keep: number,

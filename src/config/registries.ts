@@ -2,7 +2,7 @@ import type { Cluster } from '../model/cluster.js'
 import type { Registry } from '../model/settings/egress.js'
 
 /** The entry of `registries` for the host and port of a URL. */
-export const registryAt = (
+export const findRegistry = (
   { registries = {} }: Cluster,
   { protocol, hostname, port }: URL,
 ): [string, Registry] | undefined => {

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { problemError } from '../model/problem.js'
-import type { SecretSource } from '../model/settings/kinds.js'
+import type { SecretSource } from '../model/settings/field-types.js'
 
 const readSecretFile = (file: string, field: string): string => {
   try {

@@ -25,7 +25,10 @@ export interface Survival {
  * Functions that users lose while these machines are down, most important first. Empty = none.
  * Ignores the minutes until pods are replaced.
  */
-export const lostWith = (cluster: Cluster, lostMachines: readonly MachineSpec[]): string[] => {
+export const listLostFunctions = (
+  cluster: Cluster,
+  lostMachines: readonly MachineSpec[],
+): string[] => {
   const countRemaining = (machines: readonly MachineSpec[]): number =>
     machines.filter((machine) => !lostMachines.includes(machine)).length
 
@@ -76,7 +79,7 @@ export const survivesLoss = (cluster: Cluster, unit: 'machine' | 'zone'): Surviv
   }
 
   const loses = [...groups].flatMap(([name, lostMachines]) =>
-    lostWith(cluster, lostMachines)
+    listLostFunctions(cluster, lostMachines)
       .slice(0, 1)
       .map((loss) => ({ name, what: loss })),
   )

@@ -1,5 +1,5 @@
 import type { Cluster, TimingName } from '../model/cluster.js'
-import { proxyIn } from '../model/proxy.js'
+import { getProxyKind } from '../model/proxy.js'
 import type { Timing } from '../model/timing.js'
 import { getVipManager } from '../virtual-ip/managers.js'
 
@@ -129,7 +129,7 @@ const failsOverQuickly = (
   { balancer, machines = [], hosted }: TimingInput,
   timing: Timing,
 ): boolean => {
-  if (hosted || proxyIn({ balancer }) !== 'haproxy') return false
+  if (hosted || getProxyKind({ balancer }) !== 'haproxy') return false
 
   const count = machines.filter(({ roles }) => roles.includes('balancer')).length
   const moveMs =

@@ -1,5 +1,5 @@
 import { Document, isMap, isSeq } from 'yaml'
-import { type Cluster, hasOnlyName } from '../model/cluster.js'
+import { type Cluster, isEndpointNameOnly } from '../model/cluster.js'
 
 /**
  * Writes a cluster as a file with all defaults and its version. Loading it returns the same
@@ -33,7 +33,9 @@ export const toYaml = (cluster: Cluster): string => {
     metadata: { name },
     spec: {
       ...rest,
-      ...(hasOnlyName(cluster) ? { endpoint: { ...cluster.endpoint, address: undefined } } : {}),
+      ...(isEndpointNameOnly(cluster)
+        ? { endpoint: { ...cluster.endpoint, address: undefined } }
+        : {}),
       ...(hosted || extraArgs || controlPlane ? { controlPlane: controlPlaneSpec } : {}),
       network: {
         ...network,

@@ -1,7 +1,14 @@
 import { z } from 'zod'
 import { balancerKinds, labSystems, roles, type TimingName, timingNames } from '../model/cluster.js'
 import { jumpPattern } from '../model/login.js'
-import { address, flags, localPath, port, prefixedVersions, text } from '../model/settings/kinds.js'
+import {
+  address,
+  flags,
+  localPath,
+  port,
+  prefixedVersions,
+  text,
+} from '../model/settings/field-types.js'
 import { sections } from '../model/settings/sections.js'
 import { defaults } from './defaults.js'
 

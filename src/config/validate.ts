@@ -1,7 +1,12 @@
 import type { Finding } from './finding.js'
 import { featureRules } from './of-features.js'
 import { machineAddresses, uniqueAddresses } from './rules/addresses.js'
-import { balancerAddresses, balancerHasUse, oddBalancers, someBalancer } from './rules/balancers.js'
+import {
+  balancerAddresses,
+  balancerCountInRange,
+  balancerRoleIsUsed,
+  oddBalancers,
+} from './rules/balancers.js'
 import { kubeletSettings, kubeProxySettings } from './rules/components.js'
 import {
   anonymousHealthChecks,
@@ -12,12 +17,12 @@ import { dnsSettings } from './rules/dns.js'
 import { firewallPorts, proxy, registries } from './rules/egress.js'
 import {
   endpointAddress,
-  endpointIsNoMachine,
+  endpointIsNotMachineAddress,
   endpointOutsidePods,
   endpointPortFree,
-  entriesDiffer,
   nodeLocalAddressFree,
   nodeLocalEndpoint,
+  uniqueEndpoints,
   virtualIpInSubnet,
 } from './rules/endpoint.js'
 import { endpointHasAddress, endpointName, extraNames } from './rules/endpoint-names.js'
@@ -34,7 +39,7 @@ import {
 } from './rules/files.js'
 import { keptParts } from './rules/keep.js'
 import { labGateway } from './rules/lab.js'
-import { labelsAndTaints, placeForMetallb } from './rules/labels.js'
+import { labelsAndTaints, metallbIsSchedulable } from './rules/labels.js'
 import {
   etcdNotMixed,
   oddMembers,
@@ -47,23 +52,27 @@ import {
 } from './rules/members.js'
 import { clusterName, machineNames, uniqueNames, zoneNames } from './rules/names.js'
 import { oidcFlags } from './rules/oidc.js'
-import { addressForEachPod, partForEachNode } from './rules/pod-addresses.js'
+import { addressForEachPod, podCidrForEachNode } from './rules/pod-addresses.js'
 import { addressPools, dnsReplicas } from './rules/pools.js'
-import type { Rule, Subject } from './rules/rule.js'
+import type { Rule, ValidationInput } from './rules/rule.js'
 import { hardenedProfile } from './rules/security.js'
 import {
   disjointSubnets,
   dnsDomain,
   podBlocks,
   serviceSubnetSize,
-  subnetTexts,
+  subnetSyntax,
 } from './rules/subnets.js'
 import { knownVersion } from './rules/version.js'
-import { machinesInZoneSubnets, partsCrossRouters, zoneSubnetTexts } from './rules/zone-subnets.js'
+import {
+  componentsWorkAcrossSubnets,
+  machinesInZoneSubnets,
+  validZoneSubnets,
+} from './rules/zone-subnets.js'
 import {
   balancersSpread,
-  kindsSpread,
   membersSpread,
+  rolesSpread,
   severalZones,
   zonesComplete,
 } from './rules/zones.js'
@@ -71,18 +80,18 @@ import {
 const rules: readonly Rule[] = [
   ...[clusterName, machineNames, zoneNames, uniqueNames],
   ...[machineAddresses, uniqueAddresses],
-  ...[subnetTexts, disjointSubnets, podBlocks, serviceSubnetSize, dnsDomain],
-  ...[partForEachNode, addressForEachPod],
-  ...[zoneSubnetTexts, machinesInZoneSubnets, partsCrossRouters],
+  ...[subnetSyntax, disjointSubnets, podBlocks, serviceSubnetSize, dnsDomain],
+  ...[podCidrForEachNode, addressForEachPod],
+  ...[validZoneSubnets, machinesInZoneSubnets, componentsWorkAcrossSubnets],
   ...[
     endpointAddress,
-    endpointIsNoMachine,
+    endpointIsNotMachineAddress,
     virtualIpInSubnet,
     endpointOutsidePods,
     nodeLocalEndpoint,
     nodeLocalAddressFree,
     endpointPortFree,
-    entriesDiffer,
+    uniqueEndpoints,
   ],
   ...[endpointName, extraNames, endpointHasAddress],
   ...[
@@ -103,9 +112,9 @@ const rules: readonly Rule[] = [
     oidcFlags,
     featureGates,
   ],
-  ...[someBalancer, oddBalancers, balancerAddresses, balancerHasUse],
-  ...[kubeletSettings, kubeProxySettings, dnsSettings, labelsAndTaints, placeForMetallb],
-  ...[zonesComplete, severalZones, kindsSpread, membersSpread, balancersSpread],
+  ...[balancerCountInRange, oddBalancers, balancerAddresses, balancerRoleIsUsed],
+  ...[kubeletSettings, kubeProxySettings, dnsSettings, labelsAndTaints, metallbIsSchedulable],
+  ...[zonesComplete, severalZones, rolesSpread, membersSpread, balancersSpread],
   ...[addressPools, dnsReplicas, labGateway],
   ...[registries, proxy, firewallPorts],
   ...featureRules,
@@ -125,4 +134,5 @@ const rules: readonly Rule[] = [
 ]
 
 /** Checks rules across fields. All fields must be valid. */
-export const validate = (subject: Subject): Finding[] => rules.flatMap((rule) => rule(subject))
+export const validate = (subject: ValidationInput): Finding[] =>
+  rules.flatMap((rule) => rule(subject))

@@ -29,7 +29,7 @@ export const nextVersion = (
  * of adjacent minor versions can run at the same time and read each other's objects. With a larger
  * difference they cannot.
  */
-export const versionChangeProblem = (
+export const findVersionChangeProblem = (
   from: string,
   to: string,
   isRollback: boolean,

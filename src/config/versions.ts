@@ -74,7 +74,7 @@ export const isSupported = (version: string): boolean =>
  * The components for a supported version, or an older one that is only observed. For one that is
  * not pinned, the fields of `PinnedVersion` are those of `base`.
  */
-export const versionOf = (version: string): PinnedVersion & MinorVersion => {
+export const getVersionDetails = (version: string): PinnedVersion & MinorVersion => {
   const minor = minorVersions[Math.max(parseVersion(version).minor, Math.min(...supportedMinors))]
   const base = isPinned(version) ? version : (minor?.base ?? '')
   const pinned = kubernetesVersions[base]

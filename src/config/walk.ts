@@ -7,7 +7,7 @@ export const isMapping = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null && !Array.isArray(value)
 
 /** The variant of a union that a value was probably meant as. */
-export const variantFor = (options: readonly Schema[], value: unknown): Schema | undefined => {
+export const chooseVariant = (options: readonly Schema[], value: unknown): Schema | undefined => {
   const isCollection = (option: Schema): boolean =>
     [z.ZodObject, z.ZodRecord, z.ZodArray].some((kind) => option instanceof kind)
 
@@ -35,7 +35,7 @@ const unwrapOptional = (schema: Schema | undefined): Schema | undefined =>
 const resolveSchema = (schema: Schema | undefined, value: unknown): Schema | undefined => {
   const inner = unwrapOptional(schema)
   return inner instanceof z.ZodUnion
-    ? resolveSchema(variantFor(inner.options, value), value)
+    ? resolveSchema(chooseVariant(inner.options, value), value)
     : inner
 }
 
@@ -62,11 +62,15 @@ const descend = (
       )
 
 /** The schema for the part of a value at a path. For a union, the closest variant. */
-export const schemaAt = (schema: Schema, value: unknown, path: FieldPath): Schema | undefined =>
+export const getSchemaAt = (schema: Schema, value: unknown, path: FieldPath): Schema | undefined =>
   resolveSchema(...descend(schema, value, path))
 
 /** The variants of the union at a path. */
-export const unionAt = (schema: Schema, value: unknown, path: FieldPath): readonly Schema[] => {
+export const listVariantsAt = (
+  schema: Schema,
+  value: unknown,
+  path: FieldPath,
+): readonly Schema[] => {
   const union = unwrapOptional(descend(schema, value, path)[0])
   return union instanceof z.ZodUnion ? union.options : []
 }

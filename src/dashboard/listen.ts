@@ -3,10 +3,10 @@ import { createServer } from 'node:http'
 import { type AddressInfo, isIPv6 } from 'node:net'
 import { getRequestListener } from '@hono/node-server'
 import type { Hono } from 'hono'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { problemError } from '../model/problem.js'
 
-export interface Listening {
+export interface ListeningServer {
   /** `http://127.0.0.1:8407` */
   origin: string
   /** Stops listening and closes all open connections. */
@@ -25,7 +25,7 @@ export const listen = async (
   host: string,
   port: number,
   flag: string,
-): Promise<Listening> => {
+): Promise<ListeningServer> => {
   const server = createServer(getRequestListener(app.fetch, { overrideGlobalObjects: false }))
   try {
     await once(server.listen(port, host), 'listening')

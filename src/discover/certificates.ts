@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto'
-import { pemBlocks } from '../base/pem.js'
+import { splitPemBlocks } from '../base/pem.js'
 import { discardError } from '../base/trace.js'
-import type { DiscoveredCertificate } from '../model/survey.js'
+import type { DiscoveredCertificate } from '../model/discovery.js'
 
 const parseCertificate = (path: string, pem: string): DiscoveredCertificate[] => {
   try {
@@ -28,7 +28,12 @@ const parseCertificate = (path: string, pem: string): DiscoveredCertificate[] =>
 }
 
 /** Parses a PEM file: all certificates of a CA bundle, otherwise only the leaf certificate. */
-export const certificatesIn = (path: string, text: string): DiscoveredCertificate[] => {
-  const certificates = pemBlocks(text, 'CERTIFICATE').flatMap((pem) => parseCertificate(path, pem))
+export const parseDiscoveredCertificates = (
+  path: string,
+  text: string,
+): DiscoveredCertificate[] => {
+  const certificates = splitPemBlocks(text, 'CERTIFICATE').flatMap((pem) =>
+    parseCertificate(path, pem),
+  )
   return certificates[0]?.isAuthority ? certificates : certificates.slice(0, 1)
 }

@@ -1,12 +1,17 @@
 /** Reads client credentials from a host. They are never part of a discovery result. */
 
 import { posix } from 'node:path'
-import { contextIn, type KubeconfigFields, pemField, serverIn } from '../client/kubeconfig.js'
+import {
+  findKubeconfigServer,
+  getPemField,
+  type KubeconfigFields,
+  parseKubeconfigContext,
+} from '../client/kubeconfig.js'
 import type { TlsIdentity } from '../client/transport.js'
 import type { Machine } from '../machine/machine.js'
+import { type DiscoveredHost, findConfiguredProcess, findHostFileText } from '../model/discovery.js'
 import type { TlsFiles } from '../model/observation.js'
-import { type DiscoveredHost, programOf, textOf } from '../model/survey.js'
-import { rootKubeconfig } from './survey-host.js'
+import { rootKubeconfig } from './host.js'
 
 export const adminKubeconfig = '/etc/kubernetes/admin.conf'
 
@@ -14,13 +19,15 @@ export const adminKubeconfig = '/etc/kubernetes/admin.conf'
  * The kubeconfigs of a host, ranked by privilege (0 is the highest). The controller manager may
  * list everything, a kubelet very little.
  */
-export const kubeconfigsOn = (host: DiscoveredHost): { path: string; rank: number }[] =>
+export const listHostKubeconfigs = (host: DiscoveredHost): { path: string; rank: number }[] =>
   [
     adminKubeconfig,
-    programOf(host, 'kube-controller-manager')?.paths.kubeconfig,
+    findConfiguredProcess(host, 'kube-controller-manager')?.paths.kubeconfig,
     rootKubeconfig,
-    programOf(host, 'kubelet')?.paths.kubeconfig,
-  ].flatMap((path, rank) => (path && serverIn(textOf(host, path)) ? [{ path, rank }] : []))
+    findConfiguredProcess(host, 'kubelet')?.paths.kubeconfig,
+  ].flatMap((path, rank) =>
+    path && findKubeconfigServer(findHostFileText(host, path)) ? [{ path, rank }] : [],
+  )
 
 const readRequiredFile = async (machine: Machine, path: string): Promise<string> => {
   const text = await machine.read(path)
@@ -29,14 +36,14 @@ const readRequiredFile = async (machine: Machine, path: string): Promise<string>
 }
 
 /** Never runs a host's credential plugin. Throws an Error if the kubeconfig has no CA. */
-export const readApiLogin = async (
+export const readHostApiCredentials = async (
   machine: Machine,
   path: string,
 ): Promise<{ tls: TlsIdentity; token?: string }> => {
-  const { cluster, user } = contextIn(await readRequiredFile(machine, path))
+  const { cluster, user } = parseKubeconfigContext(await readRequiredFile(machine, path))
 
   const readPem = async (fields: KubeconfigFields, name: string): Promise<string | undefined> => {
-    const field = pemField(fields, name)
+    const field = getPemField(fields, name)
     return field.path === undefined
       ? field.text
       : readRequiredFile(machine, posix.resolve(posix.dirname(path), field.path))
@@ -56,21 +63,21 @@ export const readApiLogin = async (
 }
 
 /** The files with which the API server of a host authenticates to etcd. Undefined without TLS. */
-export const etcdFilesOn = (host: DiscoveredHost): TlsFiles | undefined => {
+export const findEtcdClientFiles = (host: DiscoveredHost): TlsFiles | undefined => {
   const {
     'etcd-cafile': ca,
     'etcd-certfile': cert,
     'etcd-keyfile': key,
-  } = programOf(host, 'kube-apiserver')?.paths ?? {}
+  } = findConfiguredProcess(host, 'kube-apiserver')?.paths ?? {}
 
   return ca && cert && key ? { ca, cert, key } : undefined
 }
 
-export const readEtcdLogin = async (
+export const readHostEtcdCredentials = async (
   machine: Machine,
   host: DiscoveredHost,
 ): Promise<TlsIdentity | undefined> => {
-  const files = etcdFilesOn(host)
+  const files = findEtcdClientFiles(host)
   if (!files) return undefined
 
   const [ca, cert, key] = await Promise.all([

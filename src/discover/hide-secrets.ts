@@ -1,6 +1,6 @@
 import { isNode, isScalar, parseAllDocuments, visit } from 'yaml'
 import { sha256 } from '../base/sha256.js'
-import { hiddenValue } from '../model/survey.js'
+import { redactedValue } from '../model/discovery.js'
 
 /** `value` matches the environment variables of a credential plugin. */
 const credentialFields =
@@ -44,18 +44,18 @@ const redactFields = (
 export const hideSecrets = (original: string): string | undefined => {
   const text = original.replace(
     /-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*?(-----END [A-Z ]*-----|$)/g,
-    (key) => hiddenValue + keepNewlines(key),
+    (key) => redactedValue + keepNewlines(key),
   )
 
   // corosync.conf can have its key as a value.
   if (/^[ \t]*totem[ \t]*\{/m.test(text)) {
-    return text.replace(/^([ \t]*key[ \t]*:).*/gm, `$1 ${hiddenValue}`)
+    return text.replace(/^([ \t]*key[ \t]*:).*/gm, `$1 ${redactedValue}`)
   }
   if (/kind"?: *["']?EncryptionConfig/.test(text)) {
-    return redactFields(text, /^secret$/, (key) => `${hiddenValue}${sha256(key).slice(0, 16)}`)
+    return redactFields(text, /^secret$/, (key) => `${redactedValue}${sha256(key).slice(0, 16)}`)
   }
 
   return /^(\s*"|\{.*")?users"?:/m.test(text)
-    ? redactFields(text, credentialFields, () => hiddenValue)
+    ? redactFields(text, credentialFields, () => redactedValue)
     : text
 }

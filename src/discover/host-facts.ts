@@ -1,8 +1,12 @@
-import { type DiscoveredProgram, discoveredPrograms, type LiveHost } from '../model/survey.js'
+import {
+  type DiscoveredComponent,
+  discoveredComponents,
+  type LiveHost,
+} from '../model/discovery.js'
 
-export interface Running {
+export interface RunningProcess {
   pid: number
-  program: DiscoveredProgram
+  program: DiscoveredComponent
   inContainer: boolean
   cgroup: string
   executable: string
@@ -12,7 +16,7 @@ export interface Running {
   environment: string[]
 }
 
-export interface Unit {
+export interface SystemdUnit {
   name: string
   active: boolean
   enabled: boolean
@@ -37,8 +41,8 @@ type LiveHostField =
 export interface HostFacts extends Pick<LiveHost, LiveHostField> {
   /** The interface of the default route. */
   defaultInterface: string | undefined
-  running: Running[]
-  units: Unit[]
+  running: RunningProcess[]
+  units: SystemdUnit[]
 }
 
 /** The kernel keeps 15 characters of the name of a process. k3s renames its process. */
@@ -47,8 +51,8 @@ const toProcessPattern = (component: string): string =>
 
 /** Parameters of guest/discover/facts.sh. */
 export const factsParameters = {
-  programs: discoveredPrograms.map(toProcessPattern).join('|'),
-  units: discoveredPrograms
+  programs: discoveredComponents.map(toProcessPattern).join('|'),
+  units: discoveredComponents
     .map((component) => `${component === 'dockerd' ? 'docker' : component}.service`)
     .join(' '),
 }
@@ -65,8 +69,8 @@ const parseProcess = ([
   cwd = '',
   argv,
   environment,
-]: string[]): Running[] => {
-  const component = discoveredPrograms.find((candidate) =>
+]: string[]): RunningProcess[] => {
+  const component = discoveredComponents.find((candidate) =>
     new RegExp(`^${toProcessPattern(candidate)}$`).test(name ?? ''),
   )
   if (!component) return []
@@ -101,7 +105,7 @@ const notEnabledStates = [
   'transient',
 ]
 
-const parseUnit = (block: string): Unit[] => {
+const parseUnit = (block: string): SystemdUnit[] => {
   const getValues = (key: string): string[] =>
     [...block.matchAll(new RegExp(`^${key}=(.*)$`, 'gm'))].map(([, value = '']) => value)
 

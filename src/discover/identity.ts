@@ -1,15 +1,15 @@
-import { hostAndPort } from '../client/kubeconfig.js'
-import { vrrpInstancesOf } from '../doctor/keepalived/instances.js'
-import { type Known, nodeAddressOf } from '../doctor/live/topology.js'
-import { pacemakerAddressesOn } from '../doctor/pacemaker/hosts.js'
-import { hasAddress, programOf } from '../model/survey.js'
-import type { Live } from './survey-host.js'
+import { parseHostAndPort } from '../client/kubeconfig.js'
+import { readVrrpInstances } from '../doctor/keepalived/instances.js'
+import { type DiscoveredTopology, getNodeInternalIp } from '../doctor/live/topology.js'
+import { listPacemakerAddresses } from '../doctor/pacemaker/hosts.js'
+import { findConfiguredProcess, hasAddress } from '../model/discovery.js'
+import type { ReachedHost } from './host.js'
 
 /** The addresses that move between hosts. */
-export const virtualIpsIn = ({ hosts, endpoint }: Known): string[] => [
-  ...hosts.flatMap(({ files }) => vrrpInstancesOf(files).flatMap(({ addresses }) => addresses)),
-  ...hosts.flatMap(pacemakerAddressesOn),
-  ...(endpoint?.address && hosts.some((host) => programOf(host, 'kube-vip'))
+export const listDiscoveredVirtualIps = ({ hosts, endpoint }: DiscoveredTopology): string[] => [
+  ...hosts.flatMap(({ files }) => readVrrpInstances(files).flatMap(({ addresses }) => addresses)),
+  ...hosts.flatMap(listPacemakerAddresses),
+  ...(endpoint?.address && hosts.some((host) => findConfiguredProcess(host, 'kube-vip'))
     ? [endpoint.address]
     : []),
 ]
@@ -18,9 +18,9 @@ export const virtualIpsIn = ({ hosts, endpoint }: Known): string[] => [
  * The name of a host's node, and the address that its components advertise. That is never a virtual
  * IP.
  */
-export const identityOf = (
-  host: Live,
-  { api }: Known,
+export const identifyHost = (
+  host: ReachedHost,
+  { api }: DiscoveredTopology,
   virtualIps: readonly string[],
 ): { name: string; address: string } => {
   const { live } = host
@@ -28,21 +28,22 @@ export const identityOf = (
     address !== undefined && hasAddress(host, address) && !virtualIps.includes(address)
 
   const name = (
-    programOf(host, 'kubelet')?.flags['hostname-override'] || live.hostname
+    findConfiguredProcess(host, 'kubelet')?.flags['hostname-override'] || live.hostname
   ).toLowerCase()
   const node =
     api?.nodes?.find(({ metadata }) => metadata.name === name) ??
-    api?.nodes?.find((candidate) => isHostAddress(nodeAddressOf(candidate)))
-  const etcdUrls = programOf(host, 'etcd')?.flags['advertise-client-urls']?.split(',') ?? []
+    api?.nodes?.find((candidate) => isHostAddress(getNodeInternalIp(candidate)))
+  const etcdUrls =
+    findConfiguredProcess(host, 'etcd')?.flags['advertise-client-urls']?.split(',') ?? []
   const interfaceAddresses =
     Object.values(live.addresses).find((list) =>
       list.some((cidr) => cidr.startsWith(`${live.address}/`)),
     ) ?? []
 
   const candidates = [
-    programOf(host, 'kube-apiserver')?.flags['advertise-address'],
-    node && nodeAddressOf(node),
-    hostAndPort(etcdUrls.find((url) => !url.includes('//127.')))?.host,
+    findConfiguredProcess(host, 'kube-apiserver')?.flags['advertise-address'],
+    node && getNodeInternalIp(node),
+    parseHostAndPort(etcdUrls.find((url) => !url.includes('//127.')))?.host,
     live.address,
     ...interfaceAddresses.map((cidr) => cidr.replace(/\/.*/, '')),
   ]

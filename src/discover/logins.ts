@@ -3,28 +3,28 @@ import { lookup } from 'node:dns/promises'
 import { rmdir } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { discardError, fallBackTo } from '../base/trace.js'
-import { controlDirOf } from '../machine/control-dir.js'
+import { getControlDir } from '../machine/control-dir.js'
 import { runProcess } from '../machine/process.js'
 import type { SshMachine } from '../machine/ssh.js'
-import { connectionError, sshFailed } from '../machine/ssh-errors.js'
-import { sshMachineOf } from '../machine/ssh-fleet.js'
-import { settingIn } from '../machine/ssh-login.js'
+import { sshFailureStatus, toSshConnectionError } from '../machine/ssh-errors.js'
+import { createSshMachine } from '../machine/ssh-fleet.js'
+import { findSshSetting } from '../machine/ssh-login.js'
 import type { MachineSpec, SshAccess } from '../model/cluster.js'
 import { jumpPattern, parseLogin } from '../model/login.js'
 import { problemError } from '../model/problem.js'
 
 /** An address and the SSH options with which to reach a host. */
-export type Way = Pick<MachineSpec, 'address' | 'hostName' | 'ssh'>
+export type SshRoute = Pick<MachineSpec, 'address' | 'hostName' | 'ssh'>
 
 /** The flags that apply to all hosts. */
 export type CommonLogin = Pick<SshAccess, 'identityFile' | 'knownHostsFile' | 'jump'>
 
 /** Parses a host from the command line. Throws invalid-usage. */
-export const wayToNamed = (
+export const parseSshRoute = (
   host: string,
   { identityFile, knownHostsFile, jump }: CommonLogin,
   command: string,
-): Way => {
+): SshRoute => {
   const createUsageError = (text: string) =>
     problemError('invalid-usage', {
       command,
@@ -45,21 +45,21 @@ export const wayToNamed = (
   return { address, ssh: { ...login, ...files, ...(jump ? { jump } : {}) } }
 }
 
-export const destinationOf = ({ address, hostName, ssh }: Way): string =>
+export const getSshDestination = ({ address, hostName, ssh }: SshRoute): string =>
   ssh?.address ?? hostName ?? address
 
 type SshSettings = (key: string) => string | undefined
 
 /** The SSH connections of one discovery run. The caller must close it. */
 export class Logins {
-  readonly #controlDir = controlDirOf(randomUUID())
+  readonly #controlDir = getControlDir(randomUUID())
   readonly #open = new Map<string, SshMachine>()
 
   /** `configFile` replaces the user's ssh_config. */
   constructor(private readonly configFile?: string) {}
 
   /** Equal routes share a connection. */
-  machine(route: Way): SshMachine {
+  machine(route: SshRoute): SshMachine {
     const key = JSON.stringify(route)
     const target = {
       controlDir: this.#controlDir,
@@ -67,7 +67,7 @@ export class Logins {
     }
     const machine =
       this.#open.get(key) ??
-      sshMachineOf({ ...route, name: destinationOf(route), roles: [] }, target)
+      createSshMachine({ ...route, name: getSshDestination(route), roles: [] }, target)
 
     this.#open.set(key, machine)
     return machine
@@ -80,7 +80,7 @@ export class Logins {
       timeoutMs: 10_000,
     })
 
-    return (key) => settingIn(stdout, key)
+    return (key) => findSshSetting(stdout, key)
   }
 
   /** The host name or address to which ssh really connects. */
@@ -96,14 +96,14 @@ export class Logins {
   async listRoutes(
     address: string,
     names: readonly string[],
-    firstRoute: Way,
+    firstRoute: SshRoute,
     sshPorts: readonly number[],
-  ): Promise<Way[]> {
+  ): Promise<SshRoute[]> {
     const validNames = names.filter(
       (name) => parseLogin(name)?.address === name && name !== address,
     )
     const [firstHostSetting, targetSetting] = await Promise.all([
-      this.#settings(destinationOf(firstRoute)),
+      this.#settings(getSshDestination(firstRoute)),
       this.#settings(address),
     ])
     const { address: _, port: explicitPort, ...explicitAccess } = firstRoute.ssh ?? {}
@@ -151,8 +151,12 @@ export class Logins {
    * Returns a stable route to the host with this permanent address. A virtual IP moves, so it only
    * selects the host key.
    */
-  async toStableRoute(route: Way, address: string, virtualIps: readonly string[]): Promise<Way> {
-    const destination = destinationOf(route)
+  async toStableRoute(
+    route: SshRoute,
+    address: string,
+    virtualIps: readonly string[],
+  ): Promise<SshRoute> {
+    const destination = getSshDestination(route)
     const { address: _, ...ssh } = route.ssh ?? {}
     if (destination === address) return { address, ssh }
     if (route.hostName && route.address === address) return route
@@ -183,7 +187,7 @@ export class Logins {
    */
   async requireJumpHost({
     ssh: { jump = '', identityFile, knownHostsFile } = {},
-  }: Way): Promise<void> {
+  }: SshRoute): Promise<void> {
     const hop = parseLogin(jump.split(',')[0] ?? '')
     if (!hop) return
 
@@ -205,8 +209,8 @@ export class Logins {
     })
 
     // A jump host may refuse commands.
-    if (exit === sshFailed && /host key|denied|^ssh: /im.test(stderr)) {
-      throw connectionError(await machine.login(), stderr, 'true', false)
+    if (exit === sshFailureStatus && /host key|denied|^ssh: /im.test(stderr)) {
+      throw toSshConnectionError(await machine.login(), stderr, 'true', false)
     }
   }
 

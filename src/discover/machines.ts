@@ -1,23 +1,23 @@
-import { instanceOn } from '../doctor/live/balancers.js'
-import { kubeadmConfigOf } from '../doctor/live/kubeadm-records.js'
-import { zoneOf } from '../doctor/live/topology.js'
+import { findEndpointInstance } from '../doctor/live/balancers.js'
+import { getKubeadmClusterConfig } from '../doctor/live/kubeadm-records.js'
+import { getNodeZone } from '../doctor/live/topology.js'
 import { type MachineSpec, type Role, roles } from '../model/cluster.js'
-import { type DiscoveredHost, type Discovery, programOf } from '../model/survey.js'
-import { rolesOfNode } from './leads.js'
+import { type DiscoveredHost, type Discovery, findConfiguredProcess } from '../model/discovery.js'
+import { inferNodeRoles } from './candidates.js'
 
 const inferRoles = (discovery: Discovery, host: DiscoveredHost): Role[] => {
   const node = discovery.api?.nodes?.find(({ metadata }) => metadata.name === host.name)
   const hasRole: Record<Role, boolean> = {
-    'control-plane': programOf(host, 'kube-apiserver') !== undefined,
+    'control-plane': findConfiguredProcess(host, 'kube-apiserver') !== undefined,
     etcd: discovery.etcd
       ? discovery.etcd.some(({ machine }) => machine === host.name)
-      : programOf(host, 'etcd') !== undefined,
-    worker: node !== undefined && rolesOfNode(discovery, node).includes('worker'),
-    balancer: instanceOn(discovery, host) !== undefined,
+      : findConfiguredProcess(host, 'etcd') !== undefined,
+    worker: node !== undefined && inferNodeRoles(discovery, node).includes('worker'),
+    balancer: findEndpointInstance(discovery, host) !== undefined,
   }
 
   // A node whose API server manifest is temporarily moved away is still a control plane.
-  const nodeRoles = node ? rolesOfNode(discovery, node) : []
+  const nodeRoles = node ? inferNodeRoles(discovery, node) : []
   return roles.filter(
     (role) => hasRole[role] || (role === 'control-plane' && nodeRoles.includes(role)),
   )
@@ -29,7 +29,7 @@ const roleOrder: readonly Role[] = ['balancer', 'control-plane', 'etcd', 'worker
  * The machines that have a role, including those where the SSH login failed. `balancer` means
  * keepalived with the address of the endpoint.
  */
-export const machinesOf = (discovery: Discovery): MachineSpec[] => {
+export const listDiscoveredMachines = (discovery: Discovery): MachineSpec[] => {
   const reachedMachines = discovery.hosts.flatMap((host): MachineSpec[] => {
     if (!host.live) return []
 
@@ -37,7 +37,7 @@ export const machinesOf = (discovery: Discovery): MachineSpec[] => {
     const isService =
       hostRoles.includes('control-plane') &&
       hostRoles.includes('etcd') &&
-      programOf(host, 'etcd')?.unit !== undefined
+      findConfiguredProcess(host, 'etcd')?.unit !== undefined
 
     return [
       {
@@ -58,7 +58,7 @@ export const machinesOf = (discovery: Discovery): MachineSpec[] => {
   return [...reachedMachines, ...unreachedMachines]
     .filter((machine) => machine.roles.length > 0)
     .map((machine) => {
-      const zone = zoneOf(
+      const zone = getNodeZone(
         discovery.api?.nodes?.find(({ metadata }) => metadata.name === machine.name),
       )
       return zone ? { ...machine, zone } : machine
@@ -69,8 +69,8 @@ export const machinesOf = (discovery: Discovery): MachineSpec[] => {
 }
 
 /** kubeadm's clusterName, as a name for quorate. */
-export const nameOf = (discovery: Discovery): string =>
-  String(kubeadmConfigOf(discovery)?.clusterName ?? '')
+export const getDiscoveredClusterName = (discovery: Discovery): string =>
+  String(getKubeadmClusterConfig(discovery)?.clusterName ?? '')
     .toLowerCase()
     .replace(/[^a-z0-9]+/g, '-')
     .replace(/^-|-$/g, '') || 'kubernetes'

@@ -1,14 +1,25 @@
 import { posix } from 'node:path'
-import { addressAt, parseCidr } from '../base/ipv4.js'
+import { getAddressAt, parseCidr } from '../base/ipv4.js'
 import { defaults } from '../config/defaults.js'
-import { examine } from '../doctor/examine.js'
+import { diagnoseDiscovery } from '../doctor/diagnose.js'
 import type { Finding } from '../doctor/finding.js'
-import { otherUsesOf } from '../doctor/keepalived/other-uses.js'
-import { instanceOn, proxyOn } from '../doctor/live/balancers.js'
-import { kubeadmConfigOf } from '../doctor/live/kubeadm-records.js'
-import { dnsPodsOf } from '../doctor/live/placement.js'
-import { addressesOf, apiServerOn, apiServersOf } from '../doctor/live/topology.js'
+import { listOtherBalancerUses } from '../doctor/keepalived/other-uses.js'
+import { findEndpointInstance, findEndpointProxy } from '../doctor/live/balancers.js'
+import { getKubeadmClusterConfig } from '../doctor/live/kubeadm-records.js'
+import { listReadyDnsPods } from '../doctor/live/placement.js'
+import {
+  findApiServerOnHost,
+  getResolvedAddresses,
+  listDiscoveredApiServers,
+} from '../doctor/live/topology.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
+import {
+  type DiscoveredHost,
+  type DiscoveredProcess,
+  type Discovery,
+  findConfiguredProcess,
+  hasAddress,
+} from '../model/discovery.js'
 import type {
   Observation,
   ObservedFinding,
@@ -16,16 +27,9 @@ import type {
   ObservedProxy,
   StartedBy,
 } from '../model/observation.js'
-import {
-  type DiscoveredHost,
-  type DiscoveredProcess,
-  type Discovery,
-  hasAddress,
-  programOf,
-} from '../model/survey.js'
-import { etcdFilesOn } from './credentials.js'
-import { machinesOf } from './machines.js'
-import { timingIn } from './timing.js'
+import { findEtcdClientFiles } from './credentials.js'
+import { listDiscoveredMachines } from './machines.js'
+import { inferTiming } from './timing.js'
 
 const omitUndefined = <T extends object>(values: { [K in keyof T]: T[K] | undefined }): T =>
   Object.fromEntries(Object.entries(values).filter(([, value]) => value !== undefined)) as T
@@ -38,12 +42,12 @@ const toObservedProxy = (
   host: DiscoveredHost,
   machines: readonly MachineSpec[],
 ): ObservedProxy | undefined => {
-  const proxy = proxyOn(discovery, host)
-  const process = proxy && programOf(host, proxy.program)
+  const proxy = findEndpointProxy(discovery, host)
+  const process = proxy && findConfiguredProcess(host, proxy.program)
   if (!proxy || !process) return undefined
 
   const servers = proxy.servers.flatMap(({ name, address }) => {
-    const addresses = addressesOf(discovery, address, host)
+    const addresses = getResolvedAddresses(discovery, address, host)
     const owner =
       discovery.hosts.find((candidate) => addresses.some((ip) => hasAddress(candidate, ip))) ??
       machines.find((machine) => addresses.includes(machine.address))
@@ -89,9 +93,10 @@ const toObservedMember = (
 
 const findOtherTraffic = ({ endpoint }: Discovery, host: DiscoveredHost): string | undefined =>
   endpoint &&
-  otherUsesOf(host, { address: endpoint.address ?? endpoint.host, port: endpoint.port }).find(
-    (use) => /also (serves|holds)|virtual_server/.test(use),
-  )
+  listOtherBalancerUses(host, {
+    address: endpoint.address ?? endpoint.host,
+    port: endpoint.port,
+  }).find((use) => /also (serves|holds)|virtual_server/.test(use))
 
 const toObservedMachine = (
   discovery: Discovery,
@@ -100,7 +105,7 @@ const toObservedMachine = (
 ): ObservedMachine => {
   const host = discovery.hosts.find((candidate) => candidate.name === name)
   if (!host) {
-    const port = apiServersOf(discovery).find((server) => server.name === name)?.port
+    const port = listDiscoveredApiServers(discovery).find((server) => server.name === name)?.port
     const noLogin =
       discovery.unreached?.find((machine) => machine.name === name)?.reason ?? 'it was not read'
 
@@ -111,29 +116,31 @@ const toObservedMachine = (
     })
   }
 
-  const apiServer = programOf(host, 'kube-apiserver')
-  const keepalived = roles.includes('balancer') ? programOf(host, 'keepalived') : undefined
+  const apiServer = findConfiguredProcess(host, 'kube-apiserver')
+  const keepalived = roles.includes('balancer')
+    ? findConfiguredProcess(host, 'keepalived')
+    : undefined
   const findStartedBy = (process: DiscoveredProcess | undefined): StartedBy | undefined =>
     process && toStartedBy(process)
 
-  const etcdTls = etcdFilesOn(host)
+  const etcdTls = findEtcdClientFiles(host)
   return omitUndefined<ObservedMachine>({
     interface: Object.entries(host.live?.addresses ?? {}).find(([, list]) =>
       list.some((cidr) => cidr.startsWith(`${address}/`)),
     )?.[0],
     apiServer: apiServer && {
       ...toStartedBy(apiServer),
-      port: apiServerOn(host)?.port ?? 6443,
+      port: findApiServerOnHost(host)?.port ?? 6443,
       ...(etcdTls ? { etcdTls } : {}),
     },
-    controllerManager: findStartedBy(programOf(host, 'kube-controller-manager')),
-    scheduler: findStartedBy(programOf(host, 'kube-scheduler')),
-    kubelet: findStartedBy(programOf(host, 'kubelet')),
-    etcd: toObservedMember(discovery, name, programOf(host, 'etcd')),
+    controllerManager: findStartedBy(findConfiguredProcess(host, 'kube-controller-manager')),
+    scheduler: findStartedBy(findConfiguredProcess(host, 'kube-scheduler')),
+    kubelet: findStartedBy(findConfiguredProcess(host, 'kubelet')),
+    etcd: toObservedMember(discovery, name, findConfiguredProcess(host, 'etcd')),
     proxy: roles.includes('balancer') ? toObservedProxy(discovery, host, machines) : undefined,
     keepalived: keepalived && { ...toStartedBy(keepalived), config: keepalived.configs[0] ?? '' },
     otherTraffic: roles.includes('balancer') ? findOtherTraffic(discovery, host) : undefined,
-    resourceManager: programOf(host, 'pacemaker') && 'Pacemaker',
+    resourceManager: findConfiguredProcess(host, 'pacemaker') && 'Pacemaker',
   })
 }
 
@@ -165,9 +172,11 @@ const inferNetwork = (discovery: Discovery): Cluster['network'] => {
     podSubnet,
     serviceSubnet,
     dnsDomain = defaults.dnsDomain,
-  } = kubeadmConfigOf(discovery)?.networking ?? {}
+  } = getKubeadmClusterConfig(discovery)?.networking ?? {}
 
-  const host = discovery.hosts.find((candidate) => programOf(candidate, 'kube-apiserver'))
+  const host = discovery.hosts.find((candidate) =>
+    findConfiguredProcess(candidate, 'kube-apiserver'),
+  )
   const hostCidr = Object.values(host?.live?.addresses ?? {})
     .flat()
     .find((cidr) => cidr.startsWith(`${host?.live?.address}/`) && parseCidr(cidr))
@@ -175,15 +184,17 @@ const inferNetwork = (discovery: Discovery): Cluster['network'] => {
   return {
     podSubnet:
       findIpv4Subnet(
-        host && programOf(host, 'kube-controller-manager')?.flags['cluster-cidr'],
+        host && findConfiguredProcess(host, 'kube-controller-manager')?.flags['cluster-cidr'],
         podSubnet,
       ) ?? defaults.podSubnet,
     serviceSubnet:
       findIpv4Subnet(
-        host && programOf(host, 'kube-apiserver')?.flags['service-cluster-ip-range'],
+        host && findConfiguredProcess(host, 'kube-apiserver')?.flags['service-cluster-ip-range'],
         serviceSubnet,
       ) ?? defaults.serviceSubnet,
-    machineSubnet: hostCidr ? `${addressAt(hostCidr, 0)}/${hostCidr.split('/')[1]}` : '0.0.0.0/0',
+    machineSubnet: hostCidr
+      ? `${getAddressAt(hostCidr, 0)}/${hostCidr.split('/')[1]}`
+      : '0.0.0.0/0',
     dnsDomain: String(dnsDomain),
     plugin: { kind: 'none' },
   }
@@ -193,14 +204,14 @@ const inferNetwork = (discovery: Discovery): Cluster['network'] => {
  * Builds the cluster model from a discovery result that has an API and an endpoint. `namedHosts`
  * are the hosts that the user specified.
  */
-export const observedCluster = (
+export const buildObservedCluster = (
   discovery: Discovery,
   name: string,
   namedHosts: readonly string[],
   observedAt = new Date(),
 ): Cluster & { observed: Observation } => {
   const { api, endpoint = { host: '', port: 6443 } } = discovery
-  const discoveredMachines = machinesOf(discovery)
+  const discoveredMachines = listDiscoveredMachines(discovery)
   const details = new Map(
     discoveredMachines.map((machine) => [
       machine.name,
@@ -237,10 +248,12 @@ export const observedCluster = (
     timing: 'standard',
     network: inferNetwork(discovery),
     virtualRouterId:
-      discovery.hosts.map((host) => instanceOn(discovery, host)?.routerId).find(Boolean) ?? 1,
+      discovery.hosts
+        .map((host) => findEndpointInstance(discovery, host)?.routerId)
+        .find(Boolean) ?? 1,
     etcd: {},
     dns: {
-      replicas: dns?.spec?.replicas ?? dnsPodsOf(discovery).length,
+      replicas: dns?.spec?.replicas ?? listReadyDnsPods(discovery).length,
       ...(dns ? {} : { enabled: false }),
     },
     ...(hasKubeProxy ? {} : { kubeProxy: { enabled: false } }),
@@ -248,11 +261,11 @@ export const observedCluster = (
     observed: {
       at: observedAt.toISOString(),
       named: [...namedHosts],
-      timing: timingIn(discovery),
+      timing: inferTiming(discovery),
       machines: Object.fromEntries(
         machines.map((machine) => [machine.name, details.get(machine.name) ?? {}]),
       ),
-      findings: examine(discovery).findings.map(toObservedFinding),
+      findings: diagnoseDiscovery(discovery).findings.map(toObservedFinding),
     },
   }
 }

@@ -3,12 +3,12 @@ import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
 
 /** `pattern` is a path on the host that may have wildcards; for the kind `name`, a host name. */
-export interface Question {
+export interface FileQuery {
   kind: 'text' | 'certificates' | 'digest' | 'blocks' | 'mode' | 'name'
   pattern: string
 }
 
-export interface Response<Q extends Question> {
+export interface FileQueryResult<Q extends FileQuery> {
   query: Q
   path: string
   value: string
@@ -18,11 +18,11 @@ export interface Response<Q extends Question> {
  * Runs all queries on a host in one round trip. A file that does not exist has no result. Text is
  * truncated one byte after doctor's size limit.
  */
-export const query = async <Q extends Question>(
+export const queryHostFiles = async <Q extends FileQuery>(
   machine: Machine,
   queries: readonly Q[],
   signal?: AbortSignal,
-): Promise<Response<Q>[]> => {
+): Promise<FileQueryResult<Q>[]> => {
   const validQueries = queries.filter(({ kind, pattern }) =>
     (kind === 'name' ? /^\w[\w.-]*$/ : /^\/[^\t\n]*$/).test(pattern),
   )

@@ -1,7 +1,11 @@
-import { instanceOn, proxyOn } from '../doctor/live/balancers.js'
-import { type DiscoveredProgram, type Discovery, programOf } from '../model/survey.js'
+import { findEndpointInstance, findEndpointProxy } from '../doctor/live/balancers.js'
+import {
+  type DiscoveredComponent,
+  type Discovery,
+  findConfiguredProcess,
+} from '../model/discovery.js'
 import type { Timing } from '../model/timing.js'
-import { asEtcdField } from '../render/etcd-flags.js'
+import { toEtcdConfigValue } from '../render/etcd-flags.js'
 
 /** Go's clients close a connection after 30 s of silence and a ping of 15 s. */
 const http2 = { readIdleMs: 30_000, pingMs: 15_000 }
@@ -12,7 +16,7 @@ const dayMs = 86_400_000
  * Infers the timings of a discovered cluster. Where hosts differ, the slowest counts. Unset values
  * get their component's default.
  */
-export const timingIn = (discovery: Discovery): Timing => {
+export const inferTiming = (discovery: Discovery): Timing => {
   const pickSlowest = (values: readonly (number | undefined)[], fallback: number): number => {
     const numbers = values.map((value) =>
       value === undefined || Number.isNaN(value) ? fallback : value,
@@ -21,25 +25,25 @@ export const timingIn = (discovery: Discovery): Timing => {
   }
 
   const readFlagMs = (
-    component: DiscoveredProgram,
+    component: DiscoveredComponent,
     name: string,
     fallback: number,
     unitsPerMs = 1e6,
   ): number => {
     const values = discovery.hosts
-      .flatMap((host) => programOf(host, component) ?? [])
+      .flatMap((host) => findConfiguredProcess(host, component) ?? [])
       .map(({ flags }) => flags[name])
 
     return pickSlowest(
       values.map((text) =>
-        text === undefined ? undefined : Number(asEtcdField(name, text)) / unitsPerMs,
+        text === undefined ? undefined : Number(toEtcdConfigValue(name, text)) / unitsPerMs,
       ),
       fallback,
     )
   }
 
-  const instances = discovery.hosts.flatMap((host) => instanceOn(discovery, host) ?? [])
-  const proxies = discovery.hosts.flatMap((host) => proxyOn(discovery, host) ?? [])
+  const instances = discovery.hosts.flatMap((host) => findEndpointInstance(discovery, host) ?? [])
+  const proxies = discovery.hosts.flatMap((host) => findEndpointProxy(discovery, host) ?? [])
 
   const createReader =
     <T>(items: readonly T[]) =>

@@ -9,7 +9,7 @@ export interface Located {
  * Returns builders for the lines of a correction. A line outside the finding's own file is named
  * together with its file.
  */
-export const editsOf = ({ at: findingPosition }: Located) => {
+export const createEdits = ({ at: findingPosition }: Located) => {
   const describeLine = ({ at }: Located): string =>
     at.file === findingPosition.file ? `line ${at.line}` : `line ${at.line} of ${at.file}`
 
@@ -56,15 +56,15 @@ export const joinAdditions = (correction: readonly string[]): string[] => {
 }
 
 /** Opens a correction whose safety depends on a condition that the files do not show. */
-export const firstConfirm = (command: string, outcome: string, otherwise: string): string =>
+export const confirmFirst = (command: string, outcome: string, otherwise: string): string =>
   `# First confirm that \`${command}\` ${outcome}. Otherwise ${otherwise}.`
 
 /** Begins a correction that would override a value from a file that doctor was not given. */
 export const confirmNotInherited = (command: string): string =>
-  firstConfirm(command, 'shows no better value that applies here', 'keep that value')
+  confirmFirst(command, 'shows no better value that applies here', 'keep that value')
 
 /** One edit of a correction. With `Remove from`, `lines` has the words. */
-export interface Step extends Located {
+export interface CorrectionStep extends Located {
   verb: 'Add after' | 'Add before' | 'Replace' | 'Remove' | 'Remove from'
   lines: string[]
 }
@@ -79,19 +79,19 @@ const placeholderPattern = /\b(ADDRESS|ENDPOINT|FOLDER|NAME|NUMBER|PATH|PORT)\d?
  * what the user reads. `isAutomatic` is false if the correction also contains a test, advice, a
  * command, or a placeholder for the user to fill in.
  */
-export const stepsOf = (
+export const parseCorrection = (
   correction: readonly string[],
   file: string,
-): { steps: Step[]; isAutomatic: boolean } => {
-  const steps: Step[] = []
-  let currentStep: Step | undefined
+): { steps: CorrectionStep[]; isAutomatic: boolean } => {
+  const steps: CorrectionStep[] = []
+  let currentStep: CorrectionStep | undefined
   let isAutomatic = true
 
   for (const text of correction) {
     const [, verb, line, stepFile = file, words] = headingPattern.exec(text) ?? []
     if (verb) {
       currentStep = {
-        verb: verb as Step['verb'],
+        verb: verb as CorrectionStep['verb'],
         at: { file: stepFile, line: Number(line) },
         lines: words?.split(', ') ?? [],
       }

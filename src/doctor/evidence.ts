@@ -1,8 +1,8 @@
 import { posix } from 'node:path'
+import type { SourceFile } from './analyzer.js'
 import type { Mistake } from './finding.js'
-import { nameOfKubernetes } from './keepalived/balancers.js'
-import type { SourceFile } from './program.js'
-import { apiProxiesIn } from './proxy/api-proxies.js'
+import { kubernetesNamePattern } from './keepalived/balancers.js'
+import { listApiProxies } from './proxy/api-proxies.js'
 import type { OpenSite } from './site.js'
 
 const kubernetesKeywords = /kube(adm|let|ctl|-apiserver|spray)|kubernetes|k8s|k3s|k0s|rke2|talos/i
@@ -19,7 +19,7 @@ const listParentDirectories = (path: string): string[] => {
  * services decides. Without a majority, only files that the user named explicitly count.
  */
 const createPurposeClassifier = (site: OpenSite): ((file: SourceFile) => boolean) => {
-  const proxyFiles = new Set(apiProxiesIn(site).map(({ proxy }) => proxy.at.file))
+  const proxyFiles = new Set(listApiProxies(site).map(({ proxy }) => proxy.at.file))
   const votes = new Map<string, number>()
   const originalFiles = new Map(
     site.files.map(({ path, text, origin }) => [origin?.path ?? path, origin?.text ?? text]),
@@ -38,7 +38,7 @@ const createPurposeClassifier = (site: OpenSite): ((file: SourceFile) => boolean
   return (file) => {
     if (
       proxyFiles.has(file.path) ||
-      nameOfKubernetes.test(file.text) ||
+      kubernetesNamePattern.test(file.text) ||
       site.examined.get(file)?.has('certificates')
     ) {
       return true
@@ -56,7 +56,7 @@ const createPurposeClassifier = (site: OpenSite): ((file: SourceFile) => boolean
  * Returns a function that explains, in a sentence, why an error may be a false positive. A file
  * that prevents a component from starting is wrong whatever its purpose.
  */
-export const doubtsIn = (
+export const createDoubtFinder = (
   site: OpenSite,
 ): ((mistake: Mistake, file: SourceFile) => string | undefined) => {
   const { api, hosts } = site.discovery

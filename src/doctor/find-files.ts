@@ -1,5 +1,5 @@
 import { posix } from 'node:path'
-import type { SourceFile } from './program.js'
+import type { SourceFile } from './analyzer.js'
 
 /** Matches one name against `*` and `?`, without the backtracking of a regular expression. */
 const matchesGlob = (pattern: string, name: string): boolean => {
@@ -26,10 +26,10 @@ const matchesGlob = (pattern: string, name: string): boolean => {
   return [...pattern.slice(patternIndex)].every((character) => character === '*')
 }
 
-export const templateEnding = /\.(j2|jinja2?|tpl|tmpl|template|erb)$/
+export const templateSuffix = /\.(j2|jinja2?|tpl|tmpl|template|erb)$/
 
 const toReversedSegments = (path: string): string[] =>
-  posix.normalize(path).replace(templateEnding, '').split('/').reverse()
+  posix.normalize(path).replace(templateSuffix, '').split('/').reverse()
 
 /** Ansible and Chef split a component's files between `templates` and `files`. */
 const normaliseRoleDirectory = (directory: string): string =>

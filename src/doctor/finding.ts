@@ -1,4 +1,4 @@
-import type { Span } from '../model/span.js'
+import type { OutageSpan } from '../model/outage-span.js'
 
 /** Lines count from 1. */
 export interface Position {
@@ -10,7 +10,7 @@ export interface Position {
 export interface Outage {
   /** The `quorate drill` fault that demonstrates it, such as `proxy-freeze`. */
   fault: string
-  span: Span | 'until repaired'
+  span: OutageSpan | 'until repaired'
 }
 
 /** Damage that occurs even if nothing fails. */
@@ -54,7 +54,7 @@ export const seriousOutageMs = 15_000
  * The longest outage that a mistake can cause: Infinity if only a repair ends it, 0 if there is
  * none.
  */
-export const longestOutageMs = ({ outages = [] }: Mistake): number =>
+export const getLongestOutageMs = ({ outages = [] }: Mistake): number =>
   Math.max(
     0,
     ...outages.map(({ span }) =>
@@ -66,11 +66,11 @@ export const longestOutageMs = ({ outages = [] }: Mistake): number =>
  * A mistake is an error if a component cannot start, normal use is cut off, data is exposed to the
  * network, or a single failure stops the API for 15 s or more.
  */
-export const severityOf = (mistake: Mistake): Severity => {
+export const getSeverity = (mistake: Mistake): Severity => {
   if (mistake.doubt) return 'warning'
   if (mistake.severity) return mistake.severity
 
-  const isSerious = mistake.harm !== undefined || longestOutageMs(mistake) >= seriousOutageMs
+  const isSerious = mistake.harm !== undefined || getLongestOutageMs(mistake) >= seriousOutageMs
   return isSerious ? 'error' : 'warning'
 }
 
@@ -78,7 +78,7 @@ const toRoundedSeconds = (ms: number): number =>
   ms < 10_000 ? Math.round(ms / 100) / 10 : Math.round(ms / 1000)
 
 /** For the text of a consequence: "20 to 30 s", "up to 5 s", "15 s". */
-export const spanText = ({ lowMs, highMs }: Span): string => {
+export const formatOutageSpan = ({ lowMs, highMs }: OutageSpan): string => {
   const low = toRoundedSeconds(lowMs)
   const high = toRoundedSeconds(highMs)
   if (low === high) return `${high} s`

@@ -19,13 +19,13 @@ export const limits = {
   directoryDepth: 32,
 } as const
 
-export const tooLarge = `it is larger than ${limits.fileBytes / 2 ** 20} MiB`
+export const fileTooLargeReason = `it is larger than ${limits.fileBytes / 2 ** 20} MiB`
 
 /** Aborts the parsing of one file, which is then listed as not examined. */
-export class BeyondLimit extends Error {}
+export class InputLimitError extends Error {}
 
 export const checkNesting = (depth: number): void => {
   if (depth > limits.nesting) {
-    throw new BeyondLimit(`it is nested more than ${limits.nesting} levels deep`)
+    throw new InputLimitError(`it is nested more than ${limits.nesting} levels deep`)
   }
 }

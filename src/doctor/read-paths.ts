@@ -9,12 +9,12 @@ import {
 } from 'node:fs'
 import { dirname, join, normalize, resolve } from 'node:path'
 import { getSystemErrorMap } from 'node:util'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
+import type { DiscoveredHost, Discovery } from '../model/discovery.js'
 import { problemError } from '../model/problem.js'
-import type { DiscoveredHost, Discovery } from '../model/survey.js'
-import { hostsOfPaths, isInsideAny } from './hosts-of-paths.js'
-import { limits, tooLarge } from './limits.js'
-import { printable } from './printable.js'
+import { inferHostsFromPaths, isInsideAny } from './infer-hosts.js'
+import { fileTooLargeReason, limits } from './limits.js'
+import { escapeUnprintable } from './printable.js'
 
 interface Entry {
   /** The path as the user would type it. */
@@ -130,7 +130,7 @@ const ignoredExtensions =
   /\.(png|jpe?g|gif|svg|webp|ico|pdf|docx|pptx|xlsx|mp4|zip|tar|t?gz|xz|bz2|deb|rpm|iso|jar|woff2?|ttf)$/i
 
 const findEncodingProblem = (bytes: Buffer): string | undefined => {
-  if (bytes.length > limits.fileBytes) return tooLarge
+  if (bytes.length > limits.fileBytes) return fileTooLargeReason
   if (['fffe', 'feff'].includes(bytes.toString('hex', 0, 2))) {
     return 'it is in UTF-16; save it as UTF-8'
   }
@@ -162,7 +162,7 @@ export const readPaths = async (
     } catch (cause) {
       throw problemError(
         'doctor-path-unreadable',
-        { path: printable(path), reason: describeFileError(cause) },
+        { path: escapeUnprintable(path), reason: describeFileError(cause) },
         { cause },
       )
     }
@@ -179,7 +179,7 @@ export const readPaths = async (
   )
   if (totalBytes > limits.totalBytes) throw createLimitError(`${limits.totalBytes / 2 ** 20} MiB`)
 
-  const hostNames = hostsOfPaths(
+  const hostNames = inferHostsFromPaths(
     candidates.map(({ absolute }) => absolute),
     roots.map(({ absolute, stats }) => (stats.isDirectory() ? absolute : dirname(absolute))),
   )
@@ -206,7 +206,7 @@ export const readPaths = async (
       if (reason === notTextReason && entry.isFound) {
         unrelated++
       } else if (!bytes || reason) {
-        skip(entry.path, reason ?? tooLarge)
+        skip(entry.path, reason ?? fileTooLargeReason)
       } else {
         const host = hosts.get(name) ?? { name, files: [] }
         hosts.set(name, host)

@@ -1,4 +1,4 @@
-import { hiddenValue } from '../model/survey.js'
+import { redactedValue } from '../model/discovery.js'
 
 const value = String.raw`("[^"\n]+"|'[^'\n]+'|[^\s"']\S*)`
 const whitespace = String.raw`(?:[ \t]|\\\r?\n)+`
@@ -42,7 +42,7 @@ export interface Redaction {
 }
 
 /** Collects the passwords, tokens and keys in these files, to redact any text that quotes them. */
-export const redactionFor = (texts: readonly string[]): Redaction => {
+export const createRedaction = (texts: readonly string[]): Redaction => {
   const secrets = new Set<string>()
   for (const text of texts) {
     for (const pattern of patterns) {
@@ -52,7 +52,7 @@ export const redactionFor = (texts: readonly string[]): Redaction => {
 
   secrets.delete('')
   const hideWord = (word: string, isQuoted: boolean): string =>
-    secrets.has(word) && (isQuoted || !isOrdinaryWord(word)) ? hiddenValue : word
+    secrets.has(word) && (isQuoted || !isOrdinaryWord(word)) ? redactedValue : word
 
   const hideKnownSecrets = (text: string): string =>
     text
@@ -67,7 +67,7 @@ export const redactionFor = (texts: readonly string[]): Redaction => {
       patterns.reduce(
         (redactedText, pattern) =>
           redactedText.replace(pattern, (match, prefix: string, candidate: string) =>
-            isSecret(candidate) ? prefix + hiddenValue : match,
+            isSecret(candidate) ? prefix + redactedValue : match,
           ),
         text,
       ),

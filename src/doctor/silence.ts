@@ -1,14 +1,14 @@
 import type { Finding } from './finding.js'
 
 /** Whether `RULE` or `COMPONENT/*` matches a rule. */
-export const namesRule = (pattern: string, id: string): boolean =>
+export const matchesRule = (pattern: string, id: string): boolean =>
   pattern.endsWith('/*') ? id.startsWith(pattern.slice(0, -1)) : pattern === id
 
 /**
  * The rules in comments such as `# quorate-doctor: ignore etcd/quorum, etcd/plain-http because
  * ...`. They apply to the whole file.
  */
-export const ignoredIn = (text: string): string[] =>
+export const parseIgnoreComments = (text: string): string[] =>
   [...text.matchAll(/[#!;][ \t]?quorate-doctor:[ \t]*ignore[ \t]+(.*)/g)].flatMap(
     ([, rest = '']) => {
       const words = rest.trim().split(/[\s,]+/)
@@ -20,14 +20,14 @@ export const ignoredIn = (text: string): string[] =>
 /**
  * Whether an `--ignore` pattern silences a finding. The pattern can end with `@HOST` or `@FILE`.
  */
-export const silences = (
+export const matchesIgnorePattern = (
   pattern: string,
   { rule, host, at }: Pick<Finding, 'rule' | 'host' | 'at'>,
 ): boolean => {
   const [name = '', ...rest] = pattern.split('@')
   const hostOrFile = rest.join('@')
   return (
-    namesRule(name, rule) &&
+    matchesRule(name, rule) &&
     (hostOrFile === '' || hostOrFile === host || `/${at?.file}`.endsWith(`/${hostOrFile}`))
   )
 }

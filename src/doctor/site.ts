@@ -1,8 +1,8 @@
-import { describeError } from '../base/reason.js'
-import type { Discovery } from '../model/survey.js'
+import { describeError } from '../base/describe-error.js'
+import type { Discovery } from '../model/discovery.js'
+import type { ParsedFile, Reader, Siblings, Site, SourceFile } from './analyzer.js'
 import { findFiles } from './find-files.js'
-import { BeyondLimit, limits, tooLarge } from './limits.js'
-import type { Parsed, Reader, Siblings, Site, SourceFile } from './program.js'
+import { fileTooLargeReason, InputLimitError, limits } from './limits.js'
 
 export interface Unexamined {
   what: string
@@ -30,7 +30,7 @@ interface ParseAttempt<Config> {
 }
 
 /** The path, with the host unless the path shows it. */
-export const nameOf = ({ host, path }: Pick<SourceFile, 'host' | 'path'>): string =>
+export const formatSourceName = ({ host, path }: Pick<SourceFile, 'host' | 'path'>): string =>
   host === undefined || `/${path}`.includes(`/${host}/`) ? path : `${host}:${path}`
 
 const tryParse = <Config>(
@@ -54,14 +54,14 @@ const tryParse = <Config>(
     merge: (part) => void included.add(part),
     skip: (skippedFile, line, reason) =>
       void skipped.push({
-        what: `${nameOf(skippedFile)}${line === undefined ? '' : `:${line}`}`,
+        what: `${formatSourceName(skippedFile)}${line === undefined ? '' : `:${line}`}`,
         reason,
       }),
     include: (pattern, from, line) => {
       const matches = findFiles(files, pattern, from)
       includeCount += Math.max(1, matches.length)
       if (includeCount > limits.includes) {
-        throw new BeyondLimit(`it includes more than ${limits.includes} files`)
+        throw new InputLimitError(`it includes more than ${limits.includes} files`)
       }
 
       if (matches.length === 0) siblings.skip(from, line, `${pattern} is not among the given files`)
@@ -74,7 +74,7 @@ const tryParse = <Config>(
     return { file, config: reader.parse(file, siblings), included, used, skipped }
   } catch (error) {
     const reason =
-      error instanceof BeyondLimit
+      error instanceof InputLimitError
         ? error.message
         : `quorate failed to read it as ${reader.name}: ${describeError(error)}`
 
@@ -83,7 +83,7 @@ const tryParse = <Config>(
       config: undefined,
       included: new Set(),
       used,
-      skipped: [{ what: nameOf(file), reason }],
+      skipped: [{ what: formatSourceName(file), reason }],
     }
   }
 }
@@ -103,8 +103,8 @@ const withoutIncludedFiles = <Config>(
   return [...remaining]
 }
 
-export const beyondLimits = ({ text }: SourceFile): string | undefined => {
-  if (text.length > limits.fileBytes) return tooLarge
+export const describeExceededLimit = ({ text }: SourceFile): string | undefined => {
+  if (text.length > limits.fileBytes) return fileTooLargeReason
   if (
     text.length > limits.lineCharacters &&
     text.split('\n').some((line) => line.length > limits.lineCharacters)
@@ -139,8 +139,8 @@ export const openSite = (discovery: Discovery, apiBackends: readonly string[] = 
     files
       .map((file): SourceFile => ({ ...file, host: name || undefined }))
       .filter((file) => {
-        const reason = beyondLimits(file)
-        if (reason) unexamined.push({ what: nameOf(file), reason })
+        const reason = describeExceededLimit(file)
+        if (reason) unexamined.push({ what: formatSourceName(file), reason })
         return !reason
       }),
   )
@@ -149,15 +149,15 @@ export const openSite = (discovery: Discovery, apiBackends: readonly string[] = 
   const copies = new Set(filesByHost.flatMap(findCopies))
   for (const copy of copies) {
     unexamined.push({
-      what: nameOf(copy),
+      what: formatSourceName(copy),
       reason: 'it is a sample or a backup of the file beside it',
     })
   }
 
   const recognised = new Set(copies)
-  const cache = new Map<string, readonly Parsed<unknown>[]>()
+  const cache = new Map<string, readonly ParsedFile<unknown>[]>()
 
-  const parseAll = <Config>(reader: Reader<Config>): Parsed<Config>[] =>
+  const parseAll = <Config>(reader: Reader<Config>): ParsedFile<Config>[] =>
     filesByHost
       .flatMap((files) =>
         withoutIncludedFiles(
@@ -187,7 +187,7 @@ export const openSite = (discovery: Discovery, apiBackends: readonly string[] = 
     unexamined,
     read: <Config>(reader: Reader<Config>) => {
       if (!cache.has(reader.name)) cache.set(reader.name, parseAll(reader))
-      return cache.get(reader.name) as readonly Parsed<Config>[]
+      return cache.get(reader.name) as readonly ParsedFile<Config>[]
     },
   }
 }

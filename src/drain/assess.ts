@@ -2,16 +2,23 @@ import { isReady } from '../client/kubernetes-object.js'
 import type { Loss } from '../model/plan.js'
 import type { Problem } from '../model/problem.js'
 import { type ApiAccess, queryApiServer } from './access.js'
-import { permanentObstacle } from './budgets.js'
-import { cordonedFor, isSilent, type Node } from './cordon.js'
-import { type How, lossesIn, strandedIn } from './losses.js'
-import { corednsName, isLeaving, isMovable, isStandalone, type Pod, podName } from './pods.js'
-import { recreationLosses } from './recreation.js'
-import { recentWorkloads, type Workloads } from './workloads.js'
+import { findEvictionBlocker } from './budgets.js'
+import { getCordonReason, isNodeUnreachable, type Node } from './cordon.js'
+import { type DrainKind, findStrandedApplications, predictLosses } from './losses.js'
+import {
+  corednsName,
+  isMovable,
+  isPodTerminating,
+  isStandalone,
+  type Pod,
+  podName,
+} from './pods.js'
+import { findRecreationLosses } from './recreation.js'
+import { readCachedWorkloads, type Workloads } from './workloads.js'
 
 /** Why a node is drained, and what the user allows. */
-export interface Departure {
-  kind: How
+export interface DrainIntent {
+  kind: DrainKind
   /** All nodes that are drained at the same time. Default: only this node. */
   leaving?: readonly string[]
   /** Nodes that the cluster will have, including those that join first. */
@@ -24,7 +31,7 @@ export interface Departure {
   acceptLoss?: boolean | undefined
 }
 
-export interface Assessment {
+export interface DrainAssessment {
   losses: Loss[]
   /** Problems that block the drain permanently. */
   obstacles: Problem[]
@@ -35,7 +42,7 @@ export interface Assessment {
 }
 
 /** The reason that `cordon` records for each kind of drain. */
-export const cordonReasons: Readonly<Record<How, string>> = {
+export const cordonReasons: Readonly<Record<DrainKind, string>> = {
   drain: 'drain',
   reboot: 'reboot',
   upgrade: 'upgrade',
@@ -43,7 +50,7 @@ export const cordonReasons: Readonly<Record<How, string>> = {
 }
 
 /** Whether the same command makes the node schedulable again. */
-export const comesBack = (how: How): boolean => how === 'reboot' || how === 'upgrade'
+export const returnsToService = (how: DrainKind): boolean => how === 'reboot' || how === 'upgrade'
 
 /**
  * Add-ons that tolerate a restart by a new kubelet. Without this exception, a cluster with one
@@ -61,10 +68,14 @@ const restartableAddOns: readonly string[] = [
  * other node stay, because an eviction would only lengthen their outage. If the user accepts
  * losses, so do pods whose disruption budgets never allow an eviction.
  */
-export const assess = (workloads: Workloads, node: string, request: Departure): Assessment => {
+export const assessWorkloads = (
+  workloads: Workloads,
+  node: string,
+  request: DrainIntent,
+): DrainAssessment => {
   const { kind, leaving = [node], staying, standalone = 'refuse', acceptLoss } = request
-  const isTemporary = comesBack(kind)
-  const stranded = strandedIn(workloads, leaving, staying)
+  const isTemporary = returnsToService(kind)
+  const stranded = findStrandedApplications(workloads, leaving, staying)
 
   const staysOnNode = (pod: Pod): boolean => {
     if (isStandalone(pod)) return standalone === 'leave' || isTemporary
@@ -72,20 +83,20 @@ export const assess = (workloads: Workloads, node: string, request: Departure): 
   }
 
   const pods = workloads.pods.filter(
-    (pod) => pod.spec?.nodeName === node && isMovable(pod) && !isLeaving(pod),
+    (pod) => pod.spec?.nodeName === node && isMovable(pod) && !isPodTerminating(pod),
   )
   const kept = new Set(pods.filter(staysOnNode).map(podName))
 
   // Kubernetes deletes the pods of an unreachable node regardless of their disruption budgets.
   const ignoresBudgets = workloads.nodes.some(
-    (candidate) => candidate.metadata.name === node && isSilent(candidate),
+    (candidate) => candidate.metadata.name === node && isNodeUnreachable(candidate),
   )
 
   const obstacles: Problem[] = []
   for (const pod of pods) {
     if (ignoresBudgets || staysOnNode(pod)) continue
 
-    const obstacle = permanentObstacle(pod, workloads.budgets)
+    const obstacle = findEvictionBlocker(pod, workloads.budgets)
     if (!obstacle) continue
 
     if (acceptLoss && isTemporary) kept.add(podName(pod))
@@ -101,7 +112,7 @@ export const assess = (workloads: Workloads, node: string, request: Departure): 
   }
 
   return {
-    losses: lossesIn(workloads, leaving, kind, staying).filter(isRelevant),
+    losses: predictLosses(workloads, leaving, kind, staying).filter(isRelevant),
     obstacles,
     kept,
     stranded: new Set(stranded.map(({ application }) => application)),
@@ -129,23 +140,25 @@ const toSchedulable = (node: Node): Node => {
 export const assessDrain = async (
   access: ApiAccess,
   node: string,
-  request: Departure,
-): Promise<Assessment> => {
-  const workloads = await recentWorkloads(access)
+  request: DrainIntent,
+): Promise<DrainAssessment> => {
+  const workloads = await readCachedWorkloads(access)
   const { kind } = request
 
   const willBeUncordoned = (other: Node): boolean =>
-    comesBack(kind) && other.metadata.name !== node && cordonedFor(other) === cordonReasons[kind]
+    returnsToService(kind) &&
+    other.metadata.name !== node &&
+    getCordonReason(other) === cordonReasons[kind]
   const nodes = workloads.nodes.map((other) =>
     willBeUncordoned(other) ? toSchedulable(other) : other,
   )
-  const assessment = assess({ ...workloads, nodes }, node, request)
+  const assessment = assessWorkloads({ ...workloads, nodes }, node, request)
 
   const podsToEvict = workloads.pods.filter(
     (pod) => pod.spec?.nodeName === node && isMovable(pod) && !assessment.kept.has(podName(pod)),
   )
   const furtherLosses = await queryApiServer(access, (client) =>
-    recreationLosses(client, podsToEvict),
+    findRecreationLosses(client, podsToEvict),
   )
 
   return { ...assessment, losses: [...assessment.losses, ...furtherLosses] }

@@ -1,8 +1,8 @@
 import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
 import { type ProblemError, problemError } from '../model/problem.js'
 import type { NodeClient } from './access.js'
-import { controllerOf, isIdle, type Pod, podName } from './pods.js'
-import { type LabelSelector, selects } from './selectors.js'
+import { canIgnoreBudget, getControllerRef, type Pod, podName } from './pods.js'
+import { type LabelSelector, matchesLabelSelector } from './selectors.js'
 
 /** A PodDisruptionBudget. */
 export interface Budget extends KubernetesObject {
@@ -20,15 +20,15 @@ export interface Budget extends KubernetesObject {
   }
 }
 
-export const allBudgets = async (client: NodeClient): Promise<Budget[]> =>
+export const listDisruptionBudgets = async (client: NodeClient): Promise<Budget[]> =>
   (await client.list<Budget>('/apis/policy/v1/poddisruptionbudgets')).items
 
-export const budgetsOf = ({ metadata }: Pod, budgets: readonly Budget[]): Budget[] =>
+export const findPodBudgets = ({ metadata }: Pod, budgets: readonly Budget[]): Budget[] =>
   budgets.filter(
     ({ metadata: { namespace }, spec: { selector } }) =>
       namespace === metadata.namespace &&
       selector != null &&
-      selects(selector, metadata.labels ?? {}),
+      matchesLabelSelector(selector, metadata.labels ?? {}),
   )
 
 /** Whether the budget never allows an eviction, even if all its pods are healthy. */
@@ -46,20 +46,21 @@ const hasOwner = ({ metadata }: KubernetesObject): boolean =>
  */
 const isOperatorManaged = (pod: Pod, budget: Budget): boolean =>
   hasOwner(budget) ||
-  (hasOwner(pod) && !['apps/v1', 'batch/v1', 'v1'].includes(controllerOf(pod)?.apiVersion ?? ''))
+  (hasOwner(pod) &&
+    !['apps/v1', 'batch/v1', 'v1'].includes(getControllerRef(pod)?.apiVersion ?? ''))
 
 /**
  * Finds the reason why a pod can never be evicted: a budget that cannot be met
  * (pod-budget-never-met), or several budgets, for which Kubernetes rejects each eviction
  * (pod-with-several-budgets). Waiting does not help, so this is checked before any change.
  */
-export const permanentObstacle = (
+export const findEvictionBlocker = (
   pod: Pod,
   clusterBudgets: readonly Budget[],
 ): ProblemError | undefined => {
-  const budgets = budgetsOf(pod, clusterBudgets)
+  const budgets = findPodBudgets(pod, clusterBudgets)
   const [budget, secondBudget] = budgets
-  if (!budget || isIdle(pod)) return undefined
+  if (!budget || canIgnoreBudget(pod)) return undefined
   if (budgets.some((candidate) => isOperatorManaged(pod, candidate))) return undefined
 
   const names = { pod: podName(pod), namespace: pod.metadata.namespace ?? '' }

@@ -34,11 +34,11 @@ export const readNode = async (access: ApiAccess, name: string): Promise<Node> =
 export const cordonTaint: Taint = { key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' }
 
 /** Whether the kubelet stopped reporting, so that it cannot confirm that a pod has terminated. */
-export const isSilent = ({ status }: Node): boolean =>
+export const isNodeUnreachable = ({ status }: Node): boolean =>
   status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'Unknown'
 
 export const isCordoned = ({ spec }: Node): boolean => spec?.unschedulable === true
-export const cordonedFor = ({ metadata }: Node): string | undefined =>
+export const getCordonReason = ({ metadata }: Node): string | undefined =>
   metadata.annotations?.[reasonAnnotation]
 
 /**
@@ -48,7 +48,7 @@ export const cordonedFor = ({ metadata }: Node): string | undefined =>
  */
 export const cordon = async (access: ApiAccess, name: string, reason: string): Promise<boolean> => {
   const node = await readNode(access, name)
-  if (isCordoned(node)) return cordonedFor(node) === reason
+  if (isCordoned(node)) return getCordonReason(node) === reason
 
   const patch = {
     metadata: { annotations: { [reasonAnnotation]: reason } },
@@ -70,8 +70,8 @@ export const uncordon = async (
 ): Promise<boolean> => {
   const node = await readNode(access, name)
   const wasCordoned = isCordoned(node)
-  if (!wasCordoned && cordonedFor(node) === undefined) return false
-  if (reason !== undefined && cordonedFor(node) !== reason) return false
+  if (!wasCordoned && getCordonReason(node) === undefined) return false
+  if (reason !== undefined && getCordonReason(node) !== reason) return false
 
   const patch = {
     metadata: { annotations: { [reasonAnnotation]: null } },

@@ -1,16 +1,16 @@
 import { until } from '../base/until.js'
 import { isReady } from '../client/kubernetes-object.js'
 import { type ApiAccess, queryApiServer } from './access.js'
-import { isSilent, type Node, readNode } from './cordon.js'
+import { isNodeUnreachable, type Node, readNode } from './cordon.js'
 import {
-  controllerOf,
   deletePodsInSequence,
+  getControllerRef,
   getGracePeriodMs,
-  isLeaving,
   isMovable,
+  isPodTerminating,
+  listPodsOnNode,
   type Pod,
   podName,
-  podsOn,
   tolerates,
 } from './pods.js'
 import { changeTaint } from './taints.js'
@@ -27,11 +27,12 @@ const timeoutMs = 60_000
  * Otherwise, Services would send requests to them until the node becomes NotReady. Returns the pods
  * that have not terminated a minute after their grace period.
  */
-export const endDaemonPods = async (access: ApiAccess, name: string): Promise<string[]> => {
+export const terminateDaemonPods = async (access: ApiAccess, name: string): Promise<string[]> => {
   // Services no longer route to the pods of an unreachable node.
-  if (isSilent(await readNode(access, name))) return []
+  if (isNodeUnreachable(await readNode(access, name))) return []
 
-  const listPods = (): Promise<Pod[]> => queryApiServer(access, (client) => podsOn(client, name))
+  const listPods = (): Promise<Pod[]> =>
+    queryApiServer(access, (client) => listPodsOnNode(client, name))
   const pods = await listPods()
 
   // NoExecute would also delete the pods that the drain left on the node. NoSchedule only keeps a
@@ -40,7 +41,7 @@ export const endDaemonPods = async (access: ApiAccess, name: string): Promise<st
   await queryApiServer(access, (client) => changeTaint(client, name, taint, true))
 
   const mustStop = (pod: Pod): boolean =>
-    controllerOf(pod)?.kind === 'DaemonSet' && !tolerates(pod, taint)
+    getControllerRef(pod)?.kind === 'DaemonSet' && !tolerates(pod, taint)
   let remainingPods = pods.filter(mustStop)
   const graceMs = Math.max(0, ...remainingPods.map(getGracePeriodMs))
 
@@ -64,17 +65,17 @@ export const admitDaemonPods = (access: ApiAccess, name: string): Promise<void> 
     changeTaint(client, name, { key: taintKey, effect: 'NoExecute' }, false),
   )
 
-export const keepsDaemonPodsAway = ({ spec }: Node): boolean =>
+export const hasAwayTaint = ({ spec }: Node): boolean =>
   spec?.taints?.some((taint) => taint.key === taintKey) === true
 
 /** The DaemonSets that have a ready pod on a node, as NAMESPACE/NAME. */
-export const readyDaemonSetsOn = async (access: ApiAccess, name: string): Promise<string[]> => {
-  const pods = await queryApiServer(access, (client) => podsOn(client, name))
+export const listReadyDaemonSets = async (access: ApiAccess, name: string): Promise<string[]> => {
+  const pods = await queryApiServer(access, (client) => listPodsOnNode(client, name))
 
   const daemonSets: string[] = []
   for (const pod of pods) {
-    const owner = controllerOf(pod)
-    if (owner?.kind === 'DaemonSet' && isReady(pod) && !isLeaving(pod)) {
+    const owner = getControllerRef(pod)
+    if (owner?.kind === 'DaemonSet' && isReady(pod) && !isPodTerminating(pod)) {
       daemonSets.push(`${pod.metadata.namespace}/${owner.name}`)
     }
   }

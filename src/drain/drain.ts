@@ -1,29 +1,29 @@
 import { realClock } from '../base/clock.js'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { until } from '../base/until.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { type ApiAccess, type NodeClient, queryApiServer } from './access.js'
-import { type Assessment, cordonReasons, type Departure } from './assess.js'
-import { allBudgets, type Budget } from './budgets.js'
-import { cordon, cordonTaint, isSilent, readNode, uncordon } from './cordon.js'
-import { pacedEvictions, pauseMs } from './evictions.js'
+import { cordonReasons, type DrainAssessment, type DrainIntent } from './assess.js'
+import { type Budget, listDisruptionBudgets } from './budgets.js'
+import { cordon, cordonTaint, isNodeUnreachable, readNode, uncordon } from './cordon.js'
+import { createPacedEvictor, evictionIntervalMs } from './paced-eviction.js'
 import {
-  applicationOf,
-  controllerOf,
+  getApplicationName,
+  getControllerRef,
   getGracePeriodMs,
-  isLeaving,
   isMovable,
+  isPodTerminating,
+  listPodsOnNode,
   listVolumeClaims,
   type Pod,
   podName,
-  podsOn,
   tolerates,
 } from './pods.js'
-import { recreationLosses } from './recreation.js'
+import { findRecreationLosses } from './recreation.js'
 import { endTurn, waitForTurn } from './turn.js'
-import { attachedVolumes } from './volumes.js'
+import { listAttachedVolumes } from './volumes.js'
 
-export interface DrainOptions extends Departure {
+export interface DrainOptions extends DrainIntent {
   /**
    * Time limit for the whole drain. By default, it fails only after ten minutes without progress.
    */
@@ -34,7 +34,7 @@ export interface DrainOptions extends Departure {
 }
 
 /** All pods are given as namespace/name. */
-export interface Drained {
+export interface DrainResult {
   /** Pods that were evicted, and that their controller can replace. */
   evicted: string[]
   /** Pods that stay on the node on purpose: see `assessWorkloads`. */
@@ -49,7 +49,7 @@ const stallTimeoutMs = 600_000
 
 /** Whether the node has no more pods that could run on another node. */
 export const isDrained = async (access: ApiAccess, node: string): Promise<boolean> =>
-  !(await queryApiServer(access, (client) => podsOn(client, node))).some(isMovable)
+  !(await queryApiServer(access, (client) => listPodsOnNode(client, node))).some(isMovable)
 
 /** Time for an admission webhook to start again after an earlier drain evicted it. */
 const admissionTimeoutMs = 60_000
@@ -58,16 +58,16 @@ const admissionTimeoutMs = 60_000
 const requireRecreatablePods = async (
   access: ApiAccess,
   node: string,
-  { kept }: Assessment,
+  { kept }: DrainAssessment,
 ): Promise<void> => {
-  let losses: Assessment['losses'] = []
+  let losses: DrainAssessment['losses'] = []
 
   const isAdmitted = async (): Promise<true | undefined> => {
     losses = await queryApiServer(access, async (client) => {
-      const podsToEvict = (await podsOn(client, node)).filter(
+      const podsToEvict = (await listPodsOnNode(client, node)).filter(
         (pod) => isMovable(pod) && !kept.has(podName(pod)),
       )
-      return recreationLosses(client, podsToEvict)
+      return findRecreationLosses(client, podsToEvict)
     })
 
     return losses.length === 0 || undefined
@@ -87,7 +87,9 @@ const requireRecreatablePods = async (
  * terminated, and its volumes are not released before that.
  */
 const isReplacedAtOnce = (pod: Pod): boolean =>
-  isLeaving(pod) && controllerOf(pod)?.kind === 'ReplicaSet' && listVolumeClaims(pod).length === 0
+  isPodTerminating(pod) &&
+  getControllerRef(pod)?.kind === 'ReplicaSet' &&
+  listVolumeClaims(pod).length === 0
 
 /** Evicted pods by UID, because a StatefulSet reuses pod names. */
 type EvictedPods = Map<string | undefined, Pod>
@@ -109,10 +111,10 @@ const hasReturned = (
   initialUids: ReadonlySet<string | undefined>,
   evictedPods: EvictedPods,
 ): boolean => {
-  if (initialUids.has(pod.metadata.uid) || isLeaving(pod)) return false
+  if (initialUids.has(pod.metadata.uid) || isPodTerminating(pod)) return false
 
   const predecessors = [...evictedPods.values()].filter(
-    (other) => applicationOf(other) === applicationOf(pod),
+    (other) => getApplicationName(other) === getApplicationName(pod),
   )
   if (predecessors.length === 0) return false
 
@@ -120,7 +122,7 @@ const hasReturned = (
   return isSecondReplacement || tolerates(pod, cordonTaint)
 }
 
-const buildResult = (evictedPods: EvictedPods, groups: PodGroups, heldPods: Pod[]): Drained => {
+const buildResult = (evictedPods: EvictedPods, groups: PodGroups, heldPods: Pod[]): DrainResult => {
   const evictedNames = new Set([...evictedPods.values()].map(podName))
   const held = heldPods.map(podName)
 
@@ -139,14 +141,14 @@ const buildResult = (evictedPods: EvictedPods, groups: PodGroups, heldPods: Pod[
 const emptyNode = async (
   access: ApiAccess,
   node: string,
-  { kept, stranded }: Assessment,
+  { kept, stranded }: DrainAssessment,
   options: DrainOptions,
-): Promise<Drained> => {
+): Promise<DrainResult> => {
   const { withinMs = Number.POSITIVE_INFINITY, onProgress = () => {} } = options
   const clock = access.clock ?? realClock
-  const tryEvict = pacedEvictions(access, stranded)
+  const tryEvict = createPacedEvictor(access, stranded)
 
-  const initialPods = await queryApiServer(access, (client) => podsOn(client, node))
+  const initialPods = await queryApiServer(access, (client) => listPodsOnNode(client, node))
   const initialUids = new Set(initialPods.map(({ metadata }) => metadata.uid))
 
   const evictedPods: EvictedPods = new Map()
@@ -200,13 +202,16 @@ const emptyNode = async (
   const drainOnce = async (
     client: NodeClient,
     isUnreachable: boolean,
-  ): Promise<Drained | undefined> => {
-    const [pods, budgets] = await Promise.all([podsOn(client, node), allBudgets(client)])
+  ): Promise<DrainResult | undefined> => {
+    const [pods, budgets] = await Promise.all([
+      listPodsOnNode(client, node),
+      listDisruptionBudgets(client),
+    ])
     const groups = groupPods(pods)
     const { moving } = groups
 
     const previousEvictionCount = evictedPods.size
-    const podsToEvict = moving.filter((pod) => !isLeaving(pod))
+    const podsToEvict = moving.filter((pod) => !isPodTerminating(pod))
     const refusal = await evictAll(client, podsToEvict, budgets)
 
     // An unreachable kubelet confirms no termination, so there is nothing to wait for.
@@ -219,13 +224,15 @@ const emptyNode = async (
     onProgress(total - moving.length, total)
 
     if (moving.length > 0) {
-      const gracePeriodsMs = moving.map((pod) => (isLeaving(pod) ? getGracePeriodMs(pod) : 0))
+      const gracePeriodsMs = moving.map((pod) =>
+        isPodTerminating(pod) ? getGracePeriodMs(pod) : 0,
+      )
       waitingFor = refusal ?? `${moving.map(podName).join(', ')} to end`
       throwIfStalled(`${moving.length} pods`, stallTimeoutMs + Math.max(...gracePeriodsMs))
       return undefined
     }
 
-    const volumes = await attachedVolumes(client, node, pods)
+    const volumes = await listAttachedVolumes(client, node, pods)
     if (volumes.length === 0) return buildResult(evictedPods, groups, [])
 
     waitingFor = `volume ${volumes.join(', ')} to be detached`
@@ -233,18 +240,18 @@ const emptyNode = async (
     return undefined
   }
 
-  const attempt = async (): Promise<Drained | undefined> => {
-    const isUnreachable = isSilent(await readNode(access, node))
+  const attempt = async (): Promise<DrainResult | undefined> => {
+    const isUnreachable = isNodeUnreachable(await readNode(access, node))
     return queryApiServer(access, (client) => drainOnce(client, isUnreachable))
   }
 
-  const retryOptions = { everyMs: pauseMs, withinMs, signal: access.signal, clock }
+  const retryOptions = { everyMs: evictionIntervalMs, withinMs, signal: access.signal, clock }
   return until(retryOptions, attempt, () => throwTimeout(withinMs))
 }
 
 /** Throws the obstacles, and also the losses unless the user accepts them. */
 export const requireDrainable = (
-  { obstacles, losses }: Pick<Assessment, 'obstacles' | 'losses'>,
+  { obstacles, losses }: Pick<DrainAssessment, 'obstacles' | 'losses'>,
   acceptLoss = false,
 ): void => {
   const lossProblems = acceptLoss ? [] : losses.map(({ problem }) => problem)
@@ -275,7 +282,7 @@ const rollBackCordon = async (
   })
 }
 
-const requirePodsMoved = (node: string, { held, returned }: Drained): void => {
+const requirePodsMoved = (node: string, { held, returned }: DrainResult): void => {
   if (held.length > 0) {
     const pods = held.join(', ')
     throw problemError('pods-held-by-silent-node', { node, pods }, { machine: node })
@@ -299,10 +306,10 @@ export const drainNode = async (
   access: ApiAccess,
   node: string,
   options: DrainOptions,
-): Promise<Drained> => {
+): Promise<DrainResult> => {
   const reason = cordonReasons[options.kind]
   let isOwnCordon = false
-  let result: Drained
+  let result: DrainResult
 
   try {
     const assessment = await waitForTurn(access, node, options, options.onWait ?? (() => {}))

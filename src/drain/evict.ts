@@ -1,5 +1,5 @@
 import { discardError } from '../base/trace.js'
-import { apiErrorOf } from '../client/kubernetes-error.js'
+import { parseApiError } from '../client/kubernetes-error.js'
 import type { NodeClient } from './access.js'
 import { type Pod, podName } from './pods.js'
 
@@ -48,7 +48,7 @@ export const evict = async (client: NodeClient, pod: Pod): Promise<string | unde
   if (status < 300 || status === 404 || status === 409) return undefined
 
   const text = body.toString('utf8')
-  const error = apiErrorOf(status, text, client.endpoint, `evict ${podName(pod)}`)
+  const error = parseApiError(status, text, client.endpoint, `evict ${podName(pod)}`)
   const isRetryable =
     status === 429 ||
     transientRefusals.some(([code, part]) => status === code && error.text.includes(part))

@@ -7,14 +7,14 @@ import {
   deletePodsInSequence,
   isMovable,
   isStandalone,
+  listPodsOnNode,
   listVolumeClaims,
   type Pod,
   podName,
-  podsOn,
   tolerates,
 } from './pods.js'
 import { changeTaint } from './taints.js'
-import { attachedVolumes, pinnedVolumes } from './volumes.js'
+import { listAttachedVolumes, listPinnedVolumes } from './volumes.js'
 
 /**
  * With this taint on a node that is not Ready, Kubernetes deletes its pods and detaches their
@@ -32,7 +32,7 @@ export const isFenced = ({ spec }: Node): boolean =>
   )
 
 /** The pods and volumes that left a fenced node. Pods are given as namespace/name. */
-export interface Released {
+export interface ReleasedWorkloads {
   pods: string[]
   volumes: string[]
   /** Released pods that cannot start elsewhere, because their volume is on this machine. */
@@ -53,9 +53,9 @@ const readMovableWorkloads = (
   node: string,
 ): Promise<{ pods: Pod[]; volumes: string[] }> =>
   queryApiServer(access, async (client) => {
-    const pods = await podsOn(client, node)
+    const pods = await listPodsOnNode(client, node)
     const stayingPods = pods.filter((pod) => !isMovable(pod))
-    const volumes = await attachedVolumes(client, node, stayingPods)
+    const volumes = await listAttachedVolumes(client, node, stayingPods)
 
     return { pods: pods.filter(isMovable), volumes }
   })
@@ -107,9 +107,9 @@ const findReturningPods = (pods: readonly Pod[], { spec }: Node): Pod[] => {
  * Marks a node as out of service, and waits until its pods and volume attachments are gone. The
  * machine must be powered off. Throws fence-not-released.
  */
-export const releaseNode = async (access: ApiAccess, node: string): Promise<Released> => {
+export const releaseNode = async (access: ApiAccess, node: string): Promise<ReleasedWorkloads> => {
   const { pods, volumes } = await readMovableWorkloads(access, node)
-  const localClaims = (await queryApiServer(access, pinnedVolumes))
+  const localClaims = (await queryApiServer(access, listPinnedVolumes))
     .filter(({ isLocal }) => isLocal)
     .map(({ claim }) => claim)
 

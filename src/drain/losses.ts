@@ -2,36 +2,36 @@ import { isReady } from '../client/kubernetes-object.js'
 import type { Loss } from '../model/plan.js'
 import { problem } from '../model/problem.js'
 import type { ApiAccess } from './access.js'
-import { cordonTaint, isSilent, type Node } from './cordon.js'
+import { cordonTaint, isNodeUnreachable, type Node } from './cordon.js'
 import { Placement } from './placement.js'
 import {
-  applicationOf,
-  isLeaving,
+  getApplicationName,
   isMovable,
+  isPodTerminating,
   isStandalone,
   listVolumeClaims,
   type Pod,
   podName,
   tolerates,
 } from './pods.js'
-import { requestsOf } from './requests.js'
-import { selectsNode } from './selectors.js'
-import { recentWorkloads, type Workloads } from './workloads.js'
+import { getPodRequests } from './requests.js'
+import { matchesNodeSelector } from './selectors.js'
+import { readCachedWorkloads, type Workloads } from './workloads.js'
 
 /** Why a node is drained. After a reboot or a kubelet upgrade, it accepts pods again. */
-export type How = 'drain' | 'reboot' | 'upgrade' | 'remove'
+export type DrainKind = 'drain' | 'reboot' | 'upgrade' | 'remove'
 
 type SchedulingState = Omit<Workloads, 'budgets'>
 
 /** An application that has no ready replica on the remaining nodes, and fits on none of them. */
-export interface Stranded {
+export interface StrandedApplication {
   application: string
   /** Its pods on the nodes that leave, the ready ones first. */
   pods: [Pod, ...Pod[]]
   reason: string
 }
 
-const consequences: Readonly<Record<How, { replica: string; pod: string }>> = {
+const consequences: Readonly<Record<DrainKind, { replica: string; pod: string }>> = {
   drain: { replica: 'stops until a node fits', pod: 'is deleted' },
   remove: { replica: 'stops until a node fits', pod: 'is deleted' },
   reboot: {
@@ -54,7 +54,7 @@ const hasRegistered = ({ status }: Node): boolean =>
 /** Sorts ready pods first, and then the largest requests for memory and CPU. */
 const comparePods = (a: Pod, b: Pod): number => {
   const compareRequests = (resource: string): number =>
-    (requestsOf(b).get(resource) ?? 0) - (requestsOf(a).get(resource) ?? 0)
+    (getPodRequests(b).get(resource) ?? 0) - (getPodRequests(a).get(resource) ?? 0)
 
   return (
     Number(isReady(b)) - Number(isReady(a)) || compareRequests('memory') || compareRequests('cpu')
@@ -68,15 +68,17 @@ const comparePods = (a: Pod, b: Pod): number => {
 const groupLastReplicas = (
   state: SchedulingState,
   leaving: readonly string[],
-): Map<string, Stranded['pods']> => {
-  const pods = state.pods.filter((pod) => isMovable(pod) && !isLeaving(pod) && !isStandalone(pod))
+): Map<string, StrandedApplication['pods']> => {
+  const pods = state.pods.filter(
+    (pod) => isMovable(pod) && !isPodTerminating(pod) && !isStandalone(pod),
+  )
   const movingPods = pods.filter((pod) => leaving.includes(getNodeName(pod))).sort(comparePods)
 
-  const podsByApplication = new Map<string, Stranded['pods']>()
+  const podsByApplication = new Map<string, StrandedApplication['pods']>()
   for (const pod of movingPods) {
-    const replicas = podsByApplication.get(applicationOf(pod))
+    const replicas = podsByApplication.get(getApplicationName(pod))
     if (replicas) replicas.push(pod)
-    else podsByApplication.set(applicationOf(pod), [pod])
+    else podsByApplication.set(getApplicationName(pod), [pod])
   }
 
   const servingNodes = new Set(
@@ -86,7 +88,7 @@ const groupLastReplicas = (
   )
   for (const pod of pods) {
     if (servingNodes.has(getNodeName(pod)) && isReady(pod)) {
-      podsByApplication.delete(applicationOf(pod))
+      podsByApplication.delete(getApplicationName(pod))
     }
   }
 
@@ -98,11 +100,11 @@ const groupLastReplicas = (
  * capacity of the other nodes. The largest pods are placed first, which leaves the fewest
  * unschedulable.
  */
-export const strandedIn = (
+export const findStrandedApplications = (
   state: SchedulingState,
   leaving: readonly string[],
   staying: readonly string[] = [],
-): Stranded[] => {
+): StrandedApplication[] => {
   const { nodes, volumes } = state
 
   // Nothing is known about a node that has yet to join, except that it has none of the local
@@ -115,7 +117,7 @@ export const strandedIn = (
   const fitsJoiningNode = (pod: Pod): boolean => hasJoiningNode && !hasLocalVolume(pod)
 
   const placement = new Placement(state, leaving)
-  const stranded: Stranded[] = []
+  const stranded: StrandedApplication[] = []
   for (const [application, pods] of groupLastReplicas(state, leaving)) {
     if (pods.some((pod) => placement.place(pod) || fitsJoiningNode(pod))) continue
 
@@ -140,13 +142,13 @@ const findVolumeLosses = (
   const losses: Loss[] = []
   for (const volume of volumes.filter(({ isLocal }) => isLocal)) {
     const nodeNames = nodes
-      .filter((node) => selectsNode(volume.nodes, node))
+      .filter((node) => matchesNodeSelector(volume.nodes, node))
       .map(({ metadata }) => metadata.name)
     const [node] = nodeNames
     if (node === undefined || !nodeNames.every((name) => leaving.includes(name))) continue
 
     const pod = pods.find((candidate) => listVolumeClaims(candidate).includes(volume.claim))
-    const application = pod ? applicationOf(pod) : `PersistentVolumeClaim ${volume.claim}`
+    const application = pod ? getApplicationName(pod) : `PersistentVolumeClaim ${volume.claim}`
     const [namespace = '', claim = ''] = volume.claim.split('/')
     const data = { application, node, namespace, claim, ...(pod ? { pod: podName(pod) } : {}) }
 
@@ -160,7 +162,7 @@ const findVolumeLosses = (
   return losses
 }
 
-const buildReplicaLoss = (stranded: Stranded, node: string, kind: How): Loss => {
+const buildReplicaLoss = (stranded: StrandedApplication, node: string, kind: DrainKind): Loss => {
   const { application } = stranded
   const data = { application, node, why: stranded.reason, consequence: consequences[kind].replica }
 
@@ -171,7 +173,7 @@ const buildReplicaLoss = (stranded: Stranded, node: string, kind: How): Loss => 
   }
 }
 
-const buildStandalonePodLoss = (pod: Pod, kind: How): Loss => {
+const buildStandalonePodLoss = (pod: Pod, kind: DrainKind): Loss => {
   const data = {
     pods: podName(pod),
     namespace: pod.metadata.namespace ?? '',
@@ -181,7 +183,7 @@ const buildStandalonePodLoss = (pod: Pod, kind: How): Loss => {
 
   return {
     loses: 'pod',
-    application: applicationOf(pod),
+    application: getApplicationName(pod),
     problem: problem('pods-without-controller', data, { machine: getNodeName(pod) }),
   }
 }
@@ -192,21 +194,21 @@ const buildStandalonePodLoss = (pod: Pod, kind: How): Loss => {
  * volume. A replica is not a loss if it does not serve now, or if the scheduler might find a node
  * for it.
  */
-export const lossesIn = (
+export const predictLosses = (
   state: SchedulingState,
   leaving: readonly string[],
-  kind: How,
+  kind: DrainKind,
   staying: readonly string[] = [],
 ): Loss[] => {
   const reachableLeavingNodes = state.nodes
-    .filter((node) => !isSilent(node) && leaving.includes(node.metadata.name))
+    .filter((node) => !isNodeUnreachable(node) && leaving.includes(node.metadata.name))
     .map(({ metadata }) => metadata.name)
   const isAffected = (pod: Pod): boolean => reachableLeavingNodes.includes(getNodeName(pod))
 
   const volumeLosses = kind === 'remove' ? findVolumeLosses(state, leaving) : []
 
   const replicaLosses: Loss[] = []
-  for (const stranded of strandedIn(state, leaving, staying)) {
+  for (const stranded of findStrandedApplications(state, leaving, staying)) {
     const servingPod = stranded.pods.find((pod) => isReady(pod) && isAffected(pod))
     if (!servingPod) continue
 
@@ -215,16 +217,18 @@ export const lossesIn = (
   }
 
   const podLosses = state.pods
-    .filter((pod) => isAffected(pod) && isMovable(pod) && isStandalone(pod) && !isLeaving(pod))
+    .filter(
+      (pod) => isAffected(pod) && isMovable(pod) && isStandalone(pod) && !isPodTerminating(pod),
+    )
     .map((pod) => buildStandalonePodLoss(pod, kind))
 
   return [...volumeLosses, ...replicaLosses, ...podLosses]
 }
 
 /** Runs `predictLosses` on the current state of the cluster. Changes nothing. */
-export const lossesOf = async (
+export const predictCurrentLosses = async (
   access: ApiAccess,
   leaving: readonly string[],
-  kind: How,
+  kind: DrainKind,
   staying: readonly string[] = [],
-): Promise<Loss[]> => lossesIn(await recentWorkloads(access), leaving, kind, staying)
+): Promise<Loss[]> => predictLosses(await readCachedWorkloads(access), leaving, kind, staying)

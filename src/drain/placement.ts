@@ -1,9 +1,15 @@
 import { parseMilliValue } from '../base/quantity.js'
 import { isReady } from '../client/kubernetes-object.js'
 import { cordonTaint, isCordoned, type Node } from './cordon.js'
-import { isLeaving, listVolumeClaims, type Pod, type PodAffinityTerm, tolerates } from './pods.js'
-import { lastingContainers, requestsOf } from './requests.js'
-import { selects, selectsNode } from './selectors.js'
+import {
+  isPodTerminating,
+  listVolumeClaims,
+  type Pod,
+  type PodAffinityTerm,
+  tolerates,
+} from './pods.js'
+import { getPodRequests, listLongRunningContainers } from './requests.js'
+import { matchesLabelSelector, matchesNodeSelector } from './selectors.js'
 import type { Workloads } from './workloads.js'
 
 const getAntiAffinityTerms = ({ spec }: Pod): PodAffinityTerm[] =>
@@ -25,7 +31,9 @@ const termSelectsPod = (
   const selectsNamespace = selectsAllNamespaces || names.includes(other.metadata.namespace)
 
   return (
-    selectsNamespace && labelSelector !== undefined && selects(labelSelector, other.metadata.labels)
+    selectsNamespace &&
+    labelSelector !== undefined &&
+    matchesLabelSelector(labelSelector, other.metadata.labels)
   )
 }
 
@@ -36,7 +44,7 @@ interface HostPort {
 }
 
 const listHostPorts = (pod: Pod): HostPort[] =>
-  lastingContainers(pod)
+  listLongRunningContainers(pod)
     .flatMap(({ ports = [] }) => ports)
     .filter(({ hostPort }) => hostPort)
     .map(({ hostPort, protocol = 'TCP', hostIP }) => ({
@@ -65,9 +73,9 @@ const findInsufficientResource = (
   if (!allocatable) return undefined
 
   const sumRequests = (name: string): number =>
-    others.reduce((sum, other) => sum + (requestsOf(other).get(name) ?? 0), 0)
+    others.reduce((sum, other) => sum + (getPodRequests(other).get(name) ?? 0), 0)
 
-  for (const [name, request] of requestsOf(pod)) {
+  for (const [name, request] of getPodRequests(pod)) {
     if (request > 0 && sumRequests(name) + request > parseMilliValue(allocatable[name])) return name
   }
 
@@ -93,7 +101,7 @@ export class Placement {
       remainingNodes.map((node) => [node.metadata.name, { node, pods: [] as Pod[] }]),
     )
     for (const pod of pods) {
-      if (!isLeaving(pod)) candidates.get(pod.spec?.nodeName ?? '')?.pods.push(pod)
+      if (!isPodTerminating(pod)) candidates.get(pod.spec?.nodeName ?? '')?.pods.push(pod)
     }
     this.#candidates = [...candidates.values()]
     this.#volumes = volumes
@@ -145,15 +153,17 @@ export class Placement {
   #findObstacle(pod: Pod, node: Node, nodePods: readonly Pod[]): string | undefined {
     const claims = listVolumeClaims(pod)
     const volume = this.#volumes.find(
-      ({ claim, nodes }) => claims.includes(claim) && !selectsNode(nodes, node),
+      ({ claim, nodes }) => claims.includes(claim) && !matchesNodeSelector(nodes, node),
     )
     if (volume) return `no access to the volume of claim ${volume.claim}`
 
     const matchLabels = pod.spec?.nodeSelector ?? {}
-    if (!selects({ matchLabels }, node.metadata.labels)) return 'not selected by its nodeSelector'
+    if (!matchesLabelSelector({ matchLabels }, node.metadata.labels)) {
+      return 'not selected by its nodeSelector'
+    }
 
     const nodeAffinity = pod.spec?.affinity?.nodeAffinity
-    if (!selectsNode(nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution, node)) {
+    if (!matchesNodeSelector(nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution, node)) {
       return 'not selected by its node affinity'
     }
 

@@ -63,7 +63,7 @@ const metadataOnly = { accept: 'application/json;as=PartialObjectMetadata;g=meta
  * Names a ConfigMap or Secret that a new pod needs and that does not exist. A running pod keeps its
  * copy.
  */
-export const missingReference = async (
+export const findMissingReference = async (
   client: NodeClient,
   namespace: string,
   template: PodTemplate,

@@ -46,18 +46,18 @@ export interface Pod extends KubernetesObject {
 /** The name in the format of kubectl: namespace/name. */
 export const podName = ({ metadata }: Pod): string => `${metadata.namespace}/${metadata.name}`
 
-export const controllerOf = ({ metadata }: Pod): OwnerReference | undefined =>
+export const getControllerRef = ({ metadata }: Pod): OwnerReference | undefined =>
   ((metadata.ownerReferences ?? []) as OwnerReference[]).find((owner) => owner.controller)
 
-export const isStandalone = (pod: Pod): boolean => controllerOf(pod) === undefined
+export const isStandalone = (pod: Pod): boolean => getControllerRef(pod) === undefined
 
 /**
  * The object that users know the pod by, as `Kind namespace/name`. A Deployment names its
  * ReplicaSets after the hash of their template.
  */
-export const applicationOf = (pod: Pod): string => {
+export const getApplicationName = (pod: Pod): string => {
   const { namespace, labels } = pod.metadata
-  const { kind, name } = controllerOf(pod) ?? { kind: 'Pod', name: pod.metadata.name }
+  const { kind, name } = getControllerRef(pod) ?? { kind: 'Pod', name: pod.metadata.name }
   const suffix = `-${labels?.['pod-template-hash']}`
   if (kind === 'ReplicaSet' && name.endsWith(suffix)) {
     return `Deployment ${namespace}/${name.slice(0, -suffix.length)}`
@@ -94,10 +94,11 @@ export const tolerates = ({ spec }: Pod, taint: Taint): boolean =>
 export const isFinished = ({ status }: Pod): boolean =>
   ['Succeeded', 'Failed'].includes(status?.phase ?? '')
 
-export const isLeaving = ({ metadata }: Pod): boolean => metadata.deletionTimestamp !== undefined
+export const isPodTerminating = ({ metadata }: Pod): boolean =>
+  metadata.deletionTimestamp !== undefined
 
 /** Whether the pod can be evicted regardless of its budget (Kubernetes: canIgnorePDB). */
-export const isIdle = ({ status }: Pod): boolean =>
+export const canIgnoreBudget = ({ status }: Pod): boolean =>
   ['Pending', 'Succeeded', 'Failed'].includes(status?.phase ?? '')
 
 /**
@@ -106,10 +107,10 @@ export const isIdle = ({ status }: Pod): boolean =>
  */
 export const isMovable = (pod: Pod): boolean =>
   pod.metadata.annotations?.['kubernetes.io/config.mirror'] === undefined &&
-  controllerOf(pod)?.kind !== 'DaemonSet' &&
+  getControllerRef(pod)?.kind !== 'DaemonSet' &&
   !isFinished(pod)
 
-export const podsOn = async (client: NodeClient, node: string): Promise<Pod[]> =>
+export const listPodsOnNode = async (client: NodeClient, node: string): Promise<Pod[]> =>
   (await client.list<Pod>('/api/v1/pods', { fieldSelector: `spec.nodeName=${node}` })).items
 
 /** Deletes pods without the eviction API. Skips those that are already terminating. */
@@ -118,7 +119,7 @@ export const deletePodsInSequence = async (
   pods: readonly Pod[],
 ): Promise<void> => {
   for (const pod of pods) {
-    if (isLeaving(pod)) continue
+    if (isPodTerminating(pod)) continue
 
     const path = `/api/v1/namespaces/${pod.metadata.namespace}/pods/${pod.metadata.name}`
     await queryApiServer(access, (client) => client.delete(path))

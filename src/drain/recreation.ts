@@ -1,12 +1,18 @@
 import { parseMilliValue } from '../base/quantity.js'
-import { apiErrorOf } from '../client/kubernetes-error.js'
+import { parseApiError } from '../client/kubernetes-error.js'
 import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
 import type { Loss } from '../model/plan.js'
 import { type Problem, problem } from '../model/problem.js'
 import type { NodeClient } from './access.js'
-import { missingReference, type PodTemplate } from './pod-references.js'
-import { applicationOf, controllerOf, isLeaving, type Pod, podName } from './pods.js'
-import { blockingWebhooks } from './self-blocking-webhooks.js'
+import { findMissingReference, type PodTemplate } from './pod-references.js'
+import {
+  getApplicationName,
+  getControllerRef,
+  isPodTerminating,
+  type Pod,
+  podName,
+} from './pods.js'
+import { createBlockingWebhookFinder } from './self-blocking-webhooks.js'
 
 interface Controller extends KubernetesObject {
   spec?: { template?: PodTemplate; volumeClaimTemplates?: KubernetesObject[] }
@@ -91,7 +97,7 @@ const findAdmissionRefusal = async (
 
   if (status < 300 || status === 404) return undefined
 
-  const error = apiErrorOf(
+  const error = parseApiError(
     status,
     body.toString('utf8'),
     client.endpoint,
@@ -113,11 +119,11 @@ const findAdmissionRefusal = async (
  * quota or a webhook rejects it, or an object that it needs is gone. None of them affects a pod
  * that already runs. Undefined if it could, or if the controller is not built into Kubernetes.
  */
-export const whyNotRecreated = async (
+export const findRecreationBlocker = async (
   client: NodeClient,
   pod: Pod,
 ): Promise<string | undefined> => {
-  const owner = controllerOf(pod)
+  const owner = getControllerRef(pod)
   const serviceAccount = owner && controllerServiceAccounts[`${owner.apiVersion} ${owner.kind}`]
   if (!owner || !serviceAccount) return undefined
 
@@ -129,34 +135,34 @@ export const whyNotRecreated = async (
 
   const replacement = buildNextPod(controller, template)
   const refusal = await findAdmissionRefusal(client, namespace, serviceAccount, replacement)
-  return refusal ?? missingReference(client, namespace, template)
+  return refusal ?? findMissingReference(client, namespace, template)
 }
 
 /**
  * Finds the applications whose ready pods would not be recreated after an eviction. Tests one pod
  * of each application, and changes nothing.
  */
-export const recreationLosses = async (
+export const findRecreationLosses = async (
   client: NodeClient,
   pods: readonly Pod[],
 ): Promise<Loss[]> => {
   const podByApplication = new Map<string, Pod>()
   for (const pod of pods) {
-    if (isReady(pod) && !isLeaving(pod) && controllerOf(pod)) {
-      podByApplication.set(applicationOf(pod), pod)
+    if (isReady(pod) && !isPodTerminating(pod) && getControllerRef(pod)) {
+      podByApplication.set(getApplicationName(pod), pod)
     }
   }
 
   if (podByApplication.size === 0) return []
 
-  const findBlockingWebhook = await blockingWebhooks(client)
+  const findBlockingWebhook = await createBlockingWebhookFinder(client)
 
   const findLoss = async ([application, pod]: [string, Pod]): Promise<Loss | undefined> => {
     const data = { application, pod: podName(pod), namespace: pod.metadata.namespace ?? 'default' }
     const location = pod.spec?.nodeName ? { machine: pod.spec.nodeName } : {}
     const toLoss = (cause: Problem): Loss => ({ loses: 'replica', application, problem: cause })
 
-    const reason = await whyNotRecreated(client, pod)
+    const reason = await findRecreationBlocker(client, pod)
     if (reason) return toLoss(problem('pod-not-recreated', { ...data, reason }, location))
 
     const webhook = await findBlockingWebhook(pod)

@@ -1,6 +1,6 @@
 import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
 import type { NodeClient } from './access.js'
-import { controllerOf, type OwnerReference, type Pod } from './pods.js'
+import { getControllerRef, type OwnerReference, type Pod } from './pods.js'
 
 /**
  * If a controller does not have all its replicas ready after this time, it is assumed that it never
@@ -17,8 +17,8 @@ interface ReplicaController extends KubernetesObject {
  * The controller of a ready pod that may have other replicas. Undefined for pods whose eviction
  * affects no users.
  */
-export const replicaOwner = (pod: Pod): OwnerReference | undefined => {
-  const owner = isReady(pod) ? controllerOf(pod) : undefined
+export const getReplicaOwner = (pod: Pod): OwnerReference | undefined => {
+  const owner = isReady(pod) ? getControllerRef(pod) : undefined
   return owner && ['ReplicaSet', 'StatefulSet'].includes(owner.kind) ? owner : undefined
 }
 
@@ -28,7 +28,7 @@ export const replicaOwner = (pod: Pod): OwnerReference | undefined => {
  * previous one was replaced. A single replica can be evicted, but the last ready one of several
  * cannot.
  */
-export const missingReplicas = async (
+export const describeMissingReplicas = async (
   client: NodeClient,
   { apiVersion, kind, name }: OwnerReference,
   namespace: string,

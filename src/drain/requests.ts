@@ -2,7 +2,7 @@ import { parseMilliValue } from '../base/quantity.js'
 import type { Container, Pod } from './pods.js'
 
 /** The containers that run for as long as the pod: sidecars are init containers that restart. */
-export const lastingContainers = ({ spec }: Pod): Container[] => [
+export const listLongRunningContainers = ({ spec }: Pod): Container[] => [
   ...(spec?.containers ?? []),
   ...(spec?.initContainers ?? []).filter(({ restartPolicy }) => restartPolicy === 'Always'),
 ]
@@ -13,7 +13,7 @@ const cache = new WeakMap<Pod, ReadonlyMap<string, number>>()
  * The resources that the scheduler reserves for a pod, in milli-units. Init containers run one
  * after another, so only the largest counts.
  */
-export const requestsOf = (pod: Pod): ReadonlyMap<string, number> => {
+export const getPodRequests = (pod: Pod): ReadonlyMap<string, number> => {
   const cached = cache.get(pod)
   if (cached) return cached
 
@@ -29,7 +29,7 @@ export const requestsOf = (pod: Pod): ReadonlyMap<string, number> => {
     }
   }
 
-  addRequests(lastingContainers(pod), (a, b) => a + b)
+  addRequests(listLongRunningContainers(pod), (a, b) => a + b)
   addRequests([...(pod.spec?.initContainers ?? []), pod.spec ?? {}], Math.max)
   cache.set(pod, requests)
   return requests

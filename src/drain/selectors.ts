@@ -28,7 +28,7 @@ const isMet = ({ operator, values = [] }: Requirement, value: string | undefined
 /**
  * Whether a label selector matches these labels. A selector without conditions matches everything.
  */
-export const selects = (
+export const matchesLabelSelector = (
   { matchLabels = {}, matchExpressions = [] }: LabelSelector,
   labels: Readonly<Record<string, string>> = {},
 ): boolean =>
@@ -36,13 +36,13 @@ export const selects = (
   matchExpressions.every((requirement) => isMet(requirement, labels[requirement.key]))
 
 /** Whether any term of the selector matches the node. Without a selector, every node matches. */
-export const selectsNode = (
+export const matchesNodeSelector = (
   selector: NodeSelector | undefined,
   { metadata: { name, labels } }: KubernetesObject,
 ): boolean =>
   selector === undefined ||
   selector.nodeSelectorTerms.some(
     ({ matchExpressions = [], matchFields = [] }) =>
-      selects({ matchExpressions }, labels) &&
-      selects({ matchExpressions: matchFields }, { 'metadata.name': name }),
+      matchesLabelSelector({ matchExpressions }, labels) &&
+      matchesLabelSelector({ matchExpressions: matchFields }, { 'metadata.name': name }),
   )

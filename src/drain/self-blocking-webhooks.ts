@@ -1,7 +1,7 @@
 import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
 import type { NodeClient } from './access.js'
-import { isLeaving, type Pod } from './pods.js'
-import { type LabelSelector, selects } from './selectors.js'
+import { isPodTerminating, type Pod } from './pods.js'
+import { type LabelSelector, matchesLabelSelector } from './selectors.js'
 
 interface Webhook {
   name: string
@@ -39,23 +39,25 @@ const blocksReplacement = async (
   const { clientConfig, namespaceSelector = {}, objectSelector = {} } = webhook
   const { namespace, labels = {} } = pod.metadata
   if (!clientConfig.service || clientConfig.service.namespace !== namespace) return false
-  if (!selects(objectSelector, labels)) return false
+  if (!matchesLabelSelector(objectSelector, labels)) return false
 
   const namespacePath = `/api/v1/namespaces/${namespace}`
   const service = await client.find<{ spec?: { selector?: Record<string, string> } }>(
     `${namespacePath}/services/${clientConfig.service.name}`,
   )
   const matchLabels = service?.spec?.selector
-  if (!matchLabels || !selects({ matchLabels }, labels)) return false
+  if (!matchLabels || !matchesLabelSelector({ matchLabels }, labels)) return false
 
   const namespaceObject = await client.get<KubernetesObject>(namespacePath)
-  if (!selects(namespaceSelector, namespaceObject.metadata.labels ?? {})) return false
+  if (!matchesLabelSelector(namespaceSelector, namespaceObject.metadata.labels ?? {})) return false
 
   const labelSelector = Object.entries(matchLabels)
     .map(([key, value]) => `${key}=${value}`)
     .join(',')
   const backends = await client.list<Pod>(`${namespacePath}/pods`, { labelSelector })
-  const readyBackends = backends.items.filter((backend) => isReady(backend) && !isLeaving(backend))
+  const readyBackends = backends.items.filter(
+    (backend) => isReady(backend) && !isPodTerminating(backend),
+  )
   return readyBackends.length < 2
 }
 
@@ -64,7 +66,7 @@ const blocksReplacement = async (
  * such an eviction, the API server would create none of the pods that the webhook guards, until
  * somebody deletes the webhook.
  */
-export const blockingWebhooks = async (
+export const createBlockingWebhookFinder = async (
   client: NodeClient,
 ): Promise<(pod: Pod) => Promise<string | undefined>> => {
   const lists = await Promise.all(

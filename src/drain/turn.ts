@@ -2,10 +2,15 @@ import { realClock } from '../base/clock.js'
 import { until } from '../base/until.js'
 import { isReady } from '../client/kubernetes-object.js'
 import type { ApiAccess } from './access.js'
-import { type Assessment, assess, comesBack, type Departure } from './assess.js'
-import { lossesIn } from './losses.js'
+import {
+  assessWorkloads,
+  type DrainAssessment,
+  type DrainIntent,
+  returnsToService,
+} from './assess.js'
+import { predictLosses } from './losses.js'
 import { Placement } from './placement.js'
-import { applicationOf, isLeaving, type Pod } from './pods.js'
+import { getApplicationName, isPodTerminating, type Pod } from './pods.js'
 import { readWorkloads, type Workloads } from './workloads.js'
 
 /** How long to wait for another node. Longer than a reboot may take. */
@@ -28,18 +33,18 @@ export const endTurn = (access: ApiAccess, node: string): void =>
 const findStartingApplication = (
   workloads: Workloads,
   node: string,
-  { losses }: Assessment,
+  { losses }: DrainAssessment,
 ): string | undefined => {
   const isStarting = (pod: Pod): boolean => {
     const assignedNode = pod.spec?.nodeName
-    if (isReady(pod) || isLeaving(pod) || assignedNode === node) return false
+    if (isReady(pod) || isPodTerminating(pod) || assignedNode === node) return false
     if (!assignedNode) return new Placement(workloads, [node]).place(pod)
 
     return workloads.nodes.some((other) => other.metadata.name === assignedNode && isReady(other))
   }
 
   return losses.find(({ application }) =>
-    workloads.pods.some((pod) => applicationOf(pod) === application && isStarting(pod)),
+    workloads.pods.some((pod) => getApplicationName(pod) === application && isStarting(pod)),
   )?.application
 }
 
@@ -52,9 +57,9 @@ const findStartingApplication = (
 export const waitForTurn = (
   access: ApiAccess,
   node: string,
-  request: Departure,
+  request: DrainIntent,
   onWait: (waitingFor: string) => void,
-): Promise<Assessment> => {
+): Promise<DrainAssessment> => {
   const { kind, acceptLoss } = request
   const clock = access.clock ?? realClock
   const absentNodes = absentNodesByAccess.get(access) ?? new Set<string>()
@@ -72,12 +77,12 @@ export const waitForTurn = (
     return clock.nowMs() - currentWait.sinceMs < limitMs
   }
 
-  const mustWait = (workloads: Workloads, assessment: Assessment): boolean => {
+  const mustWait = (workloads: Workloads, assessment: DrainAssessment): boolean => {
     const otherNodes = [...absentNodes].filter((name) => name !== node)
     const application = findStartingApplication(workloads, node, assessment)
 
     const combinedLosses =
-      otherNodes.length > 0 ? lossesIn(workloads, [node, ...otherNodes], kind) : []
+      otherNodes.length > 0 ? predictLosses(workloads, [node, ...otherNodes], kind) : []
     if (combinedLosses.some(({ loses }) => loses === 'replica')) {
       return keepWaitingFor(`${otherNodes.join(', ')} to return`, otherNodeTimeoutMs)
     }
@@ -88,11 +93,11 @@ export const waitForTurn = (
     return keepWaitingFor(`another replica of ${application}`, limitMs)
   }
 
-  const attempt = async (): Promise<Assessment | undefined> => {
+  const attempt = async (): Promise<DrainAssessment | undefined> => {
     const workloads = await readWorkloads(access)
     // Nothing is awaited from here on, so two nodes cannot take their turn at once.
-    const assessment = assess(workloads, node, request)
-    if (!comesBack(kind)) return assessment
+    const assessment = assessWorkloads(workloads, node, request)
+    if (!returnsToService(kind)) return assessment
     if (mustWait(workloads, assessment)) return undefined
 
     absentNodes.add(node)

@@ -34,7 +34,7 @@ const claimPath = (claim: string): string =>
  * Volumes that are still attached to the node, except those of pods that stay there. They cannot be
  * attached to another node yet.
  */
-export const attachedVolumes = async (
+export const listAttachedVolumes = async (
   client: NodeClient,
   node: string,
   stayingPods: readonly Pod[],
@@ -65,7 +65,7 @@ const isZonal = ({ nodeSelectorTerms }: NodeSelector): boolean =>
   )
 
 /** All claims with data that only some nodes can use, whether or not a pod uses them now. */
-export const pinnedVolumes = async (client: NodeClient): Promise<PinnedVolume[]> => {
+export const listPinnedVolumes = async (client: NodeClient): Promise<PinnedVolume[]> => {
   const { items } = await client.list<Volume>('/api/v1/persistentvolumes')
   const specsByVolume = new Map(
     items

@@ -1,9 +1,9 @@
 import { realClock } from '../base/clock.js'
 import { type ApiAccess, queryApiServer } from './access.js'
-import { allBudgets, type Budget } from './budgets.js'
+import { type Budget, listDisruptionBudgets } from './budgets.js'
 import type { Node } from './cordon.js'
 import { isFinished, type Pod } from './pods.js'
-import { type PinnedVolume, pinnedVolumes } from './volumes.js'
+import { listPinnedVolumes, type PinnedVolume } from './volumes.js'
 
 /** The objects that decide where pods can be scheduled. Finished pods are left out. */
 export interface Workloads {
@@ -20,8 +20,8 @@ export const readWorkloads = (access: ApiAccess): Promise<Workloads> =>
       client.list<Pod>('/api/v1/pods', {
         fieldSelector: 'status.phase!=Succeeded,status.phase!=Failed',
       }),
-      pinnedVolumes(client),
-      allBudgets(client),
+      listPinnedVolumes(client),
+      listDisruptionBudgets(client),
     ])
 
     return {
@@ -39,7 +39,7 @@ const cache = new WeakMap<ApiAccess, { workloads: Promise<Workloads>; untilMs: n
  * flight, and its result is cached for as long as the request took. This keeps a large cluster from
  * sending all its pods once for each node.
  */
-export const recentWorkloads = async (access: ApiAccess): Promise<Workloads> => {
+export const readCachedWorkloads = async (access: ApiAccess): Promise<Workloads> => {
   const clock = access.clock ?? realClock
   const startedMs = clock.nowMs()
   const cachedEntry = cache.get(access)

@@ -1,6 +1,6 @@
 import { problemError } from '../model/problem.js'
 import { type ApiAccess, queryApiServer } from './access.js'
-import { isCordoned, isSilent, type Node } from './cordon.js'
+import { isCordoned, isNodeUnreachable, type Node } from './cordon.js'
 
 const getZone = ({ metadata }: Node): string | undefined =>
   metadata.labels?.['topology.kubernetes.io/zone']
@@ -12,7 +12,7 @@ const getZone = ({ metadata }: Node): string | undefined =>
  */
 export const requireOtherZonesInUse = async (access: ApiAccess, name: string): Promise<void> => {
   const { items } = await queryApiServer(access, (client) => client.list<Node>('/api/v1/nodes'))
-  const reachableNodes = items.filter((node) => !isSilent(node))
+  const reachableNodes = items.filter((node) => !isNodeUnreachable(node))
 
   const target = reachableNodes.find((node) => node.metadata.name === name)
   const zone = target && getZone(target)

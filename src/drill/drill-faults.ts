@@ -5,21 +5,21 @@ import { type Problem, ProblemError, problemError } from '../model/problem.js'
 import { chooseVictims } from './choose-victims.js'
 import type { DrillOptions } from './drill.js'
 import type { DrillEnvironment } from './environment.js'
+import { evaluateRecordedFault } from './evaluate-fault.js'
 import type { FaultSpec } from './faults/fault.js'
-import { randomOf } from './faults/random.js'
-import { revertOpen } from './guard.js'
+import { createSeededRandom } from './faults/random.js'
+import { revertLeftoverFaults } from './guard.js'
 import { recordFault } from './history/store.js'
-import { evaluateRecorded } from './judge-fault.js'
 import type { DrillPlan } from './plan-drill.js'
 import type { FaultRecord, PlannedFault } from './record.js'
 import type { Recording } from './recording.js'
 import type { ApplicationFacts } from './report/application-report.js'
 import type { FaultReport, Redundancy } from './report/drill-report.js'
-import { headlineOf } from './report/verdict.js'
+import { getPrimaryProbe } from './report/verdict.js'
 import { FaultRun } from './run-fault.js'
 
 /** How long the checks may take to pass again after a fault. */
-export const repairedWithinMs = 120_000
+export const recoveryTimeoutMs = 120_000
 const defaultBaselineMs = 2000
 
 interface FaultsOptions extends DrillOptions {
@@ -55,7 +55,7 @@ export const drillFaults = async (
   plan: DrillPlan,
   options: FaultsOptions,
 ): Promise<Problem | undefined> => {
-  const random = randomOf(options.seed)
+  const random = createSeededRandom(options.seed)
   const runId = `d${Math.floor(Date.now() / 1000).toString(36)}`
 
   let clientExitReason: string | undefined
@@ -126,7 +126,7 @@ const waitForReadyApplications = async (
 ): Promise<ApplicationFacts[] | ProblemError> => {
   try {
     const occasion = lastFault ? `after "${lastFault.title}"` : 'before the first fault'
-    return (await measurement.applications?.requireReady(occasion, repairedWithinMs, signal)) ?? []
+    return (await measurement.applications?.requireReady(occasion, recoveryTimeoutMs, signal)) ?? []
   } catch (error) {
     if (signal.aborted) return []
     if (error instanceof ProblemError) return error
@@ -194,7 +194,7 @@ const drillFault = async (
     measurement.forget(monotonicMs() - 1000)
   }
 
-  const report = await evaluateRecorded(recorder)
+  const report = await evaluateRecordedFault(recorder)
   if (report) emit(buildDoneEvent(report, planned, total, monotonicMs() - startedMs))
   return record
 }
@@ -205,7 +205,7 @@ const buildDoneEvent = (
   total: number,
   durationMs: number,
 ): Parameters<Emit>[0] => {
-  const probe = headlineOf(report)
+  const probe = getPrimaryProbe(report)
   const applications = report.applications?.map(({ url, verdict, says }) => ({
     url,
     verdict,
@@ -238,12 +238,12 @@ const repair = async (
   planned: PlannedFault,
   options: FaultsOptions,
 ): Promise<ProblemError | undefined> => {
-  const firstAttempt = await revertOpen(environment, planned.id, options.emit)
+  const firstAttempt = await revertLeftoverFaults(environment, planned.id, options.emit)
   const failure = await waitForRecovery(environment, planned, options)
   if (failure || firstAttempt.failed.length === 0 || options.signal.aborted) return failure
 
   // Try again: a machine that was unreachable may be back by now.
-  const { failed } = await revertOpen(environment, planned.id, options.emit)
+  const { failed } = await revertLeftoverFaults(environment, planned.id, options.emit)
   const [firstFailure] = failed
   if (firstFailure === undefined) return undefined
 
@@ -258,7 +258,7 @@ const waitForRecovery = async (
 ): Promise<ProblemError | undefined> => {
   // Throws only after an abort.
   const outcome = await environment
-    .waitForChecks(repairedWithinMs, options.signal, getToleratedChecks(environment, options))
+    .waitForChecks(recoveryTimeoutMs, options.signal, getToleratedChecks(environment, options))
     .catch(fallBackTo(undefined))
   return findRecoveryFailure(environment, lastFault, outcome?.results ?? [], options)
 }

@@ -2,24 +2,24 @@ import { monotonicMs } from '../base/clock.js'
 import { fallBackTo } from '../base/trace.js'
 import type { CheckResult } from '../model/check.js'
 import { getTopology } from '../model/cluster.js'
-import { describe } from '../model/codes.js'
+import { getProblemTexts } from '../model/codes.js'
 import type { Emit } from '../model/event.js'
 import type { Problem } from '../model/problem.js'
-import { drillFaults, repairedWithinMs } from './drill-faults.js'
+import { drillFaults, recoveryTimeoutMs } from './drill-faults.js'
 import type { DrillEnvironment } from './environment.js'
+import { type EvaluatedRun, evaluateRun } from './evaluate-run.js'
+import { listDrillComponents } from './faults/failure-domains.js'
 import type { FaultSpec } from './faults/fault.js'
-import type { HostsNow } from './faults/on-hosts.js'
-import { componentsOf } from './faults/what-is-lost.js'
-import { requireHealthy, revertOpen } from './guard.js'
+import type { HostsState } from './faults/host-safety.js'
+import { requireHealthy, revertLeftoverFaults } from './guard.js'
 import { createRun } from './history/store.js'
-import { type EvaluatedRun, evaluateRun } from './judge-run.js'
 import { type DrillPlan, type DrillSelection, planDrill } from './plan-drill.js'
-import { responseWithinMs } from './probes/application/applications.js'
+import { applicationReadyTimeoutMs } from './probes/application/applications.js'
 import { reportSamples } from './probes/report-samples.js'
-import { aboutOf, type DrillHead, type PlannedFault } from './record.js'
+import { buildClusterSummary, type DrillHead, type PlannedFault } from './record.js'
 import { startRecording } from './recording.js'
 import type { DrillReport } from './report/drill-report.js'
-import { leftOutLines } from './report/left-out.js'
+import { formatSkippedFaults } from './report/skipped-faults.js'
 
 export interface DrillOptions {
   /** The directory that the drill records to. */
@@ -56,7 +56,7 @@ const healthyTimeoutMs = 15_000
 const listUntriedFaults = (
   { cluster, computer, predict, kernels }: DrillEnvironment,
   plannedFaults: readonly PlannedFault[],
-  hostsState: HostsNow,
+  hostsState: HostsState,
 ): string[] => {
   const isPlanned = ({ id, zone }: PlannedFault): boolean =>
     plannedFaults.some((fault) => fault.id === id && fault.zone === zone)
@@ -70,7 +70,7 @@ const listUntriedFaults = (
 const buildHead = (
   environment: DrillEnvironment,
   plan: DrillPlan,
-  hostsState: HostsNow,
+  hostsState: HostsState,
   { quorate, seed, command }: DrillOptions,
 ): DrillHead => {
   const { cluster, computer, timing } = environment
@@ -85,7 +85,7 @@ const buildHead = (
     state: 'open',
     seed,
     about: {
-      ...aboutOf(cluster, getTopology(cluster)),
+      ...buildClusterSummary(cluster, getTopology(cluster)),
       ...(cluster.observed ? { observed: true } : {}),
     },
     timing,
@@ -96,7 +96,7 @@ const buildHead = (
       faults: untriedFaults,
       command: command ?? `quorate drill ${cluster.name}`,
     },
-    components: componentsOf(cluster),
+    components: listDrillComponents(cluster),
   }
 }
 
@@ -105,7 +105,7 @@ const warnAboutLeftOutFaults = (plan: DrillPlan, initialPlan: DrillPlan, emit: E
   const knownIds = new Set(initialPlan.leftOut.map(({ id }) => id))
   const newlyLeftOut = plan.leftOut.filter(({ id }) => !knownIds.has(id))
 
-  for (const line of leftOutLines(newlyLeftOut)) {
+  for (const line of formatSkippedFaults(newlyLeftOut)) {
     emit({ type: 'note', level: 'warning', text: `left out: ${line}` })
   }
 }
@@ -151,7 +151,7 @@ export const runDrill = async (
     const { load, applications } = recording.measurement
     const readyApplications = await applications?.requireReady(
       'before the first fault',
-      responseWithinMs,
+      applicationReadyTimeoutMs,
       signal,
     )
 
@@ -174,7 +174,7 @@ export const runDrill = async (
   const finalHead: DrillHead = {
     ...head,
     state: getFinalState(problem, signal),
-    ...(problem ? { ended: describe(problem).message } : {}),
+    ...(problem ? { ended: getProblemTexts(problem).message } : {}),
     tookMs: monotonicMs() - startedMs,
     ...(finalChecks ? { claims: finalChecks } : {}),
   }
@@ -193,8 +193,8 @@ const prepareCluster = async (
   environment: DrillEnvironment,
   { emit, force = false, signal }: DrillOptions,
 ): Promise<CheckResult[]> => {
-  const leftovers = await revertOpen(environment, 'an earlier drill', emit)
-  const timeoutMs = leftovers.found > 0 ? repairedWithinMs : healthyTimeoutMs
+  const leftovers = await revertLeftoverFaults(environment, 'an earlier drill', emit)
+  const timeoutMs = leftovers.found > 0 ? recoveryTimeoutMs : healthyTimeoutMs
   const { results } = await environment.waitForChecks(timeoutMs, signal)
   const failingChecks = requireHealthy(results, environment.cluster.name, force)
 

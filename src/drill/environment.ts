@@ -3,15 +3,15 @@ import type { Cluster, MachineSpec } from '../model/cluster.js'
 import type { Timing } from '../model/timing.js'
 import type { ActiveFault, OpenOptions } from './faults/active-fault.js'
 import type { FaultSpec } from './faults/fault.js'
-import type { HostsNow } from './faults/on-hosts.js'
-import type { Kernels } from './faults/table.js'
-import type { FinalSource } from './final-state.js'
+import type { HostsState } from './faults/host-safety.js'
+import type { KernelReleases } from './faults/table.js'
+import type { FinalStateSource } from './final-state.js'
 import type { MemberHash } from './history/types.js'
-import type { Measurement, Sink } from './probes/measurement.js'
+import type { Measurement, MeasurementSink } from './probes/measurement.js'
 import type { Interval } from './probes/samples.js'
 import type { ComputerFacts, Prediction } from './report/drill-report.js'
 
-export type { FinalSource } from './final-state.js'
+export type { FinalStateSource } from './final-state.js'
 
 /**
  * A drill's access to the cluster and to this computer. operate/commands/drill-environment.ts
@@ -21,15 +21,15 @@ export interface DrillEnvironment {
   cluster: Cluster
   timing: Timing
   computer: ComputerFacts
-  kernels: Kernels
+  kernels: KernelReleases
   /** Reads the current host state, which determines the faults that can run. Absent in a lab. */
-  readHostsState?(): Promise<HostsNow>
+  readHostsState?(): Promise<HostsState>
   /** The total time that this computer has spent suspended. */
   suspendedMs(): number
   /** Machines that may hold the virtual IP. */
   mayHold: readonly string[]
   /** Starts the load clients. They write, so the API must be available. */
-  measure(sink: Sink, signal: AbortSignal): Promise<Measurement>
+  measure(sink: MeasurementSink, signal: AbortSignal): Promise<Measurement>
   open(spec: FaultSpec, victims: readonly MachineSpec[], options: OpenOptions): Promise<ActiveFault>
   /**
    * Only in a lab: watches the virtual IP on a machine that will be frozen. Returns a function that
@@ -49,7 +49,7 @@ export interface DrillEnvironment {
   /** Moves back the CoreDNS replicas that a fault displaced. Reports a failure as a warning. */
   restoreDns?(signal: AbortSignal): Promise<void>
   /** Sources that can list the stored keys under a prefix after a fault. */
-  finalSources(prefix: string): FinalSource[]
+  finalSources(prefix: string): FinalStateSource[]
   /** Each etcd member's store hash at a common revision. Empty if they could not be compared. */
   hashes(signal: AbortSignal): Promise<MemberHash[]>
   /** Reverts open faults on all machines. Returns a description of each, with its machine. */

@@ -4,10 +4,10 @@ import { until } from '../base/until.js'
 import type { EtcdClient } from '../client/etcd.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import type { FinalState } from './history/types.js'
-import { listPath, type Seen } from './probes/clients/objects.js'
+import { buildListPath, type ProbeObject } from './probes/clients/objects.js'
 
 /** An API server or etcd member from which the drill reads back its test data after a fault. */
-export interface FinalSource {
+export interface FinalStateSource {
   name: string
   read(): Promise<FinalState>
 }
@@ -18,17 +18,20 @@ const everyMs = 300
  * Reads everything under a prefix from an API server. A list request without a resourceVersion is a
  * quorum read, so the result is up to date.
  */
-export const apiServerSource = (
+export const createApiServerSource = (
   machine: string,
   client: KubernetesClient,
   namespace: string,
   prefix: string,
-): FinalSource => ({
+): FinalStateSource => ({
   name: `apiserver ${machine}`,
   read: async () => {
-    const list = await client.list<Seen>(listPath(namespace, prefix.replace(/-$/, '')), {
-      deadlineMs: 5000,
-    })
+    const list = await client.list<ProbeObject>(
+      buildListPath(namespace, prefix.replace(/-$/, '')),
+      {
+        deadlineMs: 5000,
+      },
+    )
     const items: FinalState['items'] = {}
 
     for (const { metadata, data } of list.items) {
@@ -54,13 +57,13 @@ export const apiServerSource = (
  * own encoding, so only keys and revisions are compared. `registry` is the key prefix of the
  * cluster, `/registry` by default.
  */
-export const memberSource = (
+export const createEtcdMemberSource = (
   machine: string,
   client: EtcdClient,
   registry: string,
   namespace: string,
   prefix: string,
-): FinalSource => ({
+): FinalStateSource => ({
   name: `etcd ${machine}`,
   read: async () => {
     const directory = `${registry}/configmaps/${namespace}/`
@@ -84,15 +87,15 @@ export const memberSource = (
  * `atLeast`, because a member that just recovered may still be catching up. At the deadline, the
  * last response counts. Sources that never responded are listed in `missing`.
  */
-export const readFinals = async (
-  sources: readonly FinalSource[],
+export const readFinalStates = async (
+  sources: readonly FinalStateSource[],
   {
     untilMs,
     atLeast: minRevision,
     signal,
   }: { untilMs: number; atLeast: number; signal: AbortSignal },
 ): Promise<{ finals: FinalState[]; missing: string[] }> => {
-  const readWhenCaughtUp = async (source: FinalSource): Promise<FinalState | undefined> => {
+  const readWhenCaughtUp = async (source: FinalStateSource): Promise<FinalState | undefined> => {
     let lastState: FinalState | undefined
 
     const poll = async (): Promise<FinalState | undefined> => {

@@ -21,7 +21,7 @@ export const requireConfirmation = (
  * Reverts faults that are still open and reports each one. Returns those that could not be
  * reverted.
  */
-export const revertOpen = async (
+export const revertLeftoverFaults = async (
   environment: DrillEnvironment,
   leftBy: string,
   emit: Emit,

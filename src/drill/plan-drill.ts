@@ -2,14 +2,18 @@ import type { Cluster } from '../model/cluster.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import type { DrillEnvironment } from './environment.js'
 import type { FaultSpec } from './faults/fault.js'
-import { type HostsNow, nodesNotReady, nodesOutlastMs } from './faults/on-hosts.js'
-import { chooseFaults, type Kernels, type Selection } from './faults/table.js'
-import { zonesOf } from './faults/victims.js'
-import { findingsFor } from './predict-observed.js'
+import {
+  getNodeOutageToleranceMs,
+  type HostsState,
+  nodesNotReadyRisk,
+} from './faults/host-safety.js'
+import { chooseFaults, type FaultSelection, type KernelReleases } from './faults/table.js'
+import { listSortedZones } from './faults/victims.js'
+import { listFaultFindings } from './predict-observed.js'
 import type { PlannedFault } from './record.js'
 import type { Prediction } from './report/drill-report.js'
 
-export interface DrillSelection extends Selection {
+export interface DrillSelection extends FaultSelection {
   /** How often each fault is drilled; controls once. Default 1. */
   repeat?: number
   /** Restricts zone faults to this zone. */
@@ -50,7 +54,7 @@ const withObservedTimeouts = (
 }
 
 const findExplanations = (spec: FaultSpec, cluster: Cluster): Pick<PlannedFault, 'findings'> => {
-  const findings = findingsFor(spec, cluster).map(
+  const findings = listFaultFindings(spec, cluster).map(
     ({ faults: _, outageMs: __, ...finding }) => finding,
   )
   return findings.length > 0 ? { findings } : {}
@@ -67,9 +71,9 @@ const describeLongOutage = (
   // When an API server exits, kubelets connect to another one immediately.
   const resetsConnections =
     spec.predicted === 'api-server-killed' || spec.predicted === 'api-server-stopped'
-  if (resetsConnections || worstMs < nodesOutlastMs(cluster)) return undefined
+  if (resetsConnections || worstMs < getNodeOutageToleranceMs(cluster)) return undefined
 
-  return `the API can fail for so long that ${nodesNotReady}`
+  return `the API can fail for so long that ${nodesNotReadyRisk}`
 }
 
 /** Empty unless the fault runs once per zone or machine. */
@@ -144,11 +148,11 @@ export const planDrill = (
   isLab: boolean,
   selection: DrillSelection,
   predict: DrillEnvironment['predict'],
-  kernels: Kernels = {},
-  hostsState: HostsNow = {},
+  kernels: KernelReleases = {},
+  hostsState: HostsState = {},
 ): DrillPlan => {
   const { repeat = 1, zone } = selection
-  const zones = zonesOf(cluster)
+  const zones = listSortedZones(cluster)
   if (zone !== undefined && !zones.includes(zone)) {
     throw problemError('unknown-zone', {
       cluster: cluster.name,

@@ -1,8 +1,14 @@
-import { backendDetectMs, usedTooEarlyMs, withoutStoreMs } from '../config/outage/api-server.js'
+import { backendDetectMs, usedTooEarlyMs, withoutEtcdMs } from '../config/outage/api-server.js'
 import { etcdElectionMs } from '../config/outage/etcd.js'
 import { type Cluster, getTopology, hasVirtualIp } from '../model/cluster.js'
 import type { Observation, ObservedFinding } from '../model/observation.js'
-import { inTurn, type Span, slowestOf, span, unbounded } from '../model/span.js'
+import {
+  combineParallel,
+  combineSequential,
+  type OutageSpan,
+  span,
+  unboundedOutage,
+} from '../model/outage-span.js'
 import { getVipManager } from '../virtual-ip/managers.js'
 import type { FaultSpec, PredictionKey } from './faults/fault.js'
 import { faultTable } from './faults/table.js'
@@ -37,7 +43,7 @@ const isEquivalentFault = (spec: FaultSpec, faultId: string, cluster: Cluster): 
 }
 
 /** The `doctor` findings that describe how this fault affects the API. */
-export const findingsFor = (spec: FaultSpec, cluster: Cluster): ObservedFinding[] => {
+export const listFaultFindings = (spec: FaultSpec, cluster: Cluster): ObservedFinding[] => {
   if (spec.control) return []
 
   const findings = cluster.observed?.findings ?? []
@@ -46,8 +52,8 @@ export const findingsFor = (spec: FaultSpec, cluster: Cluster): ObservedFinding[
   )
 }
 
-const listFindingOutages = (spec: FaultSpec, cluster: Cluster): Span[] =>
-  findingsFor(spec, cluster).flatMap(({ rule, outageMs = {} }) =>
+const listFindingOutages = (spec: FaultSpec, cluster: Cluster): OutageSpan[] =>
+  listFaultFindings(spec, cluster).flatMap(({ rule, outageMs = {} }) =>
     Object.entries(outageMs)
       .filter(([faultId]) => isEquivalentFault(spec, faultId, cluster))
       .map(([, ms]) =>
@@ -75,7 +81,7 @@ const listProxyDelays = (
   { id, predicted: key }: FaultSpec,
   cluster: Cluster,
   { timing, machines }: Observation,
-): Span[] => {
+): OutageSpan[] => {
   const serverExits = key === 'api-server-killed' || key === 'api-server-stopped'
   const losesMachine = key === 'control-plane-lost' || key === 'control-plane-stopped'
   const losesEtcd = cutsApiServerFromEtcd(key, cluster)
@@ -87,18 +93,20 @@ const listProxyDelays = (
     ({ proxy }) => !proxy || proxy.check === 'http' || proxy.check === 'custom',
   )
   if (id === 'large-packets-lost' && !checksReadiness) {
-    return [unbounded("the proxy's health check needs only small packets")]
+    return [unboundedOutage("the proxy's health check needs only small packets")]
   }
   if (serverExits && !checksReadiness) return [backendDetectMs(timing), usedTooEarlyMs()]
   if (!losesEtcd) return [backendDetectMs(timing)]
 
   if (!checksReadiness) {
     return [
-      unbounded('the proxy does not query /readyz, so it keeps using an API server without etcd'),
+      unboundedOutage(
+        'the proxy does not query /readyz, so it keeps using an API server without etcd',
+      ),
     ]
   }
 
-  return [inTurn(withoutStoreMs(timing), etcdElectionMs(timing))]
+  return [combineSequential(withoutEtcdMs(timing), etcdElectionMs(timing))]
 }
 
 /**
@@ -106,12 +114,12 @@ const listProxyDelays = (
  * cluster that quorate built with the same timing, and accounts for missing safeguards and for the
  * `doctor` findings.
  */
-export const observedSpan = (
-  managedOutage: Span,
+export const predictObservedOutage = (
+  managedOutage: OutageSpan,
   spec: FaultSpec,
   cluster: Cluster,
   observed: Observation,
-): Span => {
+): OutageSpan => {
   const key = spec.predicted
   if (spec.control) return managedOutage
 
@@ -128,7 +136,7 @@ export const observedSpan = (
     outages.push(manager.outages.holderLost(observed.timing, 2))
   }
 
-  const worstOutage = slowestOf(...outages)
+  const worstOutage = combineParallel(...outages)
 
   const isRestarted =
     spec.mechanism.kind === 'script' &&

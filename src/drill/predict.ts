@@ -4,19 +4,26 @@ import {
   apiServerStoppedMs,
   backendDetectMs,
   backendRefusedMs,
-  carrierLostMs,
+  hostNodeLostMs,
   kubernetesServiceMs,
-  lacksChecks,
-  unansweredMs,
+  proxyHasNoHealthChecks,
+  unresponsiveServerMs,
   usedTooEarlyMs,
   withChecksMs,
-  withoutStoreMs,
+  withoutEtcdMs,
 } from '../config/outage/api-server.js'
 import {
   controllersTakeoverMs,
   dnsPodLostMs,
   leaseTakeoverMs,
-} from '../config/outage/cluster-parts.js'
+} from '../config/outage/components.js'
+import {
+  etcdElectionMs,
+  etcdHandOverMs,
+  hasEtcdChecks,
+  unresponsiveLeaderMs,
+  unresponsiveMemberMs,
+} from '../config/outage/etcd.js'
 import {
   addressClaimedMs,
   addressMoveMs,
@@ -24,14 +31,7 @@ import {
   holderDeafMs,
   managerLostMs,
   proxyKilledMs,
-} from '../config/outage/entry.js'
-import {
-  etcdElectionMs,
-  etcdHandOverMs,
-  hasEtcdChecks,
-  silentLeaderMs,
-  silentMemberMs,
-} from '../config/outage/etcd.js'
+} from '../config/outage/virtual-ip.js'
 import { getTiming } from '../config/timing.js'
 import { seriousOutageMs } from '../doctor/finding.js'
 import {
@@ -44,12 +44,19 @@ import {
   podsUseBalancer,
   workers,
 } from '../model/cluster.js'
-import { inTurn, nothing, type Span, slowestOf, span, unbounded } from '../model/span.js'
+import {
+  combineParallel,
+  combineSequential,
+  noOutage,
+  type OutageSpan,
+  span,
+  unboundedOutage,
+} from '../model/outage-span.js'
 import type { Timing } from '../model/timing.js'
 import { prefersDnsOnWorkers } from '../render/coredns-scheduling.js'
+import { getManagedProxy } from './faults/failure-domains.js'
 import type { FaultSpec, PredictionKey } from './faults/fault.js'
-import { proxyOf } from './faults/what-is-lost.js'
-import { observedSpan } from './predict-observed.js'
+import { predictObservedOutage } from './predict-observed.js'
 import type { Prediction } from './report/drill-report.js'
 
 /**
@@ -58,8 +65,8 @@ import type { Prediction } from './report/drill-report.js'
  */
 const coldStart = span(10_000, 120_000, 'all machines boot and connect to each other, in any order')
 
-const noOtherServer = unbounded('there is no other API server')
-const podsUnaffected = nothing(
+const noOtherServer = unboundedOutage('there is no other API server')
+const podsUnaffected = noOutage(
   'the API is gone until the revert; running pods and the rules for Services do not need it',
 )
 
@@ -67,57 +74,57 @@ const podsUnaffected = nothing(
  * A machine that shuts down cleanly stops its services in sequence, and its kernel responds to the
  * end. So connections are rejected and do not time out.
  */
-const predictStoppedServer = (timing: Timing): Span =>
-  slowestOf(apiServerStoppedMs(timing), backendRefusedMs(timing))
+const predictStoppedServer = (timing: Timing): OutageSpan =>
+  combineParallel(apiServerStoppedMs(timing), backendRefusedMs(timing))
 
 /** An API server exits and restarts. A proxy without health checks uses it before it is ready. */
-const withServerRestart = (cluster: Cluster, outage: Span): Span =>
-  lacksChecks(cluster) ? slowestOf(outage, usedTooEarlyMs()) : outage
+const withServerRestart = (cluster: Cluster, outage: OutageSpan): OutageSpan =>
+  proxyHasNoHealthChecks(cluster) ? combineParallel(outage, usedTooEarlyMs()) : outage
 
 /** A frozen API server: the kernel accepts connections, but nothing responds. */
-const predictFrozenServer = (timing: Timing, cluster: Cluster): Span =>
-  unansweredMs(cluster, backendDetectMs(timing))
+const predictFrozenServer = (timing: Timing, cluster: Cluster): OutageSpan =>
+  unresponsiveServerMs(cluster, backendDetectMs(timing))
 
 /**
  * An API server that cannot reach its member, or whose member accepts connections without serving,
  * accepts requests until /readyz fails.
  */
-const predictServerWithoutEtcd = (timing: Timing, cluster: Cluster): Span =>
-  unansweredMs(cluster, withoutStoreMs(timing))
+const predictServerWithoutEtcd = (timing: Timing, cluster: Cluster): OutageSpan =>
+  unresponsiveServerMs(cluster, withoutEtcdMs(timing))
 
 /**
  * Stacked etcd: the API server's local member has exited or is frozen. The machine rejects
  * connections, which every proxy detects.
  */
-const predictLocalMemberLoss = (timing: Timing, cluster: Cluster): Span =>
+const predictLocalMemberLoss = (timing: Timing, cluster: Cluster): OutageSpan =>
   timing.etcd.silentMs > 0 ? apiGateMs(timing) : predictServerWithoutEtcd(timing, cluster)
 
 /** The longest outage of new connections to the endpoint, by the kind of loss. */
-const predictOutage = (key: PredictionKey, cluster: Cluster): Span => {
+const predictOutage = (key: PredictionKey, cluster: Cluster): OutageSpan => {
   const timing = getTiming(cluster)
-  const proxy = proxyOf(cluster)
+  const proxy = getManagedProxy(cluster)
   const unreachableServer = withChecksMs(cluster, backendDetectMs(timing))
   const hasSpareServer = apiServerCount(cluster) > 1
   const isStacked = getTopology(cluster) === 'stacked'
   const vipFailover = addressMoveMs(cluster, 'holderLost')
   const vipHandover = addressMoveMs(cluster, 'handOver')
   const externalLeaderLoss = hasEtcdChecks(cluster)
-    ? silentLeaderMs(timing)
+    ? unresponsiveLeaderMs(timing)
     : etcdElectionMs(timing)
   const externalFollowerLoss = hasEtcdChecks(cluster)
-    ? silentMemberMs(timing)
-    : nothing('API servers use the other members')
+    ? unresponsiveMemberMs(timing)
+    : noOutage('API servers use the other members')
 
   /**
    * With stacked etcd, an API server without its member is taken out of service. With external
    * etcd, it continues with the other members.
    */
-  const withElection = (serverOutage: Span): Span =>
-    isStacked ? slowestOf(etcdElectionMs(timing), serverOutage) : externalLeaderLoss
+  const withElection = (serverOutage: OutageSpan): OutageSpan =>
+    isStacked ? combineParallel(etcdElectionMs(timing), serverOutage) : externalLeaderLoss
 
   switch (key) {
     case 'nothing':
-      return nothing('new connections are not affected')
+      return noOutage('new connections are not affected')
     case 'leases':
       return hasSpareServer ? leaseTakeoverMs(timing) : apiServerRestartMs()
     case 'controllers':
@@ -149,21 +156,21 @@ const predictOutage = (key: PredictionKey, cluster: Cluster): Span => {
       )
     case 'etcd-leader-moved':
       return isStacked
-        ? slowestOf(etcdHandOverMs(timing), predictStoppedServer(timing))
+        ? combineParallel(etcdHandOverMs(timing), predictStoppedServer(timing))
         : etcdHandOverMs(timing)
     case 'etcd-leader-stopped':
       // Even with a leadership transfer, the API server on that machine loses its member.
       return isStacked
-        ? slowestOf(etcdHandOverMs(timing), predictLocalMemberLoss(timing, cluster))
+        ? combineParallel(etcdHandOverMs(timing), predictLocalMemberLoss(timing, cluster))
         : etcdHandOverMs(timing)
     case 'etcd-follower-lost':
       return isStacked ? predictLocalMemberLoss(timing, cluster) : externalFollowerLoss
     case 'holder-lost':
       return hasColocatedBalancer(cluster)
-        ? slowestOf(vipFailover, withElection(unreachableServer))
+        ? combineParallel(vipFailover, withElection(unreachableServer))
         : vipFailover
     case 'holder-deaf':
-      return slowestOf(holderDeafMs(cluster), predictOutage('holder-lost', cluster))
+      return combineParallel(holderDeafMs(cluster), predictOutage('holder-lost', cluster))
     case 'holder-cut-off':
       return holderCutOffMs(cluster)
     case 'servers-cut':
@@ -172,27 +179,27 @@ const predictOutage = (key: PredictionKey, cluster: Cluster): Span => {
       return addressClaimedMs(cluster)
     case 'holder-stopped':
       return hasColocatedBalancer(cluster)
-        ? slowestOf(vipHandover, predictStoppedServer(timing), etcdHandOverMs(timing))
-        : inTurn(vipHandover, backendRefusedMs(timing))
+        ? combineParallel(vipHandover, predictStoppedServer(timing), etcdHandOverMs(timing))
+        : combineSequential(vipHandover, backendRefusedMs(timing))
     case 'control-plane-lost':
       return hasColocatedBalancer(cluster)
-        ? slowestOf(vipFailover, withElection(unreachableServer))
+        ? combineParallel(vipFailover, withElection(unreachableServer))
         : withElection(unreachableServer)
     case 'control-plane-stopped':
-      return slowestOf(
+      return combineParallel(
         predictStoppedServer(timing),
-        isStacked ? predictLocalMemberLoss(timing, cluster) : nothing(''),
+        isStacked ? predictLocalMemberLoss(timing, cluster) : noOutage(''),
         etcdElectionMs(timing),
         ...(hasColocatedBalancer(cluster) && Number.isFinite(vipHandover.highMs)
           ? [vipHandover]
           : []),
       )
     case 'carrier-lost':
-      return hasSpareServer ? carrierLostMs(timing, cluster.hosted) : noOtherServer
+      return hasSpareServer ? hostNodeLostMs(timing, cluster.hosted) : noOtherServer
     case 'zone-lost':
-      return slowestOf(
+      return combineParallel(
         ...(hasVirtualIp(cluster) ? [vipFailover] : []),
-        ...(cluster.hosted ? [carrierLostMs(timing, cluster.hosted)] : []),
+        ...(cluster.hosted ? [hostNodeLostMs(timing, cluster.hosted)] : []),
         withElection(unreachableServer),
       )
     case 'pods-entry':
@@ -205,22 +212,24 @@ const predictOutage = (key: PredictionKey, cluster: Cluster): Span => {
       return coldStart
     case 'pods-without-api':
       return workers(cluster).some((worker) => worker.roles.includes('control-plane'))
-        ? unbounded(
+        ? unboundedOutage(
             'pods on the control planes are lost too, and without the API they stay in their Services',
           )
         : podsUnaffected
     case 'dns-without-api':
       return prefersDnsOnWorkers(cluster)
-        ? nothing('CoreDNS runs on workers')
-        : unbounded('CoreDNS may run on a control plane')
+        ? noOutage('CoreDNS runs on workers')
+        : unboundedOutage('CoreDNS may run on a control plane')
     case 'overload':
-      return unbounded('responses may be slow until the revert, but connections must be accepted')
+      return unboundedOutage(
+        'responses may be slow until the revert, but connections must be accepted',
+      )
     case 'probe-path-cut':
-      return unbounded(
+      return unboundedOutage(
         'the clients of the drill have no other route; other clients are not affected',
       )
     case 'unbounded':
-      return unbounded('there is no replacement')
+      return unboundedOutage('there is no replacement')
     default:
       return managerLostMs(cluster, key)
   }
@@ -232,16 +241,16 @@ const hasColocatedBalancer = (cluster: Cluster): boolean =>
     (machine) => machine.roles.includes('balancer') && machine.roles.includes('control-plane'),
   )
 
-const formatFormula = ({ lowMs, highMs, because }: Span): string => {
+const formatFormula = ({ lowMs, highMs, because }: OutageSpan): string => {
   const hasRange = highMs !== 0 && Number.isFinite(highMs)
   return hasRange ? `${lowMs} to ${highMs} ms: ${because}` : because
 }
 
 /** Returns null for an unbounded outage, because JSON has no Infinity. */
-const getUpperBoundMs = ({ highMs }: Span): number | null =>
+const getUpperBoundMs = ({ highMs }: OutageSpan): number | null =>
   Number.isFinite(highMs) ? highMs : null
 
-const toPrediction = (outage: Span, probe = 'new connection'): Prediction => ({
+const toPrediction = (outage: OutageSpan, probe = 'new connection'): Prediction => ({
   probe,
   worstMs: getUpperBoundMs(outage),
   formula: formatFormula(outage),
@@ -287,14 +296,16 @@ const predictMainProbe = (spec: FaultSpec, cluster: Cluster): Prediction => {
 
   // A balancer that receives nothing from its peers also takes the virtual IP.
   const deafensBalancer = spec.id === 'control-plane-deaf' && hasColocatedBalancer(cluster)
-  const managedOutage = slowestOf(
+  const managedOutage = combineParallel(
     predictOutage(predicted, cluster),
     ...(cutsBalancers ? [managerLostMs(cluster, 'pair-cut')] : []),
     ...(deafensBalancer ? [holderDeafMs(cluster)] : []),
   )
 
   const { observed } = cluster
-  const outage = observed ? observedSpan(managedOutage, spec, cluster, observed) : managedOutage
+  const outage = observed
+    ? predictObservedOutage(managedOutage, spec, cluster, observed)
+    : managedOutage
   const prediction = toPrediction(outage, expects.headline)
 
   return {

@@ -7,7 +7,7 @@ import type { Measurement } from './probes/measurement.js'
  * Creates the control that cuts off only the drill's own clients from the endpoint. The fault
  * exists only inside their process, so it cannot outlive them.
  */
-export const probePathFault = (
+export const createProbePathFault = (
   { inForceWhen, goneWhen }: FaultSpec,
   measurement: Measurement,
 ): ActiveFault => {

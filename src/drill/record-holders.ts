@@ -1,5 +1,5 @@
 import { monotonicMs, pause } from '../base/clock.js'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import type { Measurement } from './probes/measurement.js'
 import type { Interval } from './probes/samples.js'
 import type { FaultRecord } from './record.js'

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { discardError } from '../base/trace.js'
 import type { CheckResult } from '../model/check.js'
 import type { Cluster } from '../model/cluster.js'
@@ -9,7 +9,7 @@ import { problemError } from '../model/problem.js'
 import type { Timing } from '../model/timing.js'
 import { NdjsonWriter, readNdjson } from './history/ndjson.js'
 import type { RunHead } from './history/store.js'
-import { fieldsOf, type SampleFields, sampleOf } from './probes/sample-fields.js'
+import { decodeSample, encodeSample, type SampleFields } from './probes/sample-fields.js'
 import type { Interval, Series } from './probes/samples.js'
 import type { ApplicationFacts } from './report/application-report.js'
 import type {
@@ -73,7 +73,7 @@ export interface DrillHead extends RunHead {
  * Times on the monotonic clock of the computer that runs the drill. A time is absent if the drill
  * did not reach this point.
  */
-export interface Moments {
+export interface FaultTimestamps {
   plannedMs: number
   /** The timer that reverts the fault is active on the machine. */
   armedMs?: number
@@ -111,7 +111,7 @@ export interface FaultRecord {
    * The probed applications just before this fault, and the longest outage that it may cause them.
    */
   applications?: { facts: ApplicationFacts[]; limitMs: number }
-  moments: Moments
+  moments: FaultTimestamps
   effectProof: Proof
   undoProof: Proof
   /** This fault intentionally creates two holders of the virtual IP. */
@@ -153,7 +153,7 @@ const getSamplesPath = (directory: string): string => join(directory, 'samples.n
 export const writeSamples = async (directory: string, series: readonly Series[]): Promise<void> => {
   const writer = await NdjsonWriter.open(getSamplesPath(directory))
   for (const { samples, ...head } of series) {
-    writer.write({ ...head, rows: samples.map(fieldsOf) } satisfies SeriesLine)
+    writer.write({ ...head, rows: samples.map(encodeSample) } satisfies SeriesLine)
   }
   await writer.close()
 }
@@ -161,7 +161,7 @@ export const writeSamples = async (directory: string, series: readonly Series[])
 /** Reads samples.ndjson. Empty if it is missing. Throws no-recorded-run or record-damaged. */
 export const readSamples = async (directory: string): Promise<Series[]> => {
   const { records } = await readNdjson<SeriesLine>(getSamplesPath(directory))
-  return records.map(({ rows, ...head }) => ({ ...head, samples: rows.map(sampleOf) }))
+  return records.map(({ rows, ...head }) => ({ ...head, samples: rows.map(decodeSample) }))
 }
 
 /**
@@ -190,7 +190,7 @@ export const readFaultRecord = async (directory: string): Promise<FaultRecord | 
 }
 
 /** Description of the cluster for reports. */
-export const aboutOf = (
+export const buildClusterSummary = (
   cluster: Cluster,
   topology: ClusterSummary['topology'],
 ): ClusterSummary => ({
@@ -208,7 +208,7 @@ export const aboutOf = (
 })
 
 /** A report without measurements or a verdict, for a planned fault that did not run. */
-export const notDrilled = (
+export const buildEmptyFaultReport = (
   planned: PlannedFault,
   reason: string,
 ): Omit<FaultReport, 'verdict' | 'reasons'> => ({

@@ -1,8 +1,8 @@
 import type { Emit } from '../model/event.js'
 import type { DrillEnvironment } from './environment.js'
 import type { FaultRecorder } from './history/store.js'
-import type { Measurement, Sink } from './probes/measurement.js'
-import { loadInWords } from './report/load.js'
+import type { Measurement, MeasurementSink } from './probes/measurement.js'
+import { describeDrillLoad } from './report/load.js'
 
 /** The measurement of a whole drill. Each fault has its own recorder. */
 export interface Recording {
@@ -22,7 +22,7 @@ export const startRecording = async (
   const reportedProblems = new Set<string>()
   const recording: Omit<Recording, 'measurement'> = { acknowledged: 0 }
 
-  const sink: Sink = {
+  const sink: MeasurementSink = {
     operation: (operation) => {
       recording.recorder?.operation(operation)
       if (operation.outcome === 'ok') {
@@ -39,6 +39,10 @@ export const startRecording = async (
   }
 
   const measurement = await environment.measure(sink, signal)
-  emit({ type: 'note', level: 'info', text: `measuring with ${loadInWords(measurement.load)}` })
+  emit({
+    type: 'note',
+    level: 'info',
+    text: `measuring with ${describeDrillLoad(measurement.load)}`,
+  })
   return Object.assign(recording, { measurement })
 }

@@ -1,25 +1,34 @@
 import { monotonicMs, pause } from '../base/clock.js'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { fallBackTo } from '../base/trace.js'
 import { unlessAborted } from '../base/unless-aborted.js'
 import type { CheckResult } from '../model/check.js'
 import type { MachineSpec } from '../model/cluster.js'
-import { applicationLimitMs, waitForAnswers, waitForFailover } from './application-waits.js'
-import { waitForClean } from './await-clean.js'
-import { longestHoldMs, waitForOutageEnd } from './await-outage-end.js'
+import { createFaultRecord } from './create-record.js'
 import type { DrillEnvironment } from './environment.js'
 import type { ActiveFault } from './faults/active-fault.js'
 import type { FaultSpec } from './faults/fault.js'
-import { readFinals } from './final-state.js'
+import { readFinalStates } from './final-state.js'
 import type { FaultRecorder } from './history/store.js'
-import { newRecord } from './new-record.js'
-import { probePathFault } from './probe-path-fault.js'
+import { createProbePathFault } from './probe-path-fault.js'
 import type { Measurement } from './probes/measurement.js'
 import type { Interval } from './probes/samples.js'
-import { type FaultRecord, type Moments, type PlannedFault, writeSamples } from './record.js'
+import {
+  type FaultRecord,
+  type FaultTimestamps,
+  type PlannedFault,
+  writeSamples,
+} from './record.js'
 import { recordHolders } from './record-holders.js'
 import type { ApplicationFacts } from './report/application-report.js'
 import type { Redundancy } from './report/drill-report.js'
+import {
+  getApplicationLimitMs,
+  waitForApplicationRecovery,
+  waitForFailover,
+} from './wait-for-applications.js'
+import { getMaxHoldMs, waitForOutageEnd } from './wait-for-outage-end.js'
+import { waitForStableConnections } from './wait-for-stable-connections.js'
 
 /** The phases of a fault, in order. */
 export type FaultPhase =
@@ -65,7 +74,7 @@ const summarizeChecks = (results: readonly CheckResult[]): Redundancy['claims'] 
  */
 export class FaultRun {
   readonly record: FaultRecord
-  readonly #moments: Moments
+  readonly #moments: FaultTimestamps
   #stopVipWatch: (() => Promise<Interval[]>) | undefined
 
   constructor(
@@ -77,10 +86,10 @@ export class FaultRun {
     private readonly recorder: FaultRecorder,
     private readonly options: RunFaultOptions,
   ) {
-    this.record = newRecord(environment, spec, planned, victims)
+    this.record = createFaultRecord(environment, spec, planned, victims)
     this.#moments = this.record.moments
 
-    const limitMs = applicationLimitMs(environment.timing, victims, planned.predicted.worstMs)
+    const limitMs = getApplicationLimitMs(environment.timing, victims, planned.predicted.worstMs)
     if (options.applications.length > 0) {
       this.record.applications = { facts: options.applications, limitMs }
     }
@@ -91,7 +100,7 @@ export class FaultRun {
   }
 
   get #maxHoldMs(): number {
-    return longestHoldMs(this.spec.holdMs, this.record.planned.predicted)
+    return getMaxHoldMs(this.spec.holdMs, this.record.planned.predicted)
   }
 
   get #effectTimeoutMs(): number {
@@ -158,7 +167,7 @@ export class FaultRun {
 
   async #open(id: string): Promise<ActiveFault> {
     const { spec, record } = this
-    if (spec.mechanism.kind === 'probe-path') return probePathFault(spec, this.measurement)
+    if (spec.mechanism.kind === 'probe-path') return createProbePathFault(spec, this.measurement)
 
     const { baselineMs, signal, random } = this.options
     const holdMs = Math.max(this.#maxHoldMs, record.applications?.limitMs ?? 0)
@@ -253,13 +262,13 @@ export class FaultRun {
     options.onPhase('settle')
 
     const { brokenMs = monotonicMs() } = this.#moments
-    await waitForClean(
+    await waitForStableConnections(
       this.measurement,
       { brokenMs, forMs: this.spec.settleMs, untilMs },
       options.signal,
     )
 
-    await waitForAnswers(this.measurement, untilMs, options.signal)
+    await waitForApplicationRecovery(this.measurement, untilMs, options.signal)
     this.#moments.toMs = monotonicMs()
 
     const isFinished = await this.#finishWrites(untilMs)
@@ -322,7 +331,7 @@ export class FaultRun {
     const deadlineMs = Math.max(untilMs, monotonicMs() + 10_000)
     const sources = this.environment.finalSources(prefix)
 
-    const { finals, missing } = await readFinals(sources, {
+    const { finals, missing } = await readFinalStates(sources, {
       untilMs: deadlineMs,
       atLeast: acknowledged(),
       signal,

@@ -1,12 +1,12 @@
 import { join } from 'node:path'
 import { replaceFile } from '../base/atomic-file.js'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { problemError } from '../model/problem.js'
 import type { DrillReport } from './report/drill-report.js'
-import { reportHtml } from './report/html.js'
-import { reportJson } from './report/json.js'
-import { reportJunit } from './report/junit.js'
-import { reportMarkdown } from './report/markdown.js'
+import { renderHtmlReport } from './report/html.js'
+import { renderJsonReport } from './report/json.js'
+import { renderJunitReport } from './report/junit.js'
+import { renderMarkdownReport } from './report/markdown.js'
 
 /** Writes a file atomically, even if the power fails. */
 const writeText = async (path: string, text: string): Promise<void> => {
@@ -43,10 +43,10 @@ export const writeReports = async (
     json: join(directory, 'report.json'),
   }
 
-  await writeText(files.html, reportHtml(report))
-  await writeText(files.markdown, reportMarkdown(report))
-  await writeText(files.junit, reportJunit(report))
-  await writeText(files.json, reportJson(report))
+  await writeText(files.html, renderHtmlReport(report))
+  await writeText(files.markdown, renderMarkdownReport(report))
+  await writeText(files.junit, renderJunitReport(report))
+  await writeText(files.json, renderJsonReport(report))
 
   return files
 }

@@ -1,14 +1,14 @@
 import type { Instant } from '../base/clock.js'
 
 /** The time between two instants, by the monotonic or the boot clock, whichever advanced more. */
-export const elapsedMs = (from: Instant, to: Instant): number =>
+export const getMsBetween = (from: Instant, to: Instant): number =>
   Math.max(to.monoMs - from.monoMs, to.bootMs - from.bootMs)
 
-export const after = (from: Instant, ms: number): Instant => ({
+export const addToInstant = (from: Instant, ms: number): Instant => ({
   monoMs: from.monoMs + ms,
   bootMs: from.bootMs + ms,
 })
 
 /** The time until a deadline, by whichever clock advanced more. Negative once it has passed. */
-export const leftMs = (deadline: Instant, now: Instant): number =>
+export const getMsUntil = (deadline: Instant, now: Instant): number =>
   Math.min(deadline.monoMs - now.monoMs, deadline.bootMs - now.bootMs)

@@ -1,23 +1,23 @@
 import { readClock } from '../base/clock.js'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { EtcdError } from '../client/etcd-error.js'
 import { ApiError } from '../client/kubernetes-error.js'
 import { ProblemError, problemError } from '../model/problem.js'
-import { after, leftMs } from './clock.js'
+import { addToInstant, getMsUntil } from './clock.js'
 import type { EmitElect } from './event.js'
-import { type Ending, Guard } from './guard.js'
+import { type ElectedCommandExit, Guard } from './guard.js'
 import { type HookCommands, Hooks } from './hooks.js'
-import type { Claimant, Holder, Lock, Term } from './lock.js'
-import { endOrphans } from './orphans.js'
+import type { ElectionCandidate, Holder, Lock, Term } from './lock.js'
+import { killOrphans } from './orphans.js'
 import { type ElectStatus, writeStatus } from './status-file.js'
 import { runTerm } from './term.js'
-import { electTiming, jittered } from './timing.js'
+import { calculateElectTiming, withRetryJitter } from './timing.js'
 
 export interface ElectOptions {
   lock: Lock
   /** Name of the lock, for messages and for COMMAND. */
   name: string
-  claimant: Claimant
+  claimant: ElectionCandidate
   ttlMs: number
   graceMs?: number
   stopTimeoutMs: number
@@ -60,7 +60,7 @@ const isPermanentError = (error: unknown): boolean => {
  * lock-store-unsupported, status-file-not-written, or a permanent error in the store's first
  * response.
  */
-export const elect = async (options: ElectOptions): Promise<Ending | undefined> =>
+export const elect = async (options: ElectOptions): Promise<ElectedCommandExit | undefined> =>
   new Elector(options).run()
 
 class Elector {
@@ -78,7 +78,7 @@ class Elector {
     this.#hooks = new Hooks(hooks, env, emit)
   }
 
-  async run(): Promise<Ending | undefined> {
+  async run(): Promise<ElectedCommandExit | undefined> {
     const { signal, keep, lock } = this.#options
     let backoffMs = 500
     this.#writeStatus({})
@@ -104,7 +104,7 @@ class Elector {
 
         // Gives other machines the chance to take over. If COMMAND keeps failing, the pause grows.
         backoffMs = performance.now() - termStartMs > 60_000 ? 500 : Math.min(30_000, backoffMs * 2)
-        await this.#sleep(jittered(backoffMs))
+        await this.#sleep(withRetryJitter(backoffMs))
       }
 
       return undefined
@@ -120,7 +120,7 @@ class Elector {
    * first call.
    */
   #killOrphans(): void {
-    const pids = endOrphans(this.#options.name)
+    const pids = killOrphans(this.#options.name)
     if (pids.length > 0) this.#options.emit({ type: 'orphans-ended', pids })
   }
 
@@ -168,14 +168,14 @@ class Elector {
         reportedAt = Number.NEGATIVE_INFINITY
 
         if (!term) {
-          await this.#sleep(jittered(10))
+          await this.#sleep(withRetryJitter(10))
           continue
         }
 
         // If half of the lease has already passed, this machine was suspended, and it is too late
         // to start COMMAND.
-        const halfway = after(term.renewedAt, term.ttlMs / 2)
-        if (leftMs(halfway, readClock()) > 0 && !signal.aborted) return term
+        const halfway = addToInstant(term.renewedAt, term.ttlMs / 2)
+        if (getMsUntil(halfway, readClock()) > 0 && !signal.aborted) return term
 
         await lock.release(term)
       } catch (error) {
@@ -187,7 +187,7 @@ class Elector {
           emit({ type: 'unreachable', endpoint: lock.endpoint, reason: describeError(error) })
         }
 
-        await this.#sleep(jittered(backoffMs))
+        await this.#sleep(withRetryJitter(backoffMs))
         backoffMs = Math.min(backoffMs * 2, ttlMs, 5000)
       }
     }
@@ -257,9 +257,9 @@ class Elector {
       // A guard message or a renewal response can arrive after a short term has ended.
       if (isOver) return
 
-      const { monoMs, bootMs } = after(term.renewedAt, term.ttlMs)
+      const { monoMs, bootMs } = addToInstant(term.renewedAt, term.ttlMs)
       const now = readClock()
-      const leaseEnds = new Date(Date.now() + leftMs({ monoMs, bootMs }, now)).toISOString()
+      const leaseEnds = new Date(Date.now() + getMsUntil({ monoMs, bootMs }, now)).toISOString()
 
       const fields = {
         holder: candidate.identity,
@@ -284,11 +284,11 @@ class Elector {
     void this.#hooks.run('on-elected', electionEnv)
     void this.#hooks.run('on-change', electionEnv)
 
-    const leaseEnd = after(term.renewedAt, term.ttlMs)
+    const leaseEnd = addToInstant(term.renewedAt, term.ttlMs)
     return runTerm({
       lock,
       term,
-      timing: electTiming(term.ttlMs, graceMs),
+      timing: calculateElectTiming(term.ttlMs, graceMs),
       guard,
       command,
       env: {

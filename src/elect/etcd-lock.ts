@@ -1,21 +1,21 @@
 import { type Instant, pause, readClock } from '../base/clock.js'
 import { discardError, fallBackTo } from '../base/trace.js'
-import { type EtcdError, etcdErrorOf } from '../client/etcd-error.js'
+import { type EtcdError, parseEtcdError } from '../client/etcd-error.js'
 import {
-  compareBody,
+  encodeCompare,
+  encodeRangeRequest,
   type KeyValue,
-  keyValueOf,
+  parseKeyValue,
   type RawKeyValue,
-  rangeBody,
 } from '../client/etcd-kv.js'
-import { base64Of, numberOf } from '../client/etcd-value.js'
+import { encodeBytes, parseInt64 } from '../client/etcd-value.js'
 import { watchKeys } from '../client/etcd-watch.js'
 import { HttpClient } from '../client/http.js'
 import type { Dial, TlsSource } from '../client/transport.js'
 import { ProblemError, problemError } from '../model/problem.js'
-import type { Claimant, Holder, Lock, Term } from './lock.js'
-import { jittered } from './timing.js'
-import { watching } from './watching.js'
+import type { ElectionCandidate, Holder, Lock, Term } from './lock.js'
+import { runTimedWatch } from './timed-watch.js'
+import { withRetryJitter } from './timing.js'
 
 export interface EtcdLockOptions {
   endpoints: readonly { host: string; port: number }[]
@@ -24,7 +24,7 @@ export interface EtcdLockOptions {
   dial: Dial
   /** Key of the lock. */
   key: string
-  claimant: Claimant
+  claimant: ElectionCandidate
   ttlMs: number
   /** Deadline of a request while the lock is not held. */
   requestMs?: number
@@ -119,7 +119,7 @@ export class EtcdLock implements Lock {
     })
 
     const text = response.body.toString('utf8')
-    if (response.status !== 200) throw etcdErrorOf(text, response.status, client.endpoint, path)
+    if (response.status !== 200) throw parseEtcdError(text, response.status, client.endpoint, path)
 
     return JSON.parse(text) as T
   }
@@ -132,12 +132,15 @@ export class EtcdLock implements Lock {
     const response = await this.#post<{ header?: { revision?: string }; kvs?: RawKeyValue[] }>(
       client,
       'kv/range',
-      rangeBody(key, {}),
+      encodeRangeRequest(key, {}),
       deadlineMs,
     )
 
     const [kv] = response.kvs ?? []
-    return { revision: numberOf(response.header?.revision), kv: kv ? keyValueOf(kv) : undefined }
+    return {
+      revision: parseInt64(response.header?.revision),
+      kv: kv ? parseKeyValue(kv) : undefined,
+    }
   }
 
   async read({ deadlineMs }: { deadlineMs: number }): Promise<Holder | undefined> {
@@ -189,7 +192,7 @@ export class EtcdLock implements Lock {
       if (!holder) return
 
       await this.#withClient((client) =>
-        this.#waitForChange(client, revision + 1, jittered(Math.max(ttlMs, 2000)), signal),
+        this.#waitForChange(client, revision + 1, withRetryJitter(Math.max(ttlMs, 2000)), signal),
       )
     }
   }
@@ -204,7 +207,7 @@ export class EtcdLock implements Lock {
     recheckMs: number,
     signal: AbortSignal,
   ): Promise<void> {
-    await watching(recheckMs, signal, async (watchSignal) => {
+    await runTimedWatch(recheckMs, signal, async (watchSignal) => {
       const options = { startRevision, signal: watchSignal, deadlineMs: this.#requestTimeoutMs }
       for await (const message of watchKeys(client, this.#options.key, options)) {
         if (message.events.length > 0 || message.compactRevision || message.cancelReason) return
@@ -225,7 +228,7 @@ export class EtcdLock implements Lock {
       )
 
       const leaseId = lease.ID ?? '0'
-      const grantedMs = numberOf(lease.TTL) * 1000
+      const grantedMs = parseInt64(lease.TTL) * 1000
       if (lease.error || leaseId === '0' || grantedMs < ttlMs) {
         throw problemError('lock-store-unsupported', {
           endpoint: client.endpoint,
@@ -241,12 +244,12 @@ export class EtcdLock implements Lock {
       }
 
       const body = {
-        compare: [compareBody({ key, target: 'create', to: 0 })],
+        compare: [encodeCompare({ key, target: 'create', to: 0 })],
         success: [
           {
             request_put: {
-              key: base64Of(key),
-              value: base64Of(JSON.stringify(value)),
+              key: encodeBytes(key),
+              value: encodeBytes(JSON.stringify(value)),
               lease: leaseId,
             },
           },
@@ -267,7 +270,7 @@ export class EtcdLock implements Lock {
 
         isAcquired = true
         const term: EtcdTerm = {
-          token: String(numberOf(response.header?.revision)),
+          token: String(parseInt64(response.header?.revision)),
           renewedAt,
           ttlMs: grantedMs,
           leaseId,
@@ -292,9 +295,9 @@ export class EtcdLock implements Lock {
         deadlineMs,
       )
       if (!response.result) {
-        throw etcdErrorOf(response.error ?? {}, 200, client.endpoint, 'lease/keepalive')
+        throw parseEtcdError(response.error ?? {}, 200, client.endpoint, 'lease/keepalive')
       }
-      if (numberOf(response.result.TTL) <= 0) return 'lost'
+      if (parseInt64(response.result.TTL) <= 0) return 'lost'
 
       // A member that was the leader until a moment ago may renew a lease without a quorum (etcd
       // before 3.5.13, and 3.5.22 for revoked leases). Reading the key needs a quorum: a successful

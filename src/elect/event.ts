@@ -7,7 +7,7 @@ export type ElectEvent =
   | { type: 'unreachable'; endpoint: string; reason: string }
   | { type: 'elected'; token: string; ttlMs: number }
   | { type: 'started'; pid: number }
-  /** `leftMs` is the time until COMMAND gets SIGTERM. */
+  /** `getMsUntil` is the time until COMMAND gets SIGTERM. */
   | { type: 'renewal-failed'; endpoint: string; reason: string; leftMs: number }
   | {
       type: 'ending'

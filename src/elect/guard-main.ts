@@ -2,10 +2,23 @@ import { spawn, spawnSync } from 'node:child_process'
 import { Socket } from 'node:net'
 import { getPriority, setPriority } from 'node:os'
 import { type Instant, readClock } from '../base/clock.js'
-import { leftMs } from './clock.js'
-import { type Deadlines, eachLine, type FromGuard, lineOf, type ToGuard } from './guard-message.js'
-import { guardMark } from './orphans.js'
-import { askToEnd, type Family, familyOf, hasEnded, killAll, membersOf } from './processes.js'
+import { getMsUntil } from './clock.js'
+import {
+  createGuardLineReader,
+  type Deadlines,
+  encodeGuardMessage,
+  type FromGuard,
+  type ToGuard,
+} from './guard-message.js'
+import { buildGuardMarker } from './orphans.js'
+import {
+  hasPidExited,
+  identifyProcessTree,
+  killProcessTree,
+  listTreePids,
+  type ProcessTree,
+  terminateProcessTree,
+} from './processes.js'
 
 /**
  * The guard is a small watchdog process between the elector and the user's command (COMMAND), in
@@ -17,7 +30,7 @@ import { askToEnd, type Family, familyOf, hasEnded, killAll, membersOf } from '.
 const elector = new Socket({ fd: 3, readable: true, writable: true })
 
 const send = (message: FromGuard): void => {
-  if (!elector.destroyed) elector.write(lineOf(message))
+  if (!elector.destroyed) elector.write(encodeGuardMessage(message))
 }
 
 const deathSignalPrefix = ['setpriv', '--pdeathsig', 'KILL', '--']
@@ -29,7 +42,7 @@ const deathSignalPrefix = ['setpriv', '--pdeathsig', 'KILL', '--']
 const tickMs = 50
 
 /** Set when COMMAND has started. */
-let processTree: Family | undefined
+let processTree: ProcessTree | undefined
 let graceMs = 0
 let deadlines: Deadlines | undefined
 let isElectorGone = false
@@ -54,14 +67,14 @@ const reportSignal = (signal: 'SIGTERM' | 'SIGKILL', reason: SignalReason): void
 const kill = (reason: SignalReason): void => {
   if (!killSent) reportSignal('SIGKILL', reason)
   killSent = true
-  if (processTree) killAll(processTree)
+  if (processTree) killProcessTree(processTree)
 }
 
 /** Sends SIGTERM once and schedules SIGKILL. Another call can only bring SIGKILL forward. */
 const terminate = (reason: SignalReason, gracePeriodMs: number): void => {
   const now = readClock()
   const graceEnd = { monoMs: now.monoMs + gracePeriodMs, bootMs: now.bootMs + gracePeriodMs }
-  if (!killAt || leftMs(graceEnd, now) < leftMs(killAt, now)) killAt = graceEnd
+  if (!killAt || getMsUntil(graceEnd, now) < getMsUntil(killAt, now)) killAt = graceEnd
   if (termSent) return
 
   termSent = true
@@ -69,12 +82,12 @@ const terminate = (reason: SignalReason, gracePeriodMs: number): void => {
 
   // Only scan for processes that left the group once COMMAND has exited, so that the scan does not
   // delay a clean shutdown.
-  if (processTree) askToEnd(processTree, reason === 'leftover')
+  if (processTree) terminateProcessTree(processTree, reason === 'leftover')
 }
 
 const finishIfAllExited = (): void => {
   if (isFinished || !exitStatus || !processTree) return
-  if (membersOf(processTree).length === 0) {
+  if (listTreePids(processTree).length === 0) {
     isFinished = true
     send({ say: 'ended', ...exitStatus })
     if (isElectorGone) process.exit(0)
@@ -93,13 +106,17 @@ const tick = (): void => {
   }
 
   const now = readClock()
-  if (deadlines && leftMs(deadlines.killAt, now) <= 0) {
+  if (deadlines && getMsUntil(deadlines.killAt, now) <= 0) {
     kill('deadline')
-  } else if (killAt && leftMs(killAt, now) <= 0) {
+  } else if (killAt && getMsUntil(killAt, now) <= 0) {
     kill(isElectorGone ? 'alone' : 'asked')
-  } else if (deadlines && leftMs(deadlines.termAt, now) <= 0 && !hasEnded(processTree.leader)) {
+  } else if (
+    deadlines &&
+    getMsUntil(deadlines.termAt, now) <= 0 &&
+    !hasPidExited(processTree.leader)
+  ) {
     // Skipped if COMMAND has just exited on its own and its exit event is still pending.
-    terminate('deadline', Math.max(0, leftMs(deadlines.killAt, now)))
+    terminate('deadline', Math.max(0, getMsUntil(deadlines.killAt, now)))
   }
 
   finishIfAllExited()
@@ -113,7 +130,7 @@ const scheduleTick = (): void => {
   const now = readClock()
   const delays = [deadlines?.termAt, deadlines?.killAt, killAt]
     .filter((deadline) => deadline !== undefined)
-    .map((deadline) => leftMs(deadline, now))
+    .map((deadline) => getMsUntil(deadline, now))
     .filter((ms) => ms > 0)
 
   timer = setTimeout(tick, Math.max(1, Math.min(exitStatus ? scanIntervalMs : tickMs, ...delays)))
@@ -122,7 +139,7 @@ const scheduleTick = (): void => {
 const start = (message: Extract<ToGuard, { say: 'start' }>): void => {
   graceMs = message.graceMs
   deadlines = message.deadlines
-  if (leftMs(deadlines.termAt, readClock()) <= 0) {
+  if (getMsUntil(deadlines.termAt, readClock()) <= 0) {
     isFinished = true
     send({ say: 'failed', reason: 'the lease was too old when the guard started', late: true })
     return
@@ -134,7 +151,7 @@ const start = (message: Extract<ToGuard, { say: 'start' }>): void => {
     ...message.command,
   ]
 
-  const [name = '', value = ''] = guardMark().split('=')
+  const [name = '', value = ''] = buildGuardMarker().split('=')
   const child = spawn(executable, args, {
     detached: true,
     stdio: 'inherit',
@@ -147,7 +164,7 @@ const start = (message: Extract<ToGuard, { say: 'start' }>): void => {
   })
   if (child.pid === undefined) return
 
-  processTree = familyOf(child.pid, message.mark)
+  processTree = identifyProcessTree(child.pid, message.mark)
   send({ say: 'started', pid: child.pid })
   child.once('exit', (code, signal) => {
     exitStatus = { code, signal }
@@ -191,7 +208,7 @@ try {
 const supportsDeathSignal =
   spawnSync('setpriv', [...deathSignalPrefix.slice(1), 'true'], { stdio: 'ignore' }).status === 0
 
-elector.on('data', eachLine(handleMessage))
+elector.on('data', createGuardLineReader(handleMessage))
 elector.on('end', onElectorGone)
 elector.on('close', onElectorGone)
 elector.on('error', onElectorGone)

@@ -42,10 +42,13 @@ export type FromGuard =
   /** All of COMMAND's processes have exited. */
   | { say: 'ended'; code: number | null; signal: NodeJS.Signals | null }
 
-export const lineOf = (message: ToGuard | FromGuard): string => `${JSON.stringify(message)}\n`
+export const encodeGuardMessage = (message: ToGuard | FromGuard): string =>
+  `${JSON.stringify(message)}\n`
 
 /** Returns a stream data handler that calls `onLine` for each complete, non-empty line. */
-export const eachLine = (onLine: (line: string) => void): ((chunk: Buffer | string) => void) => {
+export const createGuardLineReader = (
+  onLine: (line: string) => void,
+): ((chunk: Buffer | string) => void) => {
   let partialLine = ''
   return (chunk) => {
     const lines = (partialLine + chunk.toString()).split('\n')

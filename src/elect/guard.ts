@@ -6,12 +6,24 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { readClock } from '../base/clock.js'
 import { fallBackTo } from '../base/trace.js'
 import { packageProgram } from '../package.js'
-import { leftMs } from './clock.js'
-import { type Deadlines, eachLine, type FromGuard, lineOf, type ToGuard } from './guard-message.js'
-import { type Family, familyOf, killAll, membersOf, signalGroup } from './processes.js'
+import { getMsUntil } from './clock.js'
+import {
+  createGuardLineReader,
+  type Deadlines,
+  encodeGuardMessage,
+  type FromGuard,
+  type ToGuard,
+} from './guard-message.js'
+import {
+  identifyProcessTree,
+  killProcessTree,
+  listTreePids,
+  type ProcessTree,
+  signalGroup,
+} from './processes.js'
 
 /** How COMMAND exited: its exit code, or the signal that killed it. */
-export interface Ending {
+export interface ElectedCommandExit {
   code: number | null
   signal: NodeJS.Signals | null
   /** Reason why COMMAND did not start. */
@@ -31,13 +43,13 @@ export class Guard extends EventEmitter<{ message: [FromGuard] }> {
   readonly #mark = `QUORATE_TERM=${randomUUID()}`
   #deadlines: Deadlines | undefined
   #stopDeadlineMs: number | undefined
-  #processTree: Family | undefined
+  #processTree: ProcessTree | undefined
   #deadlineTimer: NodeJS.Timeout | undefined
-  readonly ended: Promise<Ending>
+  readonly ended: Promise<ElectedCommandExit>
   /** Resolves when the guard is running, or has failed to start. */
   readonly ready: Promise<void>
   #resolveReady: () => void = () => {}
-  #resolveEnded: (exit: Ending) => void = () => {}
+  #resolveEnded: (exit: ElectedCommandExit) => void = () => {}
   #isFinished = false
 
   constructor() {
@@ -63,7 +75,7 @@ export class Guard extends EventEmitter<{ message: [FromGuard] }> {
     this.#channel.on('error', fallBackTo(undefined))
     this.#channel.on(
       'data',
-      eachLine((line) => this.#onMessage(JSON.parse(line) as FromGuard)),
+      createGuardLineReader((line) => this.#onMessage(JSON.parse(line) as FromGuard)),
     )
     this.#process.once('error', (error) => void this.#onGuardExit(error.message))
     this.#process.once(
@@ -83,7 +95,7 @@ export class Guard extends EventEmitter<{ message: [FromGuard] }> {
 
   #onMessage(message: FromGuard): void {
     if (message.say === 'ready') this.#resolveReady()
-    if (message.say === 'started') this.#processTree = familyOf(message.pid, this.#mark)
+    if (message.say === 'started') this.#processTree = identifyProcessTree(message.pid, this.#mark)
     if (message.say === 'ended') this.#finish({ code: message.code, signal: message.signal })
 
     if (message.say === 'failed') {
@@ -99,10 +111,10 @@ export class Guard extends EventEmitter<{ message: [FromGuard] }> {
   }
 
   #send(message: ToGuard): void {
-    if (!this.#channel.destroyed) this.#channel.write(lineOf(message))
+    if (!this.#channel.destroyed) this.#channel.write(encodeGuardMessage(message))
   }
 
-  #finish(exit: Ending): void {
+  #finish(exit: ElectedCommandExit): void {
     if (this.#isFinished) return
 
     this.#isFinished = true
@@ -162,7 +174,9 @@ export class Guard extends EventEmitter<{ message: [FromGuard] }> {
 
   /** Kills COMMAND if the guard has missed a deadline. */
   #enforceDeadlines(): void {
-    const pastKillDeadlineMs = this.#deadlines ? -leftMs(this.#deadlines.killAt, readClock()) : 0
+    const pastKillDeadlineMs = this.#deadlines
+      ? -getMsUntil(this.#deadlines.killAt, readClock())
+      : 0
     const pastStopDeadlineMs =
       this.#stopDeadlineMs === undefined ? 0 : performance.now() - this.#stopDeadlineMs
 
@@ -175,7 +189,9 @@ export class Guard extends EventEmitter<{ message: [FromGuard] }> {
   }
 
   #killWithoutGuard(): void {
-    if (!this.#processTree || this.#isFinished || killAll(this.#processTree).length > 0) return
+    if (!this.#processTree || this.#isFinished || killProcessTree(this.#processTree).length > 0) {
+      return
+    }
 
     // COMMAND is dead, but the guard does not report it: it hangs.
     setTimeout(() => {
@@ -186,10 +202,10 @@ export class Guard extends EventEmitter<{ message: [FromGuard] }> {
   async #onGuardExit(reason: string): Promise<void> {
     if (this.#isFinished) return
 
-    const processTree = this.#processTree ?? familyOf(0, this.#mark)
+    const processTree = this.#processTree ?? identifyProcessTree(0, this.#mark)
     // The guard may have started COMMAND without reporting it.
-    const hasStarted = this.#processTree !== undefined || membersOf(processTree).length > 0
-    while (killAll(processTree).length > 0) await sleep(10)
+    const hasStarted = this.#processTree !== undefined || listTreePids(processTree).length > 0
+    while (killProcessTree(processTree).length > 0) await sleep(10)
 
     this.#finish(
       hasStarted

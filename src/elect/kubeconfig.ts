@@ -1,7 +1,11 @@
 import { readFileSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { rootCertificates } from 'node:tls'
-import { contextIn, type KubeconfigFields as Fields, pemField } from '../client/kubeconfig.js'
+import {
+  type KubeconfigFields as Fields,
+  getPemField,
+  parseKubeconfigContext,
+} from '../client/kubeconfig.js'
 import type { TlsIdentity } from '../client/transport.js'
 import { problemError } from '../model/problem.js'
 
@@ -29,10 +33,13 @@ const readCredentialFile = (path: string): string => {
   }
 }
 
-const readContext = (path: string, context: string | undefined): ReturnType<typeof contextIn> => {
+const readContext = (
+  path: string,
+  context: string | undefined,
+): ReturnType<typeof parseKubeconfigContext> => {
   const text = readCredentialFile(path)
   try {
-    return contextIn(text, context)
+    return parseKubeconfigContext(text, context)
   } catch (cause) {
     throw problemError(
       'lock-credentials-invalid',
@@ -44,12 +51,12 @@ const readContext = (path: string, context: string | undefined): ReturnType<type
 
 /** PEM text of a field: inline as base64, or from a file relative to the kubeconfig. */
 const readPemField = (fields: Fields, name: string, directory: string): string | undefined => {
-  const { text, path } = pemField(fields, name)
+  const { text, path } = getPemField(fields, name)
   return path === undefined ? text : readCredentialFile(resolve(directory, path))
 }
 
 /** Host and port of a URL such as https://10.0.0.10:6443. Throws lock-options-invalid. */
-export const serverOf = (
+export const parseStoreUrl = (
   url: string,
   defaultPort: number,
 ): { host: string; port: number; secure: boolean } => {
@@ -103,7 +110,7 @@ export const readKubeconfig = (path: string, context?: string): KubernetesAccess
   }
 
   const directory = dirname(resolve(path))
-  const server = serverOf(String(cluster.server ?? ''), 443)
+  const server = parseStoreUrl(String(cluster.server ?? ''), 443)
   const cert = readPemField(user, 'client-certificate', directory)
   const key = readPemField(user, 'client-key', directory)
   const ca =
@@ -126,7 +133,7 @@ export const readKubeconfig = (path: string, context?: string): KubernetesAccess
 const serviceAccountDir = '/var/run/secrets/kubernetes.io/serviceaccount'
 
 /** Reads the in-cluster configuration from the service account. Undefined outside a pod. */
-export const podAccess = (
+export const readInClusterAccess = (
   env: Readonly<Record<string, string | undefined>>,
 ): KubernetesAccess | undefined => {
   const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port } = env

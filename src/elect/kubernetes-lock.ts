@@ -1,22 +1,22 @@
 import { type Instant, readClock } from '../base/clock.js'
 import { discardError } from '../base/trace.js'
 import { HttpClient, type HttpResponse } from '../client/http.js'
-import { ApiError, apiErrorOf, jsonOf } from '../client/kubernetes-error.js'
-import { linesOf } from '../client/lines.js'
+import { ApiError, parseApiError, parseJsonResponse } from '../client/kubernetes-error.js'
+import { streamLines } from '../client/lines.js'
 import type { Dial, TlsSource } from '../client/transport.js'
-import { elapsedMs } from './clock.js'
+import { getMsBetween } from './clock.js'
 import {
-  holderOfLease,
+  buildAcquiredLease,
+  buildReleasedLease,
+  buildRenewedLease,
+  getFencingToken,
   isReleased,
   type LeaseObject,
-  releasedLease,
-  renewedLease,
-  takenLease,
-  tokenOfLease,
+  parseLeaseHolder,
 } from './lease-record.js'
-import type { Claimant, Holder, Lock, Term } from './lock.js'
-import { jittered } from './timing.js'
-import { watching } from './watching.js'
+import type { ElectionCandidate, Holder, Lock, Term } from './lock.js'
+import { runTimedWatch } from './timed-watch.js'
+import { withRetryJitter } from './timing.js'
 
 export interface KubernetesLockOptions {
   host: string
@@ -28,7 +28,7 @@ export interface KubernetesLockOptions {
   dial: Dial
   namespace: string
   name: string
-  claimant: Claimant
+  claimant: ElectionCandidate
   ttlMs: number
 }
 
@@ -108,7 +108,7 @@ export class KubernetesLock implements Lock {
     deadlineMs = this.#requestTimeoutMs,
   ): Promise<LeaseObject> {
     const path = `${method === 'POST' ? this.#collection : this.#path}?fieldManager=quorate-elect`
-    return jsonOf<LeaseObject>(
+    return parseJsonResponse<LeaseObject>(
       await this.#request(method, path, deadlineMs, lease),
       this.endpoint,
       `${method} ${this.#path}`,
@@ -119,7 +119,7 @@ export class KubernetesLock implements Lock {
   async #readLease(deadlineMs = this.#requestTimeoutMs): Promise<LeaseObject | undefined> {
     const response = await this.#request('GET', this.#path, deadlineMs)
     try {
-      return jsonOf<LeaseObject>(response, this.endpoint, `GET ${this.#path}`)
+      return parseJsonResponse<LeaseObject>(response, this.endpoint, `GET ${this.#path}`)
     } catch (error) {
       if (isNotFound(error)) return discardError(error)
       throw error
@@ -127,7 +127,7 @@ export class KubernetesLock implements Lock {
   }
 
   async read({ deadlineMs }: { deadlineMs: number }): Promise<Holder | undefined> {
-    return holderOfLease(await this.#readLease(deadlineMs))
+    return parseLeaseHolder(await this.#readLease(deadlineMs))
   }
 
   /** Records an observation of the Lease. Returns its holder and the time until it expires. */
@@ -138,7 +138,7 @@ export class KubernetesLock implements Lock {
       // If someone else deleted or cleared the Lease, the previous holder keeps running until it
       // notices, so it still counts as the holder.
       const holder =
-        holderOfLease(lease) ?? (isReleased(lease) ? undefined : this.#observation?.holder)
+        parseLeaseHolder(lease) ?? (isReleased(lease) ? undefined : this.#observation?.holder)
       this.#observation = { lease, version, at: now, holder }
     }
 
@@ -151,7 +151,7 @@ export class KubernetesLock implements Lock {
 
     return {
       holder,
-      leftMs: (holder.ttlMs ?? this.#options.ttlMs) - elapsedMs(this.#observation.at, now),
+      leftMs: (holder.ttlMs ?? this.#options.ttlMs) - getMsBetween(this.#observation.at, now),
     }
   }
 
@@ -190,7 +190,7 @@ export class KubernetesLock implements Lock {
 
     let timer = setTimeout(() => expiry.abort(), initialRemainingMs + 1)
     try {
-      await watching(jittered(600_000), expiry.signal, async (watchSignal) => {
+      await runTimedWatch(withRetryJitter(600_000), expiry.signal, async (watchSignal) => {
         const path = `${this.#collection}?${query}`
         const stream = await this.#http.stream({
           method: 'GET',
@@ -200,9 +200,9 @@ export class KubernetesLock implements Lock {
           deadlineMs: this.#requestTimeoutMs,
         })
 
-        for await (const line of linesOf(stream.chunks())) {
+        for await (const line of streamLines(stream.chunks())) {
           if (stream.status !== 200) {
-            throw apiErrorOf(stream.status, line, this.endpoint, `watch ${this.#path}`)
+            throw parseApiError(stream.status, line, this.endpoint, `watch ${this.#path}`)
           }
 
           const event = JSON.parse(line) as {
@@ -240,11 +240,16 @@ export class KubernetesLock implements Lock {
     try {
       const lease = await this.#write(
         previous ? 'PUT' : 'POST',
-        takenLease(previous, { namespace, name }, candidate, ttlMs),
+        buildAcquiredLease(previous, { namespace, name }, candidate, ttlMs),
       )
       this.#observe(lease)
 
-      const term: LeaseTerm = { token: tokenOfLease(lease, this.endpoint), renewedAt, ttlMs, lease }
+      const term: LeaseTerm = {
+        token: getFencingToken(lease, this.endpoint),
+        renewedAt,
+        ttlMs,
+        lease,
+      }
       return term
     } catch (error) {
       if (isConflict(error) || (previous && isNotFound(error))) return discardError(error)
@@ -264,7 +269,7 @@ export class KubernetesLock implements Lock {
       try {
         leaseTerm.lease = await this.#write(
           'PUT',
-          renewedLease(leaseTerm.lease, term.token),
+          buildRenewedLease(leaseTerm.lease, term.token),
           timeoutMs,
         )
         return startedAt
@@ -290,7 +295,7 @@ export class KubernetesLock implements Lock {
   }
 
   #isHeldByThisProcess(lease: LeaseObject): boolean {
-    return holderOfLease(lease)?.instance === this.#options.claimant.instance
+    return parseLeaseHolder(lease)?.instance === this.#options.claimant.instance
   }
 
   async release(): Promise<void> {
@@ -298,7 +303,7 @@ export class KubernetesLock implements Lock {
     if (!current || !this.#isHeldByThisProcess(current)) return
 
     try {
-      await this.#write('PUT', releasedLease(current))
+      await this.#write('PUT', buildReleasedLease(current))
     } catch (error) {
       // Another process has it, or it was deleted. In both cases it is released.
       if (!isNotFound(error) && !isConflict(error)) throw error

@@ -1,6 +1,6 @@
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { problemError } from '../model/problem.js'
-import type { Claimant, Holder } from './lock.js'
+import type { ElectionCandidate, Holder } from './lock.js'
 
 export interface LeaseObject extends KubernetesObject {
   spec?: {
@@ -20,7 +20,7 @@ export const tokenAnnotation = 'quorate.dev/fencing-token'
 const formatMicroTime = (now: Date): string => now.toISOString().replace('Z', '000Z')
 
 /** Returns undefined if the Lease has no holder, for example after a release. */
-export const holderOfLease = (lease: LeaseObject | undefined): Holder | undefined => {
+export const parseLeaseHolder = (lease: LeaseObject | undefined): Holder | undefined => {
   const { holderIdentity, acquireTime, leaseDurationSeconds } = lease?.spec ?? {}
   if (!lease || !holderIdentity) return undefined
 
@@ -53,10 +53,10 @@ const withAnnotations = (
  * Builds the Lease that makes `candidate` the holder. It keeps the previous Lease's
  * resourceVersion, so the write fails if the Lease has changed in the meantime.
  */
-export const takenLease = (
+export const buildAcquiredLease = (
   previous: LeaseObject | undefined,
   name: { namespace: string; name: string },
-  candidate: Claimant,
+  candidate: ElectionCandidate,
   ttlMs: number,
 ): LeaseObject => {
   const base: LeaseObject = previous ?? {
@@ -83,14 +83,14 @@ export const takenLease = (
   }
 }
 
-export const renewedLease = (lease: LeaseObject, token: string): LeaseObject => ({
+export const buildRenewedLease = (lease: LeaseObject, token: string): LeaseObject => ({
   ...lease,
   metadata: withAnnotations(lease, { [tokenAnnotation]: token }),
   spec: { ...lease.spec, renewTime: formatMicroTime(new Date()) },
 })
 
 /** A released Lease: others can take it at once. client-go writes the same values. */
-export const releasedLease = (lease: LeaseObject): LeaseObject => ({
+export const buildReleasedLease = (lease: LeaseObject): LeaseObject => ({
   ...lease,
   metadata: withAnnotations(lease, {
     [instanceAnnotation]: undefined,
@@ -117,7 +117,7 @@ export const isReleased = (lease: LeaseObject | undefined): boolean =>
  * restart at 0). Kubernetes guarantees comparable numbers since v1.35 (KEP-5504), and every server
  * with etcd used them before. Throws lock-store-unsupported if the version is not a number.
  */
-export const tokenOfLease = (lease: LeaseObject, endpoint: string): string => {
+export const getFencingToken = (lease: LeaseObject, endpoint: string): string => {
   const version = lease.metadata.resourceVersion ?? ''
   if (!/^[1-9]\d*$/.test(version)) {
     throw problemError('lock-store-unsupported', {

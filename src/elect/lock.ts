@@ -1,7 +1,7 @@
 import type { Instant } from '../base/clock.js'
 
 /** A participant in the election. */
-export interface Claimant {
+export interface ElectionCandidate {
   /** Name for messages. */
   identity: string
   /** Unique for each process, so two processes with the same identity are different. */

@@ -7,13 +7,18 @@ import type { TlsIdentity } from '../client/transport.js'
 import { problemError } from '../model/problem.js'
 import { dialTcp } from './dial.js'
 import { EtcdLock } from './etcd-lock.js'
-import { type KubernetesAccess, podAccess, readKubeconfig, serverOf } from './kubeconfig.js'
+import {
+  type KubernetesAccess,
+  parseStoreUrl,
+  readInClusterAccess,
+  readKubeconfig,
+} from './kubeconfig.js'
 import { KubernetesLock } from './kubernetes-lock.js'
-import type { Claimant, Lock } from './lock.js'
-import { renewed, renewedToken } from './renewed.js'
+import type { ElectionCandidate, Lock } from './lock.js'
+import { createTlsReloader, createTokenReloader } from './reload-credentials.js'
 
 /** Where the lock is stored, as given by the command-line flags. */
-export interface LockPlace {
+export interface LockLocation {
   name: string
   /** URLs, comma-separated. */
   etcd?: string
@@ -31,7 +36,7 @@ export interface LockPlace {
  * Creates this process's candidate. The identity defaults to the host name, pid and a random
  * suffix. The instance is always unique, even if two processes share an identity.
  */
-export const newClaimant = (identity?: string): Claimant => {
+export const createElectionCandidate = (identity?: string): ElectionCandidate => {
   const instance = randomUUID()
   return { identity: identity || `${hostname()}-${process.pid}-${instance.slice(0, 6)}`, instance }
 }
@@ -48,12 +53,16 @@ const readPem = (path: string): string => {
   }
 }
 
-const openEtcdLock = (location: LockPlace, candidate: Claimant, ttlMs: number): Lock => {
+const openEtcdLock = (
+  location: LockLocation,
+  candidate: ElectionCandidate,
+  ttlMs: number,
+): Lock => {
   const servers = (location.etcd ?? '')
     .split(',')
     .map((url) => url.trim())
     .filter((url) => url !== '')
-    .map((url) => serverOf(url, 2379))
+    .map((url) => parseStoreUrl(url, 2379))
   const secure = servers.some((server) => server.secure)
 
   if (servers.length === 0) {
@@ -81,7 +90,7 @@ const openEtcdLock = (location: LockPlace, candidate: Claimant, ttlMs: number): 
 
   return new EtcdLock({
     endpoints: servers,
-    ...(secure ? { tls: renewed(readTls) } : {}),
+    ...(secure ? { tls: createTlsReloader(readTls) } : {}),
     dial: dialTcp,
     key: `${location.prefix ?? '/quorate/elect/'}${location.name}`,
     claimant: candidate,
@@ -90,16 +99,16 @@ const openEtcdLock = (location: LockPlace, candidate: Claimant, ttlMs: number): 
 }
 
 const openKubernetesLock = (
-  location: LockPlace,
+  location: LockLocation,
   readAccess: () => KubernetesAccess,
-  candidate: Claimant,
+  candidate: ElectionCandidate,
   ttlMs: number,
 ): Lock => {
   const { tls, bearer, ...access } = readAccess()
   return new KubernetesLock({
     ...access,
-    ...(bearer ? { bearer: renewedToken(() => readAccess().bearer?.()) } : {}),
-    ...(tls ? { tls: renewed(() => readAccess().tls ?? tls) } : {}),
+    ...(bearer ? { bearer: createTokenReloader(() => readAccess().bearer?.()) } : {}),
+    ...(tls ? { tls: createTlsReloader(() => readAccess().tls ?? tls) } : {}),
     dial: dialTcp,
     namespace: location.namespace ?? access.namespace ?? 'default',
     name: location.name,
@@ -113,8 +122,8 @@ const openKubernetesLock = (
  * lock-credentials-invalid (files).
  */
 export const openLock = (
-  location: LockPlace,
-  candidate: Claimant,
+  location: LockLocation,
+  candidate: ElectionCandidate,
   ttlMs: number,
   env: Readonly<Record<string, string | undefined>> = {},
 ): Lock => {
@@ -137,7 +146,7 @@ export const openLock = (
   const readAccess = (): KubernetesAccess => {
     const access = location.kubeconfig
       ? readKubeconfig(location.kubeconfig, location.context)
-      : podAccess(env)
+      : readInClusterAccess(env)
     if (!access) {
       throw problemError('lock-options-invalid', {
         what: 'no store is named: write --etcd URLS or --kubeconfig FILE',
@@ -151,7 +160,7 @@ export const openLock = (
 }
 
 /** Checks that COMMAND exists before the election starts. Throws elected-command-not-started. */
-export const findProgram = (
+export const resolveElectedCommand = (
   command: string,
   env: Readonly<Record<string, string | undefined>>,
   cwd: string,

@@ -1,35 +1,41 @@
-import { allPids, environmentOf, isOver, send, statOf } from './processes.js'
+import {
+  isDeadProcess,
+  listAllPids,
+  readProcEnviron,
+  readProcStat,
+  signalPid,
+} from './processes.js'
 
 const guardVariable = 'QUORATE_GUARD='
 
 /** Builds the `NAME=value` environment entry that ties COMMAND's processes to this guard. */
-export const guardMark = (): string =>
-  `${guardVariable}${process.pid}:${statOf(process.pid)?.startTime ?? ''}`
+export const buildGuardMarker = (): string =>
+  `${guardVariable}${process.pid}:${readProcStat(process.pid)?.startTime ?? ''}`
 
 /**
  * Finds local processes that were started under this lock and whose guard no longer exists. This
  * happens when the guard is killed together with its elector.
  */
-export const orphansOf = (lockName: string): number[] =>
-  allPids().filter((pid) => {
-    if (pid === process.pid || isOver(statOf(pid))) return false
+export const findOrphanPids = (lockName: string): number[] =>
+  listAllPids().filter((pid) => {
+    if (pid === process.pid || isDeadProcess(readProcStat(pid))) return false
 
-    const environment = environmentOf(pid)
+    const environment = readProcEnviron(pid)
     const guard = environment
       .find((variable) => variable.startsWith(guardVariable))
       ?.slice(guardVariable.length)
     if (!guard || !environment.includes(`QUORATE_LOCK=${lockName}`)) return false
 
     const [guardPid, startTime] = guard.split(':')
-    const stat = statOf(Number(guardPid))
-    return isOver(stat) || stat?.startTime !== startTime
+    const stat = readProcStat(Number(guardPid))
+    return isDeadProcess(stat) || stat?.startTime !== startTime
   })
 
 /**
  * Kills the processes that an earlier elector on this machine left running. Returns their pids.
  */
-export const endOrphans = (lockName: string): number[] => {
-  const orphans = orphansOf(lockName)
-  for (const pid of orphans) send(pid, 'SIGKILL')
+export const killOrphans = (lockName: string): number[] => {
+  const orphans = findOrphanPids(lockName)
+  for (const pid of orphans) signalPid(pid, 'SIGKILL')
   return orphans
 }

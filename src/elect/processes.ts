@@ -11,7 +11,7 @@ interface ProcStat {
   startTime: string
 }
 
-export const statOf = (pid: number): ProcStat | undefined => {
+export const readProcStat = (pid: number): ProcStat | undefined => {
   try {
     const text = readFileSync(`/proc/${pid}/stat`, 'utf8')
     // The name in parentheses may contain spaces and parentheses, so the fields start after the
@@ -32,7 +32,7 @@ export const statOf = (pid: number): ProcStat | undefined => {
   }
 }
 
-export const environmentOf = (pid: number): string[] => {
+export const readProcEnviron = (pid: number): string[] => {
   try {
     return readFileSync(`/proc/${pid}/environ`, 'utf8').split('\0')
   } catch (error) {
@@ -41,20 +41,20 @@ export const environmentOf = (pid: number): string[] => {
   }
 }
 
-export const allPids = (): number[] =>
+export const listAllPids = (): number[] =>
   readdirSync('/proc')
     .filter((name) => /^\d+$/.test(name))
     .map(Number)
 
 /** Whether a process has exited: it no longer exists, or is a zombie. */
-export const hasEnded = (pid: number): boolean => isOver(statOf(pid))
+export const hasPidExited = (pid: number): boolean => isDeadProcess(readProcStat(pid))
 
 /** A zombie with several threads is still alive: only its main thread has exited. */
-export const isOver = (stat: ProcStat | undefined): boolean =>
+export const isDeadProcess = (stat: ProcStat | undefined): boolean =>
   !stat || stat.state === 'X' || (stat.state === 'Z' && stat.threads <= 1)
 
 /** COMMAND and all processes that it started. */
-export interface Family {
+export interface ProcessTree {
   /** The pid of COMMAND, which leads its own process group and session. 0 if unknown. */
   leader: number
   /** `NAME=value` in the environment of all these processes. */
@@ -64,33 +64,33 @@ export interface Family {
 }
 
 /** Call this while COMMAND runs, or before its exit status is collected. */
-export const familyOf = (leader: number, mark: string): Family => ({
+export const identifyProcessTree = (leader: number, mark: string): ProcessTree => ({
   leader,
   mark,
-  since: Number(statOf(leader)?.startTime ?? 0),
+  since: Number(readProcStat(leader)?.startTime ?? 0),
 })
 
-const isInGroup = ({ leader }: Family, stat: ProcStat): boolean =>
+const isInGroup = ({ leader }: ProcessTree, stat: ProcStat): boolean =>
   leader > 1 && stat.processGroup === leader
 
 /**
  * All running processes of COMMAND: its process group, its session, and processes that left both
  * but have the mark in their environment. Zombies do not count.
  */
-export const membersOf = (tree: Family): number[] =>
-  allPids().filter((pid) => {
-    const stat = statOf(pid)
-    if (!stat || isOver(stat) || pid === process.pid) return false
+export const listTreePids = (tree: ProcessTree): number[] =>
+  listAllPids().filter((pid) => {
+    const stat = readProcStat(pid)
+    if (!stat || isDeadProcess(stat) || pid === process.pid) return false
     if (Number(stat.startTime) < tree.since) return false
 
     return (
       isInGroup(tree, stat) ||
       (tree.leader > 1 && stat.session === tree.leader) ||
-      environmentOf(pid).includes(tree.mark)
+      readProcEnviron(pid).includes(tree.mark)
     )
   })
 
-export const send = (pid: number, signal: NodeJS.Signals): void => {
+export const signalPid = (pid: number, signal: NodeJS.Signals): void => {
   try {
     process.kill(pid, signal)
   } catch (error) {
@@ -103,26 +103,26 @@ export const send = (pid: number, signal: NodeJS.Signals): void => {
  * Signals only the process group, in one call. Without a leader, kill(-0) would signal this
  * process's own group.
  */
-export const signalGroup = ({ leader }: Family, signal: NodeJS.Signals): void => {
-  if (leader > 1) send(-leader, signal)
+export const signalGroup = ({ leader }: ProcessTree, signal: NodeJS.Signals): void => {
+  if (leader > 1) signalPid(-leader, signal)
 }
 
 /**
  * Sends SIGTERM to the process group, then SIGCONT so that stopped processes can react. With
  * `includeDetached`, also signals processes that left the group.
  */
-export const askToEnd = (tree: Family, includeDetached: boolean): void => {
-  const pids = includeDetached ? membersOf(tree) : []
+export const terminateProcessTree = (tree: ProcessTree, includeDetached: boolean): void => {
+  const pids = includeDetached ? listTreePids(tree) : []
   for (const signal of ['SIGTERM', 'SIGCONT'] as const) {
     signalGroup(tree, signal)
-    for (const pid of pids) send(pid, signal)
+    for (const pid of pids) signalPid(pid, signal)
   }
 }
 
 /** Sends SIGKILL to all processes, first to the group. Returns those that were still running. */
-export const killAll = (tree: Family): number[] => {
+export const killProcessTree = (tree: ProcessTree): number[] => {
   signalGroup(tree, 'SIGKILL')
-  const members = membersOf(tree)
-  for (const pid of members) send(pid, 'SIGKILL')
+  const members = listTreePids(tree)
+  for (const pid of members) signalPid(pid, 'SIGKILL')
   return members
 }

@@ -1,14 +1,14 @@
 import { type Instant, readClock } from '../base/clock.js'
-import { describeError } from '../base/reason.js'
-import { after, elapsedMs, leftMs } from './clock.js'
+import { describeError } from '../base/describe-error.js'
+import { addToInstant, getMsBetween, getMsUntil } from './clock.js'
 import type { EmitElect } from './event.js'
-import type { Ending, Guard } from './guard.js'
+import type { ElectedCommandExit, Guard } from './guard.js'
 import type { Deadlines, FromGuard } from './guard-message.js'
 import type { Lock, Term } from './lock.js'
 import { Sleeper } from './sleeper.js'
-import { type ElectTiming, jittered } from './timing.js'
+import { type ElectTiming, withRetryJitter } from './timing.js'
 
-export interface TermWork {
+export interface TermOptions {
   lock: Lock
   term: Term
   timing: ElectTiming
@@ -30,15 +30,15 @@ export interface TermWork {
 }
 
 export interface TermResult {
-  ending: Ending
+  ending: ElectedCommandExit
   lost?: 'taken' | 'not renewed'
   /** Whether COMMAND exited on its own, without a signal from quorate. */
   exitedOnItsOwn: boolean
 }
 
 const calculateDeadlines = (renewedAt: Instant, timing: ElectTiming): Deadlines => ({
-  termAt: after(renewedAt, timing.termMs),
-  killAt: after(renewedAt, timing.killMs),
+  termAt: addToInstant(renewedAt, timing.termMs),
+  killAt: addToInstant(renewedAt, timing.killMs),
 })
 
 /**
@@ -47,7 +47,7 @@ const calculateDeadlines = (renewedAt: Instant, timing: ElectTiming): Deadlines 
  * of the last successful renewal, because the store cannot expire the lease earlier than one TTL
  * after that, however long the response took.
  */
-export const runTerm = async (options: TermWork): Promise<TermResult> => {
+export const runTerm = async (options: TermOptions): Promise<TermResult> => {
   const { lock, term, timing, guard, emit, stop } = options
   let lossReason: TermResult['lost']
   let isTermOver = false
@@ -95,12 +95,12 @@ export const runTerm = async (options: TermWork): Promise<TermResult> => {
   let failedAt: Instant | undefined
   while (!isTermOver) {
     const waitMs = failedAt
-      ? jittered(timing.renewEveryMs / 4)
-      : timing.renewEveryMs - elapsedMs(term.renewedAt, readClock())
+      ? withRetryJitter(timing.renewEveryMs / 4)
+      : timing.renewEveryMs - getMsBetween(term.renewedAt, readClock())
     await sleeper.sleep(waitMs)
     if (isTermOver) break
 
-    const pastExpiryMs = -leftMs(after(term.renewedAt, term.ttlMs), readClock())
+    const pastExpiryMs = -getMsUntil(addToInstant(term.renewedAt, term.ttlMs), readClock())
     if (lossReason === 'taken' || pastExpiryMs > 0) {
       lossReason ??= 'not renewed'
       kill()
@@ -117,14 +117,14 @@ export const runTerm = async (options: TermWork): Promise<TermResult> => {
         if (isTermOver) break
         lossReason = 'taken'
         kill()
-      } else if (leftMs(renewal, term.renewedAt) > 0) {
+      } else if (getMsUntil(renewal, term.renewedAt) > 0) {
         term.renewedAt = renewal
         guard.feed(calculateDeadlines(renewal, timing))
         options.onRenewed(term)
       }
     } catch (error) {
       failedAt = readClock()
-      const remainingMs = leftMs(after(term.renewedAt, timing.termMs), failedAt)
+      const remainingMs = getMsUntil(addToInstant(term.renewedAt, timing.termMs), failedAt)
       emit({
         type: 'renewal-failed',
         endpoint: lock.endpoint,
@@ -159,10 +159,10 @@ const releaseWithRetries = async (lock: Lock, term: Term, emit: EmitElect): Prom
       await lock.release(term)
       return emit({ type: 'released' })
     } catch (error) {
-      if (leftMs(after(term.renewedAt, term.ttlMs), readClock()) <= 0) {
+      if (getMsUntil(addToInstant(term.renewedAt, term.ttlMs), readClock()) <= 0) {
         return emit({ type: 'release-failed', reason: describeError(error) })
       }
-      await new Sleeper().sleep(jittered(100))
+      await new Sleeper().sleep(withRetryJitter(100))
     }
   }
 }

@@ -29,7 +29,7 @@ const maxTtlMs = 3_600_000
  * 3,250 ms and SIGKILL at 4,500 ms. Three renewals in a row may fail before SIGTERM. Throws
  * duration-invalid if the TTL or the grace period is out of range.
  */
-export const electTiming = (ttlMs: number, graceMs?: number): ElectTiming => {
+export const calculateElectTiming = (ttlMs: number, graceMs?: number): ElectTiming => {
   if (ttlMs < minTtlMs || ttlMs > maxTtlMs || ttlMs % 1000 !== 0) {
     throw problemError('duration-invalid', {
       what: `a lease of ${ttlMs} ms`,
@@ -79,5 +79,5 @@ export const parseDurationMs = (text: string, flag: string): number => {
  * `ms` plus or minus a quarter, so that machines which saw the same failure do not retry at the
  * same time.
  */
-export const jittered = (ms: number, random: () => number = Math.random): number =>
+export const withRetryJitter = (ms: number, random: () => number = Math.random): number =>
   ms * (0.75 + random() * 0.5)

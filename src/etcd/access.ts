@@ -1,5 +1,5 @@
 import type { Clock } from '../base/clock.js'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { until } from '../base/until.js'
 import type { EtcdClient } from '../client/etcd.js'
 import type { Fleet } from '../machine/fleet.js'
@@ -49,9 +49,9 @@ const retryIntervalMs = 500
 /**
  * Repeats an attempt until it returns a value. A new member copies the whole store, and etcd
  * rejects a change while another one is in progress ("unhealthy cluster", "too many learner
- * members"), so errors count only at the end. Throws etcd-membership-unchanged after `timeoutMs`.
+ * members"), so errors count only at the end. Throws etcd-membership-unchanged after `getSectionTimeoutMs`.
  */
-export const retry = <T>(
+export const retryEtcdOperation = <T>(
   { signal, clock }: EtcdAccess,
   machine: string,
   action: string,

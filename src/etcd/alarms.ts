@@ -2,7 +2,7 @@ import type { EtcdAlarm } from '../client/etcd-status.js'
 import type { EtcdAccess } from './access.js'
 import { compareStores } from './hashes.js'
 import { type MemberList, queryMember, requireMemberList } from './members.js'
-import { fullShare } from './reclaim.js'
+import { nearlyFullRatio } from './reclaim.js'
 
 export interface AlarmState {
   member: string
@@ -32,7 +32,7 @@ const findAlarmCause = async (
 
   if (alarm === 'NOSPACE') {
     const { dbSizeBytes, dbQuotaBytes } = status
-    if (dbQuotaBytes > 0 && dbSizeBytes <= fullShare * dbQuotaBytes) return undefined
+    if (dbQuotaBytes > 0 && dbSizeBytes <= nearlyFullRatio * dbQuotaBytes) return undefined
     return `its database has ${toMebibytes(dbSizeBytes)} MiB, and the quota is ${toMebibytes(dbQuotaBytes)} MiB`
   }
 
@@ -48,7 +48,7 @@ const findAlarmCause = async (
  * alarm that is disarmed too early would hide corrupt data, or be raised again a moment later.
  * Throws etcd-quorum-missing.
  */
-export const examineAlarms = async (
+export const inspectAlarms = async (
   access: EtcdAccess,
   { disarm = false } = {},
 ): Promise<AlarmState[]> => {

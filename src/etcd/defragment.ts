@@ -3,15 +3,15 @@ import { requireSpace } from '../machine/free-space.js'
 import { quorumSize } from '../model/cluster.js'
 import type { EtcdMemberFacts } from '../model/observed.js'
 import { problemError } from '../model/problem.js'
-import { leastFree, reserveBytes } from '../render/defragment.js'
+import { minReclaimableSpace, reserveBytes } from '../render/defragment.js'
 import { etcdDataDir } from '../render/etcd.js'
 import type { EtcdAccess } from './access.js'
-import { handOverLeader } from './leader.js'
+import { transferEtcdLeadership } from './leader.js'
 import {
-  isHealthy,
+  findMemberMachine,
   isHealthyPair,
+  isHealthyVoter,
   type MemberList,
-  machineOf,
   observeVoters,
   queryMember,
   type Voter,
@@ -25,10 +25,13 @@ export const isFragmented = ({
   dbSizeInUseBytes,
 }: Pick<EtcdStatus, 'dbSizeBytes' | 'dbSizeInUseBytes'>): boolean => {
   const freeBytes = dbSizeBytes - dbSizeInUseBytes
-  return freeBytes >= leastFree.bytes && freeBytes * 100 >= leastFree.percent * dbSizeBytes
+  return (
+    freeBytes >= minReclaimableSpace.bytes &&
+    freeBytes * 100 >= minReclaimableSpace.percent * dbSizeBytes
+  )
 }
 
-export interface Defragmented {
+export interface DefragmentResult {
   member: string
   fromBytes: number
   toBytes: number
@@ -44,8 +47,8 @@ export interface Defragmented {
 export const defragment = async (
   access: EtcdAccess,
   { always = false } = {},
-): Promise<Defragmented[]> => {
-  const results: Defragmented[] = []
+): Promise<DefragmentResult[]> => {
+  const results: DefragmentResult[] = []
 
   const isDue = ({ member, status }: Voter): boolean => {
     if (!status) return false
@@ -66,7 +69,7 @@ export const defragment = async (
     const { member, status } = nextVoter
     requireQuorumAmongOthers(access, voters, nextVoter)
     await requireDiskSpace(access, member, status)
-    await handOverLeader(access, member)
+    await transferEtcdLeadership(access, member)
 
     const toBytes = await defragmentMember(access, list, member, status)
     results.push({ member: member.name, fromBytes: status.dbSizeBytes, toBytes })
@@ -81,7 +84,7 @@ const requireQuorumAmongOthers = (
   target: Voter,
 ): void => {
   const members = voters.length
-  const healthy = voters.filter((voter) => voter !== target && isHealthy(voter)).length
+  const healthy = voters.filter((voter) => voter !== target && isHealthyVoter(voter)).length
   const quorum = quorumSize(members)
   if (members <= 1 || healthy >= quorum) return
   if (isHealthyPair(cluster, members, healthy)) return
@@ -99,7 +102,7 @@ const requireDiskSpace = async (
   member: EtcdMemberFacts,
   { dbSizeInUseBytes }: EtcdStatus,
 ): Promise<void> => {
-  const machine = machineOf(access, member)?.name
+  const machine = findMemberMachine(access, member)?.name
   if (!access.fleet || machine === undefined) return
 
   await requireSpace(access.fleet.machine(machine), {

@@ -9,10 +9,16 @@ import type { Emit } from '../model/event.js'
 import { type Problem, ProblemError, problem, problemError } from '../model/problem.js'
 import type { Timing } from '../model/timing.js'
 import { etcdDataDir, renderEtcdConfig } from '../render/etcd.js'
-import { type EtcdAccess, retry } from './access.js'
-import { evaluatePreviousData } from './former-data.js'
-import { agreedMembers, hasStarted, isCorrupt, memberAt, waitForMemberList } from './members.js'
+import { type EtcdAccess, retryEtcdOperation } from './access.js'
+import {
+  findMachineMember,
+  hasMemberStarted,
+  isCorrupt,
+  readMemberList,
+  waitForMemberList,
+} from './members.js'
 import { addLearner, disarmPreviousMembers, removeMember } from './membership.js'
+import { evaluatePreviousData } from './previous-data.js'
 import { copyDeadlineMs } from './whole-store.js'
 
 /**
@@ -31,7 +37,7 @@ export interface MachineAccess extends EtcdAccess {
  * Parameters of guest/etcd/join.sh. The new member has the same settings as the others, including
  * the quota.
  */
-export const joinParameters = (
+export const buildJoinParameters = (
   cluster: Cluster,
   machine: MachineSpec,
   timing: Timing,
@@ -47,7 +53,7 @@ const startTimeoutMs = 60_000
  * Whether the member on this machine takes part in the cluster, with intact data. Waits for a
  * member that does not respond yet.
  */
-export const serves = (
+export const isMemberServing = (
   { etcd, signal, clock }: EtcdAccess,
   machine: string,
   withinMs = 0,
@@ -64,11 +70,11 @@ export const serves = (
 }
 
 /** Returns a problem if the disk cannot hold the previous member's data beside a new copy. */
-export const lackOfRoom = async (
+export const findJoinSpaceProblem = async (
   { cluster, timing, fleet }: MachineAccess,
   machine: MachineSpec,
 ): Promise<Problem | undefined> => {
-  const script = guestScript('etcd/join.sh', joinParameters(cluster, machine, timing))
+  const script = guestScript('etcd/join.sh', buildJoinParameters(cluster, machine, timing))
   const { stdout } = await fleet
     .machine(machine.name)
     .sh(`${script}\nlack_of_room`, { timeoutMs: 30_000 })
@@ -91,7 +97,7 @@ const setPreviousDataAside = async (
   const directory = stdout.trim()
   if (directory === '' || !access.emit) return
 
-  const list = await agreedMembers(access)
+  const list = await readMemberList(access)
   access.emit(await evaluatePreviousData(machine, directory, list?.client))
 }
 
@@ -106,30 +112,36 @@ const waitForCopy = async (access: EtcdAccess, machine: MachineSpec): Promise<vo
   const learnerClient = access.etcd.find((member) => member.machine === machine.name)?.client
 
   const readClusterStatus = async () => {
-    const list = await agreedMembers(access)
+    const list = await readMemberList(access)
     return list?.client.status({ deadlineMs: 2000 })
   }
 
   const hasCaughtUp = async (): Promise<true | undefined> => {
-    const list = await agreedMembers(access)
+    const list = await readMemberList(access)
     const [learnerStatus, clusterStatus] = await Promise.all([
       learnerClient?.status({ deadlineMs: 2000 }),
       list?.client.status({ deadlineMs: 2000 }),
     ])
-    const learner = list && memberAt(list.members, machine)
+    const learner = list && findMachineMember(list.members, machine)
     if (!learnerStatus || !clusterStatus || !learner?.name) return undefined
 
     const lag = clusterStatus.revision - learnerStatus.revision
     return lag <= maxRevisionLag ? true : undefined
   }
 
-  const { dbSizeBytes } = await retry(
+  const { dbSizeBytes } = await retryEtcdOperation(
     access,
     machine.name,
     'reading the size of the data',
     readClusterStatus,
   )
-  await retry(access, machine.name, 'copying the data', hasCaughtUp, copyDeadlineMs(dbSizeBytes))
+  await retryEtcdOperation(
+    access,
+    machine.name,
+    'copying the data',
+    hasCaughtUp,
+    copyDeadlineMs(dbSizeBytes),
+  )
 }
 
 /**
@@ -146,24 +158,27 @@ export const joinMember = async (
   { dataLost = false } = {},
 ): Promise<void> => {
   const target = access.fleet.machine(machine.name)
-  const script = guestScript('etcd/join.sh', joinParameters(access.cluster, machine, access.timing))
+  const script = guestScript(
+    'etcd/join.sh',
+    buildJoinParameters(access.cluster, machine, access.timing),
+  )
 
   const { members } = await waitForMemberList(access, machine.name, 30_000)
-  const member = memberAt(members, machine)
+  const member = findMachineMember(members, machine)
   const state = member && (await readJoinState(target, script))
-  const isVoter = member !== undefined && hasStarted(member) && !member.isLearner
+  const isVoter = member !== undefined && hasMemberStarted(member) && !member.isLearner
 
   if (state === 'joined') {
     const mayReplace = isVoter && dataLost
     if (!mayReplace) return
-    if (await serves(access, machine.name, startTimeoutMs)) return
+    if (await isMemberServing(access, machine.name, startTimeoutMs)) return
   }
 
   if (isVoter && !dataLost) {
     throw problemError('etcd-data-lost', { dataDir: etcdDataDir }, { machine: machine.name })
   }
 
-  const spaceProblem = await lackOfRoom(access, machine)
+  const spaceProblem = await findJoinSpaceProblem(access, machine)
   if (spaceProblem) throw new ProblemError(spaceProblem)
 
   // The other members expect the data that a member had before, so a member without its data is

@@ -1,9 +1,15 @@
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { until } from '../base/until.js'
 import type { EtcdMemberFacts } from '../model/observed.js'
 import { problemError } from '../model/problem.js'
 import type { EtcdAccess, MemberClient } from './access.js'
-import { agreedMembers, isHealthy, observeVoters, queryMember, type Voter } from './members.js'
+import {
+  isHealthyVoter,
+  observeVoters,
+  queryMember,
+  readMemberList,
+  type Voter,
+} from './members.js'
 
 /** A transfer takes about 50 ms. The rest of the timeout allows for followers that reject it. */
 const timeoutMs = 15_000
@@ -20,7 +26,7 @@ const rankSuccessors = (voters: readonly Voter[], leaderId: string): string[] =>
 
   const getRaftIndex = ({ status }: Voter): number => status?.raftIndex ?? 0
   return voters
-    .filter((voter) => voter.member.id !== leaderId && isHealthy(voter))
+    .filter((voter) => voter.member.id !== leaderId && isHealthyVoter(voter))
     .sort((a, b) => countAlarms(a) - countAlarms(b) || getRaftIndex(b) - getRaftIndex(a))
     .map((voter) => voter.member.id)
 }
@@ -44,7 +50,7 @@ const mayBeLeader = (member: EtcdMemberFacts, voters: readonly Voter[]): boolean
  * Does nothing if the member is not the leader, or is the only one. Throws etcd-leader-not-moved if
  * it is still the leader after 15 s.
  */
-export const handOverLeader = async (
+export const transferEtcdLeadership = async (
   access: EtcdAccess,
   member: EtcdMemberFacts,
 ): Promise<void> => {
@@ -52,7 +58,7 @@ export const handOverLeader = async (
   let reason = 'no healthy follower'
 
   const tryTransfer = async (): Promise<true | undefined> => {
-    const list = await agreedMembers(access)
+    const list = await readMemberList(access)
     if (!list) return undefined
 
     const voters = await observeVoters(access, list)

@@ -4,7 +4,7 @@ import { etcdMachines, type MachineSpec } from '../model/cluster.js'
 import type { EtcdMemberFacts } from '../model/observed.js'
 import { problemError } from '../model/problem.js'
 import { etcdPeerUrl } from '../render/etcd.js'
-import { type EtcdAccess, type MemberClient, retry } from './access.js'
+import { type EtcdAccess, type MemberClient, retryEtcdOperation } from './access.js'
 
 export interface MemberList {
   members: EtcdMemberFacts[]
@@ -16,7 +16,7 @@ export interface MemberList {
  * Reads the member list that a quorum agrees on, from whichever member responds first. Undefined if
  * there is no quorum.
  */
-export const agreedMembers = async ({ etcd }: EtcdAccess): Promise<MemberList | undefined> => {
+export const readMemberList = async ({ etcd }: EtcdAccess): Promise<MemberList | undefined> => {
   const requests = etcd.map(async ({ client }) => ({
     client,
     members: await client.memberList({ deadlineMs: 4000 }),
@@ -27,7 +27,7 @@ export const agreedMembers = async ({ etcd }: EtcdAccess): Promise<MemberList | 
 
 /** Reads the member list, or throws etcd-quorum-missing. */
 export const requireMemberList = async (access: EtcdAccess): Promise<MemberList> => {
-  const list = await agreedMembers(access)
+  const list = await readMemberList(access)
   if (!list) throw problemError('etcd-quorum-missing', {})
   return list
 }
@@ -41,16 +41,22 @@ export const waitForMemberList = (
   machine: string,
   timeoutMs: number,
 ): Promise<MemberList> =>
-  retry(access, machine, 'reading the member list', () => agreedMembers(access), timeoutMs)
+  retryEtcdOperation(
+    access,
+    machine,
+    'reading the member list',
+    () => readMemberList(access),
+    timeoutMs,
+  )
 
 /** Like `waitForMemberList`, but returns undefined instead of throwing. */
-export const agreedWithin = (
+export const readMemberListWithin = (
   access: EtcdAccess,
   timeoutMs: number,
 ): Promise<MemberList | undefined> =>
   waitForMemberList(access, access.cluster.name, timeoutMs).catch(fallBackTo(undefined))
 
-export const memberAt = (
+export const findMachineMember = (
   members: readonly EtcdMemberFacts[],
   machine: Pick<MachineSpec, 'address'>,
 ): EtcdMemberFacts | undefined =>
@@ -60,32 +66,32 @@ export const memberAt = (
  * A member publishes its client URLs when it first starts. Its name is no evidence of that, because
  * the members of a new cluster are listed by name before they start.
  */
-export const hasStarted = ({ clientUrls }: EtcdMemberFacts): boolean => clientUrls.length > 0
+export const hasMemberStarted = ({ clientUrls }: EtcdMemberFacts): boolean => clientUrls.length > 0
 
 /** The machine of a member. Undefined if it is not in the cluster file. */
-export const machineOf = (
+export const findMemberMachine = (
   { cluster }: EtcdAccess,
   member: EtcdMemberFacts,
 ): MachineSpec | undefined =>
   etcdMachines(cluster).find((machine) => member.peerUrls.includes(etcdPeerUrl(machine)))
 
 /** Members whose machine is not in the cluster file. */
-export const staleMembers = (
+export const findStaleMembers = (
   access: EtcdAccess,
   members: readonly EtcdMemberFacts[],
-): EtcdMemberFacts[] => members.filter((member) => !machineOf(access, member))
+): EtcdMemberFacts[] => members.filter((member) => !findMemberMachine(access, member))
 
 /**
  * Stale members that quorate added, and may therefore remove. Members that somebody else added, for
  * example with `kubeadm join`, must stay.
  */
-export const previousMembers = (
+export const findPreviousMembers = (
   access: EtcdAccess,
   members: readonly EtcdMemberFacts[],
 ): EtcdMemberFacts[] => {
   const knownUrls = [...(access.knownAddresses ?? [])].map((address) => etcdPeerUrl({ address }))
 
-  return staleMembers(access, members).filter(({ peerUrls }) =>
+  return findStaleMembers(access, members).filter(({ peerUrls }) =>
     peerUrls.some((url) => knownUrls.includes(url)),
   )
 }
@@ -130,7 +136,7 @@ export const observeVoters = (access: EtcdAccess, list: MemberList): Promise<Vot
 }
 
 /** Whether the member responds and knows a leader. etcd reports leader id 0 if there is none. */
-export const isHealthy = ({ status }: Voter): boolean =>
+export const isHealthyVoter = ({ status }: Voter): boolean =>
   status !== undefined && status.leaderId !== '0'
 
 /** Whether etcd has found that this member's data differs from the majority's. */

@@ -2,14 +2,14 @@ import { EtcdError } from '../client/etcd-error.js'
 import type { MachineSpec } from '../model/cluster.js'
 import type { EtcdMemberFacts } from '../model/observed.js'
 import { etcdPeerUrl } from '../render/etcd.js'
-import { type EtcdAccess, retry } from './access.js'
-import { handOverLeader } from './leader.js'
+import { type EtcdAccess, retryEtcdOperation } from './access.js'
+import { transferEtcdLeadership } from './leader.js'
 import {
-  agreedMembers,
+  findMachineMember,
+  findPreviousMembers,
   type MemberList,
-  memberAt,
-  previousMembers,
   queryMember,
+  readMemberList,
 } from './members.js'
 
 /**
@@ -66,7 +66,7 @@ export const addLearner = (access: EtcdAccess, machine: MachineSpec): Promise<Le
   const addToList = async (list: MemberList): Promise<EtcdMemberFacts[]> => {
     // etcd accepts only one learner at a time. An interrupted join may have left one behind, for a
     // machine that is no longer in the cluster file.
-    for (const member of previousMembers(access, list.members)) {
+    for (const member of findPreviousMembers(access, list.members)) {
       if (member.isLearner) await list.client.memberRemove(member.id)
     }
 
@@ -82,13 +82,13 @@ export const addLearner = (access: EtcdAccess, machine: MachineSpec): Promise<Le
     }
   }
 
-  return retry(access, machine.name, 'adding the learner', async () => {
-    const list = await agreedMembers(access)
+  return retryEtcdOperation(access, machine.name, 'adding the learner', async () => {
+    const list = await readMemberList(access)
     if (!list) return undefined
 
-    const isListed = memberAt(list.members, machine) !== undefined
+    const isListed = findMachineMember(list.members, machine) !== undefined
     const members = isListed ? list.members : await addToList(list)
-    const member = memberAt(members, machine)
+    const member = findMachineMember(members, machine)
     if (!member) return undefined
 
     return { member, list: formatInitialCluster(members, member.id, machine.name) }
@@ -100,7 +100,7 @@ export const addLearner = (access: EtcdAccess, machine: MachineSpec): Promise<Le
  * quorum.
  */
 const removeDeadPreviousMembers = async (access: EtcdAccess, list: MemberList): Promise<void> => {
-  for (const member of previousMembers(access, list.members)) {
+  for (const member of findPreviousMembers(access, list.members)) {
     const status = await queryMember(access, list, member, (client) =>
       client.status({ deadlineMs: 5000 }),
     )
@@ -109,10 +109,10 @@ const removeDeadPreviousMembers = async (access: EtcdAccess, list: MemberList): 
 }
 
 /** Promotes a learner to a voter as soon as its copy is up to date. */
-export const promote = (access: EtcdAccess, machine: MachineSpec): Promise<true> =>
-  retry(access, machine.name, 'promoting the learner', async () => {
-    const list = await agreedMembers(access)
-    const member = list && memberAt(list.members, machine)
+export const promoteLearner = (access: EtcdAccess, machine: MachineSpec): Promise<true> =>
+  retryEtcdOperation(access, machine.name, 'promoting the learner', async () => {
+    const list = await readMemberList(access)
+    const member = list && findMachineMember(list.members, machine)
     if (!list || !member) return undefined
     if (!member.isLearner) return true
 
@@ -135,9 +135,9 @@ export const promote = (access: EtcdAccess, machine: MachineSpec): Promise<true>
  * retried.
  */
 export const removeMember = async (access: EtcdAccess, member: EtcdMemberFacts): Promise<void> => {
-  await handOverLeader(access, member)
-  await retry(access, member.name || member.id, 'removing the member', async () => {
-    const list = await agreedMembers(access)
+  await transferEtcdLeadership(access, member)
+  await retryEtcdOperation(access, member.name || member.id, 'removing the member', async () => {
+    const list = await readMemberList(access)
     if (!list) return undefined
 
     const isListed = list.members.some(({ id }) => id === member.id)
@@ -153,7 +153,7 @@ export const removeMember = async (access: EtcdAccess, member: EtcdMemberFacts):
  * corrupt data, it rejects the requests of all clients, even after the member was removed.
  */
 export const disarmPreviousMembers = async (access: EtcdAccess): Promise<void> => {
-  const list = await agreedMembers(access)
+  const list = await readMemberList(access)
   if (!list) return
 
   const { alarms = [] } = await list.client.status()

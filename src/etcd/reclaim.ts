@@ -2,7 +2,7 @@ import { discardError } from '../base/trace.js'
 import type { EtcdAlarm } from '../client/etcd-status.js'
 import { problemError } from '../model/problem.js'
 import type { EtcdAccess, MemberClient } from './access.js'
-import { type Defragmented, defragment } from './defragment.js'
+import { type DefragmentResult, defragment } from './defragment.js'
 import { observeVoters, requireMemberList, type Voter } from './members.js'
 import { storeDeadlineMs } from './whole-store.js'
 
@@ -12,12 +12,12 @@ const toMebibytes = (bytes: number): number => Math.round(bytes / 1024 ** 2)
 export const compactDeadlineMs = (bytes: number): number => 240_000 + storeDeadlineMs(bytes)
 
 /** Share of its quota above which a database counts as nearly full. */
-export const fullShare = 0.8
+export const nearlyFullRatio = 0.8
 
 const isNearlyFull = ({ status }: Voter): boolean =>
   status !== undefined &&
   status.dbQuotaBytes > 0 &&
-  status.dbSizeBytes > status.dbQuotaBytes * fullShare
+  status.dbSizeBytes > status.dbQuotaBytes * nearlyFullRatio
 
 const listNoSpaceAlarms = async (client: MemberClient): Promise<EtcdAlarm[]> => {
   const alarms = await client.alarms({ deadlineMs: 10_000 })
@@ -46,7 +46,7 @@ const compactHistory = async (client: MemberClient): Promise<void> => {
 export const reclaimSpace = async (
   access: EtcdAccess,
   { always = false } = {},
-): Promise<Defragmented[]> => {
+): Promise<DefragmentResult[]> => {
   const list = await requireMemberList(access)
   const { client } = list
 

@@ -1,4 +1,4 @@
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import type { EtcdStatus } from '../client/etcd.js'
 import type { SnapshotOptions, SnapshotResult } from '../client/etcd-snapshot.js'
 import { problemError } from '../model/problem.js'
@@ -28,13 +28,13 @@ export const saveSnapshot = async (
   path: string,
   options: SnapshotOptions = {},
 ): Promise<SavedSnapshot> =>
-  (await saveAndDescribe(access, path, options, async () => undefined)).saved
+  (await saveAndDescribeSnapshot(access, path, options, async () => undefined)).saved
 
 /**
  * Like `saveSnapshot`, and calls `describe` to query the member at the snapshot's revision. Both
  * run in parallel, because that revision may have been compacted after a long transfer.
  */
-export const saveAndDescribe = async <Client extends MemberClient, T>(
+export const saveAndDescribeSnapshot = async <Client extends MemberClient, T>(
   { etcd, signal }: { etcd: readonly { machine: string; client: Client }[]; signal?: AbortSignal },
   path: string,
   options: SnapshotOptions,

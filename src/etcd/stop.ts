@@ -2,9 +2,15 @@ import { until } from '../base/until.js'
 import { etcdMachines, getTopology, quorumSize } from '../model/cluster.js'
 import type { EtcdMemberFacts } from '../model/observed.js'
 import { problemError } from '../model/problem.js'
-import { type EtcdAccess, retry } from './access.js'
-import { handOverLeader } from './leader.js'
-import { agreedMembers, isHealthy, isHealthyPair, memberAt, observeVoters } from './members.js'
+import { type EtcdAccess, retryEtcdOperation } from './access.js'
+import { transferEtcdLeadership } from './leader.js'
+import {
+  findMachineMember,
+  isHealthyPair,
+  isHealthyVoter,
+  observeVoters,
+  readMemberList,
+} from './members.js'
 
 /** A restarted member needs up to this long to catch up. */
 const timeoutMs = 30_000
@@ -20,9 +26,12 @@ export interface ServingAccess extends EtcdAccess {
  * stopped. Afterwards the other members have a quorum (else etcd-quorum-at-risk), and this member
  * is not the leader. Does nothing for a machine without a member.
  */
-export const prepareToStop = async (access: ServingAccess, machine: string): Promise<void> => {
-  const member = await requireOthers(access, machine)
-  if (member) await handOverLeader(access, member)
+export const prepareToStopMember = async (
+  access: ServingAccess,
+  machine: string,
+): Promise<void> => {
+  const member = await requireQuorumWithoutMember(access, machine)
+  if (member) await transferEtcdLeadership(access, member)
 }
 
 /**
@@ -36,30 +45,32 @@ export const prepareToStopAfterApiServer = async (
   access: ServingAccess,
   machine: string,
 ): Promise<void> => {
-  const member = await requireOthers(access, machine)
+  const member = await requireQuorumWithoutMember(access, machine)
   if (!member) return
 
   const isStacked = getTopology(access.cluster) === 'stacked'
   const canLeaveTransferToEtcd = isStacked && (await canAllLead(access))
-  if (!canLeaveTransferToEtcd) await handOverLeader(access, member)
+  if (!canLeaveTransferToEtcd) await transferEtcdLeadership(access, member)
 }
 
 const canAllLead = async (access: EtcdAccess): Promise<boolean> => {
-  const list = await agreedMembers(access)
+  const list = await readMemberList(access)
   if (!list) return false
 
   const voters = await observeVoters(access, list)
-  return voters.every((voter) => isHealthy(voter) && voter.status?.alarms.length === 0)
+  return voters.every((voter) => isHealthyVoter(voter) && voter.status?.alarms.length === 0)
 }
 
 /** Waits until every etcd machine in the cluster file has a voting member. */
 const waitForJoiningMembers = (access: EtcdAccess, machine: string): Promise<true> =>
-  retry(access, machine, 'waiting for the members that join', async () => {
-    const list = await agreedMembers(access)
+  retryEtcdOperation(access, machine, 'waiting for the members that join', async () => {
+    const list = await readMemberList(access)
     if (!list) return undefined
 
     const voters = list.members.filter((member) => !member.isLearner)
-    const haveAllJoined = etcdMachines(access.cluster).every((spec) => memberAt(voters, spec))
+    const haveAllJoined = etcdMachines(access.cluster).every((spec) =>
+      findMachineMember(voters, spec),
+    )
     return haveAllJoined ? true : undefined
   })
 
@@ -68,7 +79,7 @@ const waitForJoiningMembers = (access: EtcdAccess, machine: string): Promise<tru
  * etcd-quorum-at-risk). Returns that member, or undefined if it may stop at any time: it has no
  * vote, or the cluster was never in service. `returns` says that the member restarts by itself.
  */
-export const requireOthers = async (
+export const requireQuorumWithoutMember = async (
   access: ServingAccess,
   machine: string,
   { returns = true } = {},
@@ -78,8 +89,8 @@ export const requireOthers = async (
   if (!spec) return undefined
   if (!(await access.inService())) return undefined
 
-  const initialList = await agreedMembers(access)
-  const member = initialList && memberAt(initialList.members, spec)
+  const initialList = await readMemberList(access)
+  const member = initialList && findMachineMember(initialList.members, spec)
   if (initialList) {
     if (!member || member.isLearner) return undefined
     await waitForJoiningMembers(access, machine)
@@ -88,11 +99,11 @@ export const requireOthers = async (
   let lastCounts: Record<string, number> = {}
 
   const isSafeToStop = async (): Promise<true | undefined> => {
-    const list = await agreedMembers(access)
+    const list = await readMemberList(access)
     const voters = list && (await observeVoters(access, list))
     const otherVoters = (voters ?? []).filter((voter) => voter.member.id !== member?.id)
 
-    const healthy = otherVoters.filter(isHealthy).length
+    const healthy = otherVoters.filter(isHealthyVoter).length
     const members = (voters ?? machines).length
     const quorum = quorumSize(members)
     lastCounts = { healthy, members, quorum }

@@ -16,11 +16,11 @@ export const storeDeadlineMs = (bytes: number): number =>
  * read buffer). Up to this size, that takes a fraction of a second. guest/services/backup.sh has
  * the same limit.
  */
-export const mostHashedBytes = 128 * 1024 ** 2
+export const maxHashedBytes = 128 * 1024 ** 2
 
 /** Whether a hash of this store would interrupt the users of the cluster. */
 export const isTooLargeToHash = ({ dbSizeBytes = 0 }: { dbSizeBytes?: number }): boolean =>
-  dbSizeBytes > mostHashedBytes
+  dbSizeBytes > maxHashedBytes
 
 /** Deadline for a new member to write its copy of the store and read it back. */
 export const copyDeadlineMs = (bytes: number): number => 240_000 + storeDeadlineMs(2 * bytes)

@@ -1,12 +1,12 @@
 import { mkdir, mkdtemp, readFile, rm, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { besideOf, removeAbandoned, replaceFile } from '../base/atomic-file.js'
+import { generateTempPath, removeAbandonedTempFiles, replaceFile } from '../base/atomic-file.js'
 import { discardError } from '../base/trace.js'
 import {
   followIndexes,
   type Image,
-  largestManifest,
   type Manifest,
+  maxManifestBytes,
   parseManifest,
 } from './manifest.js'
 
@@ -18,7 +18,7 @@ export const blobPath = (directory: string, digest: string): string =>
   join(directory, 'blobs', digest.replace(':', '/'))
 
 /** Undefined if the file does not exist. */
-export const sizeAt = (path: string): Promise<number | undefined> =>
+export const findFileSize = (path: string): Promise<number | undefined> =>
   stat(path).then(
     ({ size }) => size,
     (error: NodeJS.ErrnoException) => {
@@ -38,11 +38,11 @@ export const writeBlob = async (
 
 /** Throws an Error if the manifest is missing or damaged. */
 export const readManifest = async (directory: string, digest: string): Promise<Manifest> => {
-  const size = await sizeAt(blobPath(directory, digest))
+  const size = await findFileSize(blobPath(directory, digest))
   if (size === undefined) throw new Error(`the manifest ${digest} is missing`)
 
   const manifest =
-    size > largestManifest ? undefined : parseManifest(await readFile(blobPath(directory, digest)))
+    size > maxManifestBytes ? undefined : parseManifest(await readFile(blobPath(directory, digest)))
   if (manifest?.digest !== digest) throw new Error(`the manifest ${digest} is damaged`)
 
   return manifest
@@ -61,7 +61,7 @@ export const readImage = async (
   )
 
   for (const blob of image.blobs) {
-    if ((await sizeAt(blobPath(directory, blob.digest))) !== blob.size) {
+    if ((await findFileSize(blobPath(directory, blob.digest))) !== blob.size) {
       throw new Error(`the part ${blob.digest} is missing or damaged`)
     }
   }
@@ -72,14 +72,14 @@ export const readImage = async (
 /**
  * Provides a temporary directory on the same disk, and deletes those that killed processes left.
  */
-export const withScratch = async <T>(
+export const withScratchDirectory = async <T>(
   directory: string,
   work: (scratch: string) => Promise<T>,
 ): Promise<T> => {
   await mkdir(directory, { recursive: true, mode: 0o700 })
-  await removeAbandoned(join(directory, 'scratch'))
+  await removeAbandonedTempFiles(join(directory, 'scratch'))
 
-  const scratch = await mkdtemp(besideOf(join(directory, 'scratch')))
+  const scratch = await mkdtemp(generateTempPath(join(directory, 'scratch')))
   try {
     return await work(scratch)
   } finally {

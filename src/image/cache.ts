@@ -5,28 +5,28 @@ import { sha256 } from '../base/sha256.js'
 import { fallBackTo } from '../base/trace.js'
 import { cacheRoot } from '../bundle/cache.js'
 import { blobPath, readImage } from './blobs.js'
-import { type Image, partsOf } from './manifest.js'
-import { fullName, isDigest, type Reference } from './reference.js'
+import { type Image, listImageParts } from './manifest.js'
+import { formatImageName, type ImageReference, isDigest } from './reference.js'
 
 /**
  * Directory of the images that this computer has pulled, shared by all labs. A file's mtime is the
  * time of its last use.
  */
-export const imageCache = (): string => join(cacheRoot(), 'images')
+export const imageCacheDirectory = (): string => join(cacheRoot(), 'images')
 
 /** Files that no pull has used for this long are deleted when a lab starts. */
-export const unusedMs = 30 * 86_400_000
+export const imageRetentionMs = 30 * 86_400_000
 
-const tagPath = (directory: string, reference: Reference): string =>
-  join(directory, 'tags', sha256(fullName(reference)))
+const tagPath = (directory: string, reference: ImageReference): string =>
+  join(directory, 'tags', sha256(formatImageName(reference)))
 
 /**
  * Returns the image that a name resolved to at its last pull. Returns undefined if a blob is
  * missing, so that a damaged image is pulled again.
  */
-export const cachedImage = async (
+export const findCachedImage = async (
   directory: string,
-  reference: Reference,
+  reference: ImageReference,
   platform?: string,
 ): Promise<Image | undefined> => {
   const digest =
@@ -40,12 +40,12 @@ export const cachedImage = async (
 /** Records the use of a complete image, and the digest that its tag points to. */
 export const recordPull = async (
   directory: string,
-  reference: Reference,
+  reference: ImageReference,
   image: Image,
 ): Promise<void> => {
   const now = new Date()
   await Promise.all(
-    partsOf(image).map(({ digest }) => utimes(blobPath(directory, digest), now, now)),
+    listImageParts(image).map(({ digest }) => utimes(blobPath(directory, digest), now, now)),
   )
   if (reference.digest) return
 

@@ -1,5 +1,5 @@
 import { lastLine, runProcess } from '../machine/process.js'
-import { sudoUserOf } from './sudo-user.js'
+import { findSudoUser } from './sudo-user.js'
 
 export interface EngineOptions {
   signal: AbortSignal
@@ -19,7 +19,7 @@ export const saveFromEngine = async (
   archive: string,
   { signal, onFailure }: EngineOptions,
 ): Promise<string | undefined> => {
-  const user = await sudoUserOf(process.env)
+  const user = await findSudoUser(process.env)
   // podman has separate images for each user.
   const engines = [['docker'], ...(user ? [[...user.prefix, 'podman']] : []), ['podman']]
   for (const command of engines) {

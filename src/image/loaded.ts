@@ -5,9 +5,15 @@ import { moveIntoPlace, replaceFile } from '../base/atomic-file.js'
 import { groupBy } from '../base/group-by.js'
 import { discardError } from '../base/trace.js'
 import { problemError } from '../model/problem.js'
-import { blobPath, sizeAt } from './blobs.js'
-import { type Image, ownPlatform, partsOf } from './manifest.js'
-import { fullName, isDigest, nameByDigest, normalName, type Reference } from './reference.js'
+import { blobPath, findFileSize } from './blobs.js'
+import { defaultPlatform, type Image, listImageParts } from './manifest.js'
+import {
+  formatImageName,
+  type ImageReference,
+  isDigest,
+  nameByDigest,
+  normalizeImageName,
+} from './reference.js'
 
 /** An image that every node of a cluster gets. Its blobs are stored beside images.json. */
 export interface LoadedImage {
@@ -24,7 +30,7 @@ export interface LoadedImage {
   platforms?: string[]
 }
 
-export interface Loaded {
+export interface LoadedImageList {
   images: LoadedImage[]
   /** Names of removed images. A machine that was unreachable at the time still has them. */
   removed: string[]
@@ -33,13 +39,15 @@ export interface Loaded {
 const listPath = (directory: string): string => join(directory, 'images.json')
 
 /** Whether an image was ever loaded. */
-export const hasLoaded = (directory: string): boolean => existsSync(listPath(directory))
+export const hasLoadedImages = (directory: string): boolean => existsSync(listPath(directory))
 
 /** Reads a cluster's list of loaded images. Throws image-store-damaged. */
-export const readLoaded = async (directory: string): Promise<Loaded> => {
+export const readLoadedImages = async (directory: string): Promise<LoadedImageList> => {
   try {
-    const { images, removed } = JSON.parse(await readFile(listPath(directory), 'utf8')) as Loaded
-    const isName = (name: string): boolean => normalName(name) === name
+    const { images, removed } = JSON.parse(
+      await readFile(listPath(directory), 'utf8'),
+    ) as LoadedImageList
+    const isName = (name: string): boolean => normalizeImageName(name) === name
     const isValid = (image: LoadedImage): boolean =>
       isName(image.name) && [image.digest, ...image.parts].every(isDigest)
 
@@ -63,13 +71,13 @@ export const readLoaded = async (directory: string): Promise<Loaded> => {
 }
 
 /** The digest of the manifest with this name, if it belongs to a loaded image. */
-export const findLoaded = async (
+export const findLoadedDigest = async (
   directory: string,
-  reference: Reference,
+  reference: ImageReference,
 ): Promise<string | undefined> => {
-  const { images } = await readLoaded(directory)
+  const { images } = await readLoadedImages(directory)
   const { digest } = reference
-  const desiredName = fullName(reference)
+  const desiredName = formatImageName(reference)
   if (!digest) return images.find(({ name }) => name === desiredName)?.digest
 
   const isLoaded = images.some(
@@ -79,7 +87,7 @@ export const findLoaded = async (
 }
 
 /** Writes the list, then deletes the files that it does not need. */
-const writeLoadedImages = async (directory: string, loaded: Loaded): Promise<void> => {
+const writeLoadedImages = async (directory: string, loaded: LoadedImageList): Promise<void> => {
   await replaceFile(listPath(directory), `${JSON.stringify(loaded, null, 2)}\n`)
   const neededDigests = new Set(loaded.images.flatMap(({ parts }) => parts))
   for (const name of await readdir(join(directory, 'blobs/sha256'))) {
@@ -100,16 +108,16 @@ export interface NamedImage {
  * Moves images from a temporary directory on the same disk, and replaces those with the same names.
  * Requires the cluster lock.
  */
-export const addLoaded = async (
+export const addLoadedImages = async (
   directory: string,
   sourceDirectory: string,
   namedImages: readonly NamedImage[],
 ): Promise<LoadedImage[]> => {
-  const previous = await readLoaded(directory)
-  for (const { digest } of namedImages.flatMap(({ image }) => partsOf(image))) {
+  const previous = await readLoadedImages(directory)
+  for (const { digest } of namedImages.flatMap(({ image }) => listImageParts(image))) {
     await mkdir(dirname(blobPath(directory, digest)), { recursive: true, mode: 0o700 })
     // Images share layers, so the file may have moved already.
-    if ((await sizeAt(blobPath(sourceDirectory, digest))) !== undefined) {
+    if ((await findFileSize(blobPath(sourceDirectory, digest))) !== undefined) {
       await moveIntoPlace(blobPath(sourceDirectory, digest), blobPath(directory, digest))
     }
   }
@@ -117,7 +125,9 @@ export const addLoaded = async (
   const addedImages = [...groupBy(namedImages, ({ name }) => name)].map(
     ([name, variants]): LoadedImage => {
       const parts = new Map(
-        variants.flatMap(({ image }) => partsOf(image)).map(({ digest, size }) => [digest, size]),
+        variants
+          .flatMap(({ image }) => listImageParts(image))
+          .map(({ digest, size }) => [digest, size]),
       )
 
       return {
@@ -125,7 +135,7 @@ export const addLoaded = async (
         digest: variants[0]?.image.top.digest ?? '',
         sizeBytes: [...parts.values()].reduce((sum, size) => sum + size, 0),
         parts: [...parts.keys()],
-        platforms: variants.map(({ platform = ownPlatform() }) => platform),
+        platforms: variants.map(({ platform = defaultPlatform() }) => platform),
       }
     },
   )
@@ -140,8 +150,11 @@ export const addLoaded = async (
 }
 
 /** Requires the cluster lock. */
-export const removeLoaded = async (directory: string, names: readonly string[]): Promise<void> => {
-  const { images, removed } = await readLoaded(directory)
+export const removeLoadedImages = async (
+  directory: string,
+  names: readonly string[],
+): Promise<void> => {
+  const { images, removed } = await readLoadedImages(directory)
   await writeLoadedImages(directory, {
     images: images.filter(({ name }) => !names.includes(name)),
     removed: [...new Set([...removed, ...names])],

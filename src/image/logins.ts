@@ -3,8 +3,8 @@ import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { discardError } from '../base/trace.js'
 import { lastLine, runProcess } from '../machine/process.js'
-import type { Reference } from './reference.js'
-import { sudoUserOf } from './sudo-user.js'
+import type { ImageReference } from './reference.js'
+import { findSudoUser } from './sudo-user.js'
 
 /**
  * An entry of `auths` in Docker's config.json and in podman's auth.json (containers-auth.json(5)).
@@ -36,7 +36,7 @@ const listLoginFiles = async (
     join(env.DOCKER_CONFIG || join(home, '.docker'), 'config.json'),
   ]
 
-  const user = await sudoUserOf(env)
+  const user = await findSudoUser(env)
   const sudoUserFiles = user
     ? [
         `${user.runtimeDir}/containers/auth.json`,
@@ -108,8 +108,8 @@ const queryHelper = async (
  * those of the sudo user. `prefix` runs credential helpers in this computer's network. Throws an
  * Error if a file or a helper fails.
  */
-export const loginFor = async (
-  { registry, repository }: Reference,
+export const findRegistryLogin = async (
+  { registry, repository }: ImageReference,
   env: NodeJS.ProcessEnv,
   prefix: readonly string[],
 ): Promise<Login | undefined> => {

@@ -1,4 +1,4 @@
-import { defaultProcessor } from '../base/processor.js'
+import { getDefaultArch } from '../base/architecture.js'
 import { sha256 } from '../base/sha256.js'
 import { isDigest } from './reference.js'
 
@@ -31,7 +31,7 @@ export const indexType = 'application/vnd.oci.image.index.v1+json'
 export const manifestType = 'application/vnd.oci.image.manifest.v1+json'
 
 /** containerd accepts no larger manifest. */
-export const largestManifest = 4 * 1024 ** 2
+export const maxManifestBytes = 4 * 1024 ** 2
 
 const isDescriptor = (value: Partial<Descriptor> | undefined): value is Descriptor =>
   isDigest(value?.digest) && Number.isSafeInteger(value.size)
@@ -56,14 +56,14 @@ export const parseManifest = (bytes: Buffer): Manifest => {
   return isIndex ? { ...common, manifests: parts, blobs: [] } : { ...common, blobs: parts }
 }
 
-export const descriptorOf = ({ mediaType, digest, size }: Descriptor): Descriptor => ({
+export const toDescriptor = ({ mediaType, digest, size }: Descriptor): Descriptor => ({
   mediaType,
   digest,
   size,
 })
 
 /** The platform of lab machines. */
-export const ownPlatform = (): string => `linux/${defaultProcessor()}`
+export const defaultPlatform = (): string => `linux/${getDefaultArch()}`
 
 /** Formats `os/architecture[/variant]`. Omits the baseline variant, which every CPU supports. */
 export const platformName = ({ os = 'linux', architecture, variant }: Platform): string =>
@@ -74,7 +74,7 @@ export const platformName = ({ os = 'linux', architecture, variant }: Platform):
   ].join('/')
 
 /** Thrown for an image that does not run on the machines. */
-export class OtherPlatform extends Error {
+export class PlatformMismatchError extends Error {
   constructor(
     readonly has: string,
     readonly needs: string,
@@ -95,17 +95,20 @@ const findPlatformEntry = (manifests: readonly Descriptor[], platform: string): 
   const availablePlatforms = manifests
     .map((manifest) => platformName(manifest.platform ?? {}))
     .filter((name) => !name.startsWith('unknown/'))
-  throw new OtherPlatform([...new Set(availablePlatforms)].join(', ') || 'no platform', platform)
+  throw new PlatformMismatchError(
+    [...new Set(availablePlatforms)].join(', ') || 'no platform',
+    platform,
+  )
 }
 
 /**
  * Throws PlatformMismatchError if an image's configuration names another platform. An OCI
  * artifact's configuration names none.
  */
-export const requirePlatform = (config: Buffer, platform = ownPlatform()): void => {
+export const requirePlatform = (config: Buffer, platform = defaultPlatform()): void => {
   const { os = 'linux', architecture } = (JSON.parse(config.toString('utf8')) ?? {}) as Platform
   if (architecture && `${os}/${architecture}` !== platform) {
-    throw new OtherPlatform(`${os}/${architecture}`, platform)
+    throw new PlatformMismatchError(`${os}/${architecture}`, platform)
   }
 }
 
@@ -128,7 +131,7 @@ const maxIndexDepth = 4
 export const followIndexes = async (
   top: Manifest,
   read: (entry: Descriptor) => Promise<Manifest>,
-  platform = ownPlatform(),
+  platform = defaultPlatform(),
 ): Promise<Image> => {
   const manifests = [top]
   let last = top
@@ -142,6 +145,6 @@ export const followIndexes = async (
 }
 
 /** Each file of an image once. An image can contain the same layer twice. */
-export const partsOf = ({ manifests, blobs }: Image): Descriptor[] => [
+export const listImageParts = ({ manifests, blobs }: Image): Descriptor[] => [
   ...new Map([...manifests, ...blobs].map((part) => [part.digest, part])).values(),
 ]

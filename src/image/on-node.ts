@@ -1,10 +1,10 @@
-import { processorName } from '../base/processor.js'
+import { toGoArch } from '../base/architecture.js'
 import { requireSpace } from '../machine/free-space.js'
 import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
-import type { Loaded, LoadedImage } from './loaded.js'
-import { ownPlatform } from './manifest.js'
-import { withArchive } from './write-archive.js'
+import type { LoadedImage, LoadedImageList } from './loaded.js'
+import { defaultPlatform } from './manifest.js'
+import { withImageArchive } from './write-archive.js'
 
 /** An image in containerd's store, as `ctr images ls` prints it. */
 interface NodeImage {
@@ -13,7 +13,7 @@ interface NodeImage {
 }
 
 /** What differs between a node and the list of loaded images. */
-export interface Difference {
+export interface NodeImageDiff {
   missing: LoadedImage[]
   /** Names of removed images that the node still has. */
   stale: string[]
@@ -57,12 +57,12 @@ const requireImageSpace = async (
 }
 
 /** The script also works before containerd's first start. */
-export const nodeScript = (
+export const renderLoadedImagesScript = (
   { programs }: Pick<NodeAccess, 'programs'>,
   work: { archive?: string; loaded?: string; remove?: string; platform?: string },
 ): string => {
   const noBundle = { archives: '', tags: '', pinned: '', owner: 'quorate-loaded', programs }
-  const parameters = { platform: ownPlatform(), archive: '', loaded: '', remove: '', ...work }
+  const parameters = { platform: defaultPlatform(), archive: '', loaded: '', remove: '', ...work }
   return guestScript(
     'install/loaded-images.sh',
     { ...noBundle, ...parameters },
@@ -73,18 +73,20 @@ export const nodeScript = (
 /** The scripts print the architecture after the images. */
 const parsePlatform = (listing: string): string => {
   const [, architecture] = /^processor (\S+)$/m.exec(listing) ?? []
-  return architecture ? `linux/${processorName(architecture)}` : ownPlatform()
+  return architecture ? `linux/${toGoArch(architecture)}` : defaultPlatform()
 }
 
 /** Compares a node's listing with the loaded images that exist for its platform. */
 const diffImages = (
   listing: string,
-  { images: allImages, removed }: Loaded,
+  { images: allImages, removed }: LoadedImageList,
   isLab: boolean,
   removing: readonly string[] = [],
-): Difference => {
+): NodeImageDiff => {
   const platform = parsePlatform(listing)
-  const images = allImages.filter(({ platforms = [ownPlatform()] }) => platforms.includes(platform))
+  const images = allImages.filter(({ platforms = [defaultPlatform()] }) =>
+    platforms.includes(platform),
+  )
   const rows = listing.split('\n').map((line) => line.trim().split(/\s+/))
 
   const nodeImages = new Map(
@@ -114,10 +116,10 @@ const diffImages = (
 }
 
 /** Compares a node with the loaded images, read-only. Undefined if containerd does not respond. */
-export const compareNode = async (
+export const compareNodeImages = async (
   { machine, isLab }: NodeAccess,
-  loaded: Loaded,
-): Promise<Difference | undefined> => {
+  loaded: LoadedImageList,
+): Promise<NodeImageDiff | undefined> => {
   const command =
     'test -S /run/containerd/containerd.sock && PATH=/usr/local/bin:$PATH ctr --namespace k8s.io images ls && echo "processor $(uname -m)"'
   const { exit, stdout } = await machine.sh(command, { timeoutMs: 30_000, allowFailure: true })
@@ -137,15 +139,15 @@ export interface SendOptions {
  * Imports the loaded images that a node is missing, and deletes those that were removed. Returns
  * what it changed.
  */
-export const reconcileNode = async (
+export const reconcileNodeImages = async (
   node: NodeAccess,
   directory: string,
-  loaded: Loaded,
+  loaded: LoadedImageList,
   { signal, onProgress, removing }: SendOptions,
-): Promise<Difference> => {
+): Promise<NodeImageDiff> => {
   const { machine } = node
   const limits = { timeoutMs: importTimeoutMs, ...(signal ? { signal } : {}) }
-  const { stdout: listing } = await machine.sh(nodeScript(node, {}), {
+  const { stdout: listing } = await machine.sh(renderLoadedImagesScript(node, {}), {
     ...limits,
     timeoutMs: 120_000,
   })
@@ -153,12 +155,12 @@ export const reconcileNode = async (
   const platform = parsePlatform(listing)
 
   if (difference.stale.length > 0) {
-    await machine.sh(nodeScript(node, { remove: difference.stale.join(' ') }), limits)
+    await machine.sh(renderLoadedImagesScript(node, { remove: difference.stale.join(' ') }), limits)
   }
 
   for (const image of difference.missing) {
     await requireImageSpace(node, image)
-    await withArchive(
+    await withImageArchive(
       directory,
       image,
       (path) =>
@@ -171,7 +173,7 @@ export const reconcileNode = async (
     )
 
     await machine.sh(
-      nodeScript(node, { archive: uploadPath, loaded: image.name, platform }),
+      renderLoadedImagesScript(node, { archive: uploadPath, loaded: image.name, platform }),
       limits,
     )
   }

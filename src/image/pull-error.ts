@@ -1,5 +1,5 @@
-import { describeError } from '../base/reason.js'
-import { OtherPlatform } from './manifest.js'
+import { describeError } from '../base/describe-error.js'
+import { PlatformMismatchError } from './manifest.js'
 
 /**
  * `missing` and `refused` are definite responses, which a cached image must not hide. `failed`
@@ -21,7 +21,7 @@ export class PullError extends Error {
 export const asPullError = (error: unknown): PullError => {
   if (error instanceof PullError) return error
 
-  const kind = error instanceof OtherPlatform ? 'refused' : 'failed'
+  const kind = error instanceof PlatformMismatchError ? 'refused' : 'failed'
   return new PullError(kind, describeError(error), { cause: error })
 }
 
@@ -84,7 +84,7 @@ const knownCauses: readonly (readonly [RegExp, PullFailure, string])[] = [
 ]
 
 /** Converts the last line that skopeo printed. */
-export const pullErrorOf = (line: string, registry: string): PullError => {
+export const parsePullError = (line: string, registry: string): PullError => {
   const output = (/msg="(.*)"\s*$/.exec(line)?.[1] ?? line)
     .replaceAll('\\"', '"')
     .replaceAll('\\n', ' ')

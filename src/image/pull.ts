@@ -1,12 +1,12 @@
 import { readFile, rm } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fallBackTo } from '../base/trace.js'
-import { blobPath, readManifest, sizeAt, writeBlob } from './blobs.js'
-import { cachedImage, recordPull } from './cache.js'
+import { blobPath, findFileSize, readManifest, writeBlob } from './blobs.js'
+import { findCachedImage, recordPull } from './cache.js'
 import { followIndexes, type Image, type Manifest, requirePlatform } from './manifest.js'
 import { asPullError, PullError } from './pull-error.js'
-import { fullName, isAllowed, type Reference } from './reference.js'
-import { type Client, fetchBlobs, fetchManifest } from './skopeo.js'
+import { formatImageName, type ImageReference, isRegistryAllowed } from './reference.js'
+import { fetchBlobs, fetchManifest, type SkopeoClient } from './skopeo.js'
 
 /** An image whose manifests are in the cache. */
 export interface Pull {
@@ -15,7 +15,7 @@ export interface Pull {
   complete: Promise<void>
 }
 
-export interface PullerOptions extends Client {
+export interface PullerOptions extends SkopeoClient {
   /** Default: `defaultPlatform`. */
   platform?: string | undefined
   /** The value of $QUORATE_REGISTRIES. */
@@ -43,12 +43,14 @@ const createSingleFlight = <T>(): ((key: string, work: () => Promise<T>) => Prom
  * resolves a tag at the registry, and falls back to the cache if the registry is unavailable. It
  * throws a PullError.
  */
-export const openPuller = (options: PullerOptions): ((reference: Reference) => Promise<Pull>) => {
+export const openPuller = (
+  options: PullerOptions,
+): ((reference: ImageReference) => Promise<Pull>) => {
   const { directory, platform } = options
   const shareLookup = createSingleFlight<Pull>()
   const shareDownload = createSingleFlight<void>()
 
-  const getManifest = async (reference: Reference): Promise<Manifest> => {
+  const getManifest = async (reference: ImageReference): Promise<Manifest> => {
     const cachedManifest =
       reference.digest &&
       (await readManifest(directory, reference.digest).catch(fallBackTo(undefined)))
@@ -59,9 +61,9 @@ export const openPuller = (options: PullerOptions): ((reference: Reference) => P
     return manifest
   }
 
-  const download = async (reference: Reference, { blobs }: Image): Promise<void> => {
+  const download = async (reference: ImageReference, { blobs }: Image): Promise<void> => {
     const readSizes = (): Promise<(number | undefined)[]> =>
-      Promise.all(blobs.map(({ digest }) => sizeAt(blobPath(directory, digest))))
+      Promise.all(blobs.map(({ digest }) => findFileSize(blobPath(directory, digest))))
 
     const sum = (values: (number | undefined)[]): number =>
       values.reduce((total: number, value) => total + (value ?? 0), 0)
@@ -85,7 +87,7 @@ export const openPuller = (options: PullerOptions): ((reference: Reference) => P
     }
   }
 
-  const pullFromRegistry = async (reference: Reference): Promise<Pull> => {
+  const pullFromRegistry = async (reference: ImageReference): Promise<Pull> => {
     const image = await followIndexes(
       await getManifest(reference),
       ({ digest }) => getManifest({ ...reference, digest }),
@@ -107,12 +109,14 @@ export const openPuller = (options: PullerOptions): ((reference: Reference) => P
 
   return async (reference) => {
     const { registry } = reference
-    if (!isAllowed(registry, options.allowed)) {
+    if (!isRegistryAllowed(registry, options.allowed)) {
       throw new PullError('refused', `QUORATE_REGISTRIES does not allow ${registry}`)
     }
 
-    const cached = reference.digest ? undefined : await cachedImage(directory, reference, platform)
-    const lookup = shareLookup(fullName(reference), () => pullFromRegistry(reference))
+    const cached = reference.digest
+      ? undefined
+      : await findCachedImage(directory, reference, platform)
+    const lookup = shareLookup(formatImageName(reference), () => pullFromRegistry(reference))
 
     const failAfterTimeout = async (): Promise<never> => {
       await sleep(tagLookupTimeoutMs, undefined, { ref: false })
@@ -129,7 +133,7 @@ export const openPuller = (options: PullerOptions): ((reference: Reference) => P
       const error = asPullError(thrown)
       if (!cached || error.kind !== 'failed') throw error
 
-      options.onOffline(fullName(reference), error.message)
+      options.onOffline(formatImageName(reference), error.message)
       await recordPull(directory, reference, cached)
       return { image: cached, complete: Promise.resolve() }
     }

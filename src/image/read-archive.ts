@@ -7,16 +7,16 @@ import { pipeline } from 'node:stream/promises'
 import { createGunzip } from 'node:zlib'
 import { sha256 } from '../base/sha256.js'
 import { readTar } from '../bundle/tar-read.js'
-import { blobPath, readImage, sizeAt, writeBlob } from './blobs.js'
+import { blobPath, findFileSize, readImage, writeBlob } from './blobs.js'
 import {
   type Descriptor,
   type Image,
-  largestManifest,
   manifestType,
+  maxManifestBytes,
   parseManifest,
   requirePlatform,
 } from './manifest.js'
-import { isDigest, normalName } from './reference.js'
+import { isDigest, normalizeImageName } from './reference.js'
 
 /** An image in an archive. It has several entries if it has several names. */
 export interface ArchiveEntry {
@@ -94,8 +94,8 @@ const readSmallBlob = async (
   digest: string | undefined,
   description: string,
 ): Promise<Buffer> => {
-  const size = digest === undefined ? undefined : await sizeAt(blobPath(directory, digest))
-  if (digest === undefined || size === undefined || size > largestManifest) {
+  const size = digest === undefined ? undefined : await findFileSize(blobPath(directory, digest))
+  if (digest === undefined || size === undefined || size > maxManifestBytes) {
     throw new Error(`${description} is missing or damaged`)
   }
   return readFile(blobPath(directory, digest))
@@ -107,7 +107,7 @@ const readSmallBlob = async (
  */
 const getImageName = ({ annotations = {} }: Descriptor): string | undefined => {
   const ociName = annotations['org.opencontainers.image.ref.name'] ?? ''
-  return normalName(
+  return normalizeImageName(
     annotations['io.containerd.image.name'] ?? (/[:/]/.test(ociName) ? ociName : ''),
   )
 }
@@ -146,7 +146,7 @@ const writeOciManifest = async (
     const damagedError = new Error(`layer ${i + 1} is missing or damaged`)
     // A layer that occurs twice is a link the second time.
     const digest = files.get(posix.normalize(entry.Layers[i] ?? '')) ?? diffId
-    const size = isDigest(digest) ? await sizeAt(blobPath(directory, digest)) : undefined
+    const size = isDigest(digest) ? await findFileSize(blobPath(directory, digest)) : undefined
     if (!isDigest(digest) || size === undefined) throw damagedError
 
     if (digest !== diffId) {
@@ -191,7 +191,7 @@ const writeOciManifest = async (
  * Unpacks an archive in the format of OCI or of `docker save` into a directory for blobs. Throws an
  * Error if it is damaged or neither.
  */
-export const readArchive = async (
+export const readImageArchive = async (
   archive: string,
   directory: string,
   options: ReadOptions = {},
@@ -243,7 +243,7 @@ export const readArchive = async (
   const optionsWithoutProgress = options.signal ? { signal: options.signal } : {}
   return entries.flatMap((entry) =>
     (entry.RepoTags?.length ? entry.RepoTags : ['']).map((tag) => ({
-      name: normalName(tag),
+      name: normalizeImageName(tag),
       read: async () =>
         read(await writeOciManifest(directory, files, entry, optionsWithoutProgress)),
     })),

@@ -2,7 +2,7 @@
  * The name of an image, with the defaults of Docker and Kubernetes filled in. It has a tag, a
  * digest or both.
  */
-export interface Reference {
+export interface ImageReference {
   /** Host and optional port: docker.io, localhost:5000. */
   registry: string
   repository: string
@@ -20,7 +20,7 @@ export const isDigest = (text: unknown): text is string =>
   typeof text === 'string' && /^sha256:[0-9a-f]{64}$/.test(text)
 
 /** `nginx` is docker.io/library/nginx:latest. Undefined if the text is not the name of an image. */
-export const parseImageName = (text: string): Reference | undefined => {
+export const parseImageName = (text: string): ImageReference | undefined => {
   const [, name = '', tag, digest] = /^([^@]+?)(?::([^:/@]+))?(?:@(.+))?$/.exec(text) ?? []
   if (name.length > maxNameLength) return undefined
 
@@ -48,13 +48,13 @@ export const parseImageName = (text: string): Reference | undefined => {
 /**
  * The name as containerd stores it. Like containerd, it ignores the tag of a name with a digest.
  */
-export const fullName = ({ registry, repository, tag, digest }: Reference): string =>
+export const formatImageName = ({ registry, repository, tag, digest }: ImageReference): string =>
   `${registry}/${repository}${digest ? `@${digest}` : `:${tag}`}`
 
 /** Expands an image name to its full form. Undefined if the text is not an image name. */
-export const normalName = (text: string): string | undefined => {
+export const normalizeImageName = (text: string): string | undefined => {
   const reference = parseImageName(text)
-  return reference && fullName(reference)
+  return reference && formatImageName(reference)
 }
 
 /** The name by which pods request exactly this content. */
@@ -70,6 +70,6 @@ export const isLoopback = (registry: string): boolean =>
  * `allowed` is the value of $QUORATE_REGISTRIES: hosts with an optional port, separated by commas.
  * Without a value, all are allowed.
  */
-export const isAllowed = (registry: string, allowed: string | undefined): boolean =>
+export const isRegistryAllowed = (registry: string, allowed: string | undefined): boolean =>
   !allowed ||
   allowed.split(',').some((entry) => [registry, stripPort(registry)].includes(entry.trim()))

@@ -4,17 +4,17 @@ import { pipeline } from 'node:stream/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
-import { blobPath, readManifest, sizeAt } from './blobs.js'
-import { findLoaded } from './loaded.js'
+import { blobPath, findFileSize, readManifest } from './blobs.js'
+import { findLoadedDigest } from './loaded.js'
 import type { Manifest } from './manifest.js'
 import type { Pull } from './pull.js'
 import { asPullError, PullError } from './pull-error.js'
-import { fullName, isDigest, parseImageName, type Reference } from './reference.js'
+import { formatImageName, type ImageReference, isDigest, parseImageName } from './reference.js'
 
 export interface ServerOptions {
   /** The directory of the cache that `pull` fills. */
   cache: string
-  pull(reference: Reference): Promise<Pull>
+  pull(reference: ImageReference): Promise<Pull>
   /** The directory with the loaded images of a lab. */
   getLoadedDirectory(lab: string): string
   log(line: string): void
@@ -44,7 +44,7 @@ const refuse = (response: ServerResponse, status: number, reason: string): void 
  * A read-only registry mirror for labs. It never forwards a request: it extracts the image name,
  * and serves the image from the lab's loaded images or from the cache.
  */
-export const imageServer = ({
+export const createImageServer = ({
   cache,
   pull,
   getLoadedDirectory,
@@ -54,8 +54,8 @@ export const imageServer = ({
   /** The blobs of downloads that are in progress or have failed. */
   const pendingBlobs = new Map<string, { size: number; complete: Promise<void> }>()
 
-  const resolveManifest = async (lab: string, reference: Reference): Promise<Manifest> => {
-    const loadedDigest = await findLoaded(getLoadedDirectory(lab), reference)
+  const resolveManifest = async (lab: string, reference: ImageReference): Promise<Manifest> => {
+    const loadedDigest = await findLoadedDigest(getLoadedDirectory(lab), reference)
     if (loadedDigest) return readManifest(getLoadedDirectory(lab), loadedDigest)
 
     const timeout = sleep(responseTimeoutMs, undefined, { ref: false })
@@ -66,7 +66,7 @@ export const imageServer = ({
       () => {
         for (const { digest } of image.blobs) pendingBlobs.delete(digest)
       },
-      (error: Error) => log(`${fullName(reference)}: ${error.message}`),
+      (error: Error) => log(`${formatImageName(reference)}: ${error.message}`),
     )
 
     await Promise.race([complete, timeout])
@@ -89,7 +89,7 @@ export const imageServer = ({
     complete.catch(fallBackTo(undefined)).then(markSettled)
 
     const attempt = async (): Promise<true | undefined> => {
-      if ((await sizeAt(path)) !== undefined) return true
+      if ((await findFileSize(path)) !== undefined) return true
       return isSettled ? complete.then(() => true) : undefined
     }
 
@@ -107,8 +107,9 @@ export const imageServer = ({
 
     const download = pendingBlobs.get(digest)
     const loadedPath = blobPath(getLoadedDirectory(lab), digest)
-    const path = (await sizeAt(loadedPath)) === undefined ? blobPath(cache, digest) : loadedPath
-    const size = (await sizeAt(path)) ?? download?.size
+    const path =
+      (await findFileSize(loadedPath)) === undefined ? blobPath(cache, digest) : loadedPath
+    const size = (await findFileSize(path)) ?? download?.size
     if (size === undefined) throw new PullError('missing', 'no such blob')
 
     const isLate =

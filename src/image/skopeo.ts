@@ -1,22 +1,22 @@
 import { existsSync } from 'node:fs'
 import { open, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { sha256 } from '../base/sha256.js'
 import { discardError, fallBackTo } from '../base/trace.js'
-import { contained } from '../bundle/contained.js'
+import { withParentDeathSignal } from '../bundle/parent-death-signal.js'
 import { lastLine, runProcess } from '../machine/process.js'
-import { sizeAt, withScratch, writeBlob } from './blobs.js'
-import { loginFor } from './logins.js'
+import { findFileSize, withScratchDirectory, writeBlob } from './blobs.js'
+import { findRegistryLogin } from './logins.js'
 import { type Manifest, parseManifest } from './manifest.js'
-import { PullError, pullErrorOf } from './pull-error.js'
-import { fullName, isLoopback, type Reference } from './reference.js'
+import { PullError, parsePullError } from './pull-error.js'
+import { formatImageName, type ImageReference, isLoopback } from './reference.js'
 
 /**
  * skopeo talks to registries, so the proxy, CAs, mirrors and signature policy
  * of this computer apply.
  */
-export interface Client {
+export interface SkopeoClient {
   /** The directory for blobs. */
   directory: string
   /** Prefix that runs a command in this computer's network. */
@@ -37,17 +37,19 @@ type Command = 'inspect' | 'copy'
  * requires a login. Throws a PullError.
  */
 const runSkopeo = async (
-  client: Client,
+  client: SkopeoClient,
   scratch: string,
   command: Command,
-  reference: Reference,
+  reference: ImageReference,
   extraArgs: string[],
 ): Promise<string> => {
   const { registry } = reference
   let loginError: string | undefined
-  const login = await loginFor(reference, process.env, client.prefix).catch((error: unknown) => {
-    loginError = describeError(error)
-  })
+  const login = await findRegistryLogin(reference, process.env, client.prefix).catch(
+    (error: unknown) => {
+      loginError = describeError(error)
+    },
+  )
 
   // With /proc, the file has no name while it contains the password, so a killed process leaves
   // nothing.
@@ -66,13 +68,13 @@ const runSkopeo = async (
     // Like Docker and containerd, accept plain HTTP on loopback.
     if (isLoopback(registry)) flags.push(`${flagPrefix}tls-verify=false`)
 
-    const argv = contained([
+    const argv = withParentDeathSignal([
       '/usr/bin/env',
       ...client.prefix,
       'skopeo',
       command,
       ...flags,
-      `docker://${fullName(reference)}`,
+      `docker://${formatImageName(reference)}`,
       ...extraArgs,
     ])
 
@@ -90,7 +92,7 @@ const runSkopeo = async (
 
     if (result.exit === 0) return result.stdout
 
-    const error = pullErrorOf(
+    const error = parsePullError(
       lastLine(result.stderr) || `skopeo ended with status ${result.exit}`,
       registry,
     )
@@ -105,8 +107,8 @@ const runSkopeo = async (
 }
 
 /** The manifest or index exactly as the registry has it. Throws a PullError. */
-export const fetchManifest = (client: Client, reference: Reference): Promise<Manifest> =>
-  withScratch(client.directory, async (scratch) => {
+export const fetchManifest = (client: SkopeoClient, reference: ImageReference): Promise<Manifest> =>
+  withScratchDirectory(client.directory, async (scratch) => {
     const manifest = parseManifest(
       Buffer.from(await runSkopeo(client, scratch, 'inspect', reference, ['--raw'])),
     )
@@ -123,7 +125,7 @@ export const fetchManifest = (client: Client, reference: Reference): Promise<Man
 const sumFileSizes = async (directory: string): Promise<number> => {
   const names = await readdir(directory).catch(fallBackTo([]))
   const sizes = await Promise.all(
-    names.map((name) => sizeAt(join(directory, name)).catch(fallBackTo(0))),
+    names.map((name) => findFileSize(join(directory, name)).catch(fallBackTo(0))),
   )
 
   return sizes.reduce((sum: number, size) => sum + (size ?? 0), 0)
@@ -134,11 +136,11 @@ const sumFileSizes = async (directory: string): Promise<number> => {
  * digests. `onProgress` gets the size of the unfinished files. Throws a PullError.
  */
 export const fetchBlobs = (
-  client: Client,
-  reference: Reference,
+  client: SkopeoClient,
+  reference: ImageReference,
   onProgress: (bytes: number) => unknown,
 ): Promise<void> =>
-  withScratch(client.directory, async (scratch) => {
+  withScratchDirectory(client.directory, async (scratch) => {
     const stallController = new AbortController()
     const stallTimer = setTimeout(
       () =>

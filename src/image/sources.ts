@@ -1,21 +1,26 @@
 import { constants } from 'node:fs'
 import { copyFile, mkdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { fallBackTo } from '../base/trace.js'
 import type { Emit } from '../model/event.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { problemCodes } from '../model/problem-codes.js'
 import { blobPath } from './blobs.js'
-import { imageCache } from './cache.js'
+import { imageCacheDirectory } from './cache.js'
 import { saveFromEngine } from './engines.js'
-import { installClient } from './install-client.js'
+import { ensureSkopeo } from './install-skopeo.js'
 import type { NamedImage } from './loaded.js'
-import { OtherPlatform, ownPlatform, partsOf } from './manifest.js'
+import { defaultPlatform, listImageParts, PlatformMismatchError } from './manifest.js'
 import { openPuller } from './pull.js'
 import { PullError } from './pull-error.js'
-import { readArchive } from './read-archive.js'
-import { fullName, isAllowed, parseImageName, type Reference } from './reference.js'
+import { readImageArchive } from './read-archive.js'
+import {
+  formatImageName,
+  type ImageReference,
+  isRegistryAllowed,
+  parseImageName,
+} from './reference.js'
 
 export interface SourceOptions {
   /** The full name that the image gets instead of its own. */
@@ -34,7 +39,7 @@ const readFromArchive = async (
   options: SourceOptions,
 ): Promise<NamedImage[]> => {
   const { size } = await stat(path)
-  const entries = await readArchive(path, directory, {
+  const entries = await readImageArchive(path, directory, {
     platform: options.platform,
     signal: options.signal,
     onProgress: (bytes) => options.onProgress(bytes, size),
@@ -45,12 +50,12 @@ const readFromArchive = async (
     ? entries.filter(({ name }) => name)
     : entries
   const imagesByName = new Map<string, NamedImage>()
-  const mismatches: OtherPlatform[] = []
+  const mismatches: PlatformMismatchError[] = []
   const usableNames = new Set<string | undefined>()
 
   for (const entry of imageEntries) {
     const image = await entry.read().catch((error: unknown) => {
-      if (!(error instanceof OtherPlatform)) throw error
+      if (!(error instanceof PlatformMismatchError)) throw error
       mismatches.push(error)
     })
     if (!image) continue
@@ -70,9 +75,9 @@ const readFromArchive = async (
 
   // An archive can have an entry for each platform, with the same name.
   if (imageEntries.some(({ name }) => !usableNames.has(name))) {
-    throw new OtherPlatform(
+    throw new PlatformMismatchError(
       [...new Set(mismatches.map(({ has }) => has))].join(', '),
-      options.platform ?? ownPlatform(),
+      options.platform ?? defaultPlatform(),
     )
   }
 
@@ -82,18 +87,18 @@ const readFromArchive = async (
 }
 
 const readFromRegistry = async (
-  reference: Reference,
+  reference: ImageReference,
   directory: string,
   options: SourceOptions,
 ): Promise<NamedImage[]> => {
   const { emit, signal, onProgress, platform } = options
   const allowed = process.env.QUORATE_REGISTRIES
-  if (isAllowed(reference.registry, allowed)) await installClient(emit)
+  if (isRegistryAllowed(reference.registry, allowed)) await ensureSkopeo(emit)
   const onOffline = (name: string, reason: string): void =>
     emit({ type: 'note', level: 'warning', text: `${reason}; using ${name} from the cache` })
 
   const pull = openPuller({
-    directory: imageCache(),
+    directory: imageCacheDirectory(),
     prefix: [],
     platform,
     signal,
@@ -105,16 +110,16 @@ const readFromRegistry = async (
   const { image, complete } = await pull(reference)
   await complete
 
-  for (const { digest } of partsOf(image)) {
+  for (const { digest } of listImageParts(image)) {
     await mkdir(dirname(blobPath(directory, digest)), { recursive: true })
     await copyFile(
-      blobPath(imageCache(), digest),
+      blobPath(imageCacheDirectory(), digest),
       blobPath(directory, digest),
       constants.COPYFILE_FICLONE,
     )
   }
 
-  return [{ name: options.name ?? fullName(reference), image }]
+  return [{ name: options.name ?? formatImageName(reference), image }]
 }
 
 const readByName = async (
@@ -154,7 +159,7 @@ const readByName = async (
   // knows.
   return readFromArchive(source, archive, directory, {
     ...options,
-    name: options.name ?? fullName(reference),
+    name: options.name ?? formatImageName(reference),
   })
 }
 
@@ -164,7 +169,7 @@ const asProblem = (source: string, error: unknown): ProblemError => {
   const errorOptions = { cause: error }
   const reason = describeError(error)
   const mismatch = [error, (error as Error).cause].find(
-    (candidate) => candidate instanceof OtherPlatform,
+    (candidate) => candidate instanceof PlatformMismatchError,
   )
   if (mismatch) {
     return problemError(
@@ -191,7 +196,7 @@ const asProblem = (source: string, error: unknown): ProblemError => {
  * an empty directory for blobs. Throws image-source-unknown, image-archive-invalid,
  * image-without-name, image-name-ambiguous, image-for-other-processor, image-not-pulled.
  */
-export const readSource = async (
+export const readImageSource = async (
   source: string,
   directory: string,
   options: SourceOptions,
@@ -211,7 +216,7 @@ export const readSource = async (
  * Like `readImageSource`, for nodes of several platforms: returns an entry for each image and
  * available platform. Missing platforms go to `onLacking`; throws only if all are missing.
  */
-export const readForPlatforms = async (
+export const readImagesForPlatforms = async (
   source: string,
   directory: string,
   platforms: readonly string[],
@@ -221,7 +226,7 @@ export const readForPlatforms = async (
   const platformErrors: ProblemError[] = []
   for (const platform of platforms) {
     try {
-      const images = await readSource(source, directory, { ...options, platform })
+      const images = await readImageSource(source, directory, { ...options, platform })
       // A name has one digest on all nodes.
       const hasConflict = ({ name, image }: NamedImage): boolean =>
         allImages.some(

@@ -11,7 +11,7 @@ export interface SudoUser {
   prefix: string[]
 }
 
-export const sudoUserOf = async ({
+export const findSudoUser = async ({
   SUDO_UID: uid = '',
 }: NodeJS.ProcessEnv): Promise<SudoUser | undefined> => {
   if (process.getuid?.() !== 0 || !/^[1-9]\d*$/.test(uid)) return undefined

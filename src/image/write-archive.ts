@@ -1,12 +1,12 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { besideOf, fillFile, removeAbandoned } from '../base/atomic-file.js'
-import { describeError } from '../base/reason.js'
-import { tarEnd, tarFile, tarText, writerOf } from '../bundle/tar-write.js'
+import { fillFile, generateTempPath, removeAbandonedTempFiles } from '../base/atomic-file.js'
+import { describeError } from '../base/describe-error.js'
+import { createChunkWriter, tarEnd, writeTarFile, writeTarText } from '../bundle/tar-write.js'
 import { problemError } from '../model/problem.js'
 import { blobPath, readImage } from './blobs.js'
 import type { LoadedImage } from './loaded.js'
-import { descriptorOf, indexType, partsOf } from './manifest.js'
+import { indexType, listImageParts, toDescriptor } from './manifest.js'
 import { nameByDigest } from './reference.js'
 
 /**
@@ -27,25 +27,25 @@ const writeArchive = async (
     )
   })
 
-  await removeAbandoned(join(directory, 'archive'))
+  await removeAbandonedTempFiles(join(directory, 'archive'))
   const manifests = [...new Set([name, nameByDigest(name, digest)])].map((imageName) => ({
-    ...descriptorOf(image.top),
+    ...toDescriptor(image.top),
     annotations: { 'io.containerd.image.name': imageName },
   }))
 
   await fillFile(
     path,
     async (file) => {
-      const write = writerOf(file)
-      await tarText(write, 'oci-layout', '{"imageLayoutVersion":"1.0.0"}')
-      await tarText(
+      const write = createChunkWriter(file)
+      await writeTarText(write, 'oci-layout', '{"imageLayoutVersion":"1.0.0"}')
+      await writeTarText(
         write,
         'index.json',
         JSON.stringify({ schemaVersion: 2, mediaType: indexType, manifests }),
       )
 
-      for (const part of partsOf(image)) {
-        await tarFile(
+      for (const part of listImageParts(image)) {
+        await writeTarFile(
           write,
           blobPath('', part.digest),
           blobPath(directory, part.digest),
@@ -66,14 +66,14 @@ const archives = new Map<string, { path: string; written: Promise<void>; users: 
  * Provides a loaded image as a file. Nodes that need it at the same time share the file. Throws
  * image-store-damaged.
  */
-export const withArchive = async (
+export const withImageArchive = async (
   directory: string,
   image: LoadedImage,
   work: (path: string) => Promise<void>,
   platform?: string,
 ): Promise<void> => {
   const key = `${directory} ${image.name} ${image.digest} ${platform}`
-  const path = besideOf(join(directory, 'archive'))
+  const path = generateTempPath(join(directory, 'archive'))
   const archive = archives.get(key) ?? {
     path,
     written: writeArchive(path, directory, image, platform),

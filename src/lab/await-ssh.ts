@@ -1,7 +1,7 @@
 import { discardError, fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
 import { problemError } from '../model/problem.js'
-import { consoleTail, isRunning } from './container.js'
+import { isRunning, readConsoleTail } from './container.js'
 import type { LabPaths } from './paths.js'
 import { dialThroughRelay } from './relay.js'
 
@@ -41,7 +41,11 @@ export const waitForSsh = async (
   const seconds = Math.round(elapsedMs() / 1000)
   throw problemError(
     'machine-boot-timed-out',
-    { seconds, console: await consoleTail(paths, machine), log: paths.machine(machine).console },
+    {
+      seconds,
+      console: await readConsoleTail(paths, machine),
+      log: paths.machine(machine).console,
+    },
     { machine },
   )
 }

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { shellQuote } from '../machine/process.js'
-import { type Cgroups, labWeight, processesBelow, removeTree } from './cgroups.js'
+import { type Cgroups, labWeight, listCgroupProcesses, removeCgroupTree } from './cgroups.js'
 
 const controllers = [
   'cpu',
@@ -20,7 +20,7 @@ const controllers = [
  * cgroup v1: creates a group in the hierarchy of every controller. systemd does not manage cpuset
  * and freezer there, so a systemd unit is not sufficient.
  */
-export const cgroupsVersion1 = (lab: string, base: string): Cgroups => {
+export const createCgroupsV1 = (lab: string, base: string): Cgroups => {
   const mountedControllers = controllers.filter((controller) =>
     existsSync(`${base}/${controller}/cgroup.procs`),
   )
@@ -47,7 +47,7 @@ export const cgroupsVersion1 = (lab: string, base: string): Cgroups => {
     listProcesses: (machine) => [
       ...new Set(
         ['systemd', 'freezer', 'pids'].flatMap((controller) =>
-          processesBelow(groupPath(controller, machine)),
+          listCgroupProcesses(groupPath(controller, machine)),
         ),
       ),
     ],
@@ -58,7 +58,9 @@ export const cgroupsVersion1 = (lab: string, base: string): Cgroups => {
     remove: async (machine) => {
       await Promise.all(
         mountedControllers.map((controller) =>
-          removeTree(machine ? groupPath(controller, machine) : `${base}/${controller}/${lab}`),
+          removeCgroupTree(
+            machine ? groupPath(controller, machine) : `${base}/${controller}/${lab}`,
+          ),
         ),
       )
     },

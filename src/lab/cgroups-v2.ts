@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises'
 import { fallBackTo } from '../base/trace.js'
 import { runProcess, shellQuote } from '../machine/process.js'
-import { type Cgroups, labWeight, processesBelow, removeTree } from './cgroups.js'
+import { type Cgroups, labWeight, listCgroupProcesses, removeCgroupTree } from './cgroups.js'
 
 /** Default weight of a group (cgroup-v2, cpu.weight). */
 const defaultWeight = 100
@@ -10,7 +10,7 @@ const defaultWeight = 100
 const createCommonMethods = (
   groupPath: (machine: string) => string,
 ): Pick<Cgroups, 'listProcesses' | 'setFrozen'> => ({
-  listProcesses: (machine) => processesBelow(groupPath(machine)),
+  listProcesses: (machine) => listCgroupProcesses(groupPath(machine)),
   setFrozen: (machine, frozen) =>
     writeFile(`${groupPath(machine)}/cgroup.freeze`, frozen ? '1' : '0'),
 })
@@ -20,7 +20,7 @@ const createCommonMethods = (
  * delegated group, and the lab is a transient slice (systemd.io/CGROUP_DELEGATION). The name of a
  * slice must not contain a dash, which would mean a nested slice.
  */
-export const cgroupsOfSystemd = (lab: string, base: string): Cgroups => {
+export const createSystemdCgroups = (lab: string, base: string): Cgroups => {
   const slice = `${lab.replaceAll('-', '_')}.slice`
   const scopeName = (machine: string): string => `${lab}_${machine}.scope`
 
@@ -87,7 +87,7 @@ const renderEnableControllers = (dir: string): string =>
  * cgroup v2 without systemd, for example in a container with another init process:
  * creates the groups directly.
  */
-export const cgroupsByHand = (lab: string, base: string): Cgroups => {
+export const createCgroupfsCgroups = (lab: string, base: string): Cgroups => {
   const groupPath = (machine: string): string => `${base}/${lab}/${machine}`
   return {
     ...createCommonMethods(groupPath),
@@ -101,6 +101,6 @@ export const cgroupsByHand = (lab: string, base: string): Cgroups => {
       ].join('\n'),
     setWeight: (machine, weight) =>
       writeFile(`${groupPath(machine)}/cpu.weight`, String(weight * defaultWeight)),
-    remove: (machine) => removeTree(machine ? groupPath(machine) : `${base}/${lab}`),
+    remove: (machine) => removeCgroupTree(machine ? groupPath(machine) : `${base}/${lab}`),
   }
 }

@@ -36,7 +36,7 @@ export interface Cgroups {
 export const labWeight = 8
 
 /** Every process in a group and its subgroups. */
-export const processesBelow = (dir: string): number[] => {
+export const listCgroupProcesses = (dir: string): number[] => {
   try {
     const pids = readFileSync(join(dir, 'cgroup.procs'), 'utf8')
       .split('\n')
@@ -46,7 +46,7 @@ export const processesBelow = (dir: string): number[] => {
       entry.isDirectory(),
     )
 
-    return [...pids, ...subgroups.flatMap((entry) => processesBelow(join(dir, entry.name)))]
+    return [...pids, ...subgroups.flatMap((entry) => listCgroupProcesses(join(dir, entry.name)))]
   } catch (error) {
     // The group was removed in the meantime, so it has no processes.
     discardError(error)
@@ -55,8 +55,10 @@ export const processesBelow = (dir: string): number[] => {
 }
 
 /** Removes a group and its subgroups. Groups that still contain processes stay. */
-export const removeTree = async (dir: string): Promise<void> => {
+export const removeCgroupTree = async (dir: string): Promise<void> => {
   const entries = await readdir(dir, { withFileTypes: true }).catch(fallBackTo([]))
-  for (const entry of entries) if (entry.isDirectory()) await removeTree(join(dir, entry.name))
+  for (const entry of entries) {
+    if (entry.isDirectory()) await removeCgroupTree(join(dir, entry.name))
+  }
   await rmdir(dir).catch(fallBackTo(undefined))
 }

@@ -6,12 +6,12 @@ import { until } from '../base/until.js'
 import { guestScript } from '../machine/guest-script.js'
 import { runProcess } from '../machine/process.js'
 import { problemError } from '../model/problem.js'
+import { detectCgroups } from './detect-cgroups.js'
 import type { LabImage } from './image.js'
-import { runLocked, unlessRemoved } from './locked.js'
-import { mountedCgroups } from './mounted-cgroups.js'
-import { endProcess } from './namespace-processes.js'
-import { inNamespace } from './network.js'
-import { readOwned, recordItself, recordProcess } from './owned-process.js'
+import { renderExitIfRemoved, runLocked } from './locks.js'
+import { killProcess } from './namespace-processes.js'
+import { buildNsenterPrefix } from './network.js'
+import { readRunningProcess, recordProcess, renderRecordOwnPid } from './owned-process.js'
 import { containerName, type LabPaths } from './paths.js'
 
 /**
@@ -21,7 +21,7 @@ import { containerName, type LabPaths } from './paths.js'
 const dataDirs = ['containerd', 'kubelet', 'etcd'] as const
 
 export const isRunning = async (paths: LabPaths, machine: string): Promise<boolean> =>
-  (await readOwned(paths.machine(machine).pid)) !== undefined
+  (await readRunningProcess(paths.machine(machine).pid)) !== undefined
 
 /**
  * Creates the disks of a machine and mounts its root. Existing disks are reused, for example after
@@ -93,8 +93,8 @@ export const startContainer = async (
   const machinePaths = paths.machine(machine)
   await mkdir(machinePaths.dir, { recursive: true })
 
-  const launch = mountedCgroups(paths.cgroup).launch(machine, weight, [
-    ...inNamespace(paths),
+  const launch = detectCgroups(paths.cgroup).launch(machine, weight, [
+    ...buildNsenterPrefix(paths),
     ...buildNspawnCommand(paths, cluster, machine),
   ])
   const logFd = openSync(machinePaths.console, 'a', 0o600)
@@ -108,8 +108,8 @@ export const startContainer = async (
     'renice -n 0 -p $$ >/dev/null 2>&1',
   ]
   const script = [
-    recordItself(machinePaths.pid),
-    unlessRemoved(paths),
+    renderRecordOwnPid(machinePaths.pid),
+    renderExitIfRemoved(paths),
     ...processSettings,
     launch,
   ].join('\n')
@@ -132,7 +132,7 @@ export const startContainer = async (
   else await recordProcess(machinePaths.pid, child.pid)
 }
 
-export const consoleTail = async (paths: LabPaths, machine: string): Promise<string> =>
+export const readConsoleTail = async (paths: LabPaths, machine: string): Promise<string> =>
   (await readFile(paths.machine(machine).console, 'utf8').catch(fallBackTo(''))).slice(-300).trim()
 
 /**
@@ -159,7 +159,7 @@ export const cutPower = async (
  * The kernel removes the interface of a dead machine with a delay. Until then, a new machine cannot
  * have an interface with the same name.
  */
-export const removeCable = (paths: LabPaths, cluster: string, machine: string): Promise<void> =>
+export const removeVeth = (paths: LabPaths, cluster: string, machine: string): Promise<void> =>
   runIpLink(paths, ['delete', getVethName(cluster, machine)])
 
 const runIpLink = async (paths: LabPaths, args: readonly string[]): Promise<void> => {
@@ -177,15 +177,15 @@ const killDeadlineMs = 10_000
  * process cannot be killed, for example because its disk hangs.
  */
 const killProcesses = async (paths: LabPaths, machine: string): Promise<void> => {
-  const cgroups = mountedCgroups(paths.cgroup)
+  const cgroups = detectCgroups(paths.cgroup)
   await cgroups.setFrozen(machine, false).catch(fallBackTo(undefined))
 
   let pids = new Set<number>()
 
   const killRemaining = async (): Promise<true | undefined> => {
-    const launcher = await readOwned(paths.machine(machine).pid)
+    const launcher = await readRunningProcess(paths.machine(machine).pid)
     pids = new Set([...cgroups.listProcesses(machine), ...(launcher ? [launcher.pid] : [])])
-    for (const pid of pids) endProcess(pid)
+    for (const pid of pids) killProcess(pid)
     return pids.size === 0 || undefined
   }
 
@@ -243,7 +243,7 @@ const removePath = async (path: string): Promise<void> => {
  * Stops a machine and removes what the kernel and systemd-nspawn keep for it, which would prevent
  * the next start. Its disks stay.
  */
-export const endMachine = async (
+export const stopLabMachine = async (
   paths: LabPaths,
   cluster: string,
   machine: string,
@@ -253,7 +253,7 @@ export const endMachine = async (
 
   // Also removes groups of containers. Otherwise kubelet would wait 3 s for each of them, in
   // sequence, before it starts anything.
-  await mountedCgroups(paths.cgroup).remove(machine)
+  await detectCgroups(paths.cgroup).remove(machine)
 }
 
 /**
@@ -265,7 +265,7 @@ export const removeMachine = async (
   cluster: string,
   machine: string,
 ): Promise<void> => {
-  await endMachine(paths, cluster, machine)
+  await stopLabMachine(paths, cluster, machine)
   await rm(paths.machine(machine).written, { force: true })
   await removePath(paths.machine(machine).dir)
 }

@@ -21,7 +21,7 @@ interface HostLimit {
  * namespaces share one neighbour table, which contains every pair of machines that communicate
  * (arp(7)).
  */
-export const limitsFor = (machineCount: number): HostLimit[] => {
+export const listHostLimits = (machineCount: number): HostLimit[] => {
   const neighbours = machineCount * (machineCount + 20)
   return [
     {
@@ -67,7 +67,7 @@ export const raiseHostLimits = async (
   root = '/proc/sys',
 ): Promise<void> => {
   const changes: string[] = []
-  for (const { name, needed, desired } of limitsFor(machineCount)) {
+  for (const { name, needed, desired } of listHostLimits(machineCount)) {
     const path = getSysctlPath(name, root)
     const current = Number(await readFile(path, 'utf8').catch(fallBackTo('NaN')))
 

@@ -20,7 +20,7 @@ export const readImage = async (dir: string): Promise<LabImage> =>
   JSON.parse(await readFile(imagePath(dir), 'utf8')) as LabImage
 
 /** The images of all lab machines on this computer, running or not. */
-export const imagesInUse = async (stateRoot: string): Promise<LabImage[]> => {
+export const listLabImagesInUse = async (stateRoot: string): Promise<LabImage[]> => {
   const listPaths = async (dir: string): Promise<string[]> =>
     (await readdir(dir).catch(fallBackTo([]))).map((name) => join(dir, name))
 

@@ -4,7 +4,7 @@ import { basename, join } from 'node:path'
 import { replaceFile } from '../base/atomic-file.js'
 import { fallBackTo } from '../base/trace.js'
 import { shellQuote } from '../machine/process.js'
-import { runLocked } from './locked.js'
+import { runLocked } from './locks.js'
 import type { MachineKeys } from './machine-root.js'
 import type { LabPaths } from './paths.js'
 
@@ -24,7 +24,7 @@ const ensureKeyPair = async (paths: LabPaths, path: string, comment: string): Pr
  * Creates the lab's SSH client key, and a host key for each machine in advance, so that host keys
  * are verified as on real hosts.
  */
-export const labKeys = async (
+export const ensureLabKeys = async (
   paths: LabPaths,
   machines: readonly { name: string; address: string }[],
 ): Promise<Map<string, MachineKeys>> => {

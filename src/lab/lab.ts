@@ -4,37 +4,37 @@ import { join } from 'node:path'
 import { replaceFile } from '../base/atomic-file.js'
 import { fallBackTo } from '../base/trace.js'
 import { ensureHostPackages } from '../bundle/host-packages.js'
-import { controlDirOf } from '../machine/control-dir.js'
+import { getControlDir } from '../machine/control-dir.js'
 import type { Fleet } from '../machine/fleet.js'
-import { pick, sshMachineOf } from '../machine/ssh-fleet.js'
+import { createSshMachine, getMachineByName } from '../machine/ssh-fleet.js'
 import { type Cluster, workers } from '../model/cluster.js'
 import type { Emit } from '../model/event.js'
 import { problemError } from '../model/problem.js'
-import { outsideEntries } from '../render/endpoint.js'
+import { listExternalApiEndpoints } from '../render/endpoint.js'
 import { sshPort, waitForSsh } from './await-ssh.js'
 import {
   cutPower,
-  endMachine,
   isRunning,
   mountRoot,
-  removeCable,
   removeMachine,
+  removeVeth,
   startContainer,
+  stopLabMachine,
 } from './container.js'
+import { detectCgroups } from './detect-cgroups.js'
 import { raiseHostLimits } from './host-limits.js'
 import { requireMemory } from './host-memory.js'
 import { loadBridgeFilter, requireModules } from './host-modules.js'
 import { imagePath, type LabImage, readImage } from './image.js'
-import { labKeys } from './keys.js'
-import { endRemoval } from './locked.js'
+import { ensureLabKeys } from './keys.js'
+import { clearRemovalFlag } from './locks.js'
 import { type MachineKeys, writeMachineRoot } from './machine-root.js'
-import { mountedCgroups } from './mounted-cgroups.js'
-import { hasNetwork, inNamespace, makeNetwork, requireFreeNetwork } from './network.js'
+import { buildNsenterPrefix, ensureLabNetwork, hasNetwork, requireFreeNetwork } from './network.js'
 import { type LabPaths, labPaths } from './paths.js'
 import { startRegistry } from './registry.js'
 import { dialThroughRelay, readRelay, startRelay } from './relay.js'
 import { requireRoot } from './require-root.js'
-import { gatewayOf } from './subnet.js'
+import { getLabGateway } from './subnet.js'
 
 /**
  * The machines of one cluster on this computer. Every method can be repeated at any time, even
@@ -90,7 +90,7 @@ const balancerWeight = 8
  * each machine has its own CPUs.
  */
 const getCpuWeight = (cluster: Cluster, machine: string): number => {
-  const { roles } = pick(cluster.machines, machine)
+  const { roles } = getMachineByName(cluster.machines, machine)
   if (roles.every((role) => role === 'balancer')) return balancerWeight
   if (roles.includes('worker')) return 1
 
@@ -114,10 +114,10 @@ export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
   const host = cluster.hosted?.host
   const paths = labPaths(stateRoot, cluster.name, host?.name)
   const sshSettings = {
-    controlDir: controlDirOf(`lab/${cluster.name}`),
+    controlDir: getControlDir(`lab/${cluster.name}`),
     knownHostsFile: paths.knownHosts,
     identityFile: paths.identity,
-    prefix: inNamespace(paths),
+    prefix: buildNsenterPrefix(paths),
     // The user's SSH settings for real hosts, such as a jump host, do not apply to lab machines.
     configFile: 'none',
     // OpenSSH's default key exchange is resistant to quantum computers and takes 90 ms of CPU time
@@ -128,15 +128,15 @@ export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
     keepConnection: true,
   }
 
-  const cgroups = mountedCgroups(paths.cgroup)
+  const cgroups = detectCgroups(paths.cgroup)
   const machines = cluster.machines.map(({ name, address, roles }) =>
-    sshMachineOf({ name, address, roles, ssh: { user: 'root', port: sshPort } }, sshSettings),
+    createSshMachine({ name, address, roles, ssh: { user: 'root', port: sshPort } }, sshSettings),
   )
   let keys: Promise<Map<string, MachineKeys>> | undefined
   let favouredMachine: string | undefined
 
   const getKeys = async (name: string): Promise<MachineKeys> => {
-    keys ??= labKeys(paths, cluster.machines)
+    keys ??= ensureLabKeys(paths, cluster.machines)
     const machineKeys = (await keys).get(name)
     if (!machineKeys) throw new Error(`no keys for ${name}`)
     return machineKeys
@@ -150,7 +150,7 @@ export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
       await writeMachineRoot(
         machinePaths.upper,
         cluster,
-        pick(cluster.machines, name),
+        getMachineByName(cluster.machines, name),
         await getKeys(name),
         image.digest,
       )
@@ -167,11 +167,11 @@ export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
   const start = async (name: string, image: LabImage): Promise<void> => {
     // Removes the remains of an interrupted boot or removal, or of a power loss.
     const hasDisk = existsSync(paths.machine(name).written)
-    if (hasDisk) await endMachine(paths, cluster.name, name)
+    if (hasDisk) await stopLabMachine(paths, cluster.name, name)
     else await removeMachine(paths, cluster.name, name)
 
-    await pick(machines, name).disconnect()
-    await removeCable(paths, cluster.name, name)
+    await getMachineByName(machines, name).disconnect()
+    await removeVeth(paths, cluster.name, name)
     await mountRoot(paths, name, await ensureDisk(name, image))
 
     const weight = name === favouredMachine ? favouredWeight : getCpuWeight(cluster, name)
@@ -206,18 +206,18 @@ export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
     if (cluster.network.plugin.kind !== 'routed') await loadBridgeFilter(emit)
 
     await withDiskFullError('lab', async () => {
-      await endRemoval(paths)
+      await clearRemovalFlag(paths)
       if (host) await recordHostLab(paths, host.name)
-      else await makeNetwork(paths, cluster.network.machineSubnet)
+      else await ensureLabNetwork(paths, cluster.network.machineSubnet)
 
-      keys = labKeys(paths, cluster.machines)
+      keys = ensureLabKeys(paths, cluster.machines)
       await keys
-      await startRelay(paths, outsideEntries(cluster))
+      await startRelay(paths, listExternalApiEndpoints(cluster))
       if (!pulls) return
 
       // A hosted cluster uses the registry of its host's lab.
       const { name, network } = host ?? cluster
-      const gateway = gatewayOf(network.machineSubnet)
+      const gateway = getLabGateway(network.machineSubnet)
       await startRegistry(labPaths(stateRoot, name), stateRoot, gateway, emit)
     })
   }
@@ -226,7 +226,7 @@ export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
     paths,
     fleet: {
       isLab: true,
-      machine: (name) => pick(machines, name),
+      machine: (name) => getMachineByName(machines, name),
       dial: (host, port, options) => dialThroughRelay(paths, host, port, options),
       close: async () => {
         await Promise.all(machines.map((machine) => machine.close()))
@@ -236,7 +236,7 @@ export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
     prepare,
     isRunning: (machine) => isRunning(paths, machine),
     boot: async (name, image, signal) => {
-      const { address } = pick(cluster.machines, name)
+      const { address } = getMachineByName(cluster.machines, name)
       if (!(await isRunning(paths, name))) await withDiskFullError(name, () => start(name, image))
       await waitForSsh(paths, name, address, signal)
     },
@@ -287,14 +287,17 @@ const recordHostLab = async (paths: LabPaths, host: string): Promise<void> => {
 }
 
 /** The lab whose network this one shares. Undefined if it has its own. */
-export const hostLabOf = async (cluster: string, stateRoot: string): Promise<string | undefined> =>
+export const readHostLab = async (
+  cluster: string,
+  stateRoot: string,
+): Promise<string | undefined> =>
   (await readFile(labPaths(stateRoot, cluster).guestOf, 'utf8').catch(fallBackTo(''))).trim() ||
   undefined
 
 /** Labs whose machines use the network of this one. */
-export const guestsOf = async (cluster: string, stateRoot: string): Promise<string[]> => {
+export const listHostedLabs = async (cluster: string, stateRoot: string): Promise<string[]> => {
   const labs = await listLabs(stateRoot)
-  const hosts = await Promise.all(labs.map((name) => hostLabOf(name, stateRoot)))
+  const hosts = await Promise.all(labs.map((name) => readHostLab(name, stateRoot)))
   return labs.filter((_, i) => hosts[i] === cluster)
 }
 

@@ -1,12 +1,12 @@
 import { chmod, mkdir, symlink, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { prefixLength } from '../base/ipv4.js'
+import { getPrefixLength } from '../base/ipv4.js'
 import { sha256 } from '../base/sha256.js'
 import { discardError } from '../base/trace.js'
-import { ipv6Of } from '../features/dual-stack/model.js'
+import { getIpv6Address } from '../features/dual-stack/model.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import { guestFile } from '../package.js'
-import { gatewayOf } from './subnet.js'
+import { getLabGateway } from './subnet.js'
 
 const labInitUnit = `[Unit]
 Description=Network and cgroups of a lab machine
@@ -105,17 +105,17 @@ export const writeMachineRoot = async (
   digest: string,
 ): Promise<void> => {
   const subnet = cluster.network.machineSubnet
-  const gateway = gatewayOf(subnet)
+  const gateway = getLabGateway(subnet)
   const hosts = [
     '127.0.0.1 localhost',
     ...cluster.machines.map((peer) => `${peer.address} ${peer.name}`),
   ].join('\n')
-  const ipv6Line = machine.ipv6Address ? `ADDRESS6=${ipv6Of(machine)}\n` : ''
+  const ipv6Line = machine.ipv6Address ? `ADDRESS6=${getIpv6Address(machine)}\n` : ''
 
   const files: [path: string, content: string, mode: number][] = [
     [
       'etc/quorate-lab',
-      `ADDRESS=${machine.address}/${prefixLength(subnet)}\nGATEWAY=${gateway}\n${ipv6Line}`,
+      `ADDRESS=${machine.address}/${getPrefixLength(subnet)}\nGATEWAY=${gateway}\n${ipv6Line}`,
       0o644,
     ],
     ['usr/local/sbin/quorate-lab-init', guestFile('lab/set-up-machine.sh'), 0o755],

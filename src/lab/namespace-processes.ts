@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { discardError, fallBackTo } from '../base/trace.js'
 
 /** Inode number of the network namespace that is mounted at a path. Undefined if there is none. */
-export const namespaceAt = async (path: string): Promise<string | undefined> => {
+export const readNamespaceId = async (path: string): Promise<string | undefined> => {
   try {
     return `net:[${(await stat(path)).ino}]`
   } catch (error) {
@@ -16,7 +16,7 @@ export const namespaceAt = async (path: string): Promise<string | undefined> => 
  * Every process of this computer in that network namespace: relays, shared SSH connections,
  * launchers of containers.
  */
-export const processesIn = async (namespace: string): Promise<number[]> => {
+export const listNamespaceProcesses = async (namespace: string): Promise<number[]> => {
   const pids = (await readdir('/proc')).filter((name) => /^\d+$/.test(name))
   const namespaces = await Promise.all(
     pids.map((pid) => readlink(`/proc/${pid}/ns/net`).catch(fallBackTo(''))),
@@ -30,20 +30,20 @@ export const processesIn = async (namespace: string): Promise<number[]> => {
  * if quorate was killed between the start of a process and recording its id. If a process cannot be
  * killed, its namespace stays, but this function returns.
  */
-export const endProcessesIn = async (namespace: string): Promise<void> => {
+export const killNamespaceProcesses = async (namespace: string): Promise<void> => {
   if (namespace === (await readlink('/proc/self/ns/net'))) {
     throw new Error('that is the network of this computer')
   }
 
   for (let attempt = 0; attempt < 100; attempt++) {
-    const pids = await processesIn(namespace)
+    const pids = await listNamespaceProcesses(namespace)
     if (pids.length === 0) return
-    for (const pid of pids) endProcess(pid)
+    for (const pid of pids) killProcess(pid)
     await sleep(10)
   }
 }
 
-export const endProcess = (pid: number): void => {
+export const killProcess = (pid: number): void => {
   try {
     process.kill(pid, 'SIGKILL')
   } catch (error) {

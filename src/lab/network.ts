@@ -3,14 +3,14 @@ import { mkdir, readFile } from 'node:fs/promises'
 import { networkInterfaces } from 'node:os'
 import { join } from 'node:path'
 import { replaceFile } from '../base/atomic-file.js'
-import { prefixLength, subnetsOverlap } from '../base/ipv4.js'
+import { getPrefixLength, subnetsOverlap } from '../base/ipv4.js'
 import { fallBackTo } from '../base/trace.js'
 import { runProcess } from '../machine/process.js'
 import { problemError } from '../model/problem.js'
-import { runLocked } from './locked.js'
-import { endProcessesIn, namespaceAt } from './namespace-processes.js'
+import { runLocked } from './locks.js'
+import { killNamespaceProcesses, readNamespaceId } from './namespace-processes.js'
 import type { LabPaths } from './paths.js'
-import { gatewayOf } from './subnet.js'
+import { getLabGateway } from './subnet.js'
 
 /**
  * The file that records that a namespace belongs to this lab. It contains the name while the
@@ -20,7 +20,7 @@ const getMarkerPath = (paths: LabPaths): string => join(paths.dir, 'namespace')
 const getNamespacePath = (paths: LabPaths): string => `/run/netns/${paths.namespace}`
 
 const identifyNamespace = async (paths: LabPaths): Promise<string | undefined> => {
-  const namespaceId = await namespaceAt(getNamespacePath(paths))
+  const namespaceId = await readNamespaceId(getNamespacePath(paths))
   if (!namespaceId) return undefined
 
   const bootId = await readFile('/proc/sys/kernel/random/boot_id', 'utf8')
@@ -53,7 +53,7 @@ const writeMarker = async (paths: LabPaths, text: string): Promise<void> => {
  * Packets between machines skip the namespace's firewall, which has no rules but would cost 5 % of
  * the CPU time of an idle cluster. Throws the problems of `requireFreeNetwork`.
  */
-export const makeNetwork = async (paths: LabPaths, subnet: string): Promise<void> => {
+export const ensureLabNetwork = async (paths: LabPaths, subnet: string): Promise<void> => {
   if (await hasNetwork(paths)) return
 
   await requireFreeNetwork(paths, subnet)
@@ -65,7 +65,7 @@ export const makeNetwork = async (paths: LabPaths, subnet: string): Promise<void
 nsenter --net=/run/netns/${ns} true 2>/dev/null || { ip netns delete ${ns} 2>/dev/null || true; ip netns add ${ns}; }
 ip -n ${ns} link set lo up
 ip -n ${ns} link show ${paths.bridge} >/dev/null 2>&1 || ip -n ${ns} link add ${paths.bridge} type bridge
-ip -n ${ns} addr replace ${gatewayOf(subnet)}/${prefixLength(subnet)} dev ${paths.bridge}
+ip -n ${ns} addr replace ${getLabGateway(subnet)}/${getPrefixLength(subnet)} dev ${paths.bridge}
 ip -n ${ns} link set ${paths.bridge} up
 ip -n ${ns} route replace local default dev lo
 nsenter --net=/run/netns/${ns} sysctl -eqw net.ipv4.ip_forward=0 net.ipv4.icmp_echo_ignore_all=1 net.ipv4.icmp_ratelimit=0 \\
@@ -116,8 +116,8 @@ export const removeNetwork = async (paths: LabPaths): Promise<void> => {
   const state = await readOwnership(paths)
   if (state === 'absent' || state === 'foreign') return
 
-  const namespaceId = await namespaceAt(getNamespacePath(paths))
-  if (namespaceId) await endProcessesIn(namespaceId)
+  const namespaceId = await readNamespaceId(getNamespacePath(paths))
+  if (namespaceId) await killNamespaceProcesses(namespaceId)
   await runProcess(['ip', 'netns', 'delete', paths.namespace], {
     timeoutMs: 10_000,
     allowFailure: true,
@@ -125,10 +125,10 @@ export const removeNetwork = async (paths: LabPaths): Promise<void> => {
 
   // Processes that were entering the namespace during the first search have arrived by now, and no
   // others can enter.
-  if (namespaceId) await endProcessesIn(namespaceId)
+  if (namespaceId) await killNamespaceProcesses(namespaceId)
 }
 
-export const inNamespace = (paths: LabPaths): readonly string[] => [
+export const buildNsenterPrefix = (paths: LabPaths): readonly string[] => [
   'nsenter',
   `--net=${getNamespacePath(paths)}`,
   '--',

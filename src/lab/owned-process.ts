@@ -12,7 +12,7 @@ export interface OwnedProcess {
   start: string
 }
 
-export const startTimeOf = async (pid: number): Promise<string | undefined> => {
+export const readProcessStartTime = async (pid: number): Promise<string | undefined> => {
   try {
     const stat = await readFile(`/proc/${pid}/stat`, 'utf8')
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
@@ -25,16 +25,16 @@ export const startTimeOf = async (pid: number): Promise<string | undefined> => {
 }
 
 export const isAlive = async (record: OwnedProcess | undefined): Promise<boolean> =>
-  record !== undefined && (await startTimeOf(record.pid)) === record.start
+  record !== undefined && (await readProcessStartTime(record.pid)) === record.start
 
 export const recordProcess = async (path: string, pid: number): Promise<OwnedProcess> => {
-  const record = { pid, start: (await startTimeOf(pid)) ?? '' }
+  const record = { pid, start: (await readProcessStartTime(pid)) ?? '' }
   await replaceFile(path, JSON.stringify(record), { durable: false })
   return record
 }
 
 /** Reads a process record. Undefined if there is none, or if the process has exited. */
-export const readOwned = async (path: string): Promise<OwnedProcess | undefined> => {
+export const readRunningProcess = async (path: string): Promise<OwnedProcess | undefined> => {
   try {
     const record = JSON.parse(await readFile(path, 'utf8')) as OwnedProcess
     return (await isAlive(record)) ? record : undefined
@@ -49,5 +49,5 @@ export const readOwned = async (path: string): Promise<OwnedProcess | undefined>
  * The parent could be killed before it records it. Field 22 of stat is the start time (proc(5));
  * the name in field 2 is "sh" here, without spaces.
  */
-export const recordItself = (path: string): string =>
+export const renderRecordOwnPid = (path: string): string =>
   `set -- $(cat /proc/$$/stat); printf '{"pid":%s,"start":"%s"}' $$ "\${22}" > ${shellQuote(`${path}.own`)} && mv ${shellQuote(`${path}.own`)} ${shellQuote(path)} || exit 75`

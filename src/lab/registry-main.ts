@@ -1,6 +1,6 @@
-import { imageCache, pruneImageCache, unusedMs } from '../image/cache.js'
+import { imageCacheDirectory, imageRetentionMs, pruneImageCache } from '../image/cache.js'
 import { openPuller } from '../image/pull.js'
-import { imageServer } from '../image/server.js'
+import { createImageServer } from '../image/server.js'
 import { labPaths } from './paths.js'
 
 /**
@@ -15,9 +15,9 @@ const log = (line: string): void => {
   process.stdout.write(`${new Date().toISOString()} ${line}\n`)
 }
 
-const cache = imageCache()
+const cache = imageCacheDirectory()
 
-await pruneImageCache(cache, unusedMs).catch((error: Error) =>
+await pruneImageCache(cache, imageRetentionMs).catch((error: Error) =>
   log(`the cache was not pruned: ${error.message}`),
 )
 
@@ -28,7 +28,7 @@ const pull = openPuller({
   onOffline: (name, reason) => log(`${name} comes from the cache: ${reason}`),
 })
 
-imageServer({
+createImageServer({
   cache,
   pull,
   getLoadedDirectory: (lab) => labPaths(stateRoot, lab).images,

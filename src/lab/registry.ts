@@ -4,21 +4,21 @@ import { closeSync, openSync } from 'node:fs'
 import { readFile, rm } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { replaceFile } from '../base/atomic-file.js'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { sha256 } from '../base/sha256.js'
 import { fallBackTo } from '../base/trace.js'
 import { cacheRoot } from '../bundle/cache.js'
-import { contained } from '../bundle/contained.js'
-import { installClient } from '../image/install-client.js'
-import { pasteable } from '../machine/process.js'
+import { withParentDeathSignal } from '../bundle/parent-death-signal.js'
+import { ensureSkopeo } from '../image/install-skopeo.js'
+import { formatShellCommand } from '../machine/process.js'
 import type { Emit } from '../model/event.js'
 import { problem } from '../model/problem.js'
 import { packageProgram, packageVersion } from '../package.js'
 import { labRegistryPort } from '../render/containerd.js'
-import { unlessRemoved } from './locked.js'
-import { endProcess } from './namespace-processes.js'
-import { inNamespace } from './network.js'
-import { readOwned, recordItself } from './owned-process.js'
+import { renderExitIfRemoved } from './locks.js'
+import { killProcess } from './namespace-processes.js'
+import { buildNsenterPrefix } from './network.js'
+import { readRunningProcess, renderRecordOwnPid } from './owned-process.js'
 import type { LabPaths } from './paths.js'
 
 const pullVariablePattern =
@@ -26,7 +26,7 @@ const pullVariablePattern =
 
 /** Restarts the server when it exits. After the last restart, the next `up` starts it again. */
 const renderRestartLoop = (serverCommand: readonly string[]): string =>
-  `for _ in $(seq 100); do ${pasteable(serverCommand)}; sleep 1; done`
+  `for _ in $(seq 100); do ${formatShellCommand(serverCommand)}; sleep 1; done`
 
 /**
  * Starts the registry from which the machines pull images, unless it runs with the same settings.
@@ -39,7 +39,7 @@ export const startRegistry = async (
   gateway: string,
   emit: Emit,
 ): Promise<void> => {
-  const serverCommand = contained([
+  const serverCommand = withParentDeathSignal([
     process.execPath,
     packageProgram('lab/registry-main'),
     gateway,
@@ -55,7 +55,7 @@ export const startRegistry = async (
   const processPath = join(paths.dir, 'registry.json')
   const settingsPath = join(paths.dir, 'registry.settings')
 
-  const runningRegistry = await readOwned(processPath)
+  const runningRegistry = await readRunningProcess(processPath)
   if (
     runningRegistry &&
     (await readFile(settingsPath, 'utf8').catch(fallBackTo(''))) === settingsHash
@@ -64,13 +64,13 @@ export const startRegistry = async (
   }
 
   // A negative id selects the whole process group.
-  if (runningRegistry) endProcess(-runningRegistry.pid)
+  if (runningRegistry) killProcess(-runningRegistry.pid)
   await rm(processPath, { force: true })
   await replaceFile(settingsPath, settingsHash, { durable: false })
 
   // The cluster itself needs no registry.
   if (process.env.QUORATE_REGISTRIES !== 'none') {
-    await installClient(emit).catch((error: unknown) =>
+    await ensureSkopeo(emit).catch((error: unknown) =>
       emit({
         type: 'warned',
         problem: problem(
@@ -82,7 +82,7 @@ export const startRegistry = async (
     )
   }
 
-  const [command = 'nsenter', ...nsenterArgs] = inNamespace(paths)
+  const [command = 'nsenter', ...nsenterArgs] = buildNsenterPrefix(paths)
   const logFd = openSync(join(paths.dir, 'registry.log'), 'a', 0o600)
   const hostNamespaceFd = openSync('/proc/self/ns/net', 'r')
 
@@ -90,7 +90,11 @@ export const startRegistry = async (
     ...nsenterArgs,
     'sh',
     '-c',
-    [unlessRemoved(paths), recordItself(processPath), renderRestartLoop(serverCommand)].join('\n'),
+    [
+      renderExitIfRemoved(paths),
+      renderRecordOwnPid(processPath),
+      renderRestartLoop(serverCommand),
+    ].join('\n'),
   ]
 
   const child = spawn(command, argv, {

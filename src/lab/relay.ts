@@ -8,8 +8,8 @@ import { discardError, fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
 import { problemError } from '../model/problem.js'
 import { packageProgram } from '../package.js'
-import { inNamespace } from './network.js'
-import { isAlive, type OwnedProcess, startTimeOf } from './owned-process.js'
+import { buildNsenterPrefix } from './network.js'
+import { isAlive, type OwnedProcess, readProcessStartTime } from './owned-process.js'
 import type { LabPaths } from './paths.js'
 
 export interface RelayState extends OwnedProcess {
@@ -61,7 +61,7 @@ export const startRelay = async (
   // The listener must be in the computer's own network namespace, but the process in that of the
   // lab. So the listener is opened here and inherited.
   const fd = (server as unknown as { _handle: { fd: number } })._handle.fd
-  const [command = 'nsenter', ...nsenterArgs] = inNamespace(paths)
+  const [command = 'nsenter', ...nsenterArgs] = buildNsenterPrefix(paths)
   const logFd = openSync(`${paths.dir}/relay.log`, 'a', 0o600)
 
   const argv = [
@@ -82,7 +82,7 @@ export const startRelay = async (
   server.close()
 
   const pid = child.pid ?? (await spawnError)
-  const state = { pid, start: (await startTimeOf(pid)) ?? '', port, endpoint }
+  const state = { pid, start: (await readProcessStartTime(pid)) ?? '', port, endpoint }
   await replaceFile(paths.relayState, JSON.stringify(state), { durable: false })
   return state
 }

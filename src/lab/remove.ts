@@ -1,15 +1,15 @@
 import { lstatSync } from 'node:fs'
 import { readdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { discardError, fallBackTo } from '../base/trace.js'
-import { controlDirOf, endMasters } from '../machine/control-dir.js'
+import { getControlDir, stopControlMasters } from '../machine/control-dir.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { problemCodes } from '../model/problem-codes.js'
 import { removeMachine } from './container.js'
-import { guestsOf, hostLabOf } from './lab.js'
-import { beginRemoval } from './locked.js'
-import { mountedCgroups } from './mounted-cgroups.js'
+import { detectCgroups } from './detect-cgroups.js'
+import { listHostedLabs, readHostLab } from './lab.js'
+import { beginRemoval } from './locks.js'
 import { removeNetwork } from './network.js'
 import { labPaths } from './paths.js'
 import { stopRelay } from './relay.js'
@@ -24,13 +24,13 @@ import { requireRoot } from './require-root.js'
  * lab-not-removed, and the next removal retries.
  */
 export const removeLab = async (cluster: string, stateRoot: string): Promise<string[]> => {
-  const host = await hostLabOf(cluster, stateRoot)
+  const host = await readHostLab(cluster, stateRoot)
   const paths = labPaths(stateRoot, cluster, host)
   const trashDir = join(dirname(paths.dir), `.removed-${cluster}`)
   if (!mayExist(paths.dir) && !mayExist(trashDir)) return []
 
   requireRoot()
-  const hostedLabs = await guestsOf(cluster, stateRoot)
+  const hostedLabs = await listHostedLabs(cluster, stateRoot)
   const [first] = hostedLabs
   if (first !== undefined) {
     throw problemError('lab-has-hosted-clusters', {
@@ -45,20 +45,20 @@ export const removeLab = async (cluster: string, stateRoot: string): Promise<str
   if (!mayExist(paths.dir)) return []
 
   await beginRemoval(paths)
-  const machines = await machinesOfLab(paths)
+  const machines = await listLabMachines(paths)
   const failures: ProblemError[] = []
   const tryRemove = (part: string, work: Promise<unknown>): Promise<unknown> =>
     work.catch((error: unknown) => failures.push(toRemovalError(cluster, part, error)))
 
   // First, because the SSH connections would otherwise try to reach machines that no longer exist.
-  await tryRemove('shared connections', endMasters(controlDirOf(`lab/${cluster}`)))
+  await tryRemove('shared connections', stopControlMasters(getControlDir(`lab/${cluster}`)))
   await Promise.all(
     machines.map((machine) =>
       tryRemove(`machine ${machine}`, removeMachine(paths, cluster, machine)),
     ),
   )
   await tryRemove('relay', stopRelay(paths))
-  await tryRemove('control groups', mountedCgroups(paths.cgroup).remove())
+  await tryRemove('control groups', detectCgroups(paths.cgroup).remove())
   if (host === undefined) await tryRemove('network', removeNetwork(paths))
   if (failures.length > 0) throw new AggregateError(failures)
 
@@ -87,5 +87,5 @@ const mayExist = (dir: string): boolean => {
   }
 }
 
-export const machinesOfLab = async ({ dir }: { dir: string }): Promise<string[]> =>
+export const listLabMachines = async ({ dir }: { dir: string }): Promise<string[]> =>
   (await readdir(join(dir, 'machines')).catch(fallBackTo([]))).sort()

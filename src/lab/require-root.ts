@@ -1,4 +1,4 @@
-import { isLinux } from '../base/processor.js'
+import { isLinux } from '../base/architecture.js'
 import { problemError } from '../model/problem.js'
 
 /** Throws linux-required and root-required. */

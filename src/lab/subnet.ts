@@ -1,4 +1,4 @@
-import { addressAt } from '../base/ipv4.js'
+import { getAddressAt } from '../base/ipv4.js'
 
 /** The last usable address of a subnet: gateway and name server of the lab. It forwards nothing. */
-export const gatewayOf = (subnet: string): string => addressAt(subnet, -2)
+export const getLabGateway = (subnet: string): string => getAddressAt(subnet, -2)

@@ -5,7 +5,7 @@ import type { Machine } from './machine.js'
  * Returns the boot ID, which changes with each boot, also in labs. Undefined if the machine does
  * not respond in time.
  */
-export const bootIdOf = async (
+export const readBootId = async (
   machine: Machine,
   timeoutMs: number,
 ): Promise<string | undefined> => {

@@ -2,7 +2,7 @@ import { existsSync, lstatSync, mkdirSync, statSync } from 'node:fs'
 import { readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { isLinux } from '../base/processor.js'
+import { isLinux } from '../base/architecture.js'
 import { sha256 } from '../base/sha256.js'
 import { fallBackTo } from '../base/trace.js'
 import { problemError } from '../model/problem.js'
@@ -28,7 +28,7 @@ const findRuntimeDir = (uid: number): string => {
  * Directory with the sockets of a cluster's shared SSH connections. Its path is short, because a
  * socket path is limited to 107 characters (unix(7)), and to 103 on macOS.
  */
-export const controlDirOf = (cluster: string): string => {
+export const getControlDir = (cluster: string): string => {
   const uid = process.getuid?.() ?? 0
   const base = uid === 0 ? '/run' : findRuntimeDir(uid)
   return join(base, `quorate-${sha256(cluster).slice(0, 8)}`)
@@ -50,7 +50,7 @@ export const ensureControlDir = (dir: string): void => {
  * Closes one shared connection. Does nothing if there is none. If the SSH master process does not
  * respond, its socket is removed, so it is no longer used.
  */
-export const endMaster = async (socket: string): Promise<void> => {
+export const stopControlMaster = async (socket: string): Promise<void> => {
   if (!existsSync(socket)) return
 
   await runProcess(['ssh', '-F', 'none', '-O', 'exit', '-o', `ControlPath=${socket}`, 'any'], {
@@ -61,8 +61,8 @@ export const endMaster = async (socket: string): Promise<void> => {
 }
 
 /** Closes all shared connections of a cluster and removes the directory. */
-export const endMasters = async (dir: string): Promise<void> => {
+export const stopControlMasters = async (dir: string): Promise<void> => {
   const names = await readdir(dir).catch(fallBackTo([]))
-  await Promise.all(names.map((name) => endMaster(join(dir, name))))
+  await Promise.all(names.map((name) => stopControlMaster(join(dir, name))))
   await rm(dir, { recursive: true, force: true })
 }

@@ -1,6 +1,6 @@
 import { createConnection, type NetConnectOpts, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { discardError, fallBackTo } from '../base/trace.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import type { Fleet } from './fleet.js'
@@ -61,7 +61,7 @@ export const dialDirectly: Dial = (host, port, options) =>
   openSocket({ host, port, noDelay: true }, host, port, options)
 
 /** Connects from the first of these machines that can forward the port. */
-export const dialThrough = async (
+export const dialThroughSsh = async (
   gateways: readonly SshMachine[],
   host: string,
   port: number,
@@ -104,13 +104,16 @@ const maxGateways = 3
  * Otherwise, a connection through SSH could hide an outage. `onSsh` is called after each connection
  * through SSH.
  */
-export const dialHosts = (machines: readonly SshMachine[], onSsh: () => void = () => {}): Dial => {
+export const createHostDialer = (
+  machines: readonly SshMachine[],
+  onSsh: () => void = () => {},
+): Dial => {
   let route: 'direct' | 'ssh' | undefined
 
   const dialViaGateways: Dial = async (host, port, options) => {
     const owners = machines.filter((machine) => machine.address === host)
     const gateways = owners.length > 0 ? owners : machines.slice(0, maxGateways)
-    return await dialThrough(gateways, host, port, options)
+    return await dialThroughSsh(gateways, host, port, options)
   }
 
   /** A refused connection is also a response. */

@@ -4,7 +4,7 @@ import type { FileSpec } from '../model/managed-file.js'
 import { problemError } from '../model/problem.js'
 import type { Fleet } from './fleet.js'
 import type { CommandResult, Machine, RunOptions } from './machine.js'
-import { pasteable } from './process.js'
+import { formatShellCommand } from './process.js'
 
 /** Returns the result of a script on a fake machine. Undefined = "exit 0, no output". */
 export type Responder = (
@@ -51,7 +51,7 @@ export class FakeMachine implements Machine {
   }
 
   exec(argv: readonly string[], options: RunOptions = {}): Promise<CommandResult> {
-    return this.sh(pasteable(argv), options)
+    return this.sh(formatShellCommand(argv), options)
   }
 
   async read(path: string): Promise<string | undefined> {

@@ -3,7 +3,7 @@ import { guestScript } from './guest-script.js'
 import type { Machine } from './machine.js'
 
 /** The free space for a directory. Directories with the same `disk` share it. */
-export interface Space {
+export interface DiskSpace {
   folder: string
   freeBytes: number
   disk: string
@@ -11,16 +11,16 @@ export interface Space {
 }
 
 /** What will be written to a directory, and how much must stay free beside it. */
-export interface Need {
+export interface SpaceRequirement {
   bytes: number
   reserveBytes: number
 }
 
-export const spaceScript = (directories: readonly string[]): string =>
+export const renderFreeSpaceScript = (directories: readonly string[]): string =>
   guestScript('machine/free-space.sh', { folders: directories.join(' ') })
 
 /** Parses the output of `renderFreeSpaceScript`. */
-export const parseSpaces = (text: string): Space[] =>
+export const parseDiskSpaces = (text: string): DiskSpace[] =>
   [...text.matchAll(/^space (\S+) (\d+) (\S+) (.+)$/gm)].map(
     ([, directory = '', free, disk = '', mount = '']) => ({
       folder: directory,
@@ -37,9 +37,9 @@ const mib = 1024 ** 2
  * sizes of the directories on a disk add up, but they share one reserve, the largest. A directory
  * that could not be measured counts as having no free space.
  */
-export const missingSpace = (
-  spaces: readonly Space[],
-  needs: Readonly<Record<string, Need>>,
+export const findSpaceShortages = (
+  spaces: readonly DiskSpace[],
+  needs: Readonly<Record<string, SpaceRequirement>>,
 ): Problem['data'][] => {
   const directories = Object.entries(needs).map(([directory, need]) => ({
     need,
@@ -71,9 +71,11 @@ export const missingSpace = (
 /** Throws machine-disk-too-small if a disk of the machine has too little space. */
 export const requireSpace = async (
   machine: Machine,
-  needs: Readonly<Record<string, Need>>,
+  needs: Readonly<Record<string, SpaceRequirement>>,
 ): Promise<void> => {
-  const { stdout } = await machine.sh(spaceScript(Object.keys(needs)), { timeoutMs: 30_000 })
-  const [shortage] = missingSpace(parseSpaces(stdout), needs)
+  const { stdout } = await machine.sh(renderFreeSpaceScript(Object.keys(needs)), {
+    timeoutMs: 30_000,
+  })
+  const [shortage] = findSpaceShortages(parseDiskSpaces(stdout), needs)
   if (shortage) throw problemError('machine-disk-too-small', shortage, { machine: machine.name })
 }

@@ -32,7 +32,7 @@ export const nameScriptForTrace = (script: string): string => {
  * Describes a script in errors: the path of a guest script, without its parameters, or the first
  * lines of another script.
  */
-export const nameOfScript = (script: string): string => {
+export const describeScript = (script: string): string => {
   const lines = script.trim().split('\n')
   return /^# (guest\/\S+)$/.exec(lines[0] ?? '')?.[1] ?? lines.slice(0, 3).join('; ')
 }

@@ -6,7 +6,7 @@ import { shellQuote } from './process.js'
  * The hosts and subnets that a machine reaches without a proxy. curl before 7.86 does not support
  * subnets, so single addresses are listed, too.
  */
-export const directHosts = (cluster: Cluster, address: string): string[] => {
+export const listNoProxyHosts = (cluster: Cluster, address: string): string[] => {
   const { dnsDomain } = cluster.network
   const etcdHosts = (cluster.etcd.external?.endpoints ?? []).map(
     (endpoint) => new URL(endpoint).hostname,
@@ -34,7 +34,7 @@ export const directHosts = (cluster: Cluster, address: string): string[] => {
  *   into the static pods, whose requests for etcd, kubelets and webhooks would go there, too. It
  *   stays for all other hosts, such as an identity provider.
  */
-export const loginEnvironment = (noProxyHosts: readonly string[] = []): string => {
+export const renderScriptPrelude = (noProxyHosts: readonly string[] = []): string => {
   const hosts = shellQuote(['localhost', '127.0.0.1', ...noProxyHosts].join(','))
   const proxies = '$http_proxy$https_proxy$all_proxy$HTTP_PROXY$HTTPS_PROXY$ALL_PROXY'
 

@@ -4,7 +4,7 @@ import { StringDecoder } from 'node:string_decoder'
 const outputLimit = 32 * 1024 * 1024
 
 /** Collects bytes up to the limit and drops the rest, so that the command does not block. */
-export class Kept {
+export class OutputBuffer {
   readonly #chunks: Buffer[] = []
   #remainingBytes = outputLimit
 
@@ -19,7 +19,7 @@ export class Kept {
 }
 
 /** Splits chunks of bytes into lines of text. */
-export class Lines {
+export class LineSplitter {
   readonly #decoder = new StringDecoder('utf8')
   #partialLine = ''
 

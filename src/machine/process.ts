@@ -4,7 +4,7 @@ import { basename } from 'node:path'
 import { discardError, fallBackTo } from '../base/trace.js'
 import { type ProblemError, problemError } from '../model/problem.js'
 import type { CommandResult, RunOptions } from './machine.js'
-import { Kept, Lines } from './output.js'
+import { LineSplitter, OutputBuffer } from './output.js'
 import { traceChild } from './trace-child.js'
 
 /**
@@ -20,7 +20,8 @@ export const shellQuote = (argument: string): string =>
   shellSafePattern.test(argument) ? argument : `'${argument.replaceAll("'", "'\\''")}'`
 
 /** Formats a command line so that it can be pasted into a shell. */
-export const pasteable = (argv: readonly string[]): string => argv.map(shellQuote).join(' ')
+export const formatShellCommand = (argv: readonly string[]): string =>
+  argv.map(shellQuote).join(' ')
 
 export interface ProcessOptions extends RunOptions {
   /** Return the exit status 127 instead of throwing if the command does not start. */
@@ -40,7 +41,7 @@ export const runProcess = (
   options: ProcessOptions = {},
 ): Promise<CommandResult> => {
   const { timeoutMs = 60_000, signal, cwd, env } = options
-  const command = pasteable(argv).slice(0, 300)
+  const command = formatShellCommand(argv).slice(0, 300)
   const startedMs = performance.now()
 
   return new Promise((resolve, reject) => {
@@ -179,13 +180,13 @@ const killAllChildren = (): void => {
 }
 
 const collectOutput = (stream: NodeJS.ReadableStream): (() => string) => {
-  const buffer = new Kept()
+  const buffer = new OutputBuffer()
   stream.on('data', (chunk: Buffer) => buffer.push(chunk))
   return () => buffer.text()
 }
 
 const forEachLine = (stream: NodeJS.ReadableStream, onLine: (line: string) => void): void => {
-  const lines = new Lines(onLine)
+  const lines = new LineSplitter(onLine)
   stream.on('data', (chunk: Buffer) => lines.push(chunk))
   stream.on('end', () => lines.end())
 }

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { pasteable, shellQuote } from './process.js'
+import { formatShellCommand, shellQuote } from './process.js'
 
 /** A command line for the login shell of a machine. */
 export interface RemoteCommand {
@@ -26,7 +26,8 @@ export interface RemoteCommand {
  * which ssh may forward, quorate would not recognise messages such as "No space left on device".
  * The login shell can be any shell, so the prefix uses no shell syntax.
  */
-export const asRoot = (user: string): string => `env LC_ALL=C ${user === 'root' ? '' : 'sudo -n '}`
+export const buildRootPrefix = (user: string): string =>
+  `env LC_ALL=C ${user === 'root' ? '' : 'sudo -n '}`
 
 /** On the RHEL family, sudo's secure_path omits the directory with the cluster's binaries. */
 const addLocalBinToPath =
@@ -38,7 +39,7 @@ const formatStartMarker = (token: string): string => `quorate-start-${token}`
  * Wraps a shell script whose output can be long, for the login shell of any host. `after` returns
  * the output without what the login shell has printed before it.
  */
-export const streamedCommand = (
+export const buildStreamedCommand = (
   script: string,
 ): { line: string; after: (output: AsyncIterable<Buffer>) => AsyncGenerator<Buffer> } => {
   const start = formatStartMarker(randomBytes(8).toString('hex'))
@@ -71,7 +72,7 @@ export const streamedCommand = (
  * processes. `timeout` kills them on the machine if the connection is lost: 2 s after the deadline
  * of quorate, so that quorate's timeout is the one that is reported.
  */
-export const remoteCommand = (
+export const buildRemoteCommand = (
   argv: readonly string[],
   user: string,
   timeoutMs: number,
@@ -85,24 +86,24 @@ export const remoteCommand = (
   // One search can miss a process that is being forked, so it is repeated.
   const killScript = `for i in 1 2 3; do p=$(grep -lsz '^QUORATE_RUN=${token}$' /proc/[0-9]*/environ | tr -dc '0-9\\n'); [ -z "$p" ] && break; kill -9 $p; done 2>/dev/null; true`
   return {
-    line: `${asRoot(user)}sh -c ${shellQuote(wrapper)} sh ${pasteable(argv)}`,
-    killLine: `${asRoot(user)}sh -c ${shellQuote(killScript)}`,
+    line: `${buildRootPrefix(user)}sh -c ${shellQuote(wrapper)} sh ${formatShellCommand(argv)}`,
+    killLine: `${buildRootPrefix(user)}sh -c ${shellQuote(killScript)}`,
     mark,
     start,
   }
 }
 
 /** Printed on standard error by a `restrictToAddress` command on the wrong host. */
-export const otherHostMark = 'quorate-address-not-here'
+export const wrongHostMarker = 'quorate-address-not-here'
 
 /**
  * A command that runs only on a host with this address. A new host may not have the `ip` tool
  * yet.
  */
-export const onlyAt = (address: string, argv: readonly string[]): string[] => [
+export const restrictToAddress = (address: string, argv: readonly string[]): string[] => [
   'sh',
   '-c',
-  `grep -B1 '/32 host LOCAL' /proc/net/fib_trie | grep -qwF "$0" || { echo ${otherHostMark} >&2; exit 1; }; exec "$@"`,
+  `grep -B1 '/32 host LOCAL' /proc/net/fib_trie | grep -qwF "$0" || { echo ${wrongHostMarker} >&2; exit 1; }; exec "$@"`,
   address,
   ...argv,
 ]
@@ -112,7 +113,7 @@ export const onlyAt = (address: string, argv: readonly string[]): string[] => [
  * the script's own input. `head -c` reads exactly the bytes of the text from a pipe, so a command
  * in the script cannot consume the rest of the script.
  */
-export const scriptOnInput = (
+export const passScriptOnStdin = (
   script: string,
   input: string | Uint8Array = '',
 ): { words: string[]; stdin: Buffer } => {

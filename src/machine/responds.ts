@@ -1,7 +1,7 @@
 import type { Clock } from '../base/clock.js'
 import { until } from '../base/until.js'
 import type { Machine } from './machine.js'
-import { isSilence } from './ssh-errors.js'
+import { isUnreachableError } from './ssh-errors.js'
 
 /**
  * How long a host must be unreachable to count as gone. A busy host can miss some requests. If it
@@ -20,7 +20,7 @@ export const respondsEventually = (
   clock?: Clock,
 ): Promise<boolean> =>
   until(
-    { everyMs: 1000, withinMs, clock, isTransient: isSilence },
+    { everyMs: 1000, withinMs, clock, isTransient: isUnreachableError },
     async () => {
       await machine.exec(['true'], { timeoutMs: 5000 })
       return true

@@ -2,9 +2,16 @@ import { connect, type Socket } from 'node:net'
 import { constants } from 'node:os'
 import { problemError } from '../model/problem.js'
 import type { CommandResult, RunOptions } from './machine.js'
-import type { Kept } from './output.js'
-import { type Channel, newChannel } from './ssh-channel.js'
-import { type Fields, mux, splitMessages, ssh, string, uint32 } from './ssh-messages.js'
+import type { OutputBuffer } from './output.js'
+import { type Channel, createChannel } from './ssh-channel.js'
+import {
+  encodeSshString,
+  encodeUint32,
+  mux,
+  type SshMessageReader,
+  splitMessages,
+  ssh,
+} from './ssh-messages.js'
 
 /**
  * Number of bytes that a machine may send before the window is extended, and size of a packet: the
@@ -68,8 +75,8 @@ export class SharedConnection {
     this.#socket = socket
     let reason = 'the shared connection was closed'
     socket.on('connect', () => {
-      this.#sendMux(mux.hello, uint32(mux.version))
-      this.#sendMux(mux.proxyRequest, uint32(0))
+      this.#sendMux(mux.hello, encodeUint32(mux.version))
+      this.#sendMux(mux.proxyRequest, encodeUint32(0))
     })
     socket.on('data', (chunk: Buffer) => this.#receive(chunk))
     socket.on('error', (error) => {
@@ -128,26 +135,26 @@ export class SharedConnection {
       const timer = setTimeout(onTimeout, timeoutMs)
 
       signal?.addEventListener('abort', onAbort, { once: true })
-      const channel = newChannel(line, options, end)
+      const channel = createChannel(line, options, end)
       this.#channels.set(id, channel)
       this.#socket.ref()
       this.#send(
         ssh.open,
-        string('session'),
-        uint32(id),
-        uint32(windowBytes),
-        uint32(maxPacketBytes),
+        encodeSshString('session'),
+        encodeUint32(id),
+        encodeUint32(windowBytes),
+        encodeUint32(maxPacketBytes),
       )
     })
   }
 
   #sendMux(type: number, ...fields: Buffer[]): void {
-    this.#socket.write(string(Buffer.concat([uint32(type), ...fields])))
+    this.#socket.write(encodeSshString(Buffer.concat([encodeUint32(type), ...fields])))
   }
 
   #send(type: number, ...fields: Buffer[]): void {
     const noPadding = 0
-    this.#socket.write(string(Buffer.concat([Buffer.from([noPadding, type]), ...fields])))
+    this.#socket.write(encodeSshString(Buffer.concat([Buffer.from([noPadding, type]), ...fields])))
   }
 
   /**
@@ -155,7 +162,7 @@ export class SharedConnection {
    * it opens (#handleOpenConfirmation).
    */
   #abandon(channel: Channel, reason: unknown): void {
-    if (channel.remoteId !== undefined) this.#send(ssh.close, uint32(channel.remoteId))
+    if (channel.remoteId !== undefined) this.#send(ssh.close, encodeUint32(channel.remoteId))
     channel.end({ error: reason })
   }
 
@@ -185,7 +192,7 @@ export class SharedConnection {
     }
   }
 
-  #handleHandshake(message: Fields): void {
+  #handleHandshake(message: SshMessageReader): void {
     const type = message.uint32()
     if (type === mux.hello) {
       const version = message.uint32()
@@ -199,7 +206,7 @@ export class SharedConnection {
     }
   }
 
-  #handleMessage(message: Fields): void {
+  #handleMessage(message: SshMessageReader): void {
     message.byte() // padding length
     const type = message.byte()
     if (type < ssh.openConfirmation || type > ssh.failure) return
@@ -215,7 +222,7 @@ export class SharedConnection {
     if (channel !== undefined) this.#handleChannelMessage(channel, type, message)
   }
 
-  #handleChannelMessage(channel: Channel, type: number, message: Fields): void {
+  #handleChannelMessage(channel: Channel, type: number, message: SshMessageReader): void {
     switch (type) {
       case ssh.openFailure:
         channel.end({ error: new NotStarted('the machine refused to open another session') })
@@ -241,7 +248,7 @@ export class SharedConnection {
         this.#handleChannelRequest(channel, message)
         break
       case ssh.close:
-        this.#send(ssh.close, uint32(channel.remoteId ?? 0))
+        this.#send(ssh.close, encodeUint32(channel.remoteId ?? 0))
         channel.end(
           channel.exit === undefined
             ? { error: new ConnectionLost('the session ended without a status') }
@@ -251,7 +258,7 @@ export class SharedConnection {
     }
   }
 
-  #handleChannelRequest(channel: Channel, message: Fields): void {
+  #handleChannelRequest(channel: Channel, message: SshMessageReader): void {
     const requestType = message.string().toString()
     message.byte() // want reply
 
@@ -262,10 +269,10 @@ export class SharedConnection {
     }
   }
 
-  #handleOpenConfirmation(channel: Channel | undefined, message: Fields): void {
+  #handleOpenConfirmation(channel: Channel | undefined, message: SshMessageReader): void {
     const remoteId = message.uint32()
     if (channel === undefined) {
-      this.#send(ssh.close, uint32(remoteId))
+      this.#send(ssh.close, encodeUint32(remoteId))
       return
     }
 
@@ -276,10 +283,10 @@ export class SharedConnection {
     const wantReply = 1
     this.#send(
       ssh.request,
-      uint32(remoteId),
-      string('exec'),
+      encodeUint32(remoteId),
+      encodeSshString('exec'),
       Buffer.from([wantReply]),
-      string(channel.line),
+      encodeSshString(channel.line),
     )
 
     this.#sendStdin(channel)
@@ -290,7 +297,11 @@ export class SharedConnection {
 
     while (channel.stdin.length > 0 && channel.remoteWindow > 0) {
       const size = Math.min(channel.stdin.length, channel.remoteWindow, channel.maxPacketBytes)
-      this.#send(ssh.data, uint32(channel.remoteId), string(channel.stdin.subarray(0, size)))
+      this.#send(
+        ssh.data,
+        encodeUint32(channel.remoteId),
+        encodeSshString(channel.stdin.subarray(0, size)),
+      )
       channel.stdin = channel.stdin.subarray(size)
       channel.remoteWindow -= size
     }
@@ -298,16 +309,20 @@ export class SharedConnection {
     if (channel.stdin.length > 0) return
 
     channel.sentEof = true
-    this.#send(ssh.eof, uint32(channel.remoteId))
+    this.#send(ssh.eof, encodeUint32(channel.remoteId))
   }
 
-  #storeOutput(channel: Channel, bytes: Buffer, output: Kept): void {
+  #storeOutput(channel: Channel, bytes: Buffer, output: OutputBuffer): void {
     // Copied, because the bytes are part of a larger buffer that would stay in memory with them.
     output.push(Buffer.from(bytes))
     channel.receivedBytes += bytes.length
     if (channel.receivedBytes < windowBytes / 2 || channel.remoteId === undefined) return
 
-    this.#send(ssh.windowAdjust, uint32(channel.remoteId), uint32(channel.receivedBytes))
+    this.#send(
+      ssh.windowAdjust,
+      encodeUint32(channel.remoteId),
+      encodeUint32(channel.receivedBytes),
+    )
     channel.receivedBytes = 0
   }
 }

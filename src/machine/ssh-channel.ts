@@ -1,5 +1,5 @@
 import type { RunOptions } from './machine.js'
-import { Kept, Lines } from './output.js'
+import { LineSplitter, OutputBuffer } from './output.js'
 
 /** The state of an SSH session channel (RFC 4254), which runs one command on the machine. */
 export interface Channel {
@@ -18,13 +18,13 @@ export interface Channel {
   /** Received bytes since the window was last extended. */
   receivedBytes: number
   exit: number | undefined
-  stdout: Kept
-  stderr: Kept
-  lines: Lines | undefined
+  stdout: OutputBuffer
+  stderr: OutputBuffer
+  lines: LineSplitter | undefined
   end(outcome: { exit: number } | { error: unknown }): void
 }
 
-export const newChannel = (
+export const createChannel = (
   line: string,
   { stdin = '', onLine }: Pick<RunOptions, 'stdin' | 'onLine'>,
   end: Channel['end'],
@@ -37,8 +37,8 @@ export const newChannel = (
   sentEof: false,
   receivedBytes: 0,
   exit: undefined,
-  stdout: new Kept(),
-  stderr: new Kept(),
-  lines: onLine && new Lines(onLine),
+  stdout: new OutputBuffer(),
+  stderr: new OutputBuffer(),
+  lines: onLine && new LineSplitter(onLine),
   end,
 })

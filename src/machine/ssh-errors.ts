@@ -7,13 +7,13 @@ import type { SshLogin } from './ssh-login.js'
  * OpenSSH's exit status for a failed connection. A command's own status 255 is marked
  * (remote-command.ts).
  */
-export const sshFailed = 255
+export const sshFailureStatus = 255
 
 /**
  * Converts an error message of ssh to a problem. `command` is the command that was running.
  * `started` is false if it certainly did not start.
  */
-export const connectionError = (
+export const toSshConnectionError = (
   login: SshLogin,
   stderr: string,
   command: string,
@@ -63,7 +63,7 @@ export const connectionError = (
  * other commands can take them all before the ssh that has opened the shared connection requests
  * its own. In both cases, nothing was started, so the login can be repeated.
  */
-export const isTurnedAway = (stderr: string): boolean =>
+export const isLoginThrottled = (stderr: string): boolean =>
   /^kex_exchange_identification: .*(closed|reset)|^Failed to connect to new control master/m.test(
     stderr,
   )
@@ -82,7 +82,7 @@ const sudoRefusalPattern =
 const requireTtyPattern = /^sudo: .*must have a tty/m
 
 /** Returns an error if the user can log in, but cannot become root. */
-export const needsSudo = (login: SshLogin, stderr: string): ProblemError | undefined => {
+export const findSudoError = (login: SshLogin, stderr: string): ProblemError | undefined => {
   if (login.user === 'root' || !sudoRefusalPattern.test(stderr)) return undefined
 
   const name = requireTtyPattern.test(stderr) ? 'sudo-needs-terminal' : 'sudo-refused'
@@ -110,7 +110,7 @@ const refusalProblems: readonly ProblemName[] = [
 ]
 
 /** Whether a host has responded, but does not let quorate run commands. */
-export const isRefusal = (error: unknown): boolean =>
+export const isSshRefusal = (error: unknown): boolean =>
   error instanceof ProblemError &&
   refusalProblems.some((name) => problemCodes[name] === error.problem.code)
 
@@ -121,6 +121,6 @@ const unreachableProblems: readonly ProblemName[] = [
 ]
 
 /** Whether nothing at the address has responded. A closed port or a refused login is a response. */
-export const isSilence = (error: unknown): boolean =>
+export const isUnreachableError = (error: unknown): boolean =>
   error instanceof ProblemError &&
   unreachableProblems.some((name) => problemCodes[name] === error.problem.code)

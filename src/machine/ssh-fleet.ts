@@ -3,10 +3,10 @@ import { rmdir } from 'node:fs/promises'
 import { fallBackTo } from '../base/trace.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import { problemError } from '../model/problem.js'
-import { controlDirOf } from './control-dir.js'
-import { dialHosts, dialThrough } from './dial.js'
+import { getControlDir } from './control-dir.js'
+import { createHostDialer, dialThroughSsh } from './dial.js'
 import type { Fleet } from './fleet.js'
-import { directHosts } from './login-environment.js'
+import { listNoProxyHosts } from './login-environment.js'
 import { SshMachine } from './ssh.js'
 import type { SshTarget } from './ssh-target.js'
 
@@ -24,7 +24,7 @@ const getSshDestination = ({
     : { address: hostName, resolved: address }
 }
 
-export const sshMachineOf = (
+export const createSshMachine = (
   machine: MachineSpec,
   settings: Omit<SshTarget, 'name' | 'address' | 'user' | 'port'>,
 ): SshMachine => {
@@ -43,7 +43,10 @@ export const sshMachineOf = (
 }
 
 /** Finds a machine by name. Throws unknown-machine with the existing names. */
-export const pick = <M extends { name: string }>(machines: readonly M[], name: string): M => {
+export const getMachineByName = <M extends { name: string }>(
+  machines: readonly M[],
+  name: string,
+): M => {
   const match = machines.find((machine) => machine.name === name)
   if (!match) {
     throw problemError('unknown-machine', {
@@ -56,30 +59,33 @@ export const pick = <M extends { name: string }>(machines: readonly M[], name: s
 }
 
 /** Creates the fleet for existing hosts, which are reached with the settings in ssh_config. */
-export const sshFleet = (cluster: Cluster): Fleet => {
-  const controlDir = controlDirOf(cluster.name)
+export const createSshFleet = (cluster: Cluster): Fleet => {
+  const controlDir = getControlDir(cluster.name)
   let check = (): void => {}
 
   // Another command for the same cluster can run on this computer, and each closes its connections
   // when it exits.
   const sharedSettings = { controlDir, connection: randomUUID(), check: () => check() }
   const machines = cluster.machines.map((machine) =>
-    sshMachineOf(machine, { ...sharedSettings, direct: directHosts(cluster, machine.address) }),
+    createSshMachine(machine, {
+      ...sharedSettings,
+      direct: listNoProxyHosts(cluster, machine.address),
+    }),
   )
   let isThroughSsh = false
-  const dial = dialHosts(machines, () => {
+  const dial = createHostDialer(machines, () => {
     isThroughSsh = true
   })
 
   return {
     isLab: false,
-    machine: (name) => pick(machines, name),
+    machine: (name) => getMachineByName(machines, name),
     dial: async (host, port, options) => {
       check()
       return await dial(host, port, options)
     },
     dialsThroughSsh: () => isThroughSsh,
-    dialFrom: (name, ...args) => dialThrough([pick(machines, name)], ...args),
+    dialFrom: (name, ...args) => dialThroughSsh([getMachineByName(machines, name)], ...args),
     guard: (newCheck) => {
       check = newCheck
     },

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { userInfo } from 'node:os'
 import { runProcess } from './process.js'
-import { type SshTarget, sshArgv } from './ssh-target.js'
+import { buildSshArgv, type SshTarget } from './ssh-target.js'
 
 /** The settings that ssh uses for a machine, including ssh_config. */
 export interface SshLogin {
@@ -18,14 +18,14 @@ export interface SshLogin {
   jump?: string
 }
 
-export const settingIn = (output: string, key: string): string | undefined =>
+export const findSshSetting = (output: string, key: string): string | undefined =>
   new RegExp(`^${key} (.+)$`, 'm').exec(output)?.[1]
 
 /**
  * Runs `ssh -G`, which evaluates ssh_config without a connection. Lab machines do not use
  * ssh_config.
  */
-export const loginOf = async (target: SshTarget): Promise<SshLogin> => {
+export const resolveSshLogin = async (target: SshTarget): Promise<SshLogin> => {
   const { name, address, user = userInfo().username, port = 22, jump } = target
   const declaredLogin = {
     name,
@@ -38,7 +38,7 @@ export const loginOf = async (target: SshTarget): Promise<SshLogin> => {
 
   if (target.configFile === 'none') return declaredLogin
 
-  const { exit, stdout } = await runProcess(sshArgv({ ...target, prefix: [] }, ['-G']), {
+  const { exit, stdout } = await runProcess(buildSshArgv({ ...target, prefix: [] }, ['-G']), {
     timeoutMs: 10_000,
     allowFailure: true,
   })
@@ -46,7 +46,7 @@ export const loginOf = async (target: SshTarget): Promise<SshLogin> => {
   // If ssh rejects its configuration, the first command reports the error.
   if (exit !== 0) return declaredLogin
 
-  const getSetting = (key: string): string | undefined => settingIn(stdout, key)
+  const getSetting = (key: string): string | undefined => findSshSetting(stdout, key)
   const usesOtherAddress =
     target.nodeAddress !== undefined && getSetting('hostname') !== target.nodeAddress
   const isSet = (key: string): boolean => (getSetting(key) ?? 'none') !== 'none'
@@ -64,15 +64,16 @@ export const loginOf = async (target: SshTarget): Promise<SshLogin> => {
  * ssh_config for the name still apply, and so does its entry in known_hosts, which contains a port
  * other than 22 (sshd(8), SSH_KNOWN_HOSTS FILE FORMAT).
  */
-export const withoutDns = (target: SshTarget): string[] => {
+export const buildPinnedAddressOptions = (target: SshTarget): string[] => {
   if (target.resolved === undefined) return []
 
-  const [command, ...args] = sshArgv({ ...target, prefix: [] }, ['-G'])
+  const [command, ...args] = buildSshArgv({ ...target, prefix: [] }, ['-G'])
   // If ssh rejects its configuration, the first command reports the error.
   const output = spawnSync(command, args, { encoding: 'utf8', timeout: 10_000 }).stdout ?? ''
-  const host = settingIn(output, 'hostname') ?? target.address
-  const port = settingIn(output, 'port') ?? '22'
-  const alias = settingIn(output, 'hostkeyalias') ?? (port === '22' ? host : `[${host}]:${port}`)
+  const host = findSshSetting(output, 'hostname') ?? target.address
+  const port = findSshSetting(output, 'port') ?? '22'
+  const alias =
+    findSshSetting(output, 'hostkeyalias') ?? (port === '22' ? host : `[${host}]:${port}`)
 
   return ['-o', `HostName=${target.resolved}`, '-o', `HostKeyAlias=${alias}`]
 }

@@ -24,19 +24,19 @@ export const ssh = {
 /** No valid message of this protocol is longer. */
 const maxMessageBytes = 256 * 1024
 
-export const uint32 = (value: number): Buffer => {
+export const encodeUint32 = (value: number): Buffer => {
   const bytes = Buffer.alloc(4)
   bytes.writeUInt32BE(value)
   return bytes
 }
 
-export const string = (value: string | Buffer): Buffer => {
+export const encodeSshString = (value: string | Buffer): Buffer => {
   const bytes = Buffer.from(value)
-  return Buffer.concat([uint32(bytes.length), bytes])
+  return Buffer.concat([encodeUint32(bytes.length), bytes])
 }
 
 /** Reads the fields of one message in order. Throws RangeError after its end. */
-export class Fields {
+export class SshMessageReader {
   #offset = 0
 
   constructor(private readonly bytes: Buffer) {}
@@ -65,15 +65,15 @@ export class Fields {
  * Splits received bytes into complete messages and the rest. Throws RangeError if a message is too
  * long.
  */
-export const splitMessages = (received: Buffer): { messages: Fields[]; rest: Buffer } => {
-  const messages: Fields[] = []
+export const splitMessages = (received: Buffer): { messages: SshMessageReader[]; rest: Buffer } => {
+  const messages: SshMessageReader[] = []
   let rest = received
   while (rest.length >= 4) {
     const length = rest.readUInt32BE(0)
     if (length > maxMessageBytes) throw new RangeError(`a message of ${length} bytes`)
     if (rest.length < 4 + length) break
 
-    messages.push(new Fields(rest.subarray(4, 4 + length)))
+    messages.push(new SshMessageReader(rest.subarray(4, 4 + length)))
     rest = rest.subarray(4 + length)
   }
 

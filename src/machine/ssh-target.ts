@@ -1,5 +1,5 @@
 import { sha256 } from '../base/sha256.js'
-import { pasteable } from './process.js'
+import { formatShellCommand } from './process.js'
 
 /** How to reach one machine with OpenSSH. */
 export interface SshTarget {
@@ -49,7 +49,7 @@ export interface SshTarget {
  * Path of the shared connection's socket. Its name depends on all settings of the connection, so
  * that another user or key never reuses a login.
  */
-export const controlPathOf = (target: SshTarget): string => {
+export const getControlPath = (target: SshTarget): string => {
   const identity = JSON.stringify([
     target.name,
     target.address,
@@ -88,20 +88,20 @@ const buildProxyCommand = (
     ...(identityFile ? [`IdentityFile=${identityFile}`] : []),
   ]
 
-  const command = pasteable([
+  const command = formatShellCommand([
     'ssh',
     ...(configFile ? ['-F', configFile] : []),
     ...options.flatMap((option) => ['-o', option]),
   ])
 
-  return `ProxyCommand=${command.replaceAll('%', '%%')} -W '[%h]:%p' ${pasteable([`ssh://${lastHop}`])}`
+  return `ProxyCommand=${command.replaceAll('%', '%%')} -W '[%h]:%p' ${formatShellCommand([`ssh://${lastHop}`])}`
 }
 
 /**
  * The ssh command line up to the host. Unknown host keys are rejected, and ssh never prompts for a
  * password.
  */
-export const sshArgv = (
+export const buildSshArgv = (
   target: SshTarget,
   extraArgs: readonly string[] = [],
 ): [string, ...string[]] => {
@@ -114,7 +114,7 @@ export const sshArgv = (
     'ServerAliveCountMax=3',
     'ControlMaster=auto',
     `ControlPersist=${target.persistSeconds ?? 120}`,
-    `ControlPath=${controlPathOf(target)}`,
+    `ControlPath=${getControlPath(target)}`,
     'LogLevel=ERROR',
     // Override what ssh_config may set for interactive sessions: a RemoteCommand would replace
     // quorate's command, and a forwarded local port can be in use.

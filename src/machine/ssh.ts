@@ -9,32 +9,32 @@ import { discardError, fallBackTo, traceCommand } from '../base/trace.js'
 import type { FileSpec } from '../model/managed-file.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { problemCodes } from '../model/problem-codes.js'
-import { endMaster, ensureControlDir } from './control-dir.js'
-import { nameOfScript, nameScriptForTrace } from './guest-script.js'
-import { loginEnvironment } from './login-environment.js'
+import { ensureControlDir, stopControlMaster } from './control-dir.js'
+import { describeScript, nameScriptForTrace } from './guest-script.js'
+import { renderScriptPrelude } from './login-environment.js'
 import type { CommandResult, Machine, RunOptions } from './machine.js'
-import { commandError, pasteable, runProcess, shellQuote } from './process.js'
+import { commandError, formatShellCommand, runProcess, shellQuote } from './process.js'
 import {
-  asRoot,
-  onlyAt,
-  otherHostMark,
-  remoteCommand,
-  scriptOnInput,
-  streamedCommand,
+  buildRemoteCommand,
+  buildRootPrefix,
+  buildStreamedCommand,
+  passScriptOnStdin,
+  restrictToAddress,
+  wrongHostMarker,
 } from './remote-command.js'
 import { ConnectionLost, NotStarted, SharedConnection } from './shared-connection.js'
 import { Slots } from './slots.js'
 import {
-  connectionError,
+  findSudoError,
   isConnectionError,
-  isTurnedAway,
-  needsSudo,
-  sshFailed,
+  isLoginThrottled,
+  sshFailureStatus,
+  toSshConnectionError,
 } from './ssh-errors.js'
-import { loginOf, type SshLogin, withoutDns } from './ssh-login.js'
-import { controlPathOf, type SshTarget, sshArgv } from './ssh-target.js'
+import { buildPinnedAddressOptions, resolveSshLogin, type SshLogin } from './ssh-login.js'
+import { buildSshArgv, getControlPath, type SshTarget } from './ssh-target.js'
 import { traceChild } from './trace-child.js'
-import { uploadOver } from './upload.js'
+import { uploadOverSsh } from './upload.js'
 import { packFiles, unpackScript } from './write-files.js'
 
 /**
@@ -69,21 +69,21 @@ export class SshMachine implements Machine {
     this.name = target.name
     this.address = target.nodeAddress ?? target.resolved ?? target.address
     this.#target = target
-    this.#controlPath = controlPathOf(target)
+    this.#controlPath = getControlPath(target)
   }
 
   /** The ssh command line up to the host. `quorate ssh` uses it, too. */
   argv(extra: readonly string[] = []): [string, ...string[]] {
     ensureControlDir(this.#target.controlDir)
-    this.#pinnedAddressOptions ??= withoutDns(this.#target)
-    return sshArgv(this.#target, [...extra, ...this.#pinnedAddressOptions])
+    this.#pinnedAddressOptions ??= buildPinnedAddressOptions(this.#target)
+    return buildSshArgv(this.#target, [...extra, ...this.#pinnedAddressOptions])
   }
 
   /**
    * Cached, because it starts a process. A failure is not cached: this computer may have been busy.
    */
   login(): Promise<SshLogin> {
-    this.#login ??= loginOf(this.#target).catch((error: unknown) => {
+    this.#login ??= resolveSshLogin(this.#target).catch((error: unknown) => {
       this.#login = undefined
       throw error
     })
@@ -92,21 +92,21 @@ export class SshMachine implements Machine {
   }
 
   async sh(script: string, options: RunOptions = {}): Promise<CommandResult> {
-    const { words, stdin } = scriptOnInput(
-      `${loginEnvironment(this.#target.direct)}${script}`,
+    const { words, stdin } = passScriptOnStdin(
+      `${renderScriptPrelude(this.#target.direct)}${script}`,
       options.stdin,
     )
 
     return await traceCommand(
       () => `ssh ${this.name} ${nameScriptForTrace(script)}`,
-      () => this.#run(words, nameOfScript(script), { ...options, stdin }),
+      () => this.#run(words, describeScript(script), { ...options, stdin }),
     )
   }
 
   exec(argv: readonly string[], options: RunOptions = {}): Promise<CommandResult> {
     return traceCommand(
       () => `ssh ${this.name} ${argv[0]}`,
-      () => this.#run(argv, pasteable(argv), options),
+      () => this.#run(argv, formatShellCommand(argv), options),
     )
   }
 
@@ -141,7 +141,7 @@ export class SshMachine implements Machine {
 
     const copy = async (): Promise<undefined> => {
       this.#target.check?.()
-      await uploadOver(this.argv(), login, localPath, remotePath, options)
+      await uploadOverSsh(this.argv(), login, localPath, remotePath, options)
     }
 
     await traceCommand(
@@ -158,9 +158,9 @@ export class SshMachine implements Machine {
     script: string,
   ): Promise<{ child: ChildProcessWithoutNullStreams; output: AsyncGenerator<Buffer> }> {
     await this.exec(['true'])
-    const { line, after } = streamedCommand(script)
+    const { line, after } = buildStreamedCommand(script)
     const [command, ...args] = this.argv()
-    const child = spawn(command, [...args, `${asRoot((await this.login()).user)}${line}`])
+    const child = spawn(command, [...args, `${buildRootPrefix((await this.login()).user)}${line}`])
     traceChild(child, `ssh ${this.name} stream`)
 
     // Write errors are ignored: the end of the output shows that the command has exited.
@@ -217,14 +217,14 @@ export class SshMachine implements Machine {
     const shared = await this.#shared
     this.#shared = undefined
     shared?.close()
-    await endMaster(this.#controlPath)
+    await stopControlMaster(this.#controlPath)
     await Promise.all([...this.#forwards.keys()].map((path) => rm(path, { force: true })))
     this.#forwards.clear()
   }
 
   /** `description` appears in the trace, so it must contain only an action and paths. */
   #runScript(script: string, description: string, options: RunOptions): Promise<CommandResult> {
-    const { words, stdin } = scriptOnInput(script, options.stdin)
+    const { words, stdin } = passScriptOnStdin(script, options.stdin)
     return traceCommand(
       () => `ssh ${this.name} ${description}`,
       () => this.#run(words, description, { ...options, stdin }),
@@ -291,8 +291,8 @@ export class SshMachine implements Machine {
     this.#target.check?.()
 
     const { nodeAddress } = this.#target
-    const command = remoteCommand(
-      nodeAddress === undefined ? argv : onlyAt(nodeAddress, argv),
+    const command = buildRemoteCommand(
+      nodeAddress === undefined ? argv : restrictToAddress(nodeAddress, argv),
       login.user,
       timeoutMs,
     )
@@ -318,14 +318,14 @@ export class SshMachine implements Machine {
       result.stdout = result.stdout.slice(markerIndex + command.start.length + 1)
     }
 
-    if (result.exit === sshFailed) {
+    if (result.exit === sshFailureStatus) {
       if (!result.stderr.includes(command.mark)) {
-        throw connectionError(login, result.stderr, description, markerIndex >= 0)
+        throw toSshConnectionError(login, result.stderr, description, markerIndex >= 0)
       }
       result.stderr = result.stderr.replace(`${command.mark}\n`, '')
     }
 
-    const isWrongHost = result.exit === 1 && result.stderr.includes(`${otherHostMark}\n`)
+    const isWrongHost = result.exit === 1 && result.stderr.includes(`${wrongHostMarker}\n`)
     if (nodeAddress !== undefined && isWrongHost) {
       throw problemError(
         'ssh-address-of-other-host',
@@ -336,7 +336,7 @@ export class SshMachine implements Machine {
 
     if (result.exit === 0 || options.allowFailure) return result
 
-    throw needsSudo(login, result.stderr) ?? commandError(description, result, this.name)
+    throw findSudoError(login, result.stderr) ?? commandError(description, result, this.name)
   }
 
   /**
@@ -354,7 +354,7 @@ export class SshMachine implements Machine {
     } catch (error) {
       // The same result as from ssh itself.
       if (error instanceof ConnectionLost) {
-        return { exit: sshFailed, stdout: '', stderr: error.message, ms: 0 }
+        return { exit: sshFailureStatus, stdout: '', stderr: error.message, ms: 0 }
       }
       if (!(error instanceof NotStarted)) throw error
     }
@@ -372,8 +372,8 @@ export class SshMachine implements Machine {
       const isLast = attempt === maxLoginAttempts || performance.now() + pauseMs > endMs
 
       // A command that has started has printed its start marker.
-      const failedToStart = result.exit === sshFailed && result.stdout === ''
-      if (isLast || !failedToStart || !isTurnedAway(result.stderr)) return result
+      const failedToStart = result.exit === sshFailureStatus && result.stdout === ''
+      if (isLast || !failedToStart || !isLoginThrottled(result.stderr)) return result
 
       await pause(pauseMs, options.signal)
     }

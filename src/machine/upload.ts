@@ -4,9 +4,9 @@ import { stat } from 'node:fs/promises'
 import { fallBackTo } from '../base/trace.js'
 import { problemError } from '../model/problem.js'
 import { guestScript } from './guest-script.js'
-import { lastLine, pasteable } from './process.js'
-import { asRoot, scriptOnInput } from './remote-command.js'
-import { connectionError, sshFailed } from './ssh-errors.js'
+import { formatShellCommand, lastLine } from './process.js'
+import { buildRootPrefix, passScriptOnStdin } from './remote-command.js'
+import { sshFailureStatus, toSshConnectionError } from './ssh-errors.js'
 import type { SshLogin } from './ssh-login.js'
 
 /** A transfer without progress is aborted after this time. */
@@ -27,7 +27,7 @@ const toUploadError = (machine: string, path: string, stderr: string): Error => 
  * the disk on the machine is full, host-key-changed to ssh-connection-lost for the connection, and
  * the signal's reason.
  */
-export const uploadOver = async (
+export const uploadOverSsh = async (
   sshCommand: readonly [string, ...string[]],
   target: SshLogin,
   localPath: string,
@@ -37,15 +37,19 @@ export const uploadOver = async (
   options.signal?.throwIfAborted()
   const size = (await stat(localPath)).size
   const mode = (options.mode ?? 0o644).toString(8)
-  const { words, stdin } = scriptOnInput(
+  const { words, stdin } = passScriptOnStdin(
     guestScript('machine/receive-file.sh', { path: remotePath, size, mode }),
   )
   const [command, ...args] = sshCommand
 
   await new Promise<void>((resolve, reject) => {
-    const child = spawn(command, [...args, `${asRoot(target.user)}${pasteable(words)}`], {
-      stdio: ['pipe', 'ignore', 'pipe'],
-    })
+    const child = spawn(
+      command,
+      [...args, `${buildRootPrefix(target.user)}${formatShellCommand(words)}`],
+      {
+        stdio: ['pipe', 'ignore', 'pipe'],
+      },
+    )
     const source = createReadStream(localPath, { highWaterMark: 1 << 18 })
     let stderr = ''
     let failure: unknown
@@ -92,7 +96,9 @@ export const uploadOver = async (
       source.destroy()
       if (failure !== undefined) return reject(failure)
       if (code === 0) return resolve()
-      if (code === sshFailed) return reject(connectionError(target, stderr, `upload ${remotePath}`))
+      if (code === sshFailureStatus) {
+        return reject(toSshConnectionError(target, stderr, `upload ${remotePath}`))
+      }
 
       reject(toUploadError(target.name, remotePath, stderr))
     })

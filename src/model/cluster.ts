@@ -100,7 +100,7 @@ export type HostedService =
   | { type: 'LoadBalancer'; address: string }
 
 /** The control plane runs as pods of another cluster. */
-export interface Hosted {
+export interface HostedControlPlane {
   /** The cluster that runs the pods, loaded from its own cluster file. */
   host: Cluster
   /** Absolute path of that file. */
@@ -114,7 +114,7 @@ export interface Hosted {
 export type FlaggedComponent = 'apiServer' | 'controllerManager' | 'scheduler'
 export type ExtraArgs = Partial<Record<FlaggedComponent, Record<string, string>>>
 
-export interface Backups {
+export interface BackupSettings {
   /** A path on the control planes, or `s3://BUCKET/DIR`. */
   folder: string
   everyHours: number
@@ -124,13 +124,13 @@ export interface Backups {
   credentialsFile?: string
 }
 
-export interface ApiEntry {
+export interface ApiAddress {
   address: string
   port: number
 }
 
 /** An API endpoint that the load balancers serve. */
-export interface RoutedEntry extends ApiEntry {
+export interface BalancedApiAddress extends ApiAddress {
   /** VRRP router id, 1..255, unique on the network segment. */
   virtualRouterId: number
 }
@@ -149,7 +149,7 @@ export interface Cluster extends Settings<'spec'> {
    * `also` lists additional endpoints, served while clients migrate from one to another. If the
    * file has only a DNS name, `address` holds that name (`isEndpointNameOnly`).
    */
-  endpoint: ApiEntry & Settings<'endpoint'> & { also?: RoutedEntry[] }
+  endpoint: ApiAddress & Settings<'endpoint'> & { also?: BalancedApiAddress[] }
   balancer: BalancerKind
   timing: TimingName
   network: Settings<'network'> & {
@@ -175,14 +175,14 @@ export interface Cluster extends Settings<'spec'> {
   }
   dns: Settings<'dns'> & { replicas: number }
   /** Scheduled backups by the control planes; absent = none. */
-  backup?: Backups
+  backup?: BackupSettings
   /** For machines that quorate creates on this computer. Absent = Debian 12. */
   lab?: { os: LabSystem }
   machines: MachineSpec[]
   /** The user's flags for the control plane. They take precedence over quorate's. */
   extraArgs?: ExtraArgs
   /** Absent = the control plane runs on machines of this cluster. */
-  hosted?: Hosted
+  hosted?: HostedControlPlane
   controlPlane?: Settings<'controlPlane'>
   /**
    * The content of each `localFile`, by its absolute path. It is recorded, because a restore and
@@ -197,7 +197,10 @@ export interface Cluster extends Settings<'spec'> {
 }
 
 /** The content of a file that a setting refers to. */
-export const fileText = ({ localFiles }: Pick<Cluster, 'localFiles'>, path: string): string => {
+export const getLocalFileText = (
+  { localFiles }: Pick<Cluster, 'localFiles'>,
+  path: string,
+): string => {
   const text = localFiles?.[path]
   if (text === undefined) throw new Error(`${path} was not read with the cluster file`)
   return text
@@ -206,13 +209,16 @@ export const fileText = ({ localFiles }: Pick<Cluster, 'localFiles'>, path: stri
 /** Location of etcd. The location of the control plane is in `hosted`. */
 export type Topology = 'stacked' | 'external-etcd' | 'user-etcd'
 
-export const withRole = (cluster: Cluster, role: Role): MachineSpec[] =>
+export const listMachinesWithRole = (cluster: Cluster, role: Role): MachineSpec[] =>
   cluster.machines.filter((machine) => machine.roles.includes(role))
 
-export const controlPlanes = (cluster: Cluster): MachineSpec[] => withRole(cluster, 'control-plane')
-export const etcdMachines = (cluster: Cluster): MachineSpec[] => withRole(cluster, 'etcd')
-export const workers = (cluster: Cluster): MachineSpec[] => withRole(cluster, 'worker')
-export const balancers = (cluster: Cluster): MachineSpec[] => withRole(cluster, 'balancer')
+export const controlPlanes = (cluster: Cluster): MachineSpec[] =>
+  listMachinesWithRole(cluster, 'control-plane')
+export const etcdMachines = (cluster: Cluster): MachineSpec[] =>
+  listMachinesWithRole(cluster, 'etcd')
+export const workers = (cluster: Cluster): MachineSpec[] => listMachinesWithRole(cluster, 'worker')
+export const balancers = (cluster: Cluster): MachineSpec[] =>
+  listMachinesWithRole(cluster, 'balancer')
 
 /** Machines that run a kubelet. */
 export const nodes = (cluster: Cluster): MachineSpec[] =>
@@ -224,7 +230,7 @@ export const nodes = (cluster: Cluster): MachineSpec[] =>
  * Whether two revisions of a cluster describe the same machine. A different address means a
  * different host, even under the same name.
  */
-export const sameMachine = (
+export const isSameMachine = (
   a: Pick<MachineSpec, 'name' | 'address'>,
   b: Pick<MachineSpec, 'name' | 'address'>,
 ): boolean => a.name === b.name && a.address === b.address
@@ -251,20 +257,23 @@ export const getTopology = (cluster: Cluster): Topology => {
  * The etcd members that the API servers use. This is a subset of all members while etcd moves
  * between the control planes and separate machines.
  */
-export const usedMembers = (cluster: Cluster): MachineSpec[] => {
+export const listEtcdMembersInUse = (cluster: Cluster): MachineSpec[] => {
   const usesPods = getTopology(cluster) === 'stacked'
   return etcdMachines(cluster).filter((member) => hasEtcdPod(member) === usesPods)
 }
 
 /** All API endpoints. The first is the primary one, which the cluster itself uses. */
-export const entriesOf = ({
+export const listApiEndpoints = ({
   endpoint: { address, port, also = [] },
   virtualRouterId,
-}: Cluster): [RoutedEntry, ...RoutedEntry[]] => [{ address, port, virtualRouterId }, ...also]
+}: Cluster): [BalancedApiAddress, ...BalancedApiAddress[]] => [
+  { address, port, virtualRouterId },
+  ...also,
+]
 
 /** The distinct addresses of the API endpoints. Two endpoints can differ only in their port. */
-export const entryAddresses = (cluster: Cluster): string[] => [
-  ...new Set(entriesOf(cluster).map((endpoint) => endpoint.address)),
+export const listApiEndpointAddresses = (cluster: Cluster): string[] => [
+  ...new Set(listApiEndpoints(cluster).map((endpoint) => endpoint.address)),
 ]
 
 /** The DNS names and additional addresses that users may have in their kubeconfigs. */
@@ -277,13 +286,14 @@ export const endpointNames = ({ endpoint: { name, extraNames = [] } }: Cluster):
  * Whether the endpoint has a DNS name but no address. Nodes and quorate then connect directly to
  * the API servers, and only users need the name.
  */
-export const hasOnlyName = ({ endpoint }: Cluster): boolean => endpoint.address === endpoint.name
+export const isEndpointNameOnly = ({ endpoint }: Cluster): boolean =>
+  endpoint.address === endpoint.name
 
 /** The subnets that contain the machines. */
 export const machineSubnets = ({ network: { zoneSubnets, machineSubnet } }: Cluster): string[] =>
   zoneSubnets ? [...new Set(Object.values(zoneSubnets))] : [machineSubnet]
 
-export const sameEntry = (a: ApiEntry, b: ApiEntry): boolean =>
+export const isSameApiEndpoint = (a: ApiAddress, b: ApiAddress): boolean =>
   a.address === b.address && a.port === b.port
 
 export const hasVirtualIp = ({ balancer }: Pick<Cluster, 'balancer'>): boolean =>
@@ -310,7 +320,7 @@ export const podsUseBalancer = (cluster: Cluster): boolean =>
  * Number of pods for each component of a hosted control plane. At most the number of nodes, because
  * each pod needs its own node.
  */
-export const hostedReplicas = ({ host, replicas }: Hosted): number =>
+export const hostedReplicas = ({ host, replicas }: HostedControlPlane): number =>
   Math.min(replicas, nodes(host).length)
 
 /** Number of API servers of this cluster, including those in a host cluster. */

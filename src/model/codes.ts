@@ -1,7 +1,7 @@
+import { getCommandPlaceholders, hintContext } from './hint-context.js'
 import type { CodeEntry, Problem } from './problem.js'
 import type { ProblemName } from './problem-codes.js'
 import * as texts from './problem-texts.js'
-import { subject, wordsFor } from './subject.js'
 
 /** Every problem that quorate can report, by code, with its name. */
 export const codes: Readonly<Record<string, CodeEntry & { name: ProblemName }>> =
@@ -21,10 +21,11 @@ const fillPlaceholders = (template: string, data: Problem['data']): string =>
   )
 
 /** Fills {apply}, {remove} and {start} in a way that fits any cluster, for the reference pages. */
-export const forAnyCluster = (text: string): string => fillPlaceholders(text, wordsFor({}))
+export const fillGenericCommands = (text: string): string =>
+  fillPlaceholders(text, getCommandPlaceholders({}))
 
 /** Returns the texts of a problem for display, with their placeholders filled in. */
-export const describe = (
+export const getProblemTexts = (
   problem: Problem,
 ): { title: string; message: string; remedy: string; exit: number } => {
   const entry = codes[problem.code]
@@ -33,7 +34,7 @@ export const describe = (
   }
 
   const data = {
-    ...wordsFor(subject),
+    ...getCommandPlaceholders(hintContext),
     ...(problem.machine ? { machine: problem.machine } : {}),
     ...problem.data,
   }

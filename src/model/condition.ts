@@ -11,14 +11,16 @@ export interface Condition {
  * A condition that only managed clusters meet, because observed clusters do not have quorate's
  * files, units and objects. `reason` says which of these is needed.
  */
-export const managed = (reason: string): Condition => ({
+export const requiresManagedCluster = (reason: string): Condition => ({
   isMet: ({ observed }) => observed === undefined,
   unmetReason: reason,
 })
 
 /** Returns the reason of the first condition that the cluster does not meet. */
-export const lackOf = (conditions: readonly Condition[], cluster: Cluster): string | undefined =>
-  conditions.find(({ isMet: holds }) => !holds(cluster))?.unmetReason
+export const findUnmetReason = (
+  conditions: readonly Condition[],
+  cluster: Cluster,
+): string | undefined => conditions.find(({ isMet: holds }) => !holds(cluster))?.unmetReason
 
 /** Whether quorate can run commands on this machine. */
 export const hasLogin = ({ observed }: Cluster, machine: string): boolean =>

@@ -2,7 +2,7 @@ import type { CheckResult } from './check.js'
 import type { Problem } from './problem.js'
 
 /** Effect of a change on one class of clients. */
-export interface ClientFigures {
+export interface ClientStats {
   /** `new connection`, `new connection, one retry`, `writes`, ..., or the URL of an application. */
   name: string
   requests: number
@@ -112,11 +112,11 @@ export type EventBody =
    */
   | {
       type: 'clients.sampled'
-      clients: ClientFigures[]
+      clients: ClientStats[]
       recent: { requests: number; failed: number; slowMs: number | null }
     }
   /** `incomplete`: the reason if the measurement ended before the change. */
-  | { type: 'clients.measured'; clients: ClientFigures[]; load?: Load; incomplete?: string }
+  | { type: 'clients.measured'; clients: ClientStats[]; load?: Load; incomplete?: string }
   | { type: 'run.finished'; verb: string; ok: boolean; ms: number; changed: number }
 
 /** `run` is the id of the quorate invocation that emitted the event. */

@@ -4,11 +4,11 @@ import type { MachineSpec } from './cluster.js'
  * Gives each host a unique name. While a machine is being replaced, several hosts share its name,
  * so all but the first get their address appended: `w-1@10.0.0.31`.
  */
-export const distinctHosts = (hosts: readonly MachineSpec[]): MachineSpec[] =>
+export const withUniqueHostNames = (hosts: readonly MachineSpec[]): MachineSpec[] =>
   hosts.map((host, i) => {
     const isFirst = hosts.findIndex(({ name }) => name === host.name) === i
     return isFirst ? host : { ...host, name: `${host.name}@${host.address}` }
   })
 
 /** Strips the address from a unique host name, which leaves the machine and node name. */
-export const machineOfHost = (host: string): string => host.replace(/@.*/, '')
+export const toMachineName = (host: string): string => host.replace(/@.*/, '')

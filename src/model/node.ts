@@ -17,16 +17,16 @@ export const parseTaint = (text: string): DeclaredTaint => {
 
 export const taintEffects: readonly string[] = ['NoSchedule', 'PreferNoSchedule', 'NoExecute']
 
-export const taintText = ({ key, value, effect }: DeclaredTaint): string =>
+export const formatTaint = ({ key, value, effect }: DeclaredTaint): string =>
   `${key}${value ? `=${value}` : ''}:${effect}`
 
 /** The taints that the cluster file declares for a machine. */
-export const taintsInFile = ({ taints = [] }: MachineSpec): DeclaredTaint[] =>
+export const listDeclaredTaints = ({ taints = [] }: MachineSpec): DeclaredTaint[] =>
   taints.map(parseTaint)
 
 /** The declared taints that block every pod without a matching toleration. */
-export const repellingTaints = (machine: MachineSpec): DeclaredTaint[] =>
-  taintsInFile(machine).filter(({ effect }) => effect !== 'PreferNoSchedule')
+export const listBlockingTaints = (machine: MachineSpec): DeclaredTaint[] =>
+  listDeclaredTaints(machine).filter(({ effect }) => effect !== 'PreferNoSchedule')
 
 /** A cloud controller manager initialises the nodes with this taint, and removes it. */
 export const uninitializedTaint: DeclaredTaint = {
@@ -35,6 +35,7 @@ export const uninitializedTaint: DeclaredTaint = {
   effect: 'NoSchedule',
 }
 
-export const hasCloud = ({ cloudProvider }: Cluster): boolean => cloudProvider === 'external'
+export const hasCloudProvider = ({ cloudProvider }: Cluster): boolean =>
+  cloudProvider === 'external'
 export const hasCoredns = ({ dns }: Cluster): boolean => dns.enabled !== false
 export const hasKubeProxy = ({ kubeProxy }: Cluster): boolean => kubeProxy?.enabled !== false

@@ -4,7 +4,7 @@ import type { Problem } from './problem.js'
 export type Lane = 'any' | 'etcd-membership' | 'etcd-disk'
 export type Risk = 'none' | 'restart' | 'failover' | 'destructive'
 /** What a step briefly interrupts. `entry` is the API endpoint. */
-export type Interrupted = 'entry' | 'etcd' | 'api-server' | 'kubelet' | 'pods'
+export type InterruptedService = 'entry' | 'etcd' | 'api-server' | 'kubelet' | 'pods'
 export type StepState = 'done' | 'todo' | 'blocked'
 
 /** How a step changes a file on its machine, or an object. Secrets are hidden. */
@@ -68,7 +68,7 @@ export interface PlannedStep extends Effects {
   risk: Risk
   state: StepState
   /** Present if the machine serves users now. */
-  interrupts?: Interrupted[]
+  interrupts?: InterruptedService[]
   /** Why the step is necessary ("haproxy.cfg differs"), or why it is blocked. */
   reason?: string
   problem?: Problem
@@ -121,10 +121,11 @@ export interface Plan {
 }
 
 /** The rounds of a change, in the order in which they run. */
-export const roundsIn = (plan: Plan): Plan[] => [
-  ...(plan.first ? roundsIn(plan.first) : []),
+export const listPlanRounds = (plan: Plan): Plan[] => [
+  ...(plan.first ? listPlanRounds(plan.first) : []),
   plan,
   ...(plan.later ?? []),
 ]
 
-export const allSteps = (plan: Plan): PlannedStep[] => roundsIn(plan).flatMap(({ steps }) => steps)
+export const listPlannedSteps = (plan: Plan): PlannedStep[] =>
+  listPlanRounds(plan).flatMap(({ steps }) => steps)

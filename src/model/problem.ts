@@ -85,7 +85,7 @@ export const problemError = (
 ): ProblemError => new ProblemError(problem(name, data, context), { cause: context.cause })
 
 /** Throws one problem as a ProblemError, and several as an AggregateError of them. */
-export const requireNone = (problems: readonly Problem[]): void => {
+export const throwIfProblems = (problems: readonly Problem[]): void => {
   const [first, ...others] = problems.map((problem) => new ProblemError(problem))
   if (!first) return
 

@@ -8,7 +8,7 @@ import type { Cluster } from './cluster.js'
 export type Proxy = 'haproxy' | 'nginx'
 
 /** The proxy of a cluster that has one. */
-export const proxyIn = ({ balancer }: Pick<Cluster, 'balancer'>): Proxy =>
+export const getProxyKind = ({ balancer }: Pick<Cluster, 'balancer'>): Proxy =>
   balancer === 'nginx-keepalived' ? 'nginx' : 'haproxy'
 
 /**

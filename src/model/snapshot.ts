@@ -5,12 +5,12 @@ import type { BalancerKind, Role } from './cluster.js'
  * When a part of the snapshot was observed, and when it becomes stale. Both are milliseconds since
  * the epoch, on the local clock.
  */
-export interface Seen {
+export interface Freshness {
   atMs: number
   staleAtMs: number
 }
 
-export const isCurrent = (part: Seen | undefined, nowMs: number): boolean =>
+export const isCurrent = (part: Freshness | undefined, nowMs: number): boolean =>
   part !== undefined && nowMs < part.staleAtMs
 
 export interface WatchedCluster {
@@ -28,14 +28,14 @@ export interface WatchedCluster {
   hostedBy?: string
 }
 
-export interface WatchedApiServer extends Seen {
+export interface WatchedApiServer extends Freshness {
   ready: boolean
   version?: string
   /** Why it is not ready. */
   reason?: string
 }
 
-export interface WatchedMember extends Seen {
+export interface WatchedMember extends Freshness {
   /** `no-leader`: it responds, but is not part of a quorum. */
   state: 'leader' | 'follower' | 'learner' | 'no-leader' | 'down'
   version?: string
@@ -43,7 +43,7 @@ export interface WatchedMember extends Seen {
   reason?: string
 }
 
-export interface WatchedProxy extends Seen {
+export interface WatchedProxy extends Freshness {
   running: boolean
   /**
    * `machine` is the name of the server in the proxy's configuration. Empty if the proxy does not
@@ -54,7 +54,7 @@ export interface WatchedProxy extends Seen {
   standby?: string
 }
 
-export interface WatchedNode extends Seen {
+export interface WatchedNode extends Freshness {
   ready: boolean
   /** The kubelet version. */
   version: string
@@ -68,14 +68,14 @@ export interface WatchedMachine {
   zone?: string
   roles: Role[]
   /** Whether it responds over SSH. */
-  ssh?: Seen & { reachable: boolean; reason?: string }
+  ssh?: Freshness & { reachable: boolean; reason?: string }
   apiServer?: WatchedApiServer
   etcd?: WatchedMember
   proxy?: WatchedProxy
   node?: WatchedNode
 }
 
-export interface WatchedVirtualIp extends Seen {
+export interface WatchedVirtualIp extends Freshness {
   address: string
   /** The reachable balancers that hold the address. Exactly one in a healthy cluster. */
   holders: string[]
@@ -87,7 +87,7 @@ export interface WatchedVirtualIp extends Seen {
 
 export type LayerName = 'etcd' | 'api-server' | 'balancer'
 
-export interface WatchedLayer extends Seen {
+export interface WatchedLayer extends Freshness {
   layer: LayerName
   total: number
   /** The number of instances that were observed serving. */
@@ -119,7 +119,7 @@ export interface WatchedCheck {
 }
 
 /** Something that needs attention at a known time. */
-export interface Due {
+export interface DueItem {
   kind: 'certificate' | 'authority' | 'backup' | 'proof' | 'drill' | 'set-aside'
   /** For example "/etc/kubernetes/pki/apiserver.crt on cp-1". */
   what: string
@@ -136,7 +136,7 @@ export interface Due {
 }
 
 /** What `quorate plan` would do. */
-export interface Drift extends Seen {
+export interface Drift extends Freshness {
   /** The number of steps. 0 = the cluster matches its file. */
   steps: number
   /** The number of files and objects that a person has edited. */
@@ -158,16 +158,16 @@ export interface Snapshot {
   /** Absent if unknown, or if the cluster has no virtual IP. */
   virtualIp?: WatchedVirtualIp
   /** /readyz through the endpoint. */
-  endpoint?: Seen & { ready: boolean; latencyMs?: number; reason?: string }
+  endpoint?: Freshness & { ready: boolean; latencyMs?: number; reason?: string }
   /**
    * The leaders of kube-controller-manager and kube-scheduler. `holder` is a machine or a pod, and
    * absent if the lease has expired.
    */
-  leases?: Seen & { items: { name: string; holder?: string; transitions: number }[] }
+  leases?: Freshness & { items: { name: string; holder?: string; transitions: number }[] }
   /** Omits layers that the cluster does not have, or that have not been observed yet. */
   layers: WatchedLayer[]
-  checks?: Seen & { items: WatchedCheck[] }
-  due?: Seen & { items: Due[] }
+  checks?: Freshness & { items: WatchedCheck[] }
+  due?: Freshness & { items: DueItem[] }
   drift?: Drift
   /** Errors that keep the watcher itself from polling, such as an invalid cluster file. */
   troubles: string[]

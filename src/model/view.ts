@@ -1,4 +1,4 @@
-import type { ClientFigures } from './event.js'
+import type { ClientStats } from './event.js'
 import type { Snapshot } from './snapshot.js'
 
 /**
@@ -60,7 +60,7 @@ export interface Activity {
     reasons: string[]
   }[]
   /** What each class of clients has noticed so far. Empty if nothing is measured. */
-  clients: ClientFigures[]
+  clients: ClientStats[]
   /**
    * New connections to the endpoint in the last minutes, oldest first. `slowMs` is the 95th
    * percentile; null without a success.

@@ -1,4 +1,4 @@
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { fallBackTo } from '../base/trace.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import type { ApiServerFacts, Observed } from '../model/observed.js'
@@ -44,7 +44,7 @@ const observeServer = async (
  * Condenses the failed /readyz checks of an API server into a short reason. Omits the startup
  * checks, of which a starting server fails dozens.
  */
-export const reasonNotReady = (failedChecks: readonly string[]): string => {
+export const summarizeReadyzFailures = (failedChecks: readonly string[]): string => {
   const significantChecks = failedChecks.filter(
     (name) => !/^(poststarthook\/|informer-sync$)/.test(name),
   )
@@ -69,7 +69,7 @@ export const observeEndpoint = async (
   const facts = await observeServer('', client, { ...options, fresh: true })
   return {
     ready: facts.ready,
-    ...(facts.ready ? {} : { error: reasonNotReady(facts.failed) }),
+    ...(facts.ready ? {} : { error: summarizeReadyzFailures(facts.failed) }),
     ...(facts.latencyMs === undefined ? {} : { latencyMs: facts.latencyMs }),
   }
 }

@@ -1,25 +1,25 @@
-import { describeError } from '../base/reason.js'
-import { adminSocket, backendsOf } from '../client/haproxy.js'
+import { describeError } from '../base/describe-error.js'
+import { adminSocket, parseHaproxyBackends } from '../client/haproxy.js'
 import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
 import type { Cluster } from '../model/cluster.js'
 import type { BalancerFacts } from '../model/observed.js'
-import { proxyIn } from '../model/proxy.js'
+import { getProxyKind } from '../model/proxy.js'
 import { haproxyConfigPath } from '../render/haproxy.js'
 import { nginxConfigPath } from '../render/nginx.js'
 import { getVipManager } from '../virtual-ip/managers.js'
-import { addressesOf, carries } from './machine-facts.js'
+import { hasInterfaceAddress, parseIpAddresses } from './machine-facts.js'
 
 /** State of a balancer, collected in one round trip. */
-export interface BalancerSight {
+export interface BalancerObservation {
   facts: BalancerFacts
   /** Virtual IPs that the machine has. */
   holds: string[]
 }
 
 /** The script that prints the proxy's facts. It embeds the script of the virtual IP manager. */
-export const balancerScript = (cluster: Cluster, machine: string): string => {
-  const kind = proxyIn(cluster)
+export const buildBalancerScript = (cluster: Cluster, machine: string): string => {
+  const kind = getProxyKind(cluster)
   const manager = getVipManager(cluster)
   const { proxy } = cluster.observed?.machines[machine] ?? {
     proxy: {
@@ -40,7 +40,10 @@ export const balancerScript = (cluster: Cluster, machine: string): string => {
 }
 
 /** The proxy of an observed cluster may have further backends, and other names for the servers. */
-const withApiBackendsOnly = (observation: BalancerSight, { observed }: Cluster): BalancerSight => {
+const withApiBackendsOnly = (
+  observation: BalancerObservation,
+  { observed }: Cluster,
+): BalancerObservation => {
   if (!observed) return observation
 
   const { name, servers = {} } = observed.machines[observation.facts.machine]?.proxy?.backend ?? {}
@@ -57,11 +60,12 @@ export const parseBalancer = (
   machine: string,
   text: string,
   virtualIps: readonly string[],
-): BalancerSight => {
+): BalancerObservation => {
   const statsMarker = '\nstat\n'
   const statsIndex = text.indexOf(statsMarker)
   const taggedLines = (statsIndex === -1 ? text : text.slice(0, statsIndex)).split('\n')
-  const backends = statsIndex === -1 ? [] : backendsOf(text.slice(statsIndex + statsMarker.length))
+  const backends =
+    statsIndex === -1 ? [] : parseHaproxyBackends(text.slice(statsIndex + statsMarker.length))
   const getValues = (tag: string): string[] =>
     taggedLines
       .filter((line) => line.startsWith(`${tag} `))
@@ -73,11 +77,11 @@ export const parseBalancer = (
   const [cutOff] = getValues('cut-off')
 
   const families = [
-    addressesOf(getValues('ip')[0] ?? ''),
-    addressesOf(getValues('ip6')[0] ?? '', 'inet6'),
+    parseIpAddresses(getValues('ip')[0] ?? ''),
+    parseIpAddresses(getValues('ip6')[0] ?? '', 'inet6'),
   ]
   const heldAddresses = virtualIps.filter((address) =>
-    families.some((addresses) => carries(addresses, address)),
+    families.some((addresses) => hasInterfaceAddress(addresses, address)),
   )
 
   return {
@@ -106,15 +110,15 @@ export const observeBalancer = async (
   cluster: Cluster,
   virtualIps: readonly string[],
   options: { timeoutMs: number; signal?: AbortSignal },
-): Promise<BalancerSight> => {
-  const toUnreachable = (error: string): BalancerSight => ({
+): Promise<BalancerObservation> => {
+  const toUnreachable = (error: string): BalancerObservation => ({
     facts: { machine: machine.name, reachable: false, running: false, error, backends: [] },
     holds: [],
   })
 
   const timeoutMs = options.timeoutMs + (getVipManager(cluster)?.facts.waitsMs ?? 0)
   try {
-    const result = await machine.sh(balancerScript(cluster, machine.name), {
+    const result = await machine.sh(buildBalancerScript(cluster, machine.name), {
       ...options,
       timeoutMs,
       allowFailure: true,

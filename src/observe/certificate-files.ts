@@ -1,5 +1,5 @@
 import { X509Certificate } from 'node:crypto'
-import { pemBlocks } from '../base/pem.js'
+import { splitPemBlocks } from '../base/pem.js'
 import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
 import type { CertificateFileFacts } from './live.js'
@@ -12,7 +12,7 @@ export interface CertificateFile {
 }
 
 /** Reads the certificates that the components on a machine use. */
-export const certificateFilesOn = async (
+export const readCertificateFiles = async (
   machine: Machine,
   { deadlineMs = 20_000, signal }: { deadlineMs?: number; signal?: AbortSignal } = {},
 ): Promise<CertificateFile[]> => {
@@ -24,17 +24,17 @@ export const certificateFilesOn = async (
     .slice(1)
     .flatMap((section) => {
       const [path = ''] = section.split('\n')
-      const [pem] = pemBlocks(section)
+      const [pem] = splitPemBlocks(section)
       return pem === undefined ? [] : [{ path, pem }]
     })
 }
 
 /** Reads the expiry time of each certificate file on a machine. */
-export const certificateFactsOf = async (
+export const observeCertificateFiles = async (
   machine: Machine,
   call: { deadlineMs: number; signal?: AbortSignal },
 ): Promise<CertificateFileFacts[]> =>
-  (await certificateFilesOn(machine, call)).map(({ path, pem }) => {
+  (await readCertificateFiles(machine, call)).map(({ path, pem }) => {
     const { validTo, ca } = new X509Certificate(pem)
     return { machine: machine.name, path, notAfterMs: Date.parse(validTo), isAuthority: ca }
   })

@@ -5,8 +5,8 @@ import { type Cluster, hasVirtualIp } from '../model/cluster.js'
 import type { Observed } from '../model/observed.js'
 import { type Connections, openConnections } from './connections.js'
 import type { Live } from './live.js'
-import { carries } from './machine-facts.js'
-import { lookAt, type Part, type PartContext, type Sight } from './parts.js'
+import { hasInterfaceAddress } from './machine-facts.js'
+import { observePart, type Part, type PartContext, type PartObservation } from './parts.js'
 
 export interface ObserveOptions {
   cluster: Cluster
@@ -46,7 +46,10 @@ const withoutListenerLimit = (signal: AbortSignal): AbortSignal => {
 /** All machines are queried at once, so in a large cluster the responses queue up locally. */
 const getQueueDelayMs = ({ machines }: Cluster): number => Math.max(0, machines.length - 10) * 100
 
-export const contextOf = (options: ObserveOptions, connections: Connections): PartContext => ({
+export const buildPartContext = (
+  options: ObserveOptions,
+  connections: Connections,
+): PartContext => ({
   cluster: options.cluster,
   fleet: options.fleet,
   connections,
@@ -62,9 +65,9 @@ const isObservedField = (field: string): boolean => observedFields.has(field)
 /**
  * Combines the results of all parts. If a part could not be observed, the others are not affected.
  */
-export const join = (
+export const mergeObservations = (
   cluster: Cluster,
-  observations: readonly Sight[],
+  observations: readonly PartObservation[],
 ): { observed: Observed; live: Live } => {
   const observed = emptyObserved(cluster.name)
   const live: Live = {}
@@ -85,20 +88,20 @@ export const join = (
  * Observes the given parts in parallel, each machine, etcd member and API server at its own
  * address. Failed components do not throw; only the reason of the caller's signal is thrown.
  */
-export const lookAtParts = async (
+export const observeParts = async (
   options: ObserveOptions,
   parts: readonly Part[],
 ): Promise<{ observed: Observed; live: Live }> => {
   const connections = options.connections ?? openConnections(options)
   try {
-    const ctx = contextOf(options, connections)
-    const observations = await Promise.all(parts.map((part) => lookAt(part, ctx)))
-    const { observed, live } = join(options.cluster, observations)
+    const ctx = buildPartContext(options, connections)
+    const observations = await Promise.all(parts.map((part) => observePart(part, ctx)))
+    const { observed, live } = mergeObservations(options.cluster, observations)
 
     if (hasVirtualIp(options.cluster)) {
       // A machine that is not a balancer may hold the address, by mistake or in an attack.
       const holders = observed.machines
-        .filter(({ addresses }) => carries(addresses, options.cluster.endpoint.address))
+        .filter(({ addresses }) => hasInterfaceAddress(addresses, options.cluster.endpoint.address))
         .map(({ machine }) => machine)
       observed.virtualIpHolders = [...new Set([...observed.virtualIpHolders, ...holders])]
     }

@@ -1,10 +1,10 @@
 import { EtcdClient } from '../client/etcd.js'
 import { KubernetesClient } from '../client/kubernetes.js'
 import type { Dial, TlsIdentity } from '../client/transport.js'
-import { type ApiEntry, type Cluster, etcdMachines } from '../model/cluster.js'
-import { apiEndpoints, outsideEntries } from '../render/endpoint.js'
+import { type ApiAddress, type Cluster, etcdMachines } from '../model/cluster.js'
+import { apiEndpoints, listExternalApiEndpoints } from '../render/endpoint.js'
 import { etcdClientPort } from '../render/etcd.js'
-import { FirstResponse } from './first-answer.js'
+import { ApiServerPool } from './api-server-pool.js'
 
 /**
  * Clients for every component that is reachable over the network. Reused while a cluster is
@@ -17,13 +17,13 @@ export interface Connections {
    */
   apiServers: ReadonlyMap<string, KubernetesClient>
   /** The same servers, for requests that any of them can process. */
-  anyServer: FirstResponse
+  anyServer: ApiServerPool
   endpoint: KubernetesClient
   /**
    * A new client for another address of the API, whose certificate must have this name. The caller
    * closes it.
    */
-  apiAt(entry: ApiEntry, serverName: string): KubernetesClient
+  apiAt(entry: ApiAddress, serverName: string): KubernetesClient
   etcd: readonly { machine: string; client: EtcdClient }[]
   /** A new client for another etcd member. The caller closes it. */
   etcdAt(url: string): EtcdClient
@@ -31,7 +31,7 @@ export interface Connections {
    * The API servers of the host cluster of a hosted control plane. Whoever opened that connection
    * closes it.
    */
-  host?: FirstResponse
+  host?: ApiServerPool
   close(): void
 }
 
@@ -65,7 +65,7 @@ const listEtcdTargets = (cluster: Cluster): { machine: string; host: string; por
 
 /** Uses the first address that accepts a connection. */
 const dialAny =
-  (dial: Dial, endpoints: readonly ApiEntry[]): Dial =>
+  (dial: Dial, endpoints: readonly ApiAddress[]): Dial =>
   async (_host, _port, options) => {
     const abortController = new AbortController()
     const signal = options.signal
@@ -98,7 +98,7 @@ const dialAny =
  * its host and port arguments.
  */
 export const dialEndpoint = (cluster: Cluster, dial: Dial): Dial => {
-  const endpoints = outsideEntries(cluster)
+  const endpoints = listExternalApiEndpoints(cluster)
   const [endpoint] = endpoints
   if (!endpoint || endpoints.length > 1) return dialAny(dial, endpoints)
 
@@ -166,7 +166,7 @@ export const openConnections = ({
 
   return {
     apiServers,
-    anyServer: new FirstResponse([...apiServers.values()], linkMs),
+    anyServer: new ApiServerPool([...apiServers.values()], linkMs),
     endpoint,
     apiAt: ({ address, port }, serverName) =>
       new KubernetesClient({ host: address, port, serverName, tls: adminTls, dial }),

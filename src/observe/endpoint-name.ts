@@ -1,13 +1,13 @@
-import { describeError } from '../base/reason.js'
-import { type Resolve, resolveHere } from '../base/resolve.js'
+import { describeError } from '../base/describe-error.js'
+import { type Resolve, resolveLocally } from '../base/resolve.js'
 import type { CallOptions } from '../client/http.js'
-import { type Cluster, entriesOf, sameEntry } from '../model/cluster.js'
+import { type Cluster, isSameApiEndpoint, listApiEndpoints } from '../model/cluster.js'
 import { apiEndpoints, userEndpointPort } from '../render/endpoint.js'
 import { observeEndpoint } from './api-facts.js'
 import type { Connections } from './connections.js'
 
 /** What the endpoint's DNS name resolves to on this computer. */
-export interface NameFacts {
+export interface EndpointNameFacts {
   /** A lab has no name server, and its kubeconfig has no name. */
   isLab?: true
   /** Why the name has no address. */
@@ -21,18 +21,18 @@ export interface NameFacts {
  * balancer, serves this cluster's API. Skips the cluster's own addresses, which have their own
  * checks.
  */
-export const observeName = async (
+export const observeEndpointName = async (
   cluster: Cluster,
   connections: Pick<Connections, 'apiAt'>,
   call: CallOptions & { deadlineMs: number },
-  resolve: Resolve = resolveHere,
-): Promise<NameFacts> => {
+  resolve: Resolve = resolveLocally,
+): Promise<EndpointNameFacts> => {
   const { name = '' } = cluster.endpoint
-  const clusterEndpoints = [...entriesOf(cluster), ...apiEndpoints(cluster)]
+  const clusterEndpoints = [...listApiEndpoints(cluster), ...apiEndpoints(cluster)]
 
-  const testAddress = async (address: string): Promise<NameFacts['addresses'][number]> => {
+  const testAddress = async (address: string): Promise<EndpointNameFacts['addresses'][number]> => {
     const endpoint = { address, port: userEndpointPort(cluster) }
-    if (clusterEndpoints.some((clusterEndpoint) => sameEntry(clusterEndpoint, endpoint))) {
+    if (clusterEndpoints.some((clusterEndpoint) => isSameApiEndpoint(clusterEndpoint, endpoint))) {
       return { address, fault: '' }
     }
 

@@ -1,4 +1,4 @@
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import type { EtcdClient, EtcdStatus } from '../client/etcd.js'
 import { areComparable, hashStores } from '../etcd/hashes.js'
 import { isTooLargeToHash } from '../etcd/whole-store.js'
@@ -92,7 +92,7 @@ export const observeEtcd = async (
  * Finds the voting members that are in etcd's member list but not among `knownMembers`, and returns
  * the IDs of those that respond.
  */
-export const respondingOthers = async (
+export const findReachableExtraMembers = async (
   knownMembers: readonly EtcdFacts[],
   openClient: (url: string) => EtcdClient,
   options: EtcdQueryOptions,

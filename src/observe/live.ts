@@ -1,4 +1,4 @@
-import type { NameFacts } from './endpoint-name.js'
+import type { EndpointNameFacts } from './endpoint-name.js'
 
 /**
  * Facts that checks need in addition to `Observed`: observations from inside the cluster. Absent =
@@ -36,8 +36,8 @@ export interface Live {
   /** Ids of the etcd members that respond, although the file does not name them. */
   otherMembers?: string[]
   /** Results of connecting to the API from each node. */
-  entries?: EntryResponse[]
-  endpointName?: NameFacts
+  entries?: ApiRouteFacts[]
+  endpointName?: EndpointNameFacts
   /** The web server with an address from the pool, requested from outside the cluster. */
   web?: WebResponse
 }
@@ -91,7 +91,7 @@ export interface BackupFacts {
 }
 
 /** Results of several connections from a node to the API, on the same path as its own clients. */
-export interface EntryResponse {
+export interface ApiRouteFacts {
   node: string
   /** 0 = the machine was not reachable. */
   tries: number

@@ -1,10 +1,10 @@
-import { processorName } from '../base/processor.js'
-import { describeError } from '../base/reason.js'
+import { toGoArch } from '../base/architecture.js'
+import { describeError } from '../base/describe-error.js'
 import { discardError } from '../base/trace.js'
 import type { Machine } from '../machine/machine.js'
-import { type Cluster, entryAddresses } from '../model/cluster.js'
+import { type Cluster, listApiEndpointAddresses } from '../model/cluster.js'
 import type { MachineFacts } from '../model/observed.js'
-import { type MachineQuestions, machineScript } from './machine-script.js'
+import { buildMachineScript, type MachineFactsQuery } from './machine-script.js'
 
 const createEmptyFacts = (machine: string, observedAtMs: number): MachineFacts => ({
   machine,
@@ -36,7 +36,7 @@ interface IpLink {
 }
 
 /** The addresses of one family by interface, from `ip -j addr`. */
-export const addressesOf = (
+export const parseIpAddresses = (
   json: string,
   family: 'inet' | 'inet6' = 'inet',
 ): Record<string, string[]> => {
@@ -60,14 +60,18 @@ export const addressesOf = (
 }
 
 /** Whether any interface of the machine has this address. */
-export const carries = (addresses: Record<string, string[]>, address: string): boolean =>
+export const hasInterfaceAddress = (
+  addresses: Record<string, string[]>,
+  address: string,
+): boolean =>
   Object.values(addresses).some((list) => list.some((cidr) => cidr.split('/')[0] === address))
 
 /** Whether the machine has a virtual IP of the cluster. */
-export const holdsEntry = (
+export const hasAnyVirtualIp = (
   cluster: Cluster,
   { addresses }: Pick<MachineFacts, 'addresses'>,
-): boolean => entryAddresses(cluster).some((address) => carries(addresses, address))
+): boolean =>
+  listApiEndpointAddresses(cluster).some((address) => hasInterfaceAddress(addresses, address))
 
 /**
  * The machine's clock was read between the request and the response, which bounds its skew. Returns
@@ -94,7 +98,7 @@ const recordFact = (facts: MachineFacts, tag: string, value: string): void => {
       facts[tag] = value
       break
     case 'processor':
-      facts.processor = processorName(value)
+      facts.processor = toGoArch(value)
       break
     case 'family':
       facts.family = 'rhel'
@@ -115,7 +119,7 @@ const recordFact = (facts: MachineFacts, tag: string, value: string): void => {
       facts.etcdDiskFreeBytes = Number(value) || 0
       break
     case 'ip':
-      facts.addresses = addressesOf(value)
+      facts.addresses = parseIpAddresses(value)
       break
     case 'written':
     case 'outdated':
@@ -194,12 +198,12 @@ export const parseMachineFacts = (
  */
 export const observeMachine = async (
   machine: Machine,
-  query: MachineQuestions,
+  query: MachineFactsQuery,
   options: { timeoutMs?: number; signal?: AbortSignal } = {},
 ): Promise<MachineFacts> => {
   const startedMs = Date.now()
   try {
-    const result = await machine.sh(machineScript(query), {
+    const result = await machine.sh(buildMachineScript(query), {
       timeoutMs: options.timeoutMs ?? 10_000,
       allowFailure: true,
       ...(options.signal ? { signal: options.signal } : {}),

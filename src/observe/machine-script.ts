@@ -2,7 +2,7 @@ import { guestScript } from '../machine/guest-script.js'
 import { managers } from '../virtual-ip/managers.js'
 
 /** The facts to collect on a machine. */
-export interface MachineQuestions {
+export interface MachineFactsQuery {
   /** Files whose sha256 is calculated. */
   files: readonly string[]
   /** Directories in which all files count as `files`. */
@@ -18,13 +18,13 @@ export interface MachineQuestions {
 }
 
 /** Shell text that prints all facts in one round trip, for `parseMachineFacts`. */
-export const machineScript = ({
+export const buildMachineScript = ({
   files,
   directories = [],
   exists = [],
   written = [],
   units,
-}: MachineQuestions): string =>
+}: MachineFactsQuery): string =>
   guestScript('observe/machine-facts.sh', {
     files: files.join('\n'),
     folders: directories.join('\n'),

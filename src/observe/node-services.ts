@@ -1,4 +1,4 @@
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import type { Machine } from '../machine/machine.js'
 import { shellQuote } from '../machine/process.js'
 import type { Cluster } from '../model/cluster.js'

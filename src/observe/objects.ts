@@ -36,7 +36,7 @@ const getNodeNotReadyReason = (readyCondition: Condition | undefined): string =>
 }
 
 /** Extracts the facts that checks need from a Node. Missing fields stay missing. */
-export const nodeFactsOf = (object: KubernetesObject): NodeFacts => {
+export const toNodeFacts = (object: KubernetesObject): NodeFacts => {
   const { metadata, spec = {}, status = {} } = object as NodeObject
   const readyCondition = status.conditions?.find((condition) => condition.type === 'Ready')
   const zone = metadata.labels?.['topology.kubernetes.io/zone']
@@ -99,7 +99,7 @@ const getPodNotReadyReason = (status: NonNullable<PodObject['status']>): string 
   return containerReason ?? status.reason ?? failedCondition?.reason ?? ''
 }
 
-export const podFactsOf = (object: KubernetesObject): PodFacts => {
+export const toPodFacts = (object: KubernetesObject): PodFacts => {
   const { metadata, spec = {}, status = {} } = object as PodObject
 
   // A pod that is being deleted may still appear to be ready, but it must not count.
@@ -139,7 +139,7 @@ interface LeaseObject extends KubernetesObject {
 }
 
 /** `nowMs` is this computer's clock. `renewTime` is from the clock of the holder. */
-export const leaseFactsOf = (object: KubernetesObject, nowMs: number): LeaseFacts => {
+export const toLeaseFacts = (object: KubernetesObject, nowMs: number): LeaseFacts => {
   const { metadata, spec = {} } = object as LeaseObject
   const renewedAtMs = Date.parse(spec.renewTime ?? '')
   return {

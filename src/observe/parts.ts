@@ -1,41 +1,46 @@
 import { X509Certificate } from 'node:crypto'
 import type { PeerCertificate } from 'node:tls'
-import { alternativeNames } from '../base/alternative-names.js'
-import { pemBlocks } from '../base/pem.js'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
+import { splitPemBlocks } from '../base/pem.js'
+import { parseSubjectAltNames } from '../base/subject-alt-names.js'
 import { fallBackTo } from '../base/trace.js'
 import type { CallOptions } from '../client/http.js'
 import type { KubernetesClient, KubernetesObject } from '../client/kubernetes.js'
-import { unreadyAddons } from '../features/addons/observe.js'
+import { describeUnreadyAddons } from '../features/addons/observe.js'
 import { metallbNamespace } from '../features/addons/render/metallb.js'
 import { endpointAddresses } from '../features/dual-stack/model.js'
 import type { Fleet } from '../machine/fleet.js'
 import { type Cluster, controlPlanes, etcdMachines, hasVirtualIp, nodes } from '../model/cluster.js'
 import { withLogins } from '../model/condition.js'
 import type { Observed } from '../model/observed.js'
-import { proxyIn } from '../model/proxy.js'
-import { proxyPlace } from '../render/endpoint.js'
+import { getProxyKind } from '../model/proxy.js'
+import { getProxyBinding } from '../render/endpoint.js'
 import { probeNamespace } from '../render/probe.js'
 import { getVipManager } from '../virtual-ip/managers.js'
 import { observeApiServers, observeEndpoint } from './api-facts.js'
-import { blockedWrites, deadExtensions, deletedObjects, missingPermissions } from './api-work.js'
+import {
+  findBlockedWrites,
+  findDeletedObjects,
+  findMissingPermissions,
+  findUnavailableApiServices,
+} from './api-health.js'
+import { testApiRoutes } from './api-routes.js'
 import { observeBackups } from './backup-facts.js'
 import { observeBalancer } from './balancer-facts.js'
-import { certificateFactsOf } from './certificate-files.js'
+import { observeCertificateFiles } from './certificate-files.js'
 import type { Connections } from './connections.js'
-import { observeName } from './endpoint-name.js'
-import { queryEntries } from './entries.js'
+import { observeEndpointName } from './endpoint-name.js'
 import { observeEtcdDisk } from './etcd-disk.js'
-import { observeEtcd, respondingOthers } from './etcd-facts.js'
+import { findReachableExtraMembers, observeEtcd } from './etcd-facts.js'
 import type { Live } from './live.js'
 import { observeMachine } from './machine-facts.js'
 import { queryNodeServices } from './node-services.js'
-import { leaseFactsOf, nodeFactsOf, podFactsOf } from './objects.js'
+import { toLeaseFacts, toNodeFacts, toPodFacts } from './objects.js'
 import { featureParts } from './of-features.js'
-import { isProbe, probedMachines, queryProbes } from './probes.js'
-import { isTimeout, networkPolicyIn, testPodRefusal } from './restrictions.js'
+import { isProbePod, listProbedMachines, queryProbes } from './probes.js'
+import { findNetworkPolicy, findTestPodRejection, isTimeoutMessage } from './restrictions.js'
 import { observeStartup } from './startup.js'
-import { queryWeb } from './web.js'
+import { queryTestWebServer } from './web.js'
 
 /**
  * A group of facts that is collected as a unit. Each check lists the parts that it needs, so that
@@ -84,11 +89,11 @@ export interface PartContext {
 }
 
 /** The facts that collecting one part yields. */
-export type Sight = Partial<Omit<Observed, 'v' | 'cluster' | 'at'>> & Live
+export type PartObservation = Partial<Omit<Observed, 'v' | 'cluster' | 'at'>> & Live
 
 /** A part that a feature defines. */
 export interface FeaturePart {
-  collect(ctx: PartContext): Promise<Sight>
+  collect(ctx: PartContext): Promise<PartObservation>
   /** Interval while a change waits for checks, in base intervals (check/wait.ts). */
   spacing: number
   /** Interval of the watcher (operate/watch/facts.ts). */
@@ -96,7 +101,7 @@ export interface FeaturePart {
 }
 
 /** Picks one field of every feature part, for the tables that have a row for each part. */
-export const ofFeatureParts = <Field extends keyof FeaturePart>(
+export const pickFromFeatureParts = <Field extends keyof FeaturePart>(
   field: Field,
 ): Record<keyof typeof featureParts, FeaturePart[Field]> =>
   Object.fromEntries(
@@ -117,7 +122,7 @@ const listUnits = (cluster: Cluster): string[] => [
   'containerd.service',
   'kubelet.service',
   'etcd.service',
-  `${proxyIn(cluster)}.service`,
+  `${getProxyKind(cluster)}.service`,
   ...(getVipManager(cluster)?.units ?? []),
 ]
 
@@ -162,7 +167,7 @@ const queryExplanation = async (
   ctx: PartContext,
   field: 'probeRefusal' | 'testPolicy' | 'dnsPolicy',
   request: (client: KubernetesClient, call: CallOptions) => Promise<string | undefined>,
-): Promise<Sight> => {
+): Promise<PartObservation> => {
   const response = await queryAny(ctx, request).catch(fallBackTo(undefined))
   return response ? { [field]: response } : {}
 }
@@ -172,14 +177,14 @@ const findBlockingPolicy = async (
   ctx: PartContext,
   field: 'testPolicy' | 'dnsPolicy',
   failures: readonly string[],
-): Promise<Sight> => {
-  if (!failures.some(isTimeout)) return {}
+): Promise<PartObservation> => {
+  if (!failures.some(isTimeoutMessage)) return {}
 
   const namespace = field === 'testPolicy' ? probeNamespace : 'kube-system'
-  return queryExplanation(ctx, field, (client, call) => networkPolicyIn(client, namespace, call))
+  return queryExplanation(ctx, field, (client, call) => findNetworkPolicy(client, namespace, call))
 }
 
-const collectMachines = async (ctx: PartContext): Promise<Sight> => {
+const collectMachines = async (ctx: PartContext): Promise<PartObservation> => {
   const query = { files: ctx.files ?? [], units: listUnits(ctx.cluster) }
   const requests = withLogins(ctx.cluster).machines.map(({ name }) =>
     observeMachine(ctx.fleet.machine(name), query, toRunOptions(ctx)),
@@ -188,15 +193,21 @@ const collectMachines = async (ctx: PartContext): Promise<Sight> => {
   return { machines: await Promise.all(requests) }
 }
 
-const collectEtcd = async (ctx: PartContext, { hash }: { hash: boolean }): Promise<Sight> => {
+const collectEtcd = async (
+  ctx: PartContext,
+  { hash }: { hash: boolean },
+): Promise<PartObservation> => {
   const etcd = await observeEtcd(ctx.connections.etcd, { ...toCallOptions(ctx), hash })
   if (ctx.cluster.etcd.external) return { etcd }
 
   const openClient = (url: string) => ctx.connections.etcdAt(url)
-  return { etcd, otherMembers: await respondingOthers(etcd, openClient, toCallOptions(ctx)) }
+  return {
+    etcd,
+    otherMembers: await findReachableExtraMembers(etcd, openClient, toCallOptions(ctx)),
+  }
 }
 
-const collectEtcdDisks = async (ctx: PartContext): Promise<Sight> => {
+const collectEtcdDisks = async (ctx: PartContext): Promise<PartObservation> => {
   const requests = etcdMachines(withLogins(ctx.cluster)).map(({ name }) =>
     observeEtcdDisk(ctx.fleet.machine(name), toCallOptions(ctx)),
   )
@@ -204,21 +215,23 @@ const collectEtcdDisks = async (ctx: PartContext): Promise<Sight> => {
   return { etcdDisks: (await Promise.all(requests)).flat() }
 }
 
-const collectApiServers = async (ctx: PartContext): Promise<Sight> => {
+const collectApiServers = async (ctx: PartContext): Promise<PartObservation> => {
   const options = { ...toCallOptions(ctx), version: true }
   return { apiServers: await observeApiServers(ctx.connections.apiServers, options) }
 }
 
-const collectEndpointName = async (ctx: PartContext): Promise<Sight> => {
+const collectEndpointName = async (ctx: PartContext): Promise<PartObservation> => {
   if (ctx.fleet.isLab) return { endpointName: { isLab: true, addresses: [] } }
-  return { endpointName: await observeName(ctx.cluster, ctx.connections, toCallOptions(ctx)) }
+  return {
+    endpointName: await observeEndpointName(ctx.cluster, ctx.connections, toCallOptions(ctx)),
+  }
 }
 
-const collectBalancers = async (ctx: PartContext): Promise<Sight> => {
+const collectBalancers = async (ctx: PartContext): Promise<PartObservation> => {
   const { cluster, fleet } = ctx
   const virtualIps = hasVirtualIp(cluster) ? endpointAddresses(cluster) : []
   const proxyMachines = withLogins(cluster).machines.filter(
-    (machine) => proxyPlace(cluster, machine) !== undefined,
+    (machine) => getProxyBinding(cluster, machine) !== undefined,
   )
   const observations = await Promise.all(
     proxyMachines.map(({ name }) =>
@@ -239,33 +252,33 @@ const collectBalancers = async (ctx: PartContext): Promise<Sight> => {
   }
 }
 
-const collectLeases = (ctx: PartContext): Promise<Sight> =>
+const collectLeases = (ctx: PartContext): Promise<PartObservation> =>
   queryList(ctx, '/apis/coordination.k8s.io/v1/namespaces/kube-system/leases', (items) => {
     const nowMs = Date.now()
-    return { leases: items.map((item) => leaseFactsOf(item, nowMs)) }
+    return { leases: items.map((item) => toLeaseFacts(item, nowMs)) }
   })
 
-const collectPods = async (ctx: PartContext): Promise<Sight> => {
+const collectPods = async (ctx: PartContext): Promise<PartObservation> => {
   const namespaces = ['kube-system', probeNamespace]
   if (ctx.cluster.loadBalancer) namespaces.push(metallbNamespace)
 
   const requests = namespaces.map((namespace) =>
-    queryList(ctx, `/api/v1/namespaces/${namespace}/pods`, (items) => items.map(podFactsOf)),
+    queryList(ctx, `/api/v1/namespaces/${namespace}/pods`, (items) => items.map(toPodFacts)),
   )
   const pods = (await Promise.all(requests)).flat()
   if (ctx.cluster.observed) return { pods }
 
-  const readyProbes = pods.filter((pod) => isProbe(pod) && pod.ready)
+  const readyProbes = pods.filter((pod) => isProbePod(pod) && pod.ready)
   const probedNodes = new Set(readyProbes.map(({ node }) => node))
-  if (probedMachines(ctx.cluster).every(({ name }) => probedNodes.has(name))) return { pods }
+  if (listProbedMachines(ctx.cluster).every(({ name }) => probedNodes.has(name))) return { pods }
 
   const explanation = await queryExplanation(ctx, 'probeRefusal', (client, call) =>
-    testPodRefusal(client, ctx.cluster, call),
+    findTestPodRejection(client, ctx.cluster, call),
   )
   return { pods, ...explanation }
 }
 
-const collectStartup = async (ctx: PartContext): Promise<Sight> => {
+const collectStartup = async (ctx: PartContext): Promise<PartObservation> => {
   const requests = ctx.cluster.machines.map((machine) =>
     observeStartup(ctx.fleet.machine(machine.name), ctx.cluster, machine, toCallOptions(ctx)),
   )
@@ -273,7 +286,7 @@ const collectStartup = async (ctx: PartContext): Promise<Sight> => {
   return { startup: await Promise.all(requests) }
 }
 
-const collectBlockedWrites = async (ctx: PartContext): Promise<Sight> => {
+const collectBlockedWrites = async (ctx: PartContext): Promise<PartObservation> => {
   // The dry runs have a long deadline, so they are sent only to a server that is ready.
   const client = await ctx.connections.anyServer.ready(0, {
     askMs: ctx.deadlineMs,
@@ -281,10 +294,10 @@ const collectBlockedWrites = async (ctx: PartContext): Promise<Sight> => {
   })
   if (!client) throw new Error('no API server is ready')
 
-  return { blockedWrites: await blockedWrites(client, ctx.cluster, toCallOptions(ctx)) }
+  return { blockedWrites: await findBlockedWrites(client, ctx.cluster, toCallOptions(ctx)) }
 }
 
-const collectDnsScale = async (ctx: PartContext): Promise<Sight> => {
+const collectDnsScale = async (ctx: PartContext): Promise<PartObservation> => {
   const path = '/apis/apps/v1/namespaces/kube-system/deployments/coredns/scale'
   const scale = await queryAny(ctx, (client, call) =>
     client.find<{ spec?: { replicas?: number } }>(path, call),
@@ -293,7 +306,7 @@ const collectDnsScale = async (ctx: PartContext): Promise<Sight> => {
   return scale ? { dnsScale: scale.spec?.replicas ?? 0 } : {}
 }
 
-const collectNodeServices = async (ctx: PartContext): Promise<Sight> => {
+const collectNodeServices = async (ctx: PartContext): Promise<PartObservation> => {
   const requests = nodes(withLogins(ctx.cluster)).map(({ name }) =>
     queryNodeServices(ctx.fleet.machine(name), ctx.cluster, toCallOptions(ctx)),
   )
@@ -309,13 +322,13 @@ const listSliceAddresses = (slices: KubernetesObject[]): string[] =>
     .flatMap((slice) => (slice.endpoints ?? []) as { addresses?: string[] }[])
     .flatMap((endpoint) => endpoint.addresses ?? [])
 
-const collectApiAddresses = async (ctx: PartContext): Promise<Sight> => {
+const collectApiAddresses = async (ctx: PartContext): Promise<PartObservation> => {
   const path = '/apis/discovery.k8s.io/v1/namespaces/default/endpointslices'
   const labelSelector = 'kubernetes.io/service-name=kubernetes'
   return { apiAddresses: await queryList(ctx, path, listSliceAddresses, labelSelector) }
 }
 
-const collectBudgets = (ctx: PartContext): Promise<Sight> =>
+const collectBudgets = (ctx: PartContext): Promise<PartObservation> =>
   queryList(ctx, '/apis/policy/v1/namespaces/kube-system/poddisruptionbudgets', (items) => ({
     budgets: items.map((item) => {
       const spec = item.spec as { selector?: { matchLabels?: Record<string, string> } } | undefined
@@ -323,8 +336,8 @@ const collectBudgets = (ctx: PartContext): Promise<Sight> =>
     }),
   }))
 
-const collectCertificates = async (ctx: PartContext): Promise<Sight> => {
-  const caExpiries = pemBlocks(ctx.caCertificates).map(
+const collectCertificates = async (ctx: PartContext): Promise<PartObservation> => {
+  const caExpiries = splitPemBlocks(ctx.caCertificates).map(
     (block) => new X509Certificate(block).validTo,
   )
   const certificates = await fetchServerCertificates(ctx)
@@ -334,20 +347,20 @@ const collectCertificates = async (ctx: PartContext): Promise<Sight> => {
       machine,
       notAfterMs: Date.parse(peer.valid_to),
       expiresWithCA: caExpiries.includes(peer.valid_to),
-      names: alternativeNames(peer.subjectaltname),
+      names: parseSubjectAltNames(peer.subjectaltname),
     })),
   }
 }
 
-const collectCertificateFiles = async (ctx: PartContext): Promise<Sight> => {
+const collectCertificateFiles = async (ctx: PartContext): Promise<PartObservation> => {
   const requests = nodes(withLogins(ctx.cluster)).map(({ name }) =>
-    certificateFactsOf(ctx.fleet.machine(name), toCallOptions(ctx)).catch(fallBackTo([])),
+    observeCertificateFiles(ctx.fleet.machine(name), toCallOptions(ctx)).catch(fallBackTo([])),
   )
 
   return { certificateFiles: (await Promise.all(requests)).flat() }
 }
 
-const collectBackups = async (ctx: PartContext): Promise<Sight> => {
+const collectBackups = async (ctx: PartContext): Promise<PartObservation> => {
   const requests = controlPlanes(ctx.cluster).map(({ name }) =>
     observeBackups(ctx.fleet.machine(name), toCallOptions(ctx)),
   )
@@ -355,7 +368,7 @@ const collectBackups = async (ctx: PartContext): Promise<Sight> => {
   return { backups: await Promise.all(requests) }
 }
 
-const collectProbes = async (ctx: PartContext): Promise<Sight> => {
+const collectProbes = async (ctx: PartContext): Promise<PartObservation> => {
   // Fails over late: connections inside the cluster take time, and a second API server would only
   // test the same pods again.
   const probes = await ctx.connections.anyServer.request(
@@ -369,13 +382,13 @@ const collectProbes = async (ctx: PartContext): Promise<Sight> => {
   return { probes, ...explanation }
 }
 
-const collectApiRoutes = async (ctx: PartContext): Promise<Sight> => {
+const collectApiRoutes = async (ctx: PartContext): Promise<PartObservation> => {
   const certificates = await fetchServerCertificates(ctx)
   const machinesBySerial = new Map(
     certificates.map(({ machine, peer }) => [peer.serialNumber, machine]),
   )
 
-  const routes = await queryEntries(
+  const routes = await testApiRoutes(
     ctx.cluster,
     (name) => ctx.fleet.machine(name),
     (serial) => machinesBySerial.get(serial),
@@ -384,10 +397,10 @@ const collectApiRoutes = async (ctx: PartContext): Promise<Sight> => {
   return { entries: routes }
 }
 
-const collectWeb = async (ctx: PartContext): Promise<Sight> => {
+const collectWeb = async (ctx: PartContext): Promise<PartObservation> => {
   const dial: Fleet['dial'] = (host, port, options) => ctx.fleet.dial(host, port, options)
   const web = await ctx.connections.anyServer.request(
-    (client, signal) => queryWeb(client, dial, { deadlineMs: ctx.deadlineMs, signal }),
+    (client, signal) => queryTestWebServer(client, dial, { deadlineMs: ctx.deadlineMs, signal }),
     ctx.signal,
     ctx.deadlineMs,
   )
@@ -397,8 +410,10 @@ const collectWeb = async (ctx: PartContext): Promise<Sight> => {
 }
 
 /** The function that collects each part. It throws only if it could collect nothing at all. */
-export const parts: Readonly<Record<Part, (ctx: PartContext) => Promise<Sight>>> = {
-  ...ofFeatureParts('collect'),
+export const partCollectors: Readonly<
+  Record<Part, (ctx: PartContext) => Promise<PartObservation>>
+> = {
+  ...pickFromFeatureParts('collect'),
   machines: collectMachines,
   etcd: (ctx) => collectEtcd(ctx, { hash: false }),
   'etcd-hash': (ctx) => collectEtcd(ctx, { hash: true }),
@@ -410,18 +425,20 @@ export const parts: Readonly<Record<Part, (ctx: PartContext) => Promise<Sight>>>
   'endpoint-name': collectEndpointName,
   balancers: collectBalancers,
   leases: collectLeases,
-  nodes: (ctx) => queryList(ctx, '/api/v1/nodes', (items) => ({ nodes: items.map(nodeFactsOf) })),
+  nodes: (ctx) => queryList(ctx, '/api/v1/nodes', (items) => ({ nodes: items.map(toNodeFacts) })),
   pods: collectPods,
   startup: collectStartup,
   writes: collectBlockedWrites,
-  extensions: async (ctx) => ({ deadExtensions: await queryAny(ctx, deadExtensions) }),
+  extensions: async (ctx) => ({ deadExtensions: await queryAny(ctx, findUnavailableApiServices) }),
   addons: async (ctx) => ({
-    unreadyAddons: await queryAny(ctx, (client, call) => unreadyAddons(client, ctx.cluster, call)),
+    unreadyAddons: await queryAny(ctx, (client, call) =>
+      describeUnreadyAddons(client, ctx.cluster, call),
+    ),
   }),
-  permissions: async (ctx) => ({ missingPermissions: await queryAny(ctx, missingPermissions) }),
+  permissions: async (ctx) => ({ missingPermissions: await queryAny(ctx, findMissingPermissions) }),
   objects: async (ctx) => ({
     deletedObjects: await queryAny(ctx, (client, call) =>
-      deletedObjects(client, ctx.cluster, call),
+      findDeletedObjects(client, ctx.cluster, call),
     ),
   }),
   'dns-scale': collectDnsScale,
@@ -452,7 +469,7 @@ const getPartTimeoutMs = (part: Part, { machines }: Cluster): number => {
  * Observes one part. If it could not be observed, the reason is in `unseen`. Throws only the reason
  * of the caller's signal.
  */
-export const lookAt = async (part: Part, ctx: PartContext): Promise<Sight> => {
+export const observePart = async (part: Part, ctx: PartContext): Promise<PartObservation> => {
   // Every request has its own deadline. This one limits the whole part if a deadline is missing.
   let timer: NodeJS.Timeout | undefined
   const timeout = new Promise<never>((_, reject) => {
@@ -461,7 +478,7 @@ export const lookAt = async (part: Part, ctx: PartContext): Promise<Sight> => {
   })
 
   try {
-    return await Promise.race([parts[part](ctx), timeout])
+    return await Promise.race([partCollectors[part](ctx), timeout])
   } catch (error) {
     if (ctx.signal?.aborted) throw ctx.signal.reason
     return { unseen: { [part]: describeError(error) } }

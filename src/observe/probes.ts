@@ -1,5 +1,5 @@
-import { mapFewAtOnce } from '../base/few-at-once.js'
-import { describeError } from '../base/reason.js'
+import { mapWithConcurrency } from '../base/concurrency.js'
+import { describeError } from '../base/describe-error.js'
 import type { CallOptions } from '../client/http.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import { isDualStack } from '../features/dual-stack/model.js'
@@ -8,14 +8,14 @@ import { hasCoredns } from '../model/node.js'
 import type { PodFacts } from '../model/observed.js'
 import { probeName, probeNamespace, probePort } from '../render/probe.js'
 import type { ProbeResponse } from './live.js'
-import { podFactsOf } from './objects.js'
+import { toPodFacts } from './objects.js'
 
 /** Pods of the probe DaemonSet, identified by the label from render/. */
-export const isProbe = (pod: PodFacts): boolean =>
+export const isProbePod = (pod: PodFacts): boolean =>
   pod.namespace === probeNamespace && pod.labels['app.kubernetes.io/name'] === probeName
 
 /** Nodes that run ordinary pods: the workers, or every node if there are no workers. */
-export const probedMachines = (cluster: Cluster): MachineSpec[] =>
+export const listProbedMachines = (cluster: Cluster): MachineSpec[] =>
   workers(cluster).length > 0 ? workers(cluster) : nodes(cluster)
 
 interface ConnectionTest {
@@ -150,7 +150,7 @@ export const queryProbes = async (
   onlyPod?: PodFacts,
 ): Promise<ProbeResponse[]> => {
   const list = await client.list(`/api/v1/namespaces/${probeNamespace}/pods`, options)
-  const probePods = list.items.map(podFactsOf).filter(isProbe)
+  const probePods = list.items.map(toPodFacts).filter(isProbePod)
   const pods = (onlyPod ? [onlyPod] : probePods).filter(
     (pod) => pod.ready && pod.ip && cluster.machines.some(({ name }) => name === pod.node),
   )
@@ -167,7 +167,7 @@ export const queryProbes = async (
       .map((test) => ({ pod, dial: test }))
   })
 
-  return await mapFewAtOnce(tests, maxConcurrentTests, ({ pod, dial: test }) =>
+  return await mapWithConcurrency(tests, maxConcurrentTests, ({ pod, dial: test }) =>
     runConnectionTest(client, pod, test, options),
   )
 }

@@ -1,6 +1,6 @@
 import type { CallOptions } from '../client/http.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
-import { type ApiError, apiErrorOf } from '../client/kubernetes-error.js'
+import { type ApiError, parseApiError } from '../client/kubernetes-error.js'
 import type { Cluster } from '../model/cluster.js'
 import { probeName, probeNamespace, probePodSpec } from '../render/probe.js'
 
@@ -8,7 +8,7 @@ import { probeName, probeNamespace, probePodSpec } from '../render/probe.js'
  * Sends a new object through admission without storing it. Returns the refusal, if any. Throws
  * TransportError.
  */
-export const refusalOf = async (
+export const dryRunCreate = async (
   client: KubernetesClient,
   path: string,
   body: object,
@@ -22,7 +22,12 @@ export const refusalOf = async (
 
   return response.status < 300
     ? undefined
-    : apiErrorOf(response.status, response.body.toString('utf8'), client.endpoint, `POST ${path}`)
+    : parseApiError(
+        response.status,
+        response.body.toString('utf8'),
+        client.endpoint,
+        `POST ${path}`,
+      )
 }
 
 /**
@@ -32,10 +37,10 @@ export const refusalOf = async (
 const policyRejection =
   /(exceeded|failed) quota|(minimum|maximum) \S+ usage|limit to request ratio|violates PodSecurity|denied (the )?request/
 
-export const isByPolicy = ({ text }: ApiError): boolean => policyRejection.test(text)
+export const isPolicyRejection = ({ text }: ApiError): boolean => policyRejection.test(text)
 
 /** Why an admission policy rejects quorate's test pods. Undefined if none does. */
-export const testPodRefusal = async (
+export const findTestPodRejection = async (
   client: KubernetesClient,
   cluster: Cluster,
   call: CallOptions,
@@ -47,18 +52,18 @@ export const testPodRefusal = async (
     spec: probePodSpec(cluster),
   }
 
-  const refusal = await refusalOf(client, `/api/v1/namespaces/${probeNamespace}/pods`, pod, call)
-  if (!refusal || !isByPolicy(refusal)) return undefined
+  const refusal = await dryRunCreate(client, `/api/v1/namespaces/${probeNamespace}/pods`, pod, call)
+  if (!refusal || !isPolicyRejection(refusal)) return undefined
 
   return refusal.text.replace(/^pods "\S+" is forbidden: /, '')
 }
 
 /** A NetworkPolicy drops packets, so a connection that it blocks fails with a timeout. */
-export const isTimeout = (detail: string): boolean =>
+export const isTimeoutMessage = (detail: string): boolean =>
   /timeout|timed out|no answer within/.test(detail)
 
 /** The first NetworkPolicy of a namespace, as namespace/name. */
-export const networkPolicyIn = async (
+export const findNetworkPolicy = async (
   client: KubernetesClient,
   namespace: string,
   call: CallOptions,

@@ -19,7 +19,7 @@ export interface SetAside {
  * Everything that is set aside on a machine, the oldest first. Changes nothing. `root` is for
  * tests.
  */
-export const setAsideOn = async (
+export const listSetAsideFiles = async (
   machine: Pick<Machine, 'name' | 'sh'>,
   root = '',
 ): Promise<SetAside[]> => {

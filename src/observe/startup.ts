@@ -1,14 +1,14 @@
 import { parse } from 'yaml'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { discardError } from '../base/trace.js'
 import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
 import { type Cluster, hasEtcdPod, type MachineSpec } from '../model/cluster.js'
 import { caPath, kubeletKubeconfig, pkiDir } from '../model/managed-file.js'
 import { hasKubeProxy } from '../model/node.js'
-import { proxyIn } from '../model/proxy.js'
+import { getProxyKind } from '../model/proxy.js'
 import { pauseImage } from '../render/containerd.js'
-import { proxyPlace } from '../render/endpoint.js'
+import { getProxyBinding } from '../render/endpoint.js'
 import { etcdConfigPath } from '../render/etcd.js'
 import { networkUnit } from '../render/routes.js'
 import { sysctlPath } from '../render/sysctl.js'
@@ -65,7 +65,7 @@ const controlPlaneFiles = [
 
 const buildScript = (cluster: Cluster, machine: MachineSpec): string => {
   const hasEtcdUnit = machine.roles.includes('etcd') && !hasEtcdPod(machine)
-  const proxy = proxyPlace(cluster, machine) ? [proxyIn(cluster)] : []
+  const proxy = getProxyBinding(cluster, machine) ? [getProxyKind(cluster)] : []
   const manager = proxy.length > 0 ? getVipManager(cluster) : undefined
 
   const enabledServices = [

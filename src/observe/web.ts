@@ -1,4 +1,4 @@
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { fallBackTo } from '../base/trace.js'
 import type { CallOptions } from '../client/http.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
@@ -76,7 +76,7 @@ const findAnnouncingNode = (items: readonly unknown[]): string | undefined =>
  * Requests the web server of the address pool from outside the cluster. Throws if its Service
  * cannot be read.
  */
-export const queryWeb = async (
+export const queryTestWebServer = async (
   client: KubernetesClient,
   dial: Dial,
   options: CallOptions,

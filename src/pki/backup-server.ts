@@ -1,8 +1,8 @@
 import { readFile } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
-import { sectionIn } from '../base/ini.js'
+import { parseIniSection } from '../base/ini.js'
 import { discardError } from '../base/trace.js'
-import { serverIn } from '../client/s3-access.js'
+import { getS3Server } from '../client/s3-access.js'
 import type { Cluster } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'
 import { backupServerPath } from '../render/backup.js'
@@ -28,7 +28,7 @@ export const backupServerFiles = async ({ backup }: Cluster): Promise<ManagedFil
   if (credentialsFile === undefined) return [toConfigFile('')]
 
   try {
-    const profile = sectionIn(await readFile(credentialsFile, 'utf8'), 'default')
+    const profile = parseIniSection(await readFile(credentialsFile, 'utf8'), 'default')
     const {
       aws_access_key_id: id,
       aws_secret_access_key: secret,
@@ -39,7 +39,7 @@ export const backupServerFiles = async ({ backup }: Cluster): Promise<ManagedFil
 
     if (!id || !secret) return []
 
-    const { endpoint, region } = serverIn(profile)
+    const { endpoint, region } = getS3Server(profile)
     const ca = bundle
       ? await readFile(resolve(dirname(credentialsFile), bundle), 'utf8')
       : undefined

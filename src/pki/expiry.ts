@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto'
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fallBackTo } from '../base/trace.js'
-import { type CertificateAuthorities, caNames } from './authorities.js'
+import { type CertificateAuthorities, caNames } from './cas.js'
 import { leavesDirectory, splitPair } from './leaves.js'
 
 export interface Expiry {

@@ -1,4 +1,4 @@
-import { pemBlocks } from '../base/pem.js'
+import { splitPemBlocks } from '../base/pem.js'
 import { type Cluster, hasEtcdPod, type MachineSpec } from '../model/cluster.js'
 import {
   kubeletKubeconfig,
@@ -6,18 +6,18 @@ import {
   pkiDir,
   signingCaPath,
 } from '../model/managed-file.js'
-import { proxyIn } from '../model/proxy.js'
-import { apiServerUrl, kubeletServerUrl, proxyPlace } from '../render/endpoint.js'
+import { getProxyKind } from '../model/proxy.js'
+import { apiServerUrl, getProxyBinding, kubeletServerUrl } from '../render/endpoint.js'
 import { identityFile } from '../render/identity.js'
 import { renderFilesPatch } from '../render/kubeadm.js'
+import { backupServerFiles } from './backup-server.js'
 import {
   type CaName,
   type CertificateAuthorities,
   crossSignedName,
-  signingFiles,
-  trustedBy,
-} from './authorities.js'
-import { backupServerFiles } from './backup-server.js'
+  getSigningFiles,
+  getTrustBundle,
+} from './cas.js'
 import { renderKubeconfig } from './kubeconfig.js'
 import type { Leaves } from './leaves.js'
 import type { TlsMaterial } from './pki.js'
@@ -59,8 +59,8 @@ const staticPodPatches = (
   { certificates, serviceAccount }: CertificateAuthorities,
   etcdCa: string,
 ): ManagedFile[] => {
-  const ca = trustedBy(certificates.ca)
-  const [signingKey] = pemBlocks(serviceAccount.pub)
+  const ca = getTrustBundle(certificates.ca)
+  const [signingKey] = splitPemBlocks(serviceAccount.pub)
   return [
     ...(hasEtcdPod(machine) ? [renderFilesPatch('etcd', [etcdCa])] : []),
     // The API server notices a new kubelet client certificate only after some minutes, when the
@@ -74,7 +74,7 @@ const staticPodPatches = (
  * Every certificate, key and kubeconfig for the roles of one machine, with kubeadm's paths and
  * contents.
  */
-export const filesFor = async (
+export const renderPkiFiles = async (
   cluster: Cluster,
   machine: MachineSpec,
   cas: CertificateAuthorities,
@@ -85,13 +85,13 @@ export const filesFor = async (
   const isNode = isControlPlane || hasRole('worker')
   const isEtcdMember = hasRole('etcd') && !cluster.etcd.external
   const { certificates, crossSigned, serviceAccount } = cas
-  const ca = trustedBy(certificates.ca)
+  const ca = getTrustBundle(certificates.ca)
   const userEtcd =
     isControlPlane && cluster.etcd.external ? await userEtcdTls(cluster.etcd.external) : undefined
 
   const caFiles = (name: CaName, withKey: boolean): ManagedFile[] => {
-    if (!withKey) return [publicFile(`${pkiDir}/${name}.crt`, trustedBy(certificates[name]))]
-    const { cert, key } = signingFiles(certificates[name])
+    if (!withKey) return [publicFile(`${pkiDir}/${name}.crt`, getTrustBundle(certificates[name]))]
+    const { cert, key } = getSigningFiles(certificates[name])
     return [publicFile(`${pkiDir}/${name}.crt`, cert), secretFile(`${pkiDir}/${name}.key`, key)]
   }
 
@@ -171,7 +171,7 @@ export const filesFor = async (
     isControlPlane ? caFiles('front-proxy-ca', true) : [],
     isControlPlane ? signingKeyFiles() : [],
     isControlPlane
-      ? staticPodPatches(machine, cas, userEtcd?.ca ?? trustedBy(certificates['etcd/ca']))
+      ? staticPodPatches(machine, cas, userEtcd?.ca ?? getTrustBundle(certificates['etcd/ca']))
       : [],
     isControlPlane
       ? leafFiles({ ...controlPlaneSubjects(cluster), ...leaseHolderSubjects(machine) })
@@ -183,7 +183,7 @@ export const filesFor = async (
     usesManagedEtcd ? leafFiles({ 'apiserver-etcd-client': etcdClientSubject(cluster) }) : [],
     userEtcd ? userEtcdFiles(userEtcd) : [],
     isControlPlane ? backupServerFiles(cluster) : [],
-    proxyPlace(cluster, machine) && proxyIn(cluster) === 'haproxy'
+    getProxyBinding(cluster, machine) && getProxyKind(cluster) === 'haproxy'
       ? [{ ...publicFile(haproxyCaPath, ca), unit: 'haproxy.service', action: 'reload' as const }]
       : [],
   ])

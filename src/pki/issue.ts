@@ -18,7 +18,7 @@ import type {
   SubjectPublicKeyInfo,
 } from '@peculiar/asn1-x509'
 import { lifetimes } from '../config/lifetimes.js'
-import { signatureOf } from './signature.js'
+import { getSignatureAlgorithm } from './signature.js'
 import type { Subject } from './subjects.js'
 import { splitNames } from './subjects.js'
 
@@ -118,7 +118,7 @@ const signCertificate = (
   { notBefore, notAfter, publicKey, extensions, ...names }: CertificateContent,
   key: KeyObject,
 ): string => {
-  const { hash, ...identifier } = signatureOf(key) ?? {}
+  const { hash, ...identifier } = getSignatureAlgorithm(key) ?? {}
   if (hash === undefined) {
     throw new Error(
       `a key of the type ${key.asymmetricKeyType} cannot sign certificates for Kubernetes`,
@@ -154,7 +154,9 @@ const signCertificate = (
  * Generates the PEM key pair that signs service account tokens. An RSA key is succeeded by another
  * RSA key, because services outside the cluster may accept only RSA signatures.
  */
-export const makeSigningKey = async (previous?: string): Promise<{ key: string; pub: string }> => {
+export const generateSigningKey = async (
+  previous?: string,
+): Promise<{ key: string; pub: string }> => {
   const modulusLength = previous && createPublicKey(previous).asymmetricKeyDetails?.modulusLength
   const rsaKey =
     modulusLength && (await promisify(generateKeyPair)('rsa', { modulusLength })).privateKey
@@ -203,7 +205,7 @@ const buildCaExtensions = (
 ]
 
 /** Creates a self-signed CA. */
-export const makeCa = async (commonName: string, nowMs: number): Promise<KeyPair> => {
+export const generateCa = async (commonName: string, nowMs: number): Promise<KeyPair> => {
   const [asn1, keys] = await Promise.all([loadAsn1(), generateEcKeyPair()])
   const publicKey = asn1.AsnConvert.parse(keys.publicKey, asn1.SubjectPublicKeyInfo)
   const name = buildSubjectName(asn1, commonName)
@@ -252,7 +254,7 @@ const parseCertificate = (asn1: Asn1, certificate: string) => {
  * The constraints on a CA: whether it may sign only certain names, and whether it is forbidden to
  * sign subordinate CAs.
  */
-export const limitsOf = async (
+export const getCaConstraints = async (
   certificate: string,
 ): Promise<{ names: boolean; authorities: boolean }> => {
   const asn1 = await loadAsn1()
@@ -275,7 +277,7 @@ export const limitsOf = async (
  * to which issued certificates refer. `uri` is added to the alternative names. An intermediate CA
  * becomes self-signed.
  */
-export const issueAgain = async (
+export const reissueCa = async (
   ca: KeyPair,
   commonName: string,
   uri: string,

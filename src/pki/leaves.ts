@@ -1,11 +1,11 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { alternativeNames } from '../base/alternative-names.js'
-import { pemBlocks } from '../base/pem.js'
+import { splitPemBlocks } from '../base/pem.js'
+import { parseSubjectAltNames } from '../base/subject-alt-names.js'
 import { discardError, fallBackTo } from '../base/trace.js'
 import { lifetimes } from '../config/lifetimes.js'
-import type { CertificateAuthorities } from './authorities.js'
+import type { CertificateAuthorities } from './cas.js'
 import { backdateMs, issueLeaf, type KeyPair } from './issue.js'
 import { createFile, replaceFile } from './store.js'
 import { type Subject, splitNames } from './subjects.js'
@@ -45,7 +45,7 @@ const isCurrent = (
     const issuer = parseIssuer(ca)
     const issuedMs = Date.parse(certificate.validFrom)
     const desired = splitNames(subject.names)
-    const actual = splitNames(alternativeNames(certificate.subjectAltName))
+    const actual = splitNames(parseSubjectAltNames(certificate.subjectAltName))
     const distinguishedName = [
       ...(subject.organization ? [`O=${subject.organization}`] : []),
       `CN=${subject.commonName}`,
@@ -92,8 +92,8 @@ export const renewLeaves = (dir: string, nowMs: number): Promise<void> =>
 
 /** Certificate and key are in one file, so that they always match. */
 export const splitPair = (text: string): KeyPair | undefined => {
-  const cert = pemBlocks(text, 'CERTIFICATE')[0]
-  const key = pemBlocks(text, 'PRIVATE KEY')[0]
+  const cert = splitPemBlocks(text, 'CERTIFICATE')[0]
+  const key = splitPemBlocks(text, 'PRIVATE KEY')[0]
   return cert && key ? { cert, key } : undefined
 }
 

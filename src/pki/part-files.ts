@@ -1,26 +1,26 @@
 import type { HostedSecrets } from '../features/hosted/render/names.js'
 import type { Cluster, FlaggedComponent, MachineSpec } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'
-import { partOf } from '../render/control-plane-parts.js'
-import { components, type KeyStore, type PartFile, programOfComponent } from '../render/part.js'
-import { type ReadPartFile, renderPartFiles } from '../render/part-files.js'
+import { mergeComponentParts } from '../render/control-plane-parts.js'
+import { binaryByComponent, components, type KeyStore, type PartFile } from '../render/part.js'
+import { type LoadedPartFile, renderPartFiles } from '../render/part-files.js'
 import { NotIssued } from './leaves.js'
 
-const readPartFile = async (file: PartFile, keys: KeyStore): Promise<ReadPartFile> => {
+const readPartFile = async (file: PartFile, keys: KeyStore): Promise<LoadedPartFile> => {
   if ('content' in file) return { ...file, isSecret: false }
   const content = await file.secret(keys)
   if (content === undefined) throw new NotIssued(file.name)
   return { name: file.name, content, isSecret: true }
 }
 
-const readPartFiles = (files: readonly PartFile[], keys: KeyStore): Promise<ReadPartFile[]> =>
+const readPartFiles = (files: readonly PartFile[], keys: KeyStore): Promise<LoadedPartFile[]> =>
   Promise.all(files.map((file) => readPartFile(file, keys)))
 
 /**
  * The files that features add to the components of a machine. Throws NotIssued if a secret does not
  * exist yet.
  */
-export const partFilesFor = async (
+export const loadPartFiles = async (
   cluster: Cluster,
   machine: MachineSpec,
   keys: KeyStore,
@@ -28,7 +28,7 @@ export const partFilesFor = async (
   if (!machine.roles.includes('control-plane')) return []
 
   const loadComponentFiles = async (component: FlaggedComponent): Promise<ManagedFile[]> => {
-    const { files, flags } = partOf(cluster, component, machine)
+    const { files, flags } = mergeComponentParts(cluster, component, machine)
     return renderPartFiles(component, await readPartFiles(files, keys), flags)
   }
 
@@ -46,8 +46,8 @@ export const withPartFiles = async (
 ): Promise<HostedSecrets> => {
   const result = { ...secrets }
   for (const component of components) {
-    const componentName = programOfComponent[component]
-    const files = await readPartFiles(partOf(cluster, component).files, keys)
+    const componentName = binaryByComponent[component]
+    const files = await readPartFiles(mergeComponentParts(cluster, component).files, keys)
     result[componentName] = {
       ...secrets[componentName],
       ...Object.fromEntries(files.map(({ name, content }) => [name, content])),

@@ -11,15 +11,15 @@ import {
   caNames,
   casExist,
   commonNames,
-  makeCAs,
+  createCAs,
+  getTrustBundle,
   readCAs,
-  trustedBy,
-} from './authorities.js'
+} from './cas.js'
 import { type Expiry, listExpiry } from './expiry.js'
-import { filesFor } from './files.js'
+import { renderPkiFiles } from './files.js'
 import { renderKubeconfig } from './kubeconfig.js'
 import { type Leaves, NotIssued, openLeaves } from './leaves.js'
-import { partFilesFor, withPartFiles } from './part-files.js'
+import { loadPartFiles, withPartFiles } from './part-files.js'
 import { operatorSubjects } from './subjects.js'
 import { userEtcdTls } from './user-etcd.js'
 
@@ -60,13 +60,13 @@ const buildPki = (
   now: () => number,
   readOnly: boolean,
 ): Pki => {
-  const ca = trustedBy(cas.certificates.ca)
-  const etcdCa = trustedBy(cas.certificates['etcd/ca'])
+  const ca = getTrustBundle(cas.certificates.ca)
+  const etcdCa = getTrustBundle(cas.certificates['etcd/ca'])
   return {
     filesFor: async (cluster, machine) => [
-      ...(await filesFor(cluster, machine, cas, leaves)),
+      ...(await renderPkiFiles(cluster, machine, cas, leaves)),
       ...(await sharedKeyFiles(dir, cluster, machine)),
-      ...(await partFilesFor(cluster, machine, { dir, readOnly })),
+      ...(await loadPartFiles(cluster, machine, { dir, readOnly })),
     ],
     hostedSecrets: async (cluster) =>
       withPartFiles(cluster, await hostedSecrets(cluster, cas, leaves), { dir, readOnly }),
@@ -101,12 +101,12 @@ const buildPki = (
  */
 export const openPki = async (dir: string, options: PkiOptions = {}): Promise<Pki> => {
   const now = options.now ?? Date.now
-  if (!(await casExist(dir))) await makeCAs(dir, now())
+  if (!(await casExist(dir))) await createCAs(dir, now())
   const cas = await readCAs(dir)
   return buildPki(dir, cas, openLeaves(dir, cas, now, 'store'), now, false)
 }
 
-export interface KeptPki extends Omit<Pki, 'filesFor' | 'hostedSecrets'> {
+export interface ReadOnlyPki extends Omit<Pki, 'filesFor' | 'hostedSecrets'> {
   /** Undefined if a certificate would have to be issued first. */
   filesFor(cluster: Cluster, machine: MachineSpec): Promise<ManagedFile[] | undefined>
   hostedSecrets(cluster: Cluster): Promise<HostedSecrets | undefined>
@@ -116,7 +116,7 @@ export interface KeptPki extends Omit<Pki, 'filesFor' | 'hostedSecrets'> {
 export const findPki = async (
   dir: string,
   options: PkiOptions & { renewsInMemory?: boolean } = {},
-): Promise<KeptPki | undefined> => {
+): Promise<ReadOnlyPki | undefined> => {
   const now = options.now ?? Date.now
   if (!(await casExist(dir))) return undefined
 

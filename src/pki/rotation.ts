@@ -2,11 +2,11 @@ import { createPublicKey, X509Certificate } from 'node:crypto'
 import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { z } from 'zod'
-import { pemBlocks } from '../base/pem.js'
+import { splitPemBlocks } from '../base/pem.js'
 import { fallBackTo } from '../base/trace.js'
 import { parseRecord } from '../config/record.js'
-import { type CaName, caNames, caPath, commonNames, crossSignedName } from './authorities.js'
-import { crossSign, type KeyPair, makeCa, makeSigningKey } from './issue.js'
+import { type CaName, caNames, caPath, commonNames, crossSignedName } from './cas.js'
+import { crossSign, generateCa, generateSigningKey, type KeyPair } from './issue.js'
 import { sameKey } from './same-key.js'
 import { replaceFile } from './store.js'
 
@@ -46,20 +46,20 @@ const certificatePath = (dir: string, name: RotationName): string =>
   caPath(dir, name === 'sa' ? 'sa.pub' : `${name}.crt`)
 
 const readCertificates = async (dir: string, name: RotationName): Promise<string[]> =>
-  pemBlocks(await readFile(certificatePath(dir, name), 'utf8'))
+  splitPemBlocks(await readFile(certificatePath(dir, name), 'utf8'))
 
 const generateSuccessor = async (
   name: RotationName,
   previous: string | undefined,
   nowMs: number,
 ): Promise<KeyPair> => {
-  if (name !== 'sa') return makeCa(commonNames[name], nowMs)
-  const { pub, key } = await makeSigningKey(previous)
+  if (name !== 'sa') return generateCa(commonNames[name], nowMs)
+  const { pub, key } = await generateSigningKey(previous)
   return { cert: pub, key }
 }
 
 /** Returns the rotation that was begun and not ended. */
-export const unfinishedRotation = async (dir: string): Promise<Rotation | undefined> => {
+export const readUnfinishedRotation = async (dir: string): Promise<Rotation | undefined> => {
   const text = await readOptional(recordPath(dir))
   return text === '' ? undefined : parseRecord(rotationRecord, text, recordPath(dir))
 }
@@ -87,7 +87,7 @@ export const keepInRotation = async (
   name: CaName,
   latest: ReadonlyMap<string, string>,
 ): Promise<void> => {
-  const rotation = await unfinishedRotation(dir)
+  const rotation = await readUnfinishedRotation(dir)
   const previous = rotation?.[name]
   if (!previous) return
 
@@ -104,11 +104,11 @@ export const endRotation = (dir: string): Promise<void> => rm(recordPath(dir), {
  * Lists the CAs that have both a previous and a new key: their rotation was begun, here or by
  * another operator, and has not ended.
  */
-export const namesInRotation = async (dir: string): Promise<RotationName[]> => {
+export const listNamesInRotation = async (dir: string): Promise<RotationName[]> => {
   const names = [...caNames, 'sa'] as const
   const counts = await Promise.all(
     names.map(async (name) => {
-      const keys = pemBlocks(await readFile(caPath(dir, `${name}.key`), 'utf8'))
+      const keys = splitPemBlocks(await readFile(caPath(dir, `${name}.key`), 'utf8'))
       const certificates = await readCertificates(dir, name)
       return certificates.filter((pem) => keys.some((key) => sameKey(key, pem))).length
     }),
@@ -122,7 +122,7 @@ export const namesInRotation = async (dir: string): Promise<RotationName[]> => {
  * either no CA to replace is left, or a CA has several successors, of which only one would stay.
  */
 export const endOutdatedRotation = async (dir: string): Promise<void> => {
-  const rotation = (await unfinishedRotation(dir)) ?? {}
+  const rotation = (await readUnfinishedRotation(dir)) ?? {}
   const entries = Object.entries(rotation) as [RotationName, readonly string[]][]
 
   const counts = await Promise.all(
@@ -139,7 +139,10 @@ export const endOutdatedRotation = async (dir: string): Promise<void> => {
 }
 
 /** The phases that the stored CAs have not reached yet. */
-export const phasesLeft = async (dir: string, rotation: Rotation): Promise<RotationPhase[]> => {
+export const listRemainingPhases = async (
+  dir: string,
+  rotation: Rotation,
+): Promise<RotationPhase[]> => {
   const names = Object.keys(rotation) as RotationName[]
   const previousFlags = await Promise.all(
     names.map(async (name) =>
@@ -212,7 +215,7 @@ const transitions: Record<RotationPhase, PhaseTransition> = {
     }
 
     const keyPath = caPath(dir, `${name}.key`)
-    const keys = pemBlocks(await readFile(keyPath, 'utf8'))
+    const keys = splitPemBlocks(await readFile(keyPath, 'utf8'))
     const usedKeys = keys.filter((key) =>
       successors.some((certificate) => sameKey(key, certificate)),
     )
@@ -224,9 +227,11 @@ const transitions: Record<RotationPhase, PhaseTransition> = {
 
 const writeCrossSigned = async (dir: string, next: string, signingCert: string): Promise<void> => {
   const path = caPath(dir, crossSignedName)
-  const keys = pemBlocks(await readFile(caPath(dir, 'ca.key'), 'utf8'))
+  const keys = splitPemBlocks(await readFile(caPath(dir, 'ca.key'), 'utf8'))
   const key = keys.find((candidate) => sameKey(candidate, signingCert)) ?? ''
-  const earlierCerts = pemBlocks(await readOptional(path)).filter((block) => !sameKey(block, next))
+  const earlierCerts = splitPemBlocks(await readOptional(path)).filter(
+    (block) => !sameKey(block, next),
+  )
   await replaceFile(
     path,
     [await crossSign(next, commonNames.ca, { cert: signingCert, key }), ...earlierCerts].join(''),
@@ -238,13 +243,13 @@ const writeCrossSigned = async (dir: string, next: string, signingCert: string):
  * no other cluster can have it. All parameters are PEM texts with one or more certificates.
  */
 export const isSuccessor = (current: string, crossSigned: string, previous: string): boolean => {
-  const keys = pemBlocks(previous)
+  const keys = splitPemBlocks(previous)
   // The latest is first, and the key of the next one signed it.
-  for (const block of pemBlocks(crossSigned).reverse()) {
+  for (const block of splitPemBlocks(crossSigned).reverse()) {
     if (keys.some((key) => new X509Certificate(block).verify(createPublicKey(key)))) {
       keys.push(block)
     }
   }
 
-  return pemBlocks(current).some((block) => keys.some((key) => sameKey(key, block)))
+  return splitPemBlocks(current).some((block) => keys.some((key) => sameKey(key, block)))
 }

@@ -18,5 +18,5 @@ const signatures: Readonly<Record<string, Signature>> = {
 }
 
 /** How a key signs certificates, as in Go's crypto/x509. Undefined for other kinds of keys. */
-export const signatureOf = (key: KeyObject): Signature | undefined =>
+export const getSignatureAlgorithm = (key: KeyObject): Signature | undefined =>
   signatures[key.asymmetricKeyDetails?.namedCurve ?? key.asymmetricKeyType ?? '']

@@ -1,12 +1,12 @@
 import { mkdir, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import {
-  besideOf,
   createFile as create,
+  generateTempPath,
   replaceFile as replace,
   syncPath,
 } from '../base/atomic-file.js'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { fallBackTo } from '../base/trace.js'
 import { problemError } from '../model/problem.js'
 
@@ -45,7 +45,7 @@ export const createDirectory = async (
   path: string,
   files: Record<string, string>,
 ): Promise<boolean> => {
-  const scratch = besideOf(path)
+  const scratch = generateTempPath(path)
   try {
     for (const [name, content] of Object.entries(files)) {
       await replaceFile(`${scratch}/${name}`, content)

@@ -11,7 +11,7 @@ import {
 } from '../model/cluster.js'
 import { apiEndpoints } from '../render/endpoint.js'
 import { kubernetesServiceIp } from '../render/subnet.js'
-import type { CaName } from './authorities.js'
+import type { CaName } from './cas.js'
 
 /**
  * Content of one leaf certificate. `names` contains DNS names and addresses, which are

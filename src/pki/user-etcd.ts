@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import type { ExternalEtcd } from '../model/cluster.js'
 import { problemError } from '../model/problem.js'
 import type { TlsMaterial } from './pki.js'

@@ -95,7 +95,7 @@ const parseTtl = (ttl: string): number => {
  * Throws invalid-usage for a name that has permissions without an explicit role binding, and for an
  * invalid lifetime.
  */
-export const userOf = ({ user, groups, ttl }: UserRequest): User => {
+export const parseUserRequest = ({ user, groups, ttl }: UserRequest): User => {
   validateName('--user', user)
   for (const group of groups) validateName('--group', group)
   return { name: user, groups: [...new Set(groups)], lifetimeMs: parseTtl(ttl) }

@@ -1,4 +1,4 @@
-import { type Cluster, type MachineSpec, sameMachine } from '../model/cluster.js'
+import { type Cluster, isSameMachine, type MachineSpec } from '../model/cluster.js'
 import type { Lane, Risk } from '../model/plan.js'
 import type { Need, Phase, Rollout, Stage } from './phases.js'
 
@@ -30,7 +30,7 @@ export interface Slot {
 }
 
 /** What the steps of a run depend on, apart from the cluster. */
-export interface Circumstances {
+export interface ExpandOptions {
   /** Machines that get no steps. */
   leftOut?: readonly MachineSpec[]
   /** The cluster is downgraded to an older minor version. */
@@ -46,19 +46,19 @@ interface PhaseIndex {
   targets: ReadonlyMap<string, Targets>
 }
 
-const listTargets = (phase: Phase, cluster: Cluster, { leftOut = [] }: Circumstances): Targets => {
+const listTargets = (phase: Phase, cluster: Cluster, { leftOut = [] }: ExpandOptions): Targets => {
   if (phase.on === 'cluster') return [undefined]
 
   return phase
     .on(cluster)
-    .filter((machine) => !leftOut.some((other) => sameMachine(machine, other)))
+    .filter((machine) => !leftOut.some((other) => isSameMachine(machine, other)))
     .map((machine) => machine.name)
 }
 
 const collectNeeds = (
   { id, needs, needsInDowngrade = needs }: Phase,
   stages: readonly Stage[],
-  { isDowngrade }: Circumstances,
+  { isDowngrade }: ExpandOptions,
 ): Need[] => {
   const phaseNeeds = isDowngrade ? needsInDowngrade : needs
   const needsFromStages = stages.flatMap(({ delays }) => delays?.[id] ?? [])
@@ -141,10 +141,10 @@ const buildSlot = (
  * Ignores dependencies on phases that do not apply to this cluster or machine. Throws if there is a
  * cycle.
  */
-export const expand = (
+export const expandStages = (
   cluster: Cluster,
   stages: readonly Stage[],
-  options: Circumstances = {},
+  options: ExpandOptions = {},
 ): Slot[] => {
   const entries = stages.flatMap((stage) =>
     stage.phases
@@ -165,14 +165,14 @@ export const expand = (
     return targets.map((machine) => buildSlot(stage, phase, machine, index))
   })
 
-  return inOrder(slots)
+  return sortByDependencies(slots)
 }
 
 /**
  * Sorts steps topologically with Kahn's algorithm. Independent steps keep their order, so the
  * result is stable. O(steps + dependencies).
  */
-export const inOrder = <T extends { id: string; needs: readonly string[] }>(
+export const sortByDependencies = <T extends { id: string; needs: readonly string[] }>(
   slots: readonly T[],
 ): T[] => {
   const unmetNeeds = new Map(slots.map((slot) => [slot.id, slot.needs.length]))

@@ -23,7 +23,10 @@ export const stayingChecks: readonly string[] = [
  * that no pod moves to a node that leaves next. The machines are then removed one at a time, each
  * after a health check of the remaining ones.
  */
-export const leaveStage = (cluster: Cluster, machines: readonly MachineSpec[]): Stage => {
+export const buildMachineRemovalStage = (
+  cluster: Cluster,
+  machines: readonly MachineSpec[],
+): Stage => {
   const leavingNodes = nodes({ ...cluster, machines: [...machines] })
   const leavingMembers = machines.filter((machine) => machine.roles.includes('etcd'))
   const lane = 'etcd-membership'

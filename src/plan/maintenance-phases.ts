@@ -1,8 +1,8 @@
 import {
   all,
   dnsPlacementPhase,
-  type On,
   oneByOne,
+  type PhaseScope,
   phase,
   type Rollout,
   type Stage,
@@ -26,7 +26,7 @@ export const maintenanceStages = (
   id: string,
   stageTitle: string,
   stepTitle: string,
-  scope: On,
+  scope: PhaseScope,
 ): Stage[] => [
   {
     id,

@@ -16,7 +16,7 @@ import type { Lane, Risk } from '../model/plan.js'
 import type { PhaseId } from './phase-ids.js'
 
 /** Where a phase runs: once for the cluster, or on each selected machine. */
-export type On = 'cluster' | ((cluster: Cluster) => MachineSpec[])
+export type PhaseScope = 'cluster' | ((cluster: Cluster) => MachineSpec[])
 
 /**
  * A dependency on another phase: on the same machine (`same`), on all machines (`all`), on the
@@ -56,7 +56,7 @@ export const apiMachinesAlone: Rollout['by'] = (machine) =>
  * etcd, and API servers are ready while it has a quorum. So an external member that is down must
  * not prevent a repair.
  */
-export const gateOf = (cluster: Cluster, checks: readonly string[]): string[] =>
+export const selectGateChecks = (cluster: Cluster, checks: readonly string[]): string[] =>
   checks.filter((check) => !cluster.etcd.external || !check.startsWith('etcd/'))
 
 /**
@@ -82,11 +82,11 @@ export const oneByOne: Rollout = {
 export interface Phase {
   id: PhaseId
   title: string
-  on: On
+  on: PhaseScope
   needs: Need[]
   /**
    * Replaces `needs` in a downgrade to an older minor version. No kube-proxy and no kubelet may be
-   * newer than an API server, so they change first instead of last (see also `nodesFirst` in
+   * newer than an API server, so they change first instead of last (see also `shouldChangeNodesFirst` in
    * rollout.ts).
    */
   needsInDowngrade?: Need[]
@@ -125,7 +125,7 @@ const running = (phase: PhaseId): Need => ({ phase, of: 'running' })
 export const phase = (
   id: PhaseId,
   title: string,
-  on: On,
+  on: PhaseScope,
   needs: Need[] = [],
   overrides: Partial<Phase> = {},
 ): Phase => ({

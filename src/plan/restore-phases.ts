@@ -2,7 +2,7 @@ import { type Cluster, controlPlanes, etcdMachines } from '../model/cluster.js'
 import { all, phase, type Stage, same } from './phases.js'
 
 /** Machines with an etcd member or an API server. */
-export const serving = (cluster: Cluster) => {
+export const listApiAndEtcdMachines = (cluster: Cluster) => {
   const machines = new Set([...controlPlanes(cluster), ...etcdMachines(cluster)])
   return cluster.machines.filter((machine) => machines.has(machine))
 }
@@ -21,7 +21,7 @@ export const restoreStages: readonly Stage[] = [
       phase(
         'restore/stop',
         'control plane stops, previous data is kept',
-        serving,
+        listApiAndEtcdMachines,
         [all('restore/upload'), all('machines/configure')],
         { risk: 'destructive' },
       ),
@@ -33,7 +33,7 @@ export const restoreStages: readonly Stage[] = [
  * Phases that run once the restored cluster has started. `apply` runs them too, if the restore was
  * interrupted.
  */
-export const followStages: readonly Stage[] = [
+export const postRestoreStages: readonly Stage[] = [
   {
     id: 'restored',
     title: 'Restored cluster',

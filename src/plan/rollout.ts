@@ -1,11 +1,11 @@
 import { groupBy } from '../base/group-by.js'
 import { keptMachines } from '../features/takeover/model.js'
 import { type Cluster, etcdMachines, type MachineSpec, workers } from '../model/cluster.js'
-import { inOrder, type Slot } from './expand.js'
-import { gateOf, type Rollout } from './phases.js'
+import { type Slot, sortByDependencies } from './expand.js'
+import { type Rollout, selectGateChecks } from './phases.js'
 
 /** State of a cluster in service before a change. */
-export interface Serving {
+export interface ServingState {
   /** Steps that interrupt a service that their machine provides now. */
   interrupts: ReadonlySet<string>
   /**
@@ -70,21 +70,21 @@ const chunk = <T>(items: readonly T[], size: number): T[][] =>
     items.slice(i * size, (i + 1) * size),
   )
 
-const isUnobserved = (machine: string, state: Serving): boolean =>
+const isUnobserved = (machine: string, state: ServingState): boolean =>
   state.unobserved?.includes(machine) === true
 
-const listGateChecks = (cluster: Cluster, rollout: Rollout, state: Serving): string[] => {
+const listGateChecks = (cluster: Cluster, rollout: Rollout, state: ServingState): string[] => {
   const baseChecks = state.movedMembers?.length
     ? rollout.gate.filter((check) => check !== 'etcd/members')
     : rollout.gate
   const endpointChecks = state.replacesEndpoint ? [] : rollout.endpointGate
   const podChecks = rollout.podGate.filter((check) => state.passingChecks?.includes(check))
 
-  return [...gateOf(cluster, baseChecks), ...endpointChecks, ...podChecks]
+  return [...selectGateChecks(cluster, baseChecks), ...endpointChecks, ...podChecks]
 }
 
 /** Orders the machines that change one at a time. */
-const sortApiMachines = (machines: readonly MachineSpec[], state: Serving): MachineSpec[] => {
+const sortApiMachines = (machines: readonly MachineSpec[], state: ServingState): MachineSpec[] => {
   // API servers are upgraded first and downgraded last.
   const rankByVersionSkew = (machine: MachineSpec): number => {
     if (!hasApiServer(machine) || !state.versionChange) return 0
@@ -108,7 +108,7 @@ const buildBatches = (
   cluster: Cluster,
   rollout: Rollout,
   interruptedNames: ReadonlySet<string>,
-  state: Serving,
+  state: ServingState,
 ): RolloutBatch[] => {
   const gate = listGateChecks(cluster, rollout, state)
 
@@ -166,7 +166,7 @@ export const withRunningNodes = (
       .filter((slot) => slot.phase === phase)
       .map(({ id }) => id)
 
-  return inOrder(
+  return sortByDependencies(
     slots.map((slot) => ({
       ...slot,
       needs: [...slot.needs, ...(slot.needsIfRunning ?? []).flatMap(listRunningStepIds)],
@@ -180,7 +180,7 @@ const unpackingPhases = ['machines/upload', 'images/load']
  * Makes etcd machines unpack images one at a time. Unpacking keeps a disk busy, and a quorum of
  * members must still be able to write promptly.
  */
-export const sparingQuorum = (cluster: Cluster, slots: readonly Slot[]): Slot[] => {
+export const withEtcdDiskLane = (cluster: Cluster, slots: readonly Slot[]): Slot[] => {
   const members = etcdMachines(cluster).map(({ name }) => name)
   return slots.map((slot) =>
     unpackingPhases.includes(slot.phase) && members.includes(slot.machine ?? '')
@@ -222,7 +222,7 @@ const planGroup = (
   cluster: Cluster,
   slots: Slot[],
   rollout: NonNullable<Slot['rollout']>,
-  state: Serving,
+  state: ServingState,
 ): RolloutGroup => {
   const listNames = (predicate: (machine: MachineSpec) => boolean): string[] =>
     cluster.machines.filter(predicate).map(({ name }) => name)
@@ -310,10 +310,10 @@ const withChangingMachines = (slots: readonly Slot[], machines: readonly string[
  * step or gate, nothing else is changed. Machines that the change does not interrupt do not wait.
  * If such a machine provides the API, like a new control plane, the others wait for it.
  */
-export const rollOut = (
+export const planRollout = (
   cluster: Cluster,
   slots: readonly Slot[],
-  state: Serving,
+  state: ServingState,
 ): { slots: Slot[]; batches: RolloutBatch[] } => {
   const needsById = new Map(slots.map((slot) => [slot.id, [...slot.needs]]))
   const addNeeds = (stepIds: readonly string[], needs: readonly string[]): void => {
@@ -352,5 +352,5 @@ export const rollOut = (
     .filter((name) => !isUnobserved(name, state))
   const allSlots = withChangingMachines([...chainedSlots, ...gates], changingMachines)
 
-  return { slots: inOrder(allSlots), batches }
+  return { slots: sortByDependencies(allSlots), batches }
 }

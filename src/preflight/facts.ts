@@ -1,7 +1,7 @@
-import { processorName } from '../base/processor.js'
+import { toGoArch } from '../base/architecture.js'
 import { discardError } from '../base/trace.js'
-import { parseSpaces, type Space } from '../machine/free-space.js'
-import { addressesOf } from '../observe/machine-facts.js'
+import { type DiskSpace, parseDiskSpaces } from '../machine/free-space.js'
+import { parseIpAddresses } from '../observe/machine-facts.js'
 
 /** The state of a host before the installation. */
 export interface HostFacts {
@@ -30,7 +30,7 @@ export interface HostFacts {
   swapBytes: number
   /** Free space for /var/lib. `spaces` has the other directories. */
   diskFreeBytes: number
-  spaces: Space[]
+  spaces: DiskSpace[]
   /**
    * 99th percentile of the time to store a record of the etcd log. Undefined if it was not
    * measured.
@@ -140,7 +140,7 @@ export const parseHostFacts = (text: string, startedMs: number, endedMs: number)
     ...(caDigest
       ? { owner: { authority: caDigest, ...(getValue('name') ? { name: getValue('name') } : {}) } }
       : {}),
-    processor: processorName(getValue('processor')),
+    processor: toGoArch(getValue('processor')),
     kernel: getValue('kernel'),
     os: { id, version, name: name.join(' ') },
     packageManager:
@@ -154,14 +154,14 @@ export const parseHostFacts = (text: string, startedMs: number, endedMs: number)
     memoryBytes: Number(getValue('memory')) * 1024,
     swapBytes: Number(getValue('swap')) * 1024,
     diskFreeBytes: Number(getValue('disk')),
-    spaces: parseSpaces(text),
+    spaces: parseDiskSpaces(text),
     ...(latency ? { diskLatencyMs: Number(latency) / 1000 } : {}),
     cgroupVersion: getValue('cgroup') === 'cgroup2fs' ? 2 : 1,
     selinux: getValue('selinux') === 'enforcing',
     overcommit: Number(getValue('overcommit')),
     ...(rebootsAt ? { rebootsAt } : {}),
-    addresses: addressesOf(getValue('ip')),
-    ipv6Addresses: addressesOf(getValue('ip6'), 'inet6'),
+    addresses: parseIpAddresses(getValue('ip')),
+    ipv6Addresses: parseIpAddresses(getValue('ip6'), 'inet6'),
     ...(getValue('ipv6-holder') ? { ipv6VirtualIpHolder: getValue('ipv6-holder') } : {}),
     mtu: parseMtus(getValue('ip')),
     missingModules: getValues('no-module'),

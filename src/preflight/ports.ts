@@ -1,20 +1,20 @@
 import { gossipPort, metricsPort } from '../features/addons/render/metallb.js'
-import { jobsOn, metricsPorts } from '../features/metrics/model.js'
+import { listScrapeJobs, metricsPorts } from '../features/metrics/model.js'
 import {
   balancers,
   type Cluster,
   controlPlanes,
-  entriesOf,
   etcdMachines,
+  listApiEndpoints,
   type MachineSpec,
   nodes,
   workers,
 } from '../model/cluster.js'
 import { proxyAlivePort } from '../model/proxy.js'
 import { reachPort, watchesReach } from '../render/balancer-watches.js'
-import { apiServerPort, nodeLocalPort, proxyPlace } from '../render/endpoint.js'
+import { apiServerPort, getProxyBinding, nodeLocalPort } from '../render/endpoint.js'
 import { etcdHealthPort } from '../render/etcd.js'
-import { type Traffic, udpPortsOf } from '../virtual-ip/connections.js'
+import { listUdpPorts, type Traffic } from '../virtual-ip/connections.js'
 import { getVipManager } from '../virtual-ip/managers.js'
 
 /** A port on which a cluster component listens. */
@@ -34,11 +34,11 @@ const loopback = '127.0.0.1'
 const kubeletPort = 10_250
 
 /** Returns all ports that must be free on a machine. */
-export const portsOn = (cluster: Cluster, machine: MachineSpec): NeededPort[] => {
+export const listRequiredPorts = (cluster: Cluster, machine: MachineSpec): NeededPort[] => {
   const isAmong = (list: readonly MachineSpec[]): boolean =>
     list.some((candidate) => candidate.name === machine.name)
 
-  const proxyLocation = proxyPlace(cluster, machine)
+  const proxyLocation = getProxyBinding(cluster, machine)
   return [
     ...(isAmong(nodes(cluster))
       ? [
@@ -67,13 +67,13 @@ export const portsOn = (cluster: Cluster, machine: MachineSpec): NeededPort[] =>
       : []),
     ...(proxyLocation === 'virtual-ip'
       ? [
-          ...entriesOf(cluster).map(({ address, port }) => ({
+          ...listApiEndpoints(cluster).map(({ address, port }) => ({
             port,
             program: 'the load balancer',
             address,
           })),
           { port: proxyAlivePort, program: 'the load balancer', address: loopback },
-          ...udpPortsOf(getVipManager(cluster)?.traffic).map((port) => ({
+          ...listUdpPorts(getVipManager(cluster)?.traffic).map((port) => ({
             port,
             program: 'the load balancer',
             address: machine.address,
@@ -87,7 +87,7 @@ export const portsOn = (cluster: Cluster, machine: MachineSpec): NeededPort[] =>
     ...(proxyLocation === 'loopback'
       ? [{ port: nodeLocalPort, program: 'the load balancer', address: loopback }]
       : []),
-    ...jobsOn(cluster, machine)
+    ...listScrapeJobs(cluster, machine)
       .filter((job) => job !== 'apiserver')
       .map((job) => ({
         port: metricsPorts[job],
@@ -105,7 +105,7 @@ export interface Connection {
 }
 
 /** Returns all connections that the machines of a cluster need. */
-export const connectionsOf = (cluster: Cluster): Connection[] => {
+export const listRequiredConnections = (cluster: Cluster): Connection[] => {
   const connectAll = (
     sources: readonly MachineSpec[],
     targets: readonly MachineSpec[],
@@ -120,7 +120,7 @@ export const connectionsOf = (cluster: Cluster): Connection[] => {
   const manager = getVipManager(cluster)
   const controlPlaneMachines = controlPlanes(cluster)
   const members = etcdMachines(cluster)
-  const proxyMachines = cluster.machines.filter((machine) => proxyPlace(cluster, machine))
+  const proxyMachines = cluster.machines.filter((machine) => getProxyBinding(cluster, machine))
 
   return [
     ...connectAll(members, members, 2380),

@@ -4,7 +4,7 @@ import type { ProblemName } from '../model/problem-codes.js'
 import type { HostFacts } from './facts.js'
 
 /** A host and its planned role. */
-export interface Subject {
+export interface PreflightInput {
   cluster: Cluster
   machine: MachineSpec
   facts: HostFacts
@@ -12,18 +12,18 @@ export interface Subject {
 }
 
 /** Returns errors, which prevent the installation, and warnings. */
-export type Rule = (subject: Subject) => Problem[]
+export type Rule = (subject: PreflightInput) => Problem[]
 
 type Data = Problem['data']
 
 export const error = (
-  { machine }: Pick<Subject, 'machine'>,
+  { machine }: Pick<PreflightInput, 'machine'>,
   name: ProblemName,
   data: Data = {},
 ): Problem => problem(name, data, { machine: machine.name })
 
 export const warning = (
-  { machine }: Pick<Subject, 'machine'>,
+  { machine }: Pick<PreflightInput, 'machine'>,
   name: ProblemName,
   data: Data = {},
 ): Problem => problem(name, data, { machine: machine.name, severity: 'warning' })

@@ -1,6 +1,6 @@
 import type { Rule } from './rule.js'
-import type { CommonRule } from './rules/between.js'
-import { clocks, identity, packetSizes, reach } from './rules/between.js'
+import type { CrossHostRule } from './rules/cross-host.js'
+import { clocks, identity, packetSizes, reachability } from './rules/cross-host.js'
 import {
   address,
   coveringRoutes,
@@ -11,17 +11,17 @@ import {
   ports,
   virtualIp,
 } from './rules/network.js'
-import { disk, diskLatency, memory, processors, swap } from './rules/resources.js'
+import { cpuCount, disk, diskLatency, memory, swap } from './rules/resources.js'
 import { containerdDirectories, containers, leftovers, services } from './rules/software.js'
 import {
   automaticReboot,
   cgroups,
-  firstPrograms,
+  cpuArchitecture,
   kernel,
   modules,
   operatingSystem,
   overcommitment,
-  processorType,
+  prerequisiteTools,
   selinux,
 } from './rules/system.js'
 
@@ -29,17 +29,17 @@ import {
 export const rules: readonly Rule[] = [
   ...[
     operatingSystem,
-    firstPrograms,
-    processorType,
+    prerequisiteTools,
+    cpuArchitecture,
     kernel,
     modules,
     cgroups,
     selinux,
     automaticReboot,
   ],
-  ...[processors, memory, overcommitment, swap, disk, diskLatency],
+  ...[cpuCount, memory, overcommitment, swap, disk, diskLatency],
   ...[address, ports, firewalld, firewalldPorts, nftSets, virtualIp, coveringRoutes, nameServers],
   ...[services, leftovers, containerdDirectories, containers],
 ]
 
-export const commonRules: readonly CommonRule[] = [clocks, identity, packetSizes, reach]
+export const commonRules: readonly CrossHostRule[] = [clocks, identity, packetSizes, reachability]

@@ -1,5 +1,5 @@
 import { stringify } from 'yaml'
-import { manifestObjects } from '../config/manifest.js'
+import { parseManifestObjects } from '../config/manifest.js'
 import type { Cluster } from '../model/cluster.js'
 
 /**
@@ -7,7 +7,7 @@ import type { Cluster } from '../model/cluster.js'
  * the network plugin need the host.
  */
 export const exemptNamespaces = ({ network: { plugin } }: Cluster): string[] => {
-  const objects = plugin.kind === 'manifest' ? manifestObjects(plugin.text) : []
+  const objects = plugin.kind === 'manifest' ? parseManifestObjects(plugin.text) : []
   const workloads = objects.filter(({ kind }) => kind === 'DaemonSet' || kind === 'Deployment')
   const pluginNamespaces = workloads.flatMap(({ metadata }) => metadata.namespace ?? [])
 

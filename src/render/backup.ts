@@ -1,4 +1,4 @@
-import { userFilesOf } from '../config/flag-files.js'
+import { listControlPlaneUserFiles } from '../config/flag-files.js'
 import type { Cluster } from '../model/cluster.js'
 import { libexec, type ManagedFile } from '../model/managed-file.js'
 import { guestFile, packageVersion } from '../package.js'
@@ -19,7 +19,7 @@ export const backupServerPath = '/etc/quorate/backup-server'
  * some of them, a restored cluster cannot read its data: for example, encryption-provider-config
  * has the keys of Secrets.
  */
-export const ownersFlagFiles = ({
+export const listUserFlagFiles = ({
   extraArgs,
   hosted,
 }: Pick<Cluster, 'extraArgs' | 'hosted'>): Record<string, string> =>
@@ -36,11 +36,11 @@ export const ownersFlagFiles = ({
 export const flagFiles = (
   cluster: Pick<Cluster, 'extraArgs' | 'hosted' | 'controlPlane' | 'localFiles'>,
 ): Record<string, string> => {
-  const secretFiles = userFilesOf(cluster.hosted ? {} : cluster).filter(
+  const secretFiles = listControlPlaneUserFiles(cluster.hosted ? {} : cluster).filter(
     ({ path }) => cluster.localFiles?.[path] === undefined,
   )
   return {
-    ...ownersFlagFiles(cluster),
+    ...listUserFlagFiles(cluster),
     ...Object.fromEntries(secretFiles.map(({ name }) => [name, partPath(name)])),
   }
 }

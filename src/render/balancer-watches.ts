@@ -6,7 +6,7 @@ import {
   type MachineSpec,
 } from '../model/cluster.js'
 import { libexec, type ManagedFile } from '../model/managed-file.js'
-import { proxyIn } from '../model/proxy.js'
+import { getProxyKind } from '../model/proxy.js'
 import type { Timing } from '../model/timing.js'
 import { guestFile } from '../package.js'
 import { apiServerPort } from './endpoint.js'
@@ -55,7 +55,7 @@ const reachWatch: WatchService = {
 const nginxChecks: WatchService = {
   name: 'nginx-checks',
   description: 'Keeps nginx away from API servers that are not ready',
-  isNeeded: (cluster) => proxyIn(cluster) === 'nginx' && controlPlanes(cluster).length > 1,
+  isNeeded: (cluster) => getProxyKind(cluster) === 'nginx' && controlPlanes(cluster).length > 1,
   variables: (_cluster, _machine, { backendCheck: check }, { family }) => ({
     PROXY_USER: nginxUser(family),
     INTERVAL: check.intervalMs / 1000,
@@ -77,7 +77,7 @@ const listWatches = (cluster: Cluster, { roles }: MachineSpec): WatchService[] =
 
 export const balancerWatchUnits = watches.map(getUnitName)
 
-export const balancerWatchUnitsOn = (cluster: Cluster, machine: MachineSpec): string[] =>
+export const listBalancerWatchUnits = (cluster: Cluster, machine: MachineSpec): string[] =>
   listWatches(cluster, machine).map(getUnitName)
 
 export const watchesReach = (cluster: Cluster, machine: MachineSpec): boolean =>

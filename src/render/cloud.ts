@@ -1,5 +1,5 @@
 import type { Cluster } from '../model/cluster.js'
-import { hasCloud } from '../model/node.js'
+import { hasCloudProvider } from '../model/node.js'
 import type { KubeletPart } from './kubelet-parts.js'
 import type { Feature } from './part.js'
 
@@ -9,7 +9,8 @@ const flags = { 'cloud-provider': 'external' }
  * The kubelet keeps --node-ip: it reports that address until the cloud controller has set others,
  * and asks the controller to prefer it.
  */
-export const cloudKubelet = (cluster: Cluster): KubeletPart => (hasCloud(cluster) ? { flags } : {})
+export const cloudKubelet = (cluster: Cluster): KubeletPart =>
+  hasCloudProvider(cluster) ? { flags } : {}
 
 export const cloudControlPlane: Feature = (cluster) =>
-  hasCloud(cluster) ? { controllerManager: { flags } } : {}
+  hasCloudProvider(cluster) ? { controllerManager: { flags } } : {}

@@ -1,7 +1,7 @@
 import type { Cluster } from '../model/cluster.js'
 import { libexec, type ManagedFile } from '../model/managed-file.js'
 import { guestFile } from '../package.js'
-import { afterDisksOf } from './disks.js'
+import { renderAfterMounts } from './disks.js'
 import { environmentLines, goEnvironment } from './environment.js'
 import { isLabMachine, type RenderOptions } from './options.js'
 import { proxyEnvironmentPath, proxyFiles } from './proxy.js'
@@ -113,7 +113,7 @@ export const renderContainerdUnit = (
 Description=containerd, which runs the containers of the cluster
 Wants=quorate-network.service
 After=network.target quorate-network.service
-${afterDisksOf('/var/lib/containerd')}
+${renderAfterMounts('/var/lib/containerd')}
 
 [Service]
 Type=notify

@@ -28,7 +28,7 @@ const auditDirectory = ({
  * What all features add to a component. Its flags include the user's. `machine` is undefined for a
  * hosted control plane.
  */
-export const partOf = (
+export const mergeComponentParts = (
   cluster: Cluster,
   component: FlaggedComponent,
   machine?: MachineSpec,

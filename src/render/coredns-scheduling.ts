@@ -2,9 +2,9 @@
 import { type Cluster, controlPlanes, type MachineSpec, nodes } from '../model/cluster.js'
 import {
   type DeclaredTaint,
-  hasCloud,
+  hasCloudProvider,
   hasCoredns,
-  repellingTaints,
+  listBlockingTaints,
   uninitializedTaint,
 } from '../model/node.js'
 import { controlPlaneTaint } from './kubeadm.js'
@@ -22,7 +22,7 @@ export const dnsReplicas = (nodeCount: number): number =>
 export const desiredDnsReplicas = (cluster: Cluster): number =>
   Math.max(cluster.dns.replicas, dnsReplicas(nodes(cluster).length))
 
-const isUntainted = (machine: MachineSpec): boolean => repellingTaints(machine).length === 0
+const isUntainted = (machine: MachineSpec): boolean => listBlockingTaints(machine).length === 0
 
 /**
  * The taints that CoreDNS tolerates besides kubeadm's. A cloud controller may need DNS to start. If
@@ -30,8 +30,8 @@ const isUntainted = (machine: MachineSpec): boolean => repellingTaints(machine).
  */
 export const dnsTolerations = (cluster: Cluster): DeclaredTaint[] => {
   const taints = [
-    ...(hasCloud(cluster) ? [uninitializedTaint] : []),
-    ...(nodes(cluster).some(isUntainted) ? [] : nodes(cluster).flatMap(repellingTaints)),
+    ...(hasCloudProvider(cluster) ? [uninitializedTaint] : []),
+    ...(nodes(cluster).some(isUntainted) ? [] : nodes(cluster).flatMap(listBlockingTaints)),
   ]
 
   return [...new Map(taints.map((taint) => [JSON.stringify(taint), taint])).values()]

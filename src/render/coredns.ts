@@ -1,4 +1,4 @@
-import { imageOfProgram } from '../bundle/pins.js'
+import { getComponentImage } from '../bundle/pins.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { getTiming } from '../config/timing.js'
 import type { Cluster } from '../model/cluster.js'
@@ -134,7 +134,7 @@ const buildDeployment = (cluster: Cluster): KubernetesObject => ({
         containers: [
           {
             name: 'coredns',
-            image: imageOfProgram('coredns').reference,
+            image: getComponentImage('coredns').reference,
             ...container,
             ...(cluster.dns.resources ? { resources: cluster.dns.resources } : {}),
             env: [

@@ -10,7 +10,7 @@ export const defragmentUnits = [defragmentTimer, 'quorate-defragment.service']
  * A member serves no requests while it is defragmented, so it must free at least this much space.
  * etcd reuses free pages, so a store with many changes does not need it.
  */
-export const leastFree = { bytes: 100 * 1024 ** 2, percent: 45 }
+export const minReclaimableSpace = { bytes: 100 * 1024 ** 2, percent: 45 }
 
 /**
  * Space that a member needs on its disk besides the new file: two log files, which etcd may create
@@ -28,8 +28,8 @@ export const defragmentSettings = (
   MEMBER: etcdClientUrl(machine),
   ETCD: members.map(etcdClientUrl).join(' '),
   DATA: etcdDataDir,
-  FREE_BYTES: leastFree.bytes,
-  FREE_PERCENT: leastFree.percent,
+  FREE_BYTES: minReclaimableSpace.bytes,
+  FREE_PERCENT: minReclaimableSpace.percent,
   RESERVE_BYTES: reserveBytes,
 })
 

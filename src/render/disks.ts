@@ -3,7 +3,7 @@
  * names must have no dashes. Without it, systemd does not wait for a `nofail` mount. It adds no
  * requirement, so a failed disk only delays the start.
  */
-export const afterDisksOf = (...directories: string[]): string => {
+export const renderAfterMounts = (...directories: string[]): string => {
   const mounts = directories.flatMap((directory) => {
     const segments = directory.split('/').slice(1)
     return segments.map((_, i) => `${segments.slice(0, i + 1).join('-')}.mount`)

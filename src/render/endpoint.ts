@@ -1,9 +1,9 @@
 import {
-  type ApiEntry,
+  type ApiAddress,
   type Cluster,
   controlPlanes,
-  hasOnlyName,
   hasVirtualIp,
+  isEndpointNameOnly,
   type MachineSpec,
   nodeLocalAddress,
   nodes,
@@ -19,10 +19,10 @@ export const apiServerUrl = (machine: Pick<MachineSpec, 'address'>): string =>
   `https://${machine.address}:${apiServerPort}`
 
 /** Address and port of a node's own proxy for pods. */
-export const nodeLocalEntry: ApiEntry = { address: nodeLocalAddress, port: nodeLocalPort }
+export const nodeLocalProxyEndpoint: ApiAddress = { address: nodeLocalAddress, port: nodeLocalPort }
 
 /** An address of an API server on the machines' network. */
-export interface ApiEndpoint extends ApiEntry {
+export interface ApiEndpoint extends ApiAddress {
   /** Name of the machine, or of the host cluster if there is one address for all API servers. */
   name: string
 }
@@ -72,24 +72,26 @@ export const userEndpointPort = (cluster: Cluster): number =>
  * Where quorate reaches the API like a client outside the nodes, without DNS. Of several addresses,
  * any may respond.
  */
-export const outsideEntries = (cluster: Cluster): ApiEntry[] =>
-  cluster.hosted || hasOnlyName(cluster) ? apiEndpoints(cluster) : [cluster.endpoint]
+export const listExternalApiEndpoints = (cluster: Cluster): ApiAddress[] =>
+  cluster.hosted || isEndpointNameOnly(cluster) ? apiEndpoints(cluster) : [cluster.endpoint]
 
 /** The additional loopback address of every node, where pods reach the node's proxy. */
-export const entryOnNodes = (cluster: Cluster): ApiEntry | undefined => {
+export const getNodeProxyEndpoint = (cluster: Cluster): ApiAddress | undefined => {
   if (cluster.hosted) return cluster.endpoint
-  return cluster.balancer === 'node-local' && podsUseBalancer(cluster) ? nodeLocalEntry : undefined
+  return cluster.balancer === 'node-local' && podsUseBalancer(cluster)
+    ? nodeLocalProxyEndpoint
+    : undefined
 }
 
 /**
  * The address behind the Service `kubernetes`. Undefined if each API server adds its own address.
  */
-export const podsEntry = (cluster: Cluster): ApiEntry | undefined =>
-  podsUseBalancer(cluster) ? (entryOnNodes(cluster) ?? cluster.endpoint) : undefined
+export const getPodApiEndpoint = (cluster: Cluster): ApiAddress | undefined =>
+  podsUseBalancer(cluster) ? (getNodeProxyEndpoint(cluster) ?? cluster.endpoint) : undefined
 
 /** All addresses behind the Service `kubernetes`. */
-export const apiAddressesOfPods = (cluster: Cluster): string[] => {
-  const endpoint = podsEntry(cluster)
+export const listPodApiAddresses = (cluster: Cluster): string[] => {
+  const endpoint = getPodApiEndpoint(cluster)
   return endpoint ? [endpoint.address] : controlPlanes(cluster).map((machine) => machine.address)
 }
 
@@ -117,7 +119,7 @@ export const isColocated = (cluster: Cluster, machine: MachineSpec): boolean =>
   machine.roles.includes('control-plane')
 
 /** Whether haproxy runs on this machine, and for which address. */
-export const proxyPlace = (
+export const getProxyBinding = (
   cluster: Cluster,
   machine: MachineSpec,
 ): 'virtual-ip' | 'loopback' | undefined => {

@@ -1,5 +1,5 @@
 import { etcdMemberTimeoutMs, hasEtcdChecks } from '../config/outage/etcd.js'
-import { type Cluster, type MachineSpec, usedMembers } from '../model/cluster.js'
+import { type Cluster, listEtcdMembersInUse, type MachineSpec } from '../model/cluster.js'
 import { type ManagedFile, pkiDir } from '../model/managed-file.js'
 import type { Timing } from '../model/timing.js'
 import { gateServiceFiles } from './gate-service.js'
@@ -14,7 +14,7 @@ export const needsEtcdChecks = (cluster: Cluster, { roles }: MachineSpec): boole
  * guest/services/etcd-checks.pl explains why.
  */
 export const etcdChecksFiles = (cluster: Cluster, timing: Timing): ManagedFile[] => {
-  const addresses = usedMembers(cluster).map(({ address }) => address)
+  const addresses = listEtcdMembersInUse(cluster).map(({ address }) => address)
   const { lookMs, silentMs } = timing.etcd
   return gateServiceFiles({
     unit: etcdChecksUnit,

@@ -19,7 +19,10 @@ const listFields = /^(cipher-suites|log-outputs)$/
  * The value of a flag as etcd's configuration file needs it. There, a duration is a number of
  * nanoseconds.
  */
-export const asEtcdField = (flag: string, value: string): string | number | boolean | string[] => {
+export const toEtcdConfigValue = (
+  flag: string,
+  value: string,
+): string | number | boolean | string[] => {
   if (stringFields.test(flag)) return value
   if (listFields.test(flag)) return value.split(',')
   if (/^(true|t|false|f)$/i.test(value)) return /^t/i.test(value)

@@ -1,14 +1,14 @@
 import { createHash } from 'node:crypto'
 import { stringify } from 'yaml'
 import { sha256 } from '../base/sha256.js'
-import { etcdMinorOf } from '../config/etcd-versions.js'
+import { getEtcdMinor } from '../config/etcd-versions.js'
 import { parseVersion } from '../config/versions.js'
 import { hasMetrics } from '../features/metrics/model.js'
 import { type Cluster, etcdMachines, type MachineSpec } from '../model/cluster.js'
 import type { Timing } from '../model/timing.js'
-import { afterDisksOf } from './disks.js'
+import { renderAfterMounts } from './disks.js'
 import { environmentLines, goEnvironment } from './environment.js'
-import { asEtcdField } from './etcd-flags.js'
+import { toEtcdConfigValue } from './etcd-flags.js'
 import type { RenderOptions } from './options.js'
 
 export const etcdUnitPath = '/etc/systemd/system/etcd.service'
@@ -66,7 +66,7 @@ export const initialClusterId = (cluster: Cluster, token = etcdClusterToken(clus
 }
 
 /** The same on all members. At this limit, etcd rejects writes. */
-export const quotaBytesOf = ({ etcd }: Pick<Cluster, 'etcd'>): number =>
+export const getEtcdQuotaBytes = ({ etcd }: Pick<Cluster, 'etcd'>): number =>
   Number(etcd.extraArgs?.['quota-backend-bytes'] ?? 4 * 1024 ** 3)
 
 /**
@@ -86,7 +86,7 @@ const getFeatureGates = (
  * corrupted bit would not be detected.
  */
 const corruptionChecks = (cluster: Cluster, isPod: boolean): [string, string | boolean][] =>
-  etcdMinorOf(cluster) === '3.5'
+  getEtcdMinor(cluster) === '3.5'
     ? [
         ['experimental-initial-corrupt-check', true],
         ['experimental-compact-hash-check-enabled', true],
@@ -107,7 +107,7 @@ export const etcdSettings = (
   ['initial-cluster-token', etcdClusterToken(cluster)],
   ['heartbeat-interval', timing.etcd.heartbeatMs],
   ['election-timeout', timing.etcd.electionMs],
-  ['quota-backend-bytes', quotaBytesOf(cluster)],
+  ['quota-backend-bytes', getEtcdQuotaBytes(cluster)],
   ...corruptionChecks(cluster, isPod),
 ]
 
@@ -178,9 +178,9 @@ export const renderEtcdConfig = (
       'trusted-ca-file': `${pki}/ca.crt`,
       'client-cert-auth': true,
     },
-    [`${etcdMinorOf(cluster) === '3.5' ? 'experimental-' : ''}watch-progress-notify-interval`]: 5_000_000_000,
+    [`${getEtcdMinor(cluster) === '3.5' ? 'experimental-' : ''}watch-progress-notify-interval`]: 5_000_000_000,
     'log-level': 'info',
-    ...Object.fromEntries(userFlags.map(([flag, value]) => [flag, asEtcdField(flag, value)])),
+    ...Object.fromEntries(userFlags.map(([flag, value]) => [flag, toEtcdConfigValue(flag, value)])),
   }
 
   return `# Written by quorate; changes here are overwritten.\n${stringify(config)}`
@@ -198,7 +198,7 @@ export const renderEtcdUnit = (
 Description=etcd member
 Wants=${[...prerequisites, ...timers].join(' ')}
 After=network.target ${prerequisites.join(' ')}
-${afterDisksOf(`${etcdDataDir}/member/wal`)}
+${renderAfterMounts(`${etcdDataDir}/member/wal`)}
 StartLimitIntervalSec=0
 
 [Service]

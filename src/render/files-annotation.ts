@@ -1,20 +1,21 @@
 import { sha256 } from '../base/sha256.js'
-import { versionOfProgram } from '../bundle/pins.js'
+import { getComponentVersion } from '../bundle/pins.js'
 
 /** Short enough to read, long enough to be unique. */
-export const digestOf = (value: unknown): string => sha256(JSON.stringify(value)).slice(0, 32)
+export const computeShortDigest = (value: unknown): string =>
+  sha256(JSON.stringify(value)).slice(0, 32)
 
 /**
  * Annotation for the template of pods that read `files` only at start. If the files change, the
  * pods are replaced one after another.
  */
 export const filesAnnotation = (files: unknown): Record<string, string> => ({
-  'quorate.dev/files': digestOf(files),
+  'quorate.dev/files': computeShortDigest(files),
 })
 
 /** Annotation for the template of pods that may read the CA of the API only at start. */
 export const caAnnotation = (certificates: unknown): Record<string, string> => ({
-  'quorate.dev/authority': digestOf(certificates),
+  'quorate.dev/authority': computeShortDigest(certificates),
 })
 
 /**
@@ -23,7 +24,7 @@ export const caAnnotation = (certificates: unknown): Record<string, string> => (
  */
 export const versionAnnotation = (
   component: 'etcd' | 'coredns',
-  version = versionOfProgram(component),
+  version = getComponentVersion(component),
 ): Record<string, string> => ({
   'quorate.dev/version': version ?? '',
 })

@@ -1,13 +1,13 @@
-import { jobsOn, metricsPorts } from '../features/metrics/model.js'
+import { listScrapeJobs, metricsPorts } from '../features/metrics/model.js'
 import { balancers, type Cluster, type MachineSpec } from '../model/cluster.js'
 import { guestFile } from '../package.js'
-import { udpPortsOf } from '../virtual-ip/connections.js'
+import { listUdpPorts } from '../virtual-ip/connections.js'
 import { getVipManager } from '../virtual-ip/managers.js'
 import { reachPort, watchesReach } from './balancer-watches.js'
 
 type Ports = NonNullable<Cluster['firewall']>['ports']
 
-export const firewallPortsOn = ({ firewall }: Cluster, machine: MachineSpec): Ports =>
+export const listUserFirewallPorts = ({ firewall }: Cluster, machine: MachineSpec): Ports =>
   (firewall?.ports ?? []).filter(
     ({ roles }) => roles?.some((role) => machine.roles.includes(role)) ?? true,
   )
@@ -18,15 +18,15 @@ export const firewallPortsOn = ({ firewall }: Cluster, machine: MachineSpec): Po
  */
 const listExtraPorts = (cluster: Cluster, machine: MachineSpec): Ports => {
   const isBalancer = balancers(cluster).some(({ name }) => name === machine.name)
-  const ports = isBalancer ? udpPortsOf(getVipManager(cluster)?.traffic) : []
+  const ports = isBalancer ? listUdpPorts(getVipManager(cluster)?.traffic) : []
   const from = cluster.machines.map(({ address }) => address).join(',')
-  const metricsRules = jobsOn(cluster, machine).flatMap((job) =>
+  const metricsRules = listScrapeJobs(cluster, machine).flatMap((job) =>
     job === 'apiserver' ? [] : [{ port: metricsPorts[job] }],
   )
   const reachRules = watchesReach(cluster, machine) ? [{ port: reachPort, from: [from] }] : []
 
   return [
-    ...firewallPortsOn(cluster, machine),
+    ...listUserFirewallPorts(cluster, machine),
     ...metricsRules,
     ...reachRules,
     ...ports.map((port) => ({ port, protocol: 'udp' as const, from: [from] })),
@@ -34,7 +34,10 @@ const listExtraPorts = (cluster: Cluster, machine: MachineSpec): Ports => {
 }
 
 /** MORE_PORTS of guest/services/firewall.sh, quoted for systemd and the shell. */
-export const morePorts = (cluster: Cluster, machine: MachineSpec): Record<string, string> => {
+export const renderExtraPortsVariable = (
+  cluster: Cluster,
+  machine: MachineSpec,
+): Record<string, string> => {
   const entries = listExtraPorts(cluster, machine).flatMap(
     ({ port, protocol = 'tcp', from = ['cluster'] }) => {
       // iptables reads a leading zero as octal, and nftables rejects a range of one port.

@@ -1,11 +1,16 @@
-import { duration } from '../base/duration.js'
+import { toDurationString } from '../base/duration.js'
 import { ipv6Addresses } from '../features/dual-stack/model.js'
 import { hasMetrics } from '../features/metrics/model.js'
-import { type ApiEntry, type Cluster, entriesOf, type MachineSpec } from '../model/cluster.js'
+import {
+  type ApiAddress,
+  type Cluster,
+  listApiEndpoints,
+  type MachineSpec,
+} from '../model/cluster.js'
 import { proxyAlivePath, proxyAlivePort } from '../model/proxy.js'
 import type { Timing } from '../model/timing.js'
 import { apiSocketVariable } from './api-socket.js'
-import { apiEndpoints, isColocated, nodeLocalEntry, nodeLocalPort } from './endpoint.js'
+import { apiEndpoints, isColocated, nodeLocalPort, nodeLocalProxyEndpoint } from './endpoint.js'
 
 export const haproxyConfigPath = '/etc/haproxy/haproxy.cfg'
 export const haproxySessionsPath = '/etc/haproxy/shutdown-sessions.lua'
@@ -19,7 +24,7 @@ export const haproxyBackend = 'apiservers'
  */
 export const haproxyChecks = 'readyz'
 /** Suffix for the second entry of a server without a check. */
-export const twinSuffix = '-unchecked'
+export const uncheckedServerSuffix = '-unchecked'
 
 /**
  * Each connection needs two file descriptors: 16,000 are below the limit of 20,000 for a lab
@@ -49,14 +54,14 @@ const defaultsSection = (timing: Timing): string[] => [
   '  mode tcp',
   '  log global',
   '  option dontlognull',
-  `  timeout connect ${duration(timing.connectMs)}`,
+  `  timeout connect ${toDurationString(timing.connectMs)}`,
   '  # The same on both sides, and longer than the duration of a watch. A shorter timeout would interrupt watches, logs and exec.',
-  `  timeout client ${duration(timing.idleMs)}`,
-  `  timeout server ${duration(timing.idleMs)}`,
+  `  timeout client ${toDurationString(timing.idleMs)}`,
+  `  timeout server ${toDurationString(timing.idleMs)}`,
   '  timeout client-fin 30s',
   '  timeout server-fin 30s',
   '  option tcpka',
-  `  timeout check ${duration(timing.backendCheck.timeoutMs)}`,
+  `  timeout check ${toDurationString(timing.backendCheck.timeoutMs)}`,
   `  retries ${timing.retries}`,
   '  # The first retry uses another API server, so a dead server costs one connect timeout and no failed request.',
   '  option redispatch 1',
@@ -94,11 +99,11 @@ const metricsSection = ({ metrics }: Cluster): string[] => [
  */
 const readyzBackends = (cluster: Cluster, timing: Timing, caFile: string): string[][] => {
   const check = timing.backendCheck
-  const intervals = `inter ${duration(check.intervalMs)} fastinter ${duration(check.fastIntervalMs)} downinter ${duration(check.downIntervalMs)}`
+  const intervals = `inter ${toDurationString(check.intervalMs)} fastinter ${toDurationString(check.fastIntervalMs)} downinter ${toDurationString(check.downIntervalMs)}`
   const checks = [
     `backend ${haproxyChecks}`,
     '  # Time limit of a check, including its TLS handshake. For clients, the timeout in the section defaults applies.',
-    `  timeout connect ${duration(check.timeoutMs)}`,
+    `  timeout connect ${toDurationString(check.timeoutMs)}`,
     '  # Before a planned stop, /readyz fails early; /healthz and /livez succeed until the end.',
     '  option httpchk',
     '  http-check send meth GET uri /readyz ver HTTP/1.1 hdr Host kubernetes',
@@ -124,7 +129,7 @@ const readyzBackends = (cluster: Cluster, timing: Timing, caFile: string): strin
     ),
     ...apiEndpoints(cluster).map(
       (endpoint) =>
-        `  server ${endpoint.name}${twinSuffix} ${endpoint.address}:${endpoint.port} backup`,
+        `  server ${endpoint.name}${uncheckedServerSuffix} ${endpoint.address}:${endpoint.port} backup`,
     ),
   ]
 
@@ -140,8 +145,8 @@ const readyzBackends = (cluster: Cluster, timing: Timing, caFile: string): strin
 export const haproxyConfig = (
   cluster: Cluster,
   timing: Timing,
-  primary: ApiEntry,
-  ...extraEndpoints: ApiEntry[]
+  primary: ApiAddress,
+  ...extraEndpoints: ApiAddress[]
 ): string => {
   const address = `${primary.address}:${primary.port}`
   // A default value within the braces would need haproxy 2.5.
@@ -188,9 +193,9 @@ export const renderHaproxy = (cluster: Cluster, _machine: MachineSpec, timing: T
   return haproxyConfig(
     cluster,
     timing,
-    ...entriesOf(cluster),
+    ...listApiEndpoints(cluster),
     ...ipv6Endpoints,
-    ...(hasColocatedProxy ? [nodeLocalEntry] : []),
+    ...(hasColocatedProxy ? [nodeLocalProxyEndpoint] : []),
   )
 }
 
@@ -205,7 +210,7 @@ export const renderInterimProxy = (cluster: Cluster, timing: Timing): string => 
     [
       'frontend api',
       `  bind 127.0.0.1:${nodeLocalPort}`,
-      `  bind ${nodeLocalEntry.address}:${nodeLocalEntry.port} transparent`,
+      `  bind ${nodeLocalProxyEndpoint.address}:${nodeLocalProxyEndpoint.port} transparent`,
       `  default_backend ${haproxyBackend}`,
     ],
     ...readyzBackends(cluster, timing, '/etc/haproxy/ca.crt'),

@@ -1,5 +1,5 @@
 import { X509Certificate } from 'node:crypto'
-import { pemBlocks } from '../base/pem.js'
+import { splitPemBlocks } from '../base/pem.js'
 import { sha256 } from '../base/sha256.js'
 import { discardError } from '../base/trace.js'
 import type { ManagedFile } from '../model/managed-file.js'
@@ -22,7 +22,7 @@ export const intendedPath = '/etc/quorate/intended.json'
 export const sharedLeavesPath = '/etc/quorate/certificates.json'
 
 /** The URI by which a reissued CA certificate refers to the original one (RFC 6920, section 7). */
-export const nameOfFirst = (digest: string): string => `nih:sha-256;${digest}`
+export const formatOriginalCaUri = (digest: string): string => `nih:sha-256;${digest}`
 
 /** The digest of the original certificate, if this one is a reissue. */
 const findOriginalDigest = (block: string): string | undefined => {
@@ -36,14 +36,14 @@ const findOriginalDigest = (block: string): string | undefined => {
 
 /** The certificates in a PEM text that were issued again with the same key. */
 export const reissuedCaCertificates = (certificates: string): string[] =>
-  pemBlocks(certificates).filter((block) => findOriginalDigest(block) !== undefined)
+  splitPemBlocks(certificates).filter((block) => findOriginalDigest(block) !== undefined)
 
 /**
  * Digest of each CA in a PEM text, which stays the same when its certificate is issued again. A
  * cluster whose CA is being replaced has several; the first one signs.
  */
 export const caDigests = (certificates: string): string[] =>
-  pemBlocks(certificates).map((block) => findOriginalDigest(block) ?? sha256(block))
+  splitPemBlocks(certificates).map((block) => findOriginalDigest(block) ?? sha256(block))
 
 /** Identifies a cluster. Of several certificates, the first one counts. */
 export const caDigest = (certificates: string): string => caDigests(certificates)[0] ?? ''

@@ -1,7 +1,7 @@
 import { stringify } from 'yaml'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { getTiming } from '../config/timing.js'
-import { type Cluster, controlPlanes, hasOnlyName } from '../model/cluster.js'
+import { type Cluster, controlPlanes, isEndpointNameOnly } from '../model/cluster.js'
 import { endpointUrl, nodeEndpointUrl } from './endpoint.js'
 import { environmentList } from './environment.js'
 import { filesAnnotation } from './files-annotation.js'
@@ -35,7 +35,7 @@ const renderKubeconfig = (server: string): string =>
  * takeover has left out, or that kubeadm adds.
  */
 const getServerUrl = (cluster: Cluster): string =>
-  cluster.keep && controlPlanes(cluster).length === 1 && !hasOnlyName(cluster)
+  cluster.keep && controlPlanes(cluster).length === 1 && !isEndpointNameOnly(cluster)
     ? endpointUrl(cluster)
     : nodeEndpointUrl(cluster)
 

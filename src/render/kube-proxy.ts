@@ -1,7 +1,7 @@
 import { mergeDeeply } from '../base/merge.js'
-import { ownedByKubeProxy, withoutOwned } from '../config/owned-fields.js'
+import { ownedKubeProxyFields, withoutOwned } from '../config/owned-fields.js'
 import { podSubnets } from '../features/dual-stack/model.js'
-import { proxyModeOf } from '../features/proxy-mode/model.js'
+import { getKubeProxyMode } from '../features/proxy-mode/model.js'
 import type { Cluster } from '../model/cluster.js'
 
 /**
@@ -31,7 +31,9 @@ export const desiredKubeProxyConfiguration = (cluster: Cluster): object =>
   mergeDeeply(
     kubeProxyConfiguration(cluster),
     // Otherwise, every node would answer ARP requests for the addresses of MetalLB.
-    proxyModeOf(cluster) === 'ipvs' && cluster.loadBalancer ? { ipvs: { strictARP: true } } : {},
-    withoutOwned(cluster.kubeProxy?.config, ownedByKubeProxy, 'field'),
-    { mode: proxyModeOf(cluster) ?? 'nftables' },
+    getKubeProxyMode(cluster) === 'ipvs' && cluster.loadBalancer
+      ? { ipvs: { strictARP: true } }
+      : {},
+    withoutOwned(cluster.kubeProxy?.config, ownedKubeProxyFields, 'field'),
+    { mode: getKubeProxyMode(cluster) ?? 'nftables' },
   )

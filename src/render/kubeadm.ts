@@ -1,7 +1,7 @@
 import { stringify } from 'yaml'
-import { duration } from '../base/duration.js'
+import { toDurationString } from '../base/duration.js'
 import { mergeDeeply } from '../base/merge.js'
-import { imageOfProgram } from '../bundle/pins.js'
+import { getComponentImage } from '../bundle/pins.js'
 import { lifetimes } from '../config/lifetimes.js'
 import { parseVersion } from '../config/versions.js'
 import {
@@ -11,29 +11,29 @@ import {
   serviceSubnets,
 } from '../features/dual-stack/model.js'
 import { verifiesKubelets } from '../features/takeover/model.js'
-import { etcdImageOf } from '../features/takeover/render.js'
+import { selectEtcdImage } from '../features/takeover/render.js'
 import {
   type Cluster,
   controlPlanes,
   endpointNames,
   getTopology,
   hasEtcdPod,
+  listEtcdMembersInUse,
   type MachineSpec,
-  usedMembers,
   workers,
 } from '../model/cluster.js'
 import { type ManagedFile, pkiDir, signingCaPath } from '../model/managed-file.js'
 import { hasCoredns, hasKubeProxy } from '../model/node.js'
 import type { Timing } from '../model/timing.js'
-import { drainSeconds, watchDrain } from './api-server-end.js'
-import { partOf } from './control-plane-parts.js'
+import { drainSeconds, watchDrain } from './api-server-shutdown.js'
+import { mergeComponentParts } from './control-plane-parts.js'
 import { apiServerPort } from './endpoint.js'
 import { environmentList, goEnvironment } from './environment.js'
 import { etcdClientUrl, etcdDataDir, etcdSettings, etcdUserFlags } from './etcd.js'
 import { filesAnnotation, versionAnnotation } from './files-annotation.js'
 import { kubeProxyConfiguration } from './kube-proxy.js'
 import { kubeletConfiguration } from './kubelet.js'
-import { forOldKubelets, kubeletPartOf, usersPart } from './kubelet-parts.js'
+import { adaptToOldKubelets, getUserKubeletPart, mergeKubeletParts } from './kubelet-parts.js'
 import { endpointReconciler } from './kubernetes-service.js'
 import type { RenderOptions } from './options.js'
 import { type ComponentPart, partsDir } from './part.js'
@@ -68,7 +68,7 @@ export const controlPlaneTaint = {
 } as const
 
 /** Control planes run ordinary pods only if there are no workers, or if the file requests it. */
-export const taintsOf = (
+export const getRoleTaints = (
   cluster: Cluster,
   machine: MachineSpec,
 ): { key: string; effect: 'NoSchedule' }[] =>
@@ -83,7 +83,7 @@ export const taintsOf = (
  * the cluster file does not restart the API servers.
  */
 const etcdEndpoints = (cluster: Cluster): string[] =>
-  (cluster.etcd.external?.endpoints ?? usedMembers(cluster).map(etcdClientUrl)).toSorted()
+  (cluster.etcd.external?.endpoints ?? listEtcdMembersInUse(cluster).map(etcdClientUrl)).toSorted()
 
 const etcdSection = (
   cluster: Cluster,
@@ -95,7 +95,7 @@ const etcdSection = (
   if (!cluster.etcd.external && hasEtcdPod(machine)) {
     return {
       local: {
-        imageTag: etcdImageOf(cluster).tag,
+        imageTag: selectEtcdImage(cluster).tag,
         dataDir: etcdDataDir,
         extraArgs: toExtraArgs(etcdSettings(cluster, timing, true), etcdUserFlags(cluster, true)),
         ...(extraEnvs.length > 0 ? { extraEnvs } : {}),
@@ -126,9 +126,9 @@ const servingFlags = (component: 'controller-manager' | 'scheduler'): [string, s
 ]
 
 const leaderElectionFlags = (timing: Timing): [string, string][] => [
-  ['leader-elect-lease-duration', duration(timing.lease.durationMs)],
-  ['leader-elect-renew-deadline', duration(timing.lease.renewMs)],
-  ['leader-elect-retry-period', duration(timing.lease.retryMs)],
+  ['leader-elect-lease-duration', toDurationString(timing.lease.durationMs)],
+  ['leader-elect-renew-deadline', toDurationString(timing.lease.renewMs)],
+  ['leader-elect-retry-period', toDurationString(timing.lease.retryMs)],
 ]
 
 /** The static pod volume with the files that features add to a component. */
@@ -184,12 +184,12 @@ const apiServerFlags = (cluster: Cluster, machine: MachineSpec, timing: Timing):
     // reach another one.
     ['goaway-chance', controlPlanes(cluster).length > 1 ? '0.001' : undefined],
     // /readyz fails this long before the port closes, so that every balancer has detected it.
-    ['shutdown-delay-duration', duration(timing.apiShutdownDelayMs)],
+    ['shutdown-delay-duration', toDurationString(timing.apiShutdownDelayMs)],
     ['shutdown-watch-termination-grace-period', watchDrain],
     ['default-not-ready-toleration-seconds', tolerationSeconds],
     ['default-unreachable-toleration-seconds', tolerationSeconds],
     ['kubelet-certificate-authority', verifiesKubelets(cluster) ? `${pkiDir}/ca.crt` : undefined],
-    ['etcd-readycheck-timeout', duration(timing.etcd.readyCheckMs)],
+    ['etcd-readycheck-timeout', toDurationString(timing.etcd.readyCheckMs)],
     ['endpoint-reconciler-type', endpointReconciler(cluster)],
     ['etcd-prefix', cluster.etcd.external?.prefix],
     ['etcd-servers', bypassesLocalMember ? etcdEndpoints(cluster).join() : undefined],
@@ -203,14 +203,14 @@ const controllerManagerFlags = (cluster: Cluster, timing: Timing): Flag[] => [
   ['cluster-signing-cert-file', signingCaPath],
   [
     'cluster-signing-duration',
-    lifetimes.checkEvery === 'day' ? undefined : duration(lifetimes.leafMs),
+    lifetimes.checkEvery === 'day' ? undefined : toDurationString(lifetimes.leafMs),
   ],
   // With the default of 20 requests per second, a new leader needs 5 s for the tokens of its forty
   // controllers before it does any work.
   ['kube-api-qps', 200],
   ['kube-api-burst', 400],
-  ['node-monitor-period', duration(timing.node.monitorPeriodMs)],
-  ['node-monitor-grace-period', duration(timing.node.monitorGraceMs)],
+  ['node-monitor-period', toDurationString(timing.node.monitorPeriodMs)],
+  ['node-monitor-grace-period', toDurationString(timing.node.monitorGraceMs)],
   // Each node's pod CIDR is declared up front. The controller would assign a different one, later.
   ['allocate-node-cidrs', cluster.network.plugin.kind === 'routed' ? 'false' : undefined],
 ]
@@ -234,14 +234,14 @@ const clusterConfiguration = (
     encryptionAlgorithm: 'ECDSA-P256',
     ...(lifetimes.checkEvery === 'day'
       ? {}
-      : { certificateValidityPeriod: duration(lifetimes.leafMs) }),
+      : { certificateValidityPeriod: toDurationString(lifetimes.leafMs) }),
     networking: {
       podSubnet: podSubnets(cluster).join(),
       serviceSubnet: serviceSubnets(cluster).join(),
       dnsDomain: cluster.network.dnsDomain,
     },
     dns: {
-      imageTag: imageOfProgram('coredns').tag,
+      imageTag: getComponentImage('coredns').tag,
       ...(hasCoredns(cluster) ? {} : { disabled: true }),
     },
     ...(hasKubeProxy(cluster) ? {} : { proxy: { disabled: true } }),
@@ -249,18 +249,18 @@ const clusterConfiguration = (
     apiServer: {
       certSANs: listCertSans(cluster),
       ...componentSection(
-        partOf(cluster, 'apiServer', machine),
+        mergeComponentParts(cluster, 'apiServer', machine),
         apiServerFlags(cluster, machine, timing),
         environment,
       ),
     },
     controllerManager: componentSection(
-      partOf(cluster, 'controllerManager', machine),
+      mergeComponentParts(cluster, 'controllerManager', machine),
       controllerManagerFlags(cluster, timing),
       environment,
     ),
     scheduler: componentSection(
-      partOf(cluster, 'scheduler', machine),
+      mergeComponentParts(cluster, 'scheduler', machine),
       [...leaderElectionFlags(timing), ...servingFlags('scheduler')],
       environment,
       [
@@ -288,14 +288,14 @@ const initConfiguration = (
     name: machine.name,
     criSocket: 'unix:///run/containerd/containerd.sock',
     imagePullPolicy: lab ? 'Never' : 'IfNotPresent',
-    taints: taintsOf(cluster, machine),
+    taints: getRoleTaints(cluster, machine),
     kubeletExtraArgs: toExtraArgs(
       [
         ['node-ip', nodeAddresses(machine).join()],
         ['hostname-override', machine.name],
         ['node-labels', machine.zone ? `topology.kubernetes.io/zone=${machine.zone}` : undefined],
       ],
-      kubeletPartOf(cluster, machine).flags,
+      mergeKubeletParts(cluster, machine).flags,
     ),
   },
   patches: { directory: kubeadmPatchesDir },
@@ -317,7 +317,7 @@ export const renderKubeadmConfig = (
     clusterConfiguration(cluster, machine, timing, options),
     mergeDeeply(
       kubeletConfiguration(cluster, timing, options),
-      forOldKubelets(cluster, usersPart(cluster).config ?? {}),
+      adaptToOldKubelets(cluster, getUserKubeletPart(cluster).config ?? {}),
     ),
     kubeProxyConfiguration(cluster),
   ]
@@ -400,7 +400,7 @@ export const renderEtcdPatch = (
   stringify({
     metadata: {
       annotations: {
-        ...versionAnnotation('etcd', etcdImageOf(cluster).version),
+        ...versionAnnotation('etcd', selectEtcdImage(cluster).version),
         'quorate.dev/kubelet': `v1.${parseVersion(cluster.kubernetesVersion).minor}`,
       },
     },
@@ -408,7 +408,7 @@ export const renderEtcdPatch = (
       containers: [
         {
           name: 'etcd',
-          image: etcdImageOf(cluster).reference,
+          image: selectEtcdImage(cluster).reference,
           resources: { requests: { cpu: cpus < 2 ? '100m' : '500m' } },
         },
       ],

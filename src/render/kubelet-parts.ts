@@ -1,6 +1,6 @@
 import { type Mapping, mergeDeeply } from '../base/merge.js'
 import { oldestKubeletMinor } from '../config/kubelet-versions.js'
-import { ownedByKubelet, withoutOwned } from '../config/owned-fields.js'
+import { ownedKubeletFields, withoutOwned } from '../config/owned-fields.js'
 import { hardenedKubelet } from '../features/hardening/render/profile.js'
 import { keptKubelet } from '../features/takeover/render.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
@@ -19,12 +19,12 @@ type Feature = (cluster: Cluster, machine: MachineSpec) => KubeletPart
 /** A feature that the cluster file does not use returns {}. Later ones win. */
 const features: readonly Feature[] = [hardenedKubelet, cloudKubelet, keptKubelet]
 
-export const usersPart = ({ kubelet }: Cluster | MachineSpec): KubeletPart => {
-  const config = withoutOwned(kubelet?.config, ownedByKubelet, 'field')
+export const getUserKubeletPart = ({ kubelet }: Cluster | MachineSpec): KubeletPart => {
+  const config = withoutOwned(kubelet?.config, ownedKubeletFields, 'field')
   return {
     // Otherwise, one threshold switches off all others, and a full disk no longer evicts pods.
     config: config.evictionHard ? { mergeDefaultEvictionSettings: true, ...config } : config,
-    flags: withoutOwned(kubelet?.extraArgs, ownedByKubelet, 'flag'),
+    flags: withoutOwned(kubelet?.extraArgs, ownedKubeletFields, 'flag'),
   }
 }
 
@@ -41,7 +41,7 @@ export const defaultEviction = {
  * A kubelet before 1.33 does not know mergeDefaultEvictionSettings, so the defaults are merged
  * here.
  */
-export const forOldKubelets = (cluster: Cluster, config: Mapping): Mapping => {
+export const adaptToOldKubelets = (cluster: Cluster, config: Mapping): Mapping => {
   if (oldestKubeletMinor(cluster) >= 33) return config
 
   const { mergeDefaultEvictionSettings, ...rest } = config
@@ -54,18 +54,18 @@ export const forOldKubelets = (cluster: Cluster, config: Mapping): Mapping => {
  * Merges all overrides of quorate's kubelet settings for a machine. The user's values win over
  * those of features, and per-machine values over cluster-wide ones.
  */
-export const kubeletPartOf = (
+export const mergeKubeletParts = (
   cluster: Cluster,
   machine: MachineSpec,
 ): { config: Mapping; flags: Record<string, string> } => {
   const parts = [
     ...features.map((feature) => feature(cluster, machine)),
-    usersPart(cluster),
-    usersPart(machine),
+    getUserKubeletPart(cluster),
+    getUserKubeletPart(machine),
   ]
 
   return {
-    config: forOldKubelets(cluster, mergeDeeply(...parts.map(({ config }) => config))),
+    config: adaptToOldKubelets(cluster, mergeDeeply(...parts.map(({ config }) => config))),
     flags: Object.fromEntries(parts.flatMap(({ flags = {} }) => Object.entries(flags))),
   }
 }

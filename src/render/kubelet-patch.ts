@@ -2,7 +2,7 @@ import { stringify } from 'yaml'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'
 import { kubeadmPatchesDir } from './kubeadm.js'
-import { kubeletPartOf } from './kubelet-parts.js'
+import { mergeKubeletParts } from './kubelet-parts.js'
 
 /** kubeadm applies patches in the order of their names, so those of users come after this one. */
 export const kubeletPatchPath = `${kubeadmPatchesDir}/kubeletconfiguration-quorate-0+merge.yaml`
@@ -12,7 +12,7 @@ export const kubeletPatchPath = `${kubeadmPatchesDir}/kubeletconfiguration-quora
  * KubeletConfiguration once for all machines.
  */
 export const kubeletPatchFiles = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => {
-  const { config } = kubeletPartOf(cluster, machine)
+  const { config } = mergeKubeletParts(cluster, machine)
   return Object.keys(config).length > 0
     ? [{ path: kubeletPatchPath, content: stringify(config, { compat: 'yaml-1.1' }), mode: 0o600 }]
     : []

@@ -1,5 +1,5 @@
-import { duration, wholeSeconds } from '../base/duration.js'
-import { addressAt } from '../base/ipv4.js'
+import { toDurationString, toWholeSeconds } from '../base/duration.js'
+import { getAddressAt } from '../base/ipv4.js'
 import { limitsBackOff, oldestKubeletMinor } from '../config/kubelet-versions.js'
 import type { Cluster } from '../model/cluster.js'
 import type { Timing } from '../model/timing.js'
@@ -15,7 +15,7 @@ export const labResolvPath = '/etc/kubernetes/resolv.conf'
  * nothing responds.
  */
 export const renderLabResolv = (cluster: Cluster): string =>
-  `nameserver ${addressAt(cluster.network.machineSubnet, -2)}\n`
+  `nameserver ${getAddressAt(cluster.network.machineSubnet, -2)}\n`
 
 /** Settings for machines that share the disk and the kernel of this computer. */
 const labSettings = {
@@ -67,10 +67,10 @@ export const kubeletConfiguration = (
   shutdownGracePeriodCriticalPods: '10s',
   clusterDNS: [dnsServiceIp(cluster.network.serviceSubnet)],
   clusterDomain: cluster.network.dnsDomain,
-  nodeStatusUpdateFrequency: duration(timing.node.statusUpdateMs),
+  nodeStatusUpdateFrequency: toDurationString(timing.node.statusUpdateMs),
   // An unchanged status is sent only at this interval. The lease reports that the node is alive.
   nodeStatusReportFrequency: '5m0s',
-  nodeLeaseDurationSeconds: wholeSeconds(timing.node.leaseDurationMs),
+  nodeLeaseDurationSeconds: toWholeSeconds(timing.node.leaseDurationMs),
   // The API server verifies the certificates of kubelets, so the cluster's CA issues them.
   serverTLSBootstrap: false,
   tlsCertFile: '/var/lib/kubelet/pki/kubelet.crt',

@@ -1,10 +1,10 @@
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import type { Cluster } from '../model/cluster.js'
-import { podsEntry } from './endpoint.js'
+import { getPodApiEndpoint } from './endpoint.js'
 
 /** Setting for API servers that must not add their own address to the Service `kubernetes`. */
 export const endpointReconciler = (cluster: Cluster): 'none' | undefined =>
-  podsEntry(cluster) ? 'none' : undefined
+  getPodApiEndpoint(cluster) ? 'none' : undefined
 
 /**
  * The Service `kubernetes` sends pods to the balancer, so that the loss of an API server affects
@@ -18,7 +18,7 @@ export const endpointReconciler = (cluster: Cluster): 'none' | undefined =>
  * from it.
  */
 export const kubernetesServiceObjects = (cluster: Cluster): KubernetesObject[] => {
-  const endpoint = podsEntry(cluster)
+  const endpoint = getPodApiEndpoint(cluster)
   if (!endpoint) return []
 
   const { address, port } = endpoint

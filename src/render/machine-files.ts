@@ -1,4 +1,4 @@
-import { podCidrOf, podCidrsOf } from '../config/pod-cidr.js'
+import { getNodePodCidr, listPodCidrs } from '../config/pod-cidr.js'
 import { metricsFiles } from '../features/metrics/render/services.js'
 import { listensEverywhere } from '../features/takeover/render.js'
 import {
@@ -9,7 +9,7 @@ import {
   type MachineSpec,
 } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'
-import { proxyIn } from '../model/proxy.js'
+import { getProxyKind } from '../model/proxy.js'
 import type { Timing } from '../model/timing.js'
 import { guestFile } from '../package.js'
 import { getVipManager } from '../virtual-ip/managers.js'
@@ -21,7 +21,7 @@ import { certificateRenewalFiles, certificatesTimer } from './certificates.js'
 import { cniConfigPath, renderCniConfig } from './cni.js'
 import { containerdFiles } from './containerd.js'
 import { defragmentFiles, defragmentTimer } from './defragment.js'
-import { nodeLocalPort, proxyPlace } from './endpoint.js'
+import { getProxyBinding, nodeLocalPort } from './endpoint.js'
 import { etcdConfigPath, etcdUnitPath, renderEtcdConfig, renderEtcdUnit } from './etcd.js'
 import { etcdChecksFiles, needsEtcdChecks } from './etcd-checks.js'
 import { etcdGateFiles, etcdGateUnit, needsEtcdGate } from './etcd-health-gate.js'
@@ -72,7 +72,7 @@ const script = (path: string, content: string): ManagedFile => ({ path, content,
 const hostFiles = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => [
   { path: hostsBlockPath, content: renderHostsBlock(cluster), unit: networkUnit },
   { path: sysctlPath, content: renderSysctl(cluster, machine), unit: networkUnit },
-  ...networkFiles(cluster, machine, (node) => podCidrOf(cluster, node)),
+  ...networkFiles(cluster, machine, (node) => getNodePodCidr(cluster, node)),
 ]
 
 const nginxFiles = (
@@ -96,7 +96,7 @@ const haproxyFiles = (
   timing: Timing,
   options: MachineFilesOptions,
 ): ManagedFile[] => {
-  const isNodeLocal = proxyPlace(cluster, machine) === 'loopback'
+  const isNodeLocal = getProxyBinding(cluster, machine) === 'loopback'
   const config = isNodeLocal
     ? renderNodeLocal(cluster, machine, timing)
     : renderHaproxy(cluster, machine, timing)
@@ -119,9 +119,9 @@ const balancerFiles = (
   timing: Timing,
   options: MachineFilesOptions,
 ): ManagedFile[] => {
-  if (!proxyPlace(cluster, machine)) return []
+  if (!getProxyBinding(cluster, machine)) return []
 
-  const proxyFiles = proxyIn(cluster) === 'nginx' ? nginxFiles : haproxyFiles
+  const proxyFiles = getProxyKind(cluster) === 'nginx' ? nginxFiles : haproxyFiles
   return [
     ...proxyFiles(cluster, machine, timing, options),
     ...balancerWatchFiles(cluster, machine, timing, options),
@@ -170,7 +170,7 @@ const nodeFiles = (
     ? [
         {
           path: cniConfigPath,
-          content: renderCniConfig(...podCidrsOf(cluster, machine)),
+          content: renderCniConfig(...listPodCidrs(cluster, machine)),
           mode: 0o600,
         },
       ]

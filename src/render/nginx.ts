@@ -1,7 +1,12 @@
-import { duration } from '../base/duration.js'
-import { ipv6Of } from '../features/dual-stack/model.js'
-import { type Cluster, controlPlanes, entriesOf, type MachineSpec } from '../model/cluster.js'
-import { proxyAlivePath, proxyAlivePort, proxyIn } from '../model/proxy.js'
+import { toDurationString } from '../base/duration.js'
+import { getIpv6Address } from '../features/dual-stack/model.js'
+import {
+  type Cluster,
+  controlPlanes,
+  listApiEndpoints,
+  type MachineSpec,
+} from '../model/cluster.js'
+import { getProxyKind, proxyAlivePath, proxyAlivePort } from '../model/proxy.js'
 import type { Timing } from '../model/timing.js'
 import { apiServerPort, isColocated } from './endpoint.js'
 import type { RenderOptions } from './options.js'
@@ -16,7 +21,7 @@ export const nginxConfigPath = '/etc/nginx/nginx.conf'
  * allows this for all processes.
  */
 export const nginxNeedsNonlocalBind = (cluster: Cluster, machine: MachineSpec): boolean =>
-  proxyIn(cluster) === 'nginx' && isColocated(cluster, machine)
+  getProxyKind(cluster) === 'nginx' && isColocated(cluster, machine)
 
 /**
  * nginx.conf of a balancer: the stream module in front of the API servers, and the same health
@@ -29,7 +34,7 @@ export const renderNginx = (
   { family }: Pick<RenderOptions, 'family'> = {},
 ): string => {
   const listenLines = new Set(
-    entriesOf(cluster).map(
+    listApiEndpoints(cluster).map(
       ({ address, port }) =>
         `    listen ${isColocated(cluster, machine) ? address : '0.0.0.0'}:${port};`,
     ),
@@ -38,7 +43,7 @@ export const renderNginx = (
   const { endpoint } = cluster
   if (endpoint.ipv6Address) {
     listenLines.add(
-      `    listen [${isColocated(cluster, machine) ? ipv6Of(endpoint) : '::'}]:${endpoint.port};`,
+      `    listen [${isColocated(cluster, machine) ? getIpv6Address(endpoint) : '::'}]:${endpoint.port};`,
     )
   }
 
@@ -73,12 +78,12 @@ ${serverLines.join('\n')}
   server {
 ${[...listenLines].join('\n')}
     proxy_pass apiservers;
-    proxy_connect_timeout ${duration(timing.connectMs)};
+    proxy_connect_timeout ${toDurationString(timing.connectMs)};
     # The next server is tried for the same client connection.
     proxy_next_upstream on;
     proxy_next_upstream_tries ${tries};
     # Longer than the duration of a watch.
-    proxy_timeout ${duration(timing.idleMs)};
+    proxy_timeout ${toDurationString(timing.idleMs)};
     proxy_socket_keepalive on;
   }
 }

@@ -1,6 +1,6 @@
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import type { Timing } from '../model/timing.js'
-import { entryOnNodes, nodeLocalPort } from './endpoint.js'
+import { getNodeProxyEndpoint, nodeLocalPort } from './endpoint.js'
 import { haproxyConfig } from './haproxy.js'
 
 /**
@@ -13,7 +13,7 @@ export const renderNodeLocal = (
   timing: Timing,
 ): string => {
   // Pods that use the Service `kubernetes` reach this proxy, too.
-  const podEndpoint = entryOnNodes(cluster)
+  const podEndpoint = getNodeProxyEndpoint(cluster)
   return haproxyConfig(
     cluster,
     timing,

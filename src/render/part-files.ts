@@ -1,11 +1,11 @@
 import { stringify } from 'yaml'
 import type { FlaggedComponent } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'
-import { digestOf } from './files-annotation.js'
+import { computeShortDigest } from './files-annotation.js'
 import { filesVolume, kubeadmPatchesDir } from './kubeadm.js'
-import { partPath, partsDir, programOfComponent } from './part.js'
+import { binaryByComponent, partPath, partsDir } from './part.js'
 
-export interface ReadPartFile {
+export interface LoadedPartFile {
   name: string
   content: string
   isSecret: boolean
@@ -27,13 +27,13 @@ export const encryptionAnnotation = 'quorate.dev/encryption'
  */
 export const renderPartFiles = (
   component: FlaggedComponent,
-  files: readonly ReadPartFile[],
+  files: readonly LoadedPartFile[],
   flags: Readonly<Record<string, string>>,
 ): ManagedFile[] => {
   if (files.length === 0) return []
 
-  const componentName = programOfComponent[component]
-  const directory = `${mountedDir}/${componentName}-${digestOf(files.map(({ name, content }) => [name, content]))}`
+  const componentName = binaryByComponent[component]
+  const directory = `${mountedDir}/${componentName}-${computeShortDigest(files.map(({ name, content }) => [name, content]))}`
   const encryptionConfig = files.find(
     ({ name }) => partPath(name) === flags['encryption-provider-config'],
   )
@@ -41,7 +41,9 @@ export const renderPartFiles = (
   const patch = {
     ...(encryptionConfig
       ? {
-          metadata: { annotations: { [encryptionAnnotation]: digestOf(encryptionConfig.content) } },
+          metadata: {
+            annotations: { [encryptionAnnotation]: computeShortDigest(encryptionConfig.content) },
+          },
         }
       : {}),
     spec: { volumes: [{ name: filesVolume, hostPath: { path: directory } }] },

@@ -48,16 +48,16 @@ export const partsDir = hostedFilesDir
  */
 export const partPath = (name: string): string => `${partsDir}/${name}`
 
-export const programOfComponent = {
+export const binaryByComponent = {
   apiServer: 'kube-apiserver',
   controllerManager: 'kube-controller-manager',
   scheduler: 'kube-scheduler',
 } as const satisfies Record<FlaggedComponent, HostedComponent>
 
-export const componentOfProgram = {
+export const componentByBinary = {
   'kube-apiserver': 'apiServer',
   'kube-controller-manager': 'controllerManager',
   'kube-scheduler': 'scheduler',
 } as const satisfies Record<HostedComponent, FlaggedComponent>
 
-export const components = Object.values(componentOfProgram)
+export const components = Object.values(componentByBinary)

@@ -1,7 +1,7 @@
 import { basename } from 'node:path'
 import { stringify } from 'yaml'
 import { parsePatchName } from '../config/patch-name.js'
-import { type Cluster, fileText, hasEtcdPod, type MachineSpec } from '../model/cluster.js'
+import { type Cluster, getLocalFileText, hasEtcdPod, type MachineSpec } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'
 import { etcdDiskMarker, etcdMetricsUrls } from './etcd.js'
 import { kubeadmPatchesDir } from './kubeadm.js'
@@ -20,7 +20,11 @@ const userPatches = (cluster: Cluster, machine: MachineSpec): ManagedFile[] =>
 
       const file = `${name.target}${optionalPatchMark}user-${String(i).padStart(3, '0')}+${name.type}.${name.extension}`
       return [
-        { path: `${kubeadmPatchesDir}/${file}`, content: fileText(cluster, path), mode: 0o600 },
+        {
+          path: `${kubeadmPatchesDir}/${file}`,
+          content: getLocalFileText(cluster, path),
+          mode: 0o600,
+        },
       ]
     })
 

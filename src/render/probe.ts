@@ -1,15 +1,15 @@
 import type { KubernetesObject } from '../client/kubernetes-object.js'
-import { parseVersion, versionOf } from '../config/versions.js'
+import { getVersionDetails, parseVersion } from '../config/versions.js'
 import { isDualStack } from '../features/dual-stack/model.js'
 import { type Cluster, controlPlanes } from '../model/cluster.js'
-import { taintsOf } from './kubeadm.js'
+import { getRoleTaints } from './kubeadm.js'
 
 /**
  * The test image of Kubernetes' end-to-end tests: HTTP, echo, DNS, and connections to others on
  * request.
  */
 export const agnhostImage = ({ kubernetesVersion }: Pick<Cluster, 'kubernetesVersion'>): string =>
-  `registry.k8s.io/e2e-test-images/agnhost:${versionOf(kubernetesVersion).agnhost}`
+  `registry.k8s.io/e2e-test-images/agnhost:${getVersionDetails(kubernetesVersion).agnhost}`
 
 export const probeNamespace = 'quorate-system'
 export const probeName = 'probe'
@@ -25,7 +25,7 @@ const labels = { 'app.kubernetes.io/name': probeName, 'app.kubernetes.io/managed
 const buildPlacement = (cluster: Cluster) => {
   const tolerations = [{ operator: 'Exists', effect: 'NoSchedule' }]
   const schedulable = controlPlanes(cluster).filter(
-    (machine) => taintsOf(cluster, machine).length === 0,
+    (machine) => getRoleTaints(cluster, machine).length === 0,
   )
   if (schedulable.length === controlPlanes(cluster).length) return { tolerations }
 

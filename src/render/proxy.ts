@@ -1,6 +1,6 @@
-import { parseAddress, parseCidr, within } from '../base/ipv4.js'
+import { isInRange, parseAddress, parseCidr } from '../base/ipv4.js'
 import { readSecret } from '../config/secret.js'
-import { directHosts } from '../machine/login-environment.js'
+import { listNoProxyHosts } from '../machine/login-environment.js'
 import { type Cluster, endpointNames, machineSubnets, nodeLocalAddress } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'
 import { isLabMachine, type RenderOptions } from './options.js'
@@ -15,7 +15,7 @@ const privateBlocks = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.
 const contains = (subnet: string, host: string): boolean => {
   const range = parseCidr(subnet)
   const address = parseAddress(host)
-  return range !== undefined && address !== undefined && within(address, range)
+  return range !== undefined && address !== undefined && isInRange(address, range)
 }
 
 const listAllMachineSubnets = (cluster: Cluster): string[] =>
@@ -50,7 +50,7 @@ export const noProxy = (cluster: Cluster): string[] => {
 
   const candidates = [
     ...['localhost', '127.0.0.0/8', ...subnets, ...otherSubnets.sort()],
-    ...directHosts(cluster, nodeLocalAddress),
+    ...listNoProxyHosts(cluster, nodeLocalAddress),
     ...endpointNames(cluster),
     ...(loadBalancer?.addressPool.filter((pool) => parseCidr(pool)) ?? []),
     ...registryHosts.filter((host) => machines.some(({ name }) => name === host)),

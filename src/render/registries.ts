@@ -1,11 +1,11 @@
-import { addressAt } from '../base/ipv4.js'
-import { pemBlocks } from '../base/pem.js'
-import { registryAt } from '../config/registries.js'
+import { getAddressAt } from '../base/ipv4.js'
+import { splitPemBlocks } from '../base/pem.js'
+import { findRegistry } from '../config/registries.js'
 import { readSecret } from '../config/secret.js'
-import { type Cluster, fileText } from '../model/cluster.js'
+import { type Cluster, getLocalFileText } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'
 import { anyRegistry, type Registry } from '../model/settings/egress.js'
-import type { SecretSource } from '../model/settings/kinds.js'
+import type { SecretSource } from '../model/settings/field-types.js'
 import { isLabMachine, type RenderOptions } from './options.js'
 import { isOnLabNetwork, usesProxy } from './proxy.js'
 
@@ -15,7 +15,7 @@ export const registriesDir = '/etc/quorate/registries'
 export const labRegistryPort = 5000
 
 export const labMirrorUrl = ({ name, hosted, network }: Cluster): string =>
-  `http://${addressAt((hosted?.host.network ?? network).machineSubnet, -2)}:${labRegistryPort}/${name}`
+  `http://${getAddressAt((hosted?.host.network ?? network).machineSubnet, -2)}:${labRegistryPort}/${name}`
 
 const toDirectoryName = (host: string): string =>
   host === anyRegistry ? '_default' : host.replace(/:(\d+)$/, '_$1_')
@@ -49,7 +49,7 @@ const listServers = (
   )
 
   // The mirror of all registries serves its own images under their own names.
-  if (!registry.mirrors && mirrorUrls.some((url) => registryAt(cluster, url)?.[0] === host)) {
+  if (!registry.mirrors && mirrorUrls.some((url) => findRegistry(cluster, url)?.[0] === host)) {
     return withLabMirror(cluster, [upstream], options)
   }
 
@@ -87,7 +87,7 @@ const serverLines = (
   table: string,
   renderAuthHeader: RenderAuthHeader,
 ): string[] => {
-  const [host = '', { username, password, caFile }] = (url && registryAt(cluster, url)) ?? [
+  const [host = '', { username, password, caFile }] = (url && findRegistry(cluster, url)) ?? [
     undefined,
     {} as Registry,
   ]
@@ -168,7 +168,7 @@ export const registryFiles = (cluster: Cluster, options: RenderOptions): Managed
       ? [
           {
             path: caPath(host),
-            content: `${pemBlocks(fileText(cluster, caFile), 'CERTIFICATE').join('\n')}\n`,
+            content: `${splitPemBlocks(getLocalFileText(cluster, caFile), 'CERTIFICATE').join('\n')}\n`,
           },
         ]
       : []),

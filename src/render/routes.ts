@@ -6,15 +6,19 @@ import {
   ipv6ScriptPath,
   ipv6Variables,
 } from '../features/dual-stack/render.js'
-import { proxyModeOf } from '../features/proxy-mode/model.js'
+import { getKubeProxyMode } from '../features/proxy-mode/model.js'
 import { withKeptRetries } from '../features/takeover/render.js'
-import { type Cluster, entriesOf, type MachineSpec, nodes } from '../model/cluster.js'
+import { type Cluster, listApiEndpoints, type MachineSpec, nodes } from '../model/cluster.js'
 import { libexec, type ManagedFile } from '../model/managed-file.js'
 import { guestFile } from '../package.js'
 import { managers } from '../virtual-ip/managers.js'
-import { balancerWatchUnitsOn } from './balancer-watches.js'
-import { apiServerPort, entryOnNodes } from './endpoint.js'
-import { firewallPortsOn, firewallScript, morePorts } from './firewall-ports.js'
+import { listBalancerWatchUnits } from './balancer-watches.js'
+import { apiServerPort, getNodeProxyEndpoint } from './endpoint.js'
+import {
+  firewallScript,
+  listUserFirewallPorts,
+  renderExtraPortsVariable,
+} from './firewall-ports.js'
 import { shutdownWatchUnit, watchesShutdown } from './shutdown-watch.js'
 
 export const networkUnit = 'quorate-network.service'
@@ -95,7 +99,7 @@ const pluginTraffic = {
 const sharedPorts = (cluster: Cluster): number[] => [
   ...new Set([
     apiServerPort,
-    ...entriesOf(cluster).map((endpoint) => endpoint.port),
+    ...listApiEndpoints(cluster).map((endpoint) => endpoint.port),
     2379,
     2380,
     10_250,
@@ -106,7 +110,7 @@ const sharedPorts = (cluster: Cluster): number[] => [
 
 /** Variables of network.sh and firewall.sh. */
 const renderSettings = (cluster: Cluster, machine: MachineSpec, isRouted: boolean): string => {
-  const proxyEndpoint = isNode(machine) ? entryOnNodes(cluster) : undefined
+  const proxyEndpoint = isNode(machine) ? getNodeProxyEndpoint(cluster) : undefined
   // The API servers of a hosted control plane connect from the nodes of its host cluster.
   const peers = [...cluster.machines, ...(cluster.hosted ? nodes(cluster.hosted.host) : [])]
   const settings = {
@@ -114,17 +118,17 @@ const renderSettings = (cluster: Cluster, machine: MachineSpec, isRouted: boolea
     ADDRESS: machine.address,
     MACHINES: peers.map((peer) => peer.address).join(','),
     PORTS: sharedPorts(cluster).join(','),
-    ...morePorts(cluster, machine),
+    ...renderExtraPortsVariable(cluster, machine),
     // The firewall of an adopted node has the user's rules for pods, which may forbid some
     // traffic.
     ...(isNode(machine) &&
-    (!machine.keep || proxyEndpoint || firewallPortsOn(cluster, machine).length > 0)
+    (!machine.keep || proxyEndpoint || listUserFirewallPorts(cluster, machine).length > 0)
       ? { PODS: cluster.network.podSubnet }
       : {}),
     ...(isNode(machine) && !isRouted ? pluginTraffic : {}),
     ...(proxyEndpoint ? { API_ADDRESS: proxyEndpoint.address } : {}),
     ...(isRouted ? { POD_SUBNET: cluster.network.podSubnet } : {}),
-    ...(isNode(machine) && !machine.keep && proxyModeOf(cluster) === 'ipvs'
+    ...(isNode(machine) && !machine.keep && getKubeProxyMode(cluster) === 'ipvs'
       ? { IPVS_SERVICES: serviceSubnets(cluster).join() }
       : {}),
     ...ipv6Variables(cluster, machine),
@@ -145,7 +149,7 @@ Restart=always
 
 const listWatchUnits = (cluster: Cluster, machine: MachineSpec): string[] => [
   watchUnit,
-  ...balancerWatchUnitsOn(cluster, machine),
+  ...listBalancerWatchUnits(cluster, machine),
   ...(watchesShutdown(cluster, machine) ? [shutdownWatchUnit] : []),
 ]
 

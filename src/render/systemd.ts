@@ -1,8 +1,8 @@
-import { wholeSeconds } from '../base/duration.js'
+import { toWholeSeconds } from '../base/duration.js'
 import { libexec, type ManagedFile } from '../model/managed-file.js'
 import type { Timing } from '../model/timing.js'
 import { apiSocketUse } from './api-socket.js'
-import { afterDisksOf } from './disks.js'
+import { renderAfterMounts } from './disks.js'
 import { environmentLines, goEnvironment } from './environment.js'
 import type { RenderOptions } from './options.js'
 
@@ -15,8 +15,8 @@ export const kubeletLinkScriptPath = `${libexec}/kubelet-certificate`
  * connection hangs for 45 s.
  */
 export const http2Environment = (timing: Timing): Record<string, string> => ({
-  HTTP2_READ_IDLE_TIMEOUT_SECONDS: String(wholeSeconds(timing.http2.readIdleMs)),
-  HTTP2_PING_TIMEOUT_SECONDS: String(wholeSeconds(timing.http2.pingMs)),
+  HTTP2_READ_IDLE_TIMEOUT_SECONDS: String(toWholeSeconds(timing.http2.readIdleMs)),
+  HTTP2_PING_TIMEOUT_SECONDS: String(toWholeSeconds(timing.http2.pingMs)),
 })
 
 const renderKubeletExecStart = (
@@ -39,7 +39,7 @@ export const renderKubeletUnit = (
 Description=kubelet, the agent of Kubernetes on this node
 Wants=${['containerd.service', 'quorate-network.service', ...extraUnits].join(' ')}
 After=containerd.service quorate-network.service
-${afterDisksOf('/var/lib/kubelet', '/var/lib/containerd', '/var/lib/etcd/member/wal')}
+${renderAfterMounts('/var/lib/kubelet', '/var/lib/containerd', '/var/lib/etcd/member/wal')}
 StartLimitIntervalSec=0
 
 [Service]

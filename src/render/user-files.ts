@@ -1,14 +1,15 @@
 import { mkdir, readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { replaceFile } from '../base/atomic-file.js'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { discardError, fallBackTo } from '../base/trace.js'
-import { pathText } from '../config/finding.js'
-import { type UserFile, userFilesOf } from '../config/flag-files.js'
+import { formatConfigPath } from '../config/finding.js'
+import { listControlPlaneUserFiles, type UserFile } from '../config/flag-files.js'
 import { problemError } from '../model/problem.js'
 import { components, type Feature, type KeyStore, type PartFile, partPath } from './part.js'
 
-export const copyPath = (keysDir: string, name: string): string => join(keysDir, 'files', name)
+export const secretCopyPath = (keysDir: string, name: string): string =>
+  join(keysDir, 'files', name)
 
 /**
  * Keeps a secret file with the keys of the cluster, for commands that run when the original is
@@ -19,7 +20,7 @@ export const keepSecretFile = async (
   name: string,
   content: string,
 ): Promise<void> => {
-  const path = copyPath(keysDir, name)
+  const path = secretCopyPath(keysDir, name)
   await mkdir(dirname(path), { recursive: true, mode: 0o700 })
   await replaceFile(path, content)
 }
@@ -28,7 +29,7 @@ const readSecretFile = async (
   { name, path, field }: UserFile,
   { dir, readOnly }: KeyStore,
 ): Promise<string | undefined> => {
-  const storedCopy = await readFile(copyPath(dir, name), 'utf8').catch(fallBackTo(undefined))
+  const storedCopy = await readFile(secretCopyPath(dir, name), 'utf8').catch(fallBackTo(undefined))
   const content = await readFile(path, 'utf8').catch((cause: unknown) => {
     if (storedCopy !== undefined || readOnly) {
       discardError(cause)
@@ -37,7 +38,7 @@ const readSecretFile = async (
 
     throw problemError(
       'secret-missing',
-      { field: pathText(field), source: path, reason: describeError(cause) },
+      { field: formatConfigPath(field), source: path, reason: describeError(cause) },
       { cause },
     )
   })
@@ -58,7 +59,7 @@ export const userFiles: Feature = (cluster) => {
   }
 
   const parts = components.map((component) => {
-    const files = userFilesOf(cluster).filter((file) => file.component === component)
+    const files = listControlPlaneUserFiles(cluster).filter((file) => file.component === component)
     const flags = Object.fromEntries(
       files.flatMap(({ flag, name }) => (flag ? [[flag, partPath(name)]] : [])),
     )

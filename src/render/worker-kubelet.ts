@@ -4,7 +4,7 @@ import { nodeAddresses } from '../features/dual-stack/model.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import type { Timing } from '../model/timing.js'
 import { kubeletConfiguration } from './kubelet.js'
-import { kubeletPartOf } from './kubelet-parts.js'
+import { mergeKubeletParts } from './kubelet-parts.js'
 import type { RenderOptions } from './options.js'
 
 export const kubeletConfigPath = '/var/lib/kubelet/config.yaml'
@@ -44,7 +44,7 @@ export const workerKubeletConfig = (
   mergeDeeply(
     kubeadmDefaults,
     kubeletConfiguration(cluster, timing, options),
-    kubeletPartOf(cluster, machine).config,
+    mergeKubeletParts(cluster, machine).config,
   )
 
 export const renderWorkerKubeletConfig = (
@@ -63,7 +63,7 @@ export const renderKubeletFlags = (cluster: Cluster, machine: MachineSpec): stri
     'hostname-override': machine.name,
     'node-ip': nodeAddresses(machine).join(),
     ...(machine.zone ? { 'node-labels': `topology.kubernetes.io/zone=${machine.zone}` } : {}),
-    ...kubeletPartOf(cluster, machine).flags,
+    ...mergeKubeletParts(cluster, machine).flags,
   }
 
   const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`)

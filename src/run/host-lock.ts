@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { guestScript } from '../machine/guest-script.js'
 import type { CommandResult, Machine } from '../machine/machine.js'
 import { lastLine } from '../machine/process.js'
 import { type ProblemError, problemError } from '../model/problem.js'
-import { lockedBy, parseOwner, thisProcess } from './lock-owner.js'
+import { buildLockedError, buildLockOwner, parseLockOwner } from './lock-owner.js'
 
 export interface HostLock {
   /** Throws host-lock-lost if another operator has the lock, or may have it. */
@@ -96,7 +96,7 @@ export const takeHostLock = async (
   } = options
 
   const owner = JSON.stringify({
-    ...thisProcess(command, new Date()),
+    ...buildLockOwner(command, new Date()),
     id: randomBytes(8).toString('hex'),
     computer,
   })
@@ -126,7 +126,7 @@ export const takeHostLock = async (
   const otherOwner = findOtherOwner(responses)
   if (otherOwner !== undefined) {
     await runAction('release')
-    throw lockedBy(parseOwner(otherOwner), new Date())
+    throw buildLockedError(parseLockOwner(otherOwner), new Date())
   }
 
   const hasLock = responses.some(isAcquired)
@@ -209,7 +209,7 @@ const startRefreshing = (
 
     const otherOwner = findOtherOwner(responses)
     if (otherOwner !== undefined) {
-      const owner = parseOwner(otherOwner)
+      const owner = parseLockOwner(otherOwner)
       return markLost(
         owner
           ? `${owner.user}@${owner.host} runs "quorate ${owner.verb}" now`

@@ -1,11 +1,11 @@
 import { randomBytes } from 'node:crypto'
 import { type FileHandle, mkdir, open } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { withPath } from '../base/atomic-file.js'
-import { describeError } from '../base/reason.js'
+import { withErrorPath } from '../base/atomic-file.js'
+import { describeError } from '../base/describe-error.js'
 import type { Emit, Event, EventBody } from '../model/event.js'
 import { problem } from '../model/problem.js'
-import { ownDiskProblem } from './own-disk.js'
+import { toLocalDiskProblem } from './local-disk.js'
 
 type Listener = (event: Event) => void
 
@@ -109,7 +109,7 @@ export const openJournal = async (
 
     hasWarned = true
     const writeProblem =
-      ownDiskProblem(withPath(error, path)) ??
+      toLocalDiskProblem(withErrorPath(error, path)) ??
       problem('file-access-failed', { file: path, reason: describeError(error) })
     run.emit({ type: 'warned', problem: { ...writeProblem, severity: 'warning' } })
   }

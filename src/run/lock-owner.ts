@@ -12,7 +12,7 @@ export interface LockOwner {
   since: string
 }
 
-export const thisProcess = (command: string, now: Date): LockOwner => ({
+export const buildLockOwner = (command: string, now: Date): LockOwner => ({
   user: userInfo().username,
   host: hostname(),
   pid: process.pid,
@@ -24,7 +24,7 @@ export const thisProcess = (command: string, now: Date): LockOwner => ({
  * Undefined if the owner was not written completely, for example because the lock was taken a
  * moment ago.
  */
-export const parseOwner = (text: string): LockOwner | undefined => {
+export const parseLockOwner = (text: string): LockOwner | undefined => {
   try {
     const owner = JSON.parse(text) as Partial<LockOwner>
     const isComplete = owner.pid && owner.user && owner.host && owner.verb && owner.since
@@ -35,7 +35,7 @@ export const parseOwner = (text: string): LockOwner | undefined => {
   }
 }
 
-export const lockedBy = (owner: LockOwner | undefined, now: Date): ProblemError => {
+export const buildLockedError = (owner: LockOwner | undefined, now: Date): ProblemError => {
   if (!owner) return problemError('cluster-locked-by-unknown')
 
   const { user, host, pid, verb, since } = owner

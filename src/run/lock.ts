@@ -3,7 +3,7 @@ import { dirname, resolve } from 'node:path'
 import { replaceFile } from '../base/atomic-file.js'
 import { fallBackTo } from '../base/trace.js'
 import { tryProcessLock } from '../machine/process-lock.js'
-import { type LockOwner, lockedBy, parseOwner, thisProcess } from './lock-owner.js'
+import { buildLockedError, buildLockOwner, type LockOwner, parseLockOwner } from './lock-owner.js'
 
 export interface Lock {
   owner: LockOwner
@@ -19,11 +19,11 @@ export const takeLock = async (path: string, command: string, now: () => Date): 
   await mkdir(dirname(path), { recursive: true, mode: 0o700 })
   const processLock = await tryProcessLock(resolve(path))
   if (!processLock) {
-    const currentOwner = await readFile(path, 'utf8').then(parseOwner, fallBackTo(undefined))
-    throw lockedBy(currentOwner, now())
+    const currentOwner = await readFile(path, 'utf8').then(parseLockOwner, fallBackTo(undefined))
+    throw buildLockedError(currentOwner, now())
   }
 
-  const owner = thisProcess(command, now())
+  const owner = buildLockOwner(command, now())
   try {
     await replaceFile(path, JSON.stringify(owner), { durable: false })
   } catch (error) {

@@ -1,9 +1,9 @@
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import type { Emit } from '../model/event.js'
 import type { Lane, PlannedStep } from '../model/plan.js'
 import { type Problem, ProblemError, problem } from '../model/problem.js'
 import type { Step, StepStatus } from '../steps/step.js'
-import { ownDiskProblem } from './own-disk.js'
+import { toLocalDiskProblem } from './local-disk.js'
 
 export interface StepResult {
   step: string
@@ -52,7 +52,7 @@ export const asProblem = (error: unknown, machine?: string): Problem => {
   }
 
   return (
-    ownDiskProblem(error) ??
+    toLocalDiskProblem(error) ??
     problem('unexpected-step-error', { reason: describeError(error) }, machine ? { machine } : {})
   )
 }
@@ -185,7 +185,7 @@ export const runSteps = async (
 }
 
 /** Combines a step and its observed status into an entry of the plan. */
-export const plannedStep = (
+export const toPlannedStep = (
   step: Omit<Step, 'awaits' | 'observe' | 'run'>,
   status: StepStatus,
 ): PlannedStep => ({
@@ -209,9 +209,9 @@ export const plannedStep = (
 
 const planStep = (step: Step): Promise<PlannedStep> =>
   step.observe().then(
-    (status) => plannedStep(step, status),
+    (status) => toPlannedStep(step, status),
     (error): PlannedStep => ({
-      ...plannedStep(step, { state: 'blocked', problem: asProblem(error, step.machine) }),
+      ...toPlannedStep(step, { state: 'blocked', problem: asProblem(error, step.machine) }),
       unobserved: true,
     }),
   )

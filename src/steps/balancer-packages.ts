@@ -1,13 +1,13 @@
 import { guestScript } from '../machine/guest-script.js'
 import { packageScript } from '../machine/package-script.js'
-import { pick } from '../machine/ssh-fleet.js'
+import { getMachineByName } from '../machine/ssh-fleet.js'
 import { balancers } from '../model/cluster.js'
 import { type Problem, ProblemError, problem, problemError } from '../model/problem.js'
-import { proxyIn } from '../model/proxy.js'
-import { othersWithManager } from './balancer.js'
+import { getProxyKind } from '../model/proxy.js'
+import { listVipPeers } from './balancer.js'
 import type { StepContext } from './context.js'
-import { type NewerVersion, updateText } from './newer-version.js'
-import { managerOn } from './packaged-programs.js'
+import { describeVersionUpdates, type NewerVersion } from './newer-version.js'
+import { findMachineVipManager } from './packaged-binaries.js'
 import type { StepWork } from './step.js'
 
 const proxyPackages = {
@@ -53,10 +53,10 @@ export const parsePackageUpdate = (text: string): PackageUpdate => {
 }
 
 const findManager = ({ cluster }: StepContext, machine: string) =>
-  managerOn(cluster, pick(cluster.machines, machine))
+  findMachineVipManager(cluster, getMachineByName(cluster.machines, machine))
 
 const buildScriptParameters = (ctx: StepContext, machine: string) => {
-  const proxy = proxyIn(ctx.cluster)
+  const proxy = getProxyKind(ctx.cluster)
   const manager = findManager(ctx, machine)
 
   const managerServices = Object.entries(manager?.files.binaries ?? {}).map(
@@ -116,7 +116,7 @@ const planHandover = async (
   if (!manager) return { units: [] }
 
   const needed = manager.needed(balancers(ctx.cluster).length)
-  const others = await othersWithManager(ctx, machine)
+  const others = await listVipPeers(ctx, machine)
   if (others.length >= needed) return { units: manager.units }
   if (needed === 1) return { units: [] }
 
@@ -134,7 +134,7 @@ const planHandover = async (
 export const updateBalancerPackages: StepWork = {
   observe: async (ctx, machine) => {
     const { packages, unfinished } = await findPackageUpdate(ctx, machine, false)
-    const reason = updateText(packages, unfinished)
+    const reason = describeVersionUpdates(packages, unfinished)
     if (reason === '') return { state: 'done' }
 
     const { problem: refusal } = await planHandover(ctx, machine)

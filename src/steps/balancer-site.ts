@@ -4,14 +4,14 @@ import type { Machine } from '../machine/machine.js'
 import { balancers } from '../model/cluster.js'
 import type { FileSpec } from '../model/managed-file.js'
 import type { MachineFacts } from '../model/observed.js'
-import type { Balancer, Host, Site } from '../virtual-ip/changes.js'
+import type { Balancer, Host, VipContext } from '../virtual-ip/changes.js'
 import type { VirtualIpManager } from '../virtual-ip/manager.js'
 import { getVipManager } from '../virtual-ip/managers.js'
 import type { StepContext } from './context.js'
-import { readVersions, recordOf, withRecords } from './edits/last-written.js'
-import { type DifferentFile, differentFiles, lacksRecords } from './edits/managed-files.js'
+import { readFileVersions, toRecordFile, withRecords } from './edits/last-written.js'
+import { type DifferentFile, findDifferentFiles, hasMissingRecords } from './edits/managed-files.js'
 import { setAsideFiles } from './edits/set-aside.js'
-import { keepCopies, ownersFiles } from './replaced-files.js'
+import { listReplacedUserFiles, renderKeepCopiesScript } from './user-files.js'
 
 /** Longer than any wait in the scripts of the virtual IP managers. */
 const timeoutMs = 180_000
@@ -20,18 +20,18 @@ const timeoutMs = 180_000
  * Adapts a machine to the interface through which a virtual IP manager runs scripts and edits
  * files.
  */
-export const hostOf = (machine: Machine, name = machine.name): Host => ({
+export const toVipHost = (machine: Machine, name = machine.name): Host => ({
   name,
   address: machine.address,
   run: async (script, parameters) =>
     (await machine.sh(guestScript(script, parameters), { timeoutMs })).stdout,
   sh: async (command) => void (await machine.sh(command, { timeoutMs })),
   amend: async (path, change) => {
-    const { live = '', written } = await readVersions(machine, path)
+    const { live = '', written } = await readFileVersions(machine, path)
     const toAmendedFile = (text: string): FileSpec => ({ path, content: change(text) })
 
     // The file and its record are amended separately, so that a manual edit remains detectable.
-    const records = written === undefined ? [] : [recordOf(toAmendedFile(written))]
+    const records = written === undefined ? [] : [toRecordFile(toAmendedFile(written))]
     const file = toAmendedFile(live)
     await machine.write(live === written ? withRecords([file]) : [file, ...records])
   },
@@ -41,25 +41,25 @@ export const hostOf = (machine: Machine, name = machine.name): Host => ({
  * Whether the virtual IP manager writes this file, rather than the step that configures the
  * machine.
  */
-export const isManagersFile = ({ cluster }: StepContext, { path }: FileSpec): boolean =>
+export const isVipManagerFile = ({ cluster }: StepContext, { path }: FileSpec): boolean =>
   getVipManager(cluster)?.changes.ownFiles.includes(path) === true
 
 const listManagerFiles = async (ctx: StepContext, name: string): Promise<FileSpec[]> => {
   const desiredFiles = (await ctx.desired(name)) ?? []
-  return desiredFiles.filter((file) => isManagersFile(ctx, file))
+  return desiredFiles.filter((file) => isVipManagerFile(ctx, file))
 }
 
 /** Finds the files of the virtual IP manager that differ from their desired content. */
-export const differentManagersFiles = async (
+export const compareVipManagerFiles = async (
   ctx: StepContext,
   facts: MachineFacts,
 ): Promise<DifferentFile[]> =>
-  differentFiles(ctx, facts, await listManagerFiles(ctx, facts.machine))
+  findDifferentFiles(ctx, facts, await listManagerFiles(ctx, facts.machine))
 
 const writeManagerFiles = async (ctx: StepContext, name: string): Promise<void> => {
   ctx.forget(name)
   const facts = await ctx.facts(name)
-  const comparisons = await differentManagersFiles(ctx, facts)
+  const comparisons = await compareVipManagerFiles(ctx, facts)
 
   const isKept = ({ path }: FileSpec): boolean =>
     comparisons.some(({ file, action }) => file.path === path && action === 'keep')
@@ -68,14 +68,16 @@ const writeManagerFiles = async (ctx: StepContext, name: string): Promise<void> 
   const files = desiredFiles.filter((file) => !isKept(file))
 
   // A file that came with the package is not set aside: a copy stays next to the new file.
-  const preexistingPaths = ownersFiles(files, facts)
+  const preexistingPaths = listReplacedUserFiles(files, facts)
   const replacedFiles = comparisons.filter(
     ({ file, action }) => action === 'write' && !preexistingPaths.includes(file.path),
   )
   await setAsideFiles(ctx, name, replacedFiles)
 
   const machine = ctx.fleet.machine(name)
-  if (preexistingPaths.length > 0) await machine.sh(keepCopies(preexistingPaths), { timeoutMs })
+  if (preexistingPaths.length > 0) {
+    await machine.sh(renderKeepCopiesScript(preexistingPaths), { timeoutMs })
+  }
   await machine.write(withRecords(files))
   ctx.forget(name)
 }
@@ -88,14 +90,14 @@ const findReachableBalancer = async (
   if (!facts?.reachable) return undefined
 
   const isOutdated = async (): Promise<boolean> => {
-    if (lacksRecords(facts, await listManagerFiles(ctx, name))) return true
+    if (hasMissingRecords(facts, await listManagerFiles(ctx, name))) return true
 
-    const comparisons = await differentManagersFiles(ctx, facts)
+    const comparisons = await compareVipManagerFiles(ctx, facts)
     return comparisons.some(({ action }) => action === 'write')
   }
 
   return {
-    ...hostOf(ctx.fleet.machine(name), name),
+    ...toVipHost(ctx.fleet.machine(name), name),
     facts,
     isOutdated,
     configure: () => writeManagerFiles(ctx, name),
@@ -103,7 +105,7 @@ const findReachableBalancer = async (
 }
 
 /** Returns a `Balancer` for each of the named machines that is reachable. */
-export const responding = async (
+export const listReachableBalancers = async (
   ctx: StepContext,
   names: readonly string[],
 ): Promise<Balancer[]> => {
@@ -111,20 +113,20 @@ export const responding = async (
   return results.filter((balancer) => balancer !== undefined)
 }
 
-export const balancerNames = ({ cluster }: StepContext): string[] =>
+export const listBalancerNames = ({ cluster }: StepContext): string[] =>
   balancers(cluster).map(({ name }) => name)
 
 /**
  * Creates the `Site` through which a virtual IP manager, such as keepalived, reaches and changes
  * the load balancers of this cluster.
  */
-export const siteOf = (ctx: StepContext, { units }: VirtualIpManager): Site => {
+export const createVipSite = (ctx: StepContext, { units }: VirtualIpManager): VipContext => {
   // Remembered so that an unreachable machine costs its timeout only once.
   const unreachableNames = new Set<string>()
 
   const listReachable = async (names: readonly string[]): Promise<Balancer[]> => {
     const candidates = names.filter((name) => !unreachableNames.has(name))
-    const reachableBalancers = await responding(ctx, candidates)
+    const reachableBalancers = await listReachableBalancers(ctx, candidates)
 
     for (const name of names) {
       const isReachable = reachableBalancers.some((balancer) => balancer.name === name)
@@ -139,7 +141,7 @@ export const siteOf = (ctx: StepContext, { units }: VirtualIpManager): Site => {
     timing: ctx.timing,
     signal: ctx.signal,
     units,
-    balancers: () => listReachable(balancerNames(ctx)),
+    balancers: () => listReachable(listBalancerNames(ctx)),
     hostAt: async (address) => {
       const machines = ctx.cluster.machines.filter((machine) => machine.address === address)
       const [host] = await listReachable(machines.map(({ name }) => name))

@@ -1,21 +1,27 @@
-import { pick } from '../machine/ssh-fleet.js'
+import { getMachineByName } from '../machine/ssh-fleet.js'
 import { hasVirtualIp, type MachineSpec } from '../model/cluster.js'
 import type { MachineFacts } from '../model/observed.js'
-import type { Interrupted } from '../model/plan.js'
+import type { InterruptedService } from '../model/plan.js'
 import { problemError } from '../model/problem.js'
 import { apiSocket, apiSocketHolder } from '../render/api-socket.js'
-import { balancerWatchUnits, balancerWatchUnitsOn } from '../render/balancer-watches.js'
+import { balancerWatchUnits, listBalancerWatchUnits } from '../render/balancer-watches.js'
 import { interimProxyUnit } from '../render/haproxy.js'
 import type { VirtualIpManager } from '../virtual-ip/manager.js'
 import { getVipManager, managers } from '../virtual-ip/managers.js'
-import { balancerNames, responding, siteOf } from './balancer-site.js'
+import { createVipSite, listBalancerNames, listReachableBalancers } from './balancer-site.js'
 import type { StepContext } from './context.js'
 import { recordPath } from './edits/last-written.js'
 import { stopInterimProxy } from './interim-proxy.js'
-import { notifyPending } from './notify-units.js'
+import { notifyPendingUnits } from './notify-units.js'
 import type { StepWork } from './step.js'
-import { activeUnits, entryConfigs, entryUnitsOf, leftoverUnits, runsForCluster } from './units.js'
-import { previousManagers } from './virtual-ip.js'
+import {
+  balancerConfigByUnit,
+  listBalancerUnits,
+  listLeftoverUnits,
+  runsForCluster,
+  toActiveUnitStates,
+} from './units.js'
+import { findPreviousVipManagers } from './virtual-ip.js'
 
 /** These proxies listen on the same port, so only one of them can run. */
 const proxyUnits = ['haproxy.service', 'nginx.service']
@@ -24,7 +30,7 @@ const findConflictingProxies = (
   { cluster }: StepContext,
   spec: MachineSpec,
   facts: MachineFacts,
-): string[] => leftoverUnits(cluster, spec, facts).filter((unit) => proxyUnits.includes(unit))
+): string[] => listLeftoverUnits(cluster, spec, facts).filter((unit) => proxyUnits.includes(unit))
 
 /**
  * Renders the commands that stop a unit. For a proxy, they also delete the record of its
@@ -36,7 +42,7 @@ const renderStopScript = (unit: string): string => {
 
   const commands = [
     `systemctl disable --now --quiet ${unit} || exit 1`,
-    `rm -f ${recordPath(entryConfigs[unit] ?? '')}`,
+    `rm -f ${recordPath(balancerConfigByUnit[unit] ?? '')}`,
   ]
   if (unit === 'haproxy.service') {
     commands.push(`systemctl stop ${apiSocket} ${apiSocketHolder} 2>/dev/null`)
@@ -49,10 +55,10 @@ const renderStopScript = (unit: string): string => {
  * Lists the other load balancers that run the virtual IP manager, and so can take the address over
  * from this machine.
  */
-export const othersWithManager = async (ctx: StepContext, machine: string): Promise<string[]> => {
+export const listVipPeers = async (ctx: StepContext, machine: string): Promise<string[]> => {
   const units = getVipManager(ctx.cluster)?.units ?? []
-  const peerNames = balancerNames(ctx).filter((name) => name !== machine)
-  const peers = await responding(ctx, peerNames)
+  const peerNames = listBalancerNames(ctx).filter((name) => name !== machine)
+  const peers = await listReachableBalancers(ctx, peerNames)
 
   return peers
     .filter(({ facts }) => units.every((unit) => runsForCluster(unit, facts)))
@@ -85,7 +91,7 @@ const startUnits = async (
   }
 
   if (conflictingProxies.length > 0) ctx.forget(machine)
-  else ctx.learn(machine, { units: activeUnits(units) })
+  else ctx.learn(machine, { units: toActiveUnitStates(units) })
 }
 
 /**
@@ -96,32 +102,36 @@ const startUnits = async (
 export const startBalancer: StepWork = {
   observe: async (ctx, machine) => {
     const facts = await ctx.facts(machine)
-    const spec = pick(ctx.cluster.machines, machine)
-    const inactiveUnits = entryUnitsOf(ctx.cluster, spec).filter(
+    const spec = getMachineByName(ctx.cluster.machines, machine)
+    const inactiveUnits = listBalancerUnits(ctx.cluster, spec).filter(
       (unit) => facts.units[unit] !== 'active',
     )
     if (inactiveUnits.length === 0) return { state: 'done' }
 
-    const interrupts: Interrupted[] =
+    const interrupts: InterruptedService[] =
       findConflictingProxies(ctx, spec, facts).length > 0 ? ['entry'] : []
     return { state: 'todo', reason: `${inactiveUnits.join(' and ')} not running`, interrupts }
   },
   run: async (ctx, machine) => {
     const facts = await ctx.facts(machine)
-    const spec = pick(ctx.cluster.machines, machine)
+    const spec = getMachineByName(ctx.cluster.machines, machine)
     const manager = getVipManager(ctx.cluster)
     const inService = manager !== undefined && (await ctx.inService())
-    const isSwitchingManager = inService && (await previousManagers(ctx)).length > 0
+    const isSwitchingManager = inService && (await findPreviousVipManagers(ctx)).length > 0
 
     const managerUnits = manager?.units ?? []
     const deferredUnits = isSwitchingManager || manager?.changes.start ? managerUnits : []
-    const units = entryUnitsOf(ctx.cluster, spec).filter((unit) => !deferredUnits.includes(unit))
+    const units = listBalancerUnits(ctx.cluster, spec).filter(
+      (unit) => !deferredUnits.includes(unit),
+    )
     await startUnits(ctx, machine, units, findConflictingProxies(ctx, spec, facts))
 
     if (!inService || isSwitchingManager || !manager.changes.start) return
 
-    for (const balancer of await responding(ctx, [machine])) {
-      await manager.changes.start(siteOf(ctx, manager), balancer).finally(() => ctx.forget(machine))
+    for (const balancer of await listReachableBalancers(ctx, [machine])) {
+      await manager.changes
+        .start(createVipSite(ctx, manager), balancer)
+        .finally(() => ctx.forget(machine))
     }
   },
 }
@@ -134,11 +144,11 @@ const findLeftovers = (
   ctx: StepContext,
   facts: MachineFacts,
 ): { unitsToStop: string[]; managersToRetire: VirtualIpManager[] } => {
-  const spec = pick(ctx.cluster.machines, facts.machine)
+  const spec = getMachineByName(ctx.cluster.machines, facts.machine)
   const hasManager = hasVirtualIp(ctx.cluster) && spec.roles.includes('balancer')
   const unusedWatchUnits = balancerWatchUnits.filter(
     (unit) =>
-      facts.units[unit] === 'active' && !balancerWatchUnitsOn(ctx.cluster, spec).includes(unit),
+      facts.units[unit] === 'active' && !listBalancerWatchUnits(ctx.cluster, spec).includes(unit),
   )
 
   return {
@@ -168,10 +178,14 @@ export const retireBalancer: StepWork = {
     const { unitsToStop, managersToRetire } = findLeftovers(ctx, facts)
 
     await stopInterimProxy(ctx, facts)
-    await notifyPending(ctx, machine)
+    await notifyPendingUnits(ctx, machine)
 
     for (const manager of managersToRetire) {
-      await manager.changes.retire(siteOf(ctx, manager), await responding(ctx, [machine]), [])
+      await manager.changes.retire(
+        createVipSite(ctx, manager),
+        await listReachableBalancers(ctx, [machine]),
+        [],
+      )
     }
 
     if (unitsToStop.length > 0) {

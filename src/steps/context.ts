@@ -24,7 +24,7 @@ export interface HostAccess {
 }
 
 /** The original state of a kubeadm cluster, as `quorate adopt` found it. */
-export interface Adopted {
+export interface AdoptedState {
   /** Digests of the user's files, by machine and path. Undefined for an unreachable machine. */
   machines: ReadonlyMap<string, Readonly<Record<string, string>> | undefined>
   /** The user's versions of the objects that quorate declares. */
@@ -122,7 +122,7 @@ export interface StepContext {
   /** Machines that stay in the cluster but lose their load balancer role. */
   previousBalancers: readonly string[]
   /** The parts of an adopted kubeadm cluster that quorate has not taken over yet. */
-  adopted?: Adopted
+  adopted?: AdoptedState
   /**
    * Hosts that were unreachable when new hosts were inspected. Such a host may be changed only if
    * it already belongs to the cluster.

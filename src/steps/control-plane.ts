@@ -1,16 +1,16 @@
 import { sha256 } from '../base/sha256.js'
 import type { EtcdAccess } from '../etcd/access.js'
-import { agreedMembers, memberAt } from '../etcd/members.js'
-import { promote } from '../etcd/membership.js'
-import { prepareToStop, prepareToStopAfterApiServer } from '../etcd/stop.js'
-import { unsafeEncryption } from '../features/encryption/steps/unsafe-change.js'
+import { findMachineMember, readMemberList } from '../etcd/members.js'
+import { promoteLearner } from '../etcd/membership.js'
+import { prepareToStopAfterApiServer, prepareToStopMember } from '../etcd/stop.js'
+import { validateEncryptionChange } from '../features/encryption/steps/unsafe-change.js'
 import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
-import { pick } from '../machine/ssh-fleet.js'
+import { getMachineByName } from '../machine/ssh-fleet.js'
 import { controlPlanes, getTopology } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'
 import type { MachineFacts } from '../model/observed.js'
-import type { Interrupted } from '../model/plan.js'
+import type { InterruptedService } from '../model/plan.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { problemCodes } from '../model/problem-codes.js'
 import { apiServerUrl } from '../render/endpoint.js'
@@ -20,34 +20,39 @@ import {
   withoutEndpoint,
   withoutImageTags,
 } from '../render/kubeadm.js'
-import { waitForNode } from './await-node.js'
 import type { StepContext } from './context.js'
-import { effectsOf } from './edits/compare.js'
+import { collectEffects } from './edits/compare.js'
 import { recordPath, withRecords } from './edits/last-written.js'
 import { requireOverwrite, setAsideFiles } from './edits/set-aside.js'
-import { hangsWithoutEtcd, healthGatesOf, idleGateOf, removePreviousGates } from './health-gates.js'
-import { type Stamp, stampOf, stampPath } from './stamp.js'
 import {
-  digestsPath,
-  hasMember,
+  findInactiveGate,
+  hangsWithoutEtcd,
+  listHealthGateUnits,
+  removeUnusedGates,
+} from './health-gates.js'
+import { buildStamp, type Stamp, stampPath } from './stamp.js'
+import {
+  getStaticPodPath,
   isKubeadmInput,
   isRestartUnfinished,
-  kubeadmOutputs,
   kubeletFiles,
+  listKubeadmOutputPaths,
+  listStaticPodPaths,
   looksUnedited,
-  manifestOf,
-  manifestsOf,
-  skippedPhases,
+  manifestDigestsPath,
+  runsEtcdStaticPod,
+  skippedKubeadmPhases,
   staticPods,
-  unfinished,
+  unfinishedRestartStamp,
 } from './static-pods/files.js'
-import { rejectedFlag } from './static-pods/flags.js'
-import { inspectOutputs } from './static-pods/inspect.js'
-import { editsOfOthers } from './static-pods/others.js'
-import { completeRestart, restartStaticPods } from './static-pods/restart.js'
+import { findRejectedFlag } from './static-pods/flags.js'
+import { inspectKubeadmOutputs } from './static-pods/inspect.js'
+import { findPeerEdits } from './static-pods/peer-edits.js'
+import { restartStaticPods, resumeStaticPodRestart } from './static-pods/restart.js'
 import { requireStartable } from './static-pods/startable.js'
-import { previousPatches, removeUnusedParts } from './static-pods/unused.js'
+import { readLeftoverPatches, removeUnusedParts } from './static-pods/unused.js'
 import type { StepStatus, StepWork } from './step.js'
+import { waitForNode } from './wait-for-node.js'
 
 /**
  * Whether the control plane components read a file only at startup. This applies to kubeadm's input
@@ -64,7 +69,7 @@ export { isRestartUnfinished }
  * Builds the stamp that records which configuration the static pods of a control plane were started
  * with. Undefined if there is no desired configuration yet.
  */
-export const kubeadmStamp = async (
+export const buildKubeadmStamp = async (
   ctx: StepContext,
   machine: string,
 ): Promise<Stamp | undefined> => {
@@ -75,20 +80,27 @@ export const kubeadmStamp = async (
   const contents = startupFiles.map(({ content }) =>
     withoutImageTags(withoutEndpoint(String(content))),
   )
-  return stampOf('control-plane', ...contents, ctx.cluster.kubernetesVersion)
+  return buildStamp('control-plane', ...contents, ctx.cluster.kubernetesVersion)
 }
 
-export const etcdManifest = manifestOf('etcd')
-export const controlPlaneFiles = [...staticPods.map(manifestOf), ...kubeletFiles, digestsPath]
+export const etcdManifestPath = getStaticPodPath('etcd')
+export const controlPlaneFiles = [
+  ...staticPods.map(getStaticPodPath),
+  ...kubeletFiles,
+  manifestDigestsPath,
+]
 
 /** Whether the API server's local etcd member is a learner, which serves none of its requests. */
 const usesLearner = async (ctx: StepContext, machine: string): Promise<boolean> => {
-  const usesLocalMember = hasMember(ctx, machine) && getTopology(ctx.cluster) === 'stacked'
+  const usesLocalMember = runsEtcdStaticPod(ctx, machine) && getTopology(ctx.cluster) === 'stacked'
   if (!usesLocalMember) return false
   if (!(await ctx.inService())) return false
 
-  const membership = await agreedMembers(ctx)
-  const member = memberAt(membership?.members ?? [], pick(ctx.cluster.machines, machine))
+  const membership = await readMemberList(ctx)
+  const member = findMachineMember(
+    membership?.members ?? [],
+    getMachineByName(ctx.cluster.machines, machine),
+  )
   return member?.isLearner === true
 }
 
@@ -119,15 +131,16 @@ const listMissingManifests = (
 ): string[] => {
   const { knownAddresses }: EtcdAccess = ctx
   const isKnown =
-    knownAddresses?.has(pick(ctx.cluster.machines, machine).address) && !ctx.dataLost?.has(machine)
+    knownAddresses?.has(getMachineByName(ctx.cluster.machines, machine).address) &&
+    !ctx.dataLost?.has(machine)
   if (!reachable && isKnown) return []
 
-  return manifestsOf(ctx, machine).filter((path) => files[path] === undefined)
+  return listStaticPodPaths(ctx, machine).filter((path) => files[path] === undefined)
 }
 
 const isFirstStart = ({ files }: MachineFacts): boolean =>
   files[stampPath('control-plane')] === undefined &&
-  staticPods.every((component) => files[manifestOf(component)] === undefined)
+  staticPods.every((component) => files[getStaticPodPath(component)] === undefined)
 
 /** Derives the status of the step from the machine's facts alone, without running kubeadm. */
 const evaluateFacts = (
@@ -156,7 +169,9 @@ const evaluateFacts = (
     }
   }
 
-  const missingPaths = manifestsOf(ctx, machine).filter((path) => facts.files[path] === undefined)
+  const missingPaths = listStaticPodPaths(ctx, machine).filter(
+    (path) => facts.files[path] === undefined,
+  )
   if (missingPaths.length > 0) {
     return { state: 'todo', reason: `missing: ${missingPaths.join(', ')}`, interrupts }
   }
@@ -184,14 +199,14 @@ const evaluateFacts = (
     }
   }
 
-  const inactiveGate = idleGateOf(ctx, facts)
+  const inactiveGate = findInactiveGate(ctx, facts)
   return inactiveGate
     ? { state: 'todo', reason: `${inactiveGate} is not running` }
     : { state: 'done' }
 }
 
-const listInterruptions = (ctx: StepContext, machine: string): Interrupted[] =>
-  hasMember(ctx, machine) ? ['etcd', 'api-server'] : ['api-server']
+const listInterruptions = (ctx: StepContext, machine: string): InterruptedService[] =>
+  runsEtcdStaticPod(ctx, machine) ? ['etcd', 'api-server'] : ['api-server']
 
 /**
  * Compares the files on a machine with a kubeadm dry run. A kubeadm failure is returned, not
@@ -199,7 +214,7 @@ const listInterruptions = (ctx: StepContext, machine: string): Interrupted[] =>
  * step reports it before changing anything.
  */
 const tryInspectOutputs = (ctx: StepContext, machine: string, isStampCurrent: boolean) =>
-  inspectOutputs(ctx, machine, isStampCurrent).catch((error: unknown) => {
+  inspectKubeadmOutputs(ctx, machine, isStampCurrent).catch((error: unknown) => {
     if (error instanceof ProblemError && error.problem.code === problemCodes['kubeadm-failed']) {
       return error
     }
@@ -217,17 +232,19 @@ const observeControlPlane = async (
   machine: string,
   facts: MachineFacts,
 ): Promise<StepStatus> => {
-  const stamp = await kubeadmStamp(ctx, machine)
+  const stamp = await buildKubeadmStamp(ctx, machine)
   const status = evaluateFacts(ctx, machine, facts, stamp)
-  if (status.state === 'done' && looksUnedited(kubeadmOutputs(ctx, machine), facts)) return status
+  if (status.state === 'done' && looksUnedited(listKubeadmOutputPaths(ctx, machine), facts)) {
+    return status
+  }
 
-  const encryptionProblem = await unsafeEncryption(ctx, machine)
+  const encryptionProblem = await validateEncryptionChange(ctx, machine)
   if (encryptionProblem) return { state: 'blocked', problem: encryptionProblem }
 
   // A newly created manifest would not have the manual edits of the other control planes.
-  const peerEdits = await editsOfOthers(ctx, machine, listMissingManifests(ctx, machine, facts))
+  const peerEdits = await findPeerEdits(ctx, machine, listMissingManifests(ctx, machine, facts))
   const peerComparisons = peerEdits.map((edit) => ({ edit }))
-  if (!stamp || isFirstStart(facts)) return { ...status, ...effectsOf(peerComparisons) }
+  if (!stamp || isFirstStart(facts)) return { ...status, ...collectEffects(peerComparisons) }
 
   const isStampCurrent = facts.files[stamp.file.path] === stamp.digest
   const outputs = await tryInspectOutputs(ctx, machine, isStampCurrent)
@@ -238,12 +255,12 @@ const observeControlPlane = async (
       state: 'todo',
       reason: 'kubeadm cannot write its manifests',
       interrupts: listInterruptions(ctx, machine),
-      ...effectsOf(peerComparisons),
+      ...collectEffects(peerComparisons),
     }
   }
 
-  const effects = effectsOf([...outputs, ...peerComparisons])
-  const flagProblem = await rejectedFlag(ctx.fleet.machine(machine), outputs)
+  const effects = collectEffects([...outputs, ...peerComparisons])
+  const flagProblem = await findRejectedFlag(ctx.fleet.machine(machine), outputs)
   if (flagProblem) return { state: 'blocked', problem: flagProblem, ...effects }
 
   const replacedPaths = outputs
@@ -261,9 +278,9 @@ const statusCache = new WeakMap<MachineFacts, StepStatus>()
 const startFirstTime = async (ctx: StepContext, machine: string): Promise<void> => {
   const parameters = {
     config: kubeadmConfigPath,
-    skip: skippedPhases,
-    units: healthGatesOf(ctx, machine).join(' '),
-    manifests: manifestsOf(ctx, machine).join(' '),
+    skip: skippedKubeadmPhases,
+    units: listHealthGateUnits(ctx, machine).join(' '),
+    manifests: listStaticPodPaths(ctx, machine).join(' '),
     kubelet_files: kubeletFiles.join(' '),
     records: recordPath(''),
   }
@@ -287,7 +304,7 @@ const finishEarlierRestart = async (
   machine: string,
   target: Machine,
 ): Promise<void> => {
-  const result = await completeRestart(target)
+  const result = await resumeStaticPodRestart(target)
   if (!result?.failure) return
 
   const { code, data } = result.failure
@@ -304,7 +321,7 @@ const waitForLocalApiServer = async (machine: string, target: Machine): Promise<
     'steps/await-api-server.sh',
     { ready: `${apiServerUrl(target)}/readyz` },
     'faults/functions.sh',
-    'steps/patience.sh',
+    'steps/startup-timeout.sh',
   )
 
   const { exit } = await target.sh(script, { timeoutMs: 400_000, allowFailure: true })
@@ -328,7 +345,7 @@ const restart = async (
   await finishEarlierRestart(ctx, machine, target)
 
   const isStampCurrent = facts.files[stamp.file.path] === stamp.digest
-  const outputs = await inspectOutputs(ctx, machine, isStampCurrent)
+  const outputs = await inspectKubeadmOutputs(ctx, machine, isStampCurrent)
   await requireStartable(target, outputs)
 
   // A file whose edits are now in the cluster file loses only comments, so it gets no warning.
@@ -339,28 +356,30 @@ const restart = async (
 
   // An etcd member without a manifest is already down. It is started without these checks, because
   // the other members may need it for quorum.
-  const etcdOutput = outputs.find(({ path, live }) => path === etcdManifest && live !== undefined)
+  const etcdOutput = outputs.find(
+    ({ path, live }) => path === etcdManifestPath && live !== undefined,
+  )
   if (etcdOutput?.action === 'write') {
     const restartsApiServer = outputs.some(
-      ({ path, action }) => path === manifestOf('kube-apiserver') && action === 'write',
+      ({ path, action }) => path === getStaticPodPath('kube-apiserver') && action === 'write',
     )
     if (restartsApiServer) await prepareToStopAfterApiServer(ctx, machine)
-    else await prepareToStop(ctx, machine)
+    else await prepareToStopMember(ctx, machine)
   }
 
   // After a failed or killed restart, the previous configuration must not count as applied.
-  await target.write([{ ...stamp.file, content: unfinished }])
+  await target.write([{ ...stamp.file, content: unfinishedRestartStamp }])
 
   const needsPromotion = await usesLearner(ctx, machine)
   const failure = await restartStaticPods(target, outputs, {
-    units: healthGatesOf(ctx, machine),
+    units: listHealthGateUnits(ctx, machine),
     awaitsApi: !needsPromotion,
     restartsApiWithEtcd: hangsWithoutEtcd(ctx, machine),
   })
   if (failure) throw new ProblemError(failure)
 
   if (needsPromotion) {
-    await promote(ctx, pick(ctx.cluster.machines, machine))
+    await promoteLearner(ctx, getMachineByName(ctx.cluster.machines, machine))
     await waitForLocalApiServer(machine, target)
   }
 
@@ -376,14 +395,14 @@ const startOrRestart = async (
   machine: string,
   desiredFiles?: readonly ManagedFile[],
 ): Promise<void> => {
-  const [facts, stamp] = await Promise.all([ctx.facts(machine), kubeadmStamp(ctx, machine)])
+  const [facts, stamp] = await Promise.all([ctx.facts(machine), buildKubeadmStamp(ctx, machine)])
   if (!stamp) {
     throw problemError('unexpected-step-error', { reason: 'no kubeadm configuration' }, { machine })
   }
 
   const target = ctx.fleet.machine(machine)
   if (!ctx.overwrite) {
-    const peerEdits = await editsOfOthers(ctx, machine, listMissingManifests(ctx, machine, facts))
+    const peerEdits = await findPeerEdits(ctx, machine, listMissingManifests(ctx, machine, facts))
     requireOverwrite(ctx, peerEdits, machine)
   }
 
@@ -396,7 +415,7 @@ const startOrRestart = async (
       await restart(ctx, machine, facts, stamp)
     }
 
-    await removePreviousGates(ctx, facts)
+    await removeUnusedGates(ctx, facts)
     if (facts.outdated?.includes('kubelet.service')) await waitForNode(ctx, machine)
     if (desiredFiles && !isFirstStart(facts)) await removeUnusedParts(target, desiredFiles)
 
@@ -443,7 +462,7 @@ export const restartEtcdPod = async (ctx: StepContext, machine: string): Promise
   const startupFiles = files.filter(({ path }) => isReadAtStart(path))
   const results = await Promise.all(startupFiles.map(withLiveContent))
   const liveFiles = results.filter((file) => file !== undefined)
-  const oldPatches = await previousPatches(target, liveFiles)
+  const oldPatches = await readLeftoverPatches(target, liveFiles)
 
   await startOrRestart({ ...ctx, desired: async () => [...liveFiles, ...oldPatches] }, machine)
 }

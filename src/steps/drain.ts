@@ -3,14 +3,14 @@ import { parseVersion } from '../config/versions.js'
 import { queryApiServer } from '../drain/access.js'
 import { cordonReasons } from '../drain/assess.js'
 import { type Node, nodePath, uncordon } from '../drain/cordon.js'
-import type { Drained, DrainOptions } from '../drain/drain.js'
+import type { DrainOptions, DrainResult } from '../drain/drain.js'
 import { isFenced } from '../drain/fence.js'
 import { endTurn } from '../drain/turn.js'
 import { requireOtherZonesInUse } from '../drain/zones.js'
-import { pick } from '../machine/ssh-fleet.js'
+import { getMachineByName } from '../machine/ssh-fleet.js'
 import type { StepContext } from './context.js'
 import { unfence } from './fence.js'
-import { movePods, withLosses } from './move-pods.js'
+import { movePods, withDrainLosses } from './move-pods.js'
 import { adoptedStamp, stampPath } from './stamp.js'
 import type { StepWork } from './step.js'
 
@@ -41,7 +41,7 @@ export const drainForUpgrade: StepWork = {
     const replacesUserKubelet =
       !currentVersion &&
       files[adoptedStamp] !== undefined &&
-      !pick(ctx.cluster.machines, machine).keep
+      !getMachineByName(ctx.cluster.machines, machine).keep
 
     if (!currentVersion && !replacesUserKubelet) return { state: 'done' }
     if (!desiredVersion || units['kubelet.service'] !== 'active') return { state: 'done' }
@@ -57,7 +57,7 @@ export const drainForUpgrade: StepWork = {
     const isResumed = files[drainedStamp] !== undefined
     const reason = isResumed ? `${change}; begun before` : change
 
-    return withLosses(
+    return withDrainLosses(
       ctx,
       machine,
       { kind: 'upgrade' },
@@ -104,7 +104,7 @@ export const uncordonAfterUpgrade: StepWork = {
  */
 export const drainOnRequest = (
   request: Pick<DrainOptions, 'standalone' | 'withinMs'>,
-  onDrained: (drained: Drained) => void,
+  onDrained: (drained: DrainResult) => void,
 ): StepWork => {
   const { standalone = 'refuse', withinMs } = request
   const options: DrainOptions = {
@@ -116,7 +116,7 @@ export const drainOnRequest = (
   return {
     observe: async (ctx, machine) => {
       await requireOtherZonesInUse(ctx, machine)
-      return withLosses(ctx, machine, options, {
+      return withDrainLosses(ctx, machine, options, {
         state: 'todo',
         reason: 'requested',
         interrupts: ['pods'],

@@ -3,7 +3,7 @@ import { etcdMachines } from '../model/cluster.js'
 import { type Problem, ProblemError, problem } from '../model/problem.js'
 import { etcdDataDir } from '../render/etcd.js'
 import type { StepContext } from './context.js'
-import { etcdLog } from './etcd.js'
+import { etcdWalPath } from './etcd.js'
 import type { StepWork } from './step.js'
 
 const findDiskProblem = async (ctx: StepContext, machine: string): Promise<Problem | undefined> => {
@@ -16,7 +16,7 @@ const findDiskProblem = async (ctx: StepContext, machine: string): Promise<Probl
     return problem('etcd-disk-not-mounted', { folder: etcdDataDir }, { machine })
   }
 
-  const hasData = files[etcdLog] !== undefined
+  const hasData = files[etcdWalPath] !== undefined
   if (hasData || ctx.dataLost?.has(machine)) return undefined
   if (!(await ctx.inService())) return undefined
 

@@ -1,16 +1,16 @@
 import { sha256 } from '../base/sha256.js'
-import { retry } from '../etcd/access.js'
-import { clusterIdOfData } from '../etcd/data-owner.js'
-import { joinMember, lackOfRoom, serves } from '../etcd/join.js'
+import { retryEtcdOperation } from '../etcd/access.js'
+import { readDataClusterId } from '../etcd/cluster-id.js'
+import { findJoinSpaceProblem, isMemberServing, joinMember } from '../etcd/join.js'
 import {
-  agreedMembers,
-  agreedWithin,
-  hasStarted,
-  memberAt,
-  previousMembers,
-  staleMembers,
+  findMachineMember,
+  findPreviousMembers,
+  findStaleMembers,
+  hasMemberStarted,
+  readMemberList,
+  readMemberListWithin,
 } from '../etcd/members.js'
-import { promote, removeMember } from '../etcd/membership.js'
+import { promoteLearner, removeMember } from '../etcd/membership.js'
 import { initialiseDeadlineMs } from '../etcd/whole-store.js'
 import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
@@ -31,9 +31,9 @@ import {
 import { etcdGateUnit } from '../render/etcd-health-gate.js'
 import { kubeadmPatchesDir } from '../render/kubeadm.js'
 import type { StepContext } from './context.js'
-import { etcdManifest } from './control-plane.js'
+import { etcdManifestPath } from './control-plane.js'
 import { stampPath } from './stamp.js'
-import { unfinished } from './static-pods/files.js'
+import { unfinishedRestartStamp } from './static-pods/files.js'
 import type { StepStatus, StepWork } from './step.js'
 
 /**
@@ -47,7 +47,7 @@ const renderStampContent = (ctx: StepContext): string => `${etcdClusterToken(ctx
  * The write-ahead log, which exists if the member has data. The database file is no evidence of
  * that, because etcd creates an empty one when it starts on an empty disk, and then exits.
  */
-export const etcdLog = `${etcdDataDir}/member/wal`
+export const etcdWalPath = `${etcdDataDir}/member/wal`
 
 const getMemberSpec = (ctx: StepContext, machine: string): MachineSpec => {
   const spec = etcdMachines(ctx.cluster).find((candidate) => candidate.name === machine)
@@ -85,7 +85,7 @@ const getExpectedClusterId = async (ctx: StepContext, machine: string): Promise<
   const isAlone = peers.length === 0 || isOnlyAdoptedMember
 
   if (await ctx.inService()) {
-    const membership = await agreedMembers(isAlone ? ctx : { ...ctx, etcd: peers })
+    const membership = await readMemberList(isAlone ? ctx : { ...ctx, etcd: peers })
     if (membership) return (await membership.client.status()).clusterId
   }
 
@@ -95,7 +95,7 @@ const getExpectedClusterId = async (ctx: StepContext, machine: string): Promise<
 /** Data of unknown origin is used only if it has the expected cluster ID. */
 const checkDataOrigin = async (ctx: StepContext, machine: string): Promise<Problem | undefined> => {
   const expectedId = await getExpectedClusterId(ctx, machine)
-  const actualId = await clusterIdOfData(ctx.fleet.machine(machine))
+  const actualId = await readDataClusterId(ctx.fleet.machine(machine))
   if (actualId === expectedId) return undefined
 
   return problem(
@@ -118,7 +118,7 @@ const observeNonMember = async (
 ): Promise<StepStatus> => {
   if (!hasData) return { state: 'todo', reason: 'not a member yet; joins as a learner' }
 
-  const spaceProblem = await lackOfRoom(ctx, spec)
+  const spaceProblem = await findJoinSpaceProblem(ctx, spec)
   if (spaceProblem) return { state: 'blocked', problem: spaceProblem }
 
   return { state: 'todo', reason: 'removed from the members; joins again' }
@@ -130,17 +130,17 @@ const observeMembership = async (
   machine: string,
   files: MachineFacts['files'],
 ): Promise<StepStatus> => {
-  const hasData = files[etcdLog] !== undefined
+  const hasData = files[etcdWalPath] !== undefined
 
   // Allow time for a leader election.
-  const membership = await agreedWithin(ctx, 5000)
+  const membership = await readMemberListWithin(ctx, 5000)
   if (!membership) {
     if (hasData) return { state: 'done' }
     return { state: 'blocked', problem: problem('etcd-quorum-missing', {}, { machine }) }
   }
 
   const spec = getMemberSpec(ctx, machine)
-  const member = memberAt(membership.members, spec)
+  const member = findMachineMember(membership.members, spec)
   if (!member) return observeNonMember(ctx, spec, hasData)
 
   const isDeclaredLost = ctx.dataLost?.has(machine) === true && !member.isLearner
@@ -149,12 +149,12 @@ const observeMembership = async (
 
     // Without its manifest, a member does not run. That says nothing about its data, and
     // control-plane/start restores the manifest.
-    const isStopped = hasEtcdPod(spec) && files[etcdManifest] === undefined
-    if (isStopped || (await serves(ctx, machine))) return { state: 'done' }
+    const isStopped = hasEtcdPod(spec) && files[etcdManifestPath] === undefined
+    if (isStopped || (await isMemberServing(ctx, machine))) return { state: 'done' }
   }
 
   // Such a member was added, but has not completed its first start.
-  if (!hasStarted(member) || member.isLearner) return { state: 'todo', reason: 'is joining' }
+  if (!hasMemberStarted(member) || member.isLearner) return { state: 'todo', reason: 'is joining' }
 
   // A voting member that has started once had data. Only the operator can declare it lost.
   if (!isDeclaredLost) return blockOnLostData(machine)
@@ -179,7 +179,9 @@ const joinRunningCluster = async (
     const controlPlaneStamp = stampPath('control-plane')
     const { files } = await ctx.facts(spec.name)
     if (files[controlPlaneStamp] !== undefined) {
-      await target.write([{ path: controlPlaneStamp, content: unfinished, mode: 0o600 }])
+      await target.write([
+        { path: controlPlaneStamp, content: unfinishedRestartStamp, mode: 0o600 },
+      ])
     }
   }
 
@@ -215,7 +217,7 @@ const bootstrapMember = async (
 export const initialiseEtcd: StepWork = {
   observe: async (ctx, machine) => {
     const { files } = await ctx.facts(machine)
-    const hasData = files[etcdLog] !== undefined
+    const hasData = files[etcdWalPath] !== undefined
     const hasStamp = files[memberStamp] === sha256(renderStampContent(ctx))
 
     if (hasData && !hasStamp) {
@@ -240,7 +242,7 @@ export const initialiseEtcd: StepWork = {
 
     const content = renderStampContent(ctx)
     await target.write([{ path: memberStamp, content, mode: 0o600 }])
-    ctx.learn(machine, { files: { [etcdLog]: 'present', [memberStamp]: sha256(content) } })
+    ctx.learn(machine, { files: { [etcdWalPath]: 'present', [memberStamp]: sha256(content) } })
   },
 }
 
@@ -269,17 +271,17 @@ export const promoteEtcd: StepWork = {
   observe: async (ctx, machine) => {
     if (!(await ctx.inService())) return { state: 'done' }
 
-    const membership = await agreedMembers(ctx)
+    const membership = await readMemberList(ctx)
     if (!membership) return { state: 'todo', reason: 'no majority of the members responds' }
 
-    const member = memberAt(membership.members, getMemberSpec(ctx, machine))
+    const member = findMachineMember(membership.members, getMemberSpec(ctx, machine))
     if (!member) return { state: 'todo', reason: 'not a member yet' }
     if (member.isLearner) return { state: 'todo', reason: 'is a learner' }
 
     return { state: 'done' }
   },
   run: async (ctx, machine) => {
-    await promote(ctx, getMemberSpec(ctx, machine))
+    await promoteLearner(ctx, getMemberSpec(ctx, machine))
   },
 }
 
@@ -292,11 +294,11 @@ export const retireEtcd: StepWork = {
   observe: async (ctx) => {
     if (!(await ctx.inService())) return { state: 'done' }
 
-    const membership = await agreedMembers(ctx)
+    const membership = await readMemberList(ctx)
     if (!membership) return { state: 'todo', reason: 'no majority of the members responds' }
 
-    const membersToRemove = previousMembers(ctx, membership.members)
-    const unknownMembers = staleMembers(ctx, membership.members).filter(
+    const membersToRemove = findPreviousMembers(ctx, membership.members)
+    const unknownMembers = findStaleMembers(ctx, membership.members).filter(
       (member) => !membersToRemove.includes(member),
     )
     const edits = unknownMembers.map(({ name, id, peerUrls }) => ({
@@ -313,15 +315,15 @@ export const retireEtcd: StepWork = {
   },
   run: async (ctx) => {
     for (;;) {
-      const { members } = await retry(
+      const { members } = await retryEtcdOperation(
         ctx,
         ctx.cluster.name,
         'reading the member list',
-        () => agreedMembers(ctx),
+        () => readMemberList(ctx),
         30_000,
       )
 
-      const [member] = previousMembers(ctx, members)
+      const [member] = findPreviousMembers(ctx, members)
       if (!member) return
 
       await removeMember(ctx, member)
@@ -356,7 +358,7 @@ export const removePreviousMember: StepWork = {
 
     const units = [etcdGateUnit, ...defragmentUnits].join(' ')
     const parameters = { data_dir: etcdDataDir, units, files: files.join(' '), stamp: memberStamp }
-    const script = guestScript('etcd/remove-former-member.sh', parameters, 'faults/functions.sh')
+    const script = guestScript('etcd/remove-old-member.sh', parameters, 'faults/functions.sh')
     await ctx.fleet.machine(machine).sh(script, { timeoutMs: 120_000 })
     ctx.forget(machine)
   },

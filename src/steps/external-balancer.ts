@@ -1,5 +1,5 @@
-import { duration } from '../base/duration.js'
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
+import { toDurationString } from '../base/duration.js'
 import { until } from '../base/until.js'
 import { controlPlanes } from '../model/cluster.js'
 import { problemError } from '../model/problem.js'
@@ -12,7 +12,7 @@ const timeoutMs = 120_000
 const requestTimeoutMs = 3000
 
 /** Lists what the user's load balancer must do for quorate's predictions to apply. */
-export const externalBalancerDuties = ({
+export const listExternalBalancerRequirements = ({
   cluster,
   timing,
 }: Pick<StepContext, 'cluster' | 'timing'>): string[] => {
@@ -23,9 +23,9 @@ export const externalBalancerDuties = ({
 
   return [
     `forward TCP connections to ${cluster.endpoint.address}:${cluster.endpoint.port} to port ${apiServerPort} of ${backends}, without TLS termination`,
-    `check GET /readyz on each of them over TLS, every ${duration(check.intervalMs)}, and stop using one that fails ${check.fall} times; /healthz and /livez succeed while an API server shuts down`,
-    `send no new connections to a server whose /readyz fails; it closes open ones ${duration(timing.apiShutdownDelayMs)} later`,
-    `keep connections open that are idle for less than ${duration(timing.idleMs)}, such as watches, logs and exec`,
+    `check GET /readyz on each of them over TLS, every ${toDurationString(check.intervalMs)}, and stop using one that fails ${check.fall} times; /healthz and /livez succeed while an API server shuts down`,
+    `send no new connections to a server whose /readyz fails; it closes open ones ${toDurationString(timing.apiShutdownDelayMs)} later`,
+    `keep connections open that are idle for less than ${toDurationString(timing.idleMs)}, such as watches, logs and exec`,
     'allow control planes to connect to themselves through it (hairpin). This fails if it keeps the source address, because the reply does not pass the load balancer',
   ]
 }
@@ -54,7 +54,9 @@ export const waitForExternalBalancer: StepWork = {
   },
   run: async (ctx) => {
     const { address, port } = ctx.cluster.endpoint
-    const requirements = externalBalancerDuties(ctx).map((requirement) => `  - ${requirement}`)
+    const requirements = listExternalBalancerRequirements(ctx).map(
+      (requirement) => `  - ${requirement}`,
+    )
     ctx.emit({
       type: 'note',
       level: 'info',

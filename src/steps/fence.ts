@@ -3,21 +3,21 @@ import { until } from '../base/until.js'
 import { isReady } from '../client/kubernetes-object.js'
 import { type ApiAccess, queryApiServer } from '../drain/access.js'
 import { readNode } from '../drain/cordon.js'
-import { fenceTaint, isFenced, type Released, releaseNode } from '../drain/fence.js'
-import { podsOn } from '../drain/pods.js'
+import { fenceTaint, isFenced, type ReleasedWorkloads, releaseNode } from '../drain/fence.js'
+import { listPodsOnNode } from '../drain/pods.js'
 import { changeTaint } from '../drain/taints.js'
-import { requireOthers } from '../etcd/stop.js'
+import { requireQuorumWithoutMember } from '../etcd/stop.js'
 import { guestScript } from '../machine/guest-script.js'
 import { respondsEventually } from '../machine/responds.js'
-import { pick } from '../machine/ssh-fleet.js'
+import { getMachineByName } from '../machine/ssh-fleet.js'
 import { type Problem, ProblemError, problem, problemError } from '../model/problem.js'
 import type { StepContext } from './context.js'
-import { renewsLease } from './still-runs.js'
+import { isRenewingLease } from './sign-of-life.js'
 
 type FenceContext = StepContext & Pick<ApiAccess, 'clock'>
 
 /** Power control for lab machines. quorate cannot control the power of hosts. */
-export interface Power {
+export interface FencePowerControl {
   isRunning(machine: string): Promise<boolean>
   powerOff(machine: string): Promise<void>
 }
@@ -29,10 +29,10 @@ const cleanupTimeoutMs = 180_000
  * Looks for signs that a machine is still running and so must not be fenced: its kubelet renews its
  * Lease, or it is a host that responds over SSH. Changes nothing. Throws node-not-registered.
  */
-export const reasonsAgainstFence = async (
+export const findFenceBlockers = async (
   ctx: FenceContext,
   machine: string,
-  power?: Power,
+  power?: FencePowerControl,
 ): Promise<Problem[]> => {
   await readNode(ctx, machine)
   if (power && !(await power.isRunning(machine))) return []
@@ -43,7 +43,7 @@ export const reasonsAgainstFence = async (
     : respondsEventually(ctx.fleet.machine(machine), sshTimeoutMs, ctx.clock).catch(
         fallBackTo(true),
       )
-  const [isKubeletAlive, isSshAlive] = await Promise.all([renewsLease(ctx, machine), sshCheck])
+  const [isKubeletAlive, isSshAlive] = await Promise.all([isRenewingLease(ctx, machine), sshCheck])
 
   if (!isKubeletAlive && !isSshAlive) return []
 
@@ -58,15 +58,15 @@ export const reasonsAgainstFence = async (
 export const fence = async (
   ctx: FenceContext,
   machine: string,
-  power?: Power,
-): Promise<Released> => {
-  const [blocker] = await reasonsAgainstFence(ctx, machine, power)
+  power?: FencePowerControl,
+): Promise<ReleasedWorkloads> => {
+  const [blocker] = await findFenceBlockers(ctx, machine, power)
   if (blocker) throw new ProblemError(blocker)
 
   if (power && (await power.isRunning(machine))) {
     // Its etcd member may still vote.
-    if (pick(ctx.cluster.machines, machine).roles.includes('etcd')) {
-      await requireOthers(ctx, machine, { returns: false })
+    if (getMachineByName(ctx.cluster.machines, machine).roles.includes('etcd')) {
+      await requireQuorumWithoutMember(ctx, machine, { returns: false })
     }
 
     await power.powerOff(machine)
@@ -99,7 +99,7 @@ const listOrphanedPodUids = async (ctx: FenceContext, machine: string): Promise<
       )
     })
 
-  const pods = await queryApiServer(ctx, (client) => podsOn(client, machine))
+  const pods = await queryApiServer(ctx, (client) => listPodsOnNode(client, machine))
   const knownUids = pods.map(({ metadata }) => metadata.uid)
   return stdout.split('\n').filter((uid) => uid !== '' && !knownUids.includes(uid))
 }

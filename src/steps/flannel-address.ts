@@ -2,12 +2,12 @@ import type { Node } from '../drain/cordon.js'
 import {
   balancers,
   type Cluster,
-  entryAddresses,
   hasVirtualIp,
+  listApiEndpointAddresses,
   type MachineSpec,
   nodes,
 } from '../model/cluster.js'
-import { declaredAnnotations } from './node-settings.js'
+import { listDeclaredAnnotations } from './node-settings.js'
 
 const pinnedIpAnnotation = 'flannel.alpha.coreos.com/node-public-ip'
 const currentIpAnnotation = 'flannel.alpha.coreos.com/public-ip'
@@ -23,7 +23,7 @@ const userAddressSetting = /--(iface|public-ip)\b|FLANNELD_(IFACE|PUBLIC_IP)/
  * Every node is annotated, because all must use the same network. No node is annotated if none can
  * hold the virtual IP, or if flannel uses a different network from the one in the cluster file.
  */
-export const flannelAnnotations = (
+export const createFlannelAnnotator = (
   cluster: Cluster,
   liveNodes: ReadonlyMap<string, Node>,
 ): ((machine: MachineSpec) => Record<string, string>) => {
@@ -37,7 +37,7 @@ export const flannelAnnotations = (
 
   const usesOtherNetwork = ({ name, address }: MachineSpec): boolean => {
     const node = liveNodes.get(name)
-    const knownAddresses = [address, ...entryAddresses(cluster)]
+    const knownAddresses = [address, ...listApiEndpointAddresses(cluster)]
     const flannelAddress =
       node?.metadata.annotations?.[pinnedIpAnnotation] ??
       node?.metadata.annotations?.[currentIpAnnotation]
@@ -46,7 +46,7 @@ export const flannelAnnotations = (
       return false
     }
 
-    const isSetByQuorate = declaredAnnotations(node).includes(pinnedIpAnnotation)
+    const isSetByQuorate = listDeclaredAnnotations(node).includes(pinnedIpAnnotation)
     return !isSetByQuorate
   }
 

@@ -15,7 +15,7 @@ const permanentGates = [
  * Lists the health gates of a control plane: systemd units that reject connections to etcd and the
  * API server while these cannot serve.
  */
-export const healthGatesOf = ({ cluster }: StepContext, machine: string): string[] => {
+export const listHealthGateUnits = ({ cluster }: StepContext, machine: string): string[] => {
   const spec = controlPlanes(cluster).find(({ name }) => name === machine)
   if (!spec) return []
 
@@ -33,27 +33,27 @@ export const healthGatesOf = ({ cluster }: StepContext, machine: string): string
  * for that API server instead of starting etcd.
  */
 export const hangsWithoutEtcd = (ctx: StepContext, machine: string): boolean =>
-  getTopology(ctx.cluster) === 'stacked' && !healthGatesOf(ctx, machine).includes(apiGateUnit)
+  getTopology(ctx.cluster) === 'stacked' && !listHealthGateUnits(ctx, machine).includes(apiGateUnit)
 
 /** Returns the name of a gate that should be running but is not. */
-export const idleGateOf = (
+export const findInactiveGate = (
   ctx: StepContext,
   { machine, units }: MachineFacts,
 ): string | undefined =>
   permanentGates.find(
-    ({ unit }) => healthGatesOf(ctx, machine).includes(unit) && units[unit] !== 'active',
+    ({ unit }) => listHealthGateUnits(ctx, machine).includes(unit) && units[unit] !== 'active',
   )?.name
 
 /**
  * Removes the gates that are no longer needed, so that an API server does not depend on etcd
  * members that it no longer uses.
  */
-export const removePreviousGates = async (
+export const removeUnusedGates = async (
   ctx: StepContext,
   { machine, units }: MachineFacts,
 ): Promise<void> => {
   for (const { unit } of permanentGates) {
-    if (units[unit] !== 'active' || healthGatesOf(ctx, machine).includes(unit)) continue
+    if (units[unit] !== 'active' || listHealthGateUnits(ctx, machine).includes(unit)) continue
 
     const script = `systemctl disable --now --quiet ${unit} && rm -f /etc/systemd/system/${unit} && systemctl daemon-reload`
     await ctx.fleet.machine(machine).sh(script, { timeoutMs: 30_000 })

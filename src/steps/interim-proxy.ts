@@ -1,7 +1,7 @@
 import { nodes } from '../model/cluster.js'
 import type { MachineFacts } from '../model/observed.js'
 import { apiSocket } from '../render/api-socket.js'
-import { nodeLocalPort, proxyPlace } from '../render/endpoint.js'
+import { getProxyBinding, nodeLocalPort } from '../render/endpoint.js'
 import { interimProxyUnit, renderInterimProxy } from '../render/haproxy.js'
 import type { StepContext } from './context.js'
 import type { PreviousFile } from './edits/previous-files.js'
@@ -45,7 +45,7 @@ export const stopInterimProxy = async (
 
 export const hasProxyOnLoopback = ({ cluster }: StepContext, machine: string): boolean =>
   cluster.machines.some(
-    (candidate) => candidate.name === machine && proxyPlace(cluster, candidate) === 'loopback',
+    (candidate) => candidate.name === machine && getProxyBinding(cluster, candidate) === 'loopback',
   )
 
 export const hadProxyOnLoopback = (previousFiles: readonly PreviousFile[]): boolean =>

@@ -10,12 +10,17 @@ import type { Edit } from '../model/plan.js'
 import { problemError } from '../model/problem.js'
 import { endpointUrl } from '../render/endpoint.js'
 import { kubeadmConfigPath } from '../render/kubeadm.js'
-import { queryApi, requireApi } from './ask-api.js'
+import { observeThroughApi, requireApi } from './api-access.js'
 import type { StepContext } from './context.js'
-import { declare } from './declare.js'
-import { foreignFields } from './edits/object-fields.js'
-import { nameOf, objectLines, readRecord, recordObject } from './edits/object-record.js'
+import { listForeignFields } from './edits/object-fields.js'
+import {
+  buildRecordSecret,
+  diffObjects,
+  formatObjectName,
+  readRecord,
+} from './edits/object-record.js'
 import { setAsideObjects } from './edits/set-aside.js'
+import { applyWithRetry } from './server-side-apply.js'
 import type { StepWork } from './step.js'
 
 const digestAnnotation = 'quorate.dev/kubeadm-digest'
@@ -42,7 +47,7 @@ const findClusterInfoCorrection = async (
 const recordLocation = { namespace: 'kube-system', name: 'quorate-written-kubeadm' }
 
 /** Reads the kubeadm-config and kubelet-config ConfigMaps, omitting any that does not exist. */
-export const storedConfigs = async (
+export const readKubeadmConfigMaps = async (
   client: Pick<KubernetesClient, 'find'>,
 ): Promise<KubernetesObject[]> => {
   const requests = ['kubeadm-config', 'kubelet-config'].map((name) =>
@@ -61,21 +66,22 @@ const reviewConfigMaps = async (
   kept: boolean,
 ): Promise<{ live: KubernetesObject; edits: Edit[] }[]> => {
   const [configMaps, record] = await Promise.all([
-    storedConfigs(client),
+    readKubeadmConfigMaps(client),
     readRecord(client, recordLocation),
   ])
 
   return configMaps.map((live) => {
     const written =
-      record.get(nameOf(live)) ?? adopted?.objects.find((object) => nameOf(object) === nameOf(live))
+      record.get(formatObjectName(live)) ??
+      adopted?.objects.find((object) => formatObjectName(object) === formatObjectName(live))
 
-    const hasForeignData = foreignFields(live, ['kubeadm', 'quorate']).some(
+    const hasForeignData = listForeignFields(live, ['kubeadm', 'quorate']).some(
       ([root]) => root === 'f:data',
     )
     const isEdited = hasForeignData && !isDeepStrictEqual(written?.data, live.data)
-    const lines = written ? objectLines({ ...live, data: written.data }, live) : []
+    const lines = written ? diffObjects({ ...live, data: written.data }, live) : []
 
-    return { live, edits: isEdited ? [{ of: nameOf(live), lines, kept }] : [] }
+    return { live, edits: isEdited ? [{ of: formatObjectName(live), lines, kept }] : [] }
   })
 }
 
@@ -96,7 +102,7 @@ const findUploadReason = async (
   ctx: StepContext,
   client: KubernetesClient,
 ): Promise<string | undefined> => {
-  const [kubeadmConfig, kubeletConfig] = await storedConfigs(client)
+  const [kubeadmConfig, kubeletConfig] = await readKubeadmConfigMaps(client)
   if (!kubeadmConfig || !kubeletConfig) return 'kubeadm has no records in this cluster'
 
   const uploadedDigest = kubeadmConfig.metadata.annotations?.[digestAnnotation]
@@ -127,9 +133,9 @@ const uploadConfig = async (ctx: StepContext, machine: string): Promise<void> =>
  * Has kubeadm write its own ConfigMaps and roles to the cluster. `kubeadm upgrade plan` and
  * `kubeadm token create` need them.
  */
-export const recordKubeadm: StepWork = {
+export const uploadKubeadmConfig: StepWork = {
   observe: (ctx) =>
-    queryApi(ctx, async (client) => {
+    observeThroughApi(ctx, async (client) => {
       const reason = await findUploadReason(ctx, client)
       const keepsEdits = !reason && !ctx.overwrite
       const reviews = await reviewConfigMaps(ctx, client, keepsEdits)
@@ -160,8 +166,8 @@ export const recordKubeadm: StepWork = {
       await client.patch(clusterInfoPath, { data: { kubeconfig } }, { deadlineMs: 15_000 })
     }
 
-    const configMaps = await storedConfigs(client)
-    await declare(client, recordObject(recordLocation, configMaps), ctx.signal)
+    const configMaps = await readKubeadmConfigMaps(client)
+    await applyWithRetry(client, buildRecordSecret(recordLocation, configMaps), ctx.signal)
 
     const annotations = { [digestAnnotation]: await computeConfigDigest(ctx) }
     await client.patch(

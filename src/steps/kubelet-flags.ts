@@ -1,7 +1,7 @@
 import { type Problem, ProblemError, problem } from '../model/problem.js'
 import { guestFile } from '../package.js'
+import { installBinaries, uploadDir, uploadStamp } from './binaries.js'
 import type { StepContext } from './context.js'
-import { installPrograms, uploadDir, uploadStamp } from './programs.js'
 import type { StepWork } from './step.js'
 
 const renderCheckScript = (): string =>
@@ -21,7 +21,7 @@ const checkKubeletFlags = async (
  * user has set on the host. The check comes before the installation, because installed binaries are
  * never rolled back.
  */
-export const withKubeletFlags = (upload: StepWork): StepWork => ({
+export const withKubeletFlagCheck = (upload: StepWork): StepWork => ({
   observe: async (ctx, machine) => {
     const uploadStatus = await upload.observe(ctx, machine)
     if (uploadStatus.state !== 'done') return uploadStatus
@@ -29,7 +29,7 @@ export const withKubeletFlags = (upload: StepWork): StepWork => ({
     const { files } = await ctx.facts(machine)
     if (files[uploadStamp] === undefined) return uploadStatus
 
-    const installStatus = await installPrograms.observe(ctx, machine)
+    const installStatus = await installBinaries.observe(ctx, machine)
     if (installStatus.state !== 'todo') return uploadStatus
 
     const flagProblem = await checkKubeletFlags(ctx, machine)

@@ -2,37 +2,37 @@ import { fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
 import { type ApiAccess, type NodeClient, queryApiServer } from '../drain/access.js'
 import {
-  type Assessment,
-  assess,
   assessDrain,
+  assessWorkloads,
   cordonReasons,
-  type Departure,
+  type DrainAssessment,
+  type DrainIntent,
 } from '../drain/assess.js'
 import { cordon, isCordoned, type Node, nodePath } from '../drain/cordon.js'
 import { isDrained, requireDrainable } from '../drain/drain.js'
-import { podsOn } from '../drain/pods.js'
+import { listPodsOnNode } from '../drain/pods.js'
 import { readWorkloads } from '../drain/workloads.js'
-import { retry } from '../etcd/access.js'
-import { agreedMembers, memberAt } from '../etcd/members.js'
+import { retryEtcdOperation } from '../etcd/access.js'
+import { findMachineMember, readMemberList } from '../etcd/members.js'
 import { removeMember } from '../etcd/membership.js'
 import type { Fleet } from '../machine/fleet.js'
 import { type Cluster, type MachineSpec, nodes, workers } from '../model/cluster.js'
-import { machineOfHost } from '../model/host-names.js'
-import { repellingTaints } from '../model/node.js'
+import { toMachineName } from '../model/host-names.js'
+import { listBlockingTaints } from '../model/node.js'
 import { problem } from '../model/problem.js'
 import type { StepContext } from './context.js'
-import { leaveManager, whyBalancerStays } from './leaving-balancer.js'
+import { findBalancerRemovalBlocker, leaveVipManagers } from './leaving-balancer.js'
 import { movePods, stopDaemonPods, warnAbout } from './move-pods.js'
-import { nodeOfNextHost } from './node-settings.js'
+import { buildSuccessorNode } from './node-settings.js'
+import { findSignOfLife } from './sign-of-life.js'
 import type { StepStatus, StepWork } from './step.js'
-import { signOfLife } from './still-runs.js'
-import { stopServing, stopServingMs } from './stop-serving.js'
+import { renderStopServingScript, stopServingTimeoutMs } from './stop-serving.js'
 
 /** Reason for the cordon. If the file contains the machine again, `cluster/nodes` uncordons it. */
 export const removalReason = cordonReasons.remove
 
 /** The machines that were removed from the cluster file, and the means to act on them. */
-export interface Leaving {
+export interface LeavingMachines {
   machines: readonly MachineSpec[]
   /** Access to these machines. The fleet of the new cluster file does not include them. */
   fleet: Fleet
@@ -52,7 +52,7 @@ export interface Leaving {
 const done: StepStatus = { state: 'done' }
 const removedFromFile: StepStatus = { state: 'todo', reason: 'no longer in the file' }
 
-const getAddress = ({ machines }: Leaving, name: string): string =>
+const getAddress = ({ machines }: LeavingMachines, name: string): string =>
   machines.find((machine) => machine.name === name)?.address ?? ''
 
 /**
@@ -64,7 +64,7 @@ const isReplaced = async (
   { cluster, facts, fleet }: StepContext,
   name: string,
 ): Promise<boolean> => {
-  const successor = cluster.machines.find((machine) => machine.name === machineOfHost(name))
+  const successor = cluster.machines.find((machine) => machine.name === toMachineName(name))
   // A lab has one machine of each name.
   if (!successor || fleet.isLab) return false
 
@@ -75,14 +75,14 @@ const isReplaced = async (
 /** The Node of a leaving machine. Undefined if it belongs to another host with the same name. */
 const findNode = async (
   ctx: StepContext,
-  leaving: Leaving,
+  leaving: LeavingMachines,
   name: string,
 ): Promise<Node | undefined> => {
   if (!(await ctx.inService())) return undefined
   if (await isReplaced(ctx, name)) return undefined
 
   const node = await queryApiServer(ctx, (client) =>
-    client.find<Node>(nodePath(machineOfHost(name))),
+    client.find<Node>(nodePath(toMachineName(name))),
   )
   const address = node?.status?.addresses?.find(({ type }) => type === 'InternalIP')?.address
   const belongsToOtherHost = address !== undefined && address !== getAddress(leaving, name)
@@ -94,17 +94,23 @@ const findNode = async (
  * The etcd member of a leaving machine. Throws if no quorum responds, because a member that is
  * stopped but stays on the member list would cost the others a vote.
  */
-const findEtcdMember = async (ctx: StepContext, leaving: Leaving, name: string) => {
+const findEtcdMember = async (ctx: StepContext, leaving: LeavingMachines, name: string) => {
   if (!(await ctx.inService())) return undefined
 
-  const readMembers = () => agreedMembers(ctx)
-  const { members } = await retry(ctx, name, 'reading the member list', readMembers, 30_000)
+  const readMembers = () => readMemberList(ctx)
+  const { members } = await retryEtcdOperation(
+    ctx,
+    name,
+    'reading the member list',
+    readMembers,
+    30_000,
+  )
 
-  return memberAt(members, { address: getAddress(leaving, name) })
+  return findMachineMember(members, { address: getAddress(leaving, name) })
 }
 
 /** Tells the drain which nodes leave, and which workers stay to take their pods. */
-const readDeparture = async (ctx: StepContext, leaving: Leaving): Promise<Departure> => {
+const readDeparture = async (ctx: StepContext, leaving: LeavingMachines): Promise<DrainIntent> => {
   const nodeMachines = nodes({ ...ctx.cluster, machines: [...leaving.machines] })
   const leavingNodes = await Promise.all(
     nodeMachines.map(({ name }) => findNode(ctx, leaving, name)),
@@ -113,7 +119,7 @@ const readDeparture = async (ctx: StepContext, leaving: Leaving): Promise<Depart
   // A tainted worker counts only once it has joined, because each pod's tolerations are then
   // compared with its taints.
   const untaintedWorkers = workers(ctx.cluster).filter(
-    (worker) => repellingTaints(worker).length === 0,
+    (worker) => listBlockingTaints(worker).length === 0,
   )
 
   return {
@@ -128,10 +134,10 @@ const readDeparture = async (ctx: StepContext, leaving: Leaving): Promise<Depart
  * have stopped already, but its volumes are lost only when its Node is deleted.
  */
 const findRemainingRisks = async (
-  { responds }: Leaving,
+  { responds }: LeavingMachines,
   name: string,
-  { losses, obstacles }: Assessment,
-): Promise<Pick<Assessment, 'losses' | 'obstacles'>> => {
+  { losses, obstacles }: DrainAssessment,
+): Promise<Pick<DrainAssessment, 'losses' | 'obstacles'>> => {
   if (await responds(name)) return { losses, obstacles }
 
   return { losses: losses.filter(({ loses }) => loses === 'volume'), obstacles: [] }
@@ -170,7 +176,7 @@ const waitForDeletion = async (
 /** Deletes a Node and its pods. A replacement host inherits the settings that users gave it. */
 const deleteNode = async (ctx: StepContext, nodeName: string, node: Node): Promise<void> => {
   const successor = nodes(ctx.cluster).find((machine) => machine.name === nodeName)
-  const successorNode = successor && nodeOfNextHost(ctx.cluster, successor, node)
+  const successorNode = successor && buildSuccessorNode(ctx.cluster, successor, node)
 
   await queryApiServer(ctx, async (client) => {
     await client.delete(nodePath(nodeName))
@@ -180,7 +186,7 @@ const deleteNode = async (ctx: StepContext, nodeName: string, node: Node): Promi
     if (successorNode) await client.create(successorNode)
 
     // Kubernetes would wait a minute before it deletes the pods of a missing node.
-    const pods = await podsOn(client, nodeName)
+    const pods = await listPodsOnNode(client, nodeName)
     await Promise.all(
       pods.map(({ metadata: { namespace, name } }) =>
         client.delete(`/api/v1/namespaces/${namespace}/pods/${name}`, { graceMs: 0 }),
@@ -197,12 +203,12 @@ interface CachedQueries {
    */
   blockIfRunning: (ctx: StepContext, name: string) => Promise<StepStatus | undefined>
   /** Every leaving node needs the result, which takes one request for each of them. */
-  getDeparture: (ctx: StepContext) => Promise<Departure>
+  getDeparture: (ctx: StepContext) => Promise<DrainIntent>
 }
 
-const createCachedQueries = (leaving: Leaving): CachedQueries => {
+const createCachedQueries = (leaving: LeavingMachines): CachedQueries => {
   const signsOfLife = new Map<string, Promise<string | undefined>>()
-  const departures = new WeakMap<StepContext, Promise<Departure>>()
+  const departures = new WeakMap<StepContext, Promise<DrainIntent>>()
 
   return {
     blockIfRunning: async (ctx, name) => {
@@ -214,7 +220,7 @@ const createCachedQueries = (leaving: Leaving): CachedQueries => {
       const machine = leaving.machines.find((candidate) => candidate.name === name) as MachineSpec
       if (!signsOfLife.has(name)) {
         const node = await findNode(ctx, leaving, name)
-        signsOfLife.set(name, signOfLife(ctx, machine, node !== undefined))
+        signsOfLife.set(name, findSignOfLife(ctx, machine, node !== undefined))
       }
 
       const sign = await signsOfLife.get(name)
@@ -231,14 +237,14 @@ const createCachedQueries = (leaving: Leaving): CachedQueries => {
   }
 }
 
-const buildObstaclesWork = (leaving: Leaving, queries: CachedQueries): StepWork => ({
+const buildObstaclesWork = (leaving: LeavingMachines, queries: CachedQueries): StepWork => ({
   observe: async (ctx, name) => {
     if (!(await findNode(ctx, leaving, name))) return done
 
     const blockedStatus = await queries.blockIfRunning(ctx, name)
     if (blockedStatus) return blockedStatus
 
-    const assessment = await assessDrain(ctx, machineOfHost(name), await queries.getDeparture(ctx))
+    const assessment = await assessDrain(ctx, toMachineName(name), await queries.getDeparture(ctx))
     const { losses, obstacles } = await findRemainingRisks(leaving, name, assessment)
     if (obstacles[0]) return { state: 'blocked', problem: obstacles[0], losses }
     if (losses.length === 0) return done
@@ -247,55 +253,61 @@ const buildObstaclesWork = (leaving: Leaving, queries: CachedQueries): StepWork 
   },
   run: async (ctx, name) => {
     const workloads = await readWorkloads(ctx)
-    const assessment = assess(workloads, machineOfHost(name), await queries.getDeparture(ctx))
+    const assessment = assessWorkloads(
+      workloads,
+      toMachineName(name),
+      await queries.getDeparture(ctx),
+    )
 
     requireDrainable(await findRemainingRisks(leaving, name, assessment), ctx.acceptLoss)
   },
 })
 
-const buildCordonWork = (leaving: Leaving): StepWork => ({
+const buildCordonWork = (leaving: LeavingMachines): StepWork => ({
   observe: async (ctx, name) => {
     const node = await findNode(ctx, leaving, name)
     return !node || isCordoned(node) ? done : removedFromFile
   },
   run: async (ctx, name) => {
-    await cordon(ctx, machineOfHost(name), removalReason)
+    await cordon(ctx, toMachineName(name), removalReason)
   },
 })
 
-const buildDrainWork = (leaving: Leaving, queries: CachedQueries): StepWork => ({
+const buildDrainWork = (leaving: LeavingMachines, queries: CachedQueries): StepWork => ({
   observe: async (ctx, name) => {
     if (!(await findNode(ctx, leaving, name))) return done
     // The pods of an unreachable machine are deleted together with its Node.
     if (!(await leaving.responds(name))) return done
-    if (await isDrained(ctx, machineOfHost(name))) return done
+    if (await isDrained(ctx, toMachineName(name))) return done
 
     return { ...removedFromFile, interrupts: ['pods'] }
   },
   run: async (ctx, name) => {
-    await movePods(ctx, machineOfHost(name), `leave/drain/${name}`, await queries.getDeparture(ctx))
+    await movePods(ctx, toMachineName(name), `leave/drain/${name}`, await queries.getDeparture(ctx))
   },
 })
 
-const buildStopServicesWork = (leaving: Leaving, queries: CachedQueries): StepWork => ({
+const buildStopServicesWork = (leaving: LeavingMachines, queries: CachedQueries): StepWork => ({
   observe: async (ctx, name) => {
     const canBeStopped = (await leaving.hasClusterParts(name)) && (await leaving.responds(name))
     if (!canBeStopped) return (await queries.blockIfRunning(ctx, name)) ?? done
 
-    const refusal = await whyBalancerStays(ctx, leaving, name)
+    const refusal = await findBalancerRemovalBlocker(ctx, leaving, name)
     return refusal ? { state: 'blocked', problem: refusal } : removedFromFile
   },
   run: async (ctx, name) => {
-    if (await findNode(ctx, leaving, name)) await stopDaemonPods(ctx, machineOfHost(name))
-    await leaveManager(ctx, leaving, name)
+    if (await findNode(ctx, leaving, name)) await stopDaemonPods(ctx, toMachineName(name))
+    await leaveVipManagers(ctx, leaving, name)
 
     // The etcd member runs until it is removed, because the others may need its vote for the
     // removal.
-    await leaving.fleet.machine(name).sh(stopServing({ etcd: false }), { timeoutMs: stopServingMs })
+    await leaving.fleet
+      .machine(name)
+      .sh(renderStopServingScript({ etcd: false }), { timeoutMs: stopServingTimeoutMs })
   },
 })
 
-const buildRemoveMemberWork = (leaving: Leaving): StepWork => ({
+const buildRemoveMemberWork = (leaving: LeavingMachines): StepWork => ({
   observe: async (ctx, name) => {
     const member = await findEtcdMember(ctx, leaving, name)
     return member ? removedFromFile : done
@@ -306,7 +318,7 @@ const buildRemoveMemberWork = (leaving: Leaving): StepWork => ({
   },
 })
 
-const buildCleanUpWork = (leaving: Leaving): StepWork => ({
+const buildCleanUpWork = (leaving: LeavingMachines): StepWork => ({
   observe: async (ctx, name) => {
     const hasLeftovers =
       (await findNode(ctx, leaving, name)) || (await leaving.hasClusterParts(name))
@@ -325,7 +337,7 @@ const buildCleanUpWork = (leaving: Leaving): StepWork => ({
     }
 
     const node = await findNode(ctx, leaving, name)
-    if (node) await deleteNode(ctx, machineOfHost(name), node)
+    if (node) await deleteNode(ctx, toMachineName(name), node)
   },
 })
 
@@ -334,7 +346,7 @@ const buildCleanUpWork = (leaving: Leaving): StepWork => ({
  * plan/machine-removal-phases.ts. For an unreachable machine, only its etcd member and its Node are
  * removed. If the cluster was never in service, only the machine itself is cleaned up.
  */
-export const leaveWork = (leaving: Leaving): Record<string, StepWork> => {
+export const buildLeaveWork = (leaving: LeavingMachines): Record<string, StepWork> => {
   const queries = createCachedQueries(leaving)
 
   return {

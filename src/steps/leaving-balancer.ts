@@ -3,16 +3,16 @@ import {
   balancers,
   type Cluster,
   hasVirtualIp,
+  isSameMachine,
   type MachineSpec,
-  sameMachine,
 } from '../model/cluster.js'
 import type { Problem } from '../model/problem.js'
 import type { Host } from '../virtual-ip/changes.js'
 import type { VirtualIpManager } from '../virtual-ip/manager.js'
 import { getVipManager } from '../virtual-ip/managers.js'
-import { hostOf, siteOf } from './balancer-site.js'
+import { createVipSite, toVipHost } from './balancer-site.js'
 import type { StepContext } from './context.js'
-import { tooFewStay } from './virtual-ip.js'
+import { findTooFewBalancersProblem } from './virtual-ip.js'
 
 interface MachineRemoval {
   machines: readonly MachineSpec[]
@@ -42,7 +42,7 @@ const listJoinedManagers = async (
  * The problem that keeps a running balancer from leaving, if any. Only balancers that have already
  * joined count as staying.
  */
-export const whyBalancerStays = async (
+export const findBalancerRemovalBlocker = async (
   ctx: StepContext,
   removal: MachineRemoval,
   name: string,
@@ -55,13 +55,13 @@ export const whyBalancerStays = async (
   if (!joinedManagers.includes(manager)) return undefined
 
   const stays = (machine: MachineSpec): boolean =>
-    ctx.cluster.machines.some((other) => sameMachine(machine, other))
+    ctx.cluster.machines.some((other) => isSameMachine(machine, other))
 
-  return tooFewStay(manager, balancers(runningCluster).filter(stays).length)
+  return findTooFewBalancersProblem(manager, balancers(runningCluster).filter(stays).length)
 }
 
 /** Removes a balancer from the virtual IP election, so that the others no longer expect it. */
-export const leaveManager = async (
+export const leaveVipManagers = async (
   ctx: StepContext,
   removal: MachineRemoval,
   name: string,
@@ -69,17 +69,17 @@ export const leaveManager = async (
   const { machines, fleet, responds } = removal
 
   for (const manager of await listJoinedManagers(ctx, removal, name)) {
-    const site = siteOf(ctx, manager)
+    const site = createVipSite(ctx, manager)
 
     const hostAt = async (address: string): Promise<Host | undefined> => {
       const leavingMachine = machines.find((machine) => machine.address === address)
       if (!leavingMachine) return site.hostAt(address)
       return (await responds(leavingMachine.name))
-        ? hostOf(fleet.machine(leavingMachine.name))
+        ? toVipHost(fleet.machine(leavingMachine.name))
         : undefined
     }
 
-    await manager.changes.leave?.({ ...site, hostAt }, hostOf(fleet.machine(name)))
+    await manager.changes.leave?.({ ...site, hostAt }, toVipHost(fleet.machine(name)))
     for (const balancer of balancers(ctx.cluster)) ctx.forget(balancer.name)
   }
 }

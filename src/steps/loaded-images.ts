@@ -1,17 +1,17 @@
 import { fallBackTo } from '../base/trace.js'
-import { readLoaded } from '../image/loaded.js'
-import { compareNode, type NodeAccess, reconcileNode } from '../image/on-node.js'
+import { readLoadedImages } from '../image/loaded.js'
+import { compareNodeImages, type NodeAccess, reconcileNodeImages } from '../image/on-node.js'
 import type { Fleet } from '../machine/fleet.js'
-import { pick } from '../machine/ssh-fleet.js'
+import { getMachineByName } from '../machine/ssh-fleet.js'
 import type { Cluster } from '../model/cluster.js'
-import { errorText } from '../model/error-text.js'
+import { describeErrorInFull } from '../model/error-text.js'
 import { problem } from '../model/problem.js'
-import { evictionBytes } from './eviction.js'
-import { uploadDir } from './programs.js'
+import { uploadDir } from './binaries.js'
+import { readEvictionThreshold } from './eviction-threshold.js'
 import type { StepWork } from './step.js'
 
 /** What is needed to inspect and fill the containerd image store of a node. */
-export const nodeAccess = (
+export const buildImageStoreAccess = (
   { cluster, fleet }: { cluster: Cluster; fleet: Fleet },
   machine: string,
 ): NodeAccess => ({
@@ -21,7 +21,12 @@ export const nodeAccess = (
   evictsBelow: async (directory) =>
     fleet.isLab
       ? 0
-      : evictionBytes(cluster, pick(cluster.machines, machine), fleet.machine(machine), directory),
+      : readEvictionThreshold(
+          cluster,
+          getMachineByName(cluster.machines, machine),
+          fleet.machine(machine),
+          directory,
+        ),
 })
 
 /** On a machine that has just booted, containerd is about to lock its store. */
@@ -31,10 +36,10 @@ const waitForContainerdScript = '! systemctl is-enabled -q containerd || systemc
  * Gives a node the images that `quorate image load` stored in `directory`, before its kubelet
  * starts. A failure is only a warning, because it must not prevent a cluster repair.
  */
-export const loadedImagesWork = (directory: string): StepWork => ({
+export const buildLoadedImagesWork = (directory: string): StepWork => ({
   observe: async (ctx, machine) => {
-    const difference = await readLoaded(directory)
-      .then((loaded) => compareNode(nodeAccess(ctx, machine), loaded))
+    const difference = await readLoadedImages(directory)
+      .then((loaded) => compareNodeImages(buildImageStoreAccess(ctx, machine), loaded))
       .catch(fallBackTo(undefined))
     if (!difference) return { state: 'todo', reason: 'its images are not known yet' }
 
@@ -62,16 +67,16 @@ export const loadedImagesWork = (directory: string): StepWork => ({
         .machine(machine)
         .sh(waitForContainerdScript, { timeoutMs: 120_000, allowFailure: true })
 
-      const access = nodeAccess({ cluster, fleet }, machine)
-      const images = await readLoaded(directory)
-      await reconcileNode(access, directory, images, { signal, onProgress })
+      const access = buildImageStoreAccess({ cluster, fleet }, machine)
+      const images = await readLoadedImages(directory)
+      await reconcileNodeImages(access, directory, images, { signal, onProgress })
     } catch (error) {
       signal?.throwIfAborted()
       emit({
         type: 'warned',
         problem: problem(
           'images-differ-on-machine',
-          { reason: errorText(error) },
+          { reason: describeErrorInFull(error) },
           { machine, severity: 'warning' },
         ),
       })

@@ -3,32 +3,30 @@ import { lifetimes } from '../config/lifetimes.js'
 import { controlPlanes } from '../model/cluster.js'
 import { caPath, type FileSpec, type ManagedFile } from '../model/managed-file.js'
 import type { MachineFacts } from '../model/observed.js'
-import type { Interrupted } from '../model/plan.js'
+import type { InterruptedService } from '../model/plan.js'
 import { type Problem, ProblemError, problem, problemError } from '../model/problem.js'
 import { backdateMs } from '../pki/issue.js'
 import { apiSocket } from '../render/api-socket.js'
 import { identityPath } from '../render/identity.js'
 import { managers } from '../virtual-ip/managers.js'
-import { waitForNode } from './await-node.js'
-import { isManagersFile } from './balancer-site.js'
+import { isVipManagerFile } from './balancer-site.js'
 import type { StepContext } from './context.js'
-import { effectsOf } from './edits/compare.js'
+import { collectEffects } from './edits/compare.js'
 import { withRecords } from './edits/last-written.js'
 import {
   type DifferentFile,
-  differentFiles,
+  findDifferentFiles,
+  hasMissingRecords,
   isCredential,
-  lacksRecords,
 } from './edits/managed-files.js'
 import {
+  buildRollbackFile,
+  collectPreviousFiles,
   type PreviousFile,
-  previousFile,
-  previousOf,
-  readPrevious,
+  readPreviousFiles,
 } from './edits/previous-files.js'
 import { setAsideFiles } from './edits/set-aside.js'
-import { disabledUnits, enableUnits } from './enable-units.js'
-import { hasPreviousFiles, removePreviousFiles } from './former-files.js'
+import { enableUnits, listDisabledUnits } from './enable-units.js'
 import {
   hadProxyOnLoopback,
   hasProxyOnLoopback,
@@ -36,30 +34,32 @@ import {
   stopInterimProxy,
 } from './interim-proxy.js'
 import { notifyUnits } from './notify-units.js'
+import { hasObsoleteFiles, removeObsoleteFilesScript } from './obsolete-files.js'
 import {
+  buildPendingUnitsFile,
+  clearPendingUnitsScript,
   leavesVirtualIp,
-  nothingPending,
-  pendingFile,
-  pendingPath,
-  readPending,
-} from './pending.js'
+  pendingUnitsPath,
+  readPendingUnits,
+} from './pending-units.js'
 import {
-  registryConflict,
+  findRegistryConflict,
+  listUnusedPullFiles,
   removePullFiles,
-  unusedPullFiles,
   withPasswords,
 } from './pull-settings.js'
-import { keepCopies, ownersFiles } from './replaced-files.js'
 import type { StepStatus, StepWork } from './step.js'
 import {
-  entryConfigs,
-  interruptedBy,
-  interruptedByProgram,
-  isOfEntry,
-  occupiedUnits,
+  balancerConfigByUnit,
+  getUnitActions,
+  isBalancerUnit,
+  listOccupiedUnits,
+  listRestartInterruptions,
+  listUpgradeInterruptions,
   type UnitAction,
-  unitActions,
 } from './units.js'
+import { listReplacedUserFiles, renderKeepCopiesScript } from './user-files.js'
+import { waitForNode } from './wait-for-node.js'
 
 /**
  * Free space for images and containers on a new lab machine. Hosts are validated earlier, in
@@ -165,7 +165,7 @@ const planUnitActions = (
 ): Map<string, UnitAction> => {
   const actions = new Map<string, UnitAction>()
   for (const unit of listOutdatedUnits(ctx, facts)) actions.set(unit, 'restart')
-  for (const [unit, action] of unitActions(changedFiles)) {
+  for (const [unit, action] of getUnitActions(changedFiles)) {
     if (!actions.has(unit)) actions.set(unit, action)
   }
 
@@ -190,7 +190,7 @@ const listInterruptions = (
   ctx: StepContext,
   changedFiles: readonly ManagedFile[],
   facts: MachineFacts,
-): Interrupted[] => {
+): InterruptedService[] => {
   const riskyUnits = changedFiles
     .filter((file) => file.isSecret || !isCredential(file))
     .flatMap(({ unit }) => unit ?? [])
@@ -199,7 +199,7 @@ const listInterruptions = (
 
   const units = [...planUnitActions(ctx, changedFiles, facts).keys()]
   return units.flatMap((unit) =>
-    riskyUnits.includes(unit) ? interruptedByProgram(unit) : interruptedBy(unit),
+    riskyUnits.includes(unit) ? listUpgradeInterruptions(unit) : listRestartInterruptions(unit),
   )
 }
 
@@ -220,7 +220,7 @@ const listDesiredFiles = async (
   ctx: StepContext,
   machine: string,
 ): Promise<ManagedFile[] | undefined> =>
-  (await ctx.desired(machine))?.filter((file) => !isManagersFile(ctx, file))
+  (await ctx.desired(machine))?.filter((file) => !isVipManagerFile(ctx, file))
 
 /** What is left to do if no file has to be written. */
 const observeRemainingWork = async (
@@ -232,25 +232,25 @@ const observeRemainingWork = async (
   if (outdated.length > 0) {
     const verbForm = outdated.length === 1 ? 'runs' : 'run'
     const reason = `${outdated.join(' and ')} still ${verbForm} the previous version`
-    return { state: 'todo', reason, interrupts: outdated.flatMap(interruptedByProgram) }
+    return { state: 'todo', reason, interrupts: outdated.flatMap(listUpgradeInterruptions) }
   }
 
-  if (facts.files[pendingPath] !== undefined) {
+  if (facts.files[pendingUnitsPath] !== undefined) {
     return { state: 'todo', reason: 'services still use the previous configuration' }
   }
 
-  const disabled = disabledUnits(ctx.cluster, facts)
+  const disabled = listDisabledUnits(ctx.cluster, facts)
   if (disabled.length > 0) {
     return { state: 'todo', reason: `${disabled.join(' and ')} would not start at boot` }
   }
-  if (hasPreviousFiles(facts)) {
+  if (hasObsoleteFiles(facts)) {
     return { state: 'todo', reason: 'files of an earlier version of quorate are left' }
   }
-  if (unusedPullFiles(facts, files).length > 0) {
+  if (listUnusedPullFiles(facts, files).length > 0) {
     return { state: 'todo', reason: 'files of a removed registry or proxy are left' }
   }
 
-  return lacksRecords(facts, files)
+  return hasMissingRecords(facts, files)
     ? { state: 'todo', reason: 'its files are not recorded yet' }
     : { state: 'done' }
 }
@@ -262,9 +262,9 @@ const listConflictingUnits = (ctx: StepContext, machine: string, facts: MachineF
 
   // The load balancers of an adopted cluster are handed over by an earlier step.
   const isHandedOver = (unit: string): boolean =>
-    ctx.adopted?.machines.get(machine)?.[entryConfigs[unit] ?? ''] !== undefined
+    ctx.adopted?.machines.get(machine)?.[balancerConfigByUnit[unit] ?? ''] !== undefined
 
-  return occupiedUnits(ctx.cluster, spec, facts).filter((unit) => !isHandedOver(unit))
+  return listOccupiedUnits(ctx.cluster, spec, facts).filter((unit) => !isHandedOver(unit))
 }
 
 const observeConfiguration: StepWork['observe'] = async (ctx, machine) => {
@@ -272,7 +272,7 @@ const observeConfiguration: StepWork['observe'] = async (ctx, machine) => {
     ctx.facts(machine),
     listDesiredFiles(ctx, machine),
   ])
-  const conflict = await registryConflict(ctx, facts)
+  const conflict = await findRegistryConflict(ctx, facts)
   if (conflict) return { state: 'blocked', problem: conflict }
 
   if (!desiredFiles) {
@@ -294,14 +294,14 @@ const observeConfiguration: StepWork['observe'] = async (ctx, machine) => {
     return { state: 'blocked', problem: { ...error.problem, machine } }
   }
 
-  const comparisons = await differentFiles(ctx, facts, filesWithPasswords)
+  const comparisons = await findDifferentFiles(ctx, facts, filesWithPasswords)
   const changedFiles = comparisons
     .filter(({ action }) => action === 'write')
     .map(({ file }) => file)
-  const deletions = unusedPullFiles(facts, desiredFiles).map((path) => ({
+  const deletions = listUnusedPullFiles(facts, desiredFiles).map((path) => ({
     difference: { of: path, action: 'delete' as const, lines: [] },
   }))
-  const effects = effectsOf([...comparisons, ...deletions])
+  const effects = collectEffects([...comparisons, ...deletions])
 
   const status: StepStatus =
     changedFiles.length > 0
@@ -313,8 +313,8 @@ const observeConfiguration: StepWork['observe'] = async (ctx, machine) => {
       : await observeRemainingWork(ctx, facts, desiredFiles)
   if (status.state !== 'todo') return { ...status, ...effects }
 
-  const pendingActions = await readPending(ctx.fleet.machine(machine), facts)
-  const pendingInterrupts = [...pendingActions.keys()].flatMap(interruptedByProgram)
+  const pendingActions = await readPendingUnits(ctx.fleet.machine(machine), facts)
+  const pendingInterrupts = [...pendingActions.keys()].flatMap(listUpgradeInterruptions)
 
   return { ...status, interrupts: [...(status.interrupts ?? []), ...pendingInterrupts], ...effects }
 }
@@ -326,7 +326,7 @@ const backUpUserFiles = async (
 ): Promise<void> => {
   if (ctx.fleet.isLab || paths.length === 0) return
 
-  await ctx.fleet.machine(machine).sh(keepCopies(paths), { timeoutMs: 30_000 })
+  await ctx.fleet.machine(machine).sh(renderKeepCopiesScript(paths), { timeoutMs: 30_000 })
 
   const text = `replaced ${paths.join(', ')}; the previous files are kept with the suffix .before-quorate`
   ctx.emit({ type: 'note', level: 'warning', text, machine })
@@ -348,18 +348,18 @@ const planActivation = async (
   replacements: readonly DifferentFile[],
 ): Promise<Activation> => {
   const target = ctx.fleet.machine(machine)
-  const isResuming = facts.files[pendingPath] !== undefined
+  const isResuming = facts.files[pendingUnitsPath] !== undefined
   const changedFiles = replacements.map(({ file }) => file)
 
   const actions = planUnitActions(ctx, changedFiles, facts)
-  for (const [unit, action] of await readPending(target, facts)) {
+  for (const [unit, action] of await readPendingUnits(target, facts)) {
     if (actions.get(unit) !== 'restart') actions.set(unit, action)
   }
   dropDependentUnits(actions)
   if (actions.size === 0) return { actions, rollbackFiles: [], isResuming }
 
-  const earlierFiles = isResuming ? await readPrevious(target) : []
-  return { actions, rollbackFiles: previousOf(replacements, earlierFiles), isResuming }
+  const earlierFiles = isResuming ? await readPreviousFiles(target) : []
+  return { actions, rollbackFiles: collectPreviousFiles(replacements, earlierFiles), isResuming }
 }
 
 /**
@@ -376,8 +376,8 @@ const writeFiles = async (
   const configFiles = files.filter((file) => !isCredential(file))
   const filesWithRecords = [...files.filter(isCredential), ...withRecords(configFiles)]
   const writtenPaths = await target.write([
-    previousFile(rollbackFiles),
-    pendingFile(actions),
+    buildRollbackFile(rollbackFiles),
+    buildPendingUnitsFile(actions),
     ...filesWithRecords,
   ])
 
@@ -386,7 +386,7 @@ const writeFiles = async (
   const commands: string[] = []
   if (changedPaths.some(isUnitFile)) commands.push('systemctl daemon-reload')
   for (const path of changedPaths.filter(isSysctlFile)) commands.push(`sysctl -q -e -p ${path}`)
-  if (actions.size === 0) commands.push(nothingPending)
+  if (actions.size === 0) commands.push(clearPendingUnitsScript)
 
   if (commands.length > 0) {
     await target.sh(`set -e\n${commands.join('\n')}\n`, { timeoutMs: 30_000 })
@@ -407,7 +407,7 @@ const activateFiles = async (
 ): Promise<void> => {
   const target = ctx.fleet.machine(machine)
   const postponedActions = new Map(
-    [...actions].filter(([unit]) => isOfEntry(unit) && leavesVirtualIp(ctx, facts)),
+    [...actions].filter(([unit]) => isBalancerUnit(unit) && leavesVirtualIp(ctx, facts)),
   )
   const immediateActions = new Map([...actions].filter(([unit]) => !postponedActions.has(unit)))
 
@@ -421,15 +421,15 @@ const activateFiles = async (
   if (listOutdatedUnits(ctx, facts).includes('kubelet.service')) await waitForNode(ctx, machine)
 
   if (postponedActions.size > 0) {
-    const balancerFiles = rollbackFiles.filter(({ unit = '' }) => isOfEntry(unit))
-    await target.write([previousFile(balancerFiles), pendingFile(postponedActions)])
+    const balancerFiles = rollbackFiles.filter(({ unit = '' }) => isBalancerUnit(unit))
+    await target.write([buildRollbackFile(balancerFiles), buildPendingUnitsFile(postponedActions)])
     return
   }
 
-  if (actions.size > 0) await target.sh(nothingPending)
+  if (actions.size > 0) await target.sh(clearPendingUnitsScript)
 
   // The files of earlier quorate versions can go now that no running configuration refers to them.
-  if (hasPreviousFiles(facts)) await target.sh(removePreviousFiles, { timeoutMs: 30_000 })
+  if (hasObsoleteFiles(facts)) await target.sh(removeObsoleteFilesScript, { timeoutMs: 30_000 })
 }
 
 const applyConfiguration: StepWork['run'] = async (ctx, machine) => {
@@ -450,21 +450,21 @@ const applyConfiguration: StepWork['run'] = async (ctx, machine) => {
   }
 
   const filesWithPasswords = withPasswords(ctx, facts, desiredFiles)
-  const unusedPaths = unusedPullFiles(facts, desiredFiles)
-  const comparisons = await differentFiles(ctx, facts, filesWithPasswords)
+  const unusedPaths = listUnusedPullFiles(facts, desiredFiles)
+  const comparisons = await findDifferentFiles(ctx, facts, filesWithPasswords)
   const replacements = comparisons.filter(({ action }) => action === 'write')
   const activation = await planActivation(ctx, machine, facts, replacements)
 
   const changedFiles = replacements.map(({ file }) => file)
   await setAsideFiles(ctx, machine, replacements)
-  await backUpUserFiles(ctx, machine, ownersFiles(changedFiles, facts))
+  await backUpUserFiles(ctx, machine, listReplacedUserFiles(changedFiles, facts))
 
   const keptFiles = comparisons.filter(({ action }) => action === 'keep').map(({ file }) => file)
   const filesToWrite = filesWithPasswords.filter((file) => !keptFiles.includes(file))
   const writtenFiles = await writeFiles(ctx, machine, filesToWrite, activation)
 
   const needsActivation = activation.actions.size > 0 || activation.isResuming
-  const needsCleanUp = hasPreviousFiles(facts) || unusedPaths.length > 0
+  const needsCleanUp = hasObsoleteFiles(facts) || unusedPaths.length > 0
   if (!needsActivation && !needsCleanUp) {
     const digests = writtenFiles.map(({ path, content }) => [path, sha256(content)])
     return ctx.learn(machine, { files: Object.fromEntries(digests) })

@@ -1,6 +1,6 @@
-import { assessDrain, type Departure } from '../drain/assess.js'
-import { endDaemonPods } from '../drain/daemon-pods.js'
-import { type Drained, type DrainOptions, drainNode } from '../drain/drain.js'
+import { assessDrain, type DrainIntent } from '../drain/assess.js'
+import { terminateDaemonPods } from '../drain/daemon-pods.js'
+import { type DrainOptions, type DrainResult, drainNode } from '../drain/drain.js'
 import { reportPods } from '../drain/report-pods.js'
 import type { StepContext } from './context.js'
 import type { StepStatus } from './step.js'
@@ -21,10 +21,10 @@ export const warnAbout = (
  * Adds the losses that draining a node would cause to a step's status. The step is blocked if the
  * node can never be drained.
  */
-export const withLosses = async (
+export const withDrainLosses = async (
   ctx: StepContext,
   node: string,
-  departure: Departure,
+  departure: DrainIntent,
   status: StepStatus,
 ): Promise<StepStatus> => {
   const { losses, obstacles } = await assessDrain(ctx, node, {
@@ -48,7 +48,7 @@ export const movePods = async (
   node: string,
   step: string,
   options: DrainOptions,
-): Promise<Drained> => {
+): Promise<DrainResult> => {
   const result = await drainNode(ctx, node, {
     acceptLoss: ctx.acceptLoss,
     onProgress: reportPods(ctx.emit, step, node),
@@ -82,7 +82,7 @@ export const movePods = async (
 
 /** Terminates the DaemonSet pods. This is the last action before a drained node stops. */
 export const stopDaemonPods = async (ctx: StepContext, node: string): Promise<void> => {
-  const remainingPods = await endDaemonPods(ctx, node)
+  const remainingPods = await terminateDaemonPods(ctx, node)
   const message = 'these DaemonSet pods did not terminate in time, and stop with the machine'
   warnAbout(ctx, node, remainingPods, message)
 }

@@ -1,6 +1,6 @@
 import type { KubernetesClient } from '../client/kubernetes.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
-import { podCidrOf, podCidrsOf } from '../config/pod-cidr.js'
+import { getNodePodCidr, listPodCidrs } from '../config/pod-cidr.js'
 import { queryApiServer } from '../drain/access.js'
 import { type Node, nodePath } from '../drain/cordon.js'
 import { type Cluster, type MachineSpec, nodes } from '../model/cluster.js'
@@ -10,14 +10,14 @@ import type { StepContext } from './context.js'
  * Whether the Node's pod subnet differs from its machine's. That happens if a backup is restored on
  * a machine with a different address.
  */
-export const hasMoved = (
+export const hasPodSubnetMoved = (
   cluster: Cluster,
   machine: MachineSpec,
   node: Node | undefined,
 ): node is Node =>
   cluster.network.plugin.kind === 'routed' &&
   node?.spec?.podCIDR !== undefined &&
-  node.spec.podCIDR !== podCidrOf(cluster, machine)
+  node.spec.podCIDR !== getNodePodCidr(cluster, machine)
 
 const configMapsPath = '/api/v1/namespaces/kube-system/configmaps'
 const recordLabel = 'quorate.dev/moved-node'
@@ -39,7 +39,9 @@ const buildMoveRecord = (replacement: KubernetesObject): KubernetesObject => ({
 })
 
 /** The replacement Nodes of moves that were started but not finished. */
-export const unfinishedMoves = async (client: Pick<KubernetesClient, 'list'>): Promise<Node[]> => {
+export const listUnfinishedNodeMoves = async (
+  client: Pick<KubernetesClient, 'list'>,
+): Promise<Node[]> => {
   const { items: records } = await client.list(configMapsPath, { labelSelector: recordLabel })
   return records.map(({ data }) => JSON.parse((data as { node: string }).node) as Node)
 }
@@ -88,8 +90,8 @@ const finishMove = async (ctx: StepContext, replacement: Node): Promise<void> =>
   const machine = nodes(cluster).find((node) => node.name === name)
 
   if (machine) {
-    const podCIDR = podCidrOf(cluster, machine)
-    const spec = { ...replacement.spec, podCIDR, podCIDRs: podCidrsOf(cluster, machine) }
+    const podCIDR = getNodePodCidr(cluster, machine)
+    const spec = { ...replacement.spec, podCIDR, podCIDRs: listPodCidrs(cluster, machine) }
     await queryApiServer(ctx, (client) => replaceNode(client, { ...replacement, spec }))
 
     const text = `has another address than before, so its pods now use ${podCIDR}`
@@ -110,11 +112,11 @@ export const replaceMovedNodes = async (
 ): Promise<void> => {
   for (const machine of nodes(ctx.cluster)) {
     const node = liveNodes.get(machine.name)
-    if (hasMoved(ctx.cluster, machine, node)) {
+    if (hasPodSubnetMoved(ctx.cluster, machine, node)) {
       await queryApiServer(ctx, (client) => client.apply(buildMoveRecord(copyNode(node))))
     }
   }
 
-  const replacements = await queryApiServer(ctx, unfinishedMoves)
+  const replacements = await queryApiServer(ctx, listUnfinishedNodeMoves)
   await Promise.all(replacements.map((replacement) => finishMove(ctx, replacement)))
 }

@@ -13,7 +13,7 @@ export const isNewer = (version: string, other: string): boolean => compare(vers
  * The named binaries that are newer in the bundle than on the machine. An older bundle replaces
  * nothing.
  */
-export const newerPrograms = (
+export const findNewerBinaries = (
   names: readonly string[],
   { versions }: Pick<MachineFacts, 'versions'>,
   bundleVersions: Readonly<Record<string, string>>,
@@ -32,13 +32,13 @@ export const newerPrograms = (
  * What an update of these binaries changes on a machine. Their service is named after the first
  * binary. The update is unfinished while that service still runs the previous one.
  */
-export const programUpdate = (
+export const planBinaryUpdate = (
   binaries: readonly [string, ...string[]],
   facts: Pick<MachineFacts, 'versions' | 'outdated'>,
   bundleVersions: Readonly<Record<string, string>>,
 ): { versions: NewerVersion[]; unfinished: string[] } => {
   const [service] = binaries
-  const versions = newerPrograms(binaries, facts, bundleVersions)
+  const versions = findNewerBinaries(binaries, facts, bundleVersions)
   const isUnfinished = versions.length === 0 && facts.outdated?.includes(`${service}.service`)
 
   return { versions, unfinished: isUnfinished ? [service] : [] }
@@ -48,7 +48,7 @@ export const programUpdate = (
  * For example `haproxy 2.6.12-1 becomes 2.6.12-2, the update of keepalived is not complete`. Empty
  * if there is nothing to do.
  */
-export const updateText = (
+export const describeVersionUpdates = (
   versions: readonly NewerVersion[],
   unfinished: readonly string[] = [],
 ): string =>

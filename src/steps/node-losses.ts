@@ -1,22 +1,22 @@
 import type { NodeClient } from '../drain/access.js'
 import type { Node, Taint } from '../drain/cordon.js'
 import {
-  applicationOf,
-  controllerOf,
+  getApplicationName,
+  getControllerRef,
   isFinished,
-  isLeaving,
+  isPodTerminating,
   type Pod,
   tolerates,
 } from '../drain/pods.js'
-import { selects, selectsNode } from '../drain/selectors.js'
+import { matchesLabelSelector, matchesNodeSelector } from '../drain/selectors.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
-import { taintsInFile, taintText } from '../model/node.js'
+import { formatTaint, listDeclaredTaints } from '../model/node.js'
 import type { Loss } from '../model/plan.js'
 import { problem } from '../model/problem.js'
-import { kubeletPartOf } from '../render/kubelet-parts.js'
+import { mergeKubeletParts } from '../render/kubelet-parts.js'
 import { probeNamespace } from '../render/probe.js'
 import { corednsName } from './coredns/deployment.js'
-import { declaredLabels } from './node-settings.js'
+import { listDeclaredLabels } from './node-settings.js'
 
 interface PodContext {
   /** All pods on the same node. */
@@ -29,8 +29,11 @@ interface PodContext {
 type EvictionRule = (pod: Pod, context: PodContext) => string | undefined
 
 const isNodeSelected = (node: Node, { spec }: Pod): boolean =>
-  selects({ matchLabels: spec?.nodeSelector ?? {} }, node.metadata.labels) &&
-  selectsNode(spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution, node)
+  matchesLabelSelector({ matchLabels: spec?.nodeSelector ?? {} }, node.metadata.labels) &&
+  matchesNodeSelector(
+    spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution,
+    node,
+  )
 
 const readDaemonSetTemplates = async (client: NodeClient): Promise<Map<string, Pod>> => {
   const { items } = await client.list('/apis/apps/v1/daemonsets')
@@ -54,13 +57,13 @@ const toleratesForever = (pod: Pod, taint: Taint): boolean => {
 }
 
 const buildTaintRules = (machine: MachineSpec, node: Node): EvictionRule[] => {
-  const liveTaints = (node.spec?.taints ?? []).map(taintText)
-  const newTaints = taintsInFile(machine).filter(
-    (taint) => taint.effect === 'NoExecute' && !liveTaints.includes(taintText(taint)),
+  const liveTaints = (node.spec?.taints ?? []).map(formatTaint)
+  const newTaints = listDeclaredTaints(machine).filter(
+    (taint) => taint.effect === 'NoExecute' && !liveTaints.includes(formatTaint(taint)),
   )
 
   return newTaints.map((taint) => {
-    const cause = `it does not tolerate the taint ${taintText(taint)}`
+    const cause = `it does not tolerate the taint ${formatTaint(taint)}`
     return (pod) => (toleratesForever(pod, taint) ? undefined : cause)
   })
 }
@@ -71,7 +74,7 @@ const buildTaintRules = (machine: MachineSpec, node: Node): EvictionRule[] => {
  */
 const buildLabelRules = (desiredLabels: Record<string, string>, node: Node): EvictionRule[] => {
   const { labels: liveLabels = {} } = node.metadata
-  const declaredKeys = declaredLabels(node)
+  const declaredKeys = listDeclaredLabels(node)
   const otherLabels = Object.entries(liveLabels).filter(([key]) => !declaredKeys.includes(key))
   const labels = { ...Object.fromEntries(otherLabels), ...desiredLabels }
 
@@ -93,7 +96,7 @@ const buildLabelRules = (desiredLabels: Record<string, string>, node: Node): Evi
 const kubeletDefaultMaxPods = 110
 
 const buildCapacityRules = (cluster: Cluster, machine: MachineSpec, node: Node): EvictionRule[] => {
-  const { config, flags } = kubeletPartOf(cluster, machine)
+  const { config, flags } = mergeKubeletParts(cluster, machine)
   const maxPods = Number(flags['max-pods'] ?? config.maxPods) || kubeletDefaultMaxPods
   const status = node.status as { capacity?: { pods?: string } } | undefined
   const isShrinking = maxPods < Number(status?.capacity?.pods)
@@ -132,7 +135,7 @@ const predictEvictions = (
   for (const pod of nodePods) {
     if (isMirrorPod(pod) || pod.metadata.namespace === probeNamespace) continue
 
-    const template = templates.get(applicationOf(pod))
+    const template = templates.get(getApplicationName(pod))
     const cause = rules.map((rule) => rule(pod, { nodePods, template })).find(Boolean)
     if (cause) evictions.push({ pod, node, cause })
   }
@@ -146,18 +149,18 @@ const predictEvictions = (
 const toLosses = (evictions: readonly Eviction[], pods: readonly Pod[]): Loss[] => {
   const dnsSurvives = pods.some(
     (pod) =>
-      applicationOf(pod) === corednsName &&
+      getApplicationName(pod) === corednsName &&
       pod.status?.phase === 'Running' &&
       !evictions.some((eviction) => eviction.pod === pod),
   )
 
   const losses = new Map<string, Loss>()
   for (const { pod, node, cause } of evictions) {
-    const application = applicationOf(pod)
+    const application = getApplicationName(pod)
     if (application === corednsName && dnsSurvives) continue
 
     losses.set(`${application} ${node}`, {
-      loses: controllerOf(pod) ? 'replica' : 'pod',
+      loses: getControllerRef(pod) ? 'replica' : 'pod',
       application,
       problem: problem('node-setting-ends-pods', { application, node, cause }, { machine: node }),
     })
@@ -170,7 +173,7 @@ const toLosses = (evictions: readonly Eviction[], pods: readonly Pod[]): Loss[] 
  * Predicts which applications lose pods because of new taints, labels or kubelet settings on their
  * nodes.
  */
-export const nodeLosses = async (
+export const findNodeSettingLosses = async (
   client: NodeClient,
   cluster: Cluster,
   changes: readonly NodeChange[],
@@ -188,7 +191,7 @@ export const nodeLosses = async (
   if (affectedNodes.length === 0) return []
 
   const { items } = await client.list<Pod>('/api/v1/pods')
-  const pods = items.filter((pod) => !isFinished(pod) && !isLeaving(pod))
+  const pods = items.filter((pod) => !isFinished(pod) && !isPodTerminating(pod))
   const templates = await readDaemonSetTemplates(client)
   const evictions = affectedNodes.flatMap(({ name, rules }) =>
     predictEvictions(name, rules, pods, templates),

@@ -2,9 +2,9 @@ import { fieldManager } from '../client/kubernetes.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import type { Node } from '../drain/cordon.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
-import { taintText } from '../model/node.js'
-import { controlPlaneTaint, taintsOf } from '../render/kubeadm.js'
-import { addedTaints, taintsOfNewNode } from './node-taints.js'
+import { formatTaint } from '../model/node.js'
+import { controlPlaneTaint, getRoleTaints } from '../render/kubeadm.js'
+import { listAddedTaints, listInitialTaints } from './node-taints.js'
 
 interface ManagedFieldsEntry {
   manager?: string
@@ -28,10 +28,10 @@ const isAppliedByQuorate = ({ manager, operation }: ManagedFieldsEntry): boolean
   manager === fieldManager && operation === 'Apply'
 
 /** The keys of the labels that quorate has applied, without those that users have set. */
-export const declaredLabels = (node: KubernetesObject): string[] =>
+export const listDeclaredLabels = (node: KubernetesObject): string[] =>
   listManagedKeys('labels', node, isAppliedByQuorate)
 
-export const declaredAnnotations = (node: KubernetesObject): string[] =>
+export const listDeclaredAnnotations = (node: KubernetesObject): string[] =>
   listManagedKeys('annotations', node, isAppliedByQuorate)
 
 /**
@@ -50,7 +50,7 @@ const hostStateKey = /^(node\.kubernetes\.io|node\.cloudprovider\.kubernetes\.io
  * have set. It is created before the kubelet starts, so that they exist when the first pod is
  * scheduled. Undefined if there are none.
  */
-export const nodeOfNextHost = (
+export const buildSuccessorNode = (
   cluster: Cluster,
   machine: MachineSpec,
   previousNode: Node,
@@ -74,7 +74,7 @@ export const nodeOfNextHost = (
     (taint) =>
       !hostStateKey.test(taint.key) &&
       taint.key !== controlPlaneTaint.key &&
-      !addedTaints(previousNode).includes(taintText(taint)),
+      !listAddedTaints(previousNode).includes(formatTaint(taint)),
   )
   if (labels.length + annotations.length + taints.length === 0) return undefined
 
@@ -87,6 +87,8 @@ export const nodeOfNextHost = (
       annotations: Object.fromEntries(annotations),
     },
     // The kubelet adds its own taints only to a node that it creates.
-    spec: { taints: [...taints, ...taintsOf(cluster, machine), ...taintsOfNewNode(cluster)] },
+    spec: {
+      taints: [...taints, ...getRoleTaints(cluster, machine), ...listInitialTaints(cluster)],
+    },
   }
 }

@@ -1,7 +1,12 @@
 import type { Node, Taint } from '../drain/cordon.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
-import { hasCloud, taintsInFile, taintText, uninitializedTaint } from '../model/node.js'
-import { controlPlaneTaint, taintsOf } from '../render/kubeadm.js'
+import {
+  formatTaint,
+  hasCloudProvider,
+  listDeclaredTaints,
+  uninitializedTaint,
+} from '../model/node.js'
+import { controlPlaneTaint, getRoleTaints } from '../render/kubeadm.js'
 
 /**
  * Lists the taints that quorate has added from the cluster file. The API server records only one
@@ -9,12 +14,12 @@ import { controlPlaneTaint, taintsOf } from '../render/kubeadm.js'
  */
 export const taintsAnnotation = 'quorate.dev/taints'
 
-export const addedTaints = (node: Node | undefined): string[] =>
+export const listAddedTaints = (node: Node | undefined): string[] =>
   node?.metadata.annotations?.[taintsAnnotation]?.split(',') ?? []
 
 /** The taints that a kubelet would add. It does so only for a node that it creates itself. */
-export const taintsOfNewNode = (cluster: Cluster): Taint[] =>
-  hasCloud(cluster) ? [uninitializedTaint] : []
+export const listInitialTaints = (cluster: Cluster): Taint[] =>
+  hasCloudProvider(cluster) ? [uninitializedTaint] : []
 
 const hasSameKeyAndEffect = (taint: Taint, other: Taint): boolean =>
   taint.key === other.key && taint.effect === other.effect
@@ -23,33 +28,33 @@ const hasSameKeyAndEffect = (taint: Taint, other: Taint): boolean =>
  * All taints that a node should have, and the value of `taintsAnnotation` (`added`). Taints from
  * users and controllers stay theirs, even if the cluster file repeats them.
  */
-export const desiredTaints = (
+export const computeDesiredTaints = (
   cluster: Cluster,
   machine: MachineSpec,
   liveNode: Node | undefined,
 ): { taints: Taint[]; added: string } => {
-  const fileTaints = taintsInFile(machine)
-  const quorateTaints = [...taintsOf(cluster, machine), ...fileTaints]
-  const liveTaints = liveNode ? (liveNode.spec?.taints ?? []) : taintsOfNewNode(cluster)
+  const fileTaints = listDeclaredTaints(machine)
+  const quorateTaints = [...getRoleTaints(cluster, machine), ...fileTaints]
+  const liveTaints = liveNode ? (liveNode.spec?.taints ?? []) : listInitialTaints(cluster)
 
   const isAddedByQuorate = (taint: Taint): boolean =>
-    addedTaints(liveNode).includes(taintText(taint)) ||
+    listAddedTaints(liveNode).includes(formatTaint(taint)) ||
     (taint.key === controlPlaneTaint.key && machine.roles.includes('control-plane'))
 
   // Normally only the cloud controller removes this taint. The annotation lists it so that it is
   // also removed when the cluster no longer has a cloud provider.
-  const cloudTaints = taintsOfNewNode(cluster).map(taintText)
+  const cloudTaints = listInitialTaints(cluster).map(formatTaint)
   const keptTaints = liveTaints.filter((taint) => {
     const successor = quorateTaints.find((candidate) => hasSameKeyAndEffect(candidate, taint))
-    if (successor) return taintText(successor) === taintText(taint)
-    return !isAddedByQuorate(taint) || cloudTaints.includes(taintText(taint))
+    if (successor) return formatTaint(successor) === formatTaint(taint)
+    return !isAddedByQuorate(taint) || cloudTaints.includes(formatTaint(taint))
   })
 
   const newTaints = quorateTaints.filter(
     (taint) => !keptTaints.some((other) => hasSameKeyAndEffect(taint, other)),
   )
-  const foreignTaints = keptTaints.filter((taint) => !isAddedByQuorate(taint)).map(taintText)
-  const addedFromFile = fileTaints.map(taintText).filter((text) => !foreignTaints.includes(text))
+  const foreignTaints = keptTaints.filter((taint) => !isAddedByQuorate(taint)).map(formatTaint)
+  const addedFromFile = fileTaints.map(formatTaint).filter((text) => !foreignTaints.includes(text))
 
   return {
     taints: [...keptTaints, ...newTaints],

@@ -1,25 +1,25 @@
-import { mapFewAtOnce } from '../base/few-at-once.js'
+import { mapWithConcurrency } from '../base/concurrency.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
-import { podCidrOf, podCidrsOf } from '../config/pod-cidr.js'
+import { getNodePodCidr, listPodCidrs } from '../config/pod-cidr.js'
 import { type NodeClient, queryApiServer } from '../drain/access.js'
-import { cordonedFor, type Node, nodePath, uncordon } from '../drain/cordon.js'
-import { admitDaemonPods, keepsDaemonPodsAway } from '../drain/daemon-pods.js'
-import { pick } from '../machine/ssh-fleet.js'
+import { getCordonReason, type Node, nodePath, uncordon } from '../drain/cordon.js'
+import { admitDaemonPods, hasAwayTaint } from '../drain/daemon-pods.js'
+import { getMachineByName } from '../machine/ssh-fleet.js'
 import { type MachineSpec, nodes } from '../model/cluster.js'
-import { taintText } from '../model/node.js'
+import { formatTaint } from '../model/node.js'
 import type { Difference, Loss } from '../model/plan.js'
 import { ProblemError } from '../model/problem.js'
-import { controlPlaneTaint, taintsOf } from '../render/kubeadm.js'
-import { queryApi, requireApi } from './ask-api.js'
+import { controlPlaneTaint, getRoleTaints } from '../render/kubeadm.js'
+import { observeThroughApi, requireApi } from './api-access.js'
 import type { StepContext } from './context.js'
-import { diffLines, effectsOf } from './edits/compare.js'
-import { nameOf } from './edits/object-record.js'
-import { flannelAnnotations } from './flannel-address.js'
+import { collectEffects, diffLines } from './edits/compare.js'
+import { formatObjectName } from './edits/object-record.js'
+import { createFlannelAnnotator } from './flannel-address.js'
 import { removalReason } from './leave.js'
-import { hasMoved, replaceMovedNodes, unfinishedMoves } from './moved-nodes.js'
-import { type NodeChange, nodeLosses } from './node-losses.js'
-import { declaredLabels } from './node-settings.js'
-import { desiredTaints, taintsAnnotation } from './node-taints.js'
+import { hasPodSubnetMoved, listUnfinishedNodeMoves, replaceMovedNodes } from './moved-nodes.js'
+import { findNodeSettingLosses, type NodeChange } from './node-losses.js'
+import { listDeclaredLabels } from './node-settings.js'
+import { computeDesiredTaints, taintsAnnotation } from './node-taints.js'
 import { rebootReason } from './reboot.js'
 import type { StepStatus, StepWork } from './step.js'
 
@@ -34,7 +34,7 @@ const buildControlPlaneLabels = (
 
   // MetalLB respects the exclusion label, too. If pods run on control planes, these must also
   // announce addresses.
-  const runsWorkloads = taintsOf(cluster, machine).length === 0
+  const runsWorkloads = getRoleTaints(cluster, machine).length === 0
 
   // In an adopted cluster, the user may have removed the label, so that a control plane announces
   // addresses.
@@ -61,7 +61,7 @@ const buildNode = (
   liveNode?: Node,
 ): Node => {
   const { cluster } = ctx
-  const { taints, added } = desiredTaints(cluster, machine, liveNode)
+  const { taints, added } = computeDesiredTaints(cluster, machine, liveNode)
   const annotations = { ...pluginAnnotations, ...(added ? { [taintsAnnotation]: added } : {}) }
 
   return {
@@ -82,7 +82,7 @@ const buildNode = (
     },
     spec: {
       ...(cluster.network.plugin.kind === 'routed'
-        ? { podCIDR: podCidrOf(cluster, machine), podCIDRs: podCidrsOf(cluster, machine) }
+        ? { podCIDR: getNodePodCidr(cluster, machine), podCIDRs: listPodCidrs(cluster, machine) }
         : {}),
       ...(taints.length > 0 || liveNode?.spec?.taints ? { taints } : {}),
     },
@@ -97,7 +97,7 @@ const staleCordonReasons: readonly string[] = [removalReason, rebootReason]
 
 const hasStaleCordon = (node: Node | undefined): boolean =>
   node !== undefined &&
-  (staleCordonReasons.includes(cordonedFor(node) ?? '') || keepsDaemonPodsAway(node))
+  (staleCordonReasons.includes(getCordonReason(node) ?? '') || hasAwayTaint(node))
 
 /** The values that `source` has for the settings that quorate manages, one on each line. */
 const formatSettings = (desired: Node, liveNode: Node, source: Node): string => {
@@ -112,16 +112,16 @@ const formatSettings = (desired: Node, liveNode: Node, source: Node): string => 
   }
 
   return [
-    ...formatField('labels', declaredLabels(liveNode)),
+    ...formatField('labels', listDeclaredLabels(liveNode)),
     ...formatField('annotations', [taintsAnnotation]),
-    ...(source.spec?.taints ?? []).map((taint) => `taint ${taintText(taint)}`),
+    ...(source.spec?.taints ?? []).map((taint) => `taint ${formatTaint(taint)}`),
     ...(desired.spec?.podCIDR ? [`podCIDR ${source.spec?.podCIDR}`] : []),
     '',
   ].join('\n')
 }
 
 const diffNode = (desired: Node, liveNode: Node | undefined): Difference | undefined => {
-  const name = nameOf(desired)
+  const name = formatObjectName(desired)
   if (!liveNode) return { of: name, action: 'create', lines: [] }
 
   const liveText = formatSettings(desired, liveNode, liveNode)
@@ -165,7 +165,7 @@ const predictLosses = (
     changes.push({ machine, node, labels })
   }
 
-  return nodeLosses(client, ctx.cluster, changes)
+  return findNodeSettingLosses(client, ctx.cluster, changes)
 }
 
 const readNodes = async (client: {
@@ -182,15 +182,17 @@ const listMovedNodes = async (
   liveNodes: ReadonlyMap<string, Node>,
 ): Promise<string[]> => {
   const movedNames = nodes(cluster)
-    .filter((machine) => hasMoved(cluster, machine, liveNodes.get(machine.name)))
+    .filter((machine) => hasPodSubnetMoved(cluster, machine, liveNodes.get(machine.name)))
     .map(({ name }) => name)
-  const unfinishedNames = (await unfinishedMoves(client)).map(({ metadata }) => metadata.name)
+  const unfinishedNames = (await listUnfinishedNodeMoves(client)).map(
+    ({ metadata }) => metadata.name,
+  )
 
   return [...new Set([...movedNames, ...unfinishedNames])]
 }
 
 const compareNodes = (ctx: StepContext, liveNodes: ReadonlyMap<string, Node>): StepStatus => {
-  const getAnnotations = flannelAnnotations(ctx.cluster, liveNodes)
+  const getAnnotations = createFlannelAnnotator(ctx.cluster, liveNodes)
   const outdatedNames: string[] = []
   const comparisons: { difference: Difference }[] = []
 
@@ -205,7 +207,7 @@ const compareNodes = (ctx: StepContext, liveNodes: ReadonlyMap<string, Node>): S
   if (outdatedNames.length === 0) return { state: 'done' }
 
   const reason = `${outdatedNames.join(', ')} not as declared`
-  return { state: 'todo', reason, ...effectsOf(comparisons) }
+  return { state: 'todo', reason, ...collectEffects(comparisons) }
 }
 
 /**
@@ -215,7 +217,7 @@ const compareNodes = (ctx: StepContext, liveNodes: ReadonlyMap<string, Node>): S
  */
 export const declareNodes: StepWork = {
   observe: (ctx) =>
-    queryApi(ctx, async (client) => {
+    observeThroughApi(ctx, async (client) => {
       const liveNodes = await readNodes(client)
       const movedNames = await listMovedNodes(ctx, client, liveNodes)
       const losses = await predictLosses(ctx, client, liveNodes)
@@ -238,8 +240,8 @@ export const declareNodes: StepWork = {
       if (loss) throw new ProblemError(loss.problem)
     }
 
-    const getAnnotations = flannelAnnotations(ctx.cluster, liveNodes)
-    await mapFewAtOnce(nodes(ctx.cluster), 32, (machine) =>
+    const getAnnotations = createFlannelAnnotator(ctx.cluster, liveNodes)
+    await mapWithConcurrency(nodes(ctx.cluster), 32, (machine) =>
       declareNode(ctx, machine, getAnnotations(machine)),
     )
 
@@ -260,7 +262,7 @@ export const declareNodes: StepWork = {
 export const withDeclaredNode = (start: StepWork): StepWork => ({
   observe: start.observe,
   run: async (ctx, name) => {
-    const machine = pick(ctx.cluster.machines, name)
+    const machine = getMachineByName(ctx.cluster.machines, name)
     const isJoiningWithSettings =
       (machine.labels || machine.taints) &&
       (await ctx.facts(name)).units['kubelet.service'] !== 'active'
@@ -269,8 +271,8 @@ export const withDeclaredNode = (start: StepWork): StepWork => ({
     // back.
     if (isJoiningWithSettings && (await ctx.inService()) && (await ctx.api(2000))) {
       const liveNodes = await queryApiServer(ctx, readNodes)
-      if (!hasMoved(ctx.cluster, machine, liveNodes.get(name))) {
-        await declareNode(ctx, machine, flannelAnnotations(ctx.cluster, liveNodes)(machine))
+      if (!hasPodSubnetMoved(ctx.cluster, machine, liveNodes.get(name))) {
+        await declareNode(ctx, machine, createFlannelAnnotator(ctx.cluster, liveNodes)(machine))
       }
     }
 

@@ -1,5 +1,5 @@
-import { describeError } from '../base/reason.js'
-import { prepareToStop } from '../etcd/stop.js'
+import { describeError } from '../base/describe-error.js'
+import { prepareToStopMember } from '../etcd/stop.js'
 import { guestScript } from '../machine/guest-script.js'
 import type { CommandResult, Machine } from '../machine/machine.js'
 import { ProblemError, problemError } from '../model/problem.js'
@@ -8,23 +8,29 @@ import { apiSocket } from '../render/api-socket.js'
 import type { StepContext } from './context.js'
 import { hideSecrets } from './edits/hide-secrets.js'
 import {
+  buildRollbackFile,
   type PreviousFile,
-  previousFile,
-  readPrevious,
-  restorePrevious,
+  readPreviousFiles,
+  restorePreviousFiles,
 } from './edits/previous-files.js'
 import {
-  nothingPending,
+  buildPendingUnitsFile,
+  clearPendingUnitsScript,
   notifyUnit,
-  pendingFile,
-  pendingPath,
-  readPending,
+  pendingUnitsPath,
+  readPendingUnits,
   signalUnit,
-} from './pending.js'
-import { entryUnits, type UnitAction } from './units.js'
+} from './pending-units.js'
+import { allBalancerUnits, type UnitAction } from './units.js'
 
 /** Units with a long-running process. For the others, the result of systemctl is sufficient. */
-const daemons = [...entryUnits, apiSocket, 'kubelet.service', 'containerd.service', 'etcd.service']
+const daemons = [
+  ...allBalancerUnits,
+  apiSocket,
+  'kubelet.service',
+  'containerd.service',
+  'etcd.service',
+]
 
 const queryUnit = (
   target: Machine,
@@ -38,7 +44,7 @@ const queryUnit = (
   })
 
 /** The last lines of the log of a unit, without secrets. */
-export const logOf = async (target: Machine, unit: string): Promise<string> => {
+export const readUnitLog = async (target: Machine, unit: string): Promise<string> => {
   const { stdout } = await queryUnit(target, unit, 'log')
   return hideSecrets(stdout.trim()).join('\n')
 }
@@ -80,12 +86,12 @@ const notifyAndWait = async (
  * Restores the previous files, and notifies the units that had read the new ones. Returns one line
  * for each unit that does not recover.
  */
-export const rollBack = async (
+export const rollBackUnitFiles = async (
   target: Machine,
   files: readonly PreviousFile[],
   notifiedUnits: readonly [string, UnitAction][],
 ): Promise<string[]> => {
-  await restorePrevious(target, files)
+  await restorePreviousFiles(target, files)
 
   const sysctlCommands = files
     .filter(({ path, live }) => path.startsWith('/etc/sysctl.d/') && live !== undefined)
@@ -139,17 +145,17 @@ export const notifyUnits = async (
       continue
     }
 
-    if (unit === 'etcd.service') await prepareToStop(ctx, machine)
+    if (unit === 'etcd.service') await prepareToStopMember(ctx, machine)
     const reason = await notifyAndWait(target, unit, action, () =>
       signalUnit(ctx, machine, unit, action),
     )
     if (reason === undefined) continue
 
-    const log = await logOf(target, unit)
+    const log = await readUnitLog(target, unit)
     const attemptedActions = isResuming ? queue : queue.slice(0, i + 1)
     const affectedActions = attemptedActions.filter(([name]) => hasNewFiles(name))
     const rollbackActions = toRollbackActions(affectedActions, unit)
-    const failures = await rollBack(target, previous, rollbackActions).catch((error) => [
+    const failures = await rollBackUnitFiles(target, previous, rollbackActions).catch((error) => [
       describeError(error),
     ])
     ctx.forget(machine)
@@ -166,9 +172,9 @@ export const notifyUnits = async (
     // The remaining units stay pending, because they may have new certificates to read.
     const remainingActions = new Map(queue.slice(i + 1))
     if (remainingActions.size > 0) {
-      await target.write([pendingFile(remainingActions), previousFile([])])
+      await target.write([buildPendingUnitsFile(remainingActions), buildRollbackFile([])])
     } else {
-      await target.sh(nothingPending)
+      await target.sh(clearPendingUnitsScript)
     }
 
     throw problemError('configuration-taken-back', data, { machine })
@@ -176,14 +182,14 @@ export const notifyUnits = async (
 }
 
 /** Notifies the units whose notification was postponed. */
-export const notifyPending = async (ctx: StepContext, machine: string): Promise<void> => {
+export const notifyPendingUnits = async (ctx: StepContext, machine: string): Promise<void> => {
   const facts = await ctx.facts(machine)
-  if (facts.files[pendingPath] === undefined) return
+  if (facts.files[pendingUnitsPath] === undefined) return
 
   const target = ctx.fleet.machine(machine)
-  const actions = await readPending(target, facts)
-  const previous = await readPrevious(target)
+  const actions = await readPendingUnits(target, facts)
+  const previous = await readPreviousFiles(target)
 
   await notifyUnits(ctx, machine, actions, previous, true)
-  await target.sh(nothingPending)
+  await target.sh(clearPendingUnitsScript)
 }

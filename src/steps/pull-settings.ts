@@ -64,7 +64,10 @@ const isPullFile = (path: string): boolean =>
   pullDirectories.some((directory) => path.startsWith(`${directory}/`))
 
 /** The files of registries and proxies that were removed from the cluster file. */
-export const unusedPullFiles = (facts: MachineFacts, files: readonly ManagedFile[]): string[] => {
+export const listUnusedPullFiles = (
+  facts: MachineFacts,
+  files: readonly ManagedFile[],
+): string[] => {
   const isDesired = (path: string): boolean =>
     files.some((file) => file.path === path || file.filled?.path === path)
 
@@ -92,7 +95,7 @@ export const removePullFiles = async (
  * Before a host gets its first registry, looks for mirrors or image verifiers that the user has
  * configured in containerd, and reports them as a conflict.
  */
-export const registryConflict = async (
+export const findRegistryConflict = async (
   ctx: StepContext,
   { machine, reachable, files }: MachineFacts,
 ): Promise<Problem | undefined> => {

@@ -4,21 +4,21 @@ import { type RetryOptions, until } from '../base/until.js'
 import { isReady } from '../client/kubernetes-object.js'
 import { type ApiAccess, queryApiServer } from '../drain/access.js'
 import { cordonReasons } from '../drain/assess.js'
-import { cordonedFor, type Node, nodePath, readNode, uncordon } from '../drain/cordon.js'
-import { admitDaemonPods, keepsDaemonPodsAway, readyDaemonSetsOn } from '../drain/daemon-pods.js'
-import { isLeaving, podName, podsOn } from '../drain/pods.js'
+import { getCordonReason, type Node, nodePath, readNode, uncordon } from '../drain/cordon.js'
+import { admitDaemonPods, hasAwayTaint, listReadyDaemonSets } from '../drain/daemon-pods.js'
+import { isPodTerminating, listPodsOnNode, podName } from '../drain/pods.js'
 import { endTurn } from '../drain/turn.js'
-import { prepareToStopAfterApiServer, requireOthers } from '../etcd/stop.js'
-import { bootIdOf } from '../machine/boot-id.js'
+import { prepareToStopAfterApiServer, requireQuorumWithoutMember } from '../etcd/stop.js'
+import { readBootId } from '../machine/boot-id.js'
 import { guestScript } from '../machine/guest-script.js'
 import { nodes } from '../model/cluster.js'
 import { problemError } from '../model/problem.js'
 import { getVipManager } from '../virtual-ip/managers.js'
 import type { StepContext } from './context.js'
-import { movePods, stopDaemonPods, warnAbout, withLosses } from './move-pods.js'
+import { movePods, stopDaemonPods, warnAbout, withDrainLosses } from './move-pods.js'
 import type { StepStatus, StepWork } from './step.js'
-import { stopServing, stopServingMs } from './stop-serving.js'
-import { providedBy } from './units.js'
+import { renderStopServingScript, stopServingTimeoutMs } from './stop-serving.js'
+import { listProvidedServices } from './units.js'
 
 /** Reason for the cordon. */
 export const rebootReason = cordonReasons.reboot
@@ -32,7 +32,7 @@ const daemonSetsTimeoutMs = 180_000
 
 const refusedExitCode = 75
 
-export interface Reboots {
+export interface RebootTargets {
   /**
    * Boot ID of each machine when its reboot was requested. A machine with another boot ID has
    * rebooted.
@@ -63,7 +63,7 @@ const waitUntil = (
 
 /** Hands over everything that other machines can take over. Returns the pods that stay. */
 const handOver = async (ctx: StepContext, machine: string): Promise<string[]> => {
-  await requireOthers(ctx, machine)
+  await requireQuorumWithoutMember(ctx, machine)
 
   let remainingPods: string[] = []
   if (isNode(ctx, machine)) {
@@ -88,8 +88,8 @@ const reportDeletedPods = async (
 ): Promise<void> => {
   if (remainingPods.length === 0) return
 
-  const pods = await queryApiServer(ctx, (client) => podsOn(client, machine))
-  const survivingPods = pods.filter((pod) => !isLeaving(pod)).map(podName)
+  const pods = await queryApiServer(ctx, (client) => listPodsOnNode(client, machine))
+  const survivingPods = pods.filter((pod) => !isPodTerminating(pod)).map(podName)
   const deletedPods = remainingPods.filter((name) => !survivingPods.includes(name))
 
   warnAbout(
@@ -119,7 +119,7 @@ const waitForDaemonSets = async (
   let missing = daemonSets
 
   const areBack = async (): Promise<true | undefined> => {
-    const ready = await readyDaemonSetsOn(ctx, machine)
+    const ready = await listReadyDaemonSets(ctx, machine)
     missing = daemonSets.filter((name) => !ready.includes(name))
     return missing.length === 0 || undefined
   }
@@ -143,7 +143,7 @@ const waitForDaemonSets = async (
  * Whether the kubelet has reported since the reboot. Until then, the node still has its old status.
  */
 const hasReported = async (ctx: StepContext, machine: string): Promise<boolean> => {
-  const bootId = await bootIdOf(ctx.fleet.machine(machine), queryTimeoutMs)
+  const bootId = await readBootId(ctx.fleet.machine(machine), queryTimeoutMs)
   const node = await queryApiServer(ctx, (client) => client.find<Node>(nodePath(machine)))
   return bootId !== undefined && node?.status?.nodeInfo?.bootID === bootId && isReady(node)
 }
@@ -211,9 +211,9 @@ type BootState = 'not-rebooted' | 'unreachable' | 'rebooted'
 const readBootState = async (
   ctx: StepContext,
   machine: string,
-  request: Reboots,
+  request: RebootTargets,
 ): Promise<BootState> => {
-  const bootId = await bootIdOf(ctx.fleet.machine(machine), queryTimeoutMs)
+  const bootId = await readBootId(ctx.fleet.machine(machine), queryTimeoutMs)
   if (bootId === undefined) return 'unreachable'
 
   return bootId === request.before[machine] ? 'not-rebooted' : 'rebooted'
@@ -226,7 +226,7 @@ const observeRebootedMachine = async (ctx: StepContext, machine: string): Promis
   }
 
   const node = await readNode(ctx, machine)
-  const acceptsPods = cordonedFor(node) !== rebootReason && !keepsDaemonPodsAway(node)
+  const acceptsPods = getCordonReason(node) !== rebootReason && !hasAwayTaint(node)
 
   return acceptsPods ? { state: 'done' } : { state: 'todo', reason: 'accepts no pods yet' }
 }
@@ -234,17 +234,17 @@ const observeRebootedMachine = async (ctx: StepContext, machine: string): Promis
 const observeReboot = async (
   ctx: StepContext,
   machine: string,
-  request: Reboots,
+  request: RebootTargets,
 ): Promise<StepStatus> => {
   const bootState = await readBootState(ctx, machine, request)
   if (bootState === 'rebooted') return observeRebootedMachine(ctx, machine)
 
   const spec = ctx.cluster.machines.find(({ name }) => name === machine)
-  const interrupts = spec ? providedBy(spec) : []
+  const interrupts = spec ? listProvidedServices(spec) : []
   if (bootState === 'unreachable') return { state: 'todo', reason: 'does not respond', interrupts }
 
   const status: StepStatus = { state: 'todo', reason: 'not rebooted yet', interrupts }
-  return isNode(ctx, machine) ? withLosses(ctx, machine, { kind: 'reboot' }, status) : status
+  return isNode(ctx, machine) ? withDrainLosses(ctx, machine, { kind: 'reboot' }, status) : status
 }
 
 /** What ran on a node before its reboot, and is expected there afterwards. */
@@ -255,7 +255,7 @@ interface ExpectedWorkloads {
 
 const prepareReboot = async (ctx: StepContext, machine: string): Promise<ExpectedWorkloads> => {
   try {
-    const daemonSets = isNode(ctx, machine) ? await readyDaemonSetsOn(ctx, machine) : []
+    const daemonSets = isNode(ctx, machine) ? await listReadyDaemonSets(ctx, machine) : []
     return { daemonSets, remainingPods: await handOver(ctx, machine) }
   } catch (error) {
     // The machine keeps running, so it accepts pods again. This must work even after the signal has
@@ -276,19 +276,19 @@ const prepareReboot = async (ctx: StepContext, machine: string): Promise<Expecte
 const sendRebootCommand = async (
   ctx: StepContext,
   machine: string,
-  request: Reboots,
+  request: RebootTargets,
 ): Promise<boolean> => {
   const sameBootTest = `[ "$(cat /proc/sys/kernel/random/boot_id)" = "${request.before[machine]}" ]`
   const units = getVipManager(ctx.cluster)?.units.join(' ') ?? ''
   const script = [
     `${sameBootTest} || exit 0\n`,
-    stopServing({ etcd: true }),
+    renderStopServingScript({ etcd: true }),
     guestScript('steps/reboot.sh', { refused: refusedExitCode, units }),
   ].join('')
 
   const result = await ctx.fleet
     .machine(machine)
-    .sh(script, { timeoutMs: stopServingMs, allowFailure: true })
+    .sh(script, { timeoutMs: stopServingTimeoutMs, allowFailure: true })
     .catch(fallBackTo(undefined))
 
   if (result?.exit === refusedExitCode) {
@@ -303,7 +303,7 @@ const sendRebootCommand = async (
 const waitForBoot = async (
   ctx: StepContext,
   machine: string,
-  request: Reboots,
+  request: RebootTargets,
   wasConfirmed: boolean,
 ): Promise<void> => {
   let isConfirmed = wasConfirmed
@@ -324,7 +324,11 @@ const waitForBoot = async (
   })
 }
 
-const runReboot = async (ctx: StepContext, machine: string, request: Reboots): Promise<void> => {
+const runReboot = async (
+  ctx: StepContext,
+  machine: string,
+  request: RebootTargets,
+): Promise<void> => {
   const reportProgress = (done: number, note: string): void =>
     ctx.emit({
       type: 'step.progress',
@@ -372,7 +376,7 @@ const runReboot = async (ctx: StepContext, machine: string, request: Reboots): P
  * step, so that an interruption leaves no machine halfway. After a kill, it continues from the
  * current state and does not reboot a machine twice.
  */
-export const rebootWork = (request: Reboots): StepWork => ({
+export const buildRebootWork = (request: RebootTargets): StepWork => ({
   observe: (ctx, machine) => observeReboot(ctx, machine, request),
   run: (ctx, machine) => runReboot(ctx, machine, request).finally(() => endTurn(ctx, machine)),
 })

@@ -2,14 +2,14 @@ import { X509Certificate } from 'node:crypto'
 import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
 import type { ManagedFile } from '../model/managed-file.js'
-import { type CertificateFile, certificateFilesOn } from '../observe/certificate-files.js'
+import { type CertificateFile, readCertificateFiles } from '../observe/certificate-files.js'
 import { kubeletClientIssued, kubeletClientLink } from '../pki/files.js'
 import type { StepContext } from './context.js'
 import { withRecords } from './edits/last-written.js'
 import { isCredential } from './edits/managed-files.js'
-import { parsePending, pendingFile, pendingPath } from './pending.js'
+import { buildPendingUnitsFile, parsePendingUnits, pendingUnitsPath } from './pending-units.js'
 import type { StepWork } from './step.js'
-import { unitActions } from './units.js'
+import { getUnitActions } from './units.js'
 
 /** Time for etcd and the API servers to start with the new certificates. */
 const startTimeoutMs = 120_000
@@ -27,7 +27,7 @@ const findInvalidCertificates = async (
 
   const earlierClockMs = Date.now() + Math.min(0, clockSkewMs)
   const laterClockMs = Date.now() + Math.max(0, clockSkewMs)
-  const certificates = await certificateFilesOn(ctx.fleet.machine(machine))
+  const certificates = await readCertificateFiles(ctx.fleet.machine(machine))
   const invalidCertificates = certificates.filter(({ pem }) => {
     const { validFrom, validTo } = new X509Certificate(pem)
     return Date.parse(validTo) < earlierClockMs || Date.parse(validFrom) > laterClockMs
@@ -72,13 +72,13 @@ const replaceCa = async (target: Machine, desiredFiles: readonly ManagedFile[]):
     guestScript('steps/stop-control-plane.sh'),
   ]
   const files = desiredFiles.filter(hasCertificates)
-  const reloads = unitActions(files.filter(({ action }) => action === 'reload'))
-  const earlierActions = parsePending((await target.read(pendingPath)) ?? '')
+  const reloads = getUnitActions(files.filter(({ action }) => action === 'reload'))
+  const earlierActions = parsePendingUnits((await target.read(pendingUnitsPath)) ?? '')
   const pendingActions = new Map([...earlierActions, ...reloads])
 
   await target.sh([...shellFunctions, 'stop_control_plane'].join('\n'), { timeoutMs: 60_000 })
   await target.write([
-    ...(pendingActions.size > 0 ? [pendingFile(pendingActions)] : []),
+    ...(pendingActions.size > 0 ? [buildPendingUnitsFile(pendingActions)] : []),
     ...files.filter(isCredential),
     ...withRecords(files.filter((file) => !isCredential(file))),
   ])
@@ -96,7 +96,7 @@ const replaceCa = async (target: Machine, desiredFiles: readonly ManagedFile[]):
  * it requires that the other machines serve, and none does. Nothing works with an invalid
  * certificate, so this interrupts nothing.
  */
-export const renewExpired: StepWork = {
+export const renewExpiredCertificates: StepWork = {
   observe: async (ctx, machine) => {
     const { length } = await findInvalidCertificates(ctx, machine)
     return length === 0

@@ -1,6 +1,6 @@
-import { retry } from '../etcd/access.js'
-import { examineAlarms } from '../etcd/alarms.js'
-import { agreedMembers } from '../etcd/members.js'
+import { retryEtcdOperation } from '../etcd/access.js'
+import { inspectAlarms } from '../etcd/alarms.js'
+import { readMemberList } from '../etcd/members.js'
 import { disarmPreviousMembers } from '../etcd/membership.js'
 import { reclaimSpace } from '../etcd/reclaim.js'
 import { ProblemError } from '../model/problem.js'
@@ -11,12 +11,15 @@ import type { StepContext } from './context.js'
  * Disarms the etcd alarms that came with a snapshot, because the restored cluster would reject
  * writes. After NOSPACE, the database is also as large as it was, so its space is reclaimed.
  */
-export const endRestoredAlarms = async (ctx: StepContext): Promise<void> => {
+export const disarmRestoredAlarms = async (ctx: StepContext): Promise<void> => {
   const [firstMember] = ctx.etcd
   if (!firstMember) return
 
-  const alarms = await retry(ctx, firstMember.machine, 'reading the alarms', async () =>
-    (await agreedMembers(ctx))?.client.alarms({ deadlineMs: 10_000 }),
+  const alarms = await retryEtcdOperation(
+    ctx,
+    firstMember.machine,
+    'reading the alarms',
+    async () => (await readMemberList(ctx))?.client.alarms({ deadlineMs: 10_000 }),
   )
   if (alarms.length === 0) return
 
@@ -24,7 +27,7 @@ export const endRestoredAlarms = async (ctx: StepContext): Promise<void> => {
   const text = `disarming the alarm ${alarmNames.join(' and ')} of the backup`
   ctx.emit({ type: 'note', level: 'info', text })
 
-  await retry(ctx, firstMember.machine, 'disarming the alarms', () =>
+  await retryEtcdOperation(ctx, firstMember.machine, 'disarming the alarms', () =>
     disarmPreviousMembers(ctx).then(() => true),
   )
   if (!alarms.some(({ alarm }) => alarm === 'NOSPACE')) return
@@ -39,5 +42,5 @@ export const endRestoredAlarms = async (ctx: StepContext): Promise<void> => {
   })
 
   // The new members may have raised their own alarms meanwhile.
-  await examineAlarms(ctx, { disarm: true })
+  await inspectAlarms(ctx, { disarm: true })
 }

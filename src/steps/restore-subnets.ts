@@ -4,7 +4,7 @@
  * the other nodes' routes, and its pods would lose their network.
  */
 
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { queryApiServer } from '../drain/access.js'
 import type { Node } from '../drain/cordon.js'
 import { etcdMachines, nodes } from '../model/cluster.js'
@@ -28,7 +28,7 @@ const getSubnetsByNode = (liveNodes: readonly Node[]): Record<string, string> =>
  * Saves the pod subnets on a machine before the restore. The API may be down, which is often the
  * reason for restoring.
  */
-export const notePodSubnets = async (ctx: StepContext, machine: string): Promise<void> => {
+export const savePodSubnets = async (ctx: StepContext, machine: string): Promise<void> => {
   if (ctx.cluster.network.plugin.kind === 'routed') return
 
   const client = await ctx.api(2000)
@@ -52,7 +52,7 @@ export const notePodSubnets = async (ctx: StepContext, machine: string): Promise
  * Gives the nodes their saved pod subnets. Call it as soon as the restored API responds, while the
  * controller manager still waits for the backup's lease to expire.
  */
-export const keepPodSubnets = async (
+export const restorePodSubnets = async (
   ctx: StepContext,
   absentMachines: readonly string[],
 ): Promise<void> => {

@@ -4,13 +4,13 @@ import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
 import { controlPlanes, etcdMachines } from '../model/cluster.js'
 import { problemError } from '../model/problem.js'
-import { serving } from '../plan/restore-phases.js'
+import { listApiAndEtcdMachines } from '../plan/restore-phases.js'
 import { etcdDataDir, restoreStaging } from '../render/etcd.js'
+import { reconcileAfterRestore } from './after-restore.js'
 import type { StepContext } from './context.js'
 import { memberStamp } from './etcd.js'
-import { endRestoredAlarms } from './restore-alarms.js'
-import { followRestore } from './restore-follow.js'
-import { keepPodSubnets, notePodSubnets } from './restore-subnets.js'
+import { disarmRestoredAlarms } from './restore-alarms.js'
+import { restorePodSubnets, savePodSubnets } from './restore-subnets.js'
 import type { StepWork } from './step.js'
 
 export interface RestoredData {
@@ -35,7 +35,7 @@ export type OnRestoreStage = (stage: 'stop' | 'begin' | 'follow' | 'done') => Pr
  * The steps that upload a snapshot and replace the etcd data with it, for `restoreStages` in
  * plan/restore-phases.ts.
  */
-export const restoreWork = (
+export const buildRestoreWork = (
   data: RestoredData,
   onStage: OnRestoreStage,
 ): Record<string, StepWork> => {
@@ -63,7 +63,9 @@ export const restoreWork = (
 
         await stopAndReplaceData(ctx, machine, data)
         stoppedMachines.add(machine)
-        if (stoppedMachines.size === serving(ctx.cluster).length) await onStage('begin')
+        if (stoppedMachines.size === listApiAndEtcdMachines(ctx.cluster).length) {
+          await onStage('begin')
+        }
       },
     },
   }
@@ -82,7 +84,7 @@ const uploadSnapshot = async (
 
   const target = fleet.machine(machine)
   await requireDiskSpace(target, snapshot)
-  await notePodSubnets(ctx, machine)
+  await savePodSubnets(ctx, machine)
 
   await target.upload(snapshot, `${restoreStaging}/incoming.db`, {
     mode: 0o600,
@@ -166,28 +168,28 @@ const writeFlagFiles = async (
 }
 
 /**
- * The steps that run once the restored cluster has started, for `followStages` in
+ * The steps that run once the restored cluster has started, for `postRestoreStages` in
  * plan/restore-phases.ts. They skip `absentMachines`.
  */
-export const followWork = (
+export const buildAfterRestoreWork = (
   onStage: OnRestoreStage,
   absentMachines: readonly string[] = [],
 ): Record<string, StepWork> => ({
   'restore/alarms': {
     observe: async () => ({ state: 'todo', reason: 'a backup contains the alarms of its time' }),
-    run: (ctx) => endRestoredAlarms(ctx),
+    run: (ctx) => disarmRestoredAlarms(ctx),
   },
   'restore/serve': {
     observe: async () => ({ state: 'todo', reason: 'the restored cluster was just started' }),
     run: async (ctx) => {
-      await keepPodSubnets(ctx, absentMachines)
+      await restorePodSubnets(ctx, absentMachines)
       await onStage('follow')
     },
   },
   'restore/follow': {
     observe: async () => ({ state: 'todo', reason: 'nodes still use the previous data' }),
     run: async (ctx) => {
-      await followRestore(ctx, absentMachines)
+      await reconcileAfterRestore(ctx, absentMachines)
       const removals = etcdMachines(ctx.cluster).map(({ name }) =>
         ctx.fleet.machine(name).exec(['rm', '-rf', restoreStaging]),
       )

@@ -16,7 +16,7 @@ const stampDir = '/var/lib/quorate/stamps'
 export const stampPath = (name: string): string => `${stampDir}/${name}`
 
 /** Builds the stamp `name`. It no longer matches once any of the `inputs` changes. */
-export const stampOf = (name: string, ...inputs: string[]): Stamp => {
+export const buildStamp = (name: string, ...inputs: string[]): Stamp => {
   const content = `${sha256(inputs.join('\0'))}\n`
   return { file: { path: stampPath(name), content, mode: 0o600 }, digest: sha256(content) }
 }

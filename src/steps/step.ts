@@ -1,4 +1,4 @@
-import type { Effects, Interrupted, Lane, Risk } from '../model/plan.js'
+import type { Effects, InterruptedService, Lane, Risk } from '../model/plan.js'
 import type { Problem } from '../model/problem.js'
 import type { StepContext } from './context.js'
 
@@ -8,7 +8,7 @@ export type StepStatus = Effects & StepState
 type StepState =
   | { state: 'done' }
   /** `interrupts` lists the services of this machine that the step briefly interrupts. */
-  | { state: 'todo'; reason: string; interrupts?: readonly Interrupted[] }
+  | { state: 'todo'; reason: string; interrupts?: readonly InterruptedService[] }
   | { state: 'blocked'; problem: Problem }
 
 /** A unit of work. `observe` always runs first, so a step can be repeated, even after a crash. */

@@ -1,5 +1,5 @@
 import { guestScript } from '../machine/guest-script.js'
-import { drainSeconds } from '../render/api-server-end.js'
+import { drainSeconds } from '../render/api-server-shutdown.js'
 import { managers } from '../virtual-ip/managers.js'
 
 const vipManagerLines = managers
@@ -12,7 +12,7 @@ const controlPlaneComponents = 'kube-apiserver,kube-controller-manager,kube-sche
  * Shell script that stops the services of a machine (guest/steps/stop-serving.sh). `etcd` must be
  * false if the other members need this member for a quorum.
  */
-export const stopServing = ({ etcd }: { etcd: boolean }): string =>
+export const renderStopServingScript = ({ etcd }: { etcd: boolean }): string =>
   guestScript(
     'steps/stop-serving.sh',
     {
@@ -24,4 +24,4 @@ export const stopServing = ({ etcd }: { etcd: boolean }): string =>
   )
 
 /** Allows for two groups of components, which can each use the whole grace period. */
-export const stopServingMs = 2.5 * drainSeconds * 1000
+export const stopServingTimeoutMs = 2.5 * drainSeconds * 1000

@@ -1,4 +1,4 @@
-import { describeError } from '../base/reason.js'
+import { describeError } from '../base/describe-error.js'
 import { fallBackTo } from '../base/trace.js'
 import { TransportError } from '../client/transport.js'
 import { quorumSize } from '../model/cluster.js'

@@ -3,13 +3,18 @@ import { type Problem, problem } from '../model/problem.js'
 import type { Task } from '../virtual-ip/changes.js'
 import type { VirtualIpManager } from '../virtual-ip/manager.js'
 import { getVipManager, managers } from '../virtual-ip/managers.js'
-import { balancerNames, differentManagersFiles, responding, siteOf } from './balancer-site.js'
+import {
+  compareVipManagerFiles,
+  createVipSite,
+  listBalancerNames,
+  listReachableBalancers,
+} from './balancer-site.js'
 import type { StepContext } from './context.js'
-import { effectsOf } from './edits/compare.js'
+import { collectEffects } from './edits/compare.js'
 import type { StepStatus, StepWork } from './step.js'
 
 const forgetBalancers = (ctx: StepContext): void => {
-  for (const name of [...balancerNames(ctx), ...ctx.previousBalancers]) ctx.forget(name)
+  for (const name of [...listBalancerNames(ctx), ...ctx.previousBalancers]) ctx.forget(name)
 }
 
 const toStepStatus = (tasks: readonly (Task | undefined)[]): StepStatus => {
@@ -25,18 +30,18 @@ const findManagersOnMachines = async (
   ctx: StepContext,
   names: readonly string[],
 ): Promise<VirtualIpManager[]> => {
-  const hosts = await responding(ctx, names)
+  const hosts = await listReachableBalancers(ctx, names)
   return managers.filter(({ changes }) => hosts.some(({ facts }) => changes.isOn(facts)))
 }
 
 /** Managers that are still on a balancer, although the cluster file names another one. */
-export const previousManagers = async (ctx: StepContext): Promise<VirtualIpManager[]> =>
-  (await findManagersOnMachines(ctx, balancerNames(ctx))).filter(
+export const findPreviousVipManagers = async (ctx: StepContext): Promise<VirtualIpManager[]> =>
+  (await findManagersOnMachines(ctx, listBalancerNames(ctx))).filter(
     (manager) => manager !== getVipManager(ctx.cluster),
   )
 
 /** The problem that keeps balancers from leaving, if fewer would stay than the manager needs. */
-export const tooFewStay = (
+export const findTooFewBalancersProblem = (
   { title, changes: { leastStaying: least } }: VirtualIpManager,
   staying: number,
 ): Problem | undefined =>
@@ -48,7 +53,7 @@ const planIntroduction = async (ctx: StepContext): Promise<(Task | undefined)[]>
   const manager = getVipManager(ctx.cluster)
   if (!manager || !(await ctx.inService())) return []
 
-  return [await manager.changes.introduce?.(siteOf(ctx, manager))]
+  return [await manager.changes.introduce?.(createVipSite(ctx, manager))]
 }
 
 /** Tells the running load balancers the addresses of new ones before those start. */
@@ -58,11 +63,13 @@ export const introduceBalancers: StepWork = {
 }
 
 const planReleases = async (ctx: StepContext): Promise<(Task | undefined)[]> => {
-  const previousHosts = await responding(ctx, ctx.previousBalancers)
+  const previousHosts = await listReachableBalancers(ctx, ctx.previousBalancers)
   const runningManagers = await findManagersOnMachines(ctx, ctx.previousBalancers)
 
   return Promise.all(
-    runningManagers.map((manager) => manager.changes.release(siteOf(ctx, manager), previousHosts)),
+    runningManagers.map((manager) =>
+      manager.changes.release(createVipSite(ctx, manager), previousHosts),
+    ),
   )
 }
 
@@ -74,7 +81,7 @@ export const releaseVirtualIp: StepWork = {
   observe: async (ctx) => {
     const runningManagers = await findManagersOnMachines(ctx, ctx.previousBalancers)
     const [refusal] = runningManagers.flatMap(
-      (manager) => tooFewStay(manager, balancers(ctx.cluster).length) ?? [],
+      (manager) => findTooFewBalancersProblem(manager, balancers(ctx.cluster).length) ?? [],
     )
     if (refusal) return { state: 'blocked', problem: refusal }
 
@@ -90,12 +97,12 @@ const handOver = async (
   from: VirtualIpManager,
   to: VirtualIpManager,
 ): Promise<void> => {
-  const previousSite = siteOf(ctx, from)
+  const previousSite = createVipSite(ctx, from)
   const listPreviousHosts = async () =>
     (await previousSite.balancers()).filter(({ facts }) => from.changes.isOn(facts))
 
   const names = (await listPreviousHosts()).map(({ name }) => name)
-  const keeping = await to.changes.claim(siteOf(ctx, to), async (host) => {
+  const keeping = await to.changes.claim(createVipSite(ctx, to), async (host) => {
     if (names.includes(host.name)) await from.changes.stepAside(previousSite, host)
   })
   forgetBalancers(ctx)
@@ -113,14 +120,14 @@ export const settleVirtualIp: StepWork = {
     const manager = getVipManager(ctx.cluster)
     if (!manager) return { state: 'done' }
 
-    const hosts = await responding(ctx, balancerNames(ctx))
+    const hosts = await listReachableBalancers(ctx, listBalancerNames(ctx))
     const managerHosts = hosts.filter(({ facts }) => manager.changes.isOn(facts))
     const comparisons = await Promise.all(
-      managerHosts.map(({ facts }) => differentManagersFiles(ctx, facts)),
+      managerHosts.map(({ facts }) => compareVipManagerFiles(ctx, facts)),
     )
-    const effects = effectsOf(comparisons.flat())
+    const effects = collectEffects(comparisons.flat())
 
-    const [previous] = await previousManagers(ctx)
+    const [previous] = await findPreviousVipManagers(ctx)
     if (previous) {
       return {
         state: 'todo',
@@ -130,8 +137,8 @@ export const settleVirtualIp: StepWork = {
       }
     }
 
-    const status = toStepStatus([await manager.changes.settle(siteOf(ctx, manager))])
-    const unreachableNames = balancerNames(ctx).filter(
+    const status = toStepStatus([await manager.changes.settle(createVipSite(ctx, manager))])
+    const unreachableNames = listBalancerNames(ctx).filter(
       (name) => !hosts.some((host) => host.name === name),
     )
     if (status.state === 'done' && unreachableNames.length > 0 && manager.changes.start) {
@@ -149,7 +156,9 @@ export const settleVirtualIp: StepWork = {
     if (!manager) return
 
     forgetBalancers(ctx)
-    for (const previous of await previousManagers(ctx)) await handOver(ctx, previous, manager)
-    await runTasks(ctx, [await manager.changes.settle(siteOf(ctx, manager))])
+    for (const previous of await findPreviousVipManagers(ctx)) {
+      await handOver(ctx, previous, manager)
+    }
+    await runTasks(ctx, [await manager.changes.settle(createVipSite(ctx, manager))])
   },
 }

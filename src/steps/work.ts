@@ -1,26 +1,26 @@
 import { reconcileCharts } from '../features/addons/steps/charts.js'
+import { withComponentRemoval } from '../features/addons/steps/disabled-components.js'
 import { reconcileBuiltIn, reconcileManifests } from '../features/addons/steps/sets.js'
-import { withSwitchedOff } from '../features/addons/steps/switched-off.js'
-import { declareHosted, findHost, leadToGuest } from '../features/hosted/steps/declare.js'
+import { declareHosted, findHost, installGuestRoutes } from '../features/hosted/steps/declare.js'
 import { sendHostedImages } from '../features/hosted/steps/images.js'
 import { changeHostedVersion } from '../features/hosted/steps/version.js'
 import { withMetrics } from '../features/metrics/steps.js'
-import { withEndOfPods, withKeptKubelet } from '../features/takeover/steps/kept-programs.js'
+import { withKeptKubelet, withPodTermination } from '../features/takeover/steps/kept-binaries.js'
 import type { Slot } from '../plan/expand.js'
 import { retireBalancer, startBalancer } from './balancer.js'
-import { declareObjects, declarePlugin } from './cluster.js'
+import { applyNetworkPlugin, declareObjects } from './cluster-objects.js'
 import type { StepContext } from './context.js'
 import { startControlPlane, waitForApi } from './control-plane.js'
 import { drainForUpgrade, uncordonAfterUpgrade } from './drain.js'
 import { initialiseEtcd, promoteEtcd, removePreviousMember, retireEtcd, startEtcd } from './etcd.js'
 import { withEtcdDisk } from './etcd-disk.js'
 import { waitForExternalBalancer } from './external-balancer.js'
-import { recordKubeadm } from './kubeadm-records.js'
-import { withKubeletFlags } from './kubelet-flags.js'
+import { uploadKubeadmConfig } from './kubeadm-records.js'
+import { withKubeletFlagCheck } from './kubelet-flags.js'
 import { configureMachine, reachMachine } from './machines.js'
 import { declareNodes, withDeclaredNode } from './nodes.js'
-import { installBundle, uploadBundle } from './removed-parts.js'
-import { renewExpired } from './renew-expired.js'
+import { renewExpiredCertificates } from './renew-expired.js'
+import { installBundle, uploadBundle } from './repair-bundle.js'
 import type { Step, StepWork } from './step.js'
 import { checkUserEtcd } from './user-etcd.js'
 import { introduceBalancers, releaseVirtualIp, settleVirtualIp } from './virtual-ip.js'
@@ -29,9 +29,9 @@ import { startWorker } from './worker.js'
 /** Maps every phase ID in plan/phases.ts to its implementation. A test verifies that both match. */
 export const stepWork: Readonly<Record<string, StepWork>> = {
   'machines/reach': reachMachine,
-  'machines/renew': renewExpired,
-  'machines/upload': withKeptKubelet(withEtcdDisk(withKubeletFlags(uploadBundle))),
-  'machines/install': withEndOfPods(installBundle),
+  'machines/renew': renewExpiredCertificates,
+  'machines/upload': withKeptKubelet(withEtcdDisk(withKubeletFlagCheck(uploadBundle))),
+  'machines/install': withPodTermination(installBundle),
   'machines/configure': withMetrics(configureMachine),
   'balancer/peers': introduceBalancers,
   'balancer/release': releaseVirtualIp,
@@ -50,16 +50,16 @@ export const stepWork: Readonly<Record<string, StepWork>> = {
   'hosted/host': findHost,
   'hosted/images': sendHostedImages,
   'hosted/version': changeHostedVersion,
-  'hosted/routes': leadToGuest,
+  'hosted/routes': installGuestRoutes,
   'hosted/declare': declareHosted,
   'worker/start': withDeclaredNode(startWorker),
   'nodes/drain': drainForUpgrade,
   'nodes/uncordon': uncordonAfterUpgrade,
   'cluster/nodes': declareNodes,
   'cluster/nodes-first': declareNodes,
-  'cluster/kubeadm': recordKubeadm,
-  'cluster/objects': withSwitchedOff(declareObjects),
-  'cluster/plugin': declarePlugin,
+  'cluster/kubeadm': uploadKubeadmConfig,
+  'cluster/objects': withComponentRemoval(declareObjects),
+  'cluster/plugin': applyNetworkPlugin,
   'addons/built-in': reconcileBuiltIn,
   'addons/manifests': reconcileManifests,
   'addons/charts': reconcileCharts,

@@ -1,5 +1,5 @@
 import type { StepWork } from './step.js'
-import { activeUnits } from './units.js'
+import { toActiveUnitStates } from './units.js'
 
 /**
  * Starts containerd and the kubelet on a worker. The kubelet already has its configuration and
@@ -17,6 +17,6 @@ export const startWorker: StepWork = {
 systemctl start containerd.service kubelet.service
 `
     await ctx.fleet.machine(machine).sh(script, { timeoutMs: 60_000 })
-    ctx.learn(machine, { units: activeUnits(['containerd.service', 'kubelet.service']) })
+    ctx.learn(machine, { units: toActiveUnitStates(['containerd.service', 'kubelet.service']) })
   },
 }

@@ -32,7 +32,7 @@ export interface Balancer extends Host {
 }
 
 /** What a manager can access during one step of a change. */
-export interface Site {
+export interface VipContext {
   cluster: Cluster
   timing: Timing
   signal?: AbortSignal | undefined
@@ -57,7 +57,7 @@ export interface Task {
  * How a manager starts, gets and loses balancers, and exchanges the virtual IP with another
  * manager.
  */
-export interface Changes {
+export interface VipChanges {
   /** Its main configuration file. */
   config: string
   /** Files that only these functions write, because they must change on all balancers together. */
@@ -67,39 +67,46 @@ export interface Changes {
   /** How many balancers must stay while others leave, because new ones can join only then. */
   leastStaying: number
   /** Prepares the existing balancers, before the files of any machine change. */
-  introduce?: (site: Site) => Promise<Task | undefined>
+  introduce?: (site: VipContext) => Promise<Task | undefined>
   /** Before the files of any machine change: stops on machines that lose the role. */
-  release(site: Site, previous: readonly Balancer[]): Promise<Task | undefined>
+  release(site: VipContext, previous: readonly Balancer[]): Promise<Task | undefined>
   /** Called before a machine that is being removed from the cluster stops. */
-  leave?: (site: Site, host: Host) => Promise<void>
+  leave?: (site: VipContext, host: Host) => Promise<void>
   /**
    * Starts on one balancer, if that needs no change of the others. Absent = its units start
    * together with the proxy.
    */
-  start?: (site: Site, balancer: Balancer) => Promise<void>
+  start?: (site: VipContext, balancer: Balancer) => Promise<void>
   /** Returns the remaining work, once all balancers have their files and their proxy. */
-  settle(site: Site): Promise<Task | undefined>
+  settle(site: VipContext): Promise<Task | undefined>
   /**
    * Takes the virtual IP while another manager still has it. Returns the names of the balancers on
    * which it holds an address now.
    */
-  claim(site: Site, stepAside: (host: Host) => Promise<void>): Promise<string[]>
+  claim(site: VipContext, stepAside: (host: Host) => Promise<void>): Promise<string[]>
   /** No longer adds or removes an address on this machine. The other balancers continue. */
-  stepAside(site: Site, host: Host): Promise<void>
+  stepAside(site: VipContext, host: Host): Promise<void>
   /**
    * Stops for good. The addresses stay on the machines in `keeping`, where another manager holds
    * them.
    */
-  retire(site: Site, balancers: readonly Balancer[], keeping: readonly string[]): Promise<void>
+  retire(
+    site: VipContext,
+    balancers: readonly Balancer[],
+    keeping: readonly string[],
+  ): Promise<void>
 }
 
 /** The addresses of `desired` that a machine had when its facts were collected. */
-export const heldBy = ({ facts }: Pick<Balancer, 'facts'>, desired: readonly string[]): string[] =>
+export const listHeldAddresses = (
+  { facts }: Pick<Balancer, 'facts'>,
+  desired: readonly string[],
+): string[] =>
   desired.filter((address) =>
     Object.values(facts.addresses).some((cidrs) =>
       cidrs.some((cidr) => cidr.split('/')[0] === address),
     ),
   )
 
-export const namesOf = (hosts: readonly Pick<Host, 'name'>[]): string =>
+export const joinHostNames = (hosts: readonly Pick<Host, 'name'>[]): string =>
   hosts.map(({ name }) => name).join(' and ')

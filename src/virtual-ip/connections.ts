@@ -4,5 +4,5 @@
  */
 export type Traffic = 'vrrp' | `${number}/udp`
 
-export const udpPortsOf = (traffic: Traffic | undefined): number[] =>
+export const listUdpPorts = (traffic: Traffic | undefined): number[] =>
   traffic?.endsWith('/udp') ? [Number.parseInt(traffic, 10)] : []

@@ -2,7 +2,7 @@ import type { Cluster } from '../model/cluster.js'
 import type { BalancerFacts } from '../model/observed.js'
 
 /** Returns the script's output lines whose first word is `tag`. */
-export type Lines = (tag: string) => string[]
+export type GetTaggedLines = (tag: string) => string[]
 
 export type ManagerFacts = Pick<
   BalancerFacts,
@@ -10,7 +10,7 @@ export type ManagerFacts = Pick<
 >
 
 /** How the state of a manager is read on a balancer. */
-export interface Facts {
+export interface VipFactsCollector {
   /**
    * A script of guest/ that is part of guest/observe/balancer-facts.sh, and may call its function
    * `state_of`. It prints one fact per line with its name first, and does not exit.
@@ -21,7 +21,7 @@ export interface Facts {
   waitsMs: number
   /** `holds`: whether the machine has a virtual IP. */
   parse: (
-    lines: Lines,
+    lines: GetTaggedLines,
     context: { cluster: Cluster; machine: string; holds: boolean },
   ) => ManagerFacts
   /**

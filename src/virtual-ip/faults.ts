@@ -1,11 +1,11 @@
-import type { OwnLoss } from './outages.js'
+import type { VipManagerFailure } from './outages.js'
 
 interface ManagerFault {
   /** As in `quorate drill --only`. */
   id: string
   title: string
   description: string
-  predicted: OwnLoss
+  predicted: VipManagerFailure
   /**
    * How many machines have the address meanwhile, if the fault itself decides that. Otherwise it
    * must never be more than one.
@@ -14,7 +14,7 @@ interface ManagerFault {
 }
 
 /** A fault of one of the manager's processes on the holder. */
-export interface ProgramFault extends ManagerFault {
+export interface VipProcessFault extends ManagerFault {
   how: 'kill' | 'freeze' | 'stop'
   /** Its name as a failure domain. */
   component: string
@@ -33,8 +33,8 @@ export interface TrafficFault extends ManagerFault {
 export type ObservedManager = 'keepalived'
 
 /** What a drill does to the manager, and what it may expect of it. */
-export interface Faults {
-  processes: readonly ProgramFault[]
+export interface VipFaults {
+  processes: readonly VipProcessFault[]
   traffic: readonly TrafficFault[]
   /** The id of the fault that a quick drill includes. */
   quick: string

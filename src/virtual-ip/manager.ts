@@ -1,12 +1,12 @@
-import type { Changes } from './changes.js'
-import type { Checks } from './checks.js'
+import type { VipChanges } from './changes.js'
+import type { VipChecks } from './checks.js'
 import type { Traffic } from './connections.js'
-import type { Facts } from './facts.js'
-import type { Faults } from './faults.js'
+import type { VipFactsCollector } from './facts.js'
+import type { VipFaults } from './faults.js'
 import type { ManagerFiles } from './files.js'
 import type { Outages } from './outages.js'
 import type { Packages } from './packages.js'
-import type { Rules } from './rules.js'
+import type { VipRules } from './rules.js'
 
 /**
  * What moves the virtual IP between the balancers, as data and pure functions. Other directories
@@ -21,13 +21,13 @@ export interface VirtualIpManager {
   units: readonly string[]
   /** How many of this number of balancers must work, so that one of them has the address. */
   needed: (balancerCount: number) => number
-  rules: Rules
-  facts: Facts
-  checks: Checks
-  changes: Changes
+  rules: VipRules
+  facts: VipFactsCollector
+  checks: VipChecks
+  changes: VipChanges
   packages: Packages
   traffic: Traffic
   files: ManagerFiles
   outages: Outages
-  faults: Faults
+  faults: VipFaults
 }

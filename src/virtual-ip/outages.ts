@@ -1,17 +1,17 @@
-import type { Span } from '../model/span.js'
+import type { OutageSpan } from '../model/outage-span.js'
 import type { Timing } from '../model/timing.js'
 
 /**
  * The outage of new connections in a cluster with this number of balancers, if enough of them
  * remain.
  */
-export type Outage = (timing: Timing, balancerCount: number) => Span
+export type Outage = (timing: Timing, balancerCount: number) => OutageSpan
 
 /**
  * Failures of the manager's own processes and traffic. Each manager predicts the outage for those
  * that its faults refer to.
  */
-export type OwnLoss =
+export type VipManagerFailure =
   | 'vrrp-killed'
   | 'vrrp-split'
   | 'vrrp-stopped'
@@ -39,7 +39,7 @@ export interface Outages {
   proxyFrozen: Outage
   /** A machine that is not a balancer announces the address. */
   claimed: Outage
-  own: Partial<Record<OwnLoss, Outage>>
+  own: Partial<Record<VipManagerFailure, Outage>>
   /** The rows for its own processes in the table of predicted outages. */
   rows: readonly { failure: string; outage: Outage }[]
   /** The setting that decides how soon a lost holder is noticed, for reports. */

@@ -1,6 +1,6 @@
 import type { Cluster } from '../model/cluster.js'
 import { libexec, type ManagedFile } from '../model/managed-file.js'
-import { proxyAlivePath, proxyAlivePort, proxyIn } from '../model/proxy.js'
+import { getProxyKind, proxyAlivePath, proxyAlivePort } from '../model/proxy.js'
 import type { Timing } from '../model/timing.js'
 import { guestFile } from '../package.js'
 
@@ -18,7 +18,7 @@ export const proxyHealthCheckFile = (): ManagedFile => ({
 
 /** Arguments of guest/services/proxy-health-check.sh. */
 export const proxyHealthParameters = (cluster: Cluster, { vrrpCheck: check }: Timing): string[] => [
-  `unit=${proxyIn(cluster)}`,
+  `unit=${getProxyKind(cluster)}`,
   `port=${proxyAlivePort}`,
   `path=${proxyAlivePath}`,
   `probes=${Math.max(1, Math.floor(1000 / check.intervalMs))}`,

@@ -1,4 +1,4 @@
-import { type Span, span } from '../model/span.js'
+import { type OutageSpan, span } from '../model/outage-span.js'
 import type { Timing } from '../model/timing.js'
 
 /** Duration of `systemctl`, which checks whether the proxy is restarting, under CPU contention. */
@@ -26,7 +26,7 @@ const getCheckSchedule = (timing: Timing) => {
  * Time from the stop of the proxy until its check has failed. Each attempt fails at once, and
  * systemd reports that the proxy is not restarting.
  */
-export const proxyGoneSeenMs = (timing: Timing): Span => {
+export const proxyStopDetectionMs = (timing: Timing): OutageSpan => {
   const { isSubSecond, periodMs, attemptsMs, fall, intervalMs } = getCheckSchedule(timing)
   // Worst case: the proxy stops just after the last attempt of a run.
   if (isSubSecond) {
@@ -42,7 +42,7 @@ export const proxyGoneSeenMs = (timing: Timing): Span => {
 }
 
 /** Time until the check of a frozen proxy has failed. Each attempt times out. */
-export const proxyFrozenSeenMs = (timing: Timing): Span => {
+export const proxyFreezeDetectionMs = (timing: Timing): OutageSpan => {
   const { isSubSecond, periodMs, attemptsMs, fall, intervalMs } = getCheckSchedule(timing)
   const { timeoutMs } = timing.vrrpCheck
   const reason = `${fall} checks without a response in ${timeoutMs} ms`

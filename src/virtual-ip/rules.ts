@@ -2,7 +2,7 @@ import type { MachineSpec } from '../model/cluster.js'
 import type { Problem } from '../model/problem.js'
 
 /** What a manager requires of a cluster file. */
-export interface Rules {
+export interface VipRules {
   fewestBalancers: number
   mostBalancers: number
   /** Whether `virtualRouterId` has an effect. */

@@ -2,9 +2,9 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import { advise } from '../../src/operate/commands/advise.js'
-import { drillsOf } from '../../src/operate/state/state.js'
+import { getDrillsDir } from '../../src/operate/state/state.js'
 import { cli } from '../cli/terminal.js'
 import { sampleReport } from '../drill/report/sample.js'
 
@@ -15,7 +15,13 @@ beforeEach(() => {
   vi.stubEnv('QUORATE_STATE', root)
   writeFileSync(
     join(root, 'c.yaml'),
-    initText({ name: 'prod', controlPlanes: 3, workers: 0, balancers: 0, zones: 0 }),
+    renderInitialClusterFile({
+      name: 'prod',
+      controlPlanes: 3,
+      workers: 0,
+      balancers: 0,
+      zones: 0,
+    }),
   )
 })
 
@@ -41,7 +47,7 @@ const drilled = (name: string, id: string, probe: { spanMs: number; returnedMs?:
     },
   ]
 
-  const directory = join(drillsOf('prod', 'lab'), name)
+  const directory = join(getDrillsDir('prod', 'lab'), name)
   mkdirSync(directory, { recursive: true })
   writeFileSync(
     join(directory, 'report.json'),
@@ -85,7 +91,7 @@ it('uses the last drill that lost a machine', async () => {
   drilled('2026-01-01T00-00-00', 'control-plane-power', { spanMs: 50_000, returnedMs: 1 })
   drilled('2026-02-01T00-00-00', 'holder-isolated', { spanMs: 30_000, returnedMs: 1 })
   drilled('2026-03-01T00-00-00', 'proxy-kill', { spanMs: 10, returnedMs: 1 })
-  mkdirSync(join(drillsOf('prod', 'lab'), '2026-04-01T00-00-00'))
+  mkdirSync(join(getDrillsDir('prod', 'lab'), '2026-04-01T00-00-00'))
 
   const { assumptions, options } = await json(join(root, 'c.yaml'), '--failure-interval', '1y')
   expect(assumptions).toMatchObject({

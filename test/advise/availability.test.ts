@@ -1,5 +1,10 @@
 import { expect, it } from 'vitest'
-import { downtimeOf, type Shape, toleratedBy, yearMs } from '../../src/advise/availability.js'
+import {
+  type ControlPlaneTopology,
+  countToleratedFailures,
+  estimateDowntime,
+  yearMs,
+} from '../../src/advise/availability.js'
 import { randomOf } from '../drill/history/simulate.js'
 
 const [hour, day] = [3_600_000, 86_400_000]
@@ -9,7 +14,7 @@ const machines = { failureIntervalMs: 20 * day, repairMs: 2 * day, reboots: 0, r
  * Lets machines fail at random and repairs each after a fixed time. Returns the downtime and the
  * failovers of a year.
  */
-const simulate = ({ controlPlanes, etcdMachines }: Shape, years: number) => {
+const simulate = ({ controlPlanes, etcdMachines }: ControlPlaneTopology, years: number) => {
   const random = randomOf(7)
   const lifeMs = () => -Math.log(1 - random()) * machines.failureIntervalMs
   const all = Array.from({ length: controlPlanes + etcdMachines }, () => ({
@@ -49,12 +54,12 @@ it.each([
   (controlPlanes, etcdMachines, tolerated) => {
     const shape = { controlPlanes, etcdMachines }
     const simulated = simulate(shape, 4000)
-    const model = downtimeOf(shape, machines, { failureMs: 1, rebootMs: 0 })
+    const model = estimateDowntime(shape, machines, { failureMs: 1, rebootMs: 0 })
     expect(Math.abs(model.repairsMs / simulated.downMs - 1)).toBeLessThan(0.04)
     expect(Math.abs(model.failoversMs - simulated.failovers)).toBeLessThanOrEqual(
       0.01 * simulated.failovers,
     )
-    expect(toleratedBy(shape)).toBe(tolerated)
+    expect(countToleratedFailures(shape)).toBe(tolerated)
   },
 )
 
@@ -68,7 +73,7 @@ it('counts a whole reboot only for a machine without a replacement', () => {
 
   const secondsOf = (controlPlanes: number, etcdMachines: number) =>
     Math.round(
-      downtimeOf({ controlPlanes, etcdMachines }, rebooted, { failureMs: 0, rebootMs: 1000 })
+      estimateDowntime({ controlPlanes, etcdMachines }, rebooted, { failureMs: 0, rebootMs: 1000 })
         .totalMs / 1000,
     )
 

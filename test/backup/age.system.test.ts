@@ -5,23 +5,23 @@ import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { afterAll, expect, it } from 'vitest'
 import { decrypt, encrypt } from '../../src/backup/age-stream.js'
-import { decrypterFor, encrypterFor, ownKey } from '../../src/backup/keys.js'
+import { createDecrypter, createEncrypter, ensureLocalBackupKey } from '../../src/backup/keys.js'
 import { chunk, inPieces, through } from './age-streams.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-age-'))
 afterAll(() => rmSync(dir, { recursive: true, force: true }))
 
 const encrypted = async (plain) =>
-  buffer(encrypt(inPieces(plain, 50_000), await (await encrypterFor({}, dir)).encrypter()))
+  buffer(encrypt(inPieces(plain, 50_000), await (await createEncrypter({}, dir)).encrypter()))
 
 const decrypted = async (file, size = 77) =>
-  buffer(decrypt(inPieces(file, size), await decrypterFor({}, dir)))
+  buffer(decrypt(inPieces(file, size), await createDecrypter({}, dir)))
 
 it.each([0, 1, chunk - 1, chunk, chunk + 1, 2 * chunk, 300 * chunk + 5])(
   '%i bytes pass to and from the program age',
   async (length) => {
     const plain = randomBytes(length)
-    const { path, recipient } = await ownKey(dir)
+    const { path, recipient } = await ensureLocalBackupKey(dir)
     expect(through(await encrypted(plain), 'age', '--decrypt', '-i', path).equals(plain)).toBe(true)
     expect(
       (

@@ -8,17 +8,17 @@ import { createGunzip } from 'node:zlib'
 import { afterAll, expect, it } from 'vitest'
 import { decrypt, encrypt } from '../../src/backup/age-stream.js'
 import { compress } from '../../src/backup/compress.js'
-import { decrypterFor, encrypterFor } from '../../src/backup/keys.js'
+import { createDecrypter, createEncrypter } from '../../src/backup/keys.js'
 import { chunk, inPieces, through } from './age-streams.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-age-'))
 afterAll(() => rmSync(dir, { recursive: true, force: true }))
 
 const encrypted = async (plain) =>
-  buffer(encrypt(inPieces(plain, 50_000), await (await encrypterFor({}, dir)).encrypter()))
+  buffer(encrypt(inPieces(plain, 50_000), await (await createEncrypter({}, dir)).encrypter()))
 
 const decrypted = async (file, size = 77) =>
-  buffer(decrypt(inPieces(file, size), await decrypterFor({}, dir)))
+  buffer(decrypt(inPieces(file, size), await createDecrypter({}, dir)))
 
 it('a file that lacks whole chunks at its end, or has more, is rejected', async () => {
   const file = await encrypted(randomBytes(2 * chunk))
@@ -48,7 +48,7 @@ it('text is compressed and random data is not, in one file that gzip and earlier
 
   // Earlier releases decrypt with the package, and decompress with one stream. A piece can end
   // exactly where a member ends.
-  const opened = Buffer.from(await (await decrypterFor({}, dir)).decrypt(await encrypted(file)))
+  const opened = Buffer.from(await (await createDecrypter({}, dir)).decrypt(await encrypted(file)))
   for (const pieces of [inPieces(opened, chunk), Readable.from(members)]) {
     expect((await buffer(pieces.pipe(createGunzip()))).equals(plain)).toBe(true)
   }

@@ -9,7 +9,7 @@ import { buffer } from 'node:stream/consumers'
 import { createSecureContext } from 'node:tls'
 import { AwsV4Signer } from 'aws4fetch'
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
-import { openPlace } from '../../src/backup/place.js'
+import { openBackupLocation } from '../../src/backup/location.js'
 import { runProcess } from '../../src/machine/process.js'
 import { guestFile } from '../../src/package.js'
 import { backupServerFiles } from '../../src/pki/backup-server.js'
@@ -162,7 +162,7 @@ describe.skipIf(!program)(
 
     const fromThisComputer = async (name, more) => {
       settings(more)
-      const place = openPlace('s3://backups/prod')
+      const place = openBackupLocation('s3://backups/prod')
       await place.prepare()
       await place.write(name, Readable.from([content]))
 
@@ -251,7 +251,7 @@ describe.skipIf(!program)(
         /^the proxy 127.0.0.1:\d+: 407 Proxy Authentication Required$/,
       )
 
-      await expect(openPlace('s3://backups/prod').list()).rejects.toMatchObject({
+      await expect(openBackupLocation('s3://backups/prod').list()).rejects.toMatchObject({
         problem: { data: { reason } },
       })
     })

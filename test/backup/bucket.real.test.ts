@@ -2,12 +2,12 @@ import { randomBytes } from 'node:crypto'
 import { mkdir, readdir, readFile, rm, utimes, writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
-import { openPlace } from '../../src/backup/place.js'
+import { openBackupLocation } from '../../src/backup/location.js'
 import { S3Client } from '../../src/client/s3.js'
 import { findS3Access } from '../../src/client/s3-access.js'
 import { dialDirectly } from '../../src/machine/dial.js'
 import { runProcess } from '../../src/machine/process.js'
-import type { Backups, Cluster } from '../../src/model/cluster.js'
+import type { BackupSettings, Cluster } from '../../src/model/cluster.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { guestFile } from '../../src/package.js'
 import { backupServerFiles } from '../../src/pki/backup-server.js'
@@ -39,7 +39,7 @@ describe.skipIf(!program)('a bucket on a real server', () => {
     server.cut = { afterBytes: 0, times: 0 }
   })
 
-  const place = (directory = 's3://backups/prod') => openPlace(directory)
+  const place = (directory = 's3://backups/prod') => openBackupLocation(directory)
 
   const messageOf = async (work: Promise<unknown>): Promise<string> => {
     const { code, data } = await work.then(
@@ -167,7 +167,7 @@ describe.skipIf(!program)('a bucket on a real server', () => {
       )
 
     await write(settings)
-    const backup: Backups = {
+    const backup: BackupSettings = {
       folder: 's3://backups/prod',
       everyHours: 6,
       keep: 3,

@@ -4,17 +4,17 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Encrypter } from 'age-encryption'
 import { afterAll, describe, expect, it, vi } from 'vitest'
-import { decrypterFor, encrypterFor } from '../../src/backup/keys.js'
+import { createDecrypter, createEncrypter } from '../../src/backup/keys.js'
+import { openBackupLocation, splitBackupPath } from '../../src/backup/location.js'
 import {
   backupName,
   type Manifest,
   parseBackupName,
-  parseProofName,
-  proofName,
+  parseVerificationMarkerName,
+  verificationMarkerName,
 } from '../../src/backup/manifest.js'
-import { pack } from '../../src/backup/pack.js'
-import { openPlace, splitBackup } from '../../src/backup/place.js'
-import { unpack } from '../../src/backup/unpack.js'
+import { packBackup } from '../../src/backup/pack.js'
+import { unpackBackup } from '../../src/backup/unpack.js'
 import { type ProblemError, problemError } from '../../src/model/problem.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 
@@ -50,9 +50,9 @@ const manifest: Manifest = {
 const name = backupName(manifest)
 
 const make = async (as = manifest, keys = {}): Promise<Buffer> => {
-  const place = openPlace(dir)
-  const { encrypter } = await encrypterFor(keys, dir)
-  const bytes = await place.write(name, await pack(as, texts, snapshotPath, encrypter))
+  const place = openBackupLocation(dir)
+  const { encrypter } = await createEncrypter(keys, dir)
+  const bytes = await place.write(name, await packBackup(as, texts, snapshotPath, encrypter))
   const file = readFileSync(join(dir, name))
 
   expect(file.length).toBe(bytes)
@@ -64,9 +64,12 @@ const open = async (
   file: Buffer,
   keys = {},
   snapshotPath = join(dir, 'out.db'),
-): Promise<Awaited<ReturnType<typeof unpack>>> => {
+): Promise<Awaited<ReturnType<typeof unpackBackup>>> => {
   writeFileSync(join(dir, name), file)
-  return unpack(openPlace(dir).read(name), await decrypterFor(keys, dir), { name, snapshotPath })
+  return unpackBackup(openBackupLocation(dir).read(name), await createDecrypter(keys, dir), {
+    name,
+    snapshotPath,
+  })
 }
 
 const codeOf = (work: Promise<unknown>): Promise<string> =>
@@ -81,7 +84,7 @@ describe('a backup', () => {
     expect(described).toEqual(manifest)
     expect(found).toMatchObject(texts)
     expect(readFileSync(join(dir, 'out.db')).equals(snapshot)).toBe(true)
-    expect(await openPlace(dir).list()).toContainEqual({
+    expect(await openBackupLocation(dir).list()).toContainEqual({
       name,
       bytes: readFileSync(join(dir, name)).length,
     })
@@ -124,7 +127,7 @@ describe('a backup', () => {
       }
 
       expect(
-        await codeOf(unpack(broken(), await decrypterFor({}, dir), { name })),
+        await codeOf(unpackBackup(broken(), await createDecrypter({}, dir), { name })),
         `${length}`,
       ).toBe(unusable)
     }
@@ -165,7 +168,7 @@ describe('a backup', () => {
 
     for (const one of [old, running, other]) writeFileSync(join(dir, one), '')
     for (const one of [old, other]) utimesSync(join(dir, one), 0, 0)
-    await openPlace(dir).prepare()
+    await openBackupLocation(dir).prepare()
     expect([old, running, other].map((one) => existsSync(join(dir, one)))).toEqual([
       false,
       true,
@@ -177,17 +180,17 @@ describe('a backup', () => {
     expect(name).toBe('prod-20261217T101502Z-1a2b3c4d.tar.gz.age')
     expect(parseBackupName(name)).toEqual({ cluster: 'prod', at: '2026-12-17T10:15:02.000Z' })
 
-    const proof = proofName(name, '2026-12-18T01:02:03.456Z')
-    expect([parseProofName(proof), parseBackupName(proof)]).toEqual([
+    const proof = verificationMarkerName(name, '2026-12-18T01:02:03.456Z')
+    expect([parseVerificationMarkerName(proof), parseBackupName(proof)]).toEqual([
       { backup: name, at: '2026-12-18T01:02:03.000Z' },
       undefined,
     ])
     expect(parseBackupName('prod.yaml')).toBeUndefined()
-    expect(splitBackup('me@nas:a/b/c.age')).toMatchObject({
+    expect(splitBackupPath('me@nas:a/b/c.age')).toMatchObject({
       place: { name: 'me@nas:a/b' },
       name: 'c.age',
     })
-    expect(splitBackup('/mnt/c.age')).toMatchObject({ place: { name: '/mnt' }, name: 'c.age' })
+    expect(splitBackupPath('/mnt/c.age')).toMatchObject({ place: { name: '/mnt' }, name: 'c.age' })
     expect(existsSync(join(dir, 'backup-key.txt'))).toBe(true)
   })
 })

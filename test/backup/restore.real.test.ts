@@ -16,14 +16,14 @@ import { shrinkSnapshot } from '../../src/backup/shrink.js'
 import { defaults } from '../../src/config/defaults.js'
 import { guestScript } from '../../src/machine/guest-script.js'
 import { runProcess } from '../../src/machine/process.js'
-import { onThisComputer } from '../../src/machine/workplace.js'
+import { localScratchRunner } from '../../src/machine/scratch-runner.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { backupBeforeChange } from '../../src/operate/backup/save-backup.js'
 import { verifyBackup } from '../../src/operate/commands/backup.js'
 import { openBackup } from '../../src/operate/commands/open-backup.js'
-import { keepApplied } from '../../src/operate/state/applied.js'
-import { stateOf } from '../../src/operate/state/state.js'
-import { readCertificate } from '../../src/pki/authorities.js'
+import { writeApplied } from '../../src/operate/state/applied.js'
+import { getStateDir } from '../../src/operate/state/state.js'
+import { readCertificate } from '../../src/pki/cas.js'
 import { openPki } from '../../src/pki/pki.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
 import { demo as literal } from '../demo.js'
@@ -34,7 +34,7 @@ const demo = { ...literal, kubernetesVersion: defaults.kubernetesVersion }
 const binary = etcdBinary()
 const programs = dirname(binary ?? '')
 
-const withWorkplace = onThisComputer({
+const withWorkplace = localScratchRunner({
   etcd: join(programs, 'etcd'),
   etcdutl: join(programs, 'etcdutl'),
 })
@@ -136,7 +136,7 @@ describe.skipIf(!binary)('restore opens', () => {
   let cluster: EtcdCluster
   const events = []
   const options = { emit: (event) => events.push(event), signal: new AbortController().signal }
-  const state = () => stateOf('demo', 'hosts')
+  const state = () => getStateDir('demo', 'hosts')
   const rootCa = '/registry/configmaps/kube-system/kube-root-ca.crt'
   const secret = 'the password of the database'
 
@@ -167,9 +167,9 @@ describe.skipIf(!binary)('restore opens', () => {
 
     writeFileSync(join(root, 'ssh'), '#!/bin/sh\nexit 255\n', { mode: 0o755 })
     vi.stubEnv('PATH', `${root}:${process.env.PATH}`)
-    await Promise.all(['demo', 'other'].map((name) => openPki(stateOf(name, 'hosts').pki)))
+    await Promise.all(['demo', 'other'].map((name) => openPki(getStateDir(name, 'hosts').pki)))
 
-    await keepApplied(state(), {
+    await writeApplied(state(), {
       v: 1,
       generation: 1,
       at: '',
@@ -254,7 +254,7 @@ describe.skipIf(!binary)('restore opens', () => {
 
     await cluster
       .client(0)
-      .put(rootCa, `k8s\0\n${await readCertificate(stateOf('other', 'hosts').pki)}`)
+      .put(rootCa, `k8s\0\n${await readCertificate(getStateDir('other', 'hosts').pki)}`)
     expect(await codeOf(open(await save(path), 'demo'))).toBe(
       problemCodes['snapshot-of-another-cluster'],
     )

@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { afterAll, beforeEach, describe, expect, it } from 'vitest'
 import {
-  besideOf,
   createFile,
   fillFile,
-  removeAbandoned,
+  generateTempPath,
+  removeAbandonedTempFiles,
   replaceFile,
 } from '../../src/base/atomic-file.js'
 import { endChild } from '../end-child.js'
@@ -66,11 +66,11 @@ describe('a replaced file', () => {
 
     expect(content()).toBe('old')
 
-    const unfinished = besideOf(path)
+    const unfinished = generateTempPath(path)
     writeFileSync(unfinished, 'of this process')
     expect(readdirSync(directory)).toHaveLength(3)
 
-    await removeAbandoned(path)
+    await removeAbandonedTempFiles(path)
     expect(readdirSync(directory).sort()).toEqual(['state.json', basename(unfinished)])
 
     rmSync(unfinished)

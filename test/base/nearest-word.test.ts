@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { nearestWord } from '../../src/base/nearest-word.js'
+import { findNearestWord } from '../../src/base/nearest-word.js'
 
 const known = ['status', 'up', 'down', 'kubectl', 'kubeconfig', 'machines', 'check', 'plan']
 
@@ -12,10 +12,10 @@ describe('nearestWord', () => {
     ['kubect', 'kubectl'],
     ['chekc', 'check'],
     ['dwon', 'down'],
-  ])('%s is %s', (given, meant) => expect(nearestWord(given, known)).toBe(meant))
+  ])('%s is %s', (given, meant) => expect(findNearestWord(given, known)).toBe(meant))
 
   it.each(['frobnicate', 'xyz', ''])('%s has no similar word', (given) =>
-    expect(nearestWord(given, known)).toBeUndefined(),
+    expect(findNearestWord(given, known)).toBeUndefined(),
   )
 
   it('finds every known word, also with two swapped neighbours', () => {
@@ -23,8 +23,8 @@ describe('nearestWord', () => {
       fc.property(fc.constantFrom(...known), fc.nat(), (word, at) => {
         const i = at % (word.length - 1)
         const swapped = word.slice(0, i) + word[i + 1] + word[i] + word.slice(i + 2)
-        expect(nearestWord(word, known)).toBe(word)
-        if (word.length > 3) expect(nearestWord(swapped, known)).toBe(word)
+        expect(findNearestWord(word, known)).toBe(word)
+        if (word.length > 3) expect(findNearestWord(swapped, known)).toBe(word)
       }),
     )
   })

@@ -19,10 +19,10 @@ import { type Cache, openCache } from '../../src/bundle/cache.js'
 import { ensureBundle } from '../../src/bundle/ensure.js'
 import { exportBundle } from '../../src/bundle/export.js'
 import { importBundle } from '../../src/bundle/import.js'
-import { labPackages, labPackagesLabel } from '../../src/bundle/lab-packages.js'
-import { labRootfs, labRootfsLabels } from '../../src/bundle/lab-rootfs.js'
+import { ensureLabPackages, labPackagesLabel } from '../../src/bundle/lab-packages.js'
+import { ensureLabRootfs, labRootfsLabels } from '../../src/bundle/lab-rootfs.js'
 import { listBundle } from '../../src/bundle/list.js'
-import { readyBundles } from '../../src/bundle/ready.js'
+import { listReadyBundles } from '../../src/bundle/ready.js'
 import { verifyObjects } from '../../src/bundle/verify.js'
 import { pacemaker } from '../../src/virtual-ip/pacemaker/manager.js'
 import '../compile.js'
@@ -36,7 +36,7 @@ const emit = () => undefined
 const other = () => openCache(join(dir, 'other'))
 
 const verify = async (of: Cache) => {
-  const [ready] = await readyBundles(of.root, pinsDir)
+  const [ready] = await listReadyBundles(of.root, pinsDir)
   return verifyObjects({ at: join(of.root, 'objects'), objects: ready?.bundle.objects ?? {}, emit })
 }
 
@@ -110,7 +110,7 @@ describe('export and import', () => {
     await exportBundle(archive, { cache, pinsDir, emit })
     await importBundle(archive, { cache: other(), pinsDir, emit })
 
-    const root = await labRootfs(await ready(other()), 'debian-13', {
+    const root = await ensureLabRootfs(await ready(other()), 'debian-13', {
       emit,
       cache: other(),
       dir: pinsDir,
@@ -131,7 +131,7 @@ describe('export and import', () => {
 
     expect(
       await readFile(
-        await labPackages('bookworm', pacemaker.packages, { emit, cache: other() }),
+        await ensureLabPackages('bookworm', pacemaker.packages, { emit, cache: other() }),
         'utf8',
       ),
     ).toBe('packages')

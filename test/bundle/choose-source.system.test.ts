@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { ownProcessor } from '../../src/base/processor.js'
+import { getLocalArch } from '../../src/base/architecture.js'
 import { chooseSources } from '../../src/bundle/choose-source.js'
 import type { ReleasePin } from '../../src/bundle/pins.js'
 import { releaseServer, type Trouble } from './release-server.js'
@@ -14,7 +14,7 @@ const serve = async (trouble?: Trouble) => {
 }
 
 const choose = () =>
-  chooseSources('auto', { releases: pins, processor: ownProcessor() }, () => undefined)
+  chooseSources('auto', { releases: pins, processor: getLocalArch() }, () => undefined)
 
 beforeEach(() => serve())
 

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest'
-import { mirrorIn, sourcesOf } from '../../src/bundle/debian-mirror.js'
+import { findDebianMirror, renderSourcesList } from '../../src/bundle/debian-mirror.js'
 
 const vendor = 'https://vendor.example/ bookworm Vendor\n'
 
 it("finds this computer's mirror by its label, or before the first update by its suites", () => {
-  expect(mirrorIn(`${vendor}http://m.example/d/ trixie Debian\n`)).toEqual({
+  expect(findDebianMirror(`${vendor}http://m.example/d/ trixie Debian\n`)).toEqual({
     url: 'http://m.example/d',
     hasUpdates: false,
   })
@@ -12,7 +12,9 @@ it("finds this computer's mirror by its label, or before the first update by its
   const lines = ['d/ trixie', 'd/ trixie-updates', 's/ trixie-security'].map(
     (line) => `http://m.example/${line} $(LABEL)\n`,
   )
-  expect(sourcesOf(mirrorIn(vendor + lines.join('')), 'bookworm').split('\n')).toEqual([
+  expect(
+    renderSourcesList(findDebianMirror(vendor + lines.join('')), 'bookworm').split('\n'),
+  ).toEqual([
     'deb http://m.example/d bookworm main',
     'deb http://m.example/d bookworm-updates main',
     'deb http://m.example/s bookworm-security main',
@@ -21,5 +23,7 @@ it("finds this computer's mirror by its label, or before the first update by its
 })
 
 it('takes no mirror of a vendor or of Ubuntu', () => {
-  expect(mirrorIn(`${vendor}http://u.example/ubuntu/ noble-updates Ubuntu\n`)).toBeUndefined()
+  expect(
+    findDebianMirror(`${vendor}http://u.example/ubuntu/ noble-updates Ubuntu\n`),
+  ).toBeUndefined()
 })

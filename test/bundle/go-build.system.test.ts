@@ -4,13 +4,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { openCache } from '../../src/bundle/cache.js'
-import { programsFromModules } from '../../src/bundle/from-modules.js'
-import { goVersion } from '../../src/bundle/go-build.js'
+import { compileModules } from '../../src/bundle/from-modules.js'
+import { readGoVersion } from '../../src/bundle/go-build.js'
 import { type ModulePin, readPins } from '../../src/bundle/pins.js'
 import type { EventBody } from '../../src/model/event.js'
 import { tinyPins } from './tiny.js'
 
-const go = await goVersion().catch(() => undefined)
+const go = await readGoVersion().catch(() => undefined)
 if (!go) console.warn('SKIPPED: building from modules needs Go')
 
 let dir: string
@@ -23,7 +23,7 @@ const pinsOf = async (source?: string): Promise<void> => {
 }
 
 const build = (signal?: AbortSignal) =>
-  programsFromModules(
+  compileModules(
     openCache(join(dir, 'cache')),
     join(dir, 'pins'),
     modules,

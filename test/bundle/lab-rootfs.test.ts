@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { openCache } from '../../src/bundle/cache.js'
-import { labRootfs, labRootfsLabels } from '../../src/bundle/lab-rootfs.js'
+import { ensureLabRootfs, labRootfsLabels } from '../../src/bundle/lab-rootfs.js'
 
 it('gives labs the root file system of the bundle, unless that starts haproxy at boot', async () => {
   const dir = await mkdtemp(join(tmpdir(), 'quorate-lab-rootfs-'))
@@ -16,8 +16,8 @@ it('gives labs the root file system of the bundle, unless that starts haproxy at
   const enabled = join(bundle.rootfs, 'etc/systemd/system/multi-user.target.wants')
 
   await mkdir(enabled, { recursive: true })
-  expect(await labRootfs(bundle, 'debian-12', options)).toBe(bundle.rootfs)
+  expect(await ensureLabRootfs(bundle, 'debian-12', options)).toBe(bundle.rootfs)
 
   await symlink('/lib/systemd/system/haproxy.service', join(enabled, 'haproxy.service'))
-  expect(await labRootfs(bundle, 'debian-12', options)).toBe(join(repaired, 'root'))
+  expect(await ensureLabRootfs(bundle, 'debian-12', options)).toBe(join(repaired, 'root'))
 })

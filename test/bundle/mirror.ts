@@ -1,9 +1,9 @@
 import { cp, mkdir, readFile, symlink, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { Bundle } from '../../src/bundle/bundle.js'
-import { pinsDir, pinsOf, type ReleasePin } from '../../src/bundle/pins.js'
+import { pinsDir, type ReleasePin, readSelectedPins } from '../../src/bundle/pins.js'
 import { parseReference } from '../../src/bundle/registry.js'
-import { filled } from '../../src/bundle/release-url.js'
+import { fillBinaryName } from '../../src/bundle/release-url.js'
 import { runProcess } from '../../src/machine/process.js'
 import { tarOf } from '../image/images.js'
 import { digestOf } from './release-server.js'
@@ -31,7 +31,7 @@ const contentOf = async (
   if (!unpack) return readFile(binaries[programs[0] ?? ''] ?? '')
 
   for (const program of programs) {
-    const path = join(dir, name, filled(unpack, program))
+    const path = join(dir, name, fillBinaryName(unpack, program))
     await mkdir(dirname(path), { recursive: true })
     await symlink(binaries[program] ?? '', path)
   }
@@ -66,7 +66,7 @@ export const mirrorOf = async (bundles: readonly Mirrored[], dir: string, option
 
   const indexes = new Map<string, object[]>()
   for (const bundle of bundles) {
-    for (const pin of (await pinsOf(bundle)).releases) {
+    for (const pin of (await readSelectedPins(bundle)).releases) {
       const content = await contentOf(pin, bundle, join(dir, bundle.processor), options)
       if (pin.image) {
         const layers = [bundle.bases?.[pin.name] ?? [], content]

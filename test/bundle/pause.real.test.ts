@@ -3,13 +3,13 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, it } from 'vitest'
-import { makePause } from '../../src/bundle/pause.js'
+import { compilePause } from '../../src/bundle/pause.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-pause-'))
 afterAll(() => rmSync(dir, { recursive: true }))
 
 it('ends after -v, as the Job that kubeadm runs before an upgrade expects', async () => {
-  await makePause(dir)
+  await compilePause(dir)
   expect(execFileSync(join(dir, 'pause'), ['-v'], { encoding: 'utf8', timeout: 60_000 })).toBe(
     'pause\n',
   )

@@ -3,14 +3,14 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { stringify } from 'yaml'
-import { programsOfImage } from '../../src/bundle/images.js'
-import { programVersions } from '../../src/bundle/layer.js'
-import { pinsDir, readPins, select } from '../../src/bundle/pins.js'
+import { getDesiredBundleSpec, optionalPartNames } from '../../src/bundle/bundle-spec.js'
+import { listImageBinaries } from '../../src/bundle/images.js'
+import { getBinaryVersions } from '../../src/bundle/layer.js'
+import { pinsDir, readPins, selectPins } from '../../src/bundle/pins.js'
 import { contentKey } from '../../src/bundle/ready.js'
 import { parseReference } from '../../src/bundle/registry.js'
-import { filled, mirrored } from '../../src/bundle/release-url.js'
-import { sameProgramsAs } from '../../src/bundle/same-programs.js'
-import { optionalNames, wantedBy } from '../../src/bundle/wanted.js'
+import { fillBinaryName, toMirrorUrl } from '../../src/bundle/release-url.js'
+import { sameBinariesAs } from '../../src/bundle/same-binaries.js'
 import { knownVersions } from '../../src/config/versions.js'
 import { builtInAddons } from '../../src/features/addons/render/built-in.js'
 import { pauseImage } from '../../src/render/containerd.js'
@@ -19,8 +19,8 @@ import { renderEtcdPatch } from '../../src/render/kubeadm.js'
 import { stacked } from '../render/clusters.js'
 
 describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
-  const pins = select(await readPins(version), {
-    optional: optionalNames.filter((name) => !name.startsWith('etcd-')),
+  const pins = selectPins(await readPins(version), {
+    optional: optionalPartNames.filter((name) => !name.startsWith('etcd-')),
   })
   const built = pins.modules.flatMap((module) => module.programs.map((program) => program.as))
 
@@ -33,7 +33,7 @@ describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
 
   it('include everything that is installed or part of an image', () => {
     for (const metallb of [false, true]) {
-      const { modules, releases, images, install } = select(pins, {
+      const { modules, releases, images, install } = selectPins(pins, {
         optional: metallb ? ['metallb'] : [],
       })
       const needed = [
@@ -52,9 +52,9 @@ describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
 
   it('identify the programs on a machine by version and parts, wherever they come from', async () => {
     const keyOf = (metallb: boolean) =>
-      contentKey(select(pins, { optional: metallb ? ['metallb'] : [] }), pinsDir)
+      contentKey(selectPins(pins, { optional: metallb ? ['metallb'] : [] }), pinsDir)
 
-    expect(await contentKey({ ...select(pins, {}), releases: [] }, pinsDir)).toBe(
+    expect(await contentKey({ ...selectPins(pins, {}), releases: [] }, pinsDir)).toBe(
       await keyOf(false),
     )
 
@@ -72,10 +72,12 @@ describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
       addons: { metricsServer: true, localStorage: true, networkPolicies: true },
     }
     const imagesOf = (optional) =>
-      select(pins, { optional }).images.map(({ reference }) => reference)
+      selectPins(pins, { optional }).images.map(({ reference }) => reference)
 
-    expect(wantedBy(cluster).optional).toEqual(Object.keys(builtInAddons))
-    expect(wantedBy({ ...cluster, addons: { metricsServer: false } }).optional).toEqual([])
+    expect(getDesiredBundleSpec(cluster).optional).toEqual(Object.keys(builtInAddons))
+    expect(getDesiredBundleSpec({ ...cluster, addons: { metricsServer: false } }).optional).toEqual(
+      [],
+    )
 
     for (const [name, addon] of Object.entries(builtInAddons)) {
       const used = [
@@ -88,9 +90,9 @@ describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
   })
 
   it('omit parts that are not requested', () => {
-    const { modules, images } = select(pins, {})
+    const { modules, images } = selectPins(pins, {})
     expect(JSON.stringify([modules, images])).not.toContain('metallb')
-    expect(select(pins, { optional: ['metallb'] }).images.length).toBe(images.length + 2)
+    expect(selectPins(pins, { optional: ['metallb'] }).images.length).toBe(images.length + 2)
   })
 
   it('have a go.mod with the pinned tools and versions, and a go.sum, for each module', async () => {
@@ -119,10 +121,10 @@ describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
   })
 
   it('give each image the version of its programs as the tag', () => {
-    const versions = programVersions(pins)
+    const versions = getBinaryVersions(pins)
     // The program of pause has no version.
     for (const image of pins.images.filter(({ program }) => program !== 'pause')) {
-      for (const program of programsOfImage(image)) {
+      for (const program of listImageBinaries(image)) {
         expect(image.reference.replace(/^.*:v?/, 'v').replace(/-0$/, ''), program).toBe(
           versions[program],
         )
@@ -149,7 +151,7 @@ describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
     const tags = { etcd, coredns }
 
     for (const metallb of [false, true]) {
-      const now = select(await readPins(version), { optional: metallb ? ['metallb'] : [] })
+      const now = selectPins(await readPins(version), { optional: metallb ? ['metallb'] : [] })
       const images = now.images.map((image) => ({
         ...image,
         reference: image.reference.replace(/[^:]+$/, (tag) => tags[image.program] ?? tag),
@@ -157,7 +159,7 @@ describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
       const expected = etcd && (await contentKey({ ...now, images }, pinsDir))
 
       expect(
-        sameProgramsAs[await contentKey(now, pinsDir)],
+        sameBinariesAs[await contentKey(now, pinsDir)],
         'with other programs, delete the entry and this test',
       ).toBe(expected)
     }
@@ -198,12 +200,12 @@ describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
 
 describe('addresses of releases', () => {
   it('are filled in, with and without a mirror', () => {
-    expect(filled('bin/{program}', 'etcd')).toBe('bin/etcd')
+    expect(fillBinaryName('bin/{program}', 'etcd')).toBe('bin/etcd')
 
     vi.stubEnv('QUORATE_RELEASES_URL', undefined)
     onTestFinished(() => void vi.unstubAllEnvs())
-    expect(mirrored('https://x.example/a', undefined)).toBe('https://x.example/a')
-    expect(mirrored('https://x.example/a', 'http://127.0.0.1:1/m//')).toBe(
+    expect(toMirrorUrl('https://x.example/a', undefined)).toBe('https://x.example/a')
+    expect(toMirrorUrl('https://x.example/a', 'http://127.0.0.1:1/m//')).toBe(
       'http://127.0.0.1:1/m/x.example/a',
     )
   })
@@ -219,8 +221,8 @@ describe('addresses of releases', () => {
 })
 
 it('another minor version of etcd replaces the programs and the image of the common one', async () => {
-  const pins = select(await readPins(knownVersions[0]), { optional: ['etcd-3.7'] })
-  const { etcd, etcdctl, etcdutl } = programVersions(pins)
+  const pins = selectPins(await readPins(knownVersions[0]), { optional: ['etcd-3.7'] })
+  const { etcd, etcdctl, etcdutl } = getBinaryVersions(pins)
   expect([etcd, etcdctl, etcdutl]).toEqual([expect.stringMatching(/^v3\.7\./), etcd, etcd])
   expect(pins.modules.filter(({ name }) => name.startsWith('etcd'))).toHaveLength(1)
   expect(pins.releases.filter(({ programs }) => programs.includes('etcd'))).toEqual([])

@@ -2,14 +2,14 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
-import { ownProcessor } from '../../src/base/processor.js'
+import { getLocalArch } from '../../src/base/architecture.js'
 import { openCache } from '../../src/bundle/cache.js'
 import { ensureBundle } from '../../src/bundle/ensure.js'
 import { exportBundle } from '../../src/bundle/export.js'
 import { importBundle } from '../../src/bundle/import.js'
-import { pinsOf } from '../../src/bundle/pins.js'
+import { readSelectedPins } from '../../src/bundle/pins.js'
 import { defaults } from '../../src/config/defaults.js'
-import { readArchive } from '../../src/image/read-archive.js'
+import { readImageArchive } from '../../src/image/read-archive.js'
 import { directories, otherProcessor } from '../image/images.js'
 import { mirrorOf } from './mirror.js'
 import { releaseServer } from './release-server.js'
@@ -36,7 +36,7 @@ const layerWith = (...paths: string[]) => {
 /** A mirror in which each program is a text with its name and architecture. */
 const mirror = async (processor: string, tools: string[]) => {
   const dir = directory()
-  const names = (await pinsOf({ kubernetesVersion, optional })).releases.flatMap(
+  const names = (await readSelectedPins({ kubernetesVersion, optional })).releases.flatMap(
     ({ programs }) => programs,
   )
   for (const name of names) writeFileSync(join(dir, name), `${name} ${processor}`)
@@ -84,14 +84,14 @@ const build = async (processor: string, tools = ['usr/bin/sh', 'usr/sbin/nft'], 
 const bundles = {}
 
 beforeAll(async () => {
-  for (const processor of [ownProcessor(), otherProcessor]) {
+  for (const processor of [getLocalArch(), otherProcessor]) {
     bundles[processor] = await build(processor)
   }
 })
 
 afterAll(() => vi.unstubAllEnvs())
 
-it.each([ownProcessor(), otherProcessor])(
+it.each([getLocalArch(), otherProcessor])(
   'a bundle for %s with all add-ons needs no program of this computer',
   async (processor) => {
     const { layer, images } = bundles[processor]
@@ -99,7 +99,7 @@ it.each([ownProcessor(), otherProcessor])(
 
     const filesOf = async (name: string) => {
       const blobs = directory()
-      const [entry] = await readArchive(
+      const [entry] = await readImageArchive(
         images.find(({ reference }) => reference.includes(name)).archive,
         blobs,
         {
@@ -130,7 +130,7 @@ it.each([ownProcessor(), otherProcessor])(
 )
 
 it('both have the same digest, and travel in one archive', async () => {
-  expect(bundles[otherProcessor].digest).toBe(bundles[ownProcessor()].digest)
+  expect(bundles[otherProcessor].digest).toBe(bundles[getLocalArch()].digest)
 
   const [archive, other] = [join(directory(), 'bundle.tar'), openCache(directory())]
   await exportBundle(archive, { cache, emit })

@@ -2,9 +2,9 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect } from 'vitest'
+import { withBinaries } from '../../src/bundle/binaries.js'
 import { openCache } from '../../src/bundle/cache.js'
 import { readPins } from '../../src/bundle/pins.js'
-import { withPrograms } from '../../src/bundle/programs.js'
 import type { EventBody } from '../../src/model/event.js'
 import { tinyPins } from './tiny.js'
 
@@ -23,7 +23,7 @@ export const programs = async (events: EventBody[] = []) => {
     options: {},
   }
 
-  return withPrograms(
+  return withBinaries(
     ['releases', 'modules'],
     work,
     async ({ source, labels }, { cache, options }) => {
@@ -50,7 +50,7 @@ export const withoutRelease = async () => {
     options: {},
   }
 
-  const { source, labels } = await withPrograms(['releases'], work, async (found) => found)
+  const { source, labels } = await withBinaries(['releases'], work, async (found) => found)
   return [source, work.cache.find(labels.get('greet'))]
 }
 

@@ -5,8 +5,8 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import type { Cache } from '../../src/bundle/cache.js'
 import { pruneCache } from '../../src/bundle/prune.js'
-import { readyBundles } from '../../src/bundle/ready.js'
-import { imagesInUse } from '../../src/lab/image.js'
+import { listReadyBundles } from '../../src/bundle/ready.js'
+import { listLabImagesInUse } from '../../src/lab/image.js'
 import { tinyBundle, tinyPins } from './tiny.js'
 
 let dir: string
@@ -52,7 +52,10 @@ it('deletes old artefacts that neither a bundle of this release nor a lab uses',
   }
 
   await writeFile(join(machine, 'image.json'), JSON.stringify(image))
-  const options = { pinsDir, used: (await imagesInUse(join(dir, 'state'))).map((one) => one.layer) }
+  const options = {
+    pinsDir,
+    used: (await listLabImagesInUse(join(dir, 'state'))).map((one) => one.layer),
+  }
 
   const found = await pruneCache(cache, { ...options, dryRun: true })
   expect(found.names).toEqual(['old-1'])
@@ -64,7 +67,7 @@ it('deletes old artefacts that neither a bundle of this release nor a lab uses',
   expect(
     (await readdir(join(cache.root, 'objects'))).filter((name) => /^(old|new)-/.test(name)),
   ).toEqual(['new-1', 'old-2'])
-  expect(await readyBundles(cache.root, pinsDir)).toHaveLength(1)
+  expect(await listReadyBundles(cache.root, pinsDir)).toHaveLength(1)
   expect((await readdir(cache.root)).filter((name) => name.startsWith('ready-'))).toHaveLength(1)
   expect(await readdir(join(cache.root, 'tmp'))).toEqual([])
 })

@@ -5,15 +5,15 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { ownProcessor } from '../../src/base/processor.js'
+import { getLocalArch } from '../../src/base/architecture.js'
 import { openCache } from '../../src/bundle/cache.js'
-import { programsFromReleases } from '../../src/bundle/from-releases.js'
+import { downloadReleases } from '../../src/bundle/from-releases.js'
 import type { ReleasePin } from '../../src/bundle/pins.js'
 import { tarEnd, tarHeader, tarPadding } from '../../src/bundle/tar-write.js'
 import type { EventBody } from '../../src/model/event.js'
 import { digestOf, releaseServer, type Trouble } from './release-server.js'
 
-const arch = ownProcessor()
+const arch = getLocalArch()
 const program = (name: string) => Buffer.from(`#!/bin/sh\necho ${name}\n`.repeat(200))
 
 const tar = (files: Record<string, Buffer>): Buffer =>
@@ -97,7 +97,7 @@ const serve = async (changed: Record<string, Buffer> = {}, trouble?: Trouble) =>
 }
 
 const fetchAll = (...pins: ReleasePin[]) =>
-  programsFromReleases(openCache(root), pins, (e) => events.push(e), {
+  downloadReleases(openCache(root), pins, (e) => events.push(e), {
     retry: { stallMs: 5000, attempts: 2, pauseMs: 1 },
   })
 

@@ -2,7 +2,7 @@ import { createServer, type IncomingMessage } from 'node:http'
 import { createServer as createTlsServer } from 'node:https'
 import { type AddressInfo, connect, type Server, type Socket } from 'node:net'
 import { afterEach, describe, expect, it } from 'vitest'
-import { proxyFor, request } from '../../src/bundle/request.js'
+import { findDownloadProxy, request } from '../../src/bundle/request.js'
 import { TestCa } from '../client/support/certificates.js'
 
 const variables = ['http_proxy', 'https_proxy', 'NO_PROXY', 'NODE_TLS_REJECT_UNAUTHORIZED'] as const
@@ -49,7 +49,7 @@ describe('a proxy', () => {
     [{ HTTPS_PROXY: 'http://proxy:3128', NO_PROXY: 'example.org,ple.com' }, 'http://proxy:3128/'],
     [{ HTTPS_PROXY: 'http://proxy:3128', NO_PROXY: '*' }, undefined],
   ])('is chosen by the environment %j', (env, expected) => {
-    expect(proxyFor(new URL('https://dl.example.com/x'), env)?.href).toBe(expected)
+    expect(findDownloadProxy(new URL('https://dl.example.com/x'), env)?.href).toBe(expected)
   })
 
   it.each([
@@ -63,7 +63,8 @@ describe('a proxy', () => {
     ['http://localhost', '', false],
   ])('for %s with NO_PROXY "%s" is used: %s', (url, NO_PROXY, isUsed) => {
     expect(
-      proxyFor(new URL(url), { HTTPS_PROXY: 'proxy', HTTP_PROXY: 'proxy', NO_PROXY })?.host,
+      findDownloadProxy(new URL(url), { HTTPS_PROXY: 'proxy', HTTP_PROXY: 'proxy', NO_PROXY })
+        ?.host,
     ).toBe(isUsed ? 'proxy' : undefined)
   })
 

@@ -1,8 +1,8 @@
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type Cache, openCache } from '../../src/bundle/cache.js'
-import { keyOf } from '../../src/bundle/digest.js'
-import { digestsOfObjects, readyKey, writeReady } from '../../src/bundle/ready.js'
+import { computeCacheKey } from '../../src/bundle/cache-key.js'
+import { readObjectDigests, readyKey, writeReadyBundle } from '../../src/bundle/ready.js'
 
 /** A directory of pins with one module and one program, without dependencies. */
 export const tinyPins = async (
@@ -38,7 +38,7 @@ export const tinyBundle = async (root: string, pinsDir: string): Promise<Cache> 
   const cache = openCache(root)
 
   const put = (name: string, files: Record<string, string>): Promise<string> =>
-    cache.produce(`${name}-${keyOf(name)}`, async (dir) => {
+    cache.produce(`${name}-${computeCacheKey(name)}`, async (dir) => {
       for (const [path, text] of Object.entries(files)) {
         await mkdir(join(dir, path, '..'), { recursive: true })
         await writeFile(join(dir, path), text, { mode: 0o755 })
@@ -61,7 +61,7 @@ export const tinyBundle = async (root: string, pinsDir: string): Promise<Cache> 
     (path) => path.split('/').at(-1) ?? '',
   )
 
-  await writeReady(root, await readyKey({ kubernetesVersion: 'v1.36.3' }, pinsDir), {
+  await writeReadyBundle(root, await readyKey({ kubernetesVersion: 'v1.36.3' }, pinsDir), {
     kubernetesVersion: 'v1.36.3',
     versions: { greet: 'v1.0.0' },
     source: 'modules',
@@ -77,8 +77,8 @@ export const tinyBundle = async (root: string, pinsDir: string): Promise<Cache> 
     ],
     containerd: join(store, 'root'),
     emptyEtcdSnapshot: join(layer, 'root/usr/local/share/quorate/empty-etcd.db'),
-    digest: keyOf(labels),
-    objects: await digestsOfObjects(root, labels),
+    digest: computeCacheKey(labels),
+    objects: await readObjectDigests(root, labels),
   })
 
   return cache

@@ -8,7 +8,7 @@ import { exportBundle } from '../../src/bundle/export.js'
 import { importBundle } from '../../src/bundle/import.js'
 import { pinsDir } from '../../src/bundle/pins.js'
 import { pruneCache } from '../../src/bundle/prune.js'
-import { readyBundles, readyKey, writeReady } from '../../src/bundle/ready.js'
+import { listReadyBundles, readyKey, writeReadyBundle } from '../../src/bundle/ready.js'
 import { tinyBundle } from './tiny.js'
 
 it('an archive brings a version that is not pinned to another computer, with its digest', async ({
@@ -19,9 +19,9 @@ it('an archive brings a version that is not pinned to another computer, with its
 
   const [emit, desired] = [() => {}, { kubernetesVersion: 'v1.35.4', kubernetesDigest: 'sha256:a' }]
   const cache = await tinyBundle(join(dir, 'here'), pinsDir)
-  const [{ bundle }] = await readyBundles(cache.root)
+  const [{ bundle }] = await listReadyBundles(cache.root)
 
-  await writeReady(cache.root, await readyKey(desired), {
+  await writeReadyBundle(cache.root, await readyKey(desired), {
     ...bundle,
     ...desired,
     binaries: { kubelet: bundle.binaries.greet },

@@ -11,12 +11,12 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, afterEach, describe, expect, it, vi } from 'vitest'
-import { ownProcessor } from '../../src/base/processor.js'
+import { getLocalArch } from '../../src/base/architecture.js'
 import { cacheRoot, openCache } from '../../src/bundle/cache.js'
 import { prepareBundle } from '../../src/bundle/ensure.js'
 import { listBundle } from '../../src/bundle/list.js'
 import { readPins } from '../../src/bundle/pins.js'
-import { findBundle, readyBundles, readyKey, writeReady } from '../../src/bundle/ready.js'
+import { findBundle, listReadyBundles, readyKey, writeReadyBundle } from '../../src/bundle/ready.js'
 import { ensureUnpinned } from '../../src/bundle/unpinned.js'
 import { releaseServer } from './release-server.js'
 
@@ -57,7 +57,7 @@ const digestIn = (cwd: string): string => {
   return `sha256:${printed.slice(0, 64)}`
 }
 
-const path = `/dl.k8s.io/${version}/kubernetes-server-linux-${ownProcessor()}.tar.gz`
+const path = `/dl.k8s.io/${version}/kubernetes-server-linux-${getLocalArch()}.tar.gz`
 
 const releaseOf = (directory: string): Record<string, Buffer> => {
   const archive = execFileSync('tar', ['-cz', '-C', join(directory, '../../..'), 'kubernetes'])
@@ -130,7 +130,7 @@ describe('a directory', () => {
 
   const forOtherProcessor = (file: string): void => {
     const bytes = readFileSync(file)
-    bytes.writeUInt16LE(ownProcessor() === 'amd64' ? 183 : 62, 18)
+    bytes.writeUInt16LE(getLocalArch() === 'amd64' ? 183 : 62, 18)
     writeFileSync(file, bytes)
   }
 
@@ -196,7 +196,7 @@ it.skipIf(!base?.rootfs)(
       symlinkSync(openCache().getPath(label), cache.getPath(label))
     }
 
-    await writeReady(
+    await writeReadyBundle(
       cache.root,
       await readyKey(base),
       JSON.parse(JSON.stringify(base).replaceAll(cacheRoot(), cache.root)),
@@ -226,7 +226,7 @@ it.skipIf(!base?.rootfs)(
     await expect(build({ kubernetesDigest: 'sha256:0', source: 'modules' })).rejects.toMatchObject(
       problem('Q2016'),
     )
-    expect(await readyBundles(cache.root)).toHaveLength(3)
+    expect(await listReadyBundles(cache.root)).toHaveLength(3)
 
     const sources = Object.fromEntries(
       (await listBundle(cache, version)).map(({ name, source }) => [name, source]),

@@ -3,9 +3,9 @@ import { dirname, join } from 'node:path'
 import { beforeAll, expect, it, vi } from 'vitest'
 import { parse, stringify } from 'yaml'
 import { defaults } from '../../src/config/defaults.js'
-import { applicationOf, podName } from '../../src/drain/pods.js'
-import { randomOf, shuffled } from '../../src/drill/faults/random.js'
-import { allSteps } from '../../src/model/plan.js'
+import { getApplicationName, podName } from '../../src/drain/pods.js'
+import { createSeededRandom, toShuffled } from '../../src/drill/faults/random.js'
+import { listPlannedSteps } from '../../src/model/plan.js'
 import { kubeadmPatchesDir } from '../../src/render/kubeadm.js'
 import { agnhostImage } from '../../src/render/probe.js'
 import { machine } from '../e2e/clusters.js'
@@ -120,11 +120,11 @@ const commands = [
  */
 const seed = Number(process.env.QUORATE_SEED ?? Date.now() % 1_000_000)
 const length = Number(process.env.QUORATE_COMMANDS ?? commands.length)
-const random = randomOf(seed)
+const random = createSeededRandom(seed)
 const anyOf = (list) => list[Math.floor(random() * list.length)]
 
 const sequence = Array.from({ length: Math.ceil(length / commands.length) }, () =>
-  shuffled(commands, random),
+  toShuffled(commands, random),
 )
   .flat()
   .slice(0, length)
@@ -172,7 +172,7 @@ const containers = async (): Promise<Snapshot> => {
 
   return new Map(
     running.map((pod) => [
-      [pod.spec.nodeName, applicationOf(pod), podName(pod)].join(', '),
+      [pod.spec.nodeName, getApplicationName(pod), podName(pod)].join(', '),
       pod.status.containerStatuses.map(textOf).join(''),
     ]),
   )
@@ -258,7 +258,7 @@ const expectNoHarm = async ({ command, n, setting, draft }, label: string): Prom
   const preview = command.plan && (await run([...command.plan(n), '-o', 'json'], { env }))
   const plan = preview?.out.startsWith('{') ? JSON.parse(preview.out) : undefined
   const isRefused = !plan || plan.refusals?.length > 0
-  const steps = isRefused ? [] : allSteps(plan).filter(({ state }) => state !== 'done')
+  const steps = isRefused ? [] : listPlannedSteps(plan).filter(({ state }) => state !== 'done')
   const named = steps.flatMap(({ machine: host, differences = [] }) =>
     differences.map(({ of }) => (of[0] === '/' ? `${host}:${of}` : of)),
   )

@@ -3,9 +3,9 @@ import { setTimeout } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import { defaults } from '../../src/config/defaults.js'
 import { addMachines, removeMachines } from '../../src/config/edit-machines.js'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import { labPaths } from '../../src/lab/paths.js'
-import type { ClientFigures, Event } from '../../src/model/event.js'
+import type { ClientStats, Event } from '../../src/model/event.js'
 import type { Plan } from '../../src/model/plan.js'
 import { agnhostImage } from '../../src/render/probe.js'
 import { clusters, machine, started } from '../e2e/clusters.js'
@@ -14,7 +14,10 @@ import { startWriter } from '../e2e/writer.js'
 const name = 't-machines-verbs'
 const lab = clusters(name)
 const { state, write, run, ok, killedAt, kubectl, ssh, settled, down } = lab
-const file = write(name, initText({ name, controlPlanes: 3, workers: 2, balancers: 0, zones: 3 }))
+const file = write(
+  name,
+  renderInitialClusterFile({ name, controlPlanes: 3, workers: 2, balancers: 0, zones: 3 }),
+)
 
 const web = {
   apiVersion: 'apps/v1',
@@ -172,7 +175,7 @@ describe('machines of a cluster in service', () => {
     await ok(['machine', 'reboot', 'w-1', edited])
     const { clients } = JSON.parse(
       (await ok(['machine', 'reboot', 'cp-1', file, '-o', 'json'])).out,
-    ) as { clients: ClientFigures[] }
+    ) as { clients: ClientStats[] }
 
     expect(clients.find((client) => client.name === 'new connection, one retry')).toMatchObject({
       failed: 0,

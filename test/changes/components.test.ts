@@ -1,14 +1,17 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import type { ApplyResult } from '../../src/operate/commands/apply.js'
-import type { Updated } from '../../src/operate/commands/update/update.js'
+import type { UpdateResult } from '../../src/operate/commands/update/update.js'
 import { recordPath } from '../../src/steps/edits/last-written.js'
 import { clusters } from '../e2e/clusters.js'
 
 const name = 't-components'
 const { write, run, ok, killedAt, settled, down } = clusters(name)
-const file = write(name, initText({ name, controlPlanes: 3, workers: 2, balancers: 2, zones: 3 }))
+const file = write(
+  name,
+  renderInitialClusterFile({ name, controlPlanes: 3, workers: 2, balancers: 2, zones: 3 }),
+)
 
 describe('one component of a running cluster', () => {
   it('is updated on one load balancer after another, also after a kill', async () => {
@@ -39,7 +42,7 @@ describe('one component of a running cluster', () => {
 
     const { updates, clients, checks } = JSON.parse(
       (await ok([...command, '-o', 'json'])).out,
-    ) as Updated
+    ) as UpdateResult
     expect(updates.map((update) => update.machine)).toContain(first[0])
     expect(clients.find((client) => client.name === 'new connection, one retry')?.failed).toBe(0)
     expect(checks.filter((check) => check.verdict !== 'True')).toEqual([])
@@ -68,7 +71,7 @@ describe('one component of a running cluster', () => {
     const update = async (component: string): Promise<string[]> => {
       const { updates, checks } = JSON.parse(
         (await ok(['upgrade', '--only', component, file, '-o', 'json'])).out,
-      ) as Updated
+      ) as UpdateResult
       expect(checks.filter((check) => check.verdict !== 'True')).toEqual([])
 
       return updates.map(

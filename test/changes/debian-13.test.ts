@@ -1,10 +1,16 @@
 import { expect, it } from 'vitest'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import { clusters, ids } from '../e2e/clusters.js'
 
 const name = 't-debian-13'
 const { write, ok, upTwice, kubectl, ssh, down } = clusters(name)
-const text = initText({ name, controlPlanes: 3, workers: 2, balancers: 2, zones: 3 })
+const text = renderInitialClusterFile({
+  name,
+  controlPlanes: 3,
+  workers: 2,
+  balancers: 2,
+  zones: 3,
+})
 const file = write(name, text.replace(/^spec:\n/m, 'spec:\n  lab:\n    os: debian-13\n'))
 const nodes = ['cp-1', 'cp-2', 'cp-3', 'w-1', 'w-2']
 

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { parseMilliValue } from '../../src/base/quantity.js'
 import { isReady } from '../../src/client/kubernetes-object.js'
-import { requestsOf } from '../../src/drain/requests.js'
+import { getPodRequests } from '../../src/drain/requests.js'
 import { clusters, machine } from '../e2e/clusters.js'
 import { inOrder } from '../e2e/in-order.js'
 
@@ -48,7 +48,7 @@ const fillNode = async (nodeName) => {
     `--field-selector=spec.nodeName=${nodeName},status.phase=Running`,
   )
 
-  const requested = pods.reduce((sum, pod) => sum + (requestsOf(pod).get('cpu') ?? 0), 0)
+  const requested = pods.reduce((sum, pod) => sum + (getPodRequests(pod).get('cpu') ?? 0), 0)
   const free = parseMilliValue((await get('node', nodeName)).status.allocatable.cpu) - requested
 
   const { image } = (await get('daemonset', 'probe', '-n', 'quorate-system')).spec.template.spec

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, it, vi } from 'vitest'
+import { findTarget } from '../../src/operate/access/find-target.js'
 import { openSession } from '../../src/operate/access/session.js'
-import { findTarget } from '../../src/operate/access/target.js'
 import { configureMachine } from '../../src/steps/machines.js'
 import { clusters, machine } from '../e2e/clusters.js'
 

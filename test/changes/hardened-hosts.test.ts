@@ -5,7 +5,7 @@ import { afterAll, expect, it } from 'vitest'
 import { stringify } from 'yaml'
 import { loadCluster } from '../../src/config/load.js'
 import { type Lab, openLab } from '../../src/lab/lab.js'
-import { inNamespace } from '../../src/lab/network.js'
+import { buildNsenterPrefix } from '../../src/lab/network.js'
 import { machine } from '../e2e/clusters.js'
 import { quorate } from '../e2e/quorate.js'
 import { labImage, labState } from '../e2e/support.js'
@@ -46,7 +46,7 @@ const ok = async (...args: string[]): Promise<string> => {
   const ended = await quorate(args, {
     state: join(cwd, 'state'),
     cwd,
-    prefix: inNamespace(lab.paths),
+    prefix: buildNsenterPrefix(lab.paths),
     limitMs: 400_000,
   }).ended
 

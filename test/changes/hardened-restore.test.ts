@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, expect, it } from 'vitest'
-import { journalOf, stateOf } from '../../src/operate/state/state.js'
+import { getJournalPath, getStateDir } from '../../src/operate/state/state.js'
 import { machine } from '../e2e/clusters.js'
 import { previewed } from '../e2e/previewed.js'
 import { hardened, storedForms } from './settings/hardened.setting.js'
@@ -14,7 +14,7 @@ const trial = trialOf(name, [hardened], {
 })
 
 const { file, cwd, change } = trial
-const keysPath = join(stateOf(name, 'lab', trial.state).pki, 'encryption-keys.json')
+const keysPath = join(getStateDir(name, 'lab', trial.state).pki, 'encryption-keys.json')
 
 const backUp = async (): Promise<string> =>
   join(
@@ -35,7 +35,7 @@ beforeAll(async () => {
 })
 
 it('replaces the key in the rounds that its dry run shows', async () => {
-  const expectAsPreviewed = await previewed(journalOf(name, 'lab', trial.state), trial.run, [
+  const expectAsPreviewed = await previewed(getJournalPath(name, 'lab', trial.state), trial.run, [
     'secrets',
     'rotate-key',
     file,

@@ -12,7 +12,7 @@ import { labPaths } from '../../src/lab/paths.js'
 import type { CheckResult } from '../../src/model/check.js'
 import type { Event } from '../../src/model/event.js'
 import type { UpgradeResult } from '../../src/operate/commands/upgrade.js'
-import { issueLeaf, makeCa } from '../../src/pki/issue.js'
+import { generateCa, issueLeaf } from '../../src/pki/issue.js'
 import { agnhostImage } from '../../src/render/probe.js'
 import { clusters, ids, machine } from '../e2e/clusters.js'
 import { expectProven } from '../e2e/proven.js'
@@ -53,7 +53,7 @@ const checks = (text: string): string[] =>
 
 /** A webhook that rejects all config maps of one namespace. */
 const hook = async (): Promise<string> => {
-  const ca = await makeCa('hook', Date.now())
+  const ca = await generateCa('hook', Date.now())
   const names = ['hook.default.svc']
   const pair = await issueLeaf({ commonName: 'hook', usages: ['server'], names }, ca, Date.now())
   const encoded = (text: string): string => Buffer.from(text).toString('base64')

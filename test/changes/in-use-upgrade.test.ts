@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { knownVersions } from '../../src/config/versions.js'
-import { journalOf } from '../../src/operate/state/state.js'
+import { getJournalPath } from '../../src/operate/state/state.js'
 import { started, whenNewCaSigns } from '../e2e/clusters.js'
 import { accessOf, startKeptWriters, writerNames } from '../e2e/kept-writers.js'
 import { journalEvents, previewed } from '../e2e/previewed.js'
@@ -82,7 +82,7 @@ const atSecondControlPlane = () => {
   return (event) => started('control-plane/start/')(event) && ++count === 2
 }
 
-const journal = journalOf(name, 'lab', state)
+const journal = getJournalPath(name, 'lab', state)
 
 /** Adds the steps that were running to the report of a failed write. */
 const withSteps = (events) => (report) => {

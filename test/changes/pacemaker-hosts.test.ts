@@ -2,11 +2,11 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { labPackages } from '../../src/bundle/lab-packages.js'
+import { ensureLabPackages } from '../../src/bundle/lab-packages.js'
 import { loadCluster } from '../../src/config/load.js'
 import { type Lab, openLab } from '../../src/lab/lab.js'
-import { inNamespace } from '../../src/lab/network.js'
-import type { Updated } from '../../src/operate/commands/update/update.js'
+import { buildNsenterPrefix } from '../../src/lab/network.js'
+import type { UpdateResult } from '../../src/operate/commands/update/update.js'
 import { pacemaker } from '../../src/virtual-ip/pacemaker/manager.js'
 import { type Ended, quorate } from '../e2e/quorate.js'
 import { labImage, labState } from '../e2e/support.js'
@@ -48,7 +48,7 @@ const run = (args: readonly string[]): Promise<Ended> =>
   quorate(args, {
     state: join(cwd, 'state'),
     cwd,
-    prefix: inNamespace(lab.paths),
+    prefix: buildNsenterPrefix(lab.paths),
     limitMs: 600_000,
   }).ended
 
@@ -61,7 +61,7 @@ const ok = async (args: readonly string[]): Promise<Ended> => {
 beforeAll(async () => {
   const [image, packages] = [
     await labImage(),
-    await labPackages('bookworm', pacemaker.packages, { emit: () => undefined }),
+    await ensureLabPackages('bookworm', pacemaker.packages, { emit: () => undefined }),
   ]
   const empty = join(cwd, 'empty')
 
@@ -139,7 +139,9 @@ describe('Pacemaker on existing hosts', () => {
     await Promise.all(hosts.map((host) => on(host, script)))
 
     const command = ['upgrade', '--only', 'balancers', file]
-    const { updates, checks } = JSON.parse((await ok([...command, '-o', 'json'])).out) as Updated
+    const { updates, checks } = JSON.parse(
+      (await ok([...command, '-o', 'json'])).out,
+    ) as UpdateResult
     expect(updates.map((update) => update.machine).sort()).toEqual(hosts)
     expect(checks.filter((check) => check.verdict !== 'True')).toEqual([])
     for (const host of hosts) {

@@ -1,5 +1,5 @@
 import { beforeAll, expect, it } from 'vitest'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import type { DrillReport, FaultReport } from '../../src/drill/report/drill-report.js'
 import { clusters } from '../e2e/clusters.js'
 import { expectProven } from '../e2e/proven.js'
@@ -9,7 +9,10 @@ const { write, run, ok, ssh } = clusters(name)
 
 const file = write(
   name,
-  initText({ name, controlPlanes: 3, workers: 0, balancers: 0, zones: 3 }, 'haproxy-pacemaker'),
+  renderInitialClusterFile(
+    { name, controlPlanes: 3, workers: 0, balancers: 0, zones: 3 },
+    'haproxy-pacemaker',
+  ),
 )
 
 const partitions = [

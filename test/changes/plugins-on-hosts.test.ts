@@ -2,7 +2,7 @@ import { mkdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { openLab } from '../../src/lab/lab.js'
-import { inNamespace } from '../../src/lab/network.js'
+import { buildNsenterPrefix } from '../../src/lab/network.js'
 import { clusters, machine } from '../e2e/clusters.js'
 import { inOrder } from '../e2e/in-order.js'
 import { labImage, labState, machinesOnly } from '../e2e/support.js'
@@ -24,7 +24,7 @@ const operator = clusters()
 const ssh = { user: 'root', identityFile: lab.paths.identity, knownHostsFile: lab.paths.knownHosts }
 
 const options = {
-  prefix: inNamespace(lab.paths),
+  prefix: buildNsenterPrefix(lab.paths),
   env: { PATH: `${dirname(await findHelm())}:${process.env.PATH}` },
   limitMs: 900_000,
 }

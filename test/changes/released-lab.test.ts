@@ -2,9 +2,9 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdtempSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { imageOfProgram } from '../../src/bundle/pins.js'
-import { initText } from '../../src/config/init.js'
-import { journalOf } from '../../src/operate/state/state.js'
+import { getComponentImage } from '../../src/bundle/pins.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
+import { getJournalPath } from '../../src/operate/state/state.js'
 import { clusters, machine } from '../e2e/clusters.js'
 import { startWriter } from '../e2e/writer.js'
 import { makeImage } from '../image/images.js'
@@ -48,7 +48,7 @@ it.for(['91f987d', 'feb05c69', '18df0d12'])(
     skip(!has(release))
     const file = lab.write(
       name,
-      initText({ name, controlPlanes: 3, workers: 1, balancers: 0, zones: 3 }),
+      renderInitialClusterFile({ name, controlPlanes: 3, workers: 1, balancers: 0, zones: 3 }),
     )
 
     buildRelease(release)('up', file, '--source', 'modules')
@@ -75,9 +75,9 @@ it.for(['91f987d', 'feb05c69', '18df0d12'])(
     )
 
     expect(out.split(' ').filter((image) => image.includes('/etcd:'))).toEqual(
-      Array(3).fill(imageOfProgram('etcd').reference),
+      Array(3).fill(getComponentImage('etcd').reference),
     )
-    expect(out.split(' ')).toContain(imageOfProgram('coredns').reference)
+    expect(out.split(' ')).toContain(getComponentImage('coredns').reference)
     expect(await programs()).toBe(installed)
 
     await lab.down(name)
@@ -143,7 +143,7 @@ it.skipIf(!has('feb05c69'))(
     )
     expect(await keys()).toBe(before)
 
-    const events = eventsIn(journalOf(name, 'lab', lab.state))
+    const events = eventsIn(getJournalPath(name, 'lab', lab.state))
     const ups = events
       .filter(({ verb, type }) => type === 'run.started' && verb === 'up')
       .map(({ run }) => run)

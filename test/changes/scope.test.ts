@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
 import { pauseImage } from '../../src/render/containerd.js'
-import { pendingPath } from '../../src/steps/pending.js'
+import { pendingUnitsPath } from '../../src/steps/pending-units.js'
 import { clusters, machine } from '../e2e/clusters.js'
 import { quorate } from '../e2e/quorate.js'
 import { findHelm } from '../in-use/helm.js'
@@ -101,7 +101,7 @@ describe('a setting with which the kubelet runs', () => {
 
     const { pid, ended } = quorate(['up', path], { state: lab.state, cwd: lab.cwd, env })
     // Then the machine has nothing left to do, and only the verdict is missing.
-    const isChanged = `grep -q 127.0.0.9 /var/lib/kubelet/config.yaml && [ ! -e ${pendingPath} ]`
+    const isChanged = `grep -q 127.0.0.9 /var/lib/kubelet/config.yaml && [ ! -e ${pendingUnitsPath} ]`
     const changed = lab.ssh(
       path,
       'w-1',

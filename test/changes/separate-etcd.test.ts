@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import type { Role } from '../../src/model/cluster.js'
-import type { ClientFigures } from '../../src/model/event.js'
+import type { ClientStats } from '../../src/model/event.js'
 import { clusters, machine, started } from '../e2e/clusters.js'
 
 const name = 't-separate-etcd'
@@ -21,7 +21,7 @@ describe('etcd on machines of its own', () => {
    */
   const moveTo = async (path: string): Promise<string[]> => {
     const { out, err } = await ok(['up', path, '-o', 'json'])
-    const { clients } = JSON.parse(out) as { clients: ClientFigures[] }
+    const { clients } = JSON.parse(out) as { clients: ClientStats[] }
     expect(clients.find((client) => client.name === 'new connection, one retry')?.failed, err).toBe(
       0,
     )

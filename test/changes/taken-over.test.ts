@@ -1,7 +1,7 @@
 import { mkdtempSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, expect, it, vi } from 'vitest'
-import { type Finding, longestOutageMs, seriousOutageMs } from '../../src/doctor/finding.js'
+import { type Finding, getLongestOutageMs, seriousOutageMs } from '../../src/doctor/finding.js'
 import type { DrillReport, FaultReport } from '../../src/drill/report/drill-report.js'
 import { started } from '../e2e/clusters.js'
 import { goOnWithKubeadm } from '../foreign/go-on-with-kubeadm.js'
@@ -86,7 +86,7 @@ it('doctor predicts the outage', async () => {
       at: expect.objectContaining({ file: '/etc/haproxy/haproxy.cfg' }),
     }),
   )
-  expect(Math.max(...predicted.map(longestOutageMs))).toBeGreaterThanOrEqual(seriousOutageMs)
+  expect(Math.max(...predicted.map(getLongestOutageMs))).toBeGreaterThanOrEqual(seriousOutageMs)
   expect(JSON.stringify(findings)).not.toContain('k8s-vip1')
 })
 

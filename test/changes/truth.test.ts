@@ -1,10 +1,16 @@
 import { describe, expect, it } from 'vitest'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import { clusters } from '../e2e/clusters.js'
 
 const name = 't-truth'
 const { write, run, ok, kubectl, ssh } = clusters(name)
-const text = initText({ name, controlPlanes: 1, workers: 2, balancers: 2, zones: 1 })
+const text = renderInitialClusterFile({
+  name,
+  controlPlanes: 1,
+  workers: 2,
+  balancers: 2,
+  zones: 1,
+})
 const file = write(name, text)
 
 /** The evidence of the checks that do not pass, by id. */

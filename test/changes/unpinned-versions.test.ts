@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { stateOf } from '../../src/operate/state/state.js'
+import { getStateDir } from '../../src/operate/state/state.js'
 import { kubernetesOfConda } from '../conda.js'
 import { clusters, machine, started } from '../e2e/clusters.js'
 
@@ -28,7 +28,7 @@ describe('a cluster with programs from directories', () => {
   ]
 
   const path = file(name, { kubernetesVersion: versions[0], machines })
-  const recordPath = stateOf(name, 'lab', state).cluster
+  const recordPath = getStateDir(name, 'lab', state).cluster
   const recorded = () => JSON.parse(readFileSync(recordPath, 'utf8')).kubernetesDigests
 
   const digests = (...desired: string[]) => {

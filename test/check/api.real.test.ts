@@ -1,14 +1,14 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { mapFewAtOnce } from '../../src/base/few-at-once.js'
+import { mapWithConcurrency } from '../../src/base/concurrency.js'
 import {
-  blockedWrites,
-  deadExtensions,
-  deletedObjects,
-  missingPermissions,
-} from '../../src/observe/api-work.js'
-import { FirstResponse } from '../../src/observe/first-answer.js'
-import { lookAt } from '../../src/observe/parts.js'
-import { testPodRefusal } from '../../src/observe/restrictions.js'
+  findBlockedWrites,
+  findDeletedObjects,
+  findMissingPermissions,
+  findUnavailableApiServices,
+} from '../../src/observe/api-health.js'
+import { ApiServerPool } from '../../src/observe/api-server-pool.js'
+import { observePart } from '../../src/observe/parts.js'
+import { findTestPodRejection } from '../../src/observe/restrictions.js'
 import { clusterObjects } from '../../src/render/addons.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
@@ -43,25 +43,27 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer)('the facts from a real AP
 
   it('contain all nodes and pods of a large cluster', { timeout: 300_000 }, async () => {
     const numbers = (length) => Array.from({ length }, (_, index) => index)
-    await mapFewAtOnce(numbers(100), 16, (index) => create('v1', 'Node', `n-${index}`))
+    await mapWithConcurrency(numbers(100), 16, (index) => create('v1', 'Node', `n-${index}`))
 
     const spec = (index) => ({
       nodeName: `n-${index % 100}`,
       containers: [{ name: 'a', image: 'a' }],
     })
 
-    await mapFewAtOnce(numbers(podCount), 16, (index) =>
+    await mapWithConcurrency(numbers(podCount), 16, (index) =>
       create('v1', 'Pod', `p-${index}`, 'kube-system', { spec: spec(index) }),
     )
 
     const ctx = {
       cluster: demo,
-      connections: { anyServer: new FirstResponse([client]) },
+      connections: { anyServer: new ApiServerPool([client]) },
       deadlineMs: 10_000,
     }
 
-    expect((await lookAt('nodes', ctx)).nodes).toHaveLength(100)
-    expect(new Set((await lookAt('pods', ctx)).pods.map(({ name }) => name)).size).toBe(podCount)
+    expect((await observePart('nodes', ctx)).nodes).toHaveLength(100)
+    expect(new Set((await observePart('pods', ctx)).pods.map(({ name }) => name)).size).toBe(
+      podCount,
+    )
 
     const { items } = await client.list('/api/v1/pods', { metadataOnly: true })
     expect([items.length, items[0].spec]).toEqual([podCount, undefined])
@@ -71,8 +73,8 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer)('the facts from a real AP
   })
 
   it.each([
-    ['objects', (call) => deletedObjects(client, demo, call)],
-    ['permissions', (call) => missingPermissions(client, call)],
+    ['objects', (call) => findDeletedObjects(client, demo, call)],
+    ['permissions', (call) => findMissingPermissions(client, call)],
   ])('about %s survive a late response', async (_, query) => {
     const send = client.raw.bind(client)
     const late = vi.spyOn(client, 'raw').mockImplementationOnce((method, path, options) => {
@@ -87,17 +89,17 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer)('the facts from a real AP
   })
 
   it('name a deleted object', async () => {
-    expect(await deletedObjects(client, demo, {})).toEqual([])
+    expect(await findDeletedObjects(client, demo, {})).toEqual([])
     await client.delete('/api/v1/namespaces/kube-system/configmaps/kube-proxy')
-    expect(await deletedObjects(client, demo, {})).toEqual(['ConfigMap kube-system/kube-proxy'])
+    expect(await findDeletedObjects(client, demo, {})).toEqual(['ConfigMap kube-system/kube-proxy'])
   })
 
   it('contain no missing permission if everything is allowed', async () => {
-    expect(await missingPermissions(client, {})).toEqual([])
+    expect(await findMissingPermissions(client, {})).toEqual([])
   })
 
   it('tell a policy that works from a webhook that is down', async () => {
-    expect(await testPodRefusal(client, demo, {})).toBeUndefined()
+    expect(await findTestPodRejection(client, demo, {})).toBeUndefined()
 
     for (const namespace of ['default', 'quorate-system']) {
       await create('v1', 'LimitRange', 'large', namespace, {
@@ -106,9 +108,9 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer)('the facts from a real AP
     }
 
     await expect
-      .poll(() => testPodRefusal(client, demo, {}), patiently)
+      .poll(() => findTestPodRejection(client, demo, {}), patiently)
       .toMatch(/^minimum memory usage/)
-    expect(await blockedWrites(client, demo, {})).toEqual([])
+    expect(await findBlockedWrites(client, demo, {})).toEqual([])
 
     const webhook = {
       name: 'gone.example.com',
@@ -129,12 +131,12 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer)('the facts from a real AP
     )
 
     await expect
-      .poll(() => blockedWrites(client, demo, {}), patiently)
+      .poll(() => findBlockedWrites(client, demo, {}), patiently)
       .toEqual([expect.stringMatching(/^ConfigMap: .*gone.example.com/)])
   })
 
   it('name an aggregated API that is down', async () => {
-    expect(await deadExtensions(client, {})).toEqual([])
+    expect(await findUnavailableApiServices(client, {})).toEqual([])
 
     const service = { namespace: 'default', name: 'gone' }
     const spec = {
@@ -147,7 +149,7 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer)('the facts from a real AP
 
     await create('apiregistration.k8s.io/v1', 'APIService', 'v1.example.com', undefined, { spec })
     await expect
-      .poll(() => deadExtensions(client, {}), patiently)
+      .poll(() => findUnavailableApiServices(client, {}), patiently)
       .toEqual([expect.stringMatching(/^v1.example.com: service\/gone/)])
   })
 })

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { checks } from '../../src/check/claims.js'
+import { checks } from '../../src/check/registry.js'
 import { backedUp as demo, healthyObserved } from './support/healthy.js'
 
 const evaluate = (first = {}) => {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { listChecks, notApplicableTo } from '../../src/check/claims.js'
+import { listChecks, listNotApplicableChecks } from '../../src/check/registry.js'
 import { defaultCluster } from '../../src/config/init.js'
 import { type Cluster, controlPlanes } from '../../src/model/cluster.js'
 import { observeBalancer } from '../../src/observe/balancer-facts.js'
@@ -34,8 +34,8 @@ it('reports no failure for what quorate has not installed, and says what it did 
     expect.arrayContaining(['workload/ready', 'dns/budget', 'dns/replicas']),
   )
   expect(failuresOf(kubeadmObserved())).toEqual([])
-  expect(notApplicableTo(defaultCluster())).toEqual([])
-  expect(notApplicableTo(kubeadmObserved())).toContainEqual({
+  expect(listNotApplicableChecks(defaultCluster())).toEqual([])
+  expect(listNotApplicableChecks(kubeadmObserved())).toContainEqual({
     id: 'workload/ready',
     claim: 'a test pod is ready on every worker',
     verdict: 'NotApplicable',

@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest'
-import { listChecks } from '../../src/check/claims.js'
+import { listChecks } from '../../src/check/registry.js'
 import { checkCluster } from '../../src/check/run-checks.js'
 import { waitForChecks } from '../../src/check/wait.js'
-import { nodeFactsOf } from '../../src/observe/objects.js'
+import { toNodeFacts } from '../../src/observe/objects.js'
 import { demo } from '../demo.js'
 import { neverMs } from '../never.js'
 import { healthyLive, healthyObserved, pooled } from './support/healthy.js'
 import { World } from './support/world.js'
 
 const taint = (observed, name, key, effect) => {
-  const { reserved, taints, fenced } = nodeFactsOf({
+  const { reserved, taints, fenced } = toNodeFacts({
     apiVersion: 'v1',
     kind: 'Node',
     metadata: { name },

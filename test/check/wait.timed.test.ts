@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { listChecks, listRequiredChecks } from '../../src/check/claims.js'
-import { checkCluster, confirmCluster } from '../../src/check/run-checks.js'
+import { listChecks, listRequiredChecks } from '../../src/check/registry.js'
+import { checkCluster, checkUntilStable } from '../../src/check/run-checks.js'
 import { type WaitOptions, waitForChecks } from '../../src/check/wait.js'
 import type { CheckResult } from '../../src/model/check.js'
 import { demo } from '../demo.js'
@@ -125,16 +125,16 @@ describe('a check', () => {
     world.takeDown('10.99.0.21', '10.99.0.23')
     setTimeout(() => world.down.delete('10.99.0.21'), 300)
 
-    const open = (await confirmCluster(context())).filter((one) => one.verdict !== 'True')
+    const open = (await checkUntilStable(context())).filter((one) => one.verdict !== 'True')
     expect(open.map((one) => one.id)).toContain('control-plane/ready')
     expect(open.map((one) => one.evidence).join()).not.toContain('cp-1')
     expect(open.map((one) => one.evidence).join()).toContain('cp-3')
 
     world.down.clear()
-    expect((await confirmCluster(context())).every((one) => one.verdict === 'True')).toBe(true)
+    expect((await checkUntilStable(context())).every((one) => one.verdict === 'True')).toBe(true)
 
     world.takeDown('10.99.0.23')
-    const asked = confirmCluster(context({ signal: AbortSignal.timeout(700) }))
+    const asked = checkUntilStable(context({ signal: AbortSignal.timeout(700) }))
     await expect(asked).rejects.toThrow(/timeout|aborted/i)
   })
 
@@ -150,14 +150,14 @@ describe('a check', () => {
     leasesAged(5000)
     setTimeout(() => leasesAged(0), 3000)
     expect(
-      (await confirmCluster(context({ only: ['leases'] }))).map(({ verdict }) => verdict),
+      (await checkUntilStable(context({ only: ['leases'] }))).map(({ verdict }) => verdict),
     ).toEqual(['True', 'True'])
   })
 
   it('reports a lease that nobody takes over', async () => {
     leasesAged(12_000)
     expect(
-      (await confirmCluster(context({ only: ['leases'] }))).map(({ verdict }) => verdict),
+      (await checkUntilStable(context({ only: ['leases'] }))).map(({ verdict }) => verdict),
     ).toEqual(['False', 'False'])
   })
 
@@ -183,7 +183,9 @@ describe('a check', () => {
     onTestFinished(() => spy.mockRestore())
     next()
 
-    const [{ verdict, evidence }] = await confirmCluster(context({ only: ['control-plane/ready'] }))
+    const [{ verdict, evidence }] = await checkUntilStable(
+      context({ only: ['control-plane/ready'] }),
+    )
     return { verdict, evidence, looks: looks - 1 }
   }
 

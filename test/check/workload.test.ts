@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { workloadChecks } from '../../src/check/workload.js'
-import { nodeFactsOf } from '../../src/observe/objects.js'
-import { isProbe } from '../../src/observe/probes.js'
+import { toNodeFacts } from '../../src/observe/objects.js'
+import { isProbePod } from '../../src/observe/probes.js'
 import { backedUp as cluster, healthyLive, healthyObserved } from './support/healthy.js'
 
 /** The verdicts if these workers have a taint and no probe pod. */
@@ -10,7 +10,7 @@ const verdicts = (workers, key, effect) => {
   const live = healthyLive(cluster)
 
   const tainted = (name) =>
-    nodeFactsOf({
+    toNodeFacts({
       apiVersion: 'v1',
       kind: 'Node',
       metadata: { name },
@@ -20,7 +20,7 @@ const verdicts = (workers, key, effect) => {
   observed.nodes = observed.nodes.map((node) =>
     workers.includes(node.name) ? tainted(node.name) : node,
   )
-  observed.pods = observed.pods.filter((pod) => !(isProbe(pod) && workers.includes(pod.node)))
+  observed.pods = observed.pods.filter((pod) => !(isProbePod(pod) && workers.includes(pod.node)))
   live.probes = live.probes.filter(({ node }) => !workers.includes(node))
 
   return workloadChecks.map((check) => check.evaluate(cluster, observed, live).verdict)

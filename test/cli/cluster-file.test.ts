@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, it } from 'vitest'
-import { machinesAndFile } from '../../src/cli/cluster-file.js'
+import { parseMachinesAndFile } from '../../src/cli/cluster-file.js'
 
 const cwd = mkdtempSync(join(tmpdir(), 'quorate-arguments-'))
 afterAll(() => rmSync(cwd, { recursive: true }))
@@ -10,7 +10,7 @@ writeFileSync(join(cwd, 'prod.conf'), 'apiVersion: quorate.dev/v1alpha1\n')
 writeFileSync(join(cwd, 'w-3'), 'notes about a machine\n')
 
 const split = (args: string[], flags = {}) =>
-  machinesAndFile({ args, flags }, { cwd, env: { QUORATE_FILE: 'usual.yaml' } }, 'machine add')
+  parseMachinesAndFile({ args, flags }, { cwd, env: { QUORATE_FILE: 'usual.yaml' } }, 'machine add')
 
 it.each(['prod.yaml', 'prod.yml', 'PROD.YAML', 'prod.json', 'clusters/prod', 'prod.conf'])(
   '%s is the file, in any place',

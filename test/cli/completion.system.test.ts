@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { script } from '../../src/cli/completion/script.js'
+import { renderCompletionScript } from '../../src/cli/completion/script.js'
 import { commands } from '../../src/cli/table.js'
 
 let directory = ''
@@ -11,7 +11,7 @@ let directory = ''
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'quorate-completion-'))
   for (const shell of ['bash', 'zsh', 'fish'] as const) {
-    writeFileSync(join(directory, shell), await script(shell, commands))
+    writeFileSync(join(directory, shell), await renderCompletionScript(shell, commands))
   }
 })
 

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest'
-import { script } from '../../src/cli/completion/script.js'
+import { renderCompletionScript } from '../../src/cli/completion/script.js'
 import { commands } from '../../src/cli/table.js'
 
 describe.each(['zsh', 'fish'])('%s completion', (shell) => {
   it('contains every command and flag', async () => {
-    const text = await script(shell as 'zsh' | 'fish', commands)
+    const text = await renderCompletionScript(shell as 'zsh' | 'fish', commands)
     for (const spec of commands) {
       expect(text).toContain(
         spec.summary

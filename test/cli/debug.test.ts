@@ -19,7 +19,7 @@ import { discardError, fallBackTo, startSpan } from '../../src/base/trace.js'
 import { maxLogBytes, openLogFile } from '../../src/cli/debug/log-file.js'
 import { runTraced } from '../../src/cli/debug/run-traced.js'
 import { EtcdClient } from '../../src/client/etcd.js'
-import { grpcStream } from '../../src/client/grpc-stream.js'
+import { streamGrpc } from '../../src/client/grpc-stream.js'
 import { HttpClient } from '../../src/client/http.js'
 import { KubernetesClient } from '../../src/client/kubernetes.js'
 import { TestCa } from '../client/support/certificates.js'
@@ -121,7 +121,7 @@ describe('the trace', () => {
       await expect(http.request({ method: 'GET', path: '/reset' })).rejects.toThrow()
       await expect(http.request({ method: 'GET', path: '/cut' })).rejects.toThrow()
       await expect(http.request({ method: 'GET', path: '/hang', deadlineMs: 50 })).rejects.toThrow()
-      await expect(grpcStream(target, '/Snapshot', { idleMs: neverMs }).next()).rejects.toThrow()
+      await expect(streamGrpc(target, '/Snapshot', { idleMs: neverMs }).next()).rejects.toThrow()
 
       const watch = await http.stream({ method: 'GET', path: '/watch' })
       await expect(watch.chunks({ idleMs: 10 }).next()).rejects.toThrow()

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { drillWarning } from '../../src/cli/draw/drill-warning.js'
-import type { Operations } from '../../src/cli/verbs.js'
+import { renderDrillWarning } from '../../src/cli/draw/drill-warning.js'
+import type { Operations } from '../../src/cli/operations.js'
 import { defaultCluster } from '../../src/config/init.js'
 import { type DrillSelection, planDrill } from '../../src/drill/plan-drill.js'
 import { predictFault } from '../../src/drill/predict.js'
@@ -226,7 +226,7 @@ describe('quorate drill', () => {
       (spec) => predictFault(spec, cluster),
     )
 
-    const [hosts, outage] = drillWarning(cluster, plan)
+    const [hosts, outage] = renderDrillWarning(cluster, plan)
     expect(hosts).toContain('lb-1 10.99.0.11')
     expect(outage).toBe(
       'Expect an outage for users until these faults are reverted: quorum-lost (8 s)',

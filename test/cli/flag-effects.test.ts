@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 import type { CommandSpec, FlagSpec } from '../../src/cli/command.js'
-import { lockFlags, lockPlace } from '../../src/cli/elect-flags.js'
+import { lockFlags, parseLockFlags } from '../../src/cli/elect-flags.js'
 import type { Loaders } from '../../src/cli/load.js'
 import { runCli } from '../../src/cli/run.js'
 import { commands } from '../../src/cli/table.js'
@@ -209,6 +209,6 @@ describe.each(specs.map((spec) => ({ name: spec.path, spec })))(
 it.each(lockFlags.map((flag) => ({ name: longFlag(flag), key: flagKey(flag) })))(
   '$name selects the lock of an election',
   ({ key }) => {
-    expect(Object.values(lockPlace({ lock: 'web', [key]: 'given' }))).toContain('given')
+    expect(Object.values(parseLockFlags({ lock: 'web', [key]: 'given' }))).toContain('given')
   },
 )

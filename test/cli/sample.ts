@@ -1,4 +1,4 @@
-import type { ApplyResult } from '../../src/cli/verbs.js'
+import type { ApplyResult } from '../../src/cli/operations.js'
 import type { CheckResult } from '../../src/model/check.js'
 import type { Cluster, MachineSpec } from '../../src/model/cluster.js'
 import type { Observed } from '../../src/model/observed.js'

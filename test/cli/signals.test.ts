@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest'
-import { interrupts } from '../../src/cli/signals.js'
+import { handleInterrupts } from '../../src/cli/signals.js'
 
 const names = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 const before = new Map(names.map((name) => [name, process.listeners(name)]))
@@ -14,7 +14,7 @@ afterEach(() => {
 
 const start = (hasTerminal = true) => {
   const statuses: number[] = []
-  const stop = interrupts({ write: () => {} }, (status) => statuses.push(status), hasTerminal)
+  const stop = handleInterrupts({ write: () => {} }, (status) => statuses.push(status), hasTerminal)
 
   const press = (name: (typeof names)[number] = 'SIGINT') => {
     for (const listener of process.listeners(name)) {

@@ -49,8 +49,8 @@ describe('quorate --help', () => {
     expect(files.filter((file) => !/^(cli|base)\//.test(file))).toEqual([
       'model/problem.ts',
       'model/problem-codes.ts',
-      'config/roomy.ts',
-      'model/subject.ts',
+      'config/lab-memory.ts',
+      'model/hint-context.ts',
       'config/versions.ts',
       'model/check.ts',
       'model/component.ts',

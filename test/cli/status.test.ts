@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { lookForSetAside } from '../../src/operate/commands/status.js'
+import { querySetAside } from '../../src/operate/commands/status.js'
 import { demo } from '../demo.js'
 import { sampleChecks, sampleObserved } from './sample.js'
 import { cli } from './terminal.js'
@@ -67,7 +67,7 @@ it('asks only machines that respond for what is set aside, and names those that 
     },
   })
 
-  const setAside = await lookForSetAside(
+  const setAside = await querySetAside(
     machineOf,
     sampleObserved(['w-1']),
     new AbortController().signal,

@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { age, duration, durationRange } from '../../src/cli/duration.js'
-import { table } from '../../src/cli/output/table.js'
-import { sourceLine } from '../../src/cli/source-line.js'
-import { cutTo, palette, stripStyle, widthOf } from '../../src/cli/style.js'
+import { formatAge, formatElapsed, formatElapsedRange } from '../../src/cli/duration.js'
+import { formatTable } from '../../src/cli/output/table.js'
+import { formatSourceLine } from '../../src/cli/source-line.js'
+import { createPalette, displayWidth, stripStyle, truncateTo } from '../../src/cli/style.js'
 
 describe('cutTo', () => {
   it('never exceeds the width, and keeps as much text as possible', () => {
@@ -13,23 +13,23 @@ describe('cutTo', () => {
         fc.nat(60),
         fc.boolean(),
         (text, width, coloured) => {
-          const styled = coloured ? palette(true).red(text) : text
-          expect(widthOf(cutTo(styled, width))).toBeLessThanOrEqual(width)
-          if (text.length <= width) expect(stripStyle(cutTo(styled, width))).toBe(text)
+          const styled = coloured ? createPalette(true).red(text) : text
+          expect(displayWidth(truncateTo(styled, width))).toBeLessThanOrEqual(width)
+          if (text.length <= width) expect(stripStyle(truncateTo(styled, width))).toBe(text)
         },
       ),
     )
   })
 
   it('ends the colour of truncated text', () =>
-    expect(cutTo(palette(true).red('abcdef'), 4)).toBe('\x1b[31mabc…\x1b[0m'))
+    expect(truncateTo(createPalette(true).red('abcdef'), 4)).toBe('\x1b[31mabc…\x1b[0m'))
 })
 
 describe('table', () => {
   it('aligns by visible width and fills empty cells', () => {
-    const { green } = palette(true)
+    const { green } = createPalette(true)
     const lines = stripStyle(
-      table(
+      formatTable(
         ['NAME', 'STATUS', 'ZONE'],
         [
           ['lb-1', green('Ready'), 'a'],
@@ -59,14 +59,16 @@ describe('duration', () => {
     [59_999, '1 min 0 s'],
     [250_000, '4 min 10 s'],
     [7_500_000, '2 h 5 min'],
-  ])('%d ms is %s', (ms, text) => expect(duration(ms)).toBe(text))
+  ])('%d ms is %s', (ms, text) => expect(formatElapsed(ms)).toBe(text))
 
   it.each([
     [1100, 1600, '1.1 to 1.6 s'],
     [450, 1100, '450 ms to 1.1 s'],
     [48_000, 62_000, '48 s to 1 min 2 s'],
     [62_000, 130_000, '1 min 2 s to 2 min 10 s'],
-  ])('%d to %d ms is %s', (lowMs, highMs, text) => expect(durationRange(lowMs, highMs)).toBe(text))
+  ])('%d to %d ms is %s', (lowMs, highMs, text) =>
+    expect(formatElapsedRange(lowMs, highMs)).toBe(text),
+  )
 
   it.each([
     [5000, '5s'],
@@ -74,18 +76,18 @@ describe('duration', () => {
     [120_000, '2m'],
     [7_200_000, '2h'],
     [172_800_000, '2d'],
-  ])('an age of %d ms is %s', (ms, text) => expect(age(ms)).toBe(text))
+  ])('an age of %d ms is %s', (ms, text) => expect(formatAge(ms)).toBe(text))
 })
 
 describe('sourceLine', () => {
   it('marks the word at the column, also after tabs', () => {
-    expect(sourceLine('\tname: abc', 8)).toEqual({ shown: ' name: abc', caret: 7, length: 3 })
+    expect(formatSourceLine('\tname: abc', 8)).toEqual({ shown: ' name: abc', caret: 7, length: 3 })
   })
 
   it('keeps the marked word visible in a long line', () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: 600 }), (before) => {
-        const { shown, caret } = sourceLine(
+        const { shown, caret } = formatSourceLine(
           `${'x '.repeat(before)}WORD ${'y '.repeat(200)}`,
           before * 2 + 1,
         )
@@ -97,5 +99,5 @@ describe('sourceLine', () => {
   })
 
   it('accepts a column after the end of the line', () =>
-    expect(sourceLine('ab', 40)).toEqual({ shown: 'ab', caret: 2, length: 1 }))
+    expect(formatSourceLine('ab', 40)).toEqual({ shown: 'ab', caret: 2, length: 1 }))
 })

@@ -1,6 +1,6 @@
 import { loaders } from '../../src/cli/load.js'
-import { type Host, runCli } from '../../src/cli/run.js'
-import type { Operations } from '../../src/cli/verbs.js'
+import type { Operations } from '../../src/cli/operations.js'
+import { type CliHost, runCli } from '../../src/cli/run.js'
 import { problemError } from '../../src/model/problem.js'
 import { demo } from '../demo.js'
 import { sampleChecks, sampleObserved, sampleResult } from './sample.js'
@@ -96,7 +96,7 @@ export const sampleOperations = (replaced: Partial<Operations> = {}): Operations
 /** Runs one command line in this process and records its output. */
 export const cli = async (
   argv: string[],
-  rest: { operations?: Partial<Operations>; host?: Partial<Host> } = {},
+  rest: { operations?: Partial<Operations>; host?: Partial<CliHost> } = {},
 ) => {
   const out = recorder()
   const err = recorder()

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { backendsOf, parseStat } from '../../src/client/haproxy.js'
+import { parseHaproxyBackends, parseStat } from '../../src/client/haproxy.js'
 
 // Output of haproxy 2.6 with fewer columns.
 const csv = `# pxname,svname,qcur,status,weight,chkfail,type,check_status,last_chk,
@@ -23,7 +23,7 @@ it('reads rows by column name, with quoted fields', () => {
 })
 
 it('returns only servers', () => {
-  expect(backendsOf(csv)).toEqual([
+  expect(parseHaproxyBackends(csv)).toEqual([
     { backend: 'apiservers', server: 'cp-1', status: 'UP', checkStatus: 'L7OK' },
     { backend: 'apiservers', server: 'cp-2', status: 'DOWN', checkStatus: 'L4CON' },
     { backend: 'apiservers', server: 'cp-3', status: 'no check', checkStatus: '' },
@@ -31,5 +31,5 @@ it('returns only servers', () => {
 })
 
 it.each(['', 'Unknown command.\n', 'a,b\n1,2\n'])('returns nothing for %j', (text) => {
-  expect(backendsOf(text)).toEqual([])
+  expect(parseHaproxyBackends(text)).toEqual([])
 })

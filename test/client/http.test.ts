@@ -9,9 +9,9 @@ import {
 } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
-import { describeError } from '../../src/base/reason.js'
+import { describeError } from '../../src/base/describe-error.js'
 import { HttpClient } from '../../src/client/http.js'
-import { linesOf } from '../../src/client/lines.js'
+import { streamLines } from '../../src/client/lines.js'
 import { type TlsIdentity, TransportError } from '../../src/client/transport.js'
 import { problemError } from '../../src/model/problem.js'
 import type { KeyPair } from '../../src/pki/issue.js'
@@ -379,7 +379,7 @@ describe('streams', () => {
 
     const stream = await clientOf(port).http.stream({ method: 'GET', path: '/' })
     const seen: string[] = []
-    for await (const line of linesOf(stream.chunks())) seen.push(line)
+    for await (const line of streamLines(stream.chunks())) seen.push(line)
     expect(seen).toEqual(['first', 'secönd', 'third'])
   })
 
@@ -398,7 +398,7 @@ describe('streams', () => {
     const seen: string[] = []
     const reading = failure(
       (async () => {
-        for await (const line of linesOf(stream.chunks({ idleMs: 400 }))) seen.push(line)
+        for await (const line of streamLines(stream.chunks({ idleMs: 400 }))) seen.push(line)
       })(),
     )
 
@@ -425,7 +425,7 @@ describe('streams', () => {
     )
 
     const stream = await clientOf(port).http.stream({ method: 'GET', path: '/' })
-    for await (const _ of linesOf(stream.chunks())) break
+    for await (const _ of streamLines(stream.chunks())) break
     await expect.poll(() => closed).toBe(true)
   })
 })

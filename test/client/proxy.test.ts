@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { proxyFor } from '../../src/client/proxy.js'
+import { findConnectProxy } from '../../src/client/proxy.js'
 
 it.each([
   ['https://s3.example.org', '', true],
@@ -13,7 +13,7 @@ it.each([
   ['https://11.1.2.3', '10.0.0.0/8', true],
   ['https://[fd00::1]', 'fd00::1', false],
 ])('%s with NO_PROXY "%s" uses the proxy: %s', (url, NO_PROXY, uses) => {
-  expect(proxyFor(new URL(url), { HTTPS_PROXY: 'proxy:3128', NO_PROXY })?.href).toBe(
+  expect(findConnectProxy(new URL(url), { HTTPS_PROXY: 'proxy:3128', NO_PROXY })?.href).toBe(
     uses ? 'http://proxy:3128/' : undefined,
   )
 })

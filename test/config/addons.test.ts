@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
 import { loadCluster } from '../../src/config/load.js'
-import { inputOf } from '../../src/features/addons/steps/chart-input.js'
+import { readChartInput } from '../../src/features/addons/steps/chart-input.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-addons-'))
@@ -60,7 +60,7 @@ describe('add-ons in the cluster file', () => {
     const { cluster, problems } = load({ manifests: ['secret.yaml'], ...chart(fields) })
     expect(problems).toEqual([])
 
-    const { args, stdin, digest } = await inputOf(cluster.addons.charts[0])
+    const { args, stdin, digest } = await readChartInput(cluster.addons.charts[0])
     expect(JSON.stringify([cluster, args])).not.toContain('of-the-')
     expect([args[0], JSON.parse(stdin)]).toEqual([
       join(dir, 'chart'),
@@ -68,7 +68,7 @@ describe('add-ons in the cluster file', () => {
     ])
 
     writeFileSync(join(dir, 'chart/values.yaml'), 'a: 1\n')
-    expect((await inputOf(cluster.addons.charts[0])).digest).not.toBe(digest)
+    expect((await readChartInput(cluster.addons.charts[0])).digest).not.toBe(digest)
   })
 
   it.each(['off.yaml', 'other-group.yaml'])('accept the manifest %s', (name) => {
@@ -77,7 +77,7 @@ describe('add-ons in the cluster file', () => {
 
   it('accept values that only helm reads, and hide them', async () => {
     const { cluster } = load(chart({ path: 'chart', valuesFiles: ['loose.yaml'] }))
-    expect((await inputOf(cluster.addons.charts[0])).secrets).toEqual(['of-the loose-file'])
+    expect((await readChartInput(cluster.addons.charts[0])).secrets).toEqual(['of-the loose-file'])
   })
 
   it.each([

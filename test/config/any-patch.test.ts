@@ -1,14 +1,14 @@
 import { expect, it } from 'vitest'
-import { versionGiven } from '../../src/cli/version-argument.js'
-import { unknownVersion } from '../../src/config/rules/version.js'
-import { isSupported, versionOf } from '../../src/config/versions.js'
+import { parseVersionArgument } from '../../src/cli/version-argument.js'
+import { describeUnknownVersion } from '../../src/config/rules/version.js'
+import { getVersionDetails, isSupported } from '../../src/config/versions.js'
 import { chooseVersion } from '../../src/operate/state/version-record.js'
 
 it.each(['v1.31.14', 'v1.34.0', 'v1.35.12', 'v1.36.3', 'v1.37.40'])(
   '%s is supported, with a pinned probe',
   (version) => {
-    expect([isSupported(version), versionGiven(version.slice(1))]).toEqual([true, version])
-    expect(['2.63.0', '2.66.1']).toContain(versionOf(version).agnhost)
+    expect([isSupported(version), parseVersionArgument(version.slice(1))]).toEqual([true, version])
+    expect(['2.63.0', '2.66.1']).toContain(getVersionDetails(version).agnhost)
   },
 )
 
@@ -22,8 +22,8 @@ it.each([
   ['v1.37.0-rc.1', 'v1.37.0'],
   ['v1.36.8/../..', 'v1.36.8'],
 ])('%s is refused, with the hint %s', (version, hint) => {
-  expect(unknownVersion(version).hint).toBe(hint)
-  expect(() => versionGiven(version)).toThrow('Q2009')
+  expect(describeUnknownVersion(version).hint).toBe(hint)
+  expect(() => parseVersionArgument(version)).toThrow('Q2009')
 })
 
 it('an upgrade goes to any patch of the next minor version, and by default to a pinned one', () => {

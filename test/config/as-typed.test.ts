@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { loadCluster } from '../../src/config/load.js'
-import { describe as textOf } from '../../src/model/codes.js'
+import { getProblemTexts as textOf } from '../../src/model/codes.js'
 
 const file = `apiVersion: quorate.dev/v1alpha1
 kind: Cluster

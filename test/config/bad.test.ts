@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect, describe as group, it } from 'vitest'
 import { loadCluster } from '../../src/config/load.js'
-import { codes, describe } from '../../src/model/codes.js'
+import { codes, getProblemTexts } from '../../src/model/codes.js'
 import type { Problem } from '../../src/model/problem.js'
 
 const directory = fileURLToPath(new URL('../fixtures/config/', import.meta.url))
@@ -26,7 +26,7 @@ const problemsOf = (name: string): Problem[] => {
 
 /** The problem as users read it, with the marked text of the file. */
 const shown = (one: Problem, text: string): string => {
-  const { message, remedy } = describe(one)
+  const { message, remedy } = getProblemTexts(one)
   const line = text.split('\n')[(one.at?.line ?? 0) - 1] ?? ''
   const marked = line.slice((one.at?.column ?? 1) - 1).split(/(?<=[\]}]),?|, | #|: /)[0]
   return `  ${one.severity} ${one.code} ${one.at?.line}:${one.at?.column} ${marked}\n    ${message}\n    next: ${remedy}\n`.replaceAll(
@@ -55,7 +55,7 @@ group('files with one mistake each', () => {
 
   it('leave no placeholder unfilled', () => {
     for (const one of names.flatMap(problemsOf)) {
-      const { message, remedy } = describe(one)
+      const { message, remedy } = getProblemTexts(one)
       expect(`${one.code} ${message} ${remedy}`).not.toMatch(/\{\w+\}|undefined/)
     }
   })

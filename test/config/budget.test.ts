@@ -6,11 +6,17 @@ import {
   backendDetectMs,
   backendRefusedMs,
 } from '../../src/config/outage/api-server.js'
-import { leaseTakeoverMs, nodeNotReadyMs } from '../../src/config/outage/cluster-parts.js'
+import { leaseTakeoverMs, nodeNotReadyMs } from '../../src/config/outage/components.js'
 import { etcdElectionMs } from '../../src/config/outage/etcd.js'
 import { getTiming, timings } from '../../src/config/timing.js'
 import { balancerKinds, type Cluster, controlPlanes, timingNames } from '../../src/model/cluster.js'
-import { nothing, type Span, slowestOf, span, unbounded } from '../../src/model/span.js'
+import {
+  combineParallel,
+  noOutage,
+  type OutageSpan,
+  span,
+  unboundedOutage,
+} from '../../src/model/outage-span.js'
 import {
   proxyFrozenMs,
   proxyStoppedMs,
@@ -32,7 +38,7 @@ const half = { ...check, intervalMs: 500, fastIntervalMs: 250, timeoutMs: 500 }
 
 describe('formulas', () => {
   // Outages that were measured with these settings are within the predictions.
-  const measured: [string, Span, number, number][] = [
+  const measured: [string, OutageSpan, number, number][] = [
     ['virtual IP, silent holder, adverts of 0.1 s', virtualIpMoveMs(fast), 240, 320],
     ['virtual IP, handed over, adverts of 0.1 s', virtualIpHandOverMs(fast), 0, 40],
     ['proxy of the holder gone, checks of 1 s x 2', proxyStoppedMs(standard), 1600, 1600],
@@ -65,12 +71,12 @@ describe('formulas', () => {
   })
 
   it('the slowest layer determines the outage and its reason', () => {
-    expect(slowestOf(span(1, 5, 'a'), span(2, 4, 'b'), nothing('c'))).toEqual({
+    expect(combineParallel(span(1, 5, 'a'), span(2, 4, 'b'), noOutage('c'))).toEqual({
       lowMs: 2,
       highMs: 5,
       because: 'a',
     })
-    expect(slowestOf(span(1, 5, 'a'), unbounded('never')).because).toBe('never')
+    expect(combineParallel(span(1, 5, 'a'), unboundedOutage('never')).because).toBe('never')
   })
 })
 

@@ -7,13 +7,13 @@ import { loadCluster } from '../../src/config/load.js'
 import { survivesLoss } from '../../src/config/survives.js'
 import { getTiming } from '../../src/config/timing.js'
 import { toYaml } from '../../src/config/to-yaml.js'
-import { validateHostedFiles } from '../../src/features/hosted/operate/examine-files.js'
-import { describe } from '../../src/model/codes.js'
-import { takeSecretFiles } from '../../src/operate/backup/restored-files.js'
+import { validateHostedFiles } from '../../src/features/hosted/operate/validate-files.js'
+import { getProblemTexts } from '../../src/model/codes.js'
+import { restoreSecretFiles } from '../../src/operate/backup/restored-files.js'
 import { validateLowerQuota } from '../../src/operate/reconcile/validation/etcd-quota.js'
-import { partFilesFor, withPartFiles } from '../../src/pki/part-files.js'
+import { loadPartFiles, withPartFiles } from '../../src/pki/part-files.js'
 import { flagFiles } from '../../src/render/backup.js'
-import { partOf } from '../../src/render/control-plane-parts.js'
+import { mergeComponentParts } from '../../src/render/control-plane-parts.js'
 import { optionalPatches } from '../../src/render/patches.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-files-'))
@@ -41,7 +41,7 @@ const load = (spec, files = {}) => {
 
   const errors = loaded.problems
     .filter(({ severity }) => severity === 'error')
-    .map((problem) => `${describe(problem).message}; ${describe(problem).remedy}`)
+    .map((problem) => `${getProblemTexts(problem).message}; ${getProblemTexts(problem).remedy}`)
   return { cluster: loaded.cluster, errors: errors.join('\n').replaceAll(`${dir}/`, '') }
 }
 
@@ -89,7 +89,7 @@ it('an audit log is mounted only if quorate has copied the policy', () => {
     'audit-policy-file',
     'apiVersion: v1\nkind: Policy\nrules: [{ level: None }]',
   )
-  const writes = (one) => partOf(one, 'apiServer', one.machines[0]).writes
+  const writes = (one) => mergeComponentParts(one, 'apiServer', one.machines[0]).writes
 
   expect(writes(cluster)).toEqual(['/var/log/kubernetes/audit'])
   expect(
@@ -104,7 +104,7 @@ it('an audit log is mounted only if quorate has copied the policy', () => {
       }).cluster,
     ),
   ).toEqual([])
-  expect(partOf(cluster, 'apiServer').flags['audit-log-path']).toBe('-')
+  expect(mergeComponentParts(cluster, 'apiServer').flags['audit-log-path']).toBe('-')
 })
 
 it('a secret file reaches machines, hosted pods and backups, but no record, and outlives its original', async () => {
@@ -115,19 +115,19 @@ it('a secret file reaches machines, hosted pods and backups, but no record, and 
     'encryption-provider-config': '/etc/kubernetes/quorate/encryption-provider-config',
   })
 
-  const files = await partFilesFor(cluster, cluster.machines[0], store)
+  const files = await loadPartFiles(cluster, cluster.machines[0], store)
   expect(
     files.filter(({ content }) => content.includes('c2VjcmV0')).map(({ isSecret }) => isSecret),
   ).toEqual([true, true])
 
   rmSync(join(dir, 'f.yaml'))
-  expect(await partFilesFor(cluster, cluster.machines[0], store)).toEqual(files)
+  expect(await loadPartFiles(cluster, cluster.machines[0], store)).toEqual(files)
   expect((await withPartFiles(cluster, {}, store))['kube-apiserver']).toEqual({
     'encryption-provider-config': keys('a'),
   })
 
   writeFileSync(join(dir, 'f.yaml'), keys('b'))
-  const [, mounted, patch] = await partFilesFor(cluster, cluster.machines[0], store)
+  const [, mounted, patch] = await loadPartFiles(cluster, cluster.machines[0], store)
   expect(mounted.path).not.toBe(files[1].path)
   expect(patch.content).not.toBe(files[2].content)
 })
@@ -136,17 +136,17 @@ it('a restore takes missing keys from the backup, and refuses other ones', async
   const { cluster } = withFile('encryption-provider-config', keys('a'))
   const state = { pki: join(dir, 'restored') }
   const texts = { 'flags/encryption-provider-config': keys('b') }
-  expect(await takeSecretFiles({ cluster, state }, texts)).toMatchObject([
+  expect(await restoreSecretFiles({ cluster, state }, texts)).toMatchObject([
     { code: 'Q4523', data: { keys: 'aescbc:b for secrets' } },
   ])
-  expect(await takeSecretFiles({ cluster: load({}).cluster, state }, texts)).toMatchObject([
+  expect(await restoreSecretFiles({ cluster: load({}).cluster, state }, texts)).toMatchObject([
     { code: 'Q4523' },
   ])
 
   rmSync(join(dir, 'f.yaml'))
-  expect(await takeSecretFiles({ cluster, state }, texts)).toEqual([])
+  expect(await restoreSecretFiles({ cluster, state }, texts)).toEqual([])
   expect(
-    (await partFilesFor(cluster, cluster.machines[0], { dir: state.pki, readOnly: true }))[0]
+    (await loadPartFiles(cluster, cluster.machines[0], { dir: state.pki, readOnly: true }))[0]
       .content,
   ).toBe(keys('b'))
 })

@@ -4,11 +4,11 @@ import { describe, expect, it } from 'vitest'
 import { parse, stringify } from 'yaml'
 import { formatIpv6, parseIpv6 } from '../../src/base/ipv6.js'
 import { addMachines, moveMachine } from '../../src/config/edit-machines.js'
-import { refusedChanges } from '../../src/config/fixed-fields.js'
+import { findUnsupportedChanges } from '../../src/config/immutable-fields.js'
 import { loadCluster } from '../../src/config/load.js'
-import { podCidrsOf } from '../../src/config/pod-cidr.js'
-import { freeIpv6Address } from '../../src/features/dual-stack/model.js'
-import { describe as wordsOf } from '../../src/model/codes.js'
+import { listPodCidrs } from '../../src/config/pod-cidr.js'
+import { findFreeIpv6Address } from '../../src/features/dual-stack/model.js'
+import { getProblemTexts as wordsOf } from '../../src/model/codes.js'
 import { packageFile } from '../../src/package.js'
 
 const example = readFileSync(packageFile('examples/dual-stack.yaml'), 'utf8')
@@ -46,7 +46,7 @@ it('an IPv6 address survives its conversion to a number', () => {
 
 it('a node has the same position in both pod subnets', () => {
   const { cluster } = load()
-  expect(podCidrsOf(cluster, cluster.machines[0])).toEqual([
+  expect(listPodCidrs(cluster, cluster.machines[0])).toEqual([
     '10.244.21.0/24',
     'fd00:10:244:15::/64',
   ])
@@ -72,7 +72,7 @@ it.each([
 
 describe('a running cluster', () => {
   const refused = (before, after) =>
-    output(refusedChanges(load(before).cluster, load(after).cluster))
+    output(findUnsupportedChanges(load(before).cluster, load(after).cluster))
 
   it('keeps its IPv6 subnets and addresses, however they are spelt', () => {
     expect(refused(undefined, set('network.ipv6', { podSubnet: 'FD00:10:244:0::/48' }))).toEqual([])
@@ -103,7 +103,7 @@ describe('a running cluster', () => {
 })
 
 it('a machine that is added or replaced gets its IPv6 address', () => {
-  const ipv6Address = freeIpv6Address(load().cluster)
+  const ipv6Address = findFreeIpv6Address(load().cluster)
   const added = addMachines(example, [
     { name: 'w-1', address: '10.99.0.31', ipv6Address, roles: ['worker'] },
   ])

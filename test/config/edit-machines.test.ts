@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { addMachines, moveMachine, removeMachines } from '../../src/config/edit-machines.js'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import { loadCluster } from '../../src/config/load.js'
 
 const text = `spec:
@@ -66,7 +66,7 @@ describe('editing the machines in a cluster file', () => {
     const file = join(directory, name)
     const before =
       name === 'init'
-        ? initText({ name, controlPlanes: 3, workers: 2, balancers: 2, zones: 3 })
+        ? renderInitialClusterFile({ name, controlPlanes: 3, workers: 2, balancers: 2, zones: 3 })
         : readFileSync(file, 'utf8')
 
     const after = addMachines(before, [

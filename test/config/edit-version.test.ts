@@ -1,9 +1,15 @@
 import { describe, expect, it } from 'vitest'
 import { withKubernetesVersion } from '../../src/config/edit-version.js'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import { loadCluster } from '../../src/config/load.js'
 
-const text = initText({ name: 'demo', controlPlanes: 3, workers: 2, balancers: 2, zones: 3 })
+const text = renderInitialClusterFile({
+  name: 'demo',
+  controlPlanes: 3,
+  workers: 2,
+  balancers: 2,
+  zones: 3,
+})
 
 describe('the version in a cluster file', () => {
   it('is changed without other changes to the file', () => {

@@ -1,12 +1,12 @@
 import { expect, describe as group, it } from 'vitest'
 import { isMap, parseDocument } from 'yaml'
 import { fieldTable } from '../../src/config/fields.js'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import { loadCluster } from '../../src/config/load.js'
-import { describe } from '../../src/model/codes.js'
+import { getProblemTexts } from '../../src/model/codes.js'
 
 /** A file with every field, so that each one can be made invalid. */
-const full = initText({
+const full = renderInitialClusterFile({
   name: 'demo',
   controlPlanes: 3,
   workers: 2,
@@ -110,7 +110,7 @@ const only = ({ text, problems }: ReturnType<typeof spoilt>) => {
 
   expect(one.at.line).toBeLessThanOrEqual(text.split('\n').length)
 
-  const words = describe(one)
+  const words = getProblemTexts(one)
   expect(`${words.message}${words.remedy}`).not.toMatch(/\{\w+\}|undefined/)
 
   return {

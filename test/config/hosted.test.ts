@@ -8,7 +8,7 @@ import { loadCluster, loadClusterFile } from '../../src/config/load.js'
 import { survivesLoss } from '../../src/config/survives.js'
 import { toYaml } from '../../src/config/to-yaml.js'
 import { apiServerCount, getTopology } from '../../src/model/cluster.js'
-import { describe as words } from '../../src/model/codes.js'
+import { getProblemTexts as words } from '../../src/model/codes.js'
 
 const examples = fileURLToPath(new URL('../../examples/hosted/', import.meta.url))
 const directory = mkdtempSync(join(tmpdir(), 'quorate-hosted-'))

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import { loadCluster } from '../../src/config/load.js'
 
 const options = { name: 'prod', controlPlanes: 3, workers: 2, balancers: 2, zones: 3 }
@@ -10,12 +10,16 @@ const load = (text: string) => {
 }
 
 it('proposes a login and the profile standard for hosts, and fast for a lab', () => {
-  expect(load(initText({ ...options, hosts: true }))).toEqual({ timing: 'standard', user: 'root' })
-  expect(load(initText(options))).toEqual({ timing: 'fast', user: undefined })
+  expect(load(renderInitialClusterFile({ ...options, hosts: true }))).toEqual({
+    timing: 'standard',
+    user: 'root',
+  })
+  expect(load(renderInitialClusterFile(options))).toEqual({ timing: 'fast', user: undefined })
 })
 
 it('leaves hosts without the field at fast, so that no existing cluster changes', () => {
-  expect(load(initText({ ...options, hosts: true }).replace(/^ {2}timing: .*\n/m, '')).timing).toBe(
-    'fast',
-  )
+  expect(
+    load(renderInitialClusterFile({ ...options, hosts: true }).replace(/^ {2}timing: .*\n/m, ''))
+      .timing,
+  ).toBe('fast')
 })

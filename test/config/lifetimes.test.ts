@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest'
-import { lifetimesOf } from '../../src/config/lifetimes.js'
+import { deriveLifetimes } from '../../src/config/lifetimes.js'
 
 const day = 86_400_000
 
 it('renews certificates before checks warn, and warns before they expire', () => {
-  expect(lifetimesOf(undefined)).toEqual({
+  expect(deriveLifetimes(undefined)).toEqual({
     caMs: 3650 * day,
     leafMs: 365 * day,
     renewMs: 30 * day,
@@ -15,7 +15,7 @@ it('renews certificates before checks warn, and warns before they expire', () =>
   })
 
   for (const seconds of ['240', '3600', '86400']) {
-    const { leafMs, renewMs, selfRenewMs, warnMs } = lifetimesOf(seconds)
+    const { leafMs, renewMs, selfRenewMs, warnMs } = deriveLifetimes(seconds)
     expect([leafMs, renewMs, selfRenewMs, warnMs]).toEqual(
       [leafMs, renewMs, selfRenewMs, warnMs].sort((a, b) => b - a),
     )
@@ -26,6 +26,6 @@ it('renews certificates before checks warn, and warns before they expire', () =>
 
 it('refuses a life in which no certificate can be renewed in time', () => {
   for (const seconds of ['60', 'year', '99999999']) {
-    expect(() => lifetimesOf(seconds)).toThrow(/between 240 and/)
+    expect(() => deriveLifetimes(seconds)).toThrow(/between 240 and/)
   }
 })

@@ -2,13 +2,19 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { homedir, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import { loadCluster, loadClusterFile } from '../../src/config/load.js'
-import { describe as words } from '../../src/model/codes.js'
+import { getProblemTexts as words } from '../../src/model/codes.js'
 
 const directory = mkdtempSync(join(tmpdir(), 'quorate-load-'))
 afterAll(() => rmSync(directory, { recursive: true }))
-const text = initText({ name: 'demo', controlPlanes: 3, workers: 0, balancers: 0, zones: 3 })
+const text = renderInitialClusterFile({
+  name: 'demo',
+  controlPlanes: 3,
+  workers: 0,
+  balancers: 0,
+  zones: 3,
+})
 
 describe('loadClusterFile', () => {
   const describeError = async (file: string): Promise<string> => {

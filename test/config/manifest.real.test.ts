@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { expect, it } from 'vitest'
 import { findBundle } from '../../src/bundle/ready.js'
 import { defaults } from '../../src/config/defaults.js'
-import { manifestObjects } from '../../src/config/manifest.js'
+import { parseManifestObjects } from '../../src/config/manifest.js'
 
 const kubectl = (await findBundle({ kubernetesVersion: defaults.kubernetesVersion }))?.binaries
   .kubectl
@@ -74,5 +74,5 @@ it.skipIf(!kubectl).each([
     ),
   ],
 ])('reads %s as kubectl does', (_, text) => {
-  expect(manifestObjects(text)).toEqual(ofKubectl(text))
+  expect(parseManifestObjects(text)).toEqual(ofKubectl(text))
 })

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import { manifestObjects } from '../../src/config/manifest.js'
+import { parseManifestObjects } from '../../src/config/manifest.js'
 
 const named = (text: string): string[] =>
-  manifestObjects(text).map((object) => `${object.kind} ${object.metadata.name}`)
+  parseManifestObjects(text).map((object) => `${object.kind} ${object.metadata.name}`)
 
 it('returns the objects in all documents and lists', () => {
   const list =
@@ -16,4 +16,4 @@ it.each([
   ['', 'it contains no object'],
   ['apiVersion: v1\nkind: Namespace\n', 'document 1 has no apiVersion, kind or metadata.name'],
   ['a: [', 'at line'],
-])('refuses %j', (text, reason) => expect(() => manifestObjects(text)).toThrow(reason))
+])('refuses %j', (text, reason) => expect(() => parseManifestObjects(text)).toThrow(reason))

@@ -1,19 +1,23 @@
 import { describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
-import { refusedChanges } from '../../src/config/fixed-fields.js'
+import { findUnsupportedChanges } from '../../src/config/immutable-fields.js'
 import { loadCluster } from '../../src/config/load.js'
 import { clusterRecord } from '../../src/config/record.js'
 import { getTiming } from '../../src/config/timing.js'
 import { toYaml } from '../../src/config/to-yaml.js'
 import { openLab } from '../../src/lab/lab.js'
-import { directHosts } from '../../src/machine/login-environment.js'
-import { describe as inWords } from '../../src/model/codes.js'
+import { listNoProxyHosts } from '../../src/machine/login-environment.js'
+import { getProblemTexts as inWords } from '../../src/model/codes.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { validateNames } from '../../src/operate/reconcile/validation/removed-names.js'
 import { apiServerNames } from '../../src/pki/subjects.js'
-import { blockedSubnets } from '../../src/preflight/rules/network.js'
+import { findBlockedSubnets } from '../../src/preflight/rules/network.js'
 import { clusterObjects } from '../../src/render/addons.js'
-import { kubeletServerUrl, outsideEntries, userEndpointUrl } from '../../src/render/endpoint.js'
+import {
+  kubeletServerUrl,
+  listExternalApiEndpoints,
+  userEndpointUrl,
+} from '../../src/render/endpoint.js'
 import { etcdClusterToken } from '../../src/render/etcd.js'
 import { kubeadmConfigPath } from '../../src/render/kubeadm.js'
 import { machineFiles } from '../../src/render/machine-files.js'
@@ -74,7 +78,7 @@ describe('a name in front of an address', () => {
   it('is used by no part of the cluster', () => {
     expect(filesWith(cluster, name)).toEqual([kubeadmConfigPath])
     expect(JSON.stringify(clusterObjects(cluster))).not.toContain(name)
-    expect(outsideEntries(cluster)).toMatchObject([{ address }])
+    expect(listExternalApiEndpoints(cluster)).toMatchObject([{ address }])
   })
 
   it.each([
@@ -129,9 +133,9 @@ describe('a name without an address', () => {
   it('serves only users: nodes and quorate use the addresses of the control planes', () => {
     expect(userEndpointUrl(cluster)).toBe(`https://${name}:443`)
     expect(kubeletServerUrl(cluster, cluster.machines[3])).toBe('https://127.0.0.1:7443')
-    expect(outsideEntries(cluster).map((entry) => `${entry.address}:${entry.port}`)).toEqual(
-      [1, 2, 3].map((n) => `10.99.0.2${n}:6443`),
-    )
+    expect(
+      listExternalApiEndpoints(cluster).map((entry) => `${entry.address}:${entry.port}`),
+    ).toEqual([1, 2, 3].map((n) => `10.99.0.2${n}:6443`))
     expect(filesWith(cluster, name)).toEqual([kubeadmConfigPath])
     expect(JSON.stringify(clusterObjects(cluster))).not.toContain(name)
   })
@@ -147,9 +151,9 @@ describe('a name without an address', () => {
   it('can replace an address that stays for a while, and can be renamed', () => {
     const own = (endpoint) => load({ endpoint, balancer: 'node-local', machines: nodes }).cluster
     const before = own({ address: '203.0.113.7' })
-    expect(refusedChanges(before, own({ name }))).toHaveLength(1)
-    expect(refusedChanges(before, own({ name, also: ['203.0.113.7'] }))).toEqual([])
-    expect(refusedChanges(own({ name }), own({ name: 'new.example' }))).toEqual([])
+    expect(findUnsupportedChanges(before, own({ name }))).toHaveLength(1)
+    expect(findUnsupportedChanges(before, own({ name, also: ['203.0.113.7'] }))).toEqual([])
+    expect(findUnsupportedChanges(own({ name }), own({ name: 'new.example' }))).toEqual([])
   })
 
   it('is refused for a virtual IP, as is an endpoint with neither', () => {
@@ -199,10 +203,10 @@ describe('a subnet for each zone', () => {
   })
 
   it('is reached without a proxy, and must be trusted by firewalld', () => {
-    expect(directHosts(cluster, '10.0.1.21')).toEqual(
+    expect(listNoProxyHosts(cluster, '10.0.1.21')).toEqual(
       expect.arrayContaining(Object.values(zoneSubnets)),
     )
-    expect(blockedSubnets(cluster, { trusted: ['10.244.0.0/16', zoneSubnets.a] })).toEqual([
+    expect(findBlockedSubnets(cluster, { trusted: ['10.244.0.0/16', zoneSubnets.a] })).toEqual([
       zoneSubnets.b,
       zoneSubnets.c,
     ])
@@ -212,12 +216,12 @@ describe('a subnet for each zone', () => {
     const before = load(
       specWith({ zoneSubnets: undefined }, { machines: machines.slice(0, 1) }),
     ).cluster
-    expect(refusedChanges(before, cluster)).toEqual([])
+    expect(findUnsupportedChanges(before, cluster)).toEqual([])
     expect(etcdClusterToken(cluster)).toBe(etcdClusterToken(before))
 
     const { a, ...others } = zoneSubnets
     expect(
-      refusedChanges(cluster, load(specWith({ zoneSubnets: { ...others, a } })).cluster),
+      findUnsupportedChanges(cluster, load(specWith({ zoneSubnets: { ...others, a } })).cluster),
     ).toHaveLength(1)
   })
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { parse, parseAllDocuments, stringify } from 'yaml'
-import { listChecks } from '../../src/check/claims.js'
+import { listChecks } from '../../src/check/registry.js'
 import { loadCluster } from '../../src/config/load.js'
 import { getTiming } from '../../src/config/timing.js'
 import { clusterObjects } from '../../src/render/addons.js'

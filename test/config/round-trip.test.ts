@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { type InitOptions, initText } from '../../src/config/init.js'
+import { type InitOptions, renderInitialClusterFile } from '../../src/config/init.js'
 import { loadCluster } from '../../src/config/load.js'
 import { toYaml } from '../../src/config/to-yaml.js'
 import {
@@ -48,7 +48,10 @@ describe('files that quorate writes', () => {
     fc.assert(
       fc.property(options, fc.constantFrom(...balancerKinds), (wish, balancer) => {
         fc.pre(hasEnough(wish, balancer))
-        const { cluster, problems } = loadCluster(initText(wish, balancer), 'x.yaml')
+        const { cluster, problems } = loadCluster(
+          renderInitialClusterFile(wish, balancer),
+          'x.yaml',
+        )
         expect(problems.filter((problem) => problem.severity === 'error')).toEqual([])
         expect(new Set(problems.map((problem) => problem.code))).toEqual(expected(wish, balancer))
 
@@ -86,7 +89,7 @@ describe('files that quorate writes', () => {
         fc.boolean(),
         (wish, balancer, name, extra, moves) => {
           fc.pre(hasEnough(wish, balancer))
-          const { cluster } = loadCluster(initText(wish, balancer), 'x.yaml')
+          const { cluster } = loadCluster(renderInitialClusterFile(wish, balancer), 'x.yaml')
           if (!cluster) throw new Error('does not load')
 
           const { virtualRouterId = cluster.virtualRouterId } = extra
@@ -106,7 +109,7 @@ describe('files that quorate writes', () => {
 
   it.each([240, 244, 300, 1000])('support %i workers', (workers) => {
     const { cluster, problems } = loadCluster(
-      initText({ name: 'x', controlPlanes: 3, workers, balancers: 2, zones: 3 }),
+      renderInitialClusterFile({ name: 'x', controlPlanes: 3, workers, balancers: 2, zones: 3 }),
       'x.yaml',
     )
 
@@ -116,7 +119,7 @@ describe('files that quorate writes', () => {
 
   it('cause a warning if the number of members is even', () => {
     const { problems } = loadCluster(
-      initText({ name: 'x', controlPlanes: 4, workers: 0, balancers: 0, zones: 4 }),
+      renderInitialClusterFile({ name: 'x', controlPlanes: 4, workers: 0, balancers: 0, zones: 4 }),
       'x.yaml',
     )
 

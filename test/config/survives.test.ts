@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { defaultCluster } from '../../src/config/init.js'
-import { lostWith, survivesLoss } from '../../src/config/survives.js'
+import { listLostFunctions, survivesLoss } from '../../src/config/survives.js'
 import {
   type Cluster,
   etcdMachines,
@@ -88,7 +88,7 @@ describe('survivesLoss', () => {
 
         const lost = etcdMachines(all).slice(0, gone)
         const left = members - lost.length
-        expect(lostWith(all, lost).some((what) => what.startsWith('the majority'))).toBe(
+        expect(listLostFunctions(all, lost).some((what) => what.startsWith('the majority'))).toBe(
           left < quorumSize(members),
         )
       }),

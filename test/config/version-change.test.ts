@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import {
   compareVersions,
+  findVersionChangeProblem,
   nextVersion,
-  versionChangeProblem,
 } from '../../src/config/version-change.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 
@@ -17,7 +17,7 @@ describe('a change of the Kubernetes version', () => {
     ['v1.38.0', 'v1.36.3', true, 'upgrade-skips-version'],
     ['v1.36.3', 'v1.37.3', true, 'upgrade-back-to-newer-version'],
   ] as const)('from %s to %s, back: %s', (from, to, back, name) => {
-    expect(versionChangeProblem(from, to, back)?.code).toBe(name && problemCodes[name])
+    expect(findVersionChangeProblem(from, to, back)?.code).toBe(name && problemCodes[name])
   })
 
   it('uses the newest possible version', () => {

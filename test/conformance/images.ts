@@ -1,12 +1,12 @@
 import { copyFile, mkdir, readFile, rename, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { digestOfFile } from '../../src/base/file-digest.js'
-import { ownProcessor } from '../../src/base/processor.js'
+import { getLocalArch } from '../../src/base/architecture.js'
+import { computeFileDigest } from '../../src/base/file-digest.js'
 import { sha256 } from '../../src/base/sha256.js'
 import type { Cache } from '../../src/bundle/cache.js'
-import { contained } from '../../src/bundle/contained.js'
-import { keyOf } from '../../src/bundle/digest.js'
-import { tarEnd, tarHeader, tarText } from '../../src/bundle/tar-write.js'
+import { computeCacheKey } from '../../src/bundle/cache-key.js'
+import { withParentDeathSignal } from '../../src/bundle/parent-death-signal.js'
+import { tarEnd, tarHeader, writeTarText } from '../../src/bundle/tar-write.js'
 import { runProcess } from '../../src/machine/process.js'
 import { packageFile } from '../../src/package.js'
 
@@ -88,7 +88,7 @@ const makeRoot = async (
     out,
   ]
 
-  await runProcess(contained(argv, { alone: true }), { timeoutMs: 900_000, signal })
+  await runProcess(withParentDeathSignal(argv, { alone: true }), { timeoutMs: 900_000, signal })
   await rm(directory, { recursive: true })
 }
 
@@ -97,7 +97,7 @@ const layerOf = async (files: Readonly<Record<string, string>>): Promise<Buffer>
   const write = async (chunk: Buffer) => void chunks.push(chunk)
   for (const [path, content] of Object.entries(files)) {
     if (path.includes('/')) await write(tarHeader(`${dirname(path)}/`, 0, 0o755, '5'))
-    await tarText(write, path, content)
+    await writeTarText(write, path, content)
   }
 
   await write(tarEnd())
@@ -134,7 +134,7 @@ const writeImage = async (
   const Env = ['PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin']
 
   const config = {
-    architecture: ownProcessor(),
+    architecture: getLocalArch(),
     os: 'linux',
     config: { Env, Entrypoint: entrypoint, Cmd: command, User: user },
     rootfs: { type: 'layers', diff_ids: layers.map(({ digest }) => digest) },
@@ -177,7 +177,7 @@ export const testImages = async (
     if (name in images) tags.set(name, [...(tags.get(name) ?? []), tag])
   }
 
-  const label = `images-${keyOf([...tags], images, packages, programs, await readFile(fillRoot, 'utf8'))}`
+  const label = `images-${computeCacheKey([...tags], images, packages, programs, await readFile(fillRoot, 'utf8'))}`
   return cache.produce(
     label,
     async (dir) => {
@@ -185,7 +185,7 @@ export const testImages = async (
       const tar = join(dir, 'base.tar')
       await makeRoot(tar, programs, sources, signal)
 
-      const digest = await digestOfFile(tar, signal)
+      const digest = await computeFileDigest(tar, signal)
       const place = objectPath(join(dir, 'blobs'), digest)
       await mkdir(dirname(place), { recursive: true })
       await rename(tar, place)

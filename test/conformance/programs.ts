@@ -1,11 +1,11 @@
 import { copyFile, mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Cache } from '../../src/bundle/cache.js'
-import { keyOf } from '../../src/bundle/digest.js'
-import { programsFromModules } from '../../src/bundle/from-modules.js'
+import { computeCacheKey } from '../../src/bundle/cache-key.js'
+import { compileModules } from '../../src/bundle/from-modules.js'
 import type { ModulePin } from '../../src/bundle/pins.js'
 import { pinsDir, readPins } from '../../src/bundle/pins.js'
-import { versionOf } from '../../src/config/versions.js'
+import { getVersionDetails } from '../../src/config/versions.js'
 import { runProcess } from '../../src/machine/process.js'
 import type { Emit } from '../../src/model/event.js'
 import { packageFile } from '../../src/package.js'
@@ -29,7 +29,7 @@ const main = packageFile('test/conformance/suite/main.go')
  * in `dir`.
  */
 const makeModule = async (dir: string, version: string): Promise<string> => {
-  const bundle = join(pinsDir, versionOf(version).module)
+  const bundle = join(pinsDir, getVersionDetails(version).module)
   const [mod, suite] = await Promise.all([
     readFile(join(bundle, 'go.mod'), 'utf8'),
     readFile(main, 'utf8'),
@@ -39,7 +39,7 @@ const makeModule = async (dir: string, version: string): Promise<string> => {
     .replace(/^tool \([^)]*\)/m, '')
   const text = `${own}\ntool (\n${Object.values(tools).join('\n')}\n)\n`
 
-  const name = `module-${version}-${keyOf(text, suite)}`
+  const name = `module-${version}-${computeCacheKey(text, suite)}`
   const at = join(dir, name)
   const complete = join(at, 'complete')
   if ((await readFile(complete, 'utf8').catch(() => '')) !== '') return name
@@ -89,7 +89,7 @@ export const testPrograms = async (
     ],
   }
 
-  const programs = await programsFromModules(cache, cache.root, [pin], emit, { signal })
+  const programs = await compileModules(cache, cache.root, [pin], emit, { signal })
   const where = [
     'env',
     '-C',

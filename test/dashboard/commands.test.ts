@@ -3,9 +3,9 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { loaders } from '../../src/cli/load.js'
-import { openerFor } from '../../src/cli/open-browser.js'
+import { selectOpener } from '../../src/cli/open-browser.js'
 import { runCli } from '../../src/cli/run.js'
-import { stateOf } from '../../src/operate/state/state.js'
+import { getStateDir } from '../../src/operate/state/state.js'
 import type { WatchOptions } from '../../src/operate/watch/watch.js'
 import { cli, recorder } from '../cli/terminal.js'
 import { query, sampleSnapshot, scratch } from './sample.js'
@@ -23,7 +23,7 @@ const start = (argv: string[], env: Record<string, string> = {}) => {
     watcher.drift = drift
     const close = async () => void Object.assign(watcher, { closed: true })
     const current = () => ({ ...sampleSnapshot(), troubles: ['the file has an error'] })
-    return { state: stateOf('shop', 'hosts'), current, listen: () => () => {}, close }
+    return { state: getStateDir('shop', 'hosts'), current, listen: () => () => {}, close }
   }
 
   const load = { ...loaders, watch: async () => ({ watchCluster }) }
@@ -130,10 +130,10 @@ describe('the browser', () => {
 
   it('runs as the user who typed sudo, without the variables of root', () => {
     const env = { DISPLAY: ':0', AWS_SECRET_ACCESS_KEY: 'key' }
-    expect(openerFor(env, 1000)).toMatchObject({ program: 'xdg-open' })
-    expect(openerFor(env, 0)).toHaveProperty('not')
+    expect(selectOpener(env, 1000)).toMatchObject({ program: 'xdg-open' })
+    expect(selectOpener(env, 0)).toHaveProperty('not')
 
-    const opener = openerFor({ ...env, SUDO_USER: 'ada', SUDO_UID: '1000' }, 0)
+    const opener = selectOpener({ ...env, SUDO_USER: 'ada', SUDO_UID: '1000' }, 0)
     expect(opener).toMatchObject({
       program: 'runuser',
       args: ['-u', 'ada', '--', 'xdg-open'],

@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process'
 import { describe, expect, it } from 'vitest'
-import { metricsText } from '../../src/dashboard/exporter/exporter.js'
+import { renderMetrics } from '../../src/dashboard/exporter/exporter.js'
 import { freshMs, sampleSnapshot } from './sample.js'
 
 describe('the metrics', () => {
@@ -13,7 +13,7 @@ describe('the metrics', () => {
       items: [{ name: 'a', holder: '"} 1\nforged \\', transitions: 0 }],
     }
 
-    const input = await metricsText({ ...sample, leases }, 0, false)
+    const input = await renderMetrics({ ...sample, leases }, 0, false)
     expect(input).not.toMatch(/^forged/m)
     expect(spawnSync('promtool', ['check', 'metrics'], { input, encoding: 'utf8' })).toMatchObject({
       status: 0,

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { metricsText, serveExporter } from '../../src/dashboard/exporter/exporter.js'
+import { renderMetrics, serveExporter } from '../../src/dashboard/exporter/exporter.js'
 import type { Snapshot } from '../../src/model/snapshot.js'
 import { takeLock } from '../../src/run/lock.js'
 import { freshMs, query, sampleSnapshot, scratch } from './sample.js'
@@ -13,7 +13,7 @@ const seriesIn = (text: string): string[] =>
     .map((line) => line.replace('quorate_', '').replace(/,cluster="shop"|\{cluster="shop"\}/, ''))
 
 const seriesOf = async (snapshot: Snapshot, nowMs = 1500): Promise<string[]> =>
-  seriesIn(await metricsText(snapshot, nowMs, false))
+  seriesIn(await renderMetrics(snapshot, nowMs, false))
 
 describe('the metrics', () => {
   const sample = sampleSnapshot(0)

@@ -1,9 +1,9 @@
 import { appendFileSync, mkdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { journalReader } from '../../src/dashboard/server/journal-reader.js'
+import { createJournalReader } from '../../src/dashboard/server/journal-reader.js'
 import { followViews } from '../../src/dashboard/server/views.js'
-import { reportJson } from '../../src/drill/report/json.js'
+import { renderJsonReport } from '../../src/drill/report/json.js'
 import type { Event, EventBody } from '../../src/model/event.js'
 import { problem } from '../../src/model/problem.js'
 import { takeLock } from '../../src/run/lock.js'
@@ -29,7 +29,7 @@ describe('the reader of a journal', () => {
   const open = () => {
     const path = join(scratch(), 'journal')
     const events: Event[] = []
-    return { path, events, read: journalReader(path, (event) => events.push(event)) }
+    return { path, events, read: createJournalReader(path, (event) => events.push(event)) }
   }
 
   it('starts with the last run, even after gigabytes and if that run is long', async () => {
@@ -214,7 +214,7 @@ describe('the views', () => {
   it('list the reports, latest first, and name one that is damaged', async () => {
     const report = sampleReport()
     const { files, write, view } = await start(({ drills }) => {
-      addReport(drills, '2026-01', reportJson(report))
+      addReport(drills, '2026-01', renderJsonReport(report))
       addReport(drills, '2026-02', '{')
       mkdirSync(join(drills, '2026-03'))
     })
@@ -225,7 +225,7 @@ describe('the views', () => {
       expect.stringContaining('2026-02/report.json cannot be read'),
     ])
 
-    addReport(files.drills, '2026-04', reportJson(report))
+    addReport(files.drills, '2026-04', renderJsonReport(report))
     write(started('drill'), { type: 'run.finished', verb: 'drill', ok: true, ms: 1, changed: 0 })
     await expect.poll(() => view().reports.map(({ id }) => id)).toEqual(['2026-04', '2026-01'])
   })
@@ -233,7 +233,7 @@ describe('the views', () => {
   it('count an application that has failed in a drill whose faults have passed', async () => {
     const report = sampleReport()
     const faults = report.faults.filter(({ verdict }) => verdict === 'pass')
-    const text = reportJson({
+    const text = renderJsonReport({
       ...report,
       faults,
       applications: [{ verdict: 'fail' }, { verdict: 'pass' }],

@@ -1,4 +1,4 @@
-import { withDiscovery } from '../../src/discover/survey-cluster.js'
+import { withDiscovery } from '../../src/discover/cluster.js'
 import { kubeconfig } from '../doctor/live/surveys.js'
 import type { Host, World } from './world.js'
 

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import { observedCluster } from '../../src/discover/observed-cluster.js'
-import { withDiscovery } from '../../src/discover/survey-cluster.js'
-import { examine } from '../../src/doctor/examine.js'
-import { harmOf } from '../../src/drill/faults/on-hosts.js'
+import { withDiscovery } from '../../src/discover/cluster.js'
+import { buildObservedCluster } from '../../src/discover/observed-cluster.js'
+import { diagnoseDiscovery } from '../../src/doctor/diagnose.js'
+import { findHostRisk } from '../../src/drill/faults/host-safety.js'
 import { faultTable } from '../../src/drill/faults/table.js'
 import { ip, kubeconfig } from '../doctor/live/surveys.js'
 import { sample } from '../doctor/samples.js'
@@ -58,7 +58,7 @@ it.each<[string, (all: Host[]) => unknown, string[]]>([
   const all = hosts()
   change(all)
 
-  const { findings } = examine(await discoverOf(worldOf(all)))
+  const { findings } = diagnoseDiscovery(await discoverOf(worldOf(all)))
   const live = findings.filter(({ rule }) => /^(cluster|pacemaker|corosync)/.test(rule))
   expect(live.map(({ rule, correction }) => `${rule.split('/')[1]}: ${correction.at(-1)}`)).toEqual(
     expected,
@@ -66,14 +66,14 @@ it.each<[string, (all: Host[]) => unknown, string[]]>([
 })
 
 it('is observed as a load balancer of the owner, whose machines a drill does not cut off unasked', async () => {
-  const cluster = observedCluster(await discoverOf(worldOf(hosts())), 'shop', [])
+  const cluster = buildObservedCluster(await discoverOf(worldOf(hosts())), 'shop', [])
   expect(cluster.balancer).toBe('external')
   expect(cluster.machines.map(({ roles }) => roles)).toEqual(Array(3).fill(['control-plane']))
 
   const fault = faultTable.find(
     ({ category, victim }) => category === 'network' && victim.includes('API server'),
   )
-  expect(harmOf({ ...fault, riskOnHosts: undefined }, cluster, {})).toContain(
+  expect(findHostRisk({ ...fault, riskOnHosts: undefined }, cluster, {})).toContain(
     'Pacemaker runs on lb-1',
   )
 })

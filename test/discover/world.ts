@@ -1,4 +1,4 @@
-import { Logins, type Way } from '../../src/discover/logins.js'
+import { Logins, type SshRoute } from '../../src/discover/logins.js'
 import { FakeMachine } from '../../src/machine/fake.js'
 import { problemError } from '../../src/model/problem.js'
 
@@ -77,7 +77,7 @@ export class World extends Logins {
     super('/dev/null')
   }
 
-  override machine(way: Way) {
+  override machine(way: SshRoute) {
     const real = super.machine(way)
     const { address, hostName = address } = way
     const host = this.hosts.find(({ addresses }) => addresses.includes(address))

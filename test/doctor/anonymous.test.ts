@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { corrected } from '../../bench/consequences/corrected.js'
-import { examine } from '../../src/doctor/examine.js'
+import { diagnoseDiscovery } from '../../src/doctor/diagnose.js'
 import {
   asks,
   authentication,
@@ -173,7 +173,7 @@ describe('haproxy', () => {
       { name: 'lb', files: [{ path: 'haproxy.cfg', text: balancer(asks('/readyz')) }] },
     ]
 
-    const { findings } = examine({
+    const { findings } = diagnoseDiscovery({
       hosts,
       api: { server: 'https://10.0.0.10', configMaps: {}, ...api },
       unexamined: [],

@@ -1,10 +1,10 @@
 import { symlinkSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { hostsOfPaths } from '../../src/doctor/hosts-of-paths.js'
+import { rules } from '../../src/doctor/analyzers.js'
+import { inferHostsFromPaths } from '../../src/doctor/infer-hosts.js'
 import { limits } from '../../src/doctor/limits.js'
-import { rules } from '../../src/doctor/programs.js'
-import { redactionFor } from '../../src/doctor/secrets.js'
+import { createRedaction } from '../../src/doctor/secrets.js'
 import { cli } from '../cli/terminal.js'
 import { asJson, directories, doctor } from './folders.js'
 import { sample } from './samples.js'
@@ -211,7 +211,7 @@ it.each([
   [['/c'], { '/c/test/lb/a': 'test/lb', '/c/prod/lb/a': 'prod/lb' }],
   [['/etc'], { '/etc/apt/a': '', '/etc/nginx/a': '' }],
 ])('the files below %j belong to hosts', (roots, hosts) =>
-  expect(hostsOfPaths(Object.keys(hosts), roots)).toEqual(Object.values(hosts)),
+  expect(inferHostsFromPaths(Object.keys(hosts), roots)).toEqual(Object.values(hosts)),
 )
 
 describe('a secret', () => {
@@ -228,13 +228,13 @@ describe('a secret', () => {
     'Environment="ETCD_ROOT_PASSWORD=s3cr3t"',
     'kubeadm join a:6443 --token s3cr3t.0123456789abcdef --certificate-key s3cr3t',
   ])('is hidden in %s, and in a sentence about it', (line) => {
-    const hide = redactionFor([line])
+    const hide = createRedaction([line])
     expect(hide.line(line)).not.toContain('s3cr3t')
     expect(hide.sentence(`The line "${line}" is wrong.`)).not.toContain('s3cr3t')
   })
 
   it('that is an ordinary word is not revealed by a gap in other text', () => {
-    const hide = redactionFor(['auth_pass keepalived'])
+    const hide = createRedaction(['auth_pass keepalived'])
     expect(hide.sentence('keepalived ignores auth_pass here.')).toBe(
       'keepalived ignores auth_pass here.',
     )

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { programs } from '../../src/doctor/programs.js'
+import { analyzers } from '../../src/doctor/analyzers.js'
 import { diagnose, fixtures } from './samples.js'
 
 // QUORATE_FUZZ_SEED and QUORATE_FUZZ_RUNS search further.
@@ -60,7 +60,7 @@ const edited = (text: string, changes: { at: number; count: number; piece: strin
   return words.join('')
 }
 
-it.each(programs.map((program) => ({ name: program.name, program })))(
+it.each(analyzers.map((program) => ({ name: program.name, program })))(
   '$name survives damaged files',
   ({ program }) => {
     const own = samples.filter((file) => program.recognises(file))

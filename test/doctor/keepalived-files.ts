@@ -1,5 +1,5 @@
 import { corrected } from '../../bench/consequences/corrected.js'
-import { examine } from '../../src/doctor/examine.js'
+import { diagnoseDiscovery } from '../../src/doctor/diagnose.js'
 import type { Finding } from '../../src/doctor/finding.js'
 
 /**
@@ -49,7 +49,7 @@ export const keepalivedConf = (
  * has tests of its own.
  */
 export const findingsIn = (hosts: Record<string, Record<string, string>>): Finding[] =>
-  examine({
+  diagnoseDiscovery({
     hosts: Object.entries(hosts).map(([name, files]) => ({
       name,
       files: Object.entries(files).map(([path, text]) => ({ path, text })),

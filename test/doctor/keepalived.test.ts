@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { examine } from '../../src/doctor/examine.js'
-import { severityOf } from '../../src/doctor/finding.js'
-import { behaviourOf } from '../../src/doctor/keepalived/check-script.js'
-import { vrrpInstancesOf } from '../../src/doctor/keepalived/instances.js'
-import { otherUsesOf } from '../../src/doctor/keepalived/other-uses.js'
-import { keepalived } from '../../src/doctor/keepalived/program.js'
+import { diagnoseDiscovery } from '../../src/doctor/diagnose.js'
+import { getSeverity } from '../../src/doctor/finding.js'
+import { keepalivedAnalyzer } from '../../src/doctor/keepalived/analyzer.js'
+import { analyzeCheckScript } from '../../src/doctor/keepalived/check-script.js'
+import { readVrrpInstances } from '../../src/doctor/keepalived/instances.js'
+import { listOtherBalancerUses } from '../../src/doctor/keepalived/other-uses.js'
 import { openSite } from '../../src/doctor/site.js'
 import {
   cases,
@@ -33,7 +33,10 @@ const alone = (text, more = {}) => short(findingsIn({ '': { 'keepalived.conf': t
 const pair = (first, second) => short(findingsOfPair([first, second]))
 
 const diagnosis = (text) =>
-  examine({ hosts: [{ name: '', files: [{ path: 'keepalived.conf', text }] }], unexamined: [] })
+  diagnoseDiscovery({
+    hosts: [{ name: '', files: [{ path: 'keepalived.conf', text }] }],
+    unexamined: [],
+  })
 
 const withLines = (...instance) => keepalivedConf({ ...sound, instance })
 
@@ -45,7 +48,7 @@ describe('the parser of keepalived.conf', () => {
     'expands definitions and conditions for a host, with the line end %j',
     (end) => {
       const files = [{ path: 'keepalived.conf', text: shared.replaceAll('\n', end) }]
-      expect(vrrpInstancesOf(files, 'lb-2')).toEqual([
+      expect(readVrrpInstances(files, 'lb-2')).toEqual([
         {
           name: 'api',
           at: { file: 'keepalived.conf', line: 14 },
@@ -212,8 +215,8 @@ describe('the rules for keepalived', () => {
       hosts: [{ name: 'lb-1', files, live: { ...usual, ...facts } }],
       unexamined: [],
     })
-    const found = keepalived.rules.flatMap(({ id, check }) =>
-      [...check(site)].map((one) => ({ rule: id, severity: severityOf(one) })),
+    const found = keepalivedAnalyzer.rules.flatMap(({ id, check }) =>
+      [...check(site)].map((one) => ({ rule: id, severity: getSeverity(one) })),
     )
 
     expect(short(found)).toEqual(expected)
@@ -326,7 +329,7 @@ describe('the rules for keepalived', () => {
     ['/bin/nc -z localhost 6443', 'process'],
     ['pidof haproxy && /opt/ask.py', 'unknown'],
     ['ip a | grep -q x && curl -k https://localhost:6443', 'request'],
-  ])('classifies %s', (text, kind) => expect(behaviourOf(text).kind).toBe(kind))
+  ])('classifies %s', (text, kind) => expect(analyzeCheckScript(text).kind).toBe(kind))
 
   it.each([
     ['router ID', good, good.replace('id 51', 'id 52')],
@@ -418,7 +421,7 @@ describe('what a load balancer does besides the API', () => {
   const web = (line) => `${stream}http {\nserver {\nlisten 80;\n${line}\n}\n}\n`
 
   const usesOf = (files) =>
-    otherUsesOf(
+    listOtherBalancerUses(
       {
         name: 'lb-1',
         files: Object.entries({ 'keepalived.conf': good, ...files }).map(([path, text]) => ({

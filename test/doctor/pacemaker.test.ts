@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { rules } from '../../src/doctor/programs.js'
+import { rules } from '../../src/doctor/analyzers.js'
 import { diagnose, found, sample } from './samples.js'
 
 type Edits = (string | RegExp)[]

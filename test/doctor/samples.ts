@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { examine } from '../../src/doctor/examine.js'
+import { diagnoseDiscovery } from '../../src/doctor/diagnose.js'
 
 export const fixtures = join(import.meta.dirname, '../fixtures/doctor')
 
@@ -19,7 +19,7 @@ export const sample = (name: string, ...edits: (string | RegExp)[]) => {
 type Files = { path: string; text: string }[]
 
 export const diagnose = (hosts: Files | Record<string, Files>, ignore: string[] = []) =>
-  examine(
+  diagnoseDiscovery(
     {
       hosts: Object.entries(Array.isArray(hosts) ? { '': hosts } : hosts).map(([name, files]) => ({
         name,

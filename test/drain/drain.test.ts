@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest'
-import { cordon, cordonedFor, isCordoned, readNode, uncordon } from '../../src/drain/cordon.js'
+import { cordon, getCordonReason, isCordoned, readNode, uncordon } from '../../src/drain/cordon.js'
 import { type DrainOptions, drainNode } from '../../src/drain/drain.js'
 import { endTurn } from '../../src/drain/turn.js'
 import { requireOtherZonesInUse } from '../../src/drain/zones.js'
@@ -321,7 +321,7 @@ it('uncordons a node only for the reason for which it was cordoned', async () =>
   expect(await cordon(access, 'w-1', 'reboot')).toBe(true)
   expect(await cordon(access, 'w-1', 'reboot')).toBe(true)
   expect(await cordon(access, 'w-1', 'upgrade')).toBe(false)
-  expect(cordonedFor(await readNode(access, 'w-1'))).toBe('reboot')
+  expect(getCordonReason(await readNode(access, 'w-1'))).toBe('reboot')
   expect([
     await uncordon(access, 'w-1', 'upgrade'),
     await uncordon(access, 'w-1', 'reboot'),

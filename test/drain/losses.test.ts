@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { parseMilliValue } from '../../src/base/quantity.js'
-import { lossesIn } from '../../src/drain/losses.js'
+import { predictLosses } from '../../src/drain/losses.js'
 
 const conditions = (status = 'True') => [{ type: 'Ready', status }]
 
@@ -49,7 +49,8 @@ const local = { claim: 'shop/data', nodes: terms('host', 'In', 'w-1'), isLocal: 
 const losses = (
   pods,
   { other = {}, volumes = [], how = 'drain', leaving = ['w-1'], staying = [] } = {},
-) => lossesIn({ nodes: [node('w-1'), node('w-2', other)], pods, volumes }, leaving, how, staying)
+) =>
+  predictLosses({ nodes: [node('w-1'), node('w-2', other)], pods, volumes }, leaving, how, staying)
 
 it.each([
   ['not selected by its nodeSelector', pinned],

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { assessDrain } from '../../src/drain/assess.js'
 import { drainNode } from '../../src/drain/drain.js'
-import { recreationLosses } from '../../src/drain/recreation.js'
+import { findRecreationLosses } from '../../src/drain/recreation.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
 
@@ -58,7 +58,8 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
     const podsIn = async (namespace) =>
       (await server.client.list(`/api/v1/namespaces/${namespace}/pods`)).items
 
-    const lossesIn = async (namespace) => recreationLosses(server.client, await podsIn(namespace))
+    const lossesIn = async (namespace) =>
+      findRecreationLosses(server.client, await podsIn(namespace))
 
     /** The admission plugins read objects from caches. */
     const expectReason = (namespace, reason) =>

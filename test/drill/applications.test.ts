@@ -2,15 +2,15 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
-import { drillSummary } from '../../src/cli/draw/drill-summary.js'
+import { renderDrillSummary } from '../../src/cli/draw/drill-summary.js'
 import { runDrill } from '../../src/drill/drill.js'
-import { evaluateRun } from '../../src/drill/judge-run.js'
-import { causesOf } from '../../src/drill/report/application-causes.js'
-import { reportHtml } from '../../src/drill/report/html.js'
-import { reportJunit } from '../../src/drill/report/junit.js'
-import { reportMarkdown } from '../../src/drill/report/markdown.js'
-import { summaryOf } from '../../src/drill/report/summary.js'
-import { exitStatusOf } from '../../src/drill/report/verdict.js'
+import { evaluateRun } from '../../src/drill/evaluate-run.js'
+import { findOutageCauses } from '../../src/drill/report/application-causes.js'
+import { renderHtmlReport } from '../../src/drill/report/html.js'
+import { renderJunitReport } from '../../src/drill/report/junit.js'
+import { renderMarkdownReport } from '../../src/drill/report/markdown.js'
+import { summarizeReport } from '../../src/drill/report/summary.js'
+import { getDrillExitStatus } from '../../src/drill/report/verdict.js'
 import { FakeEnvironment } from './support/fake-environment.js'
 
 const base = mkdtempSync(join(tmpdir(), 'drill-'))
@@ -58,12 +58,12 @@ const inFault = ({ report }, id) => report.faults.find((fault) => fault.id === i
 describe.concurrent('a drill with a probe', () => {
   it('says what passed, then what was not tried and the command for it', async () => {
     const result = await drill(world({}), { only: ['apiserver-kill'] })
-    const [passed, basis, untried, command] = drillSummary(result, style)
+    const [passed, basis, untried, command] = renderDrillSummary(result, style)
     expect(passed).toBe('+ Passed: demo survived the fault that was tried without losing a write.')
     expect(basis).toContain(`${url} answered every request.`)
     expect(untried).toMatch(/^ {2}Not tried: the loss of lb-1, .*; \d+ other faults\.$/)
     expect(command).toBe('  To try more, run: quorate drill demo')
-    expect(exitStatusOf(result.report)).toBe(0)
+    expect(getDrillExitStatus(result.report)).toBe(0)
     expect(inFault(result, 'apiserver-kill').timeline.lanes[0]).toMatchObject({
       group: 'application',
       name: 'web.shop.svc/?a=<b>',
@@ -82,7 +82,7 @@ describe.concurrent('a drill with a probe', () => {
     expect(applications).toMatchObject([
       { verdict: 'pass', limitMs: 23_500, causes: [{ kind: 'replica-lost' }] },
     ])
-    expect(summaryOf(result.report).basis).toMatch(
+    expect(summarizeReport(result.report).basis).toMatch(
       /at worst, [45]\d % of its requests failed for 1\.\d+ s \(worker-power\)\.$/,
     )
   })
@@ -97,19 +97,26 @@ describe.concurrent('a drill with a probe', () => {
     expect(report.faults.map(({ verdict }) => verdict)).toEqual(['pass', 'pass', 'pass'])
     expect(report.applications).toMatchObject([{ says: 'failed in zone-power' }])
     expect(inFault(result, 'zone-power').applications[0].limitMs).toBe(38_200)
-    expect([exitStatusOf(report), summaryOf(report).label]).toEqual([4, 'Application failed'])
+    expect([getDrillExitStatus(report), summarizeReport(report).label]).toEqual([
+      4,
+      'Application failed',
+    ])
 
     for (const text of [
-      drillSummary(result, style).join('\n'),
-      reportHtml(report),
-      reportMarkdown(report),
-      reportJunit(report),
+      renderDrillSummary(result, style).join('\n'),
+      renderHtmlReport(report),
+      renderMarkdownReport(report),
+      renderJunitReport(report),
     ]) {
       expect(text).toContain('it has one replica, on w-1')
       expect(text).toContain('local volume db')
     }
 
-    for (const text of [reportHtml(report), reportMarkdown(report), reportJunit(report)]) {
+    for (const text of [
+      renderHtmlReport(report),
+      renderMarkdownReport(report),
+      renderJunitReport(report),
+    ]) {
       expect(text).not.toContain('a=<b>')
     }
     expect((await evaluateRun(result.directory, { now: Date.now() })).report.applications).toEqual(
@@ -139,7 +146,7 @@ describe.concurrent('a drill with a probe', () => {
     expect(report.applications).toMatchObject([
       { verdict: 'not-evaluated', says: expect.stringContaining('without any fault') },
     ])
-    expect(exitStatusOf(report)).toBe(4)
+    expect(getDrillExitStatus(report)).toBe(4)
   })
 
   it('injects nothing while the application is not ready, neither at the start nor later', async () => {
@@ -171,9 +178,9 @@ it('shows no score after a failed control, and gives the reason once', async () 
   expect(report.score).toMatchObject({ void: true, value: expect.any(Number) })
 
   for (const text of [
-    drillSummary(result, style).join('\n'),
-    reportHtml(report),
-    reportMarkdown(report),
+    renderDrillSummary(result, style).join('\n'),
+    renderHtmlReport(report),
+    renderMarkdownReport(report),
   ]) {
     expect(text).not.toContain('of 100')
     expect(text.split('while the drill sends its requests')).toHaveLength(2)
@@ -193,5 +200,5 @@ it.each([
   [['unknown'], { replicas: [replica('w-2')] }],
   [['unknown'], {}],
 ])('names the causes %j after the loss of w-1 and w-3', (kinds, facts) => {
-  expect(causesOf({ url, ...facts }, ['w-1', 'w-3']).map(({ kind }) => kind)).toEqual(kinds)
+  expect(findOutageCauses({ url, ...facts }, ['w-1', 'w-3']).map(({ kind }) => kind)).toEqual(kinds)
 })

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, it, vi } from 'vitest'
 import { type DrillResult, runDrill } from '../../src/drill/drill.js'
-import { evaluateRun } from '../../src/drill/judge-run.js'
-import { summaryOf } from '../../src/drill/report/summary.js'
+import { evaluateRun } from '../../src/drill/evaluate-run.js'
+import { summarizeReport } from '../../src/drill/report/summary.js'
 import type { EventBody } from '../../src/model/event.js'
 import { ProblemError } from '../../src/model/problem.js'
 import { FakeEnvironment, type Script } from './support/fake-environment.js'
@@ -151,7 +151,7 @@ describe.concurrent('a drill', () => {
     expect(result.report.score.value).toBeLessThanOrEqual(79)
     expect(result.report.domains.filter((domain) => domain.verdict === 'proven')).toEqual([])
     expect(result.report.score).toMatchObject({ void: true, because: ['a control failed'] })
-    expect(summaryOf(result.report).sentence).toContain('the measurements are not reliable')
+    expect(summarizeReport(result.report).sentence).toContain('the measurements are not reliable')
   })
 
   it('disproves nothing if requests also failed without a fault', async () => {
@@ -176,7 +176,7 @@ describe.concurrent('a drill', () => {
 
     expect(reasons(noisy, 'no-fault')).toEqual(['control-disturbed'])
     expect(domainOf(noisy)).toBe('not proven')
-    expect(summaryOf(noisy.report).sentence).toContain('also failed without a fault')
+    expect(summarizeReport(noisy.report).sentence).toContain('also failed without a fault')
   })
 
   it('fails if a required check did not detect the fault', async () => {

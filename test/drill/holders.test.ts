@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest'
-import { holdersOf } from '../../src/drill/judge-holders.js'
+import { evaluateVipHolders } from '../../src/drill/evaluate-holders.js'
 import { planDrill } from '../../src/drill/plan-drill.js'
 import { predictFault } from '../../src/drill/predict.js'
 import { MachineClock } from '../../src/drill/probes/samplers/clock.js'
-import { Ownership } from '../../src/drill/probes/samplers/owners.js'
+import { AddressOwnership } from '../../src/drill/probes/samplers/owners.js'
 import type { FaultReport } from '../../src/drill/report/drill-report.js'
 import { evaluateFault } from '../../src/drill/report/verdict.js'
-import { holderLines } from '../../src/drill/report/virtual-ip.js'
+import { formatHolderOverlaps } from '../../src/drill/report/virtual-ip.js'
 import type { Cluster } from '../../src/model/cluster.js'
 import { example } from './faults/support/examples.js'
 
@@ -40,7 +40,7 @@ const idle = ['hello 0', '- 0', ...beats(0, endMs, 0)]
 
 const holdersFrom = (lines: Record<string, string[]>) => {
   const machines = Object.entries(lines).map(([label, own]) => {
-    const seen = new Ownership()
+    const seen = new AddressOwnership()
     for (const line of own) seen.line(line, new MachineClock(true, 0))
 
     const unseen = [...seen.unseen, { fromMs: seen.knownMs, toMs: endMs }].map((one) => ({
@@ -56,7 +56,7 @@ const holdersFrom = (lines: Record<string, string[]>) => {
     machines.flatMap((machine) => machine.unseen),
   ]
 
-  return holdersOf({ mayHold: Object.keys(lines), owners, moments, oneHolder: { unseen } })
+  return evaluateVipHolders({ mayHold: Object.keys(lines), owners, moments, oneHolder: { unseen } })
 }
 
 /** A fault that passes, apart from these members. */
@@ -130,7 +130,7 @@ it('reports how long a holder kept the address after its thaw', () => {
     { label: 'b', fromMs: 5000, toMs: endMs },
   ]
 
-  const virtualIp = holdersOf({
+  const virtualIp = evaluateVipHolders({
     mayHold: ['a', 'b'],
     owners,
     moments,
@@ -139,14 +139,16 @@ it('reports how long a holder kept the address after its thaw', () => {
   })
 
   expect(evaluated({ virtualIp })).toEqual(['pass'])
-  expect(holderLines([{ id: 'holder-freeze', effectProof: { proven: true }, virtualIp }])).toEqual([
-    'on two machines for 0.25 s after the thaw: holder-freeze',
-  ])
+  expect(
+    formatHolderOverlaps([{ id: 'holder-freeze', effectProof: { proven: true }, virtualIp }]),
+  ).toEqual(['on two machines for 0.25 s after the thaw: holder-freeze'])
 })
 
 it('fails if the address moves or vanishes while no balancer can do better', () => {
   const verdictWith = (...owners) =>
-    evaluated({ virtualIp: holdersOf({ mayHold: ['a', 'b'], owners, moments, holderStays: true }) })
+    evaluated({
+      virtualIp: evaluateVipHolders({ mayHold: ['a', 'b'], owners, moments, holderStays: true }),
+    })
 
   const untilMs = moments.brokenMs + 500
   expect(verdictWith({ label: 'a', fromMs: 0, toMs: endMs })).toEqual(['pass'])
@@ -270,7 +272,7 @@ describe('the faults of a cluster', () => {
         ]
 
         return evaluated({
-          virtualIp: holdersOf({ mayHold: ['a', 'b'], owners, moments, splitLimitMs }),
+          virtualIp: evaluateVipHolders({ mayHold: ['a', 'b'], owners, moments, splitLimitMs }),
         })
       }
 

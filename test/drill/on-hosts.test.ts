@@ -2,17 +2,17 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
-import { drillSummary } from '../../src/cli/draw/drill-summary.js'
-import { glyphsFor } from '../../src/cli/glyphs.js'
-import { palette } from '../../src/cli/style.js'
+import { renderDrillSummary } from '../../src/cli/draw/drill-summary.js'
+import { selectGlyphs } from '../../src/cli/glyphs.js'
+import { createPalette } from '../../src/cli/style.js'
 import { defaultCluster } from '../../src/config/init.js'
-import { longestHoldMs } from '../../src/drill/await-outage-end.js'
 import { runDrill } from '../../src/drill/drill.js'
-import type { HostsNow } from '../../src/drill/faults/on-hosts.js'
-import { proxyProgram } from '../../src/drill/faults/program.js'
+import type { HostsState } from '../../src/drill/faults/host-safety.js'
+import { getProxyProcess } from '../../src/drill/faults/target-process.js'
 import { type DrillSelection, planDrill } from '../../src/drill/plan-drill.js'
 import { predictFault } from '../../src/drill/predict.js'
 import { evaluateFault } from '../../src/drill/report/verdict.js'
+import { getMaxHoldMs } from '../../src/drill/wait-for-outage-end.js'
 import { writeReports } from '../../src/drill/write-reports.js'
 import { type Cluster, withoutMachines } from '../../src/model/cluster.js'
 import { finding, kubeadmObserved } from '../kubeadm-observed.js'
@@ -21,7 +21,7 @@ import { FakeEnvironment } from './support/fake-environment.js'
 
 const own = defaultCluster()
 
-const planOf = (cluster: Cluster, select: DrillSelection = {}, now: HostsNow = {}) => {
+const planOf = (cluster: Cluster, select: DrillSelection = {}, now: HostsState = {}) => {
   const { steps, leftOut, risks } = planDrill(
     cluster,
     false,
@@ -125,7 +125,7 @@ describe('the faults of an observed cluster', () => {
     const cluster = kubeadmObserved({
       balancer: { proxy: { kind: 'haproxy', config: '/h', manifest: '/m', check: 'http' } },
     })
-    expect(proxyProgram(cluster, cluster.machines[0])).toEqual({
+    expect(getProxyProcess(cluster, cluster.machines[0])).toEqual({
       program: 'haproxy',
       unit: 'kubelet.service',
       namespace: 'kube-system',
@@ -140,7 +140,7 @@ describe('the faults of an observed cluster', () => {
   it('stay long enough for a slow health check', () => {
     const { spec, planned } = planOf(kubeadmObserved()).step('apiserver-freeze') ?? {}
     expect(planned?.predicted.worstMs).toBe(30_000)
-    expect(spec && planned && longestHoldMs(spec.holdMs, planned.predicted)).toBe(37_500)
+    expect(spec && planned && getMaxHoldMs(spec.holdMs, planned.predicted)).toBe(37_500)
   })
 
   it('run only on request if a finding says that the outage does not end', () => {
@@ -251,9 +251,9 @@ describe('a drill on hosts', () => {
     expect(world.done.slice(-2)).toEqual(['cut the path', 'mend the path'])
 
     const files = await writeReports(directory, result.report)
-    const text = drillSummary(result, {
-      glyphs: glyphsFor({}),
-      palette: palette(false),
+    const text = renderDrillSummary(result, {
+      glyphs: selectGlyphs({}),
+      palette: createPalette(false),
       columns: 120,
     }).join('\n')
 

@@ -2,10 +2,10 @@ import { randomBytes } from 'node:crypto'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
-import { openPlace } from '../../src/backup/place.js'
+import { openBackupLocation } from '../../src/backup/location.js'
 import { type Lab, openLab } from '../../src/lab/lab.js'
-import { inNamespace } from '../../src/lab/network.js'
-import { pasteable } from '../../src/machine/process.js'
+import { buildNsenterPrefix } from '../../src/lab/network.js'
+import { formatShellCommand } from '../../src/machine/process.js'
 import { labImage, labState, machinesOnly } from './support.js'
 
 const cluster = machinesOnly('t-backup-host', 1, '10.97.6.0/24')
@@ -39,7 +39,7 @@ describe('a directory for backups on another host', () => {
     // In place of the user's ssh_config.
     const { identity, knownHosts } = lab.paths
     const ssh = [
-      ...inNamespace(lab.paths),
+      ...buildNsenterPrefix(lab.paths),
       '/usr/bin/ssh',
       '-i',
       identity,
@@ -49,7 +49,7 @@ describe('a directory for backups on another host', () => {
 
     const programs = join(state.root, 'programs')
     mkdirSync(programs)
-    writeFileSync(join(programs, 'ssh'), `#!/bin/sh\nexec ${pasteable(ssh)} "$@"\n`, {
+    writeFileSync(join(programs, 'ssh'), `#!/bin/sh\nexec ${formatShellCommand(ssh)} "$@"\n`, {
       mode: 0o755,
     })
     vi.stubEnv('PATH', `${programs}:${process.env.PATH}`)
@@ -62,7 +62,7 @@ describe('a directory for backups on another host', () => {
   })
 
   it('keeps complete backups, which only their owner can read', async () => {
-    const place = openPlace(`${host}:/srv/it's here`)
+    const place = openBackupLocation(`${host}:/srv/it's here`)
     await place.prepare()
     expect(await place.list()).toEqual([])
     expect(await place.write('one.age', pieces())).toBe(content.length)
@@ -79,13 +79,13 @@ describe('a directory for backups on another host', () => {
 
   it('has no part of a backup that failed', async () => {
     await sh('mkdir /srv/small && mount -t tmpfs -o size=5m tmpfs /srv/small')
-    const small = openPlace(`${host}:/srv/small`)
+    const small = openBackupLocation(`${host}:/srv/small`)
     expect(await describeError(small.write('two.age', pieces()))).toContain(
       'No space left on device',
     )
     expect(await small.list()).toEqual([])
 
-    const place = openPlace(`${host}:copies`)
+    const place = openBackupLocation(`${host}:copies`)
     await place.prepare()
     expect(await describeError(place.write('three.age', pieces(true)))).toBe(
       'the source ended early',
@@ -94,15 +94,15 @@ describe('a directory for backups on another host', () => {
   })
 
   it('names the reason if it cannot be used', async () => {
-    expect(await describeError(openPlace(`${host}:/proc/none`).prepare())).toMatch(
+    expect(await describeError(openBackupLocation(`${host}:/proc/none`).prepare())).toMatch(
       /cannot create directory/,
     )
-    expect(await describeError(openPlace(`${host.replace('root', 'nobody')}:x`).prepare())).toMatch(
-      /Permission denied/,
-    )
+    expect(
+      await describeError(openBackupLocation(`${host.replace('root', 'nobody')}:x`).prepare()),
+    ).toMatch(/Permission denied/)
     expect(
       await describeError(
-        openPlace(`${host}:/srv`).read('none.age')[Symbol.asyncIterator]().next(),
+        openBackupLocation(`${host}:/srv`).read('none.age')[Symbol.asyncIterator]().next(),
       ),
     ).toMatch(/No such file/)
   })

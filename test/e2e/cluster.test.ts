@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import { loadClusterFile } from '../../src/config/load.js'
 import { openLab } from '../../src/lab/lab.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
@@ -11,7 +11,10 @@ import { hostNetwork, tracesOf } from './traces.js'
 
 const name = 't-cluster'
 const { state, cwd, write, run, ok, ssh, kubectl } = clusters(name)
-const file = write(name, initText({ name, controlPlanes: 3, workers: 2, balancers: 2, zones: 3 }))
+const file = write(
+  name,
+  renderInitialClusterFile({ name, controlPlanes: 3, workers: 2, balancers: 2, zones: 3 }),
+)
 const before = hostNetwork()
 
 describe('the default cluster', () => {

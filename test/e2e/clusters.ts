@@ -2,7 +2,7 @@ import { mkdtempSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, expect } from 'vitest'
 import { stringify } from 'yaml'
-import { inNamespace } from '../../src/lab/network.js'
+import { buildNsenterPrefix } from '../../src/lab/network.js'
 import { labPaths } from '../../src/lab/paths.js'
 import type { CheckResult } from '../../src/model/check.js'
 import type { Role } from '../../src/model/cluster.js'
@@ -150,7 +150,8 @@ export const clusters = (...names: string[]) => {
       (await direct(await sshCommand(state, path, name), [script])).out,
     /** Runs a program of this computer in the network of the first cluster. */
     inNetwork: (argv: readonly string[]): Promise<Ended> =>
-      startProgram(argv, { state, cwd, prefix: inNamespace(labPaths(state, names[0])) }).ended,
+      startProgram(argv, { state, cwd, prefix: buildNsenterPrefix(labPaths(state, names[0])) })
+        .ended,
     down: async (name: string): Promise<void> => {
       await ok(['down', name])
       expect(tracesOf(name, state)).toEqual([])

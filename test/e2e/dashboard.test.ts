@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { expect, it, onTestFinished } from 'vitest'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import { openLab } from '../../src/lab/lab.js'
 import { packageProgram } from '../../src/package.js'
 import { drawnWith, openPage, startBrowser } from '../dashboard/page/browser.js'
@@ -12,7 +12,10 @@ import { machinesOnly } from './support.js'
 
 const name = 't-dashboard'
 const { state, cwd, write, ok, ssh } = clusters(name)
-const file = write(name, initText({ name, controlPlanes: 3, workers: 1, balancers: 2, zones: 3 }))
+const file = write(
+  name,
+  renderInitialClusterFile({ name, controlPlanes: 3, workers: 1, balancers: 2, zones: 3 }),
+)
 const patiently = { timeout: 240_000 }
 
 it('shows how the virtual IP leaves a machine without power, the remedy, and the repair', async () => {

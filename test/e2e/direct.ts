@@ -1,7 +1,7 @@
 import { openLab } from '../../src/lab/lab.js'
-import { loadOrDefault } from '../../src/operate/access/load.js'
-import { kubectlFor } from '../../src/operate/reconcile/install/prepare-bundle.js'
-import { stateOf } from '../../src/operate/state/state.js'
+import { loadClusterOrDefault } from '../../src/operate/access/load.js'
+import { resolveKubectl } from '../../src/operate/reconcile/install/prepare-bundle.js'
+import { getStateDir } from '../../src/operate/state/state.js'
 
 // The command lines that `quorate ssh` and `quorate kubectl` run for a lab. A start of quorate
 // takes several times as long as they do.
@@ -11,15 +11,15 @@ export const sshCommand = async (
   file: string,
   machine: string,
 ): Promise<string[]> => {
-  const { fleet } = openLab(await loadOrDefault(file, () => {}), state)
+  const { fleet } = openLab(await loadClusterOrDefault(file, () => {}), state)
   return fleet.machine(machine).argv()
 }
 
 export const kubectlCommand = async (state: string, file: string): Promise<string[]> => {
-  const cluster = await loadOrDefault(file, () => {})
+  const cluster = await loadClusterOrDefault(file, () => {})
   return [
     'env',
-    `KUBECONFIG=${stateOf(cluster.name, 'lab', state).kubeconfig}`,
-    await kubectlFor(cluster, { emit: () => {}, signal: new AbortController().signal }),
+    `KUBECONFIG=${getStateDir(cluster.name, 'lab', state).kubeconfig}`,
+    await resolveKubectl(cluster, { emit: () => {}, signal: new AbortController().signal }),
   ]
 }

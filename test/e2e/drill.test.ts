@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import type { DrillReport, FaultReport } from '../../src/drill/report/drill-report.js'
 import type { Event } from '../../src/model/event.js'
 import { clusters } from './clusters.js'
@@ -9,7 +9,10 @@ import { expectProven } from './proven.js'
 
 const name = 't-drill'
 const { cwd, write, run, ok, ssh, kubectl } = clusters(name)
-const file = write(name, initText({ name, controlPlanes: 3, workers: 1, balancers: 2, zones: 3 }))
+const file = write(
+  name,
+  renderInitialClusterFile({ name, controlPlanes: 3, workers: 1, balancers: 2, zones: 3 }),
+)
 const at = (directory: string): string => join(cwd, directory)
 
 beforeAll(async () => {

@@ -3,11 +3,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import { loadCluster } from '../../src/config/load.js'
 import type { DrillReport } from '../../src/drill/report/drill-report.js'
 import { type Lab, openLab } from '../../src/lab/lab.js'
-import { inNamespace } from '../../src/lab/network.js'
+import { buildNsenterPrefix } from '../../src/lab/network.js'
 import type { MachineSpec } from '../../src/model/cluster.js'
 import { type Ended, quorate, type RunOptions } from './quorate.js'
 import { labImage, labState } from './support.js'
@@ -23,7 +23,7 @@ const cwd = mkdtempSync(join(tmpdir(), 'quorate-hosts-'))
 const state = join(cwd, 'state')
 const file = join(cwd, 'cluster.yaml')
 
-const plain = initText({
+const plain = renderInitialClusterFile({
   name,
   controlPlanes: 3,
   workers: 0,
@@ -97,7 +97,7 @@ const run = (args: readonly string[], onEvent?: RunOptions['onEvent']): Promise<
   quorate(args, {
     state,
     cwd,
-    prefix: inNamespace(lab.paths),
+    prefix: buildNsenterPrefix(lab.paths),
     limitMs: 400_000,
     ...(onEvent ? { onEvent } : {}),
   }).ended
@@ -242,7 +242,7 @@ describe('hosts over SSH', () => {
       ...{
         state: join(cwd, 'state-2'),
         cwd: desk,
-        prefix: inNamespace(lab.paths),
+        prefix: buildNsenterPrefix(lab.paths),
         limitMs: 400_000,
       },
       env: { QUORATE_CACHE: cache },

@@ -1,7 +1,7 @@
 import { readFileSync, readlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { ownProcessor } from '../../src/base/processor.js'
+import { getLocalArch } from '../../src/base/architecture.js'
 import { ensureBundle } from '../../src/bundle/ensure.js'
 import { defaults } from '../../src/config/defaults.js'
 import { cutPower } from '../../src/lab/container.js'
@@ -80,7 +80,7 @@ const runs = async (pod: string, image: string, node: string, policy?: string) =
 it('machines pull through this computer, once for all, and see why a pull fails', async () => {
   const web = makeImage(directory(), {
     program,
-    processors: [otherProcessor, '386', ownProcessor()],
+    processors: [otherProcessor, '386', getLocalArch()],
   })
   await registry.push(web.archive, 'web:1')
 
@@ -122,7 +122,7 @@ it('loaded images reach every node, also one that was off or joins later', async
   const app = makeImage(directory(), {
     program,
     name: 'app:latest',
-    processors: ['386', ownProcessor()],
+    processors: ['386', getLocalArch()],
   })
 
   await cutPower(paths, name, 'm-2')

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import type { Event } from '../../src/model/event.js'
 import { clusters, started } from './clusters.js'
 import { quorate } from './quorate.js'
@@ -12,10 +12,13 @@ const { state, cwd, write, ok, killedAt } = clusters(name)
 // interrupted often.
 const file = write(
   name,
-  initText({ name, controlPlanes: 3, workers: 0, balancers: 0, zones: 3 }).replaceAll(
-    '[control-plane, etcd, balancer]',
-    '[control-plane, etcd, worker, balancer]',
-  ),
+  renderInitialClusterFile({
+    name,
+    controlPlanes: 3,
+    workers: 0,
+    balancers: 0,
+    zones: 3,
+  }).replaceAll('[control-plane, etcd, balancer]', '[control-plane, etcd, worker, balancer]'),
 )
 
 const before = hostNetwork()

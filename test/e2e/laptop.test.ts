@@ -4,7 +4,7 @@ import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { stringify } from 'yaml'
-import { ownProcessor } from '../../src/base/processor.js'
+import { getLocalArch } from '../../src/base/architecture.js'
 import { ensureBundle } from '../../src/bundle/ensure.js'
 import { defaults } from '../../src/config/defaults.js'
 import { openLab } from '../../src/lab/lab.js'
@@ -194,12 +194,12 @@ it('report has the failure of an exec probe, without the password in its command
 it('image load takes the image for the hosts, and not that for this computer', async () => {
   const { archive, layers } = makeImage(laptop.at('images'), {
     name: 'example.com/web:1',
-    processors: [otherProcessor, ownProcessor()],
+    processors: [otherProcessor, getLocalArch()],
   })
   await ok('image', 'load', '--file', 'cluster.yaml', archive)
 
   const content = await sh('cp-2', '/usr/local/bin/ctr --namespace k8s.io content ls -q')
-  expect([ownProcessor(), otherProcessor].map((one) => content.includes(layers[one]))).toEqual([
+  expect([getLocalArch(), otherProcessor].map((one) => content.includes(layers[one]))).toEqual([
     true,
     false,
   ])

@@ -3,9 +3,9 @@ import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { stringify } from 'yaml'
 import { openLab } from '../../src/lab/lab.js'
-import { inNamespace } from '../../src/lab/network.js'
+import { buildNsenterPrefix } from '../../src/lab/network.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
-import { journalOf } from '../../src/operate/state/state.js'
+import { getJournalPath } from '../../src/operate/state/state.js'
 import { findHelm } from '../in-use/helm.js'
 import { objects } from '../steps/support/addons.js'
 import { clusters, machine } from './clusters.js'
@@ -41,7 +41,7 @@ const withoutAddons = fileWith({}, 'without-addons')
 const withoutDns = fileWith({ dns: { enabled: false } }, 'without-dns')
 
 const options = {
-  prefix: inNamespace(lab.paths),
+  prefix: buildNsenterPrefix(lab.paths),
   env: { PATH: `${dirname(await findHelm())}:${process.env.PATH}` },
 }
 
@@ -51,7 +51,7 @@ const ok = (...args: string[]): Promise<Ended> => operator.ok(args, options)
 /** Also tests that the command does only what its dry run shows. */
 const okAsPreviewed = async (...args: string[]): Promise<Ended> => {
   const expectAsPreviewed = await previewed(
-    journalOf(name, 'hosts', operator.state),
+    getJournalPath(name, 'hosts', operator.state),
     (words) => run(...words),
     args,
   )

@@ -2,7 +2,7 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type Lab, openLab } from '../../src/lab/lab.js'
-import { inNamespace } from '../../src/lab/network.js'
+import { buildNsenterPrefix } from '../../src/lab/network.js'
 import { SshMachine } from '../../src/machine/ssh.js'
 import { faultOf, machineContract } from '../machine/contract.js'
 import { labImage, labState, machinesOnly } from './support.js'
@@ -40,7 +40,7 @@ install -d -o admin -m 700 /home/admin/.ssh; install -o admin -m 600 /root/.ssh/
       controlDir,
       knownHostsFile: knownHosts,
       identityFile: identity,
-      prefix: inNamespace(lab.paths),
+      prefix: buildNsenterPrefix(lab.paths),
     }
 
     user = new SshMachine({

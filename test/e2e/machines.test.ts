@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { LabImage } from '../../src/lab/image.js'
 import { type Lab, listLabs, openLab } from '../../src/lab/lab.js'
-import { namespaceAt } from '../../src/lab/namespace-processes.js'
+import { readNamespaceId } from '../../src/lab/namespace-processes.js'
 import { containerName, labPaths } from '../../src/lab/paths.js'
 import { removeLab } from '../../src/lab/remove.js'
 import { runProcess } from '../../src/machine/process.js'
@@ -229,7 +229,7 @@ describe('three machines', () => {
   })
 
   it('are removed completely, including a frozen one', async () => {
-    const namespace = await namespaceAt(`/run/netns/${lab.paths.namespace}`)
+    const namespace = await readNamespaceId(`/run/netns/${lab.paths.namespace}`)
     expect(tracesOf(three.name, state.root, namespace)).not.toEqual([])
 
     await lab.freeze('m-1')
@@ -322,14 +322,16 @@ describe('a lab whose process is killed', () => {
     expect(killed.machines.map((machine) => launchers(killed, machine.name))).toEqual([1, 1])
 
     await lab.fleet.close()
-    const namespace = await namespaceAt(`/run/netns/${lab.paths.namespace}`)
+    const namespace = await readNamespaceId(`/run/netns/${lab.paths.namespace}`)
     await removeLab(killed.name, state.root)
     expect(tracesOf(killed.name, state.root, namespace)).toEqual([])
   })
 
   it('is removed completely without completing it first', async () => {
     await bootAndKill(200)
-    const namespace = await namespaceAt(`/run/netns/${labPaths(state.root, killed.name).namespace}`)
+    const namespace = await readNamespaceId(
+      `/run/netns/${labPaths(state.root, killed.name).namespace}`,
+    )
     await removeLab(killed.name, state.root)
     await sleep(500)
 
@@ -349,7 +351,7 @@ describe('errors', () => {
       })
 
       await removeLab(foreign.name, state.root)
-      expect(await namespaceAt(`/run/netns/${namespace}`)).toBeDefined()
+      expect(await readNamespaceId(`/run/netns/${namespace}`)).toBeDefined()
     } finally {
       await runProcess(['ip', 'netns', 'delete', namespace])
     }

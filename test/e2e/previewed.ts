@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { expect } from 'vitest'
 import type { Event } from '../../src/model/event.js'
-import { allSteps } from '../../src/model/plan.js'
+import { listPlannedSteps } from '../../src/model/plan.js'
 import type { Ended } from './quorate.js'
 
 /** The events of all commands in a journal. A kill can leave a line incomplete. */
@@ -31,9 +31,12 @@ export const previewed = async (
 
   const shown = JSON.parse(out)
   const plan = shown.plan ?? shown
-  const open = allSteps(plan).flatMap(({ id, state }) => (state === 'done' ? [] : [id]))
+  const open = listPlannedSteps(plan).flatMap(({ id, state }) => (state === 'done' ? [] : [id]))
   expect
-    .soft(exit, JSON.stringify([plan.refusals, allSteps(plan).filter(({ problem }) => problem)]))
+    .soft(
+      exit,
+      JSON.stringify([plan.refusals, listPlannedSteps(plan).filter(({ problem }) => problem)]),
+    )
     .toBe(0)
 
   return () => {

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
 import { containerName, labPaths } from '../../src/lab/paths.js'
-import { controlDirOf } from '../../src/machine/control-dir.js'
+import { getControlDir } from '../../src/machine/control-dir.js'
 
 const quiet = <T>(read: () => T, otherwise: T): T => {
   try {
@@ -67,7 +67,7 @@ export const tracesOf = (cluster: string, stateRoot: string, namespace?: string)
       `/run/netns/${paths.namespace}`,
       paths.dir,
       paths.relaySocket,
-      controlDirOf(`lab/${cluster}`),
+      getControlDir(`lab/${cluster}`),
     ].filter((path) => existsSync(path)),
   ]
 }

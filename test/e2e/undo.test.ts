@@ -2,12 +2,12 @@ import { spawn } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { listFaultRecordPaths } from '../../src/drill/faults/inject/lab-fault-record.js'
 import { faultsDir } from '../../src/drill/faults/inject/names.js'
-import { greeting } from '../../src/drill/faults/inject/reach.js'
-import { listRecords } from '../../src/drill/faults/inject/record.js'
-import { undoOpenFaults } from '../../src/drill/faults/undo-open.js'
+import { probeSshPort } from '../../src/drill/faults/inject/probe-ssh-port.js'
+import { undoOpenFaults } from '../../src/drill/faults/undo-open-faults.js'
 import { type Lab, openLab } from '../../src/lab/lab.js'
-import { bootIdOf } from '../../src/machine/boot-id.js'
+import { readBootId } from '../../src/machine/boot-id.js'
 import { labImage, labState, machinesOnly } from './support.js'
 import { processesNaming } from './traces.js'
 
@@ -41,7 +41,7 @@ const address = (name: string): string =>
   cluster.machines.find((machine) => machine.name === name)?.address ?? ''
 
 const bootIds = (): Promise<(string | undefined)[]> =>
-  Promise.all(cluster.machines.map((machine) => bootIdOf(lab.fleet.machine(machine.name), 3000)))
+  Promise.all(cluster.machines.map((machine) => readBootId(lab.fleet.machine(machine.name), 3000)))
 
 const traces = async (name: string): Promise<string> =>
   (
@@ -78,12 +78,12 @@ const breakAndDie = async (undoAfterMs: number): Promise<number> => {
 
 const areBroken = async (): Promise<void> => {
   // Cut off, except for SSH.
-  expect(await greeting(lab.fleet, address(cut), 22, 2000)).toBe('greets')
+  expect(await probeSshPort(lab.fleet, address(cut), 22, 2000)).toBe('greets')
   await expect(lab.fleet.dial(address(cut), 9999, { timeoutMs: 300 })).rejects.toMatchObject({
     problem: { data: { reason: /no answer/ } },
   })
-  expect(await greeting(lab.fleet, address(frozen), 22, 500)).toBe('silent')
-  expect(await greeting(lab.fleet, address(dark), 22, 300)).toBe('none')
+  expect(await probeSshPort(lab.fleet, address(frozen), 22, 500)).toBe('silent')
+  expect(await probeSshPort(lab.fleet, address(dark), 22, 300)).toBe('none')
   expect(await lab.isRunning(dark)).toBe(false)
 }
 
@@ -96,7 +96,7 @@ const areWhole = async (before: readonly (string | undefined)[]): Promise<void> 
     problem: { data: { reason: /refused/ } },
   })
   expect(await traces(cut)).toBe('')
-  expect(await listRecords(lab.paths)).toEqual([])
+  expect(await listFaultRecordPaths(lab.paths)).toEqual([])
   expect(processesNaming(`${lab.paths.dir}/faults/`)).toEqual([])
 }
 
@@ -107,7 +107,7 @@ it('revert themselves on time and completely if quorate is killed', async () => 
 
   const endMs = killedMs + 60_000
   while (performance.now() < endMs) {
-    if ((await listRecords(lab.paths)).length === 0 && (await traces(cut)) === '') break
+    if ((await listFaultRecordPaths(lab.paths)).length === 0 && (await traces(cut)) === '') break
     await sleep(300)
   }
 

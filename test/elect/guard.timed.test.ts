@@ -4,10 +4,10 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { readClock } from '../../src/base/clock.js'
-import { after } from '../../src/elect/clock.js'
+import { addToInstant } from '../../src/elect/clock.js'
 import { Guard } from '../../src/elect/guard.js'
-import { endOrphans, orphansOf } from '../../src/elect/orphans.js'
-import { hasEnded } from '../../src/elect/processes.js'
+import { findOrphanPids, killOrphans } from '../../src/elect/orphans.js'
+import { hasPidExited } from '../../src/elect/processes.js'
 import '../compile.js'
 import { neverMs } from '../never.js'
 import { isAlive, signal } from './support/family.js'
@@ -15,7 +15,7 @@ import { isAlive, signal } from './support/family.js'
 /** Deadlines in this many milliseconds. */
 const within = (termMs: number, killMs = termMs + 300) => {
   const now = readClock()
-  return { termAt: after(now, termMs), killAt: after(now, killMs) }
+  return { termAt: addToInstant(now, termMs), killAt: addToInstant(now, killMs) }
 }
 
 describe('a guard', () => {
@@ -154,7 +154,7 @@ describe('a guard', () => {
     )
 
     const orphan = await pidIn('orphan')
-    expect(orphansOf('guard-test')).not.toContain(orphan)
+    expect(findOrphanPids('guard-test')).not.toContain(orphan)
 
     // This process is the elector. It must not clean up, as if it had died at the same time.
     const { pid } = guard
@@ -164,14 +164,14 @@ describe('a guard', () => {
     try {
       kill.call(process, pid ?? 0, 'SIGKILL')
       // Its threads end one after another, and the process exists until the last one has ended.
-      await expect.poll(() => hasEnded(pid ?? 0)).toBe(true)
-      expect(orphansOf('another-lock')).not.toContain(orphan)
-      expect(orphansOf('guard-test')).toContain(orphan)
+      await expect.poll(() => hasPidExited(pid ?? 0)).toBe(true)
+      expect(findOrphanPids('another-lock')).not.toContain(orphan)
+      expect(findOrphanPids('guard-test')).toContain(orphan)
     } finally {
       process.kill = kill
     }
 
-    endOrphans('guard-test')
+    killOrphans('guard-test')
     await expect.poll(() => isAlive(orphan)).toBe(false)
   })
 })

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { readClock } from '../../src/base/clock.js'
-import { after, elapsedMs, leftMs } from '../../src/elect/clock.js'
-import { electTiming, jittered, parseDurationMs } from '../../src/elect/timing.js'
+import { addToInstant, getMsBetween, getMsUntil } from '../../src/elect/clock.js'
+import { calculateElectTiming, parseDurationMs, withRetryJitter } from '../../src/elect/timing.js'
 
 const problemOf = (work: () => unknown): string => {
   try {
@@ -22,7 +22,9 @@ describe('the times within one lease', () => {
         (seconds, share) => {
           const ttlMs = seconds * 1000
           const t =
-            share === null ? electTiming(ttlMs) : electTiming(ttlMs, Math.floor(ttlMs * share))
+            share === null
+              ? calculateElectTiming(ttlMs)
+              : calculateElectTiming(ttlMs, Math.floor(ttlMs * share))
           expect(t.renewEveryMs + t.attemptMs).toBeLessThan(t.termMs)
           expect(t.renewEveryMs + 1.5 * t.attemptMs).toBeLessThan(t.termMs)
           expect(t.termMs).toBeLessThanOrEqual(t.killMs)
@@ -36,12 +38,12 @@ describe('the times within one lease', () => {
   })
 
   it('are rejected if there is not enough time', () => {
-    expect(problemOf(() => electTiming(500))).toBe('Q7902')
-    expect(problemOf(() => electTiming(1500))).toBe('Q7902')
-    expect(problemOf(() => electTiming(7_200_000))).toBe('Q7902')
-    expect(problemOf(() => electTiming(5000, 2001))).toBe('Q7902')
-    expect(problemOf(() => electTiming(5000, -1))).toBe('Q7902')
-    expect(electTiming(5000, 2000).termMs).toBe(2500)
+    expect(problemOf(() => calculateElectTiming(500))).toBe('Q7902')
+    expect(problemOf(() => calculateElectTiming(1500))).toBe('Q7902')
+    expect(problemOf(() => calculateElectTiming(7_200_000))).toBe('Q7902')
+    expect(problemOf(() => calculateElectTiming(5000, 2001))).toBe('Q7902')
+    expect(problemOf(() => calculateElectTiming(5000, -1))).toBe('Q7902')
+    expect(calculateElectTiming(5000, 2000).termMs).toBe(2500)
   })
 
   it('are parsed from common notations', () => {
@@ -56,7 +58,7 @@ describe('the times within one lease', () => {
   it('vary by at most a quarter', () => {
     fc.assert(
       fc.property(fc.double({ min: 0, max: 1, noNaN: true }), (chance) => {
-        const ms = jittered(1000, () => chance)
+        const ms = withRetryJitter(1000, () => chance)
         expect(ms).toBeGreaterThanOrEqual(750)
         expect(ms).toBeLessThanOrEqual(1250)
       }),
@@ -70,7 +72,7 @@ describe('the clock', () => {
     await new Promise((done) => setTimeout(done, 60))
 
     const to = readClock()
-    expect(elapsedMs(from, to)).toBeGreaterThanOrEqual(55)
+    expect(getMsBetween(from, to)).toBeGreaterThanOrEqual(55)
     expect(to.bootMs - from.bootMs).toBeGreaterThan(30)
     expect(Math.abs(to.bootMs / 1000 - (await import('node:os')).uptime())).toBeLessThan(2)
   })
@@ -78,8 +80,8 @@ describe('the clock', () => {
   it('uses the reading that advanced more, because the lease of a suspended machine expires', () => {
     const from = { monoMs: 1000, bootMs: 5000 }
     const slept = { monoMs: 1010, bootMs: 65_000 }
-    expect(elapsedMs(from, slept)).toBe(60_000)
-    expect(leftMs(after(from, 5000), slept)).toBeLessThan(0)
-    expect(leftMs(after(from, 5000), { monoMs: 9000, bootMs: 5000 })).toBeLessThan(0)
+    expect(getMsBetween(from, slept)).toBe(60_000)
+    expect(getMsUntil(addToInstant(from, 5000), slept)).toBeLessThan(0)
+    expect(getMsUntil(addToInstant(from, 5000), { monoMs: 9000, bootMs: 5000 })).toBeLessThan(0)
   })
 })

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { defaultCluster } from '../../src/config/init.js'
 import type { EtcdAccess, MemberClient } from '../../src/etcd/access.js'
-import { examineAlarms } from '../../src/etcd/alarms.js'
+import { inspectAlarms } from '../../src/etcd/alarms.js'
 
 const mebibyte = 1024 ** 2
 
@@ -51,9 +51,9 @@ const corrupt = { memberId: '2', alarm: 'CORRUPT' }
 describe('an alarm of etcd', () => {
   it('is ended only with `disarm`', async () => {
     const { alarms, access } = etcd([full])
-    expect(await examineAlarms(access)).toEqual([{ member: 'm1', alarm: 'NOSPACE', ended: false }])
+    expect(await inspectAlarms(access)).toEqual([{ member: 'm1', alarm: 'NOSPACE', ended: false }])
     expect(alarms).toEqual([full])
-    expect(await examineAlarms(access, { disarm: true })).toMatchObject([{ ended: true }])
+    expect(await inspectAlarms(access, { disarm: true })).toMatchObject([{ ended: true }])
     expect(alarms).toEqual([])
   })
 
@@ -62,7 +62,7 @@ describe('an alarm of etcd', () => {
     ['the data of a member differs', corrupt, undefined, ['a', 'a', 'b'], 'differs'],
   ])('remains while %s', async (_, alarm, sizes, hashes, cause) => {
     const { alarms, access } = etcd([alarm], sizes, hashes)
-    expect(await examineAlarms(access, { disarm: true })).toMatchObject([
+    expect(await inspectAlarms(access, { disarm: true })).toMatchObject([
       { ended: false, cause: expect.stringContaining(cause) },
     ])
     expect(alarms).toEqual([alarm])
@@ -75,7 +75,7 @@ describe('an alarm of etcd', () => {
       'b',
     ])
 
-    await examineAlarms(access, { disarm: true })
+    await inspectAlarms(access, { disarm: true })
     expect(alarms).toEqual([])
   })
 })

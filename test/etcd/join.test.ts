@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { parse } from 'yaml'
 import { getTiming } from '../../src/config/timing.js'
-import { clusterIdIn } from '../../src/etcd/data-owner.js'
-import { joinParameters } from '../../src/etcd/join.js'
+import { parseWalClusterId } from '../../src/etcd/cluster-id.js'
+import { buildJoinParameters } from '../../src/etcd/join.js'
 import { guestScript } from '../../src/machine/guest-script.js'
 import { runProcess } from '../../src/machine/process.js'
 import { renderEtcdConfig } from '../../src/render/etcd.js'
@@ -14,7 +14,7 @@ import { clusterOf, machineOf } from './support/model.js'
 describe('a joining member', () => {
   const cluster = clusterOf(1, 2, 3)
   const joining = parse(
-    joinParameters(cluster, machineOf(3), getTiming(cluster)).join_config ?? '',
+    buildJoinParameters(cluster, machineOf(3), getTiming(cluster)).join_config ?? '',
   ) as Record<string, unknown>
   const later = parse(renderEtcdConfig(cluster, machineOf(3), getTiming(cluster))) as Record<
     string,
@@ -115,7 +115,7 @@ describe('the cluster of a data directory', () => {
 
   it('is read from the record after the checksum', () => {
     expect(
-      clusterIdIn(
+      parseWalClusterId(
         Buffer.concat([
           checksum,
           frame([0x08, 0x01, 0x10, 0x07, 0x1a, metadata.length, ...metadata]),
@@ -132,7 +132,7 @@ describe('the cluster of a data directory', () => {
       checksum.subarray(0, 10),
       Buffer.from('not a log at all, but some text'),
     ]) {
-      expect(clusterIdIn(log)).toBeUndefined()
+      expect(parseWalClusterId(log)).toBeUndefined()
     }
   })
 })

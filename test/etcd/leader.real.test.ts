@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it, vi } from 'vitest'
-import { agreedMembers, memberAt } from '../../src/etcd/members.js'
-import { prepareToStop } from '../../src/etcd/stop.js'
+import { findMachineMember, readMemberList } from '../../src/etcd/members.js'
+import { prepareToStopMember } from '../../src/etcd/stop.js'
 import { etcdBinary } from '../client/support/etcd-cluster.js'
 import { HostCluster, hostOf } from './support/host-cluster.js'
 import { Writers } from './support/writer.js'
@@ -31,7 +31,7 @@ describe.skipIf(!binary)('the leader of real members', () => {
       await writesContinue()
       const name = await hosts.leader()
       if (kind === 'handedOver') {
-        await prepareToStop(hosts.ctx, name)
+        await prepareToStopMember(hosts.ctx, name)
         expect(await hosts.leader()).not.toBe(name)
       }
 
@@ -50,6 +50,8 @@ describe.skipIf(!binary)('the leader of real members', () => {
 
     const present = new Set((await vi.waitFor(keys, 120_000)).kvs.map((kv) => kv.key))
     expect(acknowledged.filter((key) => !present.has(key))).toEqual([])
-    expect(memberAt((await agreedMembers(hosts.ctx))?.members ?? [], hostOf(1))).toBeDefined()
+    expect(
+      findMachineMember((await readMemberList(hosts.ctx))?.members ?? [], hostOf(1)),
+    ).toBeDefined()
   })
 })

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it, vi } from 'vitest'
-import { clusterIdOfData } from '../../src/etcd/data-owner.js'
-import { agreedMembers } from '../../src/etcd/members.js'
+import { readDataClusterId } from '../../src/etcd/cluster-id.js'
+import { readMemberList } from '../../src/etcd/members.js'
 import { initialClusterId } from '../../src/render/etcd.js'
 import { initialiseEtcd, promoteEtcd, retireEtcd } from '../../src/steps/etcd.js'
 import { etcdBinary } from '../client/support/etcd-cluster.js'
@@ -25,7 +25,7 @@ describe.skipIf(!binary)('real members on three hosts', () => {
   }
 
   const names = async (): Promise<string[]> =>
-    ((await agreedMembers(hosts.ctx))?.members ?? []).map(
+    ((await readMemberList(hosts.ctx))?.members ?? []).map(
       (member) => `${member.name}${member.isLearner ? '?' : ''}`,
     )
 
@@ -137,7 +137,7 @@ describe.skipIf(!binary)('real members on three hosts', () => {
     hosts = await HostCluster.make(binary ?? '', 1)
     await hosts.begin()
     expect((await hosts.client('m1').status()).clusterId).toBe(initialClusterId(hosts.cluster))
-    expect(await clusterIdOfData(hosts.ctx.fleet.machine('m1'))).toBe(
+    expect(await readDataClusterId(hosts.ctx.fleet.machine('m1'))).toBe(
       initialClusterId(hosts.cluster),
     )
 

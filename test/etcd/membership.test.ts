@@ -2,9 +2,9 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { Clock } from '../../src/base/clock.js'
 import { joinMember } from '../../src/etcd/join.js'
-import { staleMembers } from '../../src/etcd/members.js'
-import { addLearner, promote, removeMember } from '../../src/etcd/membership.js'
-import { prepareToStop } from '../../src/etcd/stop.js'
+import { findStaleMembers } from '../../src/etcd/members.js'
+import { addLearner, promoteLearner, removeMember } from '../../src/etcd/membership.js'
+import { prepareToStopMember } from '../../src/etcd/stop.js'
 import type { Cluster } from '../../src/model/cluster.js'
 import { clusterOf, MemberModel, machineOf } from './support/model.js'
 
@@ -34,7 +34,7 @@ describe('a dead member of three', () => {
 
     await joinMember(access, machineOf(3), { dataLost: true })
     model.start('m3')
-    await promote(access, machineOf(3))
+    await promoteLearner(access, machineOf(3))
     expect(model.done).toEqual(['remove m3', 'add m3', 'promote m3'])
   })
 
@@ -128,10 +128,10 @@ const applyFile = async (
   for (const machine of cluster.machines) {
     await joinMember(access, machine, { dataLost: machine.name === dataLost })
     model.start(machine.name)
-    await promote(access, machine)
+    await promoteLearner(access, machine)
   }
 
-  for (const member of staleMembers(access, model.members)) await removeMember(access, member)
+  for (const member of findStaleMembers(access, model.members)) await removeMember(access, member)
 }
 
 describe('membership', () => {
@@ -159,7 +159,7 @@ describe('membership', () => {
               if (command.kind === 'file') cluster = clusterOf(...command.names)
               if (command.kind !== 'restart') return applyFile(model, cluster, name)
 
-              await prepareToStop(model.access(cluster), name)
+              await prepareToStopMember(model.access(cluster), name)
               const isVoter = model.voters.some((member) => member.machine === name)
               model.stop(name)
 

@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 import { until } from '../../src/base/until.js'
-import { isUsable, parseCopy } from '../../src/etcd/copies.js'
+import { isUsableCopy, parseDataCopy } from '../../src/etcd/data-copies.js'
 import { runProcess } from '../../src/machine/process.js'
-import { recoverScript } from '../../src/operate/commands/recover.js'
+import { buildRecoverScript } from '../../src/operate/commands/recover.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
 
 const binary = etcdBinary()
@@ -76,10 +76,10 @@ describe.skipIf(!binary)('data of the last member of three', () => {
     await kill()
     const path = `PATH=${dirname(binary ?? '')}:$PATH\n`
     for (const name of names) {
-      const script = path + recoverScript('examine', join(directory, name), 23794)
+      const script = path + buildRecoverScript('examine', join(directory, name), 23794)
       const { stdout, stderr } = await runProcess(['sh'], { stdin: script })
-      const copy = parseCopy(name, stdout)
-      expect(copy && isUsable(copy) ? copy.revision : copy, stderr).toBe(acknowledged)
+      const copy = parseDataCopy(name, stdout)
+      expect(copy && isUsableCopy(copy) ? copy.revision : copy, stderr).toBe(acknowledged)
       expect(existsSync(join(directory, name, '.recovery'))).toBe(false)
     }
 
@@ -87,10 +87,10 @@ describe.skipIf(!binary)('data of the last member of three', () => {
     // damaged.
     const full = `df() { printf 'Avail\\n1M\\n'; }\nexamine`
     const { stdout } = await runProcess(['sh'], {
-      stdin: path + recoverScript(full, join(directory, 'a'), 23794),
+      stdin: path + buildRecoverScript(full, join(directory, 'a'), 23794),
     })
 
-    expect(parseCopy('a', stdout)).toMatchObject({
+    expect(parseDataCopy('a', stdout)).toMatchObject({
       unexamined: true,
       reason: expect.stringContaining('only 1 MiB are free'),
     })
@@ -98,7 +98,7 @@ describe.skipIf(!binary)('data of the last member of three', () => {
     // Begins a new cluster. Only functions of a real machine are replaced.
     const begin = (more = ''): string =>
       path +
-      recoverScript(
+      buildRecoverScript(
         `stop_control_plane() { :; }\nstart_control_plane() { :; }\n${more}\nbegin_again`,
         join(directory, 'a'),
         23794,
@@ -112,9 +112,9 @@ describe.skipIf(!binary)('data of the last member of three', () => {
     expect(cut.exit, cut.stderr).toBe(9)
 
     const { stdout: after } = await runProcess(['sh'], {
-      stdin: path + recoverScript('examine', join(directory, 'a'), 23794),
+      stdin: path + buildRecoverScript('examine', join(directory, 'a'), 23794),
     })
-    expect(parseCopy('a', after)).toMatchObject({ objects: 5, revision: expect.any(Number) })
+    expect(parseDataCopy('a', after)).toMatchObject({ objects: 5, revision: expect.any(Number) })
 
     await runProcess(['sh'], { stdin: begin() })
     const listen = [
@@ -184,7 +184,7 @@ it.skipIf(!binary)(
 
       await cluster.kill(0)
       const begin = 'stop_control_plane() { :; }\nstart_control_plane() { :; }\nbegin_again'
-      const script = recoverScript(begin, join(cluster.directory, 'm1'), 23794)
+      const script = buildRecoverScript(begin, join(cluster.directory, 'm1'), 23794)
       await runProcess(['sh'], { stdin: `PATH=${dirname(binary ?? '')}:$PATH\n${script}` })
       cluster.restart(0)
       const write = async (): Promise<unknown> => cluster.client(0).put('/registry/a', 'again')

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { MemberClient } from '../../src/etcd/access.js'
-import { handOverLeader } from '../../src/etcd/leader.js'
-import { prepareToStop, prepareToStopAfterApiServer } from '../../src/etcd/stop.js'
+import { transferEtcdLeadership } from '../../src/etcd/leader.js'
+import { prepareToStopAfterApiServer, prepareToStopMember } from '../../src/etcd/stop.js'
 import { quorumSize } from '../../src/model/cluster.js'
 import { clusterOf, MemberModel } from './support/model.js'
 
@@ -23,9 +23,9 @@ describe('before a member is stopped', () => {
 
         const others = model.voters.filter((voter) => voter.up && voter.machine !== machine).length
         const mayStop = size === 1 || others >= quorumSize(size)
-        expect(await codeOf(prepareToStop(model.access(clusterOf(...numbers)), machine))).toBe(
-          mayStop ? undefined : 'Q4020',
-        )
+        expect(
+          await codeOf(prepareToStopMember(model.access(clusterOf(...numbers)), machine)),
+        ).toBe(mayStop ? undefined : 'Q4020')
 
         if (!mayStop || size === 1) return
 
@@ -40,10 +40,10 @@ describe('before a member is stopped', () => {
   it('its leadership is transferred if it is the leader', async () => {
     const model = new MemberModel(1, 2, 3)
     const access = model.access(clusterOf(1, 2, 3))
-    await prepareToStop(access, 'm2')
+    await prepareToStopMember(access, 'm2')
     expect(model.done).toEqual([])
 
-    await prepareToStop(access, 'm1')
+    await prepareToStopMember(access, 'm1')
     expect(model.done).toEqual(['lead m2'])
   })
 
@@ -84,7 +84,7 @@ describe('before a member is stopped', () => {
   it('the follower with the longest log becomes the leader', async () => {
     const model = new MemberModel(1, 2, 3)
     model.member('m3').raftIndex = 200
-    await handOverLeader(model.access(clusterOf(1, 2, 3)), model.member('m1'))
+    await transferEtcdLeadership(model.access(clusterOf(1, 2, 3)), model.member('m1'))
     expect(model.done).toEqual(['lead m3'])
   })
 
@@ -101,7 +101,7 @@ describe('before a member is stopped', () => {
       })
     }
 
-    await handOverLeader(access, model.member('m1'))
+    await transferEtcdLeadership(access, model.member('m1'))
     expect(model.done).toEqual(['lead m3'])
   })
 
@@ -114,7 +114,7 @@ describe('before a member is stopped', () => {
       client.status = status
       throw new Error('no response within 2 s')
     }
-    await handOverLeader(access, model.member('m1'))
+    await transferEtcdLeadership(access, model.member('m1'))
 
     expect(model.done).toEqual(['lead m2'])
   })
@@ -134,7 +134,7 @@ describe('before a member is stopped', () => {
       return moveLeader(id)
     }
 
-    await handOverLeader(access, model.member('m1'))
+    await transferEtcdLeadership(access, model.member('m1'))
     expect(model.done).toEqual(['lead m3'])
     expect(asked).toHaveLength(2)
 
@@ -143,7 +143,7 @@ describe('before a member is stopped', () => {
       throw new Error('leader transfer took too long')
     }
 
-    await expect(handOverLeader(access, model.member('m1'))).rejects.toMatchObject({
+    await expect(transferEtcdLeadership(access, model.member('m1'))).rejects.toMatchObject({
       problem: { code: 'Q4028', data: { member: 'm1' } },
     })
   })
@@ -151,18 +151,18 @@ describe('before a member is stopped', () => {
   it('members that are no longer in the file count for the quorum', async () => {
     const model = new MemberModel(1, 2, 3)
     const access = model.access(clusterOf(1))
-    await prepareToStop(access, 'm1')
+    await prepareToStopMember(access, 'm1')
     expect(model.done).toEqual(['lead m2'])
 
     model.stop('m3')
-    expect(await codeOf(prepareToStop(access, 'm1'))).toBe('Q4020')
+    expect(await codeOf(prepareToStopMember(access, 'm1'))).toBe('Q4020')
   })
 
   it('it waits for a joining member; a learner may stop at any time', async () => {
     const model = new MemberModel(1, 2)
     const access = model.access(clusterOf(1, 2, 3))
     const learner = model.add('https://10.0.0.3:2380')
-    await prepareToStop(access, 'm3')
+    await prepareToStopMember(access, 'm3')
 
     expect(model.done).toEqual(['add m3'])
 
@@ -179,14 +179,17 @@ describe('before a member is stopped', () => {
     }
 
     access.clock = { ...clock, sleep }
-    await prepareToStop(access, 'm1')
+    await prepareToStopMember(access, 'm1')
     expect(model.done).toEqual(['add m3', 'promote m3', 'lead m2'])
   })
 
   it('nothing is checked without a member, or before the cluster was in service', async () => {
     const model = new MemberModel(1, 2, 3)
     for (const machine of ['m1', 'm2']) model.stop(machine)
-    await prepareToStop(model.access(clusterOf(1, 2, 3)), 'w1')
-    await prepareToStop({ ...model.access(clusterOf(1, 2, 3)), inService: async () => false }, 'm3')
+    await prepareToStopMember(model.access(clusterOf(1, 2, 3)), 'w1')
+    await prepareToStopMember(
+      { ...model.access(clusterOf(1, 2, 3)), inService: async () => false },
+      'm3',
+    )
   })
 })

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { mountedCgroups } from '../../src/lab/mounted-cgroups.js'
+import { detectCgroups } from '../../src/lab/detect-cgroups.js'
 import { type Hosts, virtualIp } from './hosts.js'
 
 /** The process id of a machine's systemd on this computer. */
@@ -14,7 +14,7 @@ const initOf = ({ lab }: Hosts, machine: string): number => {
     }
   }
 
-  const pid = mountedCgroups(lab.paths.cgroup).listProcesses(machine).find(isInit)
+  const pid = detectCgroups(lab.paths.cgroup).listProcesses(machine).find(isInit)
   if (pid === undefined) throw new Error(`${machine} does not run`)
 
   return pid

@@ -3,7 +3,7 @@ import { copyFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { openLab } from '../../src/lab/lab.js'
-import { inNamespace } from '../../src/lab/network.js'
+import { buildNsenterPrefix } from '../../src/lab/network.js'
 import type { MachineSpec, Role } from '../../src/model/cluster.js'
 import { machinesOnly } from '../e2e/support.js'
 import type { Habits } from './habits.js'
@@ -135,7 +135,7 @@ install -D -o ${user} -m 600 /root/.ssh/authorized_keys /home/${user}/.ssh/autho
      * where `ssh cp-1` works.
      */
     prefix: [
-      ...inNamespace(lab.paths),
+      ...buildNsenterPrefix(lab.paths),
       'unshare',
       '--mount',
       'sh',

@@ -1,7 +1,7 @@
 import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, expect, vi } from 'vitest'
-import { optionalNames } from '../../src/bundle/wanted.js'
+import { optionalPartNames } from '../../src/bundle/bundle-spec.js'
 import type { Event } from '../../src/model/event.js'
 import { type Ended, quorate, type RunOptions } from '../e2e/quorate.js'
 import { labState } from '../e2e/support.js'
@@ -127,7 +127,7 @@ export const ownersCluster = (
     const etcd = `etcd-${tags.etcd.split('.', 2).join('.')}`
     const flags = [
       ...(version === bundled.version ? [] : ['--from', await programs(), '--source', 'modules']),
-      ...(optionalNames.includes(etcd) ? ['--with', etcd] : []),
+      ...(optionalPartNames.includes(etcd) ? ['--with', etcd] : []),
     ]
     if (flags.length > 0) await ends(0, ['bundle', 'build', version, ...flags], { prefix: [] })
   }

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { copyFile, mkdir, readdir, realpath, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import type { Bundle } from '../../src/bundle/bundle.js'
-import { keyOf } from '../../src/bundle/digest.js'
+import { computeCacheKey } from '../../src/bundle/cache-key.js'
 import { ensureBundle } from '../../src/bundle/ensure.js'
 import { withImageStore } from '../../src/bundle/image-store.js'
 import { libraryClosure } from '../../src/bundle/libraries.js'
@@ -199,7 +199,7 @@ export const machineImages = async (
   )
 
   const dir = await testCache.produce(
-    `kubeadm-${keyOf(recipe, release.version, release.tags, habits.containerd, habits.entry, habits.layout, habits.plugin?.images, rootfs, binaries)}`,
+    `kubeadm-${computeCacheKey(recipe, release.version, release.tags, habits.containerd, habits.entry, habits.layout, habits.plugin?.images, rootfs, binaries)}`,
     async (out) => {
       await mkdir(join(out, 'empty'))
       await installPackages(join(out, 'layer'), kubernetes, bundle, habits)

@@ -1,6 +1,6 @@
 import { dirname } from 'node:path'
 import { ensureBundle } from '../../src/bundle/ensure.js'
-import { imageOfProgram } from '../../src/bundle/pins.js'
+import { getComponentImage } from '../../src/bundle/pins.js'
 import { defaults } from '../../src/config/defaults.js'
 import { pauseImage } from '../../src/render/containerd.js'
 import { kubernetesOfConda } from '../conda.js'
@@ -30,8 +30,8 @@ export const unpinned: Release = {
 }
 
 const tags = {
-  etcd: imageOfProgram('etcd').tag,
-  coredns: imageOfProgram('coredns').tag,
+  etcd: getComponentImage('etcd').tag,
+  coredns: getComponentImage('coredns').tag,
   pause: pauseImage.split(':')[1],
 }
 

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { keyOf } from '../../src/bundle/digest.js'
+import { computeCacheKey } from '../../src/bundle/cache-key.js'
 import { runProcess } from '../../src/machine/process.js'
 import { buildWithKubeadm, waitForPods } from './build.js'
 import type { Hosts } from './hosts.js'
@@ -24,7 +24,7 @@ export const startCluster = async (on: Hosts): Promise<void> => {
   const directory = process.env.QUORATE_TEST_SAVED
   if (!directory) return buildWithKubeadm(on)
 
-  const saved = join(directory, `${on.shape}-${on.release.version}-${keyOf(on.habits)}`)
+  const saved = join(directory, `${on.shape}-${on.release.version}-${computeCacheKey(on.habits)}`)
   const copy = (from: string, to: string) =>
     runProcess(['sh', '-c', copyDisks, 'sh', from, to], { timeoutMs: 120_000 })
 

@@ -6,14 +6,14 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { gzipSync } from 'node:zlib'
 import { afterAll } from 'vitest'
-import { ownProcessor } from '../../src/base/processor.js'
+import { getLocalArch } from '../../src/base/architecture.js'
 import { sha256 } from '../../src/base/sha256.js'
 import { tarEnd, tarHeader, tarPadding } from '../../src/bundle/tar-write.js'
 
 export const run = async (program: string, ...args: string[]) =>
   (await promisify(execFile)(program, args)).stdout
 
-export const otherProcessor = ownProcessor() === 'amd64' ? 'arm64' : 'amd64'
+export const otherProcessor = getLocalArch() === 'amd64' ? 'arm64' : 'amd64'
 
 /** Returns a function that creates directories. They are deleted after the tests of the file. */
 export const directories = (parent = tmpdir()) => {
@@ -43,7 +43,7 @@ interface Content {
 /** Writes an OCI archive of a new image with a compressed layer. */
 export const makeImage = (
   directory: string,
-  { name, processors = [ownProcessor()], program }: Content = {},
+  { name, processors = [getLocalArch()], program }: Content = {},
 ) => {
   const files: Record<string, Buffer | string> = { 'oci-layout': '{"imageLayoutVersion":"1.0.0"}' }
 
@@ -93,5 +93,5 @@ export const makeImage = (
 
   const archive = join(directory, `${randomUUID()}.tar`)
   writeFileSync(archive, tarOf(files))
-  return { archive, digest: String(top.digest), layer: layers[ownProcessor()] ?? '', layers, files }
+  return { archive, digest: String(top.digest), layer: layers[getLocalArch()] ?? '', layers, files }
 }

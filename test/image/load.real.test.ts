@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { afterAll, beforeEach, describe, expect, it } from 'vitest'
-import { ownProcessor } from '../../src/base/processor.js'
+import { getLocalArch } from '../../src/base/architecture.js'
 import { sha256 } from '../../src/base/sha256.js'
 import { packageFile } from '../../src/package.js'
 import { pauseImage } from '../../src/render/containerd.js'
@@ -66,7 +66,7 @@ describe('image load reads', () => {
   it('an OCI archive with several platforms, and keeps only the one for the machines', async () => {
     const { archive, digest, layers } = makeImage(cwd, {
       name: 'example.com/web:1',
-      processors: [otherProcessor, ownProcessor()],
+      processors: [otherProcessor, getLocalArch()],
     })
 
     expect(await json('load', archive)).toMatchObject({
@@ -90,7 +90,7 @@ describe('image load reads', () => {
     const layer = tarOf({ file: 'text' })
     const config = JSON.stringify({
       os: 'linux',
-      architecture: ownProcessor(),
+      architecture: getLocalArch(),
       rootfs: { diff_ids: [`sha256:${sha256(layer)}`] },
     })
 
@@ -123,7 +123,7 @@ describe('image load reads', () => {
 
   it('an image of a registry, whose cache can be pruned without losing it', async () => {
     const { archive, digest, layer } = makeImage(cwd, {
-      processors: [otherProcessor, ownProcessor()],
+      processors: [otherProcessor, getLocalArch()],
     })
     await registry.push(archive, 'web:1')
 

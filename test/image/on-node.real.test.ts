@@ -1,10 +1,10 @@
 import { readFile } from 'node:fs/promises'
 import { expect, it } from 'vitest'
-import { ownProcessor } from '../../src/base/processor.js'
-import { addLoaded } from '../../src/image/loaded.js'
-import { nodeScript } from '../../src/image/on-node.js'
-import { readArchive } from '../../src/image/read-archive.js'
-import { withArchive } from '../../src/image/write-archive.js'
+import { getLocalArch } from '../../src/base/architecture.js'
+import { addLoadedImages } from '../../src/image/loaded.js'
+import { renderLoadedImagesScript } from '../../src/image/on-node.js'
+import { readImageArchive } from '../../src/image/read-archive.js'
+import { withImageArchive } from '../../src/image/write-archive.js'
 import { mayUnshare, runInside } from '../real/inside.js'
 import { findPrograms } from '../real/programs.js'
 import { directories, makeImage, run } from './images.js'
@@ -15,15 +15,15 @@ const { root, bin } = await findPrograms()
 /** What a node receives for an archive of the user, as base64. */
 const sent = async (archive: string, name: string) => {
   const [scratch, store] = [directory(), directory()]
-  const entries = await readArchive(archive, scratch)
+  const entries = await readImageArchive(archive, scratch)
   let content = ''
 
-  for (const image of await addLoaded(
+  for (const image of await addLoadedImages(
     store,
     scratch,
     await Promise.all(entries.map(async (entry) => ({ name, image: await entry.read() }))),
   )) {
-    await withArchive(store, image, async (path) => {
+    await withImageArchive(store, image, async (path) => {
       content = await readFile(path, 'base64')
     })
   }
@@ -35,7 +35,7 @@ it.skipIf(!mayUnshare() || !bin)(
   'a node whose containerd has never run imports, pins and deletes images',
   async () => {
     // containerd on amd64 would also look for 386.
-    const multi = makeImage(directory(), { processors: ['386', 's390x', ownProcessor()] })
+    const multi = makeImage(directory(), { processors: ['386', 's390x', getLocalArch()] })
     const saved = `${directory()}/saved.tar`
     await run(
       'skopeo',
@@ -50,8 +50,8 @@ it.skipIf(!mayUnshare() || !bin)(
       'docker.io/library/db:1',
     ]
 
-    const script = (work: Parameters<typeof nodeScript>[1]) =>
-      nodeScript({ programs: '/programs' }, work)
+    const script = (work: Parameters<typeof renderLoadedImagesScript>[1]) =>
+      renderLoadedImagesScript({ programs: '/programs' }, work)
 
     const files = {
       '/usr/local/bin/systemctl': '#!/bin/sh\nexit 3\n',

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest'
-import { addLoaded, readLoaded } from '../../src/image/loaded.js'
-import { compareNode, reconcileNode } from '../../src/image/on-node.js'
-import { readArchive } from '../../src/image/read-archive.js'
+import { addLoadedImages, readLoadedImages } from '../../src/image/loaded.js'
+import { compareNodeImages, reconcileNodeImages } from '../../src/image/on-node.js'
+import { readImageArchive } from '../../src/image/read-archive.js'
 import { FakeMachine } from '../../src/machine/fake.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
-import { nodeAccess } from '../../src/steps/loaded-images.js'
+import { buildImageStoreAccess } from '../../src/steps/loaded-images.js'
 import { released } from '../features/takeover/clusters.js'
 import { directories, makeImage } from './images.js'
 
@@ -12,15 +12,15 @@ const directory = directories()
 const [store, scratch] = [directory(), directory()]
 const name = 'example.com/web:1'
 const { archive, digest } = makeImage(directory())
-const entries = await readArchive(archive, scratch)
+const entries = await readImageArchive(archive, scratch)
 
-await addLoaded(
+await addLoadedImages(
   store,
   scratch,
   await Promise.all(entries.map(async (entry) => ({ name, image: await entry.read() }))),
 )
 
-const loaded = await readLoaded(store)
+const loaded = await readLoadedImages(store)
 
 const gib = 1024 ** 3
 
@@ -38,7 +38,7 @@ const host = (listing: string, freeGiB = 50, config = {}) => {
         : listing,
   }))
 
-  return nodeAccess(
+  return buildImageStoreAccess(
     {
       cluster: { ...released, kubelet: { config } },
       fleet: { isLab: false, machine: () => machine },
@@ -61,10 +61,10 @@ it.each([
   ['has pulled it, so that it is not pinned', row('io.cri-containerd.image=managed'), 1, 0],
   ['runs an image of the bundle under its name', row('quorate=bundle', other), 0, 0],
 ])('a host that %s', async (_, listing, imports, deletions) => {
-  expect((await compareNode(host(listing), loaded))?.missing).toHaveLength(imports)
-  expect((await compareNode(host(listing), { images: [], removed: [name] }))?.stale).toHaveLength(
-    deletions,
-  )
+  expect((await compareNodeImages(host(listing), loaded))?.missing).toHaveLength(imports)
+  expect(
+    (await compareNodeImages(host(listing), { images: [], removed: [name] }))?.stale,
+  ).toHaveLength(deletions)
 })
 
 it.each([
@@ -73,10 +73,10 @@ it.each([
   [{ evictionSoft: { 'nodefs.available': '40Gi' } }, 40],
   [{ evictionHard: { 'imagefs.available': '5%', 'nodefs.available': '2%' } }, 5],
 ])('a host gets no image that would make its kubelet evict pods, with %j', async (config, gibs) => {
-  await expect(reconcileNode(host('', gibs, config), store, loaded, {})).rejects.toThrow(
+  await expect(reconcileNodeImages(host('', gibs, config), store, loaded, {})).rejects.toThrow(
     problemCodes['machine-disk-too-small'],
   )
-  expect((await reconcileNode(host('', gibs + 1, config), store, loaded, {})).missing).toEqual(
-    loaded.images,
-  )
+  expect(
+    (await reconcileNodeImages(host('', gibs + 1, config), store, loaded, {})).missing,
+  ).toEqual(loaded.images)
 })

@@ -1,5 +1,10 @@
 import { expect, it } from 'vitest'
-import { isAllowed, isLoopback, nameByDigest, normalName } from '../../src/image/reference.js'
+import {
+  isLoopback,
+  isRegistryAllowed,
+  nameByDigest,
+  normalizeImageName,
+} from '../../src/image/reference.js'
 
 const digest = `sha256:${'a'.repeat(64)}`
 
@@ -12,7 +17,7 @@ it.each([
   ['localhost:5000', 'docker.io/library/localhost:5000'],
   ['[::1]:5000/a/b_c:V1', '[::1]:5000/a/b_c:V1'],
   [`example.com/web:1@${digest}`, `example.com/web@${digest}`],
-])('%s is %s', (given, name) => expect(normalName(given)).toBe(name))
+])('%s is %s', (given, name) => expect(normalizeImageName(given)).toBe(name))
 
 it.each([
   '',
@@ -29,7 +34,7 @@ it.each([
   'web\n',
   'a$(b)',
   'a'.repeat(256),
-])('%j is not a name', (given) => expect(normalName(given)).toBeUndefined())
+])('%j is not a name', (given) => expect(normalizeImageName(given)).toBeUndefined())
 
 it('replaces the tag with a digest, but not the port', () => {
   for (const name of ['localhost:5000/web:1', `localhost:5000/web@${digest}`]) {
@@ -46,11 +51,12 @@ it('allows the listed hosts, with any port unless the list has one', () => {
     'docker.io',
   ]
 
-  expect(registries.filter((registry) => isAllowed(registry, 'localhost, a.example:443'))).toEqual([
-    'localhost:5000',
-    'a.example:443',
-  ])
-  expect(registries.filter((registry) => isAllowed(registry, undefined))).toEqual(registries)
+  expect(
+    registries.filter((registry) => isRegistryAllowed(registry, 'localhost, a.example:443')),
+  ).toEqual(['localhost:5000', 'a.example:443'])
+  expect(registries.filter((registry) => isRegistryAllowed(registry, undefined))).toEqual(
+    registries,
+  )
 })
 
 it('knows loopback only by its exact names', () => {

@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { expect, vi } from 'vitest'
-import { contained } from '../../src/bundle/contained.js'
+import { withParentDeathSignal } from '../../src/bundle/parent-death-signal.js'
 import { run } from './images.js'
 
 export const freePort = async () => {
@@ -26,7 +26,7 @@ const isOpen = (port: number) =>
 
 /** Starts a server on loopback that ends with the tests. */
 export const serve = async (argv: [string, ...string[]], port: number) => {
-  const [program, ...args] = contained(argv)
+  const [program, ...args] = withParentDeathSignal(argv)
   const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'] })
   let log = ''
   for (const stream of [child.stdout, child.stderr]) {

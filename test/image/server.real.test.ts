@@ -10,14 +10,14 @@ import {
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { afterAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { ownProcessor } from '../../src/base/processor.js'
+import { getLocalArch } from '../../src/base/architecture.js'
 import { sha256 } from '../../src/base/sha256.js'
 import { blobPath } from '../../src/image/blobs.js'
-import { pruneImageCache, unusedMs } from '../../src/image/cache.js'
-import { addLoaded } from '../../src/image/loaded.js'
+import { imageRetentionMs, pruneImageCache } from '../../src/image/cache.js'
+import { addLoadedImages } from '../../src/image/loaded.js'
 import { openPuller } from '../../src/image/pull.js'
-import { readArchive } from '../../src/image/read-archive.js'
-import { imageServer } from '../../src/image/server.js'
+import { readImageArchive } from '../../src/image/read-archive.js'
+import { createImageServer } from '../../src/image/server.js'
 import { mayUnshare } from '../real/inside.js'
 import { directories, makeImage, otherProcessor, run } from './images.js'
 import { freePort, serve, startRegistry } from './registry.js'
@@ -46,7 +46,7 @@ const startServer = async ({
 } = {}) => {
   const labs = directory()
   const pull = openPuller({ directory: cache, prefix, allowed, onOffline: () => {} })
-  const server = imageServer({
+  const server = createImageServer({
     cache,
     pull,
     getLoadedDirectory: (lab) => join(labs, lab),
@@ -84,7 +84,7 @@ const startServer = async ({
 
     const own = manifest.manifests?.find(
       (candidate: { platform: { architecture: string } }) =>
-        candidate.platform.architecture === ownProcessor(),
+        candidate.platform.architecture === getLocalArch(),
     )
     if (own) manifest = JSON.parse(await read('manifests', own.digest))
     for (const blob of [manifest.config, ...manifest.layers]) await read('blobs', blob.digest)
@@ -127,7 +127,7 @@ describe('a pull', () => {
   it('downloads the layers of one platform once for all machines, and keeps the digest of the index', async () => {
     const [server, image] = await Promise.all([
       startServer(),
-      pushed('multi', [otherProcessor, ownProcessor()]),
+      pushed('multi', [otherProcessor, getLocalArch()]),
     ])
     const versions = ['multi', 'multi', 'multi', image.digest, image.digest]
 
@@ -139,7 +139,7 @@ describe('a pull', () => {
 
   it('keeps the digest of a manifest in the format of Docker', async () => {
     await plain.push(
-      makeImage(directory(), { processors: [otherProcessor, ownProcessor()] }).archive,
+      makeImage(directory(), { processors: [otherProcessor, getLocalArch()] }).archive,
       'web:docker',
       '--format=v2s2',
     )
@@ -215,10 +215,10 @@ describe('a pull', () => {
 
   it('prefers the loaded images of its own lab', async () => {
     const [server, scratch, ofRegistry] = [await startServer(), directory(), await pushed('loaded')]
-    const own = makeImage(directory(), { processors: [otherProcessor, ownProcessor()] })
-    const [entry] = await readArchive(own.archive, scratch)
+    const own = makeImage(directory(), { processors: [otherProcessor, getLocalArch()] })
+    const [entry] = await readImageArchive(own.archive, scratch)
 
-    await addLoaded(
+    await addLoadedImages(
       join(server.labs, 'guest'),
       scratch,
       entry ? [{ name: `${plain.host}/web:loaded`, image: await entry.read() }] : [],
@@ -236,7 +236,7 @@ describe('the cache', () => {
 
     const [first, image] = [
       await startServer(),
-      await pushed('1', [otherProcessor, ownProcessor()], registry),
+      await pushed('1', [otherProcessor, getLocalArch()], registry),
     ]
     await first.pull(registry.host, '1')
 
@@ -257,10 +257,10 @@ describe('the cache', () => {
       await later.pull(registry.host, '1'),
       await later.pull(registry.host, image.digest),
     ]).toEqual([image.digest, image.digest])
-    expect(await pruneImageCache(first.cache, unusedMs)).toEqual({ bytes: 0 })
+    expect(await pruneImageCache(first.cache, imageRetentionMs)).toEqual({ bytes: 0 })
 
     age()
-    expect((await pruneImageCache(first.cache, unusedMs)).bytes).toBeGreaterThan(0)
+    expect((await pruneImageCache(first.cache, imageRetentionMs)).bytes).toBeGreaterThan(0)
     expect(await later.pull(registry.host, '1')).toBe(
       `502 ${registry.host} is unreachable: connection refused`,
     )
@@ -280,7 +280,7 @@ describe('the cause of a failure is in the status line', () => {
     async (processors) => {
       await pushed(`other-${processors.length}`, processors)
       expect(await (await startServer()).pull(plain.host, `other-${processors.length}`)).toBe(
-        `403 the image is for ${processors.map((processor) => `linux/${processor}`).join(', ')}, but the machines need linux/${ownProcessor()}`,
+        `403 the image is for ${processors.map((processor) => `linux/${processor}`).join(', ')}, but the machines need linux/${getLocalArch()}`,
       )
     },
   )

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { cacheRoot, openCache } from '../../src/bundle/cache.js'
-import { contained } from '../../src/bundle/contained.js'
-import { keyOf } from '../../src/bundle/digest.js'
+import { computeCacheKey } from '../../src/bundle/cache-key.js'
+import { withParentDeathSignal } from '../../src/bundle/parent-death-signal.js'
 import { runProcess } from '../../src/machine/process.js'
 import { packageFile } from '../../src/package.js'
 
@@ -26,9 +26,9 @@ export const assembledImages = (script: string, ...args: string[]): Promise<stri
     readFileSync(packageFile(path), 'utf8'),
   )
 
-  return testCache.produce(`images-${keyOf(texts, args, process.arch)}`, async (out) => {
+  return testCache.produce(`images-${computeCacheKey(texts, args, process.arch)}`, async (out) => {
     await installPackages('mmdebstrap', 'debian-archive-keyring', 'umoci')
-    await runProcess(contained([packageFile(script), out, ...args], { alone: true }), {
+    await runProcess(withParentDeathSignal([packageFile(script), out, ...args], { alone: true }), {
       timeoutMs: 900_000,
     })
   })

@@ -1,6 +1,6 @@
 import { stringify } from 'yaml'
 import { sha256 } from '../../src/base/sha256.js'
-import { nameOf } from '../../src/client/kubernetes-object.js'
+import { formatObjectName } from '../../src/client/kubernetes-object.js'
 import { diffLines } from '../../src/steps/edits/compare.js'
 
 /** The content of things by their names. */
@@ -40,7 +40,7 @@ export const objectsOf = async (
   return new Map(
     items
       .filter((object) => !isDerived(object))
-      .map((object) => [nameOf(object), declaredIn(object)]),
+      .map((object) => [formatObjectName(object), declaredIn(object)]),
   )
 }
 

@@ -2,7 +2,7 @@ import { appendFileSync, readdirSync, readFileSync, writeFileSync } from 'node:f
 import { join } from 'node:path'
 import { beforeAll, expect, it, vi } from 'vitest'
 import { parse, stringify } from 'yaml'
-import { labPackages } from '../../src/bundle/lab-packages.js'
+import { ensureLabPackages } from '../../src/bundle/lab-packages.js'
 import { started } from '../e2e/clusters.js'
 import { inOrder } from '../e2e/in-order.js'
 import { put } from '../foreign/build.js'
@@ -124,7 +124,7 @@ it("the first upgrade lets the traffic of pods pass the owner's rules in the hoo
 })
 
 it('needrestart leaves the proxy with its previous libraries, until a reboot', async () => {
-  const packages = await labPackages(
+  const packages = await ensureLabPackages(
     'bookworm',
     { names: ['needrestart'] },
     { emit: () => undefined },

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { mountedCgroups } from '../../src/lab/mounted-cgroups.js'
+import { detectCgroups } from '../../src/lab/detect-cgroups.js'
 
 /**
  * Uses a temporary directory instead of the root directory. Tests with real machines cover the
@@ -18,7 +18,7 @@ describe('control groups of a lab', () => {
   }
 
   const read = (path: string): string => readFileSync(join(root, path), 'utf8')
-  const groups = () => mountedCgroups('quorate-a-b', root)
+  const groups = () => detectCgroups('quorate-a-b', root)
   beforeEach(() => {
     root = mkdtempSync(join(tmpdir(), 'q-cgroups-'))
   })

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { limitsFor, raiseHostLimits } from '../../src/lab/host-limits.js'
+import { listHostLimits, raiseHostLimits } from '../../src/lab/host-limits.js'
 import type { EventBody } from '../../src/model/event.js'
 
 /** Uses a temporary directory instead of /proc/sys, whose values would stay changed. */
@@ -55,9 +55,9 @@ describe('limits of the computer', () => {
   })
 
   it('grow with the number of machines', () => {
-    for (const [i, limit] of limitsFor(100).entries()) {
+    for (const [i, limit] of listHostLimits(100).entries()) {
       expect(limit.needed).toBeGreaterThanOrEqual(
-        limitsFor(7)[i]?.needed ?? Number.POSITIVE_INFINITY,
+        listHostLimits(7)[i]?.needed ?? Number.POSITIVE_INFINITY,
       )
       expect(limit.desired).toBeGreaterThanOrEqual(limit.needed)
     }

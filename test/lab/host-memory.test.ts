@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 import { builtInCluster, defaultCluster, smallCluster } from '../../src/config/init.js'
-import { roomyBytes } from '../../src/config/roomy.js'
+import { defaultClusterMemoryBytes } from '../../src/config/lab-memory.js'
 import { survivesLoss } from '../../src/config/survives.js'
 import { requireMemory } from '../../src/lab/host-memory.js'
 import { roles } from '../../src/model/cluster.js'
@@ -36,8 +36,8 @@ describe('the memory of this computer', () => {
   })
 
   it('determines the built-in cluster; the small one also survives the loss of a machine', () => {
-    expect(builtInCluster(roomyBytes)).toMatchObject(defaultCluster())
-    expect(builtInCluster(roomyBytes - 1)).toMatchObject(smallCluster())
+    expect(builtInCluster(defaultClusterMemoryBytes)).toMatchObject(defaultCluster())
+    expect(builtInCluster(defaultClusterMemoryBytes - 1)).toMatchObject(smallCluster())
     expect(smallCluster().machines.map((machine) => machine.name)).toEqual(['cp-1', 'cp-2', 'cp-3'])
     for (const { roles: own } of smallCluster().machines) {
       expect([...own].sort()).toEqual([...roles].sort())

@@ -6,10 +6,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, describe, expect, it } from 'vitest'
 import {
   isAlive,
-  readOwned,
-  recordItself,
+  readProcessStartTime,
+  readRunningProcess,
   recordProcess,
-  startTimeOf,
+  renderRecordOwnPid,
 } from '../../src/lab/owned-process.js'
 import { labPaths } from '../../src/lab/paths.js'
 
@@ -20,19 +20,21 @@ describe('a process that quorate started', () => {
 
   it('is identified by its id and start time, and not confused with a later process with the same id', async () => {
     const owned = await recordProcess(note, process.pid)
-    expect(await readOwned(note)).toEqual(owned)
+    expect(await readRunningProcess(note)).toEqual(owned)
     expect(await isAlive({ ...owned, start: '1' })).toBe(false)
 
     writeFileSync(note, JSON.stringify({ ...owned, start: '1' }))
-    expect(await readOwned(note)).toBeUndefined()
+    expect(await readRunningProcess(note)).toBeUndefined()
 
     writeFileSync(note, '{"pid":')
-    expect(await readOwned(note)).toBeUndefined()
-    expect(await startTimeOf(2 ** 30)).toBeUndefined()
+    expect(await readRunningProcess(note)).toBeUndefined()
+    expect(await readProcessStartTime(2 ** 30)).toBeUndefined()
   })
 
   it('records itself before it becomes another program', async () => {
-    const child = spawn('sh', ['-c', `${recordItself(note)}\nexec sleep 20`], { stdio: 'ignore' })
+    const child = spawn('sh', ['-c', `${renderRecordOwnPid(note)}\nexec sleep 20`], {
+      stdio: 'ignore',
+    })
     const ended = new Promise((done) => child.once('exit', done))
     try {
       for (
@@ -43,16 +45,16 @@ describe('a process that quorate started', () => {
         await sleep(10)
       }
 
-      expect(await readOwned(note)).toEqual({
+      expect(await readRunningProcess(note)).toEqual({
         pid: child.pid,
-        start: await startTimeOf(child.pid ?? 0),
+        start: await readProcessStartTime(child.pid ?? 0),
       })
     } finally {
       child.kill('SIGKILL')
     }
 
     await ended
-    expect(await readOwned(note)).toBeUndefined()
+    expect(await readRunningProcess(note)).toBeUndefined()
   })
 
   it('does not count as running if it has ended and waits to be reaped', async () => {
@@ -68,7 +70,7 @@ describe('a process that quorate started', () => {
 
       for (let i = 0; i < 6000 && state() !== 'Z'; i++) await sleep(10)
       expect(state()).toBe('Z')
-      expect(await startTimeOf(pid)).toBeUndefined()
+      expect(await readProcessStartTime(pid)).toBeUndefined()
     } finally {
       parent.kill('SIGKILL')
     }

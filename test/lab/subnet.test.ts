@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { prefixLength, subnetsOverlap } from '../../src/base/ipv4.js'
-import { gatewayOf } from '../../src/lab/subnet.js'
+import { getPrefixLength, subnetsOverlap } from '../../src/base/ipv4.js'
+import { getLabGateway } from '../../src/lab/subnet.js'
 
 const octet = fc.integer({ min: 0, max: 255 })
 
@@ -11,16 +11,16 @@ const subnet = fc
 
 describe('a subnet', () => {
   it('has its gateway at the last address before the broadcast address, for every notation', () => {
-    expect(gatewayOf('10.99.0.0/24')).toBe('10.99.0.254')
-    expect(gatewayOf('10.99.0.0/16')).toBe('10.99.255.254')
-    expect(gatewayOf('10.99.0.128/25')).toBe('10.99.0.254')
-    expect(gatewayOf('10.99.0.77/24')).toBe('10.99.0.254')
-    expect(gatewayOf('192.168.1.4/30')).toBe('192.168.1.6')
-    expect(prefixLength('10.99.0.0/16')).toBe(16)
+    expect(getLabGateway('10.99.0.0/24')).toBe('10.99.0.254')
+    expect(getLabGateway('10.99.0.0/16')).toBe('10.99.255.254')
+    expect(getLabGateway('10.99.0.128/25')).toBe('10.99.0.254')
+    expect(getLabGateway('10.99.0.77/24')).toBe('10.99.0.254')
+    expect(getLabGateway('192.168.1.4/30')).toBe('192.168.1.6')
+    expect(getPrefixLength('10.99.0.0/16')).toBe(16)
   })
 
   it('contains its own gateway', () => {
-    fc.assert(fc.property(subnet, (s) => subnetsOverlap(s, `${gatewayOf(s)}/32`)))
+    fc.assert(fc.property(subnet, (s) => subnetsOverlap(s, `${getLabGateway(s)}/32`)))
   })
 
   it('overlaps subnets that contain one of its addresses, and no others', () => {

@@ -10,7 +10,7 @@ import {
 } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { Bundle } from '../../src/bundle/bundle.js'
-import { inNamespace } from '../../src/lab/network.js'
+import { buildNsenterPrefix } from '../../src/lab/network.js'
 import type { LabPaths } from '../../src/lab/paths.js'
 import { packageFile } from '../../src/package.js'
 import { type Mirrored, mirrorOf } from '../bundle/mirror.js'
@@ -81,7 +81,7 @@ export const openLaptop = async (
   execFileSync('chown', ['-R', `${nobody}`, home])
   chmodSync(home, 0o755)
 
-  const [enter = '', ...words] = inNamespace(lab)
+  const [enter = '', ...words] = buildNsenterPrefix(lab)
   const mirror = spawn(
     enter,
     [
@@ -114,7 +114,7 @@ export const openLaptop = async (
   const run = (args: readonly string[], { env, ...options }: Partial<RunOptions> = {}) => {
     const set = Object.entries({ ...variables, ...env }).map(([name, value]) => `${name}=${value}`)
     const argv = [
-      ...inNamespace(lab),
+      ...buildNsenterPrefix(lab),
       ...withoutProc,
       ...asUser,
       ...set,

@@ -1,7 +1,7 @@
 import { tmpdir } from 'node:os'
 import { dirname } from 'node:path'
 import { afterEach, expect, it, vi } from 'vitest'
-import { controlDirOf } from '../../src/machine/control-dir.js'
+import { getControlDir } from '../../src/machine/control-dir.js'
 
 afterEach(() => {
   vi.unstubAllEnvs()
@@ -12,7 +12,7 @@ it('the directory for sockets is not in that of another user, which su leaves in
   const directory = (uid: number, dir: string): string => {
     vi.spyOn(process, 'getuid').mockReturnValue(uid)
     vi.stubEnv('XDG_RUNTIME_DIR', dir)
-    return dirname(controlDirOf('prod'))
+    return dirname(getControlDir('prod'))
   }
 
   const own = process.getuid?.() || 0

@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process'
 import { expect, it } from 'vitest'
-import { guestScript, nameOfScript } from '../../src/machine/guest-script.js'
+import { describeScript, guestScript } from '../../src/machine/guest-script.js'
 
 it('passes every character of a parameter to the shell', () => {
   const odd = `it's "$HOME" \`id\` \\ \n second line`
@@ -11,7 +11,7 @@ it('passes every character of a parameter to the shell', () => {
 
 it('is named by its path in errors, without its parameters', () => {
   expect(
-    nameOfScript(guestScript('install/import-images.sh', { archives: '/a '.repeat(50) })),
+    describeScript(guestScript('install/import-images.sh', { archives: '/a '.repeat(50) })),
   ).toBe('guest/install/import-images.sh')
-  expect(nameOfScript('set -e\nsystemctl start x\n')).toBe('set -e; systemctl start x')
+  expect(describeScript('set -e\nsystemctl start x\n')).toBe('set -e; systemctl start x')
 })

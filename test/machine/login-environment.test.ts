@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { directHosts } from '../../src/machine/login-environment.js'
+import { listNoProxyHosts } from '../../src/machine/login-environment.js'
 import { demo } from '../demo.js'
 import { run } from './login-shell.js'
 
@@ -9,7 +9,7 @@ describe('the environment of a script on a machine', () => {
   })
 
   it("keeps the owner's exceptions, and gives Go and curl the same list", async () => {
-    const direct = directHosts(demo, '10.99.0.21')
+    const direct = listNoProxyHosts(demo, '10.99.0.21')
     const lists = await run(
       ['HTTPS_PROXY=p', 'no_proxy=.corp,localhost', 'NO_PROXY=git'],
       'printenv no_proxy NO_PROXY',

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { pasteable, runProcess, shellQuote } from '../../src/machine/process.js'
+import { formatShellCommand, runProcess, shellQuote } from '../../src/machine/process.js'
 import { packageFile } from '../../src/package.js'
 import '../compile.js'
 import { faultOf } from './contract.js'
@@ -21,7 +21,7 @@ describe('an argument for the shell', () => {
   it('is unchanged after the shell has parsed it, with any characters', async () => {
     const word = fc.string({ unit: 'grapheme' }).map((s) => s.replaceAll('\0', ''))
     const words = fc.sample(word, { numRuns: 300, seed: 7 })
-    const { stdout } = await runProcess(['sh', '-c', `printf '%s\\0' ${pasteable(words)}`])
+    const { stdout } = await runProcess(['sh', '-c', `printf '%s\\0' ${formatShellCommand(words)}`])
     expect(stdout.split('\0').slice(0, -1)).toEqual(words)
   })
 

@@ -2,13 +2,13 @@ import { expect, it } from 'vitest'
 import type { Clock } from '../../src/base/clock.js'
 import { FakeMachine } from '../../src/machine/fake.js'
 import { respondsEventually } from '../../src/machine/responds.js'
-import { connectionError } from '../../src/machine/ssh-errors.js'
+import { toSshConnectionError } from '../../src/machine/ssh-errors.js'
 
 const login = { name: 'w-1', address: '10.0.0.1', user: 'root', port: 22, isBehindProxy: false }
 
 const failing = (output: string, isFailing = () => true): FakeMachine =>
   new FakeMachine('w-1', '10.0.0.1', () => {
-    if (isFailing()) throw connectionError(login, output, 'true')
+    if (isFailing()) throw toSshConnectionError(login, output, 'true')
     return {}
   })
 

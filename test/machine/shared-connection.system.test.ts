@@ -2,7 +2,7 @@ import { chmod } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 import { SshMachine } from '../../src/machine/ssh.js'
-import { controlPathOf } from '../../src/machine/ssh-target.js'
+import { getControlPath } from '../../src/machine/ssh-target.js'
 import { faultOf } from './contract.js'
 import { fakeMaster } from './fake-master.js'
 import { cleanUpAfterEachTest, open, socketPath } from './shared-connection-fixture.js'
@@ -13,7 +13,7 @@ describe('a machine whose connection is shared', () => {
   it('uses its master, but not in a directory where other users can create a socket', async () => {
     const controlDir = dirname(await socketPath())
     const target = { name: 'm', address: '127.0.0.1', user: 'root', port: 1, controlDir }
-    const master = await fakeMaster(controlPathOf(target))
+    const master = await fakeMaster(getControlPath(target))
     open.push(async () => void master.close())
 
     const machine = new SshMachine({ ...target, keepConnection: true })
@@ -37,7 +37,7 @@ describe('a machine whose connection is shared', () => {
     const target = { name: 'm', address: '127.0.0.1', user: 'root', port: 1, controlDir }
     vi.stubEnv('LC_ALL', 'de_DE.UTF-8')
 
-    const master = await fakeMaster(controlPathOf(target), {
+    const master = await fakeMaster(getControlPath(target), {
       greeting: 'Welcome to m\nLast login: today',
     })
     open.push(async () => void master.close())

@@ -3,9 +3,9 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { dialHosts } from '../../src/machine/dial.js'
-import { isRefusal } from '../../src/machine/ssh-errors.js'
-import { sshMachineOf } from '../../src/machine/ssh-fleet.js'
+import { createHostDialer } from '../../src/machine/dial.js'
+import { isSshRefusal } from '../../src/machine/ssh-errors.js'
+import { createSshMachine } from '../../src/machine/ssh-fleet.js'
 import { faultOf } from './contract.js'
 import { noSshd, type Sshd, startSshd } from './sshd.js'
 
@@ -16,7 +16,7 @@ describe.skipIf(noSshd())('a machine that ssh reaches by a name', () => {
   const open = (spec, knownHostsFile = at('known')) => {
     const { user, identityFile, controlDir } = sshd.target
     const ssh = { user, identityFile, knownHostsFile, ...spec.ssh }
-    const machine = sshMachineOf(
+    const machine = createSshMachine(
       { name: 'w-1', roles: [], ...spec, ssh },
       { controlDir, configFile: at('ssh_config') },
     )
@@ -59,7 +59,7 @@ describe.skipIf(noSshd())('a machine that ssh reaches by a name', () => {
     const machine = open({ address: '192.0.2.77', ssh: { address: 'gate' } })
     const fault = await faultOf(machine.exec(['touch', at('ran')], { allowFailure: true }))
     expect(fault.problem.data).toEqual({ ssh: 'gate', address: '192.0.2.77' })
-    expect([isRefusal(fault), existsSync(at('ran'))]).toEqual([true, false])
+    expect([isSshRefusal(fault), existsSync(at('ran'))]).toEqual([true, false])
   })
 
   it('reaches the ports of the node through SSH if that uses another address', async () => {
@@ -76,7 +76,7 @@ describe.skipIf(noSshd())('a machine that ssh reaches by a name', () => {
       readFileSync(at('known'), 'utf8').replace('127.0.0.1', '::ffff:127.0.0.1'),
     )
 
-    const socket = await dialHosts([machine])('127.0.0.1', server.address().port, {
+    const socket = await createHostDialer([machine])('127.0.0.1', server.address().port, {
       timeoutMs: 60_000,
     })
     expect(socket.remotePort).toBeUndefined()

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { dialHosts } from '../../src/machine/dial.js'
+import { createHostDialer } from '../../src/machine/dial.js'
 import { SshMachine } from '../../src/machine/ssh.js'
 import { noSshd, type Sshd, startSshd } from './sshd.js'
 
@@ -58,7 +58,7 @@ Host inside
     await new Promise((done) => server.once('listening', done))
 
     const { port } = server.address() as { port: number }
-    const dial = dialHosts([machine])
+    const dial = createHostDialer([machine])
     for (const _ of [1, 2]) {
       expect(
         String((await (await dial('127.0.0.1', port, { timeoutMs: 60_000 })).toArray()).join('')),

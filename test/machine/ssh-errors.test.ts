@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest'
-import { connectionError, needsSudo } from '../../src/machine/ssh-errors.js'
+import { findSudoError, toSshConnectionError } from '../../src/machine/ssh-errors.js'
 
 const login = { name: 'cp-1', address: '10.99.0.21', user: 'root', port: 22, isBehindProxy: false }
 
 it('says that a lab is not running, instead of naming its network namespace', () => {
-  const { problem } = connectionError(
+  const { problem } = toSshConnectionError(
     login,
     'nsenter: cannot open /run/netns/quorate-demo: No such file or directory\n',
     'true',
@@ -20,9 +20,9 @@ it.each([
   'sudo-rs: interactive authentication is required',
   "env: 'sudo': No such file or directory",
 ])('recognises that the user cannot become root: %s', (said) => {
-  expect(needsSudo({ ...login, user: 'ops' }, `${said}\n`)?.problem).toMatchObject({
+  expect(findSudoError({ ...login, user: 'ops' }, `${said}\n`)?.problem).toMatchObject({
     code: 'Q3009',
     data: { said },
   })
-  expect(needsSudo(login, `${said}\n`)).toBeUndefined()
+  expect(findSudoError(login, `${said}\n`)).toBeUndefined()
 })

@@ -1,6 +1,6 @@
 import { createServer } from 'node:net'
 import { describe, expect, it } from 'vitest'
-import { sshFleet } from '../../src/machine/ssh-fleet.js'
+import { createSshFleet } from '../../src/machine/ssh-fleet.js'
 import type { Cluster } from '../../src/model/cluster.js'
 import { demo } from '../demo.js'
 import { faultOf } from './contract.js'
@@ -9,7 +9,7 @@ import { noSshd, startSshd } from './sshd.js'
 
 describe('a fleet over SSH', () => {
   it('sends no command and opens no connection when its guard refuses', async () => {
-    const fleet = sshFleet({ ...cluster, name: `${cluster.name}-guarded` })
+    const fleet = createSshFleet({ ...cluster, name: `${cluster.name}-guarded` })
 
     const refuse = (): never => {
       throw new Error('the lock is lost')
@@ -28,7 +28,7 @@ describe('a fleet over SSH', () => {
   })
 
   it('opens connections, and reports the reason if it cannot', async () => {
-    const fleet = sshFleet(cluster)
+    const fleet = createSshFleet(cluster)
     const server = createServer((socket) => socket.end('hello')).listen(0, '127.0.0.1')
     await new Promise((done) => server.once('listening', done))
 
@@ -56,7 +56,7 @@ describe('a fleet over SSH', () => {
     await new Promise((done) => server.once('listening', done))
 
     const { port } = server.address() as { port: number }
-    const fleet = sshFleet(cluster)
+    const fleet = createSshFleet(cluster)
     const { execFileSync } = await import('node:child_process')
 
     // The listener does not accept connections, because this thread is not in its event loop while
@@ -89,7 +89,7 @@ it.skipIf(noSshd())(
       machines: [machine],
     } as unknown as Cluster
 
-    const [first, second] = [sshFleet(both), sshFleet(both)]
+    const [first, second] = [createSshFleet(both), createSshFleet(both)]
     try {
       await first.machine('a').exec(['true'])
       const long = first.machine('a').sh('sleep 1; echo complete')

@@ -1,21 +1,21 @@
 import { existsSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import { controlDirOf } from '../../src/machine/control-dir.js'
+import { getControlDir } from '../../src/machine/control-dir.js'
 import { SshMachine } from '../../src/machine/ssh.js'
-import { pick, sshFleet, sshMachineOf } from '../../src/machine/ssh-fleet.js'
+import { createSshFleet, createSshMachine, getMachineByName } from '../../src/machine/ssh-fleet.js'
 import { cluster } from './loopback-cluster.js'
 
 describe('a fleet over SSH', () => {
   it('finds its machines, and lists them in the error for an unknown one', () => {
-    const fleet = sshFleet(cluster)
+    const fleet = createSshFleet(cluster)
     expect(fleet.isLab).toBe(false)
     expect(fleet.machine('b')).toMatchObject({ name: 'b', address: '127.0.0.2' })
     expect(() => fleet.machine('c')).toThrow(/Q4030 .*"a, b"/)
-    expect(pick(cluster.machines, 'a').address).toBe('127.0.0.1')
+    expect(getMachineByName(cluster.machines, 'a').address).toBe('127.0.0.1')
   })
 
   it('logs in with the settings of the file, never with a password or an unknown host key', () => {
-    const controlDir = controlDirOf(cluster.name)
+    const controlDir = getControlDir(cluster.name)
     const words = new SshMachine({
       name: 'a',
       address: '127.0.0.1',
@@ -28,7 +28,7 @@ describe('a fleet over SSH', () => {
       .join(' ')
 
     const [spec] = cluster.machines
-    if (spec) expect(sshMachineOf(spec, { controlDir }).argv().join(' ')).toBe(words)
+    if (spec) expect(createSshMachine(spec, { controlDir }).argv().join(' ')).toBe(words)
     expect(words).toMatch(
       /BatchMode=yes.*StrictHostKeyChecking=yes.*ControlPersist=120.*IdentityFile=\/keys\/id.*-p 2222 -l admin 127\.0\.0\.1$/,
     )
@@ -36,7 +36,7 @@ describe('a fleet over SSH', () => {
 
   it('shares no connection with another command for the same cluster', () => {
     const socketOf = (): string | undefined =>
-      (sshFleet(cluster).machine('a') as SshMachine)
+      (createSshFleet(cluster).machine('a') as SshMachine)
         .argv()
         .find((word) => word.startsWith('ControlPath='))
 
@@ -45,9 +45,9 @@ describe('a fleet over SSH', () => {
   })
 
   it('leaves nothing behind without connections, and can be closed twice', async () => {
-    const fleet = sshFleet({ ...cluster, name: `${cluster.name}-idle` })
+    const fleet = createSshFleet({ ...cluster, name: `${cluster.name}-idle` })
     await fleet.close()
     await fleet.close()
-    expect(existsSync(controlDirOf(`${cluster.name}-idle`))).toBe(false)
+    expect(existsSync(getControlDir(`${cluster.name}-idle`))).toBe(false)
   })
 })

@@ -12,9 +12,9 @@ import {
 import { connect, createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { hasEnded } from '../../src/elect/processes.js'
+import { hasPidExited } from '../../src/elect/processes.js'
 import { SshMachine } from '../../src/machine/ssh.js'
-import { controlPathOf } from '../../src/machine/ssh-target.js'
+import { getControlPath } from '../../src/machine/ssh-target.js'
 import { neverMs } from '../never.js'
 import { faultOf, machineContract } from './contract.js'
 import { noSshd, type Sshd, startSshd } from './sshd.js'
@@ -74,7 +74,7 @@ describe.skipIf(why)('the SSH connection', () => {
     expect(statSync(sshd.target.controlDir).mode & 0o777).toBe(0o700)
 
     await machine.close()
-    expect(existsSync(controlPathOf(target))).toBe(false)
+    expect(existsSync(getControlPath(target))).toBe(false)
   })
 
   it('does not block others while the first command is running', async () => {
@@ -94,14 +94,14 @@ describe.skipIf(why)('the SSH connection', () => {
       { ...sshd.target, user: 'x' },
       { ...sshd.target, port: 1 },
       { ...sshd.target, identityFile: '/x' },
-    ].map(controlPathOf)
+    ].map(getControlPath)
 
     expect(new Set(paths).size).toBe(4)
   })
 
   it('is replaced if its socket is stale', async () => {
     const target = { ...sshd.target, name: 'stale' }
-    const socket = controlPathOf(target)
+    const socket = getControlPath(target)
     mkdirSync(target.controlDir, { recursive: true, mode: 0o700 })
 
     const server = createServer().listen(socket)
@@ -274,7 +274,7 @@ describe.skipIf(why)('the SSH connection', () => {
     await expect.poll(() => readFileSync(mark, 'utf8')).toMatch(/\d\n/)
 
     const pid = Number(readFileSync(mark, 'utf8'))
-    onTestFinished(() => void (hasEnded(pid) || process.kill(pid, 'SIGKILL')))
+    onTestFinished(() => void (hasPidExited(pid) || process.kill(pid, 'SIGKILL')))
     own.cut()
     return { command, pid, problem: (await running).problem }
   }
@@ -282,11 +282,11 @@ describe.skipIf(why)('the SSH connection', () => {
   it('reports a connection that is lost during a command', async () => {
     const { command, pid, problem } = await loseDuring('lost', neverMs)
     expect(problem).toMatchObject({ code: 'Q3008', machine: 'lost', data: { command } })
-    expect(hasEnded(pid)).toBe(false)
+    expect(hasPidExited(pid)).toBe(false)
   })
 
   it('leaves a command that ends by its deadline if it is lost', async () => {
     const { pid } = await loseDuring('left', 10_000)
-    await expect.poll(() => hasEnded(pid), { timeout: 60_000 }).toBe(true)
+    await expect.poll(() => hasPidExited(pid), { timeout: 60_000 }).toBe(true)
   })
 })

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { uploadOver } from '../../src/machine/upload.js'
+import { uploadOverSsh } from '../../src/machine/upload.js'
 
 it('an upload passes one line to the login shell, because csh accepts no other, and its complete content to the file', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-upload-'))
@@ -13,7 +13,7 @@ it('an upload passes one line to the login shell, because csh accepts no other, 
   // The login shell of a host, on this computer.
   const shell = ['sh', '-c', '[ "$(printf %s "$0" | wc -l)" -eq 0 ] || exit 9; eval "$0"'] as const
   const login = { name: 'm', address: '127.0.0.1', user: 'root', port: 22, isBehindProxy: false }
-  await uploadOver([...shell], login, from, to, { mode: 0o640 })
+  await uploadOverSsh([...shell], login, from, to, { mode: 0o640 })
   expect(readFileSync(to).equals(content)).toBe(true)
   expect(statSync(to).mode & 0o777).toBe(0o640)
 
@@ -29,7 +29,7 @@ it('an upload is flushed in parts, so that a slow disk shows progress before the
   })
 
   const shell = ['sh', '-c', `PATH=${dir}:$PATH; eval "$0"`] as const
-  await uploadOver(
+  await uploadOverSsh(
     [...shell],
     { name: 'm', address: '127.0.0.1', user: 'root', port: 22, isBehindProxy: false },
     from,

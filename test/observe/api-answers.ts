@@ -10,7 +10,7 @@ import type { SecureVersion } from 'node:tls'
 import { promisify } from 'node:util'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { guestScript } from '../../src/machine/guest-script.js'
-import { parseEntry } from '../../src/observe/entries.js'
+import { parseApiRoute } from '../../src/observe/api-routes.js'
 import { TestCa } from '../client/support/certificates.js'
 
 interface Backend {
@@ -57,12 +57,17 @@ const queryBackends = async (prelude: string, backends: Backend[], timeout = 30)
   onTestFinished(() => void balancer.close())
 
   const url = `https://127.0.0.1:${(balancer.address() as AddressInfo).port}`
-  const script = guestScript('observe/api-answers.sh', { url, ca, tries: backends.length, timeout })
+  const script = guestScript('observe/api-responses.sh', {
+    url,
+    ca,
+    tries: backends.length,
+    timeout,
+  })
   const { stdout } = await promisify(execFile)('sh', ['-c', `${prelude}\n${script}`], {
     env: { PATH: process.env.PATH },
   })
 
-  return parseEntry('worker-1', stdout, (serial) => names.get(serial))
+  return parseApiRoute('worker-1', stdout, (serial) => names.get(serial))
 }
 
 /** `getPrelude` returns shell code that can define another `curl`. */

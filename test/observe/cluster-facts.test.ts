@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { lookAtParts, type ObserveOptions } from '../../src/observe/cluster-facts.js'
+import { type ObserveOptions, observeParts } from '../../src/observe/cluster-facts.js'
 import type { Part } from '../../src/observe/parts.js'
 import { World } from '../check/support/world.js'
 import { demo } from '../demo.js'
@@ -37,7 +37,7 @@ const look = async ({
     ...rest,
   }
 
-  return (await lookAtParts(options, parts)).observed
+  return (await observeParts(options, parts)).observed
 }
 
 describe('a healthy cluster', () => {

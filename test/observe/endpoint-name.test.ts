@@ -7,7 +7,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { KubernetesClient } from '../../src/client/kubernetes.js'
 import { dialDirectly as dial } from '../../src/machine/dial.js'
 import { openConnections } from '../../src/observe/connections.js'
-import { observeName } from '../../src/observe/endpoint-name.js'
+import { observeEndpointName } from '../../src/observe/endpoint-name.js'
 import { withApiRelay } from '../../src/operate/access/api-relay.js'
 import { TestCa } from '../client/support/certificates.js'
 import { demo } from '../demo.js'
@@ -26,7 +26,7 @@ const serve = async (ca: TestCa, dns: string[], host = '127.0.0.1', port = 0): P
 
 const observe = (port: number, resolve) => {
   const cluster = { ...demo, endpoint: { ...demo.endpoint, name, port } }
-  return observeName(
+  return observeEndpointName(
     cluster,
     openConnections({ cluster, fleet: { dial }, adminTls: tls, etcdTls: tls }),
     call,

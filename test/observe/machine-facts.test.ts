@@ -7,9 +7,9 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { Machine, RunOptions } from '../../src/machine/machine.js'
 import { problemError } from '../../src/model/problem.js'
 import {
-  addressesOf,
-  carries,
+  hasInterfaceAddress,
   observeMachine,
+  parseIpAddresses,
   parseMachineFacts,
 } from '../../src/observe/machine-facts.js'
 
@@ -116,15 +116,15 @@ clock 1700000000700000000
       outdated: ['kubelet.service'],
       versions: { kubelet: 'v1.36.3', etcd: '3.6.16' },
     })
-    expect(carries(facts.addresses, '10.99.0.10')).toBe(true)
-    expect(carries(facts.addresses, '10.99.0.1')).toBe(false)
+    expect(hasInterfaceAddress(facts.addresses, '10.99.0.10')).toBe(true)
+    expect(hasInterfaceAddress(facts.addresses, '10.99.0.1')).toBe(false)
   })
 
   it('can be truncated anywhere', () => {
     for (let length = 0; length < text.length; length += 7) {
       expect(() => parseMachineFacts('cp-1', text.slice(0, length), 0, 1)).not.toThrow()
     }
-    expect(addressesOf('{"not":"a list"}')).toEqual({})
+    expect(parseIpAddresses('{"not":"a list"}')).toEqual({})
   })
 })
 

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
 import { runProcess } from '../../src/machine/process.js'
-import { setAsideOn } from '../../src/observe/set-aside.js'
+import { listSetAsideFiles } from '../../src/observe/set-aside.js'
 
 it('lists what quorate has set aside, and no data that is in use or belongs to somebody else', async () => {
   const root = mkdtempSync(join(tmpdir(), 'quorate-aside-'))
@@ -26,7 +26,7 @@ it('lists what quorate has set aside, and no data that is in use or belongs to s
     writeFileSync(file, 'x')
   }
 
-  const found = await setAsideOn(
+  const found = await listSetAsideFiles(
     { name: 'm', sh: (stdin: string) => runProcess(['sh'], { stdin }) },
     root,
   )

@@ -5,7 +5,7 @@ import { json } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { stringify } from 'yaml'
 import { loadClusterFile } from '../../src/config/load.js'
-import { partOf } from '../../src/render/control-plane-parts.js'
+import { mergeComponentParts } from '../../src/render/control-plane-parts.js'
 import { partsDir } from '../../src/render/part.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
@@ -73,7 +73,7 @@ describe.skipIf(!etcdPath || !apiPath)('a login with OIDC on a real API server',
     })
 
     const { cluster } = await loadClusterFile(write('cluster.yaml', text))
-    const { flags, files } = partOf(cluster, 'apiServer', cluster.machines[2])
+    const { flags, files } = mergeComponentParts(cluster, 'apiServer', cluster.machines[2])
     for (const { name, content } of files) if (content) write(name, content)
 
     const own = Object.entries(flags).filter(([name]) =>

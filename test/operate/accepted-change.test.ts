@@ -5,7 +5,7 @@ import { fakeFleet } from '../../src/machine/fake.js'
 import type { Cluster, MachineSpec } from '../../src/model/cluster.js'
 import { ProblemError } from '../../src/model/problem.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
-import { refusalsOf } from '../../src/operate/change/guards.js'
+import { runPlanGuards } from '../../src/operate/change/guards.js'
 import { createHostsProvider } from '../../src/operate/provider/hosts.js'
 import type { PreviousCluster } from '../../src/operate/reconcile/machines/previous-machines.js'
 import { buildCluster, planCluster } from '../../src/operate/reconcile/plan/build.js'
@@ -67,7 +67,7 @@ const refusalsOfRemoval = async (api: ModelCluster): Promise<string[]> => {
 
   // The fake machines have no etcd, which blocks other steps.
   const steps = plan.steps.filter(({ id }) => id.startsWith('leave/'))
-  return refusalsOf(
+  return runPlanGuards(
     baselineOf({ kind: 'apply', leaving: ['w-9'] }, { cluster }, before),
     { ...plan, steps },
     {},

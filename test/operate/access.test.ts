@@ -1,17 +1,23 @@
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, vi } from 'vitest'
-import { defaultCluster, initText } from '../../src/config/init.js'
+import { defaultCluster, renderInitialClusterFile } from '../../src/config/init.js'
 import { parseVersion } from '../../src/config/versions.js'
 import { ssh } from '../../src/operate/commands/kubectl.js'
-import { kubectlFor } from '../../src/operate/reconcile/install/prepare-bundle.js'
+import { resolveKubectl } from '../../src/operate/reconcile/install/prepare-bundle.js'
 import { newStateForEachTest, root } from './state-root.js'
 
 newStateForEachTest()
 
 it('reports a machine without a connection, and returns the exit status of a command on the machine', async () => {
   const file = join(root, 'cluster.yaml')
-  const text = initText({ name: 't-access', controlPlanes: 1, workers: 0, balancers: 1, zones: 0 })
+  const text = renderInitialClusterFile({
+    name: 't-access',
+    controlPlanes: 1,
+    workers: 0,
+    balancers: 1,
+    zones: 0,
+  })
   writeFileSync(file, text.replace('# ssh: {', 'ssh: {'))
 
   // A program in place of ssh: `exit 255` is how ssh itself reports that it has no connection.
@@ -33,10 +39,13 @@ it('ends the program that has the terminal when quorate is asked to stop', async
   const file = join(root, 'cluster.yaml')
   writeFileSync(
     file,
-    initText({ name: 't-access', controlPlanes: 1, workers: 0, balancers: 1, zones: 0 }).replace(
-      '# ssh: {',
-      'ssh: {',
-    ),
+    renderInitialClusterFile({
+      name: 't-access',
+      controlPlanes: 1,
+      workers: 0,
+      balancers: 1,
+      zones: 0,
+    }).replace('# ssh: {', 'ssh: {'),
   )
 
   writeFileSync(join(root, 'ssh'), `#!/bin/sh\ntouch ${root}/started\nexec sleep 20\n`, {
@@ -69,10 +78,10 @@ it('uses the installed kubectl if this computer has no bundle, and only in a ver
 
   const { minor } = parseVersion(cluster.kubernetesVersion)
   install(minor - 1)
-  expect(await kubectlFor(cluster, quiet)).toBe('kubectl')
+  expect(await resolveKubectl(cluster, quiet)).toBe('kubectl')
 
   install(minor - 2)
-  await expect(kubectlFor(cluster, quiet)).rejects.toMatchObject({
+  await expect(resolveKubectl(cluster, quiet)).rejects.toMatchObject({
     problem: { data: { version: cluster.kubernetesVersion } },
   })
 })

@@ -7,8 +7,8 @@ import { FakeMachine } from '../../src/machine/fake.js'
 import type { Cluster } from '../../src/model/cluster.js'
 import { adoptFrom } from '../../src/operate/commands/adopt.js'
 import { readApplied, readIntended } from '../../src/operate/state/applied.js'
-import { stateOf } from '../../src/operate/state/state.js'
-import { caPath } from '../../src/pki/authorities.js'
+import { getStateDir } from '../../src/operate/state/state.js'
+import { caPath } from '../../src/pki/cas.js'
 import { openPki } from '../../src/pki/pki.js'
 import { exportLeaves } from '../../src/pki/share-leaves.js'
 import { sharedLeavesPath } from '../../src/render/identity.js'
@@ -87,7 +87,7 @@ it('copies the credentials for your own etcd, because the applied file names tho
   const adopted = await adoptFrom(host, { user: 'root' }, options)
   expect(adopted).toMatchObject({ by: 'anna@desk', generation: 4 })
 
-  const state = stateOf('demo', 'hosts')
+  const state = getStateDir('demo', 'hosts')
   const loaded = (await loadClusterFile(adopted.file)).cluster
   expect(readFileSync(loaded?.etcd.external?.keyFile ?? '', 'utf8')).toBe(yours[keyFile])
   expect((await readApplied(state))?.cluster.etcd).toEqual(loaded?.etcd)
@@ -123,8 +123,8 @@ it('can log in to machines of earlier unfinished changes, but does not count a c
   vi.stubEnv('PATH', `${root}:${process.env.PATH}`)
 
   await adoptFrom(host, { user: 'root' }, { ...startRun(), signal: new AbortController().signal })
-  expect(existsSync(stateOf('demo', 'hosts').served)).toBe(false)
-  expect((await readIntended(stateOf('demo', 'hosts')))?.earlier).toMatchObject([
+  expect(existsSync(getStateDir('demo', 'hosts').served)).toBe(false)
+  expect((await readIntended(getStateDir('demo', 'hosts')))?.earlier).toMatchObject([
     { name: 'w-9', ssh: { user: 'root' } },
   ])
 })
@@ -167,6 +167,6 @@ it('gets the file of an interrupted change, not the cluster of one of its parts'
   )
   // The additional machine leaves when the file is applied.
   expect(
-    (await readApplied(stateOf('demo', 'hosts')))?.cluster.machines.map(({ name }) => name),
+    (await readApplied(getStateDir('demo', 'hosts')))?.cluster.machines.map(({ name }) => name),
   ).toContain('cp-9')
 })

@@ -3,23 +3,23 @@ import { expect, it } from 'vitest'
 import { defaultCluster } from '../../src/config/init.js'
 import { fakeFleet } from '../../src/machine/fake.js'
 import type { Cluster } from '../../src/model/cluster.js'
-import { previousBalancers } from '../../src/operate/access/former-balancers.js'
-import { targetOf } from '../../src/operate/access/place.js'
+import { findPreviousBalancers } from '../../src/operate/access/balancer-changes.js'
+import { createTarget } from '../../src/operate/access/cluster-target.js'
 import {
-  clusterWithBoth,
-  leavingBefore,
-  previousMachines,
+  buildOverlapCluster,
+  findMachinesLeavingEarly,
+  findPreviousMachines,
 } from '../../src/operate/reconcile/machines/previous-machines.js'
 import {
-  possibleFiles,
   readApplied,
   readIntended,
+  readPossibleSpecs,
   readVersionRecord,
   recordApplied,
   recordIntended,
 } from '../../src/operate/state/applied.js'
-import type { Applied } from '../../src/operate/state/change-record.js'
-import { stateOf } from '../../src/operate/state/state.js'
+import type { ChangeRecord } from '../../src/operate/state/change-record.js'
+import { getStateDir } from '../../src/operate/state/state.js'
 import { openPki } from '../../src/pki/pki.js'
 import { intendedPath } from '../../src/render/identity.js'
 import { changeOf, newStateForEachTest } from './state-root.js'
@@ -34,18 +34,20 @@ const without = (...names: string[]): Cluster => ({
 })
 
 const fleet = fakeFleet(cluster.machines)
-const recorded = (some: Cluster) => ({ cluster: some, fleet, state: stateOf('prod', 'hosts') })
-const state = () => stateOf('prod', 'hosts')
+const recorded = (some: Cluster) => ({ cluster: some, fleet, state: getStateDir('prod', 'hosts') })
+const state = () => getStateDir('prod', 'hosts')
 
 const previous = async (some: Cluster): Promise<string[]> =>
-  (await previousMachines(targetOf(some, 'hosts')))?.machines.map((machine) => machine.name) ?? []
+  (await findPreviousMachines(createTarget(some, 'hosts')))?.machines.map(
+    (machine) => machine.name,
+  ) ?? []
 
 it('a change is known on the hosts before it begins, and its machines leave even if it failed', async () => {
   mkdirSync(state().dir, { recursive: true })
   await openPki(state().pki)
   await recordIntended(recorded(without('w-2')))
   expect(
-    JSON.parse((await fleet.machine('cp-1').read(intendedPath)) ?? '') as Applied,
+    JSON.parse((await fleet.machine('cp-1').read(intendedPath)) ?? '') as ChangeRecord,
   ).toMatchObject({ generation: 1 })
   expect(await previous(without('w-1', 'w-2'))).toEqual(['w-1'])
 
@@ -92,7 +94,7 @@ it('machines of several unfinished changes leave until a change completes, also 
   await recordIntended(recorded(movedTo('10.99.0.92')))
   expect(await previous(movedTo('10.99.0.92'))).toEqual(['w-1', 'w-2', 'w-1@10.99.0.91'])
   expect(
-    JSON.parse((await fleet.machine('cp-1').read(intendedPath)) ?? '') as Applied,
+    JSON.parse((await fleet.machine('cp-1').read(intendedPath)) ?? '') as ChangeRecord,
   ).toMatchObject({
     earlier: [{ name: 'w-2' }, {}, {}],
   })
@@ -116,7 +118,9 @@ it('the load balancers and the endpoint of an interrupted change are known until
   await recordIntended(recorded(cluster))
   await recordApplied(recorded(cluster))
   const previous = async (): Promise<string[]> =>
-    previousBalancers(await possibleFiles(state()), cluster).map((balancer) => balancer.name)
+    findPreviousBalancers(await readPossibleSpecs(state()), cluster).map(
+      (balancer) => balancer.name,
+    )
 
   await recordIntended(recorded(moved))
   expect(await previous()).toEqual(['w-1'])
@@ -145,7 +149,7 @@ it('a machine that leaves is reached with the settings that changed for all othe
   })
 
   writeFileSync(state().cluster, JSON.stringify(changeOf(by('/keys/2025', cluster))))
-  const found = await previousMachines(targetOf(by('/keys/2026', without('w-2')), 'hosts'))
+  const found = await findPreviousMachines(createTarget(by('/keys/2026', without('w-2')), 'hosts'))
   expect(found?.machines).toMatchObject([
     { name: 'w-2', ssh: { identityFile: '/keys/2026', port: 2222 } },
   ])
@@ -158,7 +162,8 @@ it('another operator knows which versions the machines may run after an interrup
   const [old, next] = ['v1.36.3', 'v1.37.3']
   const at = (kubernetesVersion: string) => recorded({ ...cluster, kubernetesVersion })
   const onHost = async (): Promise<unknown> =>
-    (JSON.parse((await fleet.machine('cp-1').read(intendedPath)) ?? '') as Applied).versionChange
+    (JSON.parse((await fleet.machine('cp-1').read(intendedPath)) ?? '') as ChangeRecord)
+      .versionChange
 
   await recordIntended(at(old))
   await recordApplied(at(old))
@@ -185,12 +190,12 @@ it('a machine that a failed change has added is still new: it is completed befor
   writeFileSync(state().cluster, JSON.stringify(changeOf(without('w-2'))))
   await recordIntended(recorded(without('w-1')))
 
-  const found = await previousMachines(targetOf(without('w-1'), 'hosts'))
+  const found = await findPreviousMachines(createTarget(without('w-1'), 'hosts'))
   if (!found) throw new Error('w-1 does not leave')
 
   const responding = { ...found, responds: async () => true }
   expect(
-    (await clusterWithBoth(targetOf(without('w-1'), 'hosts'), responding))?.machines.map(
+    (await buildOverlapCluster(createTarget(without('w-1'), 'hosts'), responding))?.machines.map(
       (machine) => machine.name,
     ),
   ).toContain('w-1')
@@ -212,24 +217,24 @@ it('machines leave before others join if these have their names, or if only a fa
     ...cluster,
     machines: [...staying, { ...last, name: 'w-3', address: '10.99.0.94' }],
   }
-  const found = await previousMachines(targetOf(desired, 'hosts'))
+  const found = await findPreviousMachines(createTarget(desired, 'hosts'))
   if (!found) throw new Error('nothing leaves')
 
-  const both = await clusterWithBoth(targetOf(desired, 'hosts'), {
+  const both = await buildOverlapCluster(createTarget(desired, 'hosts'), {
     ...found,
     responds: async () => true,
   })
   if (!both) throw new Error('nothing joins')
 
   expect(both.machines.map((machine) => machine.name).slice(-2)).toEqual(['w-3', 'w-1'])
-  expect(leavingBefore(both, found)?.machines.map((machine) => machine.name)).toEqual([
+  expect(findMachinesLeavingEarly(both, found)?.machines.map((machine) => machine.name)).toEqual([
     'cp-3',
     'w-2',
   ])
 })
 
 it('a lab with scheduled backups can be created, although none of its machines runs yet', async () => {
-  const lab = stateOf('prod', 'lab')
+  const lab = getStateDir('prod', 'lab')
   mkdirSync(lab.dir, { recursive: true })
 
   const off = fakeFleet(cluster.machines)

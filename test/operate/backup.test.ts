@@ -7,17 +7,17 @@ import { type Cluster, controlPlanes } from '../../src/model/cluster.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { readFlagFiles } from '../../src/operate/backup/save-backup.js'
 import { createBackup } from '../../src/operate/commands/backup.js'
-import { keepApplied } from '../../src/operate/state/applied.js'
-import type { Applied } from '../../src/operate/state/change-record.js'
-import { stateOf } from '../../src/operate/state/state.js'
-import { readCertificate } from '../../src/pki/authorities.js'
+import { writeApplied } from '../../src/operate/state/applied.js'
+import type { ChangeRecord } from '../../src/operate/state/change-record.js'
+import { getStateDir } from '../../src/operate/state/state.js'
+import { readCertificate } from '../../src/pki/cas.js'
 import { openPki } from '../../src/pki/pki.js'
 import { caDigest } from '../../src/render/identity.js'
 import { demo } from '../demo.js'
 
 const root = mkdtempSync(join(tmpdir(), 'quorate-backup-'))
 
-const applied: Applied = {
+const applied: ChangeRecord = {
   v: 1,
   generation: 3,
   at: '2026-01-03T10:00:00Z',
@@ -49,11 +49,11 @@ const backUp = (): Promise<string> =>
 beforeAll(async () => {
   vi.stubEnv('QUORATE_STATE', root)
   vi.stubEnv('PATH', `${root}:${process.env.PATH}`)
-  const pki = await openPki(stateOf('demo', 'hosts').pki)
+  const pki = await openPki(getStateDir('demo', 'hosts').pki)
   await Promise.all([pki.adminTls(), pki.etcdTls(demo)])
 })
 
-beforeEach(() => keepApplied(stateOf('demo', 'hosts'), applied))
+beforeEach(() => writeApplied(getStateDir('demo', 'hosts'), applied))
 
 afterAll(() => {
   vi.unstubAllEnvs()
@@ -61,7 +61,7 @@ afterAll(() => {
 })
 
 it('a backup is refused if another operator has changed the cluster, because its file and keys would be outdated', async () => {
-  const ca = `CA ${caDigest((await readCertificate(stateOf('demo', 'hosts').pki)) ?? '')}`
+  const ca = `CA ${caDigest((await readCertificate(getStateDir('demo', 'hosts').pki)) ?? '')}`
   const record = (generation: number): string =>
     JSON.stringify({ ...applied, generation, at: `2026-01-0${generation}T10:00:00Z` })
 
@@ -111,7 +111,7 @@ it('a backup of an external etcd is refused, because it could not be restored', 
     prefix: '/demo',
   }
 
-  await keepApplied(stateOf('demo', 'hosts'), {
+  await writeApplied(getStateDir('demo', 'hosts'), {
     ...applied,
     cluster: { ...demo, etcd: { external } },
   })

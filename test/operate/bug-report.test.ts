@@ -9,8 +9,8 @@ import { filterClusterFile } from '../../src/operate/bug-report/cluster-file.js'
 import { bugReport } from '../../src/operate/bug-report/collect.js'
 import { filterMachineLogs } from '../../src/operate/bug-report/machine-logs.js'
 import { filterRecord } from '../../src/operate/bug-report/records.js'
-import { keepApplied } from '../../src/operate/state/applied.js'
-import { stateOf } from '../../src/operate/state/state.js'
+import { writeApplied } from '../../src/operate/state/applied.js'
+import { getStateDir } from '../../src/operate/state/state.js'
 
 const [inFile, inVariable, inValues, inComment] = [
   'correct leader',
@@ -139,9 +139,9 @@ it('has neither patches nor values of flags for a cluster that is given by its n
   const { cluster } = loadCluster(patched, join(dir, 'cluster.yaml'))
   expect(JSON.stringify(cluster)).toContain(patch)
 
-  const state = stateOf('planted', 'lab')
+  const state = getStateDir('planted', 'lab')
   mkdirSync(dirname(state.cluster), { recursive: true })
-  await keepApplied(state, {
+  await writeApplied(state, {
     v: 1,
     cluster,
     certificates: '',

@@ -2,10 +2,13 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { processorPower, quotaOf } from '../../src/base/processor-power.js'
-import { describe } from '../../src/model/codes.js'
-import { fitBuiltIn, loadBuiltIn } from '../../src/operate/access/built-in.js'
-import { stateOf } from '../../src/operate/state/state.js'
+import { measureCpuPower, parseCpuQuota } from '../../src/base/cpu-power.js'
+import { getProblemTexts } from '../../src/model/codes.js'
+import {
+  fitBuiltInCluster,
+  resolveBuiltInCluster,
+} from '../../src/operate/access/built-in-cluster.js'
+import { getStateDir } from '../../src/operate/state/state.js'
 
 let root: string
 
@@ -21,8 +24,8 @@ afterEach(() => {
 
 const fit = async (power: number) => {
   const warnings = []
-  const { timing } = await fitBuiltIn(
-    (event) => event.type === 'warned' && warnings.push(describe(event.problem).message),
+  const { timing } = await fitBuiltInCluster(
+    (event) => event.type === 'warned' && warnings.push(getProblemTexts(event.problem).message),
     () => power,
   )
 
@@ -31,7 +34,7 @@ const fit = async (power: number) => {
 
 const recordLab = (timing: string) => {
   const record = JSON.parse(readFileSync('test/fixtures/records/2026-12-23.json', 'utf8'))
-  const { cluster } = stateOf('demo', 'lab')
+  const { cluster } = getStateDir('demo', 'lab')
   mkdirSync(dirname(cluster), { recursive: true })
   writeFileSync(cluster, JSON.stringify({ ...record, cluster: { ...record.cluster, timing } }))
 }
@@ -46,7 +49,7 @@ it('gives a new lab on a slow computer the profile standard, and says so', async
 
 it('keeps the profile of an existing lab in all commands, whatever the next measurement shows', async () => {
   recordLab('standard')
-  expect([await fit(8), (await loadBuiltIn()).timing]).toEqual([
+  expect([await fit(8), (await resolveBuiltInCluster()).timing]).toEqual([
     { timing: 'standard', warnings: [] },
     'standard',
   ])
@@ -56,8 +59,8 @@ it('keeps the profile of an existing lab in all commands, whatever the next meas
 })
 
 it('measures this computer, and knows the quota of a container', () => {
-  expect(processorPower()).toBeGreaterThan(0)
-  expect(['50000 100000', 'max 100000', '-1 100000', ' '].map(quotaOf)).toEqual([
+  expect(measureCpuPower()).toBeGreaterThan(0)
+  expect(['50000 100000', 'max 100000', '-1 100000', ' '].map(parseCpuQuota)).toEqual([
     0.5,
     Infinity,
     Infinity,

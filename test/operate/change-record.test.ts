@@ -4,12 +4,12 @@ import { describe, expect, it } from 'vitest'
 import { fakeFleet } from '../../src/machine/fake.js'
 import type { Cluster } from '../../src/model/cluster.js'
 import type { ProblemError } from '../../src/model/problem.js'
-import { targetOf } from '../../src/operate/access/place.js'
-import { findTarget } from '../../src/operate/access/target.js'
+import { createTarget } from '../../src/operate/access/cluster-target.js'
+import { findTarget } from '../../src/operate/access/find-target.js'
 import { readApplied, recordIntended } from '../../src/operate/state/applied.js'
-import { type Applied, parseChange } from '../../src/operate/state/change-record.js'
-import { appliedIn } from '../../src/operate/state/saved-cluster.js'
-import { stateOf } from '../../src/operate/state/state.js'
+import { type ChangeRecord, parseChange } from '../../src/operate/state/change-record.js'
+import { getBackupAppliedChange } from '../../src/operate/state/saved-cluster.js'
+import { getStateDir } from '../../src/operate/state/state.js'
 import { openPki } from '../../src/pki/pki.js'
 import { examples } from '../drill/faults/support/examples.js'
 import { changeOf, newStateForEachTest } from './state-root.js'
@@ -26,7 +26,7 @@ const old = readdirSync(directory).map(
   (name) => [name, readFileSync(join(directory, name), 'utf8')] as const,
 )
 
-const state = () => stateOf('prod', 'hosts')
+const state = () => getStateDir('prod', 'hosts')
 
 const keep = (text: string): void => {
   mkdirSync(state().dir, { recursive: true })
@@ -43,7 +43,7 @@ it.each(old)(
   'the record %s of an earlier version works, and applying the same file is no change',
   async (_, text) => {
     keep(text)
-    const applied = (await readApplied(state())) as Applied
+    const applied = (await readApplied(state())) as ChangeRecord
     expect(applied).toMatchObject(JSON.parse(text))
 
     await openPki(state().pki)
@@ -79,7 +79,7 @@ it('reads all fields of a record that this version writes', () => {
 })
 
 describe('a record that this version cannot read', () => {
-  const record = JSON.parse(old[0]?.[1] ?? '') as Applied
+  const record = JSON.parse(old[0]?.[1] ?? '') as ChangeRecord
   const { cluster } = record
   const newer = {
     'an unknown field': {
@@ -101,10 +101,10 @@ describe('a record that this version cannot read', () => {
           recordIntended({ cluster, fleet: fakeFleet(cluster.machines), state: state() }),
         ),
       ).toBe('Q4053')
-      expect(() => targetOf({ ...cluster, versionByDefault: true }, 'hosts')).toThrow(
+      expect(() => createTarget({ ...cluster, versionByDefault: true }, 'hosts')).toThrow(
         expect.objectContaining({ name: 'ProblemError' }),
       )
-      expect(() => appliedIn({ texts: { 'applied.json': text } } as never)).toThrow(
+      expect(() => getBackupAppliedChange({ texts: { 'applied.json': text } } as never)).toThrow(
         expect.objectContaining({ name: 'ProblemError' }),
       )
       expect(readFileSync(state().cluster, 'utf8')).toBe(text)

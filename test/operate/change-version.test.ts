@@ -1,18 +1,18 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { planLines, planTable } from '../../src/cli/draw/plan.js'
-import { glyphsFor } from '../../src/cli/glyphs.js'
-import { palette } from '../../src/cli/style.js'
-import { defaultCluster, initText } from '../../src/config/init.js'
+import { renderPlan, renderPlanTable } from '../../src/cli/draw/plan.js'
+import { selectGlyphs } from '../../src/cli/glyphs.js'
+import { createPalette } from '../../src/cli/style.js'
+import { defaultCluster, renderInitialClusterFile } from '../../src/config/init.js'
 import { loadCluster } from '../../src/config/load.js'
 import type { Cluster, Role } from '../../src/model/cluster.js'
-import { targetOf } from '../../src/operate/access/place.js'
+import { createTarget } from '../../src/operate/access/cluster-target.js'
 import type { Session } from '../../src/operate/access/session.js'
 import type { Baseline } from '../../src/operate/change/baseline.js'
-import type { Context } from '../../src/operate/change/context.js'
-import { firstRefusals, refusalsOf } from '../../src/operate/change/guards.js'
-import { servingOf } from '../../src/operate/change/serving.js'
+import type { ChangeContext } from '../../src/operate/change/context.js'
+import { runIdentityGuards, runPlanGuards } from '../../src/operate/change/guards.js'
+import { observeServingState } from '../../src/operate/change/serving.js'
 import {
   applyMachineChange,
   plan,
@@ -26,8 +26,8 @@ import {
 import { createHostsProvider } from '../../src/operate/provider/hosts.js'
 import { planCluster } from '../../src/operate/reconcile/plan/build.js'
 import { validateVersionChange } from '../../src/operate/reconcile/versions/kubernetes.js'
-import { keepApplied, keepIntended } from '../../src/operate/state/applied.js'
-import { stateOf } from '../../src/operate/state/state.js'
+import { writeApplied, writeIntended } from '../../src/operate/state/applied.js'
+import { getStateDir } from '../../src/operate/state/state.js'
 import { startRun } from '../../src/run/journal.js'
 import { baselineOf, fails, namesOf, planWith } from './baseline.js'
 import {
@@ -44,7 +44,13 @@ import { changeOf, newStateForEachTest, root } from './state-root.js'
 newStateForEachTest()
 
 const [old, next] = ['v1.36.3', 'v1.37.3']
-const text = initText({ name: 't-version', controlPlanes: 3, workers: 2, balancers: 2, zones: 3 })
+const text = renderInitialClusterFile({
+  name: 't-version',
+  controlPlanes: 3,
+  workers: 2,
+  balancers: 2,
+  zones: 3,
+})
 const { cluster = defaultCluster() } = loadCluster(text, 'new.yaml')
 const options = { emit: () => {}, signal: new AbortController().signal }
 
@@ -61,7 +67,7 @@ const unhealthy = (from: string, to: string, more: Partial<Baseline> = {}): Base
   )
 
 const refused = (baseline: Baseline): string[] =>
-  namesOf([...firstRefusals(baseline), ...refusalsOf(baseline, planWith(), {})])
+  namesOf([...runIdentityGuards(baseline), ...runPlanGuards(baseline, planWith(), {})])
 
 it('a return to the previous version only requires an API server, because it is often a repair', async () => {
   const baseline = unhealthy(next, old)
@@ -70,7 +76,7 @@ it('a return to the previous version only requires an API server, because it is 
     validateVersionChange({
       baseline,
       session: async () => ({ ctx: { api: async () => (ready ? {} : undefined) } }),
-    } as unknown as Context)
+    } as unknown as ChangeContext)
 
   expect([refused(baseline), await validate(true)]).toEqual([[], []])
   await expect(validate(false)).rejects.toThrow('Q4')
@@ -121,7 +127,7 @@ describe('a file with a newer version', () => {
 })
 
 it('new workers wait for the API servers in an upgrade, also in one that was interrupted', async () => {
-  const { state } = targetOf(cluster, 'hosts')
+  const { state } = createTarget(cluster, 'hosts')
   mkdirSync(state.dir, { recursive: true })
 
   const changeTo = async (kubernetesVersion: string) => {
@@ -131,22 +137,22 @@ it('new workers wait for the API servers in an upgrade, also in one that was int
       ctx: { facts: async () => undefined },
     } as unknown as Session
 
-    return (await servingOf(session, new Set())).versionChange
+    return (await observeServingState(session, new Set())).versionChange
   }
 
-  await keepApplied(state, changeOf({ ...cluster, kubernetesVersion: old }))
+  await writeApplied(state, changeOf({ ...cluster, kubernetesVersion: old }))
   expect([await changeTo(next), await changeTo(old)]).toEqual(['upgrade', undefined])
 
   const versionChange = { from: old, to: next, ended: false }
-  await keepIntended(state, changeOf(cluster, { generation: 2, versionChange }))
+  await writeIntended(state, changeOf(cluster, { generation: 2, versionChange }))
   expect([await changeTo(next), await changeTo(old)]).toEqual(['upgrade', 'downgrade'])
 })
 
 describe('a new file for an older cluster', () => {
   const existing = async (place: 'lab' | 'hosts'): Promise<string> => {
-    const state = stateOf(cluster.name, place)
+    const state = getStateDir(cluster.name, place)
     mkdirSync(state.dir, { recursive: true })
-    await keepApplied(state, changeOf({ ...cluster, kubernetesVersion: old }))
+    await writeApplied(state, changeOf({ ...cluster, kubernetesVersion: old }))
 
     const file = join(root, 'new.yaml')
     writeFileSync(file, text)
@@ -192,8 +198,8 @@ describe('a new file for an older cluster', () => {
   it('does not stop these commands while an interrupted upgrade continues', async () => {
     const file = await existing('lab')
     const versionChange = { from: old, to: next, ended: false }
-    await keepIntended(
-      stateOf(cluster.name, 'lab'),
+    await writeIntended(
+      getStateDir(cluster.name, 'lab'),
       changeOf(cluster, { generation: 2, versionChange }),
     )
 
@@ -217,8 +223,11 @@ describe('a new file for an older cluster', () => {
     const { plan: planned } = await plan(file, options)
     expect(planned.version).toEqual({ from: old, to: next })
 
-    const style = { glyphs: glyphsFor({}), palette: palette(false), columns: 80 }
-    for (const first of [planLines(planned, style)[0], planTable(planned, style).split('\n')[0]]) {
+    const style = { glyphs: selectGlyphs({}), palette: createPalette(false), columns: 80 }
+    for (const first of [
+      renderPlan(planned, style)[0],
+      renderPlanTable(planned, style).split('\n')[0],
+    ]) {
       expect(first).toContain(`${old} becomes ${next}`)
     }
   })
@@ -236,12 +245,12 @@ it('a return to an older version adds no control plane, unless an unfinished cha
   try {
     const session = await world.session()
     mkdirSync(session.state.dir, { recursive: true })
-    await keepApplied(session.state, changeOf({ ...cluster, kubernetesVersion: next }))
+    await writeApplied(session.state, changeOf({ ...cluster, kubernetesVersion: next }))
     await expect(planCluster(session, createHostsProvider(session.fleet))).rejects.toMatchObject({
       problem: { code: 'Q4163', data: { names: 'cp-4' } },
     })
 
-    await keepIntended(
+    await writeIntended(
       session.state,
       changeOf({ ...larger, kubernetesVersion: next }, { generation: 2 }),
     )

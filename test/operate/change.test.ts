@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import type { Event } from '../../src/model/event.js'
-import { changing } from '../../src/operate/change/locks.js'
-import { journalOf } from '../../src/operate/state/state.js'
+import { withLocalLocks } from '../../src/operate/change/locks.js'
+import { getJournalPath } from '../../src/operate/state/state.js'
 import { startRun } from '../../src/run/journal.js'
 import { newStateForEachTest } from './state-root.js'
 
@@ -21,10 +21,10 @@ it('every change begins with run.started and ends with run.finished, also in the
     return 2
   }
 
-  await changing('etcd defrag', [prod], run, work, (changed) => ({ ok: true, changed }))
+  await withLocalLocks('etcd defrag', [prod], run, work, (changed) => ({ ok: true, changed }))
   const fail = () => Promise.reject(new Error('stops'))
   await expect(
-    changing('heal', [prod], run, fail, () => ({ ok: true, changed: 0 })),
+    withLocalLocks('heal', [prod], run, fail, () => ({ ok: true, changed: 0 })),
   ).rejects.toThrow('stops')
   expect(events).toMatchObject([
     {
@@ -41,6 +41,6 @@ it('every change begins with run.started and ends with run.finished, also in the
     { seq: 4, type: 'run.finished', verb: 'heal', ok: false },
   ])
 
-  const written = readFileSync(journalOf('prod', 'hosts'), 'utf8').trim().split('\n')
+  const written = readFileSync(getJournalPath('prod', 'hosts'), 'utf8').trim().split('\n')
   expect(written.map((line) => (JSON.parse(line) as Event).type)).toContain('run.started')
 })

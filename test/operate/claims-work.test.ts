@@ -3,14 +3,14 @@ import { checkCluster } from '../../src/check/run-checks.js'
 import type { CheckResult } from '../../src/model/check.js'
 import { type Cluster, controlPlanes } from '../../src/model/cluster.js'
 import type { EventBody } from '../../src/model/event.js'
-import { type Excused, nothingExcused } from '../../src/model/excused.js'
+import { noToleratedFailures, type ToleratedFailures } from '../../src/model/tolerated-failures.js'
 import { openConnections } from '../../src/observe/connections.js'
 import type { Session } from '../../src/operate/access/session.js'
 import { observeBaseline } from '../../src/operate/change/baseline.js'
-import { checksWork, observing } from '../../src/operate/change/claims-work.js'
-import { warnOfBaseline } from '../../src/operate/change/compare.js'
-import type { Context } from '../../src/operate/change/context.js'
-import { excusesOf } from '../../src/operate/change/excuses.js'
+import { warnOfBaseline } from '../../src/operate/change/baseline-warnings.js'
+import { createChecksWork, getObserveOptions } from '../../src/operate/change/check-steps.js'
+import type { ChangeContext } from '../../src/operate/change/context.js'
+import { findToleratedFailures } from '../../src/operate/change/tolerated-failures.js'
 import { World } from '../check/support/world.js'
 import { demo } from '../demo.js'
 import { neverMs } from '../never.js'
@@ -50,27 +50,33 @@ afterEach(() => {
  * What the path excuses before the file is applied. Emits its warnings. No request times out,
  * because that would be excused, too.
  */
-const begin = async (): Promise<Excused> => {
+const begin = async (): Promise<ToleratedFailures> => {
   const checks = await checkCluster({
-    ...(await observing(session)),
+    ...(await getObserveOptions(session)),
     withAdvice: false,
     deadlineMs: neverMs,
   })
 
   const baseline = { ...baselineOf({ kind: 'apply' }, { cluster }), checks }
-  const excused = excusesOf(baseline)
-  warnOfBaseline({ baseline, options: { emit: session.ctx.emit, excused } } as Context, planWith())
+  const excused = findToleratedFailures(baseline)
+  warnOfBaseline(
+    { baseline, options: { emit: session.ctx.emit, excused } } as ChangeContext,
+    planWith(),
+  )
   return excused
 }
 
-const finish = async (excused: Excused): Promise<CheckResult[]> => {
+const finish = async (excused: ToleratedFailures): Promise<CheckResult[]> => {
   let results: CheckResult[] = []
 
   const onResults = (now: CheckResult[]): void => {
     results = now
   }
 
-  await checksWork({ ...session, excused }, { changed: () => true, onResults }).run(session.ctx, '')
+  await createChecksWork({ ...session, excused }, { changed: () => true, onResults }).run(
+    session.ctx,
+    '',
+  )
   return results
 }
 
@@ -95,11 +101,11 @@ it('waits for what the change can repair', async () => {
   )
 
   expect(baseline.checks.find(({ id }) => id === 'control-plane/ready')?.verdict).toBe('False')
-  expect(Object.keys(excusesOf(baseline).claims)).not.toContain('control-plane/ready')
+  expect(Object.keys(findToleratedFailures(baseline).claims)).not.toContain('control-plane/ready')
 
   const dials = (): number => world.asked.filter((one) => one === 'dial 10.99.0.23').length
   const before = dials()
-  const finished = finish(nothingExcused)
+  const finished = finish(noToleratedFailures)
   await expect.poll(dials).toBeGreaterThan(before + 10)
 
   world.down.clear()

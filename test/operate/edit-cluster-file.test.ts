@@ -12,10 +12,16 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import { editClusterFile } from '../../src/operate/commands/edit-cluster-file.js'
 
-const text = initText({ name: 'prod', controlPlanes: 3, workers: 2, balancers: 2, zones: 3 })
+const text = renderInitialClusterFile({
+  name: 'prod',
+  controlPlanes: 3,
+  workers: 2,
+  balancers: 2,
+  zones: 3,
+})
 let root = ''
 let file = ''
 

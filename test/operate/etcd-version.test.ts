@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { etcdVersionRefusals } from '../../src/operate/reconcile/versions/etcd.js'
+import { findEtcdVersionRefusals } from '../../src/operate/reconcile/versions/etcd.js'
 
 it.each([
   [['3.6.16', '3.6.11'], '3.7', undefined],
@@ -11,7 +11,7 @@ it.each([
   [['3.7.4', '3.7.4'], '3.6', '3.7'],
   [['3.7'], '3.6', '3.7'],
 ])('members with %j and the version %s in the file need %s first', (versions, to, needed) => {
-  expect(etcdVersionRefusals(versions, to).map(({ data }) => data.version)).toEqual(
+  expect(findEtcdVersionRefusals(versions, to).map(({ data }) => data.version)).toEqual(
     needed ? [needed] : [],
   )
 })

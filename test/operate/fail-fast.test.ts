@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest'
 import { FakeMachine } from '../../src/machine/fake.js'
-import { isSilence } from '../../src/machine/ssh-errors.js'
+import { isUnreachableError } from '../../src/machine/ssh-errors.js'
 import { problemError } from '../../src/model/problem.js'
 import { openConnections } from '../../src/observe/connections.js'
-import { hasPassed, observeBaseline } from '../../src/operate/change/baseline.js'
-import { checksWork } from '../../src/operate/change/claims-work.js'
-import { failingFast } from '../../src/operate/change/fail-fast.js'
+import { hasPassedAllChecks, observeBaseline } from '../../src/operate/change/baseline.js'
+import { createChecksWork } from '../../src/operate/change/check-steps.js'
+import { createFailFastFleet } from '../../src/operate/change/fail-fast.js'
 import { World } from '../check/support/world.js'
 import { demo } from '../demo.js'
 import { baselineOf, fails, holds } from './baseline.js'
@@ -21,10 +21,10 @@ it('asks every machine again, except one that was silent or off', async () => {
   const baseline = baselineOf({ kind: 'apply' }, { connectionErrors, off: ['w-1'] })
 
   const query = (name, address = demo.machines.find((machine) => machine.name === name).address) =>
-    failingFast({ machine: () => new FakeMachine(name, address) }, baseline)
+    createFailFastFleet({ machine: () => new FakeMachine(name, address) }, baseline)
       .machine(name)
       .sh('true')
-      .then(() => 'asked', isSilence)
+      .then(() => 'asked', isUnreachableError)
 
   expect(await Promise.all([query('cp-1'), query('cp-2'), query('cp-3'), query('w-1')])).toEqual([
     'asked',
@@ -85,7 +85,7 @@ it('the baseline sends no command to a silent machine, but sees that its etcd me
 
 it('a plan reports the failures of the baseline without checking again', async () => {
   const before = [holds('endpoint/answers'), fails('nodes/ready', 'cp-3')]
-  const seen = await checksWork(
+  const seen = await createChecksWork(
     { connections: {} },
     { changed: () => false, onResults: () => {}, before },
   ).observe()
@@ -104,8 +104,8 @@ it('the checks of the baseline stand for a cluster only if it runs whole, and al
     checks: [holds('nodes/ready')],
   }
 
-  expect(hasPassed(passed, structuredClone(demo))).toBe(true)
-  expect(hasPassed(passed, { ...demo, machines: demo.machines.slice(1) })).toBe(false)
+  expect(hasPassedAllChecks(passed, structuredClone(demo))).toBe(true)
+  expect(hasPassedAllChecks(passed, { ...demo, machines: demo.machines.slice(1) })).toBe(false)
 
   for (const other of [
     { checks: [] },
@@ -113,6 +113,9 @@ it('the checks of the baseline stand for a cluster only if it runs whole, and al
     { absent: ['w-1'] },
     { files: [demo, demo] },
   ]) {
-    expect(hasPassed({ ...passed, ...other }, demo), JSON.stringify(Object.keys(other))).toBe(false)
+    expect(
+      hasPassedAllChecks({ ...passed, ...other }, demo),
+      JSON.stringify(Object.keys(other)),
+    ).toBe(false)
   }
 })

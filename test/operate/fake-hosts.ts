@@ -6,9 +6,9 @@ import type { Cluster } from '../../src/model/cluster.js'
 import type { Plan } from '../../src/model/plan.js'
 import { type Problem, ProblemError, problemError } from '../../src/model/problem.js'
 import { DryRun } from '../../src/operate/change/dry-run.js'
-import { keepApplied } from '../../src/operate/state/applied.js'
-import { stateOf } from '../../src/operate/state/state.js'
-import { readCertificate } from '../../src/pki/authorities.js'
+import { writeApplied } from '../../src/operate/state/applied.js'
+import { getStateDir } from '../../src/operate/state/state.js'
+import { readCertificate } from '../../src/pki/cas.js'
 import { openPki } from '../../src/pki/pki.js'
 import { identityFile } from '../../src/render/identity.js'
 import { startRun } from '../../src/run/journal.js'
@@ -90,13 +90,13 @@ export const fakeHosts = (respond?: Responder): { sent: string[]; others: () => 
  * identity.
  */
 export const recordServing = async (cluster: Cluster): Promise<string> => {
-  const state = stateOf(cluster.name, 'hosts')
+  const state = getStateDir(cluster.name, 'hosts')
   mkdirSync(state.dir, { recursive: true })
   await writeReadyKeys(state.pki)
 
   const pki = await openPki(state.pki)
   await Promise.all([pki.adminTls(), pki.etcdTls(cluster)])
-  await keepApplied(state, changeOf(cluster))
+  await writeApplied(state, changeOf(cluster))
   writeFileSync(state.served, '')
 
   return String(identityFile(cluster, (await readCertificate(state.pki)) ?? '').content)

@@ -5,14 +5,14 @@ import { fakeFleet, type Responder } from '../../src/machine/fake.js'
 import type { Cluster } from '../../src/model/cluster.js'
 import type { Emit } from '../../src/model/event.js'
 import { openSession, type Session } from '../../src/operate/access/session.js'
-import type { Tree } from '../../src/operate/change/engine.js'
-import { stateOf } from '../../src/operate/state/state.js'
-import { etcdLog, memberStamp } from '../../src/steps/etcd.js'
-import { entryPrograms } from '../../src/steps/packaged-programs.js'
-import { uploadStamp } from '../../src/steps/programs.js'
+import type { StepTree } from '../../src/operate/change/engine.js'
+import { getStateDir } from '../../src/operate/state/state.js'
+import { uploadStamp } from '../../src/steps/binaries.js'
+import { etcdWalPath, memberStamp } from '../../src/steps/etcd.js'
+import { balancerBinaryPaths } from '../../src/steps/packaged-binaries.js'
 import { stampPath } from '../../src/steps/stamp.js'
 import type { StepWork } from '../../src/steps/step.js'
-import { entryConfigPaths } from '../../src/steps/units.js'
+import { balancerConfigPaths } from '../../src/steps/units.js'
 import { type Keys, readKeys, writeKeys } from '../pki/ready.js'
 import { bootstrap } from '../plan/bootstrap.js'
 
@@ -32,7 +32,7 @@ const respond =
       const digests = Object.entries(machine.digests()).map(
         ([path, digest]) => `${digest}  ${path}`,
       )
-      const present = machine.files.has(memberStamp) ? [`present ${etcdLog}`] : []
+      const present = machine.files.has(memberStamp) ? [`present ${etcdWalPath}`] : []
       const states = [...active].flatMap((unit) => [`Id=${unit}`, 'ActiveState=active'])
       const clock = `clock ${Date.now()}000000`
 
@@ -46,17 +46,17 @@ const respond =
         ...states,
         ...digests,
         ...present,
-        ...entryConfigPaths
+        ...balancerConfigPaths
           .filter((path) => machine.files.has(path))
           .map((path) => `written ${path}`),
-        ...entryPrograms.map((path) => `present ${path}`),
+        ...balancerBinaryPaths.map((path) => `present ${path}`),
         clock,
       ]
 
       return { stdout: `${lines.join('\n')}\n` }
     }
 
-    if (script.startsWith('# guest/install/install-programs.sh')) {
+    if (script.startsWith('# guest/install/install-binaries.sh')) {
       const stamp = machine.files.get(uploadStamp)
       if (stamp) machine.files.set(stampPath('bundle'), stamp)
       machine.files.delete(uploadStamp)
@@ -90,7 +90,7 @@ const respond =
 export interface World {
   session(readOnly?: boolean, dataLost?: readonly string[]): Promise<Session>
   /** The build tree. Steps that need an API or etcd are simulated, because there is none. */
-  tree: Tree
+  tree: StepTree
   /** From now on, no machine responds. */
   disconnect(): void
   remove(): void
@@ -105,7 +105,7 @@ let keys: Keys = new Map()
 /** A cluster of fake machines with a temporary state directory. */
 export const fakeWorld = (cluster: Cluster, emit: Emit = () => {}): World => {
   const root = mkdtempSync(join(tmpdir(), 'quorate-world-'))
-  const state = stateOf(cluster.name, 'hosts', root)
+  const state = getStateDir(cluster.name, 'hosts', root)
   const units = new Map<string, Set<string>>()
   let connected = true
   const response = respond(units)

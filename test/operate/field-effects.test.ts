@@ -9,12 +9,12 @@ import { loadCluster } from '../../src/config/load.js'
 import { getTiming } from '../../src/config/timing.js'
 import { declareHosted } from '../../src/features/hosted/steps/declare.js'
 import type { SshMachine } from '../../src/machine/ssh.js'
-import { sshFleet } from '../../src/machine/ssh-fleet.js'
+import { createSshFleet } from '../../src/machine/ssh-fleet.js'
 import { backupServerFiles } from '../../src/pki/backup-server.js'
-import { partFilesFor } from '../../src/pki/part-files.js'
+import { loadPartFiles } from '../../src/pki/part-files.js'
 import { openPki, type Pki } from '../../src/pki/pki.js'
 import { machineFiles } from '../../src/render/machine-files.js'
-import { declareObjects, declarePlugin } from '../../src/steps/cluster.js'
+import { applyNetworkPlugin, declareObjects } from '../../src/steps/cluster-objects.js'
 import type { StepContext } from '../../src/steps/context.js'
 import { declareNodes } from '../../src/steps/nodes.js'
 
@@ -530,7 +530,7 @@ const declared = async (ctx: StepContext): Promise<unknown[]> => {
 
   for (const step of [
     declareNodes,
-    declarePlugin,
+    applyNetworkPlugin,
     declareObjects,
     ...(ctx.cluster.hosted ? [declareHosted] : []),
   ]) {
@@ -549,13 +549,13 @@ const outcomeOf = async (text: string): Promise<string> => {
   if (!cluster) throw new Error(JSON.stringify(problems))
 
   const timing = getTiming(cluster)
-  const fleet = sshFleet(cluster)
+  const fleet = createSshFleet(cluster)
   const files = cluster.machines.flatMap((machine) =>
     machineFiles(cluster, machine, timing, { lab: false, iface: 'eth0' }),
   )
 
   for (const machine of cluster.machines) {
-    files.push(...(await partFilesFor(cluster, machine, { dir, readOnly: true })))
+    files.push(...(await loadPartFiles(cluster, machine, { dir, readOnly: true })))
   }
 
   const [first] = cluster.machines

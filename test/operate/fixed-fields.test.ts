@@ -1,6 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import { refusedChanges } from '../../src/config/fixed-fields.js'
+import { findUnsupportedChanges } from '../../src/config/immutable-fields.js'
 import { defaultCluster } from '../../src/config/init.js'
 import {
   type Cluster,
@@ -67,9 +67,9 @@ it("refuses a change between the routed pod network and the owner's plugin", () 
   ]
   const refused = [{ code: 'Q4063', data: { field: 'spec.network.plugin' } }]
 
-  expect(refusedChanges(applied, none)).toMatchObject(refused)
-  expect(refusedChanges(manifest, applied)).toMatchObject(refused)
-  expect(refusedChanges(none, manifest)).toEqual([])
+  expect(findUnsupportedChanges(applied, none)).toMatchObject(refused)
+  expect(findUnsupportedChanges(manifest, applied)).toMatchObject(refused)
+  expect(findUnsupportedChanges(none, manifest)).toEqual([])
 })
 
 describe('a change that would leave the data or the clients behind', () => {
@@ -225,15 +225,15 @@ describe('a change that would leave the data or the clients behind', () => {
       from(local, { address: controlPlanes(applied)[1]?.address ?? '' }),
     ],
   ])('%s', (_, was, now, refused) => {
-    expect(refusedChanges(was, now).map((change) => change.code)).toEqual(
+    expect(findUnsupportedChanges(was, now).map((change) => change.code)).toEqual(
       refused ? [problemCodes[refused]] : [],
     )
-    expect(refusedChanges(was, now, { restored: true })).toEqual([])
+    expect(findUnsupportedChanges(was, now, { restored: true })).toEqual([])
   })
 
   it('is a return to the previous endpoint without the next one, which nodes may use since an interrupted change', () => {
     const refused = (desired: Cluster, begun: Cluster) =>
-      refusedChanges(both, desired, { begun: [begun] }).map((change) => change.data)
+      findUnsupportedChanges(both, desired, { begun: [begun] }).map((change) => change.data)
 
     expect(refused(applied, moved)).toMatchObject([
       { was: '10.99.0.9:6443', now: '10.99.0.10:6443' },

@@ -1,17 +1,17 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import { loadCluster } from '../../src/config/load.js'
 import type { Cluster } from '../../src/model/cluster.js'
-import { isNoWorse } from '../../src/model/excused.js'
 import { problem, problemError } from '../../src/model/problem.js'
+import { isNoWorse } from '../../src/model/tolerated-failures.js'
+import { findMaintenanceTarget } from '../../src/operate/access/find-target.js'
 import type { Session } from '../../src/operate/access/session.js'
-import { findOperated } from '../../src/operate/access/target.js'
 import { type Baseline, observeBaseline } from '../../src/operate/change/baseline.js'
 import type { Intent } from '../../src/operate/change/command.js'
-import { excusesOf } from '../../src/operate/change/excuses.js'
-import { firstRefusals, refusalsOf } from '../../src/operate/change/guards.js'
+import { runIdentityGuards, runPlanGuards } from '../../src/operate/change/guards.js'
+import { findToleratedFailures } from '../../src/operate/change/tolerated-failures.js'
 import { demo, machine } from '../demo.js'
 import { baselineOf, fails, holds, namesOf, planWith } from './baseline.js'
 import { recordServing } from './fake-hosts.js'
@@ -26,10 +26,10 @@ const reboot = (...machines: string[]): Intent => ({
   repairs: true,
 })
 
-const first = (baseline: Baseline): string[] => namesOf(firstRefusals(baseline))
+const first = (baseline: Baseline): string[] => namesOf(runIdentityGuards(baseline))
 
 const refused = (baseline: Baseline, plan = planWith(), permissions = {}): string[] =>
-  namesOf(refusalsOf(baseline, plan, permissions))
+  namesOf(runPlanGuards(baseline, plan, permissions))
 
 const silent = (...names: string[]) =>
   new Map(names.map((name) => [name, problemError('ssh-connection-failed', {}, { machine: name })]))
@@ -55,11 +55,14 @@ describe('a dead worker', () => {
   it('does not prevent the reboot of another machine, and no gate waits for it', () => {
     const baseline = baselineOf(reboot('lb-1'), { checks })
     expect([...first(baseline), ...refused(baseline)]).toEqual([])
-    expect(excusesOf(baseline)).toEqual({ workers: ['w-2'], claims: { 'nodes/ready': ['w-2'] } })
+    expect(findToleratedFailures(baseline)).toEqual({
+      workers: ['w-2'],
+      claims: { 'nodes/ready': ['w-2'] },
+    })
   })
 
   it('excuses no failure of another machine, and no new one of the whole cluster', () => {
-    const excused = excusesOf(baselineOf(reboot('lb-1'), { checks }))
+    const excused = findToleratedFailures(baselineOf(reboot('lb-1'), { checks }))
     const later = [
       fails('nodes/ready', 'w-2'),
       fails('nodes/ready', 'w-1'),
@@ -71,7 +74,10 @@ describe('a dead worker', () => {
   })
 
   it('is waited for if it is the machine that reboots', () => {
-    expect(excusesOf(baselineOf(reboot('w-2'), { checks }))).toEqual({ workers: [], claims: {} })
+    expect(findToleratedFailures(baselineOf(reboot('w-2'), { checks }))).toEqual({
+      workers: [],
+      claims: {},
+    })
   })
 
   it('prevents the reboot of the last one that serves', () => {
@@ -106,7 +112,7 @@ it('an apply does not wait for load balancers to agree if one of them has an edi
     fails('balancer/running', 'lb-2'),
   ]
 
-  expect(excusesOf(baselineOf(apply, { checks })).claims).toEqual({
+  expect(findToleratedFailures(baselineOf(apply, { checks })).claims).toEqual({
     'balancer/same-config': ['lb-1'],
   })
 })
@@ -121,7 +127,7 @@ describe('exchanged addresses', () => {
       'machine-at-other-address w-1',
       'machine-at-other-address w-2',
     ])
-    expect(firstRefusals(baseline)[0]?.data).toEqual({
+    expect(runIdentityGuards(baseline)[0]?.data).toEqual({
       address: '10.99.0.32',
       name: 'w-1',
       found: 'is w-2 in the cluster',
@@ -143,7 +149,13 @@ describe('exchanged addresses', () => {
   )
 
   it('are ignored in favor of the applied ones, unless the operator names such a machine', async () => {
-    const text = initText({ name: 'prod', controlPlanes: 3, workers: 2, balancers: 2, zones: 3 })
+    const text = renderInitialClusterFile({
+      name: 'prod',
+      controlPlanes: 3,
+      workers: 2,
+      balancers: 2,
+      zones: 3,
+    })
     await recordServing(loadCluster(text, 'prod.yaml').cluster as Cluster)
 
     const file = join(root, 'prod.yaml')
@@ -153,7 +165,7 @@ describe('exchanged addresses', () => {
     )
 
     const addressFor = async (named: string): Promise<string | undefined> =>
-      (await findOperated(file, () => {}, [named])).cluster.machines.find(
+      (await findMaintenanceTarget(file, () => {}, [named])).cluster.machines.find(
         ({ name }) => name === 'w-1',
       )?.address
 
@@ -183,7 +195,7 @@ describe('an old copy of the file', () => {
   it('does not return to an older Kubernetes, and the refusal names the command that does', () => {
     const baseline = baselineOf(apply, { cluster: old }, next)
     expect(first(baseline)).toEqual(['version-in-file-differs'])
-    expect(firstRefusals(baseline)[0]?.data).toMatchObject({
+    expect(runIdentityGuards(baseline)[0]?.data).toMatchObject({
       from: 'v1.37.3',
       to: 'v1.36.3',
       flags: '--back --to v1.36.3',
@@ -250,8 +262,12 @@ describe.each([apply, reboot('w-1')])('the effects of a plan: $kind', (intent) =
 
 it('a reboot that continues waits for the pods that it has ended itself, but not for one that failed before it', () => {
   const checks = [fails('workload/pods', 'w-1')]
-  expect(excusesOf(baselineOf(reboot('w-1'), { checks, drainedNodes: ['w-1'] })).claims).toEqual({})
-  expect(excusesOf(baselineOf(reboot('w-1'), { checks, drainedNodes: [] })).claims).toEqual({
+  expect(
+    findToleratedFailures(baselineOf(reboot('w-1'), { checks, drainedNodes: ['w-1'] })).claims,
+  ).toEqual({})
+  expect(
+    findToleratedFailures(baselineOf(reboot('w-1'), { checks, drainedNodes: [] })).claims,
+  ).toEqual({
     'workload/pods': ['w-1'],
   })
 })

@@ -5,11 +5,11 @@ import { beforeEach, expect, it, vi } from 'vitest'
 import { stringify } from 'yaml'
 import { loadLocated } from '../../src/config/load.js'
 import { toYaml } from '../../src/config/to-yaml.js'
-import { describe } from '../../src/model/codes.js'
-import { previousHosts } from '../../src/operate/change/former-hosts.js'
-import { keepApplied, keepIntended } from '../../src/operate/state/applied.js'
+import { getProblemTexts } from '../../src/model/codes.js'
+import { findPreviousHosts } from '../../src/operate/change/previous-hosts.js'
+import { writeApplied, writeIntended } from '../../src/operate/state/applied.js'
 import { findRecordedHost } from '../../src/operate/state/recorded-hosts.js'
-import { stateOf } from '../../src/operate/state/state.js'
+import { getStateDir } from '../../src/operate/state/state.js'
 
 beforeEach(() => {
   const root = mkdtempSync(join(tmpdir(), 'quorate-hosts-'))
@@ -47,14 +47,14 @@ const load = (addresses?: string[], text = byName) =>
 
 const errorsOf = ({ problems }) =>
   problems.flatMap((problem) =>
-    problem.severity === 'error' ? [`${problem.at.line} ${describe(problem).message}`] : [],
+    problem.severity === 'error' ? [`${problem.at.line} ${getProblemTexts(problem).message}`] : [],
   )
 
 const changeOf = (cluster) => ({ v: 1, generation: 1, at: '', by: '', certificates: '', cluster })
 
 const record = async (keep, place, cluster) => {
-  mkdirSync(stateOf('demo', place).dir, { recursive: true })
-  await keep(stateOf('demo', place), changeOf(cluster))
+  mkdirSync(getStateDir('demo', place).dir, { recursive: true })
+  await keep(getStateDir('demo', place), changeOf(cluster))
 }
 
 it('takes the address of a new host from DNS, and writes its name again', async () => {
@@ -63,7 +63,7 @@ it('takes the address of a new host from DNS, and writes its name again', async 
   expect(toYaml(cluster)).toContain('address: w-1.corp.example')
 })
 
-it.each([keepApplied, keepIntended])(
+it.each([writeApplied, writeIntended])(
   'keeps the recorded address when DNS changes or fails (%#)',
   async (keep) => {
     const { cluster } = await load(['10.99.0.31'])
@@ -74,7 +74,7 @@ it.each([keepApplied, keepIntended])(
 )
 
 it('does not take the address of a host from a lab', async () => {
-  await record(keepApplied, 'lab', (await load(['10.99.0.31'])).cluster)
+  await record(writeApplied, 'lab', (await load(['10.99.0.31'])).cluster)
   expect((await load(['10.99.0.77'])).cluster.machines[1].address).toBe('10.99.0.77')
 })
 
@@ -107,7 +107,7 @@ it('reaches a replaced host at its own SSH address', async () => {
   const at = async (address, gate) =>
     (await load([], fileWith({ address, ssh: { address: gate } }))).cluster
 
-  const previous = previousHosts(
+  const previous = findPreviousHosts(
     await at('10.99.0.32', 'new'),
     changeOf(await at('10.99.0.31', 'old')),
     undefined,

@@ -4,11 +4,11 @@ import { defaultCluster } from '../../src/config/init.js'
 import { fakeFleet } from '../../src/machine/fake.js'
 import {
   readApplied,
+  readRecordedDigest,
   recordApplied,
-  recordedDigest,
   recordIntended,
 } from '../../src/operate/state/applied.js'
-import { stateOf } from '../../src/operate/state/state.js'
+import { getStateDir } from '../../src/operate/state/state.js'
 import { openPki } from '../../src/pki/pki.js'
 import { appliedPath, intendedPath } from '../../src/render/identity.js'
 import { newStateForEachTest } from './state-root.js'
@@ -16,7 +16,7 @@ import { newStateForEachTest } from './state-root.js'
 newStateForEachTest()
 
 it('a cluster knows the programs of its version and of the one before, also on its hosts', async () => {
-  const state = stateOf('prod', 'hosts')
+  const state = getStateDir('prod', 'hosts')
   mkdirSync(state.dir, { recursive: true })
   await openPki(state.pki)
 
@@ -40,7 +40,7 @@ it('a cluster knows the programs of its version and of the one before, also on i
 
   await recordIntended(change('v1.35.1'))
   await recordIntended(change('v1.35.1', 'a'))
-  expect([await recordedDigest(state, 'v1.35.1'), await onHost(intendedPath)]).toEqual([
+  expect([await readRecordedDigest(state, 'v1.35.1'), await onHost(intendedPath)]).toEqual([
     'a',
     { 'v1.35.1': 'a' },
   ])

@@ -15,13 +15,13 @@ import {
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { installedPrograms } from '../../src/bundle/pins.js'
+import { listInstalledBinaryPaths } from '../../src/bundle/pins.js'
 import { guestScript } from '../../src/machine/guest-script.js'
 import { packageScript } from '../../src/machine/package-script.js'
-import { removalScript } from '../../src/operate/reconcile/machines/remove-cluster.js'
+import { renderClusterRemovalScript } from '../../src/operate/reconcile/machines/remove-cluster.js'
 import { mayMount } from '../machine/may-mount.js'
 
-const parameters = { programs: installedPrograms().join(' ') }
+const parameters = { programs: listInstalledBinaryPaths().join(' ') }
 
 const install = guestScript('install/remember-host.sh', {
   ...parameters,
@@ -30,7 +30,7 @@ const install = guestScript('install/remember-host.sh', {
   units: 'haproxy.service containerd.service',
 })
 
-const remove = removalScript(['ours'])
+const remove = renderClusterRemovalScript(['ours'])
 const restore = packageScript('leave/restore-host.sh')
 
 /** Programs that would change this computer. Running services are files in /run/active. */

@@ -1,18 +1,24 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, vi } from 'vitest'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import { loadCluster } from '../../src/config/load.js'
 import { leave, planLeave } from '../../src/operate/index.js'
-import { keepApplied, keepIntended } from '../../src/operate/state/applied.js'
-import { stateOf } from '../../src/operate/state/state.js'
+import { writeApplied, writeIntended } from '../../src/operate/state/applied.js'
+import { getStateDir } from '../../src/operate/state/state.js'
 import { startRun } from '../../src/run/journal.js'
 import { newStateForEachTest, root } from './state-root.js'
 
 newStateForEachTest()
 
 it('keeps the state of a cluster until each host was restored or is gone for good', async () => {
-  const text = initText({ name: 'prod', controlPlanes: 1, workers: 0, balancers: 0, zones: 1 })
+  const text = renderInitialClusterFile({
+    name: 'prod',
+    controlPlanes: 1,
+    workers: 0,
+    balancers: 0,
+    zones: 1,
+  })
   const file = join(root, 'prod.yaml')
   writeFileSync(file, text.replace('  machines:\n', '  ssh: {}\n  machines:\n'))
 
@@ -22,7 +28,7 @@ it('keeps the state of a cluster until each host was restored or is gone for goo
   })
   vi.stubEnv('PATH', `${root}:${process.env.PATH}`)
 
-  const { dir } = stateOf('prod', 'hosts')
+  const { dir } = getStateDir('prod', 'hosts')
   mkdirSync(dir, { recursive: true })
 
   const options = { ...startRun(), signal: new AbortController().signal, confirm: 'prod' }
@@ -38,24 +44,30 @@ it('keeps the state of a cluster until each host was restored or is gone for goo
 })
 
 it('also leaves hosts that only an unfinished change has added, and those that another one replaces', async () => {
-  const text = initText({ name: 'prod', controlPlanes: 1, workers: 2, balancers: 0, zones: 1 })
+  const text = renderInitialClusterFile({
+    name: 'prod',
+    controlPlanes: 1,
+    workers: 2,
+    balancers: 0,
+    zones: 1,
+  })
   const { cluster } = loadCluster(text, 'prod.yaml')
   if (!cluster) throw new Error('the file does not load')
 
   writeFileSync(join(root, 'ssh'), '#!/bin/sh\nexit 255\n', { mode: 0o755 })
   vi.stubEnv('PATH', `${root}:${process.env.PATH}`)
 
-  const state = stateOf('prod', 'hosts')
+  const state = getStateDir('prod', 'hosts')
   mkdirSync(state.dir, { recursive: true })
 
   const change = { v: 1, at: '', by: '', certificates: '' } as const
-  await keepApplied(state, {
+  await writeApplied(state, {
     ...change,
     generation: 1,
     cluster: { ...cluster, machines: cluster.machines.slice(0, -1) },
   })
 
-  await keepIntended(state, { ...change, generation: 2, cluster })
+  await writeIntended(state, { ...change, generation: 2, cluster })
 
   const hosts = async (word: string): Promise<string[]> =>
     (await planLeave(word, { ...startRun(), signal: new AbortController().signal })).hosts.map(
@@ -73,7 +85,13 @@ it('also leaves hosts that only an unfinished change has added, and those that a
 
 it('says first which hosts restart containers of Docker', async () => {
   const file = join(root, 'prod.yaml')
-  const text = initText({ name: 'prod', controlPlanes: 1, workers: 0, balancers: 0, zones: 1 })
+  const text = renderInitialClusterFile({
+    name: 'prod',
+    controlPlanes: 1,
+    workers: 0,
+    balancers: 0,
+    zones: 1,
+  })
   writeFileSync(file, text.replace('  machines:\n', '  ssh: {}\n  machines:\n'))
 
   const response = 'case "$(cat)" in *containers_to_restart*) echo 2 ;; *) echo CA own ;; esac'

@@ -6,11 +6,11 @@ import type { Lab } from '../../src/lab/lab.js'
 import { labPaths } from '../../src/lab/paths.js'
 import { fakeFleet } from '../../src/machine/fake.js'
 import type { Event } from '../../src/model/event.js'
-import type { Target } from '../../src/operate/access/place.js'
-import { change } from '../../src/operate/change/path.js'
+import type { Target } from '../../src/operate/access/cluster-target.js'
+import { runChange } from '../../src/operate/change/path.js'
 import { createLabProvider } from '../../src/operate/provider/lab.js'
-import { keepApplied, keepIntended } from '../../src/operate/state/applied.js'
-import { stateOf } from '../../src/operate/state/state.js'
+import { writeApplied, writeIntended } from '../../src/operate/state/applied.js'
+import { getStateDir } from '../../src/operate/state/state.js'
 import { startRun } from '../../src/run/journal.js'
 import { changeOf, newStateForEachTest, root } from './state-root.js'
 
@@ -36,14 +36,14 @@ const targetWithFault = (): { target: Target; done: string[] } => {
     isRunning: async () => true,
   } as unknown as Lab
 
-  const state = stateOf(cluster.name, 'lab')
+  const state = getStateDir(cluster.name, 'lab')
   mkdirSync(dirname(state.cluster), { recursive: true })
   return { target: { cluster, fleet, provider: createLabProvider(cluster, lab), state }, done }
 }
 
 it('a change first reverts what a killed drill left', async () => {
   const { target, done } = targetWithFault()
-  await keepApplied(target.state, changeOf(cluster))
+  await writeApplied(target.state, changeOf(cluster))
 
   const events: Event[] = []
   const options = {
@@ -52,7 +52,7 @@ it('a change first reverts what a killed drill left', async () => {
   }
 
   const work = async (): Promise<void> => void done.push('changed')
-  await change(
+  await runChange(
     { verb: 'apply', intent: { kind: 'apply' }, run: work, getOutcome: () => ({ changed: 1 }) },
     target,
     options,
@@ -66,12 +66,12 @@ it('a change first reverts what a killed drill left', async () => {
 
 it('no drill starts during a change that was interrupted', async () => {
   const { target } = targetWithFault()
-  await keepApplied(target.state, changeOf(cluster))
+  await writeApplied(target.state, changeOf(cluster))
 
   const options = { ...startRun(), signal: new AbortController().signal }
 
   const drill = (force: boolean): Promise<string> =>
-    change(
+    runChange(
       {
         verb: 'drill',
         intent: { kind: 'drill', force },
@@ -84,7 +84,7 @@ it('no drill starts during a change that was interrupted', async () => {
 
   expect(await drill(false)).toBe('ran')
 
-  await keepIntended(
+  await writeIntended(
     target.state,
     changeOf(cluster, { generation: 2, at: '2026-11-21T04:00:00.000Z' }),
   )

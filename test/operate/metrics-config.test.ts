@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { parse } from 'yaml'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import { type MetricsConfigRequest, metricsConfig } from '../../src/features/metrics/operate.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { newStateForEachTest, root } from './state-root.js'
@@ -20,7 +20,13 @@ const write = (request: Partial<MetricsConfigRequest>) => {
   const file = join(root, 'prod.yaml')
   writeFileSync(
     file,
-    initText({ name: 'prod', controlPlanes: 3, workers: 2, balancers: 2, zones: 3 }),
+    renderInitialClusterFile({
+      name: 'prod',
+      controlPlanes: 3,
+      workers: 2,
+      balancers: 2,
+      zones: 3,
+    }),
   )
 
   return metricsConfig(

@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { pathText } from '../../src/config/finding.js'
-import { onThisComputer } from '../../src/machine/workplace.js'
-import { validateNodePrograms } from '../../src/operate/reconcile/validation/node-components.js'
+import { formatConfigPath } from '../../src/config/finding.js'
+import { localScratchRunner } from '../../src/machine/scratch-runner.js'
+import { validateNodeComponents } from '../../src/operate/reconcile/validation/node-components.js'
 import { apiServerBinary } from '../client/support/api-server.js'
 import { stacked } from '../render/clusters.js'
 
@@ -14,16 +14,17 @@ const rejected = async (spec: object, ofWorker?: object): Promise<string[]> => {
     machine.name === 'w-1' && ofWorker ? { ...machine, kubelet: ofWorker } : machine,
   )
 
-  const findings = await validateNodePrograms(
+  const findings = await validateNodeComponents(
     { ...stacked(), ...spec, machines },
     (program, args, more) =>
-      onThisComputer({ [program]: pathOf(program) })((place) =>
+      localScratchRunner({ [program]: pathOf(program) })((place) =>
         place.run(program, args, { ...more, allowFailure: true }),
       ),
   )
 
   return findings.map(
-    ({ path, problem }) => `${pathText(path).replace(/\[\d\]/, '[]')}: ${problem.data.complaint}`,
+    ({ path, problem }) =>
+      `${formatConfigPath(path).replace(/\[\d\]/, '[]')}: ${problem.data.complaint}`,
   )
 }
 

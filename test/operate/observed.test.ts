@@ -2,24 +2,24 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { observedCluster } from '../../src/discover/observed-cluster.js'
-import { findRunning, openReader } from '../../src/operate/access/target.js'
-import { changing } from '../../src/operate/change/locks.js'
+import { buildObservedCluster } from '../../src/discover/observed-cluster.js'
+import { findRunningTarget, openReadOnlySession } from '../../src/operate/access/find-target.js'
+import { withLocalLocks } from '../../src/operate/change/locks.js'
 import { prepareMove, prepareRemove } from '../../src/operate/commands/edit-machines.js'
 import { apply, forget, plan, planRotation } from '../../src/operate/index.js'
-import { keepObserved, readObserved } from '../../src/operate/state/observed.js'
-import { stateOf } from '../../src/operate/state/state.js'
+import { readObserved, writeObserved } from '../../src/operate/state/observed.js'
+import { getStateDir } from '../../src/operate/state/state.js'
 import { sound } from '../doctor/live/surveys.js'
 
 const options = { emit: () => {}, listen: () => () => {}, signal: new AbortController().signal }
 const credentials = { api: { ca: 'ca', cert: 'cert', key: 'key' } }
-const cluster = observedCluster(sound(), 'shop', ['admin@cp-1'])
+const cluster = buildObservedCluster(sound(), 'shop', ['admin@cp-1'])
 let root: string
 
 beforeEach(async () => {
   root = mkdtempSync(join(tmpdir(), 'q-observed-'))
   vi.stubEnv('QUORATE_STATE', root)
-  await keepObserved(stateOf('shop', 'hosts'), { cluster, credentials })
+  await writeObserved(getStateDir('shop', 'hosts'), { cluster, credentials })
 })
 
 afterEach(() => {
@@ -28,7 +28,7 @@ afterEach(() => {
 })
 
 it('an observed cluster is found by its name, with its credentials and without CAs', async () => {
-  const session = await openReader(await findRunning('shop', options.emit), options)
+  const session = await openReadOnlySession(await findRunningTarget('shop', options.emit), options)
   await session.close()
   expect(session).toMatchObject({ cluster, credentials, pki: undefined })
   expect([...session.connections.apiServers.keys()]).toEqual(['cp-1', 'cp-2', 'cp-3'])
@@ -38,7 +38,9 @@ it('an observed cluster is found by its name, with its credentials and without C
 it('refuses changes, and names the command that takes it over', async () => {
   const work = vi.fn(async () => {})
   const locked = (verb: string) =>
-    changing(verb, [{ cluster, state: { place: 'hosts' } }], options, work, () => ({ changed: 0 }))
+    withLocalLocks(verb, [{ cluster, state: { place: 'hosts' } }], options, work, () => ({
+      changed: 0,
+    }))
 
   for (const command of [
     () => apply('shop', options),
@@ -60,7 +62,7 @@ it('refuses changes, and names the command that takes it over', async () => {
 })
 
 it('is forgotten with its credentials, but not after a takeover', async () => {
-  const state = stateOf('shop', 'hosts')
+  const state = getStateDir('shop', 'hosts')
   writeFileSync(state.cluster, '{}')
   expect(await readObserved(state)).toBeUndefined()
   await expect(forget('shop', options)).rejects.toMatchObject({ problem: { code: 'Q8305' } })
@@ -71,7 +73,7 @@ it('is forgotten with its credentials, but not after a takeover', async () => {
 })
 
 it('does not read the record of a later format', async () => {
-  const state = stateOf('shop', 'hosts')
+  const state = getStateDir('shop', 'hosts')
   writeFileSync(state.observed, readFileSync(state.observed, 'utf8').replace('"v": 1', '"v": 2'))
   await expect(readObserved(state)).rejects.toMatchObject({ problem: { code: 'Q4053' } })
 })

@@ -1,10 +1,10 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import { loadCluster } from '../../src/config/load.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { planTree, runTree } from '../../src/operate/change/engine.js'
-import { onlyPlanned } from '../../src/operate/change/only-planned.js'
+import { blockUnplannedSteps } from '../../src/operate/change/unplanned-steps.js'
 import { mayRun, withConsequences } from '../../src/plan/consequences.js'
 import { planSteps, runSteps } from '../../src/run/runner.js'
 import { fakeWorld } from './fake-world.js'
@@ -40,10 +40,13 @@ const performedAfter = async (graph) => {
   const plan = { steps: withConsequences(await planSteps(steps), []) }
   for (const [i, { drifts }] of graph.entries()) if (drifts === 0) open.add(i)
 
-  const { results } = await runSteps(onlyPlanned(steps, plan, { everyMs: 1, withinMs: 0 }), {
-    emit: () => {},
-    nowMs: () => 0,
-  })
+  const { results } = await runSteps(
+    blockUnplannedSteps(steps, plan, { everyMs: 1, withinMs: 0 }),
+    {
+      emit: () => {},
+      nowMs: () => 0,
+    },
+  )
 
   return { named: plan.steps.filter(mayRun).map(({ id }) => id), performed, results }
 }
@@ -70,7 +73,7 @@ it('no run performs a step that its plan does not name, whatever has changed sin
 
 it('a step that looks open only for a moment is not blocked', async () => {
   const responses = [{ state: 'todo', reason: 'the API responds too slowly' }, { state: 'done' }]
-  const [step] = onlyPlanned(
+  const [step] = blockUnplannedSteps(
     [{ id: 'a', observe: async () => responses.shift() }],
     { steps: [] },
     { everyMs: 1, withinMs: 60_000 },
@@ -100,7 +103,13 @@ it('a plan shows a step as open if it always follows an open one, and as conditi
 
 it('the plan of the real phases names every step that repairs damaged machines', async () => {
   const { cluster } = loadCluster(
-    initText({ name: 'fake', controlPlanes: 3, workers: 2, balancers: 2, zones: 3 }),
+    renderInitialClusterFile({
+      name: 'fake',
+      controlPlanes: 3,
+      workers: 2,
+      balancers: 2,
+      zones: 3,
+    }),
     'fake.yaml',
   )
   const world = fakeWorld(cluster)

@@ -6,10 +6,10 @@ import { defaultCluster } from '../../src/config/init.js'
 import { fakeFleet } from '../../src/machine/fake.js'
 import type { Cluster } from '../../src/model/cluster.js'
 import { requireOwnership } from '../../src/operate/access/ownership.js'
-import { keepApplied, keepIntended } from '../../src/operate/state/applied.js'
-import type { Applied } from '../../src/operate/state/change-record.js'
-import { stateOf } from '../../src/operate/state/state.js'
-import { readCertificate } from '../../src/pki/authorities.js'
+import { writeApplied, writeIntended } from '../../src/operate/state/applied.js'
+import type { ChangeRecord } from '../../src/operate/state/change-record.js'
+import { getStateDir } from '../../src/operate/state/state.js'
+import { readCertificate } from '../../src/pki/cas.js'
 import { openPki } from '../../src/pki/pki.js'
 import { beginRotation, enterPhase } from '../../src/pki/rotation.js'
 import { caDigest } from '../../src/render/identity.js'
@@ -31,12 +31,16 @@ const all = (line: string): Record<string, string> =>
   Object.fromEntries(cluster.machines.map(({ name }) => [name, line]))
 
 const query = (lines: Record<string, string>): Promise<string[]> =>
-  requireOwnership({ cluster, fleet: hosts(lines), state: stateOf('prod', 'hosts', root) }).then(
+  requireOwnership({
+    cluster,
+    fleet: hosts(lines),
+    state: getStateDir('prod', 'hosts', root),
+  }).then(
     () => [],
     (error) => [error].flatMap((one) => one.errors ?? [one]).map((one) => one.problem.code),
   )
 
-const change = (generation: number, at: string): Applied => ({
+const change = (generation: number, at: string): ChangeRecord => ({
   v: 1,
   generation,
   at,
@@ -46,7 +50,7 @@ const change = (generation: number, at: string): Applied => ({
 })
 
 const digestHere = async (): Promise<string> => {
-  const { pki } = stateOf('prod', 'hosts', root)
+  const { pki } = getStateDir('prod', 'hosts', root)
   await openPki(pki)
   return caDigest((await readCertificate(pki)) ?? '')
 }
@@ -58,7 +62,7 @@ it('accepts hosts without an owner, and its own', async () => {
 
 it('tells a second operator to use `adopt`, and creates no keys', async () => {
   expect(await query(all(`CA ${'a'.repeat(64)}\nname prod\n`))).toEqual(['Q4049'])
-  expect(await readCertificate(stateOf('prod', 'hosts', root).pki)).toBeUndefined()
+  expect(await readCertificate(getStateDir('prod', 'hosts', root).pki)).toBeUndefined()
 })
 
 it('tells an operator to use `adopt` again after another one replaced the certificate authorities', async () => {
@@ -66,7 +70,7 @@ it('tells an operator to use `adopt` again after another one replaced the certif
   expect(await query(all(`CA ${'a'.repeat(64)}\nname prod\n`))).toEqual(['Q4049'])
 
   // While they are replaced, machines have either of them.
-  const { pki } = stateOf('prod', 'hosts', root)
+  const { pki } = getStateDir('prod', 'hosts', root)
   const rotation = await beginRotation(pki, ['ca'])
   for (const phase of ['trust', 'issue'] as const) {
     await enterPhase(pki, rotation, phase, Date.now())
@@ -90,10 +94,10 @@ it('rejects each host of another cluster, whether quorate created that one or no
 
 it('rejects a change that is based on an older one than that of another operator', async () => {
   const mine = `CA ${await digestHere()}\nname prod\n`
-  const state = stateOf('prod', 'hosts', root)
-  await keepApplied(state, change(3, '2026-01-03T10:00:00Z'))
+  const state = getStateDir('prod', 'hosts', root)
+  await writeApplied(state, change(3, '2026-01-03T10:00:00Z'))
 
-  const applied = (one: Applied): Record<string, string> => ({
+  const applied = (one: ChangeRecord): Record<string, string> => ({
     ...all(mine),
     'cp-1': `${mine}applied ${JSON.stringify(one)}\n`,
   })
@@ -104,14 +108,14 @@ it('rejects a change that is based on an older one than that of another operator
   expect(await query(applied(change(3, '2026-01-03T11:00:00Z')))).toEqual(['Q4050'])
 
   // Another operator began a change, and it was not completed.
-  const begun = (one: Applied) => ({
+  const begun = (one: ChangeRecord) => ({
     ...all(mine),
     'cp-1': `${mine}intended ${JSON.stringify(one)}\n`,
   })
 
   expect(await query(begun(change(4, '2026-01-04T10:00:00Z')))).toEqual(['Q4050'])
 
-  await keepIntended(state, change(4, '2026-01-04T10:00:00Z'))
+  await writeIntended(state, change(4, '2026-01-04T10:00:00Z'))
   expect(await query(begun(change(4, '2026-01-04T10:00:00Z')))).toEqual([])
   // quorate was killed before it stored the record on the hosts.
   expect(await query(applied(change(2, '2026-01-02T10:00:00Z')))).toEqual([])

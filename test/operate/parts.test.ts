@@ -2,11 +2,11 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { defaultCluster } from '../../src/config/init.js'
 import { balancers, type Cluster, etcdMachines, type MachineSpec } from '../../src/model/cluster.js'
-import { targetOf } from '../../src/operate/access/place.js'
-import { renamedHosts } from '../../src/operate/change/guards/machines.js'
-import { previousMachines } from '../../src/operate/reconcile/machines/previous-machines.js'
-import { partsOf } from '../../src/operate/reconcile/plan/parts.js'
-import { stateOf } from '../../src/operate/state/state.js'
+import { createTarget } from '../../src/operate/access/cluster-target.js'
+import { refuseRenamedHosts } from '../../src/operate/change/guards/machines.js'
+import { findPreviousMachines } from '../../src/operate/reconcile/machines/previous-machines.js'
+import { splitChange } from '../../src/operate/reconcile/plan/split-change.js'
+import { getStateDir } from '../../src/operate/state/state.js'
 import { changeOf, newStateForEachTest } from './state-root.js'
 
 newStateForEachTest()
@@ -35,14 +35,14 @@ const passes = async (
   record: object = {},
   gone: readonly string[] = [],
 ): Promise<Cluster[]> => {
-  const state = stateOf('prod', 'hosts')
+  const state = getStateDir('prod', 'hosts')
   mkdirSync(state.dir, { recursive: true })
   writeFileSync(state.cluster, JSON.stringify(changeOf(running)))
   writeFileSync(state.intended, JSON.stringify(changeOf(desired, { generation: 2, ...record })))
 
-  const target = targetOf(desired, 'hosts')
-  const previous = await previousMachines(target)
-  const parts = await partsOf(
+  const target = createTarget(desired, 'hosts')
+  const previous = await findPreviousMachines(target)
+  const parts = await splitChange(
     target,
     previous && { ...previous, responds: async (name) => !gone.includes(name) },
   )
@@ -157,7 +157,7 @@ it('a host that has another name in the file is refused, also if two machines ex
   const [other, exchanged] = [renamed({ 'w-1': 'w-9' }), renamed({ 'w-1': 'w-2', 'w-2': 'w-1' })]
 
   const refusals = (cluster: Cluster, begun: Cluster) =>
-    renamedHosts({
+    refuseRenamedHosts({
       cluster,
       applied: changeOf(stacked),
       intended: changeOf(begun, { generation: 2 }),

@@ -3,20 +3,20 @@ import { join } from 'node:path'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { appliedName, casDir } from '../../src/backup/manifest.js'
 import { commands } from '../../src/cli/table.js'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import { loadCluster } from '../../src/config/load.js'
 import type { Cluster } from '../../src/model/cluster.js'
-import { roundsIn } from '../../src/model/plan.js'
+import { listPlanRounds } from '../../src/model/plan.js'
 import { problem } from '../../src/model/problem.js'
-import { targetOf } from '../../src/operate/access/place.js'
+import { createTarget } from '../../src/operate/access/cluster-target.js'
 import type { Command } from '../../src/operate/change/command.js'
-import { change, preview } from '../../src/operate/change/path.js'
+import { previewChange, runChange } from '../../src/operate/change/path.js'
 import type { OpenBackup } from '../../src/operate/commands/open-backup.js'
 import * as verbs from '../../src/operate/index.js'
 import type { ApplyOptions } from '../../src/operate/options.js'
-import { keepApplied } from '../../src/operate/state/applied.js'
-import { stateOf } from '../../src/operate/state/state.js'
-import { exportCAs } from '../../src/pki/authorities.js'
+import { writeApplied } from '../../src/operate/state/applied.js'
+import { getStateDir } from '../../src/operate/state/state.js'
+import { exportCAs } from '../../src/pki/cas.js'
 import { namesOf, planWith } from './baseline.js'
 import {
   changeOptions,
@@ -31,7 +31,13 @@ import { changeOf, newStateForEachTest, root } from './state-root.js'
 newStateForEachTest()
 
 const old = 'v1.36.3'
-const newText = initText({ name: 'prod', controlPlanes: 3, workers: 2, balancers: 2, zones: 3 })
+const newText = renderInitialClusterFile({
+  name: 'prod',
+  controlPlanes: 3,
+  workers: 2,
+  balancers: 2,
+  zones: 3,
+})
 const text = newText.replace(/kubernetesVersion: \S+/, `kubernetesVersion: ${old}`)
 const cluster = loadCluster(text, 'prod.yaml').cluster as Cluster
 const foreign = `CA ${'a'.repeat(64)}\nname other\n`
@@ -56,7 +62,7 @@ const remains = {
 
 const cas = async (): Promise<Record<string, string>> =>
   Object.fromEntries(
-    Object.entries(await exportCAs(stateOf('prod', 'hosts').pki)).map(([name, pem]) => [
+    Object.entries(await exportCAs(getStateDir('prod', 'hosts').pki)).map(([name, pem]) => [
       casDir + name,
       pem,
     ]),
@@ -64,7 +70,7 @@ const cas = async (): Promise<Record<string, string>> =>
 
 const backup = async (): Promise<OpenBackup> =>
   ({
-    target: targetOf(cluster, 'hosts'),
+    target: createTarget(cluster, 'hosts'),
     manifest: { files: {}, etcd: { revision: 1 } },
     contents: { texts: { ...(await cas()), [appliedName]: JSON.stringify(changeOf(cluster)) } },
     discard: async () => {},
@@ -231,7 +237,7 @@ describe('hosts of another cluster', () => {
     expect(
       hosts.others().filter((request) => !/^dial |^# guest\/faults\/undo\/find\.sh/.test(request)),
     ).toEqual([])
-    expect(existsSync(stateOf('prod', 'hosts').pki)).toBe(true)
+    expect(existsSync(getStateDir('prod', 'hosts').pki)).toBe(true)
   })
 })
 
@@ -288,21 +294,21 @@ describe('a dry run', () => {
       verbs.rotateCAs(file, undefined, undefined, { ...changeOptions(), dryRun: true }),
     )
 
-    expect(roundsIn(plan).map(({ aim }) => aim.split(':')[0])).toEqual([
+    expect(listPlanRounds(plan).map(({ aim }) => aim.split(':')[0])).toEqual([
       'phase 1 of 3',
       'phase 2 of 3',
       'phase 3 of 3',
     ])
-    for (const { steps } of roundsIn(plan)) {
+    for (const { steps } of listPlanRounds(plan)) {
       expect(steps.find(({ id }) => id === 'machines/configure/w-1').state).toBe('todo')
     }
   })
 })
 
 it('up passes the guards before it creates anything', async () => {
-  const state = stateOf('prod', 'lab')
+  const state = getStateDir('prod', 'lab')
   mkdirSync(state.dir, { recursive: true })
-  await keepApplied(state, changeOf(loadCluster(newText, 'prod.yaml').cluster as Cluster))
+  await writeApplied(state, changeOf(loadCluster(newText, 'prod.yaml').cluster as Cluster))
   expect(namesOf(await thrownBy(verbs.up(file, changeOptions())))).toEqual([
     'version-in-file-differs',
   ])
@@ -369,11 +375,17 @@ describe('a preview', () => {
       done.length = 0
       const hosts = fakeHosts(ownedBy(await recordServing(cluster)))
       const options = { ...changeOptions(), ...permissions }
-      const { refusals = [] } = await preview(command, targetOf(cluster, 'hosts'), options)
+      const { refusals = [] } = await previewChange(
+        command,
+        createTarget(cluster, 'hosts'),
+        options,
+      )
 
       expect([namesOf(refusals), done]).toEqual([expected, []])
       expect(hosts.sent.join()).not.toContain('operator-lock.sh')
-      expect(await thrownBy(change(command, targetOf(cluster, 'hosts'), options))).toEqual(refusals)
+      expect(await thrownBy(runChange(command, createTarget(cluster, 'hosts'), options))).toEqual(
+        refusals,
+      )
       expect(done).toEqual(expected.length > 0 ? [] : ['changed'])
     },
   )

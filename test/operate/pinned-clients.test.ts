@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
 import {
-  asClientsKnow,
-  pinnedIn,
-  previousEntry,
+  findPinnedKubeconfigs,
+  findPreviousEndpointMachine,
+  withCurrentClientEndpoint,
 } from '../../src/operate/reconcile/machines/pinned-clients.js'
 import { named, stacked } from '../render/clusters.js'
 
@@ -10,13 +10,13 @@ it('looks for clients only after the endpoint has left a control plane', () => {
   const now = stacked()
   const first = named(now, 'cp-1')
   const at = (address: string) => ({ ...now, endpoint: { ...now.endpoint, address } })
-  expect(previousEntry(at(first.address), now)).toBe(first)
-  expect(asClientsKnow(at(first.address), now)).toEqual(at(first.address))
-  expect(asClientsKnow(at('10.99.0.9'), now)).toBe(now)
+  expect(findPreviousEndpointMachine(at(first.address), now)).toBe(first)
+  expect(withCurrentClientEndpoint(at(first.address), now)).toEqual(at(first.address))
+  expect(withCurrentClientEndpoint(at('10.99.0.9'), now)).toBe(now)
   for (const before of [undefined, now, at('10.99.0.9')]) {
-    expect(previousEntry(before, now)).toBeUndefined()
+    expect(findPreviousEndpointMachine(before, now)).toBeUndefined()
   }
-  expect(previousEntry(at(first.address), at(first.address))).toBeUndefined()
+  expect(findPreviousEndpointMachine(at(first.address), at(first.address))).toBeUndefined()
 })
 
 it("lists the kubeconfigs that name it, without those of the machine's own programs", () => {
@@ -28,8 +28,8 @@ it("lists the kubeconfigs that name it, without those of the machine's own progr
   ].join('\n')
 
   const users = ['/etc/kubernetes/super-admin.conf', '/home/a b/.kube/config']
-  expect(pinnedIn(output, ['10.99.0.21', 'cp-1'], true)).toEqual(users)
-  expect(pinnedIn(output, ['10.99.0.21', 'cp-1'], false)).toEqual([
+  expect(findPinnedKubeconfigs(output, ['10.99.0.21', 'cp-1'], true)).toEqual(users)
+  expect(findPinnedKubeconfigs(output, ['10.99.0.21', 'cp-1'], false)).toEqual([
     '/etc/kubernetes/kubelet.conf',
     ...users,
   ])

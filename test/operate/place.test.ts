@@ -8,13 +8,17 @@ import { loadCluster } from '../../src/config/load.js'
 import { toYaml } from '../../src/config/to-yaml.js'
 import { labPaths } from '../../src/lab/paths.js'
 import type { Cluster } from '../../src/model/cluster.js'
-import { describe } from '../../src/model/codes.js'
+import { getProblemTexts } from '../../src/model/codes.js'
+import { hintContext } from '../../src/model/hint-context.js'
 import { type ProblemError, problem } from '../../src/model/problem.js'
-import { subject } from '../../src/model/subject.js'
-import { placeOf, reachedAs, targetOf } from '../../src/operate/access/place.js'
-import { findTarget } from '../../src/operate/access/target.js'
-import { keepApplied } from '../../src/operate/state/applied.js'
-import { drillsOf, stateOf } from '../../src/operate/state/state.js'
+import {
+  chooseProviderName,
+  createTarget,
+  withCurrentAccess,
+} from '../../src/operate/access/cluster-target.js'
+import { findTarget } from '../../src/operate/access/find-target.js'
+import { writeApplied } from '../../src/operate/state/applied.js'
+import { getDrillsDir, getStateDir } from '../../src/operate/state/state.js'
 import { changeOf } from './state-root.js'
 
 let root = ''
@@ -22,7 +26,7 @@ let root = ''
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'quorate-place-'))
   vi.stubEnv('QUORATE_STATE', root)
-  Object.assign(subject, { place: undefined, file: undefined })
+  Object.assign(hintContext, { place: undefined, file: undefined })
 })
 
 afterEach(() => {
@@ -32,9 +36,9 @@ afterEach(() => {
 
 it('finds the hosts of an earlier apply, even if the file has no SSH settings', () => {
   const cluster = defaultCluster()
-  expect(placeOf(cluster)).toBe('lab')
-  mkdirSync(stateOf(cluster.name, 'hosts').dir, { recursive: true })
-  expect(placeOf(cluster)).toBe('hosts')
+  expect(chooseProviderName(cluster)).toBe('lab')
+  mkdirSync(getStateDir(cluster.name, 'hosts').dir, { recursive: true })
+  expect(chooseProviderName(cluster)).toBe('hosts')
 })
 
 it('does not guess between a lab and hosts with the same file or name', async () => {
@@ -46,32 +50,36 @@ it('does not guess between a lab and hosts with the same file or name', async ()
       (error: ProblemError) => error.problem.code,
     )
 
-  for (const state of [stateOf(cluster.name, 'hosts'), stateOf(cluster.name, 'lab')]) {
+  for (const state of [getStateDir(cluster.name, 'hosts'), getStateDir(cluster.name, 'lab')]) {
     mkdirSync(state.dir, { recursive: true })
-    await keepApplied(state, changeOf(cluster))
+    await writeApplied(state, changeOf(cluster))
   }
 
-  expect(() => placeOf(cluster)).toThrow(
+  expect(() => chooseProviderName(cluster)).toThrow(
     expect.objectContaining({ problem: expect.objectContaining({ code: 'Q4052' }) }),
   )
   expect([await found(), await found('hosts')]).toEqual(['Q4052', 'hosts'])
 
   vi.stubEnv('QUORATE_PLACE', 'lab')
-  expect([placeOf(cluster), await found(), await found('hosts')]).toEqual(['lab', 'lab', 'hosts'])
+  expect([chooseProviderName(cluster), await found(), await found('hosts')]).toEqual([
+    'lab',
+    'lab',
+    'hosts',
+  ])
 
   vi.stubEnv('QUORATE_PLACE', 'host')
   expect(await found()).toBe('Q4903')
 })
 
 it('makes remedies name the command for its place', () => {
-  const next = (): string => describe(problem('etcd-member-is-learner')).remedy
+  const next = (): string => getProblemTexts(problem('etcd-member-is-learner')).remedy
   expect(next()).toBe('quorate apply (in a lab: quorate up)')
 
-  targetOf(defaultCluster(), 'lab')
+  createTarget(defaultCluster(), 'lab')
   expect(next()).toBe('quorate up')
 
-  targetOf(defaultCluster(), 'hosts')
-  subject.file = 'prod.yaml'
+  createTarget(defaultCluster(), 'hosts')
+  hintContext.file = 'prod.yaml'
   expect(next()).toBe('quorate apply prod.yaml')
 })
 
@@ -80,13 +88,14 @@ it('keeps the Kubernetes version of a running cluster if its file names none', a
     toYaml(defaultCluster()).replace(/ *kubernetesVersion: .*\n/, ''),
     'x.yaml',
   )
-  const versionNow = (given = cluster): string => targetOf(given, 'hosts').cluster.kubernetesVersion
+  const versionNow = (given = cluster): string =>
+    createTarget(given, 'hosts').cluster.kubernetesVersion
 
   expect(versionNow()).toBe(defaults.kubernetesVersion)
 
-  const state = stateOf(cluster.name, 'hosts')
+  const state = getStateDir(cluster.name, 'hosts')
   const runs = (kubernetesVersion: string) =>
-    keepApplied(state, changeOf({ ...cluster, kubernetesVersion }))
+    writeApplied(state, changeOf({ ...cluster, kubernetesVersion }))
 
   mkdirSync(state.dir, { recursive: true })
   await runs('v1.36.3')
@@ -103,8 +112,8 @@ it('keeps the Kubernetes version of a running cluster if its file names none', a
 })
 
 it('stores results of drills outside of the directory that is removed with the lab', () => {
-  expect(relative(labPaths(root, 'demo').dir, drillsOf('demo', 'lab'))).toMatch(/^\.\./)
-  expect(drillsOf('demo', 'lab')).not.toBe(drillsOf('demo', 'hosts'))
+  expect(relative(labPaths(root, 'demo').dir, getDrillsDir('demo', 'lab'))).toMatch(/^\.\./)
+  expect(getDrillsDir('demo', 'lab')).not.toBe(getDrillsDir('demo', 'hosts'))
 })
 
 it('finds the nodes of a host cluster that has changed since the last change of the hosted one', () => {
@@ -123,7 +132,7 @@ it('finds the nodes of a host cluster that has changed since the last change of 
     ...builtInCluster(),
     kubernetesVersion,
   })) as [Cluster, Cluster]
-  const running = reachedAs(hostedBy(now), hostedBy(before))
+  const running = withCurrentAccess(hostedBy(now), hostedBy(before))
 
   expect([running.kubernetesVersion, running.hosted?.host]).toEqual([before.kubernetesVersion, now])
 })

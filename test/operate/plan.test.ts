@@ -1,14 +1,14 @@
 import { writeFileSync } from 'node:fs'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import { loadCluster } from '../../src/config/load.js'
 import { addonStage } from '../../src/features/addons/plan.js'
 import { type BalancerKind, balancerKinds, type Cluster } from '../../src/model/cluster.js'
-import { finalChecks } from '../../src/operate/change/dns-placement.js'
+import { createFinalChecks } from '../../src/operate/change/dns-placement.js'
 import { planTree, runTree } from '../../src/operate/change/engine.js'
 import { recordApplied } from '../../src/operate/state/applied.js'
-import { expand } from '../../src/plan/expand.js'
+import { expandStages } from '../../src/plan/expand.js'
 import { stepWork } from '../../src/steps/work.js'
 import { bootstrap } from '../plan/bootstrap.js'
 import { fakeWorld } from './fake-world.js'
@@ -19,7 +19,10 @@ const sized = (
   balancers: number,
   balancer: BalancerKind = 'haproxy-keepalived',
 ): Cluster => {
-  const text = initText({ name: 'fake', controlPlanes, workers, balancers, zones: 3 }, balancer)
+  const text = renderInitialClusterFile(
+    { name: 'fake', controlPlanes, workers, balancers, zones: 3 },
+    balancer,
+  )
   const { cluster, problems } = loadCluster(text, 'fake.yaml')
   if (!cluster) throw new Error(JSON.stringify(problems))
   return cluster
@@ -44,13 +47,13 @@ describe('the tree of phases', () => {
     const phases = [...bootstrap, addonStage].flatMap((stage) =>
       stage.phases.map((phase) => phase.id),
     )
-    expect(Object.keys({ ...stepWork, ...finalChecks({}, {}) }).sort()).toEqual(phases.sort())
+    expect(Object.keys({ ...stepWork, ...createFinalChecks({}, {}) }).sort()).toEqual(phases.sort())
   })
 
   it('orders every phase after its dependencies, in any cluster', () => {
     fc.assert(
       fc.property(clusters, (cluster) => {
-        const slots = expand(cluster, bootstrap)
+        const slots = expandStages(cluster, bootstrap)
         const at = new Map(slots.map((slot, i) => [slot.id, i]))
         for (const [i, slot] of slots.entries()) {
           for (const need of slot.needs) expect(at.get(need)).toBeLessThan(i)

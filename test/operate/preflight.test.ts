@@ -2,26 +2,26 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, it } from 'vitest'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import { loadCluster } from '../../src/config/load.js'
 import { fakeFleet } from '../../src/machine/fake.js'
 import type { Cluster } from '../../src/model/cluster.js'
 import type { Problem } from '../../src/model/problem.js'
-import type { Context } from '../../src/operate/change/context.js'
+import type { ChangeContext } from '../../src/operate/change/context.js'
 import { createHostsProvider } from '../../src/operate/provider/hosts.js'
 import {
   inspectHosts,
   validateNewHosts,
 } from '../../src/operate/reconcile/validation/inspect-hosts.js'
-import { stateOf } from '../../src/operate/state/state.js'
-import { readCertificate } from '../../src/pki/authorities.js'
+import { getStateDir } from '../../src/operate/state/state.js'
+import { readCertificate } from '../../src/pki/cas.js'
 import { openPki } from '../../src/pki/pki.js'
 import { caDigest } from '../../src/render/identity.js'
 import { largeDisk } from '../preflight/large-disk.js'
 
 const clusterOf = (workers: number): Cluster => {
   const { cluster } = loadCluster(
-    initText({ name: 'prod', controlPlanes: 3, workers, balancers: 2, zones: 3 }),
+    renderInitialClusterFile({ name: 'prod', controlPlanes: 3, workers, balancers: 2, zones: 3 }),
     'prod.yaml',
   )
   if (!cluster) throw new Error('the file of this test does not load')
@@ -32,7 +32,7 @@ const clusterOf = (workers: number): Cluster => {
 const signal = new AbortController().signal
 const root = mkdtempSync(join(tmpdir(), 'quorate-preflight-'))
 afterAll(() => rmSync(root, { recursive: true, force: true }))
-const state = stateOf('prod', 'hosts', root)
+const state = getStateDir('prod', 'hosts', root)
 const processor = process.arch === 'arm64' ? 'aarch64' : 'x86_64'
 
 /** The start of an etcd log: a record with the ids of the member and of this cluster. */
@@ -80,7 +80,7 @@ const stopped = async (
     target,
     baseline,
     options: { emit, signal },
-  } as unknown as Context)
+  } as unknown as ChangeContext)
 
   return [...warnings, ...errors].map((one) =>
     `${one.machine ?? ''} ${one.code} ${one.severity}`.trim(),

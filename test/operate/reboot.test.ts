@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { listRequiredChecks } from '../../src/check/claims.js'
-import { checksWithoutVersions } from '../../src/operate/change/claims-work.js'
+import { listRequiredChecks } from '../../src/check/registry.js'
+import { listChecksExceptVersions } from '../../src/operate/change/check-steps.js'
 import { stacked } from '../render/clusters.js'
 
 it('a reboot does not fail because the file already contains another version', () => {
@@ -10,7 +10,7 @@ it('a reboot does not fail because the file already contains another version', (
     .map(({ id }) => id)
 
   expect(compared).toEqual(['control-plane/versions', 'nodes/versions'])
-  expect(checksWithoutVersions(stacked())).toEqual(
+  expect(listChecksExceptVersions(stacked())).toEqual(
     checks.flatMap(({ id }) => (compared.includes(id) ? [] : [id])),
   )
 })

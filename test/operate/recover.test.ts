@@ -2,16 +2,16 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { lossLines } from '../../src/cli/commands/recover.js'
+import { renderRecoveryWarning } from '../../src/cli/commands/recover.js'
 import { FakeMachine } from '../../src/machine/fake.js'
 import { runProcess } from '../../src/machine/process.js'
-import { connectionError } from '../../src/machine/ssh-errors.js'
+import { toSshConnectionError } from '../../src/machine/ssh-errors.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import {
-  dataSize,
-  type Remains,
-  recoverScript,
-  requireLoss,
+  buildRecoverScript,
+  readEtcdDataSize,
+  requireRecoveryNeeded,
+  type SurvivingEtcdData,
 } from '../../src/operate/commands/recover.js'
 
 const copy = (machine: string) => ({
@@ -22,7 +22,7 @@ const copy = (machine: string) => ({
   objects: 5,
 })
 
-const remains = (rest: Partial<Remains>): Remains => ({
+const remains = (rest: Partial<SurvivingEtcdData>): SurvivingEtcdData => ({
   cluster: 'prod',
   members: 3,
   copies: [],
@@ -33,9 +33,9 @@ const remains = (rest: Partial<Remains>): Remains => ({
   ...rest,
 })
 
-const codeOf = (one: Remains): string | undefined => {
+const codeOf = (one: SurvivingEtcdData): string | undefined => {
   try {
-    requireLoss(one)
+    requireRecoveryNeeded(one)
     return undefined
   } catch (error) {
     return (error as { problem: { code: string } }).problem.code
@@ -45,7 +45,7 @@ const codeOf = (one: Remains): string | undefined => {
 it('the data of a member that refuses the login is not examined, and not given up like that of a silent one', async () => {
   const failing = (output: string) =>
     new FakeMachine('cp-1', '10.0.0.1', () => {
-      throw connectionError(
+      throw toSshConnectionError(
         { name: 'cp-1', address: '10.0.0.1', user: 'root', port: 22, isBehindProxy: false },
         output,
         'true',
@@ -53,10 +53,10 @@ it('the data of a member that refuses the login is not examined, and not given u
     })
 
   expect(
-    await dataSize(failing('ssh: connect to host 10.0.0.1 port 22: No route to host')),
+    await readEtcdDataSize(failing('ssh: connect to host 10.0.0.1 port 22: No route to host')),
   ).toBeUndefined()
   await expect(
-    dataSize(failing('root@10.0.0.1: Permission denied (publickey).')),
+    readEtcdDataSize(failing('root@10.0.0.1: Permission denied (publickey).')),
   ).rejects.toMatchObject({
     problem: { code: problemCodes['ssh-login-refused'] },
   })
@@ -112,7 +112,7 @@ describe('a recovery', () => {
 
     const leave = (): Promise<unknown> =>
       runProcess(['sh'], {
-        stdin: recoverScript('stop_control_plane() { :; }\nleave_former_cluster', root),
+        stdin: buildRecoverScript('stop_control_plane() { :; }\nleave_former_cluster', root),
       })
 
     store('member', 'wal', '0.wal')
@@ -129,7 +129,9 @@ describe('a recovery', () => {
   })
 
   it('shows what would be lost, and that a stopped machine may have more data', () => {
-    const text = lossLines(remains({ copies: [copy('a')], empty: ['b'], silent: ['c'] })).join('\n')
+    const text = renderRecoveryWarning(
+      remains({ copies: [copy('a')], empty: ['b'], silent: ['c'] }),
+    ).join('\n')
     expect(text).toContain('a: revision 10, 5 objects')
     expect(text).toMatch(/no response +c: if you can start it/)
   })

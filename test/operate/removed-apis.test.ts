@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import {
-  deprecatedRequests,
-  objectsOfRemovedApis,
+  findRemovedApiObjects,
+  parseDeprecatedRequests,
 } from '../../src/operate/reconcile/versions/removed-apis.js'
 import type { StepContext } from '../../src/steps/context.js'
 
@@ -32,13 +32,13 @@ const cluster = (objects: readonly string[] | undefined): StepContext => {
 
 describe('APIs that a new version removes', () => {
   it('are reported if clients use them', () => {
-    expect(deprecatedRequests(metrics, 37)).toEqual([
+    expect(parseDeprecatedRequests(metrics, 37)).toEqual([
       'flowschemas of flowcontrol.apiserver.k8s.io/v1beta3',
     ])
   })
 
   it('prevent the upgrade only if objects of them exist', async () => {
-    const [found, ...more] = await objectsOfRemovedApis(cluster(['a', 'b']), 'v1.37.3')
+    const [found, ...more] = await findRemovedApiObjects(cluster(['a', 'b']), 'v1.37.3')
     expect(found?.problem.data).toMatchObject({
       api: 'scheduling.k8s.io/v1alpha2',
       resource: 'podgroups',
@@ -46,7 +46,7 @@ describe('APIs that a new version removes', () => {
       names: 'default/a, default/b',
     })
     expect(more).toEqual([])
-    expect(await objectsOfRemovedApis(cluster([]), 'v1.37.3')).toEqual([])
-    expect(await objectsOfRemovedApis(cluster(undefined), 'v1.37.3')).toEqual([])
+    expect(await findRemovedApiObjects(cluster([]), 'v1.37.3')).toEqual([])
+    expect(await findRemovedApiObjects(cluster(undefined), 'v1.37.3')).toEqual([])
   })
 })

@@ -2,9 +2,9 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, vi } from 'vitest'
 import { stringify } from 'yaml'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import { loadCluster } from '../../src/config/load.js'
-import { targetOf } from '../../src/operate/access/place.js'
+import { createTarget } from '../../src/operate/access/cluster-target.js'
 import {
   apply,
   applyMachineChange,
@@ -14,23 +14,29 @@ import {
   prepareReplace,
   upgrade,
 } from '../../src/operate/index.js'
-import { previousMachines } from '../../src/operate/reconcile/machines/previous-machines.js'
-import { keepApplied, keepIntended } from '../../src/operate/state/applied.js'
-import { stateOf } from '../../src/operate/state/state.js'
+import { findPreviousMachines } from '../../src/operate/reconcile/machines/previous-machines.js'
+import { writeApplied, writeIntended } from '../../src/operate/state/applied.js'
+import { getStateDir } from '../../src/operate/state/state.js'
 import { changeOptions, fakeHosts, thrownBy, withoutFacts } from './fake-hosts.js'
 import { newStateForEachTest, root } from './state-root.js'
 
 newStateForEachTest()
 
 it('no command removes hosts because they are missing from the file', async () => {
-  const newest = initText({ name: 'prod', controlPlanes: 3, workers: 3, balancers: 2, zones: 3 })
+  const newest = renderInitialClusterFile({
+    name: 'prod',
+    controlPlanes: 3,
+    workers: 3,
+    balancers: 2,
+    zones: 3,
+  })
   const text = newest.replace(/kubernetesVersion: \S+/, 'kubernetesVersion: v1.36.3')
   const { cluster } = loadCluster(text, 'prod.yaml')
   if (!cluster) throw new Error('the file does not load')
 
-  const state = stateOf('prod', 'hosts')
+  const state = getStateDir('prod', 'hosts')
   mkdirSync(state.dir, { recursive: true })
-  await keepApplied(state, { v: 1, generation: 1, at: '', by: '', certificates: '', cluster })
+  await writeApplied(state, { v: 1, generation: 1, at: '', by: '', certificates: '', cluster })
   writeFileSync(state.served, '')
 
   const hosts = fakeHosts(withoutFacts)
@@ -66,16 +72,22 @@ it('no command removes hosts because they are missing from the file', async () =
 })
 
 it('a machine that only an unfinished change has added can be removed by its name', async () => {
-  const text = initText({ name: 'prod', controlPlanes: 3, workers: 2, balancers: 2, zones: 3 })
+  const text = renderInitialClusterFile({
+    name: 'prod',
+    controlPlanes: 3,
+    workers: 2,
+    balancers: 2,
+    zones: 3,
+  })
   const { cluster } = loadCluster(text, 'prod.yaml')
   if (!cluster) throw new Error('the file does not load')
 
-  const state = stateOf('prod', 'hosts')
+  const state = getStateDir('prod', 'hosts')
   mkdirSync(state.dir, { recursive: true })
 
   const change = { v: 1, at: '', by: '', certificates: '', cluster } as const
-  await keepApplied(state, { ...change, generation: 1 })
-  await keepIntended(state, {
+  await writeApplied(state, { ...change, generation: 1 })
+  await writeIntended(state, {
     ...change,
     generation: 3,
     earlier: [{ name: 'w-9', address: '10.99.0.99', roles: ['worker'] }],
@@ -90,14 +102,20 @@ it('a machine that only an unfinished change has added can be removed by its nam
 
 it('a removed machine whose address refuses the login counts as gone only if the operator says so', async () => {
   const { cluster } = loadCluster(
-    initText({ name: 'prod', controlPlanes: 1, workers: 2, balancers: 0, zones: 1 }),
+    renderInitialClusterFile({
+      name: 'prod',
+      controlPlanes: 1,
+      workers: 2,
+      balancers: 0,
+      zones: 1,
+    }),
     'prod.yaml',
   )
   if (!cluster) throw new Error('the file does not load')
 
-  const state = stateOf('prod', 'hosts')
+  const state = getStateDir('prod', 'hosts')
   mkdirSync(state.dir, { recursive: true })
-  await keepApplied(state, { v: 1, generation: 1, at: '', by: '', certificates: '', cluster })
+  await writeApplied(state, { v: 1, generation: 1, at: '', by: '', certificates: '', cluster })
 
   writeFileSync(
     join(root, 'ssh'),
@@ -106,13 +124,13 @@ it('a removed machine whose address refuses the login counts as gone only if the
   )
 
   vi.stubEnv('PATH', `${root}:${process.env.PATH}`)
-  const target = targetOf(
+  const target = createTarget(
     { ...cluster, machines: cluster.machines.filter((machine) => machine.name !== 'w-2') },
     'hosts',
   )
 
   const responds = async (gone: readonly string[]) =>
-    (await previousMachines(target, gone))?.responds('w-2')
+    (await findPreviousMachines(target, gone))?.responds('w-2')
 
   await expect(responds([])).rejects.toMatchObject({
     problem: { code: 'Q4088', data: { name: 'w-2' } },
@@ -149,7 +167,7 @@ it('with dual stack, a new host does not inherit the IPv6 address of the previou
     }),
   )
 
-  mkdirSync(stateOf('prod', 'hosts').dir, { recursive: true })
+  mkdirSync(getStateDir('prod', 'hosts').dir, { recursive: true })
   const [refusal] = await thrownBy(prepareMove(file, 'cp-1', '10.99.0.22'))
   expect(refusal?.data.remedy).toBe('write --address 10.99.0.22,IPV6')
   await expect(prepareMove(file, 'cp-1', '10.99.0.22,fd00::22')).resolves.toMatchObject({

@@ -3,24 +3,24 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
-import { encrypterFor } from '../../src/backup/keys.js'
+import { createEncrypter } from '../../src/backup/keys.js'
+import { openBackupLocation } from '../../src/backup/location.js'
 import { backupName, type Manifest } from '../../src/backup/manifest.js'
-import { pack } from '../../src/backup/pack.js'
-import { openPlace } from '../../src/backup/place.js'
-import { restoreLines } from '../../src/cli/commands/restore.js'
+import { packBackup } from '../../src/backup/pack.js'
+import { renderRestoreWarning } from '../../src/cli/commands/restore.js'
 import { fakeFleet } from '../../src/machine/fake.js'
 import type { Cluster } from '../../src/model/cluster.js'
 import { problemError } from '../../src/model/problem.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
-import { silentHosts } from '../../src/operate/backup/unreachable-hosts.js'
+import { findUnreachableOptionalHosts } from '../../src/operate/backup/unreachable-hosts.js'
 import { openBackup } from '../../src/operate/commands/open-backup.js'
-import { raiseFor, restore } from '../../src/operate/commands/restore.js'
+import { getRevisionBump, restore } from '../../src/operate/commands/restore.js'
 import type { ApplyOptions } from '../../src/operate/options.js'
 import { createHostsProvider } from '../../src/operate/provider/hosts.js'
-import { keepApplied, keepIntended } from '../../src/operate/state/applied.js'
-import type { Applied } from '../../src/operate/state/change-record.js'
-import { stateOf } from '../../src/operate/state/state.js'
-import { exportCAs, readCertificate } from '../../src/pki/authorities.js'
+import { writeApplied, writeIntended } from '../../src/operate/state/applied.js'
+import type { ChangeRecord } from '../../src/operate/state/change-record.js'
+import { getStateDir } from '../../src/operate/state/state.js'
+import { exportCAs, readCertificate } from '../../src/pki/cas.js'
 import { openPki } from '../../src/pki/pki.js'
 import { caDigest } from '../../src/render/identity.js'
 import { startRun } from '../../src/run/journal.js'
@@ -36,7 +36,7 @@ const options: ApplyOptions = {
 
 const snapshot = Buffer.from('a snapshot')
 
-const applied: Applied = {
+const applied: ChangeRecord = {
   v: 1,
   generation: 1,
   at: '',
@@ -48,8 +48,8 @@ const applied: Applied = {
 beforeAll(async () => {
   vi.stubEnv('QUORATE_STATE', root)
   writeFileSync(join(root, 'etcd.db'), snapshot)
-  await Promise.all(['known', 'former'].map((name) => openPki(stateOf(name, 'hosts').pki)))
-  await keepApplied(stateOf('known', 'hosts'), applied)
+  await Promise.all(['known', 'former'].map((name) => openPki(getStateDir(name, 'hosts').pki)))
+  await writeApplied(getStateDir('known', 'hosts'), applied)
 })
 
 afterAll(() => {
@@ -64,7 +64,7 @@ const backup = async (
   versions: Partial<Manifest['versions']> = {},
   records: { applied?: Partial<Cluster>; begun?: Partial<Cluster> } = {},
 ): Promise<string> => {
-  const cas = await exportCAs(stateOf(from, 'hosts').pki)
+  const cas = await exportCAs(getStateDir(from, 'hosts').pki)
 
   const record = (generation: number, changes?: Partial<Cluster>): string =>
     JSON.stringify({
@@ -99,9 +99,12 @@ const backup = async (
     },
   }
 
-  const { encrypter } = await encrypterFor({}, root)
+  const { encrypter } = await createEncrypter({}, root)
   const name = backupName(manifest)
-  await openPlace(root).write(name, await pack(manifest, texts, join(root, 'etcd.db'), encrypter))
+  await openBackupLocation(root).write(
+    name,
+    await packBackup(manifest, texts, join(root, 'etcd.db'), encrypter),
+  )
   return join(root, name)
 }
 
@@ -118,11 +121,11 @@ it('an interrupted restore to new machines continues there, without the file', a
     ...machine,
     address: machine.address.replace('10.99', '10.98'),
   }))
-  const state = stateOf('moved', 'hosts')
+  const state = getStateDir('moved', 'hosts')
 
   mkdirSync(state.dir)
-  await keepApplied(state, applied)
-  await keepIntended(state, {
+  await writeApplied(state, applied)
+  await writeIntended(state, {
     ...applied,
     generation: 2,
     cluster: { ...demo, name: 'moved', machines },
@@ -191,7 +194,10 @@ it('a restore leaves out workers and load balancers that do not respond, but no 
   })
 
   expect(
-    await silentHosts({ cluster: demo, fleet, provider: createHostsProvider(fleet) }, clock),
+    await findUnreachableOptionalHosts(
+      { cluster: demo, fleet, provider: createHostsProvider(fleet) },
+      clock,
+    ),
   ).toEqual(['lb-2', 'w-1'])
 })
 
@@ -202,7 +208,8 @@ it('a restored cluster begins above every revision that clients have seen', () =
     const now =
       present === undefined ? {} : { present: { revision: present, objects: 1, machine: 'cp-1' } }
     return (
-      revision + raiseFor({ manifest: { etcd: { ...etcd, revision } } as Manifest, ...now }, nowMs)
+      revision +
+      getRevisionBump({ manifest: { etcd: { ...etcd, revision } } as Manifest, ...now }, nowMs)
     )
   }
 
@@ -224,7 +231,7 @@ it('a restore to another version of Kubernetes shows it before the user confirms
   } as Manifest
 
   const linesAt = (kubernetesVersion: string): string =>
-    restoreLines({
+    renderRestoreWarning({
       name: 'backup',
       cluster: 'demo',
       manifest,
@@ -264,7 +271,7 @@ describe('a restore is refused before any change', () => {
   })
 
   it('if machines that are not in the file would continue the previous cluster', async () => {
-    const state = stateOf('known', 'hosts')
+    const state = getStateDir('known', 'hosts')
     writeFileSync(state.served, '')
 
     // Every host responds and belongs to the cluster.

@@ -2,8 +2,8 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { pemBlocks } from '../../src/base/pem.js'
-import { signedByPrevious } from '../../src/operate/commands/rotate-ca.js'
+import { splitPemBlocks } from '../../src/base/pem.js'
+import { findSignedByOldCAs } from '../../src/operate/commands/rotate-ca.js'
 import { openPki } from '../../src/pki/pki.js'
 import { beginRotation, enterPhase } from '../../src/pki/rotation.js'
 import { named, stacked } from '../render/clusters.js'
@@ -18,19 +18,19 @@ it('ends a rotation when no certificate of the previous CA is left, in whatever 
 
     // A file with two CAs, as if each were the first.
     return files.flatMap(({ path, content }) =>
-      path.endsWith('.crt') ? pemBlocks(String(content)).map((pem) => ({ path, pem })) : [],
+      path.endsWith('.crt') ? splitPemBlocks(String(content)).map((pem) => ({ path, pem })) : [],
     )
   }
 
   await openPki(pki)
   const rotation = await beginRotation(pki, ['ca'])
   await enterPhase(pki, rotation, 'trust', Date.now())
-  expect(signedByPrevious(await certificates(), rotation)).toEqual([
+  expect(findSignedByOldCAs(await certificates(), rotation)).toEqual([
     '/var/lib/kubelet/pki/kubelet.crt',
   ])
 
   await enterPhase(pki, rotation, 'issue', Date.now())
-  expect(signedByPrevious(await certificates(), rotation)).toEqual([])
+  expect(findSignedByOldCAs(await certificates(), rotation)).toEqual([])
 
   await rm(dir, { recursive: true, force: true })
 })

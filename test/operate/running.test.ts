@@ -2,8 +2,8 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { defaultCluster } from '../../src/config/init.js'
-import { targetOf } from '../../src/operate/access/place.js'
-import { requireRunning } from '../../src/operate/access/running.js'
+import { createTarget } from '../../src/operate/access/cluster-target.js'
+import { requireRunning } from '../../src/operate/access/require-running.js'
 import { faultOf } from '../machine/contract.js'
 import { newStateForEachTest, root } from './state-root.js'
 
@@ -11,7 +11,7 @@ describe('a command for a lab that does not run', () => {
   newStateForEachTest()
   const cluster = { ...defaultCluster(), name: 't-nowhere' }
   const problem = async () =>
-    (await faultOf(requireRunning(targetOf(cluster, 'lab'), 'ssh --file NAME cp-1'))).problem
+    (await faultOf(requireRunning(createTarget(cluster, 'lab'), 'ssh --file NAME cp-1'))).problem
 
   const built = (dir: string): void => {
     mkdirSync(join(root, dir), { recursive: true })
@@ -33,6 +33,6 @@ describe('a command for a lab that does not run', () => {
   })
 
   it('accepts existing hosts', async () => {
-    await requireRunning(targetOf(cluster, 'hosts'), 'ssh --file NAME cp-1')
+    await requireRunning(createTarget(cluster, 'hosts'), 'ssh --file NAME cp-1')
   })
 })

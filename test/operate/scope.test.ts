@@ -1,15 +1,15 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import { changedFields } from '../../src/config/changed-fields.js'
+import { listChangedFields } from '../../src/config/changed-fields.js'
 import { defaultCluster } from '../../src/config/init.js'
-import { targetOf } from '../../src/operate/access/place.js'
+import { createTarget } from '../../src/operate/access/cluster-target.js'
 import { createHostsProvider } from '../../src/operate/provider/hosts.js'
 import { planCluster } from '../../src/operate/reconcile/plan/build.js'
 import {
   isHalfApplied,
   withoutOtherEdits,
 } from '../../src/operate/reconcile/validation/other-edits.js'
-import { keepApplied, keepIntended } from '../../src/operate/state/applied.js'
+import { writeApplied, writeIntended } from '../../src/operate/state/applied.js'
 import { fakeWorld } from './fake-world.js'
 import { changeOf, newStateForEachTest } from './state-root.js'
 
@@ -63,9 +63,9 @@ describe('the add-ons in the plan of a command', () => {
 
 describe('a command that changes only keys', () => {
   const built = async () => {
-    const target = targetOf(edited, 'hosts')
+    const target = createTarget(edited, 'hosts')
     mkdirSync(target.state.dir, { recursive: true })
-    await keepApplied(target.state, changeOf(cluster))
+    await writeApplied(target.state, changeOf(cluster))
     return target
   }
 
@@ -86,21 +86,21 @@ describe('a command that changes only keys', () => {
 
   it('tells its own interruption from that of a change of the file', async () => {
     const target = await built()
-    await keepIntended(target.state, changeOf(cluster, { generation: 2 }))
+    await writeIntended(target.state, changeOf(cluster, { generation: 2 }))
     expect(await isHalfApplied(target)).toBe(false)
 
-    await keepIntended(target.state, changeOf(edited, { generation: 3 }))
+    await writeIntended(target.state, changeOf(edited, { generation: 3 }))
     expect(await isHalfApplied(target)).toBe(true)
   })
 })
 
 it('an edit of a file that a setting names is a change, but a login or a default version is none', () => {
   const withPolicy = (text) => ({ ...cluster, localFiles: { '/policy.yaml': text } })
-  expect(changedFields(withPolicy('a'), withPolicy('b'))).toEqual(['/policy.yaml'])
+  expect(listChangedFields(withPolicy('a'), withPolicy('b'))).toEqual(['/policy.yaml'])
 
   const machines = cluster.machines.map((machine) => ({ ...machine, ssh: { user: 'other' } }))
   expect(
-    changedFields(
+    listChangedFields(
       { ...cluster, kubernetesVersion: 'v1.36.3' },
       { ...cluster, machines, versionByDefault: true },
     ),

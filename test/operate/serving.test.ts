@@ -1,22 +1,28 @@
 import { expect, it } from 'vitest'
 import type { MachineSpec } from '../../src/model/cluster.js'
-import { mayRepair, nodesFirst, observeApi } from '../../src/operate/change/serving.js'
+import {
+  mayRepairNode,
+  observeApi,
+  shouldChangeNodesFirst,
+} from '../../src/operate/change/serving.js'
 import { clusterOf, MemberModel } from '../etcd/support/model.js'
 
 it('no kubelet is newer than an API server, even if an upgrade also removes an address of the API', () => {
-  expect(nodesFirst(['v1.36.3', ''], 'v1.37.3', true)).toBe(false)
-  expect(nodesFirst(['v1.37.3', 'v1.36.3'], 'v1.36.3', false)).toBe(true)
-  expect(nodesFirst(['v1.36.3', ''], 'v1.36.3', true)).toBe(true)
-  expect(nodesFirst(['v1.36.3'], 'v1.36.3', false)).toBe(false)
+  expect(shouldChangeNodesFirst(['v1.36.3', ''], 'v1.37.3', true)).toBe(false)
+  expect(shouldChangeNodesFirst(['v1.37.3', 'v1.36.3'], 'v1.36.3', false)).toBe(true)
+  expect(shouldChangeNodesFirst(['v1.36.3', ''], 'v1.36.3', true)).toBe(true)
+  expect(shouldChangeNodesFirst(['v1.36.3'], 'v1.36.3', false)).toBe(false)
 })
 
 it('a worker that does not serve gets a newer kubelet only after the API servers', () => {
   const worker: MachineSpec = { name: 'w-1', address: '10.0.0.9', roles: ['worker'] }
-  expect(mayRepair(worker, 'v1.36.3', 'v1.37.3')).toBe(false)
-  expect(mayRepair(worker, 'v1.36.3', 'v1.36.3')).toBe(true)
-  expect(mayRepair(worker, '', 'v1.37.3')).toBe(true)
-  expect(mayRepair({ ...worker, roles: ['balancer', 'worker'] }, 'v1.36.3', 'v1.37.3')).toBe(false)
-  expect(mayRepair({ ...worker, roles: ['control-plane', 'etcd'] }, 'v1.36.3', 'v1.37.3')).toBe(
+  expect(mayRepairNode(worker, 'v1.36.3', 'v1.37.3')).toBe(false)
+  expect(mayRepairNode(worker, 'v1.36.3', 'v1.36.3')).toBe(true)
+  expect(mayRepairNode(worker, '', 'v1.37.3')).toBe(true)
+  expect(mayRepairNode({ ...worker, roles: ['balancer', 'worker'] }, 'v1.36.3', 'v1.37.3')).toBe(
+    false,
+  )
+  expect(mayRepairNode({ ...worker, roles: ['control-plane', 'etcd'] }, 'v1.36.3', 'v1.37.3')).toBe(
     true,
   )
 })

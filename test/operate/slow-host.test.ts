@@ -5,7 +5,7 @@ import { afterAll, expect, it } from 'vitest'
 import { defaultCluster } from '../../src/config/init.js'
 import { fakeFleet } from '../../src/machine/fake.js'
 import { openSession } from '../../src/operate/access/session.js'
-import { stateOf } from '../../src/operate/state/state.js'
+import { getStateDir } from '../../src/operate/state/state.js'
 
 const root = mkdtempSync(join(tmpdir(), 'quorate-slow-host-'))
 afterAll(() => rmSync(root, { recursive: true, force: true }))
@@ -25,7 +25,7 @@ it('renders the files of a host only after its response, and uses its network in
       : { exit: 255, stderr: 'no answer within 10000 ms' },
   )
 
-  const state = stateOf(cluster.name, 'hosts', root)
+  const state = getStateDir(cluster.name, 'hosts', root)
   const session = await openSession(
     { cluster, fleet: { ...fleet, isLab: false }, state },
     { emit: () => {}, bundleDigest: '', readOnly: false },

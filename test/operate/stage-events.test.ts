@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { collectStages, withStages } from '../../src/operate/change/stages.js'
+import { collectStages, withStageEvents } from '../../src/operate/change/stages.js'
 
 it('counts parallel steps of a stage once, and not its wait for other stages', () => {
   const periods = {
@@ -13,7 +13,7 @@ it('counts parallel steps of a stage once, and not its wait for other stages', (
   const collected = collectStages(() => {})
   let nowMs = 0
 
-  const emit = withStages(
+  const emit = withStageEvents(
     { stages: [{ id: 'balancer', title: 'Load balancers' }], steps },
     collected.emit,
     () => nowMs,

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, vi } from 'vitest'
 import type { Cluster } from '../../src/model/cluster.js'
-import type { Applied } from '../../src/operate/state/change-record.js'
+import type { ChangeRecord } from '../../src/operate/state/change-record.js'
 
 /** The state directory of the current test. */
 export let root = ''
@@ -21,7 +21,7 @@ export const newStateForEachTest = (): void => {
 }
 
 /** The record of a change of this cluster. */
-export const changeOf = (cluster: Cluster, more: Partial<Applied> = {}): Applied => ({
+export const changeOf = (cluster: Cluster, more: Partial<ChangeRecord> = {}): ChangeRecord => ({
   v: 1,
   generation: 1,
   at: '2026-12-24T10:00:00Z',

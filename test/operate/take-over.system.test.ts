@@ -14,9 +14,9 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { takeOverDiscovered } from '../../src/features/takeover/operate/take-over.js'
 import { FakeMachine } from '../../src/machine/fake.js'
-import { describe as words } from '../../src/model/codes.js'
-import { stateOf } from '../../src/operate/state/state.js'
-import { readCertificate } from '../../src/pki/authorities.js'
+import { getProblemTexts as words } from '../../src/model/codes.js'
+import { getStateDir } from '../../src/operate/state/state.js'
+import { readCertificate } from '../../src/pki/cas.js'
 import { startRun } from '../../src/run/journal.js'
 import { kubeadmCluster } from '../features/takeover/adopt/survey.js'
 import { directoryWith, kinds, madeByOpenssl } from '../pki/foreign.js'
@@ -76,7 +76,7 @@ it('names all obstacles, also those of keys and of the rules for cluster files, 
     { code: 'Q8502', remedy: expect.stringContaining('quorate adopt --observe root@cp-1') },
   ])
   expect(readdirSync(here())).toEqual([])
-  expect(existsSync(stateOf('kubernetes', 'hosts').dir)).toBe(false)
+  expect(existsSync(getStateDir('kubernetes', 'hosts').dir)).toBe(false)
 })
 
 it('continues with its own files, replaces none of the user, and keeps secrets in the state directory', async () => {
@@ -84,7 +84,7 @@ it('continues with its own files, replaces none of the user, and keeps secrets i
   cluster.addFlags('kube-apiserver', '--token-auth-file=/etc/kubernetes/pki/tokens.csv')
 
   const files = { ...keys(), 'tokens.csv': 'hunter2,anna,1\n' }
-  const state = stateOf('kubernetes', 'hosts')
+  const state = getStateDir('kubernetes', 'hosts')
   for (const _ of [1, 2]) {
     expect(await adopt(cluster, files)).toMatchObject([{ code: expect.stringMatching(/^Q30/) }])
   }

@@ -3,11 +3,11 @@ import { expect, it } from 'vitest'
 import { defaultCluster } from '../../src/config/init.js'
 import { rotateKey } from '../../src/features/encryption/operate/rotate-key.js'
 import type { Cluster } from '../../src/model/cluster.js'
-import { findRunning, findTarget } from '../../src/operate/access/target.js'
+import { findRunningTarget, findTarget } from '../../src/operate/access/find-target.js'
 import { prepareReplace } from '../../src/operate/commands/edit-machines.js'
 import { rotateCAs } from '../../src/operate/commands/rotate-ca.js'
-import { keepApplied, keepIntended } from '../../src/operate/state/applied.js'
-import { stateOf } from '../../src/operate/state/state.js'
+import { writeApplied, writeIntended } from '../../src/operate/state/applied.js'
+import { getStateDir } from '../../src/operate/state/state.js'
 import { changeOptions, fakeHosts, thrownBy, withoutFacts } from './fake-hosts.js'
 import { changeOf, newStateForEachTest } from './state-root.js'
 
@@ -22,7 +22,7 @@ it('tells that a machine is not the name of a cluster', async () => {
 it('finds a cluster by name, even if there is a directory with this name', async () => {
   // A directory of this repository, where the tests run.
   const name = 'docs'
-  const { dir, cluster: path } = stateOf(name, 'hosts')
+  const { dir, cluster: path } = getStateDir(name, 'hosts')
   mkdirSync(dir, { recursive: true })
   writeFileSync(path, JSON.stringify(changeOf({ ...defaultCluster(), name })))
 
@@ -31,13 +31,13 @@ it('finds a cluster by name, even if there is a directory with this name', async
 
 /** A cluster in service whose last change was not completed. */
 const interrupted = async (before: Cluster, begun: Cluster): Promise<void> => {
-  const state = stateOf('prod', 'hosts')
+  const state = getStateDir('prod', 'hosts')
   mkdirSync(state.dir, { recursive: true })
   writeFileSync(state.served, '')
-  await keepApplied(state, changeOf(before))
+  await writeApplied(state, changeOf(before))
 
   const [from, to] = [before, begun].map((one) => one.kubernetesVersion)
-  await keepIntended(
+  await writeIntended(
     state,
     changeOf(begun, {
       generation: 2,
@@ -51,7 +51,7 @@ const running: Cluster = { ...defaultCluster(), name: 'prod', kubernetesVersion:
 it('a command that builds a cluster by its name continues an unfinished upgrade, others use the last completed change', async () => {
   await interrupted(running, { ...running, kubernetesVersion: 'v1.37.3' })
   expect((await prepareReplace('prod', 'cp-2')).target.cluster.kubernetesVersion).toBe('v1.37.3')
-  expect((await findRunning('prod', () => {})).cluster.kubernetesVersion).toBe('v1.36.3')
+  expect((await findRunningTarget('prod', () => {})).cluster.kubernetesVersion).toBe('v1.36.3')
 })
 
 it('CAs are not replaced while a machine that leaves would keep the previous ones', async () => {

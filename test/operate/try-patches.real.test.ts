@@ -1,6 +1,6 @@
 import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
-import { onThisComputer } from '../../src/machine/workplace.js'
+import { localScratchRunner } from '../../src/machine/scratch-runner.js'
 import { validatePatches } from '../../src/operate/reconcile/validation/kubeadm-patches.js'
 import { apiServerBinary } from '../client/support/api-server.js'
 import { stacked } from '../render/clusters.js'
@@ -15,7 +15,7 @@ it.skipIf(!apiServerBinary())('the real kubeadm names the patch that it cannot a
   }
 
   const rejected = (...patches: string[]) =>
-    onThisComputer({ kubeadm })((place) =>
+    localScratchRunner({ kubeadm })((place) =>
       validatePatches(
         { ...stacked(), localFiles, controlPlane: { patches } },
         (program, args, more) => place.run(program, args, { ...more, allowFailure: true }),

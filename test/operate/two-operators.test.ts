@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import {
-  beginningWith,
-  keepEncryption,
-  makeKey,
-  reading,
+  generateEncryptionKey,
+  saveEncryption,
+  startWithKey,
+  withReadKey,
 } from '../../src/features/encryption/pki.js'
 import { readEncryption } from '../../src/features/encryption/render.js'
 import { type FakeMachine, fakeFleet } from '../../src/machine/fake.js'
@@ -16,21 +16,21 @@ import type { EventBody } from '../../src/model/event.js'
 import { requireOwnership } from '../../src/operate/access/ownership.js'
 import { adoptFrom } from '../../src/operate/commands/adopt.js'
 import {
-  keepApplied,
   readApplied,
   recordApplied,
   recordIntended,
+  writeApplied,
 } from '../../src/operate/state/applied.js'
-import { stateOf } from '../../src/operate/state/state.js'
+import { getStateDir } from '../../src/operate/state/state.js'
 import { openPki } from '../../src/pki/pki.js'
-import { renewCAs } from '../../src/pki/renew-authorities.js'
+import { renewCAs } from '../../src/pki/renew-cas.js'
 import {
   beginRotation,
   enterPhase,
   type RotationName,
   type RotationPhase,
+  readUnfinishedRotation,
   rotationPhases,
-  unfinishedRotation,
 } from '../../src/pki/rotation.js'
 import { startRun } from '../../src/run/journal.js'
 import { writeReadyKeys } from '../pki/ready.js'
@@ -59,7 +59,7 @@ const small = (rest: Partial<Cluster> = {}): Cluster => {
 type Operator = 'ann' | 'bob'
 let root = ''
 let fleet: Fleet
-const stateOfOperator = (who: Operator) => stateOf('demo', 'hosts', join(root, who))
+const stateOfOperator = (who: Operator) => getStateDir('demo', 'hosts', join(root, who))
 
 beforeEach(async () => {
   root = mkdtempSync(join(tmpdir(), 'quorate-operators-'))
@@ -117,7 +117,7 @@ const enter = async (
   ...phases: RotationPhase[]
 ): Promise<void> => {
   const { pki } = stateOfOperator(who)
-  const rotation = (await unfinishedRotation(pki)) ?? (await beginRotation(pki, [name]))
+  const rotation = (await readUnfinishedRotation(pki)) ?? (await beginRotation(pki, [name]))
   for (const phase of phases) await enterPhase(pki, rotation, phase, Date.now())
 }
 
@@ -141,14 +141,14 @@ it.each<RotationName>(['sa', 'ca', 'etcd/ca', 'front-proxy-ca'])(
 
 it('nobody puts back the keys of Secrets that another operator has changed', async () => {
   const [ann, bob] = [stateOfOperator('ann').pki, stateOfOperator('bob').pki]
-  const first = beginningWith(makeKey())
-  await keepEncryption(ann, first)
+  const first = startWithKey(generateEncryptionKey())
+  await saveEncryption(ann, first)
   await apply('ann', small({ security: { profile: 'hardened' } }))
   await adopt('bob')
 
   expect(await apply('bob')).toBe(0)
 
-  await keepEncryption(ann, reading(first, makeKey()))
+  await saveEncryption(ann, withReadKey(first, generateEncryptionKey()))
   await apply('ann')
   await expect(apply('bob')).rejects.toMatchObject(refused)
 
@@ -213,7 +213,7 @@ it('records of an earlier version of quorate, without the keys, do not count as 
 
   const earlier = async (who: Operator): Promise<void> => {
     const { authorities: _, ...record } = (await readApplied(stateOfOperator(who))) ?? ({} as never)
-    await keepApplied(stateOfOperator(who), record)
+    await writeApplied(stateOfOperator(who), record)
   }
 
   await earlier('ann')
@@ -242,7 +242,7 @@ it.each<RotationPhase>(['trust', 'forget'])(
     }
 
     await adopt('ann')
-    expect(await unfinishedRotation(stateOfOperator('ann').pki)).toBeUndefined()
+    expect(await readUnfinishedRotation(stateOfOperator('ann').pki)).toBeUndefined()
   },
 )
 
@@ -256,7 +256,7 @@ it('an interrupted rotation continues after a change of another operator', async
   expect(await adopt('ann')).toEqual([expect.stringContaining('--only service-accounts')])
 
   const { pki } = stateOfOperator('ann')
-  expect(await enterPhase(pki, (await unfinishedRotation(pki)) ?? {}, 'forget', Date.now())).toBe(
-    true,
-  )
+  expect(
+    await enterPhase(pki, (await readUnfinishedRotation(pki)) ?? {}, 'forget', Date.now()),
+  ).toBe(true)
 })

@@ -9,26 +9,30 @@ import {
   recordRestore,
   withUnfinishedRestore as withRestore,
 } from '../../src/operate/backup/unfinished-restore.js'
-import { firstRefusals } from '../../src/operate/change/guards.js'
+import { runIdentityGuards } from '../../src/operate/change/guards.js'
 import { identifyMachines } from '../../src/operate/change/identify.js'
-import { preview } from '../../src/operate/change/path.js'
-import { beginWork } from '../../src/operate/commands/recover.js'
+import { previewChange } from '../../src/operate/change/path.js'
+import { buildNewEtcdClusterWork } from '../../src/operate/commands/recover.js'
 import { createHostsProvider } from '../../src/operate/provider/hosts.js'
-import { proposalToApply } from '../../src/operate/reconcile/apply.js'
+import { buildApplyProposal } from '../../src/operate/reconcile/apply.js'
 import type { BuildOptions } from '../../src/operate/reconcile/plan/round.js'
-import { requirePossible } from '../../src/operate/reconcile/validation/supported-changes.js'
-import type { Applied } from '../../src/operate/state/change-record.js'
-import { stateOf } from '../../src/operate/state/state.js'
+import { requireSupportedChange } from '../../src/operate/reconcile/validation/supported-changes.js'
+import type { ChangeRecord } from '../../src/operate/state/change-record.js'
+import { getStateDir } from '../../src/operate/state/state.js'
 import { intendedPath } from '../../src/render/identity.js'
 import type { StepContext } from '../../src/steps/context.js'
-import { type OnRestoreStage, type RestoredData, restoreWork } from '../../src/steps/restore.js'
+import {
+  buildRestoreWork,
+  type OnRestoreStage,
+  type RestoredData,
+} from '../../src/steps/restore.js'
 import { demo } from '../demo.js'
 import { namesOf } from './baseline.js'
 import { changeOf } from './state-root.js'
 
 const root = mkdtempSync(join(tmpdir(), 'quorate-unfinished-'))
 afterAll(() => rmSync(root, { recursive: true, force: true }))
-const state = stateOf('demo', 'hosts', root)
+const state = getStateDir('demo', 'hosts', root)
 const target = { cluster: demo, fleet: fakeFleet(demo.machines), state }
 const snapshot = join(root, 'etcd.db')
 const keys = '/etc/kubernetes/pki/encryption.yaml'
@@ -89,7 +93,7 @@ describe('an interrupted restore', () => {
       .get('cp-1')
       ?.files.set('/etc/audit.yaml', { content: Buffer.from('later'), mode: 0o600 })
 
-    const work = restoreWork(data, reached)['restore/stop']
+    const work = buildRestoreWork(data, reached)['restore/stop']
     await Promise.all(['cp-1', 'cp-2'].map((name) => work?.run(ctx, name)))
     // With several records, the hosts and this computer could keep different ones. Then the restore
     // could not run again.
@@ -97,7 +101,7 @@ describe('an interrupted restore', () => {
 
     const hosts = { cluster: demo, provider: createHostsProvider(fleet), fleet, state }
     const refused = async (kind: 'apply' | 'maintenance' | 'restore') =>
-      namesOf(firstRefusals(await identifyMachines(hosts, { kind })))
+      namesOf(runIdentityGuards(await identifyMachines(hosts, { kind })))
 
     expect([await refused('apply'), await refused('maintenance')]).toEqual([
       ['restore-unfinished'],
@@ -106,7 +110,7 @@ describe('an interrupted restore', () => {
     expect(await refused('restore')).toEqual([])
 
     const options = { emit: () => {}, signal: new AbortController().signal }
-    expect(await codeOf(preview(proposalToApply({}), hosts, options))).toBe(
+    expect(await codeOf(previewChange(buildApplyProposal({}), hosts, options))).toBe(
       problemCodes['restore-unfinished'],
     )
 
@@ -147,11 +151,13 @@ describe('an interrupted restore', () => {
   })
 
   it('is known to `check` and to other operators, who could begin a second cluster with apply', async () => {
-    const onHosts = async (): Promise<(Applied | undefined)[]> =>
+    const onHosts = async (): Promise<(ChangeRecord | undefined)[]> =>
       Promise.all(
         machines.map(
           async (name) =>
-            JSON.parse((await target.fleet.machine(name).read(intendedPath)) ?? 'null') as Applied,
+            JSON.parse(
+              (await target.fleet.machine(name).read(intendedPath)) ?? 'null',
+            ) as ChangeRecord,
         ),
       )
 
@@ -183,11 +189,14 @@ describe('an interrupted restore', () => {
 
     const cluster = { ...demo, endpoint: { ...demo.endpoint, address: '10.99.0.99' } }
     const { restore } = await withUnfinishedRestore(target, {})
-    await expect(requirePossible({ cluster, state }, restore)).rejects.toMatchObject({
+    await expect(requireSupportedChange({ cluster, state }, restore)).rejects.toMatchObject({
       errors: [{ problem: { code: 'Q4065' } }],
     })
 
-    await requirePossible({ cluster, state }, { stages: [], work: restoreWork(data, reached) })
+    await requireSupportedChange(
+      { cluster, state },
+      { stages: [], work: buildRestoreWork(data, reached) },
+    )
   })
 
   it('does not continue after a recovery has begun, even if that was killed', async () => {
@@ -197,7 +206,9 @@ describe('an interrupted restore', () => {
       return { stdout: '1\n' }
     })
 
-    await expect(beginWork(state).run({ ...ctx, etcd: [] }, 'cp-1')).rejects.toThrow('killed')
+    await expect(buildNewEtcdClusterWork(state).run({ ...ctx, etcd: [] }, 'cp-1')).rejects.toThrow(
+      'killed',
+    )
     expect([await withUnfinishedRestore(target, {}), existsSync(state.served)]).toEqual([{}, true])
   })
 
@@ -207,7 +218,7 @@ describe('an interrupted restore', () => {
     Object.assign(fleet.fakes.get('cp-1') ?? {}, {
       upload: async (_from: string, _to: string, { onProgress }: Uploading) => onProgress(3),
     })
-    await restoreWork(data, reached)['restore/upload']?.run(
+    await buildRestoreWork(data, reached)['restore/upload']?.run(
       { ...ctx, emit: (body) => events.push(body) },
       'cp-1',
     )
@@ -221,7 +232,7 @@ describe('an interrupted restore', () => {
     }))
     expect(
       await codeOf(
-        restoreWork(data, reached)['restore/upload']?.run(ctx, 'cp-1') ?? Promise.resolve(),
+        buildRestoreWork(data, reached)['restore/upload']?.run(ctx, 'cp-1') ?? Promise.resolve(),
       ),
     ).toBe(problemCodes['machine-disk-too-small'])
     expect(seen).toEqual([])

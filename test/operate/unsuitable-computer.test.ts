@@ -2,14 +2,14 @@ import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import { loadCluster } from '../../src/config/load.js'
 import { problemError } from '../../src/model/problem.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
-import { targetOf } from '../../src/operate/access/place.js'
-import { change } from '../../src/operate/change/path.js'
+import { createTarget } from '../../src/operate/access/cluster-target.js'
+import { runChange } from '../../src/operate/change/path.js'
 import { createLabProvider } from '../../src/operate/provider/lab.js'
-import { applying } from '../../src/operate/reconcile/apply.js'
+import { buildApplyCommand } from '../../src/operate/reconcile/apply.js'
 
 const variables = ['PATH', 'QUORATE_CACHE', 'QUORATE_STATE'] as const
 const before = variables.map((name) => process.env[name])
@@ -35,7 +35,7 @@ afterEach(() => {
 })
 
 it('a computer that cannot run the lab is refused before the bundle is prepared', async () => {
-  const text = initText({
+  const text = renderInitialClusterFile({
     name: 't-unsuitable',
     controlPlanes: 1,
     workers: 0,
@@ -46,7 +46,7 @@ it('a computer that cannot run the lab is refused before the bundle is prepared'
   const { cluster } = loadCluster(text, 'cluster.yaml')
   if (!cluster) throw new Error('the file of this test does not load')
 
-  const target = targetOf(cluster, 'lab')
+  const target = createTarget(cluster, 'lab')
   const { lab } = target.provider.faultAccess
   if (!lab) throw new Error('no lab')
 
@@ -61,8 +61,8 @@ it('a computer that cannot run the lab is refused before the bundle is prepared'
   } as const
 
   await expect(
-    change(
-      applying('up', {}),
+    runChange(
+      buildApplyCommand('up', {}),
       { ...target, provider: createLabProvider(cluster, { ...lab, requireHost }) },
       options,
     ),

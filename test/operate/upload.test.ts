@@ -5,14 +5,14 @@ import { afterAll, expect, it } from 'vitest'
 import type { Bundle } from '../../src/bundle/ensure.js'
 import { defaultCluster } from '../../src/config/init.js'
 import { fakeFleet } from '../../src/machine/fake.js'
-import { bundlesOf } from '../../src/operate/reconcile/install/bundles-by-architecture.js'
+import { createBundles } from '../../src/operate/reconcile/install/bundles-by-architecture.js'
 import {
-  hostedUploader,
-  uploader,
+  createBundleUploader,
+  createHostedImageUploader,
   uploadImages,
-  uploadPrograms,
+  uploadSelectedBinaries,
 } from '../../src/operate/reconcile/install/upload.js'
-import { uploadDir, uploadStamp } from '../../src/steps/programs.js'
+import { uploadDir, uploadStamp } from '../../src/steps/binaries.js'
 
 const mib = 1024 ** 2
 const dir = mkdtempSync(join(tmpdir(), 'quorate-upload-'))
@@ -66,7 +66,7 @@ const upload = async (freeMiB: number, present = '', rootFreeMiB = freeMiB): Pro
     return script.includes('images ls 2>') ? { stdout: `REF TYPE DIGEST\n${present}` } : {}
   })
 
-  await uploader(cluster, fleet, bundle, () => {})('cp-1')
+  await createBundleUploader(cluster, fleet, bundle, () => {})('cp-1')
   const machine = fleet.fakes.get('cp-1')
   expect(machine?.files.has(uploadStamp)).toBe(true)
 
@@ -111,7 +111,7 @@ it('uploads only missing images of a hosted control plane to a node of the host 
     }).fakes.values()
     if (!node) throw new Error('no machine')
 
-    await hostedUploader(cluster, bundle)(node)
+    await createHostedImageUploader(cluster, bundle)(node)
     return node.scripts.at(-1) ?? ''
   }
 
@@ -144,7 +144,7 @@ it('replaces only programs with another version', async () => {
     .write([{ path: '/usr/local/share/quorate/versions', content: 'kubelet v2\ncontainerd v1\n' }])
 
   const sent: string[] = []
-  await uploader(
+  await createBundleUploader(
     cluster,
     fleet,
     release,
@@ -159,7 +159,7 @@ it('has no bundle for a machine with an unsupported architecture', async () => {
   const fleet = fakeFleet(machines, (script) =>
     script === 'uname -m' ? { stdout: 'riscv64\n' } : {},
   )
-  const bundles = bundlesOf(
+  const bundles = createBundles(
     { cluster: defaultCluster(), fleet: { ...fleet, isLab: false } },
     { emit: () => {}, signal: undefined, source: 'auto' },
   )
@@ -187,7 +187,7 @@ it('sends single programs and images, and later only what else differs', async (
   const machine = fleet.machine('w-1')
   const versions = 'kubelet v2\ncontainerd v1\nrunc v2\n'
   await machine.write([{ path: '/usr/local/share/quorate/versions', content: versions }])
-  await uploadPrograms(machine, release, ['containerd'])
+  await uploadSelectedBinaries(machine, release, ['containerd'])
 
   expect(await machine.read(`${uploadDir}/versions`)).toBe('kubelet v2\ncontainerd v2\nrunc v2\n')
 
@@ -205,7 +205,7 @@ it('sends single programs and images, and later only what else differs', async (
   ])
 
   const sent: string[] = []
-  await uploader(
+  await createBundleUploader(
     cluster,
     fleet,
     { ...release, images: [] },

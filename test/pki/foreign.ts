@@ -1,8 +1,8 @@
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { adoptCAs, caNames } from '../../src/pki/authorities.js'
-import { foreignCAs } from '../../src/pki/foreign-authorities.js'
+import { adoptCAs, caNames } from '../../src/pki/cas.js'
+import { validateForeignCAs } from '../../src/pki/foreign-cas.js'
 
 const rsa = 'genrsa -traditional 2048'
 
@@ -96,7 +96,7 @@ export const directoryWith = ({
 })
 
 export const keepForeign = async (dir: string, texts: Record<string, string>): Promise<void> => {
-  const { files, unusable } = await foreignCAs(texts, caNames)
+  const { files, unusable } = await validateForeignCAs(texts, caNames)
   if (unusable.length > 0) throw new Error(JSON.stringify(unusable))
   await adoptCAs(dir, files)
 }

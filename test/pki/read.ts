@@ -4,7 +4,7 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { parse } from 'yaml'
-import { pemBlocks } from '../../src/base/pem.js'
+import { splitPemBlocks } from '../../src/base/pem.js'
 import type { Cluster, MachineSpec } from '../../src/model/cluster.js'
 import type { Pki } from '../../src/pki/pki.js'
 
@@ -56,7 +56,7 @@ export const acceptedBy = async (
     string,
   ]
 
-  const [first = '', ...more] = pemBlocks(presented ?? '')
+  const [first = '', ...more] = splitPemBlocks(presented ?? '')
   await Promise.all([
     writeFile(ca, trusted ?? ''),
     writeFile(leaf, first),

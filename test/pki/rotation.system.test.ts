@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { pemBlocks } from '../../src/base/pem.js'
-import { exportCAs, replaceCAs } from '../../src/pki/authorities.js'
+import { splitPemBlocks } from '../../src/base/pem.js'
+import { exportCAs, replaceCAs } from '../../src/pki/cas.js'
 import { openPki } from '../../src/pki/pki.js'
 import { beginRotation, endRotation, enterPhase, isSuccessor } from '../../src/pki/rotation.js'
 import { acceptedBy } from './read.js'
@@ -55,8 +55,8 @@ describe('a rotation', () => {
         ),
         name,
       ).toBe(false)
-      expect(pemBlocks(after?.get(`${pkiDir}/${name}.crt`) ?? '')).toHaveLength(1)
-      expect(pemBlocks(after?.get(`${pkiDir}/${name}.key`) ?? '')).toHaveLength(1)
+      expect(splitPemBlocks(after?.get(`${pkiDir}/${name}.crt`) ?? '')).toHaveLength(1)
+      expect(splitPemBlocks(after?.get(`${pkiDir}/${name}.key`) ?? '')).toHaveLength(1)
     }
 
     // Programs in pods may read the CA only at start.

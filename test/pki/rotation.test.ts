@@ -2,16 +2,16 @@ import { createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto'
 import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { pemBlocks } from '../../src/base/pem.js'
-import { exportCAs } from '../../src/pki/authorities.js'
+import { splitPemBlocks } from '../../src/base/pem.js'
+import { exportCAs } from '../../src/pki/cas.js'
 import { openPki } from '../../src/pki/pki.js'
-import { renewCAs } from '../../src/pki/renew-authorities.js'
+import { renewCAs } from '../../src/pki/renew-cas.js'
 import {
   beginRotation,
   endRotation,
   enterPhase,
   type RotationPhase,
-  unfinishedRotation,
+  readUnfinishedRotation,
 } from '../../src/pki/rotation.js'
 import { dir, filesOf, names, newKeysForEachTest, pkiDir, root } from './rotation-fixture.js'
 
@@ -26,10 +26,10 @@ describe('a rotation', () => {
     await enterPhase(dir, rotation, 'trust', Date.now())
     await renewCAs(dir, 4000 * day, Date.now())
 
-    const then = (await unfinishedRotation(dir)) ?? {}
+    const then = (await readUnfinishedRotation(dir)) ?? {}
     expect(await enterPhase(dir, then, 'trust', Date.now()), 'has been reached').toBe(false)
 
-    const successor = pemBlocks((await exportCAs(dir))['ca.crt'] ?? '')[1]
+    const successor = splitPemBlocks((await exportCAs(dir))['ca.crt'] ?? '')[1]
     for (const phase of ['issue', 'forget'] as const) {
       expect(await enterPhase(dir, then, phase, Date.now())).toBe(true)
     }
@@ -43,13 +43,15 @@ describe('a rotation', () => {
       await enterPhase(dir, rotation, phase, Date.now())
       const files = await filesOf()
       for (const name of names) {
-        const [cert = ''] = pemBlocks(files.get(`${pkiDir}/${name}.crt`) ?? '')
-        const [key = ''] = pemBlocks(files.get(`${pkiDir}/${name}.key`) ?? '')
+        const [cert = ''] = splitPemBlocks(files.get(`${pkiDir}/${name}.crt`) ?? '')
+        const [key = ''] = splitPemBlocks(files.get(`${pkiDir}/${name}.key`) ?? '')
         expect(new X509Certificate(cert).checkPrivateKey(createPrivateKey(key))).toBe(true)
       }
 
       const signing = files.get(`${pkiDir}/signing-ca.crt`) ?? ''
-      expect(pemBlocks(signing)).toEqual([pemBlocks(files.get(`${pkiDir}/ca.crt`) ?? '')[0]])
+      expect(splitPemBlocks(signing)).toEqual([
+        splitPemBlocks(files.get(`${pkiDir}/ca.crt`) ?? '')[0],
+      ])
     }
   })
 
@@ -97,27 +99,27 @@ describe('a rotation', () => {
         await cp(join(before, 'authorities/ca.key'), join(dir, 'authorities/ca.key'))
       }
       await filesOf()
-      await enterPhase(dir, (await unfinishedRotation(dir)) ?? {}, phase, Date.now())
+      await enterPhase(dir, (await readUnfinishedRotation(dir)) ?? {}, phase, Date.now())
       await filesOf()
     }
 
     await endRotation(dir)
-    expect(await unfinishedRotation(dir)).toBeUndefined()
-    expect(pemBlocks((await exportCAs(dir))['ca.key'] ?? '')).toHaveLength(1)
+    expect(await readUnfinishedRotation(dir)).toBeUndefined()
+    expect(splitPemBlocks((await exportCAs(dir))['ca.key'] ?? '')).toHaveLength(1)
   })
 })
 
 it('replaces the key for service accounts, and accepts both until the last phase', async () => {
   await openPki(dir)
   const rotation = await beginRotation(dir, ['sa'])
-  const keys: string[][] = [pemBlocks((await filesOf()).get(`${pkiDir}/sa.pub`) ?? '')]
+  const keys: string[][] = [splitPemBlocks((await filesOf()).get(`${pkiDir}/sa.pub`) ?? '')]
 
   for (const phase of ['trust', 'issue', 'forget'] as const) {
     expect(await enterPhase(dir, rotation, phase, Date.now())).toBe(true)
 
     const files = await filesOf()
-    const accepted = pemBlocks(files.get(`${pkiDir}/sa.pub`) ?? '')
-    const [signing = ''] = pemBlocks(files.get(`${pkiDir}/sa.key`) ?? '')
+    const accepted = splitPemBlocks(files.get(`${pkiDir}/sa.pub`) ?? '')
+    const [signing = ''] = splitPemBlocks(files.get(`${pkiDir}/sa.key`) ?? '')
     expect(createPublicKey(signing).equals(createPublicKey(accepted[0] ?? ''))).toBe(true)
 
     keys.push(accepted)

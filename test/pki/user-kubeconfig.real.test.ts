@@ -3,9 +3,9 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { KubernetesClient } from '../../src/client/kubernetes.js'
 import { readKubeconfig } from '../../src/elect/kubeconfig.js'
-import { type KeyPair, makeCa } from '../../src/pki/issue.js'
+import { generateCa, type KeyPair } from '../../src/pki/issue.js'
 import { renderKubeconfig } from '../../src/pki/kubeconfig.js'
-import { issueKubeconfig, userOf } from '../../src/pki/user-kubeconfig.js'
+import { issueKubeconfig, parseUserRequest } from '../../src/pki/user-kubeconfig.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { loopbackDial } from '../client/support/dial.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
@@ -20,7 +20,7 @@ describe.skipIf(!etcdPath || !apiPath)("a user's kubeconfig on a real API server
 
   beforeAll(async () => {
     etcd = await EtcdCluster.start(etcdPath, 1)
-    ca = await makeCa('kubernetes', Date.now() - 24 * hour)
+    ca = await generateCa('kubernetes', Date.now() - 24 * hour)
 
     const clientCa = join(etcd.directory, 'clients.crt')
     writeFileSync(clientCa, ca.cert + etcd.authority.ca)
@@ -42,7 +42,7 @@ describe.skipIf(!etcdPath || !apiPath)("a user's kubeconfig on a real API server
     })
 
     const { text } = await issueKubeconfig(
-      userOf({ user: 'alice@corp.example', groups: ['dev', 'on call'], ttl: '8h' }),
+      parseUserRequest({ user: 'alice@corp.example', groups: ['dev', 'on call'], ttl: '8h' }),
       admin,
       ca,
       issuedMs,

@@ -4,15 +4,15 @@ import { parse } from 'yaml'
 import { runCli } from '../../src/cli/run.js'
 import { lifetimes } from '../../src/config/lifetimes.js'
 import { userKubeconfig } from '../../src/operate/commands/user-kubeconfig.js'
-import { makeCa } from '../../src/pki/issue.js'
+import { generateCa } from '../../src/pki/issue.js'
 import { renderKubeconfig } from '../../src/pki/kubeconfig.js'
-import { issueKubeconfig, userOf } from '../../src/pki/user-kubeconfig.js'
+import { issueKubeconfig, parseUserRequest } from '../../src/pki/user-kubeconfig.js'
 import { recorder } from '../cli/terminal.js'
 
 const now = Date.parse('2030-01-01T00:00:00Z')
 
 const issue = async (request, caMadeMs = now) => {
-  const ca = await makeCa('kubernetes', caMadeMs)
+  const ca = await generateCa('kubernetes', caMadeMs)
   const admin = renderKubeconfig('demo', 'https://10.0.0.1:6443', ca.cert, {
     name: 'admin',
     credentials: ca,
@@ -21,7 +21,7 @@ const issue = async (request, caMadeMs = now) => {
   return {
     admin,
     ...(await issueKubeconfig(
-      userOf({ user: 'alice', groups: [], ttl: '8h', ...request }),
+      parseUserRequest({ user: 'alice', groups: [], ttl: '8h', ...request }),
       admin,
       ca,
       now,

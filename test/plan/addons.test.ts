@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest'
 import { addonStage } from '../../src/features/addons/plan.js'
-import { expand } from '../../src/plan/expand.js'
+import { expandStages } from '../../src/plan/expand.js'
 import { demo } from '../demo.js'
 import { bootstrap } from './bootstrap.js'
 
 describe('the steps of add-ons', () => {
-  const slots = expand(demo, [...bootstrap, addonStage])
+  const slots = expandStages(demo, [...bootstrap, addonStage])
   const before = (id) =>
     slots.find((slot) => slot.id === id).needs.flatMap((need) => [need, ...before(need)])
 

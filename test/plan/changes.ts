@@ -1,14 +1,14 @@
 import fc from 'fast-check'
 import type { Cluster, MachineSpec, Role } from '../../src/model/cluster.js'
 import { removalStages } from '../../src/plan/cluster-removal-phases.js'
-import { expand, type Slot } from '../../src/plan/expand.js'
-import { leaveStage } from '../../src/plan/machine-removal-phases.js'
+import { expandStages, type Slot } from '../../src/plan/expand.js'
+import { buildMachineRemovalStage } from '../../src/plan/machine-removal-phases.js'
 import { maintenanceStages } from '../../src/plan/maintenance-phases.js'
 import { imagesStage, labStage, oneByOne, type Stage } from '../../src/plan/phases.js'
 import { rebootStages } from '../../src/plan/reboot-phases.js'
 import { recoveryStages } from '../../src/plan/recovery-phases.js'
-import { followStages, restoreStages } from '../../src/plan/restore-phases.js'
-import { rollOut, type Serving } from '../../src/plan/rollout.js'
+import { postRestoreStages, restoreStages } from '../../src/plan/restore-phases.js'
+import { planRollout, type ServingState } from '../../src/plan/rollout.js'
 import { demo } from '../demo.js'
 import { bootstrap } from './bootstrap.js'
 
@@ -111,7 +111,7 @@ const treeOf = (
   dead: string[],
 ): readonly Stage[] => {
   const building = [
-    ...(leaving.length > 0 ? [leaveStage(cluster, leaving)] : []),
+    ...(leaving.length > 0 ? [buildMachineRemovalStage(cluster, leaving)] : []),
     ...(isLab ? [labStage] : []),
     ...bootstrap,
     imagesStage,
@@ -121,7 +121,7 @@ const treeOf = (
   const trees = {
     reboot: rebootStages(new Set(cluster.machines.map(({ name }) => name))),
     update: maintenanceStages('update', 'Update', 'is updated', ({ machines }) => machines),
-    restore: [...building, ...restoreStages, ...followStages],
+    restore: [...building, ...restoreStages, ...postRestoreStages],
     recover: recoveryStages(best, dead),
     leave: removalStages,
   }
@@ -145,7 +145,7 @@ export const changeOf = ({ command, topology, balancer, isLab, hosts }): Change 
   const cluster: Cluster = { ...demo, balancer, machines, ...topologies[topology].rest }
   const leaving = [...removed, ...inState('moved')]
 
-  const expanded = expand(
+  const expanded = expandStages(
     cluster,
     treeOf(command, cluster, leaving, isLab, names(inState('dead'))),
     { isDowngrade: command === 'back' },
@@ -164,7 +164,7 @@ export const changeOf = ({ command, topology, balancer, isLab, hosts }): Change 
     roles.includes('worker') || roles.includes('control-plane')
 
   const isMoving = command === 'upgrade' && inState('moved').length > 0
-  const serving: Serving = {
+  const serving: ServingState = {
     interrupts,
     impaired: names(inState('impaired')),
     unobserved: names(inState('dead')),
@@ -179,7 +179,7 @@ export const changeOf = ({ command, topology, balancer, isLab, hosts }): Change 
     ...(command === 'back' ? { versionChange: 'downgrade', nodesFirst: true } : {}),
   }
 
-  const slots = interrupts.size > 0 ? rollOut(cluster, expanded, serving).slots : expanded
+  const slots = interrupts.size > 0 ? planRollout(cluster, expanded, serving).slots : expanded
   const earlier = new Map<string, Set<string>>()
   for (const { id, needs } of slots) {
     const found = new Set<string>()

@@ -6,12 +6,12 @@ import { backupStage, takeoverStage } from '../../src/features/takeover/plan.js'
 import type { Cluster, MachineSpec, Role } from '../../src/model/cluster.js'
 import { registrationStage } from '../../src/operate/reconcile/machines/deleted-nodes.js'
 import { removalStages } from '../../src/plan/cluster-removal-phases.js'
-import { expand, inOrder } from '../../src/plan/expand.js'
-import { leaveStage } from '../../src/plan/machine-removal-phases.js'
+import { expandStages, sortByDependencies } from '../../src/plan/expand.js'
+import { buildMachineRemovalStage } from '../../src/plan/machine-removal-phases.js'
 import { phaseIds } from '../../src/plan/phase-ids.js'
 import { imagesStage, labStage } from '../../src/plan/phases.js'
 import { recoveryStages } from '../../src/plan/recovery-phases.js'
-import { followStages, restoreStages } from '../../src/plan/restore-phases.js'
+import { postRestoreStages, restoreStages } from '../../src/plan/restore-phases.js'
 import { demo } from '../demo.js'
 import { bootstrap } from './bootstrap.js'
 
@@ -38,7 +38,7 @@ const stacked = cluster([
 
 describe('expand', () => {
   it('starts all control planes in parallel', () => {
-    const starts = expand(stacked, bootstrap).filter((s) => s.phase === 'control-plane/start')
+    const starts = expandStages(stacked, bootstrap).filter((s) => s.phase === 'control-plane/start')
     expect(starts).toHaveLength(3)
     for (const start of starts) {
       expect(start.needs.every((need) => need.endsWith(start.machine ?? '?'))).toBe(true)
@@ -52,8 +52,8 @@ describe('expand', () => {
       machine('w-1', 31, 'worker'),
     ])
 
-    expect(expand(apart, bootstrap).map((s) => s.id)).toContain('etcd/start/e-1')
-    expect(expand(stacked, bootstrap).some((s) => s.phase === 'etcd/start')).toBe(false)
+    expect(expandStages(apart, bootstrap).map((s) => s.id)).toContain('etcd/start/e-1')
+    expect(expandStages(stacked, bootstrap).some((s) => s.phase === 'etcd/start')).toBe(false)
 
     const brought = cluster([machine('cp-1', 21, 'control-plane')], {
       etcd: {
@@ -63,7 +63,7 @@ describe('expand', () => {
 
     expect(
       new Set(
-        expand(brought, bootstrap)
+        expandStages(brought, bootstrap)
           .map((s) => s.phase)
           .filter((id) => id.startsWith('etcd/')),
       ),
@@ -83,7 +83,7 @@ describe('expand', () => {
       },
     })
 
-    const slots = expand(guest, bootstrap)
+    const slots = expandStages(guest, bootstrap)
     const phases = new Set(slots.map((slot) => slot.phase))
     for (const id of [
       'hosted/host',
@@ -112,7 +112,7 @@ describe('expand', () => {
     )
     // The host cluster must respond before any machine is changed.
     expect(slots.find((slot) => slot.id === 'machines/upload/g-1')?.needs).toContain('hosted/host')
-    expect(expand(host, bootstrap).some((s) => s.phase.startsWith('hosted/'))).toBe(false)
+    expect(expandStages(host, bootstrap).some((s) => s.phase.startsWith('hosted/'))).toBe(false)
   })
 
   it('ends with the checks and the placement of CoreDNS', () => {
@@ -120,7 +120,7 @@ describe('expand', () => {
       stacked,
       cluster([machine('all', 21, 'control-plane', 'etcd', 'worker')], { balancer: 'external' }),
     ]) {
-      expect(expand(c, bootstrap).slice(-2)).toMatchObject([
+      expect(expandStages(c, bootstrap).slice(-2)).toMatchObject([
         { id: 'claims/hold' },
         { id: 'dns/placement', needs: ['claims/hold'] },
       ])
@@ -136,10 +136,10 @@ describe('expand', () => {
       proxyModeStage,
       registrationStage,
       hardeningStage(stacked),
-      leaveStage(stacked, []),
+      buildMachineRemovalStage(stacked, []),
       bootstrap,
       restoreStages,
-      followStages,
+      postRestoreStages,
       removalStages,
     ]
 
@@ -164,11 +164,11 @@ describe('expand', () => {
 
   it('reports cycles and unknown dependencies', () => {
     expect(() =>
-      inOrder([
+      sortByDependencies([
         { id: 'a', needs: ['b'] },
         { id: 'b', needs: ['a'] },
       ]),
     ).toThrow('a, b')
-    expect(() => inOrder([{ id: 'a', needs: ['ghost'] }])).toThrow('ghost')
+    expect(() => sortByDependencies([{ id: 'a', needs: ['ghost'] }])).toThrow('ghost')
   })
 })

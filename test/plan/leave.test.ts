@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
 import { defaultCluster } from '../../src/config/init.js'
-import { expand } from '../../src/plan/expand.js'
-import { leaveStage } from '../../src/plan/machine-removal-phases.js'
-import { rollOut } from '../../src/plan/rollout.js'
+import { expandStages } from '../../src/plan/expand.js'
+import { buildMachineRemovalStage } from '../../src/plan/machine-removal-phases.js'
+import { planRollout } from '../../src/plan/rollout.js'
 import { bootstrap } from './bootstrap.js'
 
 it('removes machines before the others delete their routes, and checks the others only after that', () => {
@@ -12,10 +12,10 @@ it('removes machines before the others delete their routes, and checks the other
     ...all,
     machines: all.machines.filter((machine) => !previous.includes(machine)),
   }
-  const slots = expand(cluster, [leaveStage(cluster, previous), ...bootstrap])
+  const slots = expandStages(cluster, [buildMachineRemovalStage(cluster, previous), ...bootstrap])
   const interrupts = new Set(['machines/configure/cp-1', 'machines/configure/lb-1'])
 
-  const { slots: ordered } = rollOut(cluster, slots, {
+  const { slots: ordered } = planRollout(cluster, slots, {
     interrupts,
     impaired: [],
     leaders: [],
@@ -58,7 +58,7 @@ it('removes one machine after another, and checks the remaining ones before each
     ...all,
     machines: all.machines.filter((machine) => !previous.includes(machine)),
   }
-  const slots = expand(cluster, [leaveStage(cluster, previous)])
+  const slots = expandStages(cluster, [buildMachineRemovalStage(cluster, previous)])
 
   const needsOf = (id: string): string[] => slots.find((slot) => slot.id === id)?.needs ?? []
   const before = (id: string, other: string): boolean =>

@@ -2,15 +2,20 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { defaultCluster } from '../../src/config/init.js'
 import { type Cluster, controlPlanes, type Role } from '../../src/model/cluster.js'
-import { expand, type Slot } from '../../src/plan/expand.js'
+import { expandStages, type Slot } from '../../src/plan/expand.js'
 import { stayingChecks } from '../../src/plan/machine-removal-phases.js'
-import { rollOut, type Serving, sparingQuorum, withRunningNodes } from '../../src/plan/rollout.js'
+import {
+  planRollout,
+  type ServingState,
+  withEtcdDiskLane,
+  withRunningNodes,
+} from '../../src/plan/rollout.js'
 import { bootstrap } from './bootstrap.js'
 
 const cluster = defaultCluster()
-const slots = expand(cluster, bootstrap)
+const slots = expandStages(cluster, bootstrap)
 
-const nobody: Serving = {
+const nobody: ServingState = {
   interrupts: new Set(),
   impaired: [],
   leaders: [],
@@ -40,7 +45,7 @@ const before = (all: readonly Slot[], id: string): Set<string> => {
 describe('a change of a cluster in service', () => {
   it('changes control planes one after another, the etcd leader last, each after a gate', () => {
     const serving = { ...nobody, interrupts: restarts('cp-1', 'cp-2', 'cp-3'), leaders: ['cp-1'] }
-    const { slots: ordered, batches } = rollOut(cluster, slots, serving)
+    const { slots: ordered, batches } = planRollout(cluster, slots, serving)
     expect(batches.map((batch) => batch.machines)).toEqual([['cp-2'], ['cp-3'], ['cp-1']])
     expect(
       batches.every(
@@ -63,7 +68,7 @@ describe('a change of a cluster in service', () => {
   })
 
   it('declares pods only when the running nodes have their images, also those that it does not interrupt', () => {
-    const { slots: ordered } = rollOut(cluster, withRunningNodes(slots, ['cp-1', 'w-1']), {
+    const { slots: ordered } = planRollout(cluster, withRunningNodes(slots, ['cp-1', 'w-1']), {
       ...nobody,
       interrupts: restarts('cp-1'),
     })
@@ -73,7 +78,7 @@ describe('a change of a cluster in service', () => {
   })
 
   it('uploads to one etcd member at a time, and to all other machines at once', () => {
-    const { slots: ordered } = rollOut(cluster, sparingQuorum(cluster, slots), {
+    const { slots: ordered } = planRollout(cluster, withEtcdDiskLane(cluster, slots), {
       ...nobody,
       interrupts: restarts('cp-1'),
     })
@@ -85,7 +90,7 @@ describe('a change of a cluster in service', () => {
   })
 
   it('interrupts or removes no load balancer before another one can take over', () => {
-    const { batches } = rollOut(cluster, slots, {
+    const { batches } = planRollout(cluster, slots, {
       ...nobody,
       interrupts: new Set(['balancer/start/lb-1']),
       leaders: ['lb-1'],
@@ -99,7 +104,7 @@ describe('a change of a cluster in service', () => {
 
   it("does not wait for members of the user's own etcd, which it does not interrupt", () => {
     const external = { endpoints: ['https://10.0.0.1:2379'], caFile: '', certFile: '', keyFile: '' }
-    const { batches } = rollOut({ ...cluster, etcd: { external } }, slots, {
+    const { batches } = planRollout({ ...cluster, etcd: { external } }, slots, {
       ...nobody,
       interrupts: restarts('cp-1', 'cp-2'),
     })
@@ -111,7 +116,7 @@ describe('a change of a cluster in service', () => {
 
   it('first repairs a machine that does not serve, without a gate', () => {
     const serving = { ...nobody, interrupts: restarts('cp-1', 'cp-2', 'cp-3'), impaired: ['cp-3'] }
-    const { slots: ordered, batches } = rollOut(cluster, slots, serving)
+    const { slots: ordered, batches } = planRollout(cluster, slots, serving)
     expect(batches[0]).toEqual({ machines: ['cp-3'], gate: [] })
     expect(
       [...before(ordered, 'machines/install/cp-3')].filter((id) => id.startsWith('gate/')),
@@ -121,7 +126,7 @@ describe('a change of a cluster in service', () => {
 
   it('changes machines that could not be observed last, one after another behind gates, and does not wait for a silent worker', () => {
     const unobserved = ['cp-1', 'cp-2', 'cp-3', 'w-1', 'w-2']
-    const all = rollOut(cluster, slots, {
+    const all = planRollout(cluster, slots, {
       ...nobody,
       interrupts: restarts(...unobserved),
       unobserved,
@@ -130,7 +135,7 @@ describe('a change of a cluster in service', () => {
     expect(all.batches.every((batch) => batch.gate.length > 0)).toBe(true)
 
     const interrupts = new Set([...restarts('cp-1', 'cp-2'), 'worker/start/w-1'])
-    const { slots: ordered, batches } = rollOut(cluster, slots, {
+    const { slots: ordered, batches } = planRollout(cluster, slots, {
       ...nobody,
       interrupts,
       unobserved: ['w-1'],
@@ -144,12 +149,15 @@ describe('a change of a cluster in service', () => {
 
   it('changes an API server that could not be observed before the workers, whose kubelets must not be newer', () => {
     const interrupts = new Set(['cp-1', 'cp-2', 'w-1'].map((name) => `machines/install/${name}`))
-    const { batches } = rollOut(cluster, slots, { ...nobody, interrupts, unobserved: ['cp-1'] })
+    const { batches } = planRollout(cluster, slots, { ...nobody, interrupts, unobserved: ['cp-1'] })
     expect(batches.map((batch) => batch.machines)).toEqual([['cp-2'], ['cp-1'], ['w-1']])
   })
 
   it('waits for joining machines before it interrupts others', () => {
-    const { slots: ordered } = rollOut(cluster, slots, { ...nobody, interrupts: restarts('cp-1') })
+    const { slots: ordered } = planRollout(cluster, slots, {
+      ...nobody,
+      interrupts: restarts('cp-1'),
+    })
     expect(before(ordered, 'machines/install/cp-1')).toContain('etcd/promote/cp-3')
     expect(before(ordered, 'machines/install/w-1').has('gate/nodes/drain/cp-1')).toBe(false)
   })
@@ -157,7 +165,7 @@ describe('a change of a cluster in service', () => {
   it('checks the cluster after all uploads, and after all machines with the API have responded', () => {
     const names = cluster.machines.map((machine) => machine.name)
     const interrupts = new Set(names.map((name) => `machines/install/${name}`))
-    const { slots: ordered, batches } = rollOut(cluster, slots, {
+    const { slots: ordered, batches } = planRollout(cluster, slots, {
       ...nobody,
       interrupts,
       unobserved: ['cp-3'],
@@ -168,7 +176,7 @@ describe('a change of a cluster in service', () => {
   })
 
   it('does not check an endpoint that the change replaces', () => {
-    const { batches } = rollOut(cluster, slots, {
+    const { batches } = planRollout(cluster, slots, {
       ...nobody,
       interrupts: restarts('cp-1'),
       replacesEndpoint: true,
@@ -180,7 +188,7 @@ describe('a change of a cluster in service', () => {
   it('waits for pods and DNS before each batch, but not if they failed before, because the change may be the repair', () => {
     const interrupts = new Set(['machines/install/w-1', 'machines/install/w-2'])
     const gates = (passingChecks: string[]) =>
-      rollOut(cluster, slots, { ...nobody, interrupts, passingChecks }).batches.map(
+      planRollout(cluster, slots, { ...nobody, interrupts, passingChecks }).batches.map(
         ({ gate }) => gate,
       )
 
@@ -196,7 +204,7 @@ describe('a change of a cluster in service', () => {
 
   it('changes workers zone by zone', () => {
     const interrupts = new Set(['machines/configure/w-1', 'machines/configure/w-2'])
-    const { batches } = rollOut(cluster, slots, { ...nobody, interrupts })
+    const { batches } = planRollout(cluster, slots, { ...nobody, interrupts })
     expect(batches.map((batch) => batch.machines)).toEqual([['w-1'], ['w-2']])
   })
 
@@ -213,7 +221,10 @@ describe('a change of a cluster in service', () => {
 
         const large = { ...cluster, machines: [...controlPlanes(cluster), ...added] }
         const interrupts = new Set(added.map(({ name }) => `machines/install/${name}`))
-        const { batches } = rollOut(large, expand(large, bootstrap), { ...nobody, interrupts })
+        const { batches } = planRollout(large, expandStages(large, bootstrap), {
+          ...nobody,
+          interrupts,
+        })
         expect(batches.flatMap((batch) => batch.machines).sort()).toEqual(
           added.map(({ name }) => name).sort(),
         )
@@ -232,7 +243,7 @@ describe('a change of a cluster in service', () => {
     const interrupts = new Set(
       ['cp-1', 'cp-2', 'cp-3', 'w-1', 'w-2'].map((name) => `machines/install/${name}`),
     )
-    const { slots: ordered, batches } = rollOut(cluster, slots, { ...nobody, interrupts })
+    const { slots: ordered, batches } = planRollout(cluster, slots, { ...nobody, interrupts })
 
     expect(batches.map((batch) => batch.machines)).toEqual([
       ['cp-1'],
@@ -253,9 +264,9 @@ describe('a change of a cluster in service', () => {
       ['cp-1', 'cp-2', 'cp-3', 'w-1'].map((name) => `machines/install/${name}`),
     )
 
-    const first = (serving: Partial<Serving>) =>
+    const first = (serving: Partial<ServingState>) =>
       before(
-        rollOut(cluster, slots, { ...nobody, interrupts, ...serving }).slots,
+        planRollout(cluster, slots, { ...nobody, interrupts, ...serving }).slots,
         'worker/start/w-2',
       )
 
@@ -281,9 +292,9 @@ describe('a change of a cluster in service', () => {
       machines: [...machines].sort((a, b) => b.name.localeCompare(a.name)),
     }
 
-    const orderOf = (serving: Partial<Serving>, interrupted: readonly string[]): string[] => {
+    const orderOf = (serving: Partial<ServingState>, interrupted: readonly string[]): string[] => {
       const interrupts = new Set(interrupted.map((name) => `machines/install/${name}`))
-      const { batches } = rollOut(mixed, expand(mixed, bootstrap), {
+      const { batches } = planRollout(mixed, expandStages(mixed, bootstrap), {
         ...nobody,
         leaders: ['cp-1', 'lb-1'],
         interrupts,
@@ -320,7 +331,7 @@ describe('a change of a cluster in service', () => {
     const mixed = { ...cluster, machines }
     const interrupts = new Set(['cp-1', 'cp-2', 'cp-3'].map((name) => `machines/install/${name}`))
 
-    const { slots: ordered } = rollOut(mixed, expand(mixed, bootstrap), {
+    const { slots: ordered } = planRollout(mixed, expandStages(mixed, bootstrap), {
       ...nobody,
       interrupts,
       versionChange: 'upgrade',
@@ -331,12 +342,12 @@ describe('a change of a cluster in service', () => {
   })
 
   it('changes kube-proxy and the kubelets before the API servers in a downgrade', () => {
-    const reordered = expand(cluster, bootstrap, { isDowngrade: true })
+    const reordered = expandStages(cluster, bootstrap, { isDowngrade: true })
     const interrupts = new Set(
       ['cp-1', 'cp-2', 'cp-3', 'w-1', 'w-2'].map((name) => `machines/install/${name}`),
     )
 
-    const { slots: ordered, batches } = rollOut(cluster, reordered, {
+    const { slots: ordered, batches } = planRollout(cluster, reordered, {
       ...nobody,
       interrupts,
       nodesFirst: true,
@@ -353,7 +364,7 @@ describe('a change of a cluster in service', () => {
     expect(before(ordered, 'cluster/objects')).toContain('machines/upload/w-2')
 
     // A return to an older version is often a repair. It does not wait for a silent worker.
-    const { slots: repair } = rollOut(cluster, reordered, {
+    const { slots: repair } = planRollout(cluster, reordered, {
       ...nobody,
       interrupts,
       nodesFirst: true,
@@ -378,7 +389,7 @@ describe('a change of a cluster in service', () => {
 
     const guest: Cluster = { ...cluster, name: 'guest', machines, balancer: 'node-local', hosted }
     const interrupts = new Set(['machines/install/e-1', 'machines/install/g-1'])
-    const up = rollOut(guest, expand(guest, bootstrap), { ...nobody, interrupts }).slots
+    const up = planRollout(guest, expandStages(guest, bootstrap), { ...nobody, interrupts }).slots
     for (const name of ['e-1', 'g-1']) {
       expect(before(up, `nodes/drain/${name}`)).toContain('hosted/version')
     }
@@ -387,7 +398,7 @@ describe('a change of a cluster in service', () => {
       expect(before(up, 'hosted/version')).toContain(id)
     }
 
-    const back = rollOut(guest, expand(guest, bootstrap, { isDowngrade: true }), {
+    const back = planRollout(guest, expandStages(guest, bootstrap, { isDowngrade: true }), {
       ...nobody,
       interrupts,
       nodesFirst: true,
@@ -407,13 +418,13 @@ describe('a change of a cluster in service', () => {
         fc.subarray(rolling, { minLength: 1 }),
         fc.subarray(names),
         fc.subarray(names),
-        fc.constantFrom<Partial<Serving>>(
+        fc.constantFrom<Partial<ServingState>>(
           {},
           { versionChange: 'upgrade' },
           { versionChange: 'downgrade', nodesFirst: true },
         ),
         (ids, impaired, leaders, more) => {
-          const { slots: ordered } = rollOut(cluster, slots, {
+          const { slots: ordered } = planRollout(cluster, slots, {
             ...nobody,
             interrupts: new Set(ids),
             impaired,

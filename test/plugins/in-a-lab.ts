@@ -3,7 +3,7 @@ import { beforeAll, expect, it, vi } from 'vitest'
 import { defaults } from '../../src/config/defaults.js'
 import { quickFaults } from '../../src/drill/faults/table.js'
 import { openLab } from '../../src/lab/lab.js'
-import { loadOrDefault } from '../../src/operate/access/load.js'
+import { loadClusterOrDefault } from '../../src/operate/access/load.js'
 import { agnhostImage } from '../../src/render/probe.js'
 import { clusters } from '../e2e/clusters.js'
 import { inOrder } from '../e2e/in-order.js'
@@ -154,7 +154,7 @@ export const exampleInLab = async (plugin: Plugin) => {
 
   it('keeps the network of the pods while all control planes are away', async () => {
     const running = await pods()
-    const machines = openLab(await loadOrDefault(file, () => {}), lab.state)
+    const machines = openLab(await loadClusterOrDefault(file, () => {}), lab.state)
     await Promise.all(['cp-1', 'cp-2', 'cp-3'].map((machine) => machines.powerOff(machine)))
 
     // Longer than the leases of the plugin, and than its clients wait for the API.

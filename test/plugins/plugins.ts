@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parse } from 'yaml'
-import { keyOf } from '../../src/bundle/digest.js'
+import { computeCacheKey } from '../../src/bundle/cache-key.js'
 import { runProcess } from '../../src/machine/process.js'
 import { packageFile } from '../../src/package.js'
 import { assembledImages, testCache } from '../in-use/images.js'
@@ -57,7 +57,7 @@ export const pluginOf = async (name: PluginName) => {
   const script = packageFile('test/plugins/compile.sh')
 
   const compiled = await testCache.produce(
-    `${name}-${version}-${keyOf(readFileSync(script, 'utf8'), process.arch)}`,
+    `${name}-${version}-${computeCacheKey(readFileSync(script, 'utf8'), process.arch)}`,
     async (out) => {
       await runProcess([script, name, version, out], { timeoutMs: 3_600_000 })
     },

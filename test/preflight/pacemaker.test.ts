@@ -2,14 +2,14 @@ import { expect, it } from 'vitest'
 import { defaultCluster } from '../../src/config/init.js'
 import { fakeFleet } from '../../src/machine/fake.js'
 import type { Cluster, MachineSpec } from '../../src/model/cluster.js'
-import { packagedPrograms } from '../../src/operate/reconcile/install/packages.js'
+import { listPackagedBinaries } from '../../src/operate/reconcile/install/packages.js'
 import { parseHostFacts } from '../../src/preflight/facts.js'
-import { tryConnections } from '../../src/preflight/look.js'
+import { testHostConnections } from '../../src/preflight/gather.js'
 import { ports } from '../../src/preflight/rules/network.js'
 import { services } from '../../src/preflight/rules/software.js'
-import { firewallScript, morePorts } from '../../src/render/firewall-ports.js'
+import { firewallScript, renderExtraPortsVariable } from '../../src/render/firewall-ports.js'
 import type { StepContext } from '../../src/steps/context.js'
-import { withFreeManager } from '../../src/steps/other-use.js'
+import { withVipManagerGuard } from '../../src/steps/vip-manager-in-use.js'
 
 const balancer = (n: number): MachineSpec => ({
   name: `lb-${n}`,
@@ -31,21 +31,21 @@ const cluster: Cluster = {
 const factsOf = (text = '') => parseHostFacts(text, 0, 0)
 
 it('installs Pacemaker only on its balancers, and no keepalived', () => {
-  expect(packagedPrograms(cluster, lb)).toContain('/usr/sbin/pacemakerd')
-  expect(packagedPrograms(cluster, lb).join()).not.toContain('keepalived')
-  expect(packagedPrograms(cluster, worker).join()).not.toMatch(/pacemaker|corosync|keepalived/)
-  expect(packagedPrograms({ ...cluster, balancer: 'haproxy-keepalived' }, lb).join()).not.toMatch(
-    /pacemaker|corosync/,
-  )
+  expect(listPackagedBinaries(cluster, lb)).toContain('/usr/sbin/pacemakerd')
+  expect(listPackagedBinaries(cluster, lb).join()).not.toContain('keepalived')
+  expect(listPackagedBinaries(cluster, worker).join()).not.toMatch(/pacemaker|corosync|keepalived/)
+  expect(
+    listPackagedBinaries({ ...cluster, balancer: 'haproxy-keepalived' }, lb).join(),
+  ).not.toMatch(/pacemaker|corosync/)
 })
 
 it('opens the port of Corosync only on balancers, and not for pods', () => {
   const machines = '10.99.0.1,10.99.0.2,10.99.0.3,10.99.0.9'
-  expect(morePorts(cluster, lb)).toEqual({
+  expect(renderExtraPortsVariable(cluster, lb)).toEqual({
     MORE_PORTS: `"tcp:8403:${machines} udp:5405:${machines}"`,
   })
   expect(firewallScript(cluster, lb)).toContain('$MORE_PORTS')
-  expect(morePorts(cluster, worker)).toEqual({})
+  expect(renderExtraPortsVariable(cluster, worker)).toEqual({})
 })
 
 it.each([
@@ -69,7 +69,7 @@ it('sends no test packets to a Corosync that runs', async () => {
     ['lb-2', factsOf()],
     ['lb-3', factsOf('listens-udp 10.99.0.3:5405 corosync')],
   ])
-  const failures = await tryConnections(cluster, fleet, added, new Set(['lb-1']))
+  const failures = await testHostConnections(cluster, fleet, added, new Set(['lb-1']))
 
   expect(failures.map(({ from, to, port }) => `${from} ${to} ${port}`).sort()).toEqual([
     'lb-1 lb-2 5405/udp',
@@ -84,7 +84,7 @@ it('installs nothing on a member whose Pacemaker serves its owner', async () => 
   const fleet = fakeFleet(cluster.machines, () => ({ stdout: 'other-use a sign\n' }))
   const ctx = { cluster, fleet, facts: async () => ({ reachable: true }) } as unknown as StepContext
   const uploads: string[] = []
-  const work = withFreeManager({
+  const work = withVipManagerGuard({
     observe: async () => ({ state: 'done' }),
     run: async (_, name) => void uploads.push(name),
   })

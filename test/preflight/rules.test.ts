@@ -4,7 +4,7 @@ import type { Cluster } from '../../src/model/cluster.js'
 import type { Problem } from '../../src/model/problem.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { type HostFacts, parseHostFacts } from '../../src/preflight/facts.js'
-import type { Failure } from '../../src/preflight/rules/between.js'
+import type { FailedConnection } from '../../src/preflight/rules/cross-host.js'
 import { disk, diskNeeds } from '../../src/preflight/rules/resources.js'
 import { commonRules, rules } from '../../src/preflight/rules.js'
 import { largeDisk } from './large-disk.js'
@@ -198,7 +198,7 @@ it('reject a balancer if its service is in use or its address is on no interface
 
 const common = (
   change: Record<string, Partial<HostFacts>>,
-  failures: Failure[] = [],
+  failures: FailedConnection[] = [],
 ): [string | undefined, string][] => {
   const facts = new Map(
     cluster.machines.map(
@@ -231,7 +231,7 @@ it('compare hosts', () => {
 })
 
 it('report a host that others cannot reach, unless its own firewall is the reason', () => {
-  const blocked: Failure[] = ['cp-1', 'cp-3'].map((from) => ({
+  const blocked: FailedConnection[] = ['cp-1', 'cp-3'].map((from) => ({
     from,
     to: 'cp-2',
     port: 2380,

@@ -12,9 +12,9 @@ import { basename, dirname, join } from 'node:path'
 import { afterAll, expect, it, vi } from 'vitest'
 import { openCache } from '../../src/bundle/cache.js'
 import { prepareBundle } from '../../src/bundle/ensure.js'
-import { readPins, select } from '../../src/bundle/pins.js'
-import { findBundle, writeReady } from '../../src/bundle/ready.js'
-import { sameProgramsAs } from '../../src/bundle/same-programs.js'
+import { readPins, selectPins } from '../../src/bundle/pins.js'
+import { findBundle, writeReadyBundle } from '../../src/bundle/ready.js'
+import { sameBinariesAs } from '../../src/bundle/same-binaries.js'
 import { defaults } from '../../src/config/defaults.js'
 import { corednsObjects } from '../../src/render/coredns.js'
 import { renderKubeadmConfig } from '../../src/render/kubeadm.js'
@@ -32,7 +32,7 @@ it.skipIf(!existsSync(kubeadm))(
   'the bundle contains the images that kubeadm requires with our configuration, and our probe',
   async () => {
     const cluster = { ...stacked(), kubernetesVersion: defaults.kubernetesVersion }
-    const pins = select(await readPins(cluster.kubernetesVersion), {})
+    const pins = selectPins(await readPins(cluster.kubernetesVersion), {})
     writeFileSync(
       join(dir, 'kubeadm.yaml'),
       renderKubeadmConfig(cluster, named(cluster, 'cp-1'), fast, { lab: true }),
@@ -147,7 +147,10 @@ it.skipIf(!bundle)(
       images,
     }
 
-    await writeReady(cache.root, 'abc', { ...previous, digest: sameProgramsAs[bundle.digest] })
+    await writeReadyBundle(cache.root, 'abc', {
+      ...previous,
+      digest: sameBinariesAs[bundle.digest],
+    })
     vi.stubEnv('QUORATE_DEBIAN_MIRROR', 'http://127.0.0.1:1/debian')
     vi.stubEnv('QUORATE_RELEASES_URL', 'http://127.0.0.1:1')
 

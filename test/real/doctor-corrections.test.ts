@@ -3,7 +3,7 @@ import { diffLines } from 'diff'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { corrected } from '../../bench/consequences/corrected.js'
-import { stepsOf } from '../../src/doctor/correction.js'
+import { parseCorrection } from '../../src/doctor/correction.js'
 import { etcdBinary } from '../client/support/etcd-cluster.js'
 import { directories } from '../doctor/folders.js'
 import { diagnose } from '../doctor/samples.js'
@@ -184,7 +184,7 @@ describe.skipIf(!mayUnshare() || !hasProgram(root, '/usr/sbin/keepalived'))(
             after,
           ).toEqual([])
 
-          const steps = before.flatMap(({ correction }) => stepsOf(correction, name).steps)
+          const steps = before.flatMap(({ correction }) => parseCorrection(correction, name).steps)
           const named = steps.filter(({ verb }) => !verb.startsWith('Add')).map(({ at }) => at.line)
           const others = text.split(/(?<=\n)/).filter((_, index) => !named.includes(index + 1))
           expect(diffLines(others.join(''), after).filter(({ removed }) => removed)).toEqual([])

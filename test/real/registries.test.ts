@@ -2,7 +2,7 @@ import { createPrivateKey, sign, X509Certificate } from 'node:crypto'
 import { beforeAll, describe, expect, it, vi } from 'vitest'
 import { guestScript } from '../../src/machine/guest-script.js'
 import type { Cluster } from '../../src/model/cluster.js'
-import { machineScript } from '../../src/observe/machine-script.js'
+import { buildMachineScript } from '../../src/observe/machine-script.js'
 import { containerdFiles } from '../../src/render/containerd.js'
 import { networkFiles } from '../../src/render/routes.js'
 import { recordPath } from '../../src/steps/edits/last-written.js'
@@ -319,7 +319,7 @@ it.skipIf(!mayUnshare())(
         files: gone,
         folders: pullDirectories.join('\n'),
       }),
-      '/facts': machineScript({ files: [], directories: pullDirectories, units: [] }),
+      '/facts': buildMachineScript({ files: [], directories: pullDirectories, units: [] }),
     }
 
     const script =

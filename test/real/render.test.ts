@@ -8,7 +8,7 @@ import { guestRouteFiles, guestUnit } from '../../src/features/hosted/render/gue
 import { packageScript } from '../../src/machine/package-script.js'
 import { type Cluster, timingNames } from '../../src/model/cluster.js'
 import { guestFile } from '../../src/package.js'
-import { makeCa } from '../../src/pki/issue.js'
+import { generateCa } from '../../src/pki/issue.js'
 import { openPki } from '../../src/pki/pki.js'
 import { apiGateUnit } from '../../src/render/api-health-gate.js'
 import {
@@ -921,7 +921,7 @@ describe('the kubelet certificate script', () => {
 
   withProgram('/usr/bin/openssl')('replaces a certificate that is not valid now', async () => {
     const year = 365 * 86_400_000
-    const at = async (nowMs: number): Promise<string> => (await makeCa('kubelet', nowMs)).cert
+    const at = async (nowMs: number): Promise<string> => (await generateCa('kubelet', nowMs)).cert
     const valid = await at(Date.now())
 
     const outcomes: [string, string][] = [

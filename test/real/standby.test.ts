@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { timings } from '../../src/config/timing.js'
 import { libexec } from '../../src/model/managed-file.js'
-import { balancerScript, parseBalancer } from '../../src/observe/balancer-facts.js'
+import { buildBalancerScript, parseBalancer } from '../../src/observe/balancer-facts.js'
 import { guestFile } from '../../src/package.js'
 import { keepalivedConfigPath, renderKeepalived } from '../../src/virtual-ip/keepalived/config.js'
 import { proxyHealthCheck } from '../../src/virtual-ip/proxy-check.js'
@@ -13,7 +13,7 @@ const { root } = await findPrograms()
 const isPossible = mayUnshare() && hasProgram(root, '/usr/sbin/keepalived')
 if (!isPossible) console.warn('SKIPPED: keepalived needs root on Linux and the bundle')
 
-const facts = balancerScript(stacked(), 'lb-2')
+const facts = buildBalancerScript(stacked(), 'lb-2')
 const haproxy = 'haproxy -D -p /run/haproxy.pid -f /etc/haproxy/haproxy.cfg'
 
 /**

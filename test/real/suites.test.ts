@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { timings } from '../../src/config/timing.js'
-import { remoteCommand } from '../../src/machine/remote-command.js'
-import { needsSudo } from '../../src/machine/ssh-errors.js'
+import { buildRemoteCommand } from '../../src/machine/remote-command.js'
+import { findSudoError } from '../../src/machine/ssh-errors.js'
 import { type Cluster, timingNames } from '../../src/model/cluster.js'
 import { codes } from '../../src/model/codes.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
@@ -199,7 +199,7 @@ describe.skipIf(!allowed).each(suites)('the programs of Debian %s', (suite) => {
         .map((part) => `${part} required pam_permit.so\n`)
         .join(''),
       '/etc/pam.d/sudo': '@include other\n',
-      '/run/command': remoteCommand(['id', '-un'], 'ops', 10_000).line,
+      '/run/command': buildRemoteCommand(['id', '-un'], 'ops', 10_000).line,
     }
 
     const asOps =
@@ -207,7 +207,9 @@ describe.skipIf(!allowed).each(suites)('the programs of Debian %s', (suite) => {
     const login = { name: 'm', address: '10.99.0.21', user: 'ops', port: 22, isBehindProxy: false }
     const { output } = await runInside(root, files, ['/bin/dash', '-c', asOps])
 
-    expect(needsSudo(login, output)?.problem.code, output).toBe(problemCodes['sudo-needs-terminal'])
+    expect(findSudoError(login, output)?.problem.code, output).toBe(
+      problemCodes['sudo-needs-terminal'],
+    )
 
     const remedy = codes.Q4401.remedy.replace(/^.*?: /, '').replace('{user}', 'ops')
     expect(

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { cacheRoot, openCache } from '../../src/bundle/cache.js'
+import { computeCacheKey } from '../../src/bundle/cache-key.js'
 import { unpackDebian } from '../../src/bundle/debian-packages.js'
-import { keyOf } from '../../src/bundle/digest.js'
 
 /** Debian's oldest and newest programs. Ubuntu's are between them. */
 export const suites = ['bullseye', 'sid']
@@ -34,5 +34,8 @@ export const rootOfSuite = async (suite: string): Promise<string> => {
   const cache = openCache(join(cacheRoot(), 'tests/suites'))
   const make = (dir: string) =>
     unpackDebian(suite, packages, join(dir, 'root'), { onlyRelease: true })
-  return join(await cache.produce(`${suite}-${keyOf(packages, process.arch)}`, make), 'root')
+  return join(
+    await cache.produce(`${suite}-${computeCacheKey(packages, process.arch)}`, make),
+    'root',
+  )
 }

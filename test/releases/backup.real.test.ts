@@ -3,21 +3,21 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { compareContent } from '../../src/backup/compare-content.js'
-import { decrypterFor } from '../../src/backup/keys.js'
-import { type Unpacked, unpack } from '../../src/backup/unpack.js'
+import { createDecrypter } from '../../src/backup/keys.js'
+import { type UnpackedBackup, unpackBackup } from '../../src/backup/unpack.js'
 import { releasesRecord } from '../../src/features/addons/steps/releases.js'
 import { reconcileBuiltIn, reconcileManifests } from '../../src/features/addons/steps/sets.js'
 import {
-  encryptionName,
+  encryptionKeysFileName,
   parseEncryption,
   renderEncryptionConfig,
 } from '../../src/features/encryption/render.js'
 import { runProcess } from '../../src/machine/process.js'
-import { onThisComputer } from '../../src/machine/workplace.js'
+import { localScratchRunner } from '../../src/machine/scratch-runner.js'
 import type { Cluster } from '../../src/model/cluster.js'
 import type { Effects } from '../../src/model/plan.js'
-import { clusterIn } from '../../src/operate/state/saved-cluster.js'
-import { clusterSet, declareObjects } from '../../src/steps/cluster.js'
+import { getBackupCluster } from '../../src/operate/state/saved-cluster.js'
+import { buildClusterObjectSet, declareObjects } from '../../src/steps/cluster-objects.js'
 import { readRecord } from '../../src/steps/edits/object-record.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
@@ -31,14 +31,14 @@ describe.skipIf(!etcd || !apiServer).each(recordedReleases)(
   (release) => {
     const etcdutl = join(dirname(etcd ?? ''), 'etcdutl')
     let root: string
-    let saved: Unpacked
+    let saved: UnpackedBackup
     let store: EtcdCluster
     let server: ApiServer
 
     const snapshot = () => ({
       name: 'backup',
       path: join(root, 'etcd.db'),
-      withWorkplace: onThisComputer({ etcd, etcdutl }),
+      withWorkplace: localScratchRunner({ etcd, etcdutl }),
     })
 
     beforeAll(async () => {
@@ -48,10 +48,14 @@ describe.skipIf(!etcd || !apiServer).each(recordedReleases)(
       )
 
       const { name, path } = snapshot()
-      saved = await unpack(createReadStream(backupOf(release)), await decrypterFor({}, root), {
-        name,
-        snapshotPath: path,
-      })
+      saved = await unpackBackup(
+        createReadStream(backupOf(release)),
+        await createDecrypter({}, root),
+        {
+          name,
+          snapshotPath: path,
+        },
+      )
 
       // Only the backup may supply the keys of Secrets.
       rmSync(join(root, 'labs/recorded/cluster'), { recursive: true })
@@ -76,7 +80,9 @@ describe.skipIf(!etcd || !apiServer).each(recordedReleases)(
       const config = join(root, 'encryption.yaml')
       writeFileSync(
         config,
-        renderEncryptionConfig(parseEncryption(saved.texts[encryptionName], encryptionName)),
+        renderEncryptionConfig(
+          parseEncryption(saved.texts[encryptionKeysFileName], encryptionKeysFileName),
+        ),
       )
       server = await ApiServer.start(apiServer, store, { 'encryption-provider-config': config })
     })
@@ -89,7 +95,7 @@ describe.skipIf(!etcd || !apiServer).each(recordedReleases)(
 
     /** The context of a step that applies the cluster in the backup, with these manifests. */
     const contextWith = (manifests: string[], more: Partial<Cluster> = {}) => {
-      const cluster = { ...clusterIn(saved), addons: { manifests }, ...more }
+      const cluster = { ...getBackupCluster(saved), addons: { manifests }, ...more }
       return contextOn(server, cluster.addons, { cluster, inService: async () => true })
     }
 
@@ -139,9 +145,9 @@ describe.skipIf(!etcd || !apiServer).each(recordedReleases)(
 
     it("has the record of quorate's own objects, none of which counts as edited", async () => {
       const context = contextWith([])
-      expect([...(await readRecord(server.client, clusterSet(context).record)).keys()]).toContain(
-        'Deployment kube-system/coredns',
-      )
+      expect([
+        ...(await readRecord(server.client, buildClusterObjectSet(context).record)).keys(),
+      ]).toContain('Deployment kube-system/coredns')
       expect((await declareObjects.observe(context, '')).edits).toBeUndefined()
     })
   },

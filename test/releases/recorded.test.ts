@@ -5,30 +5,36 @@ import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 import { sha256 } from '../../src/base/sha256.js'
 import { loadClusterFile } from '../../src/config/load.js'
-import { activityOf, reduceActivity } from '../../src/dashboard/server/activity.js'
-import { reportLister } from '../../src/dashboard/server/reports.js'
-import { evaluateRun } from '../../src/drill/judge-run.js'
-import { reportHtml } from '../../src/drill/report/html.js'
+import { reduceActivity, toActivity } from '../../src/dashboard/server/activity.js'
+import { createReportLister } from '../../src/dashboard/server/reports.js'
+import { evaluateRun } from '../../src/drill/evaluate-run.js'
+import { renderHtmlReport } from '../../src/drill/report/html.js'
 import { parseReport } from '../../src/drill/report/json.js'
 import { readEncryption } from '../../src/features/encryption/render.js'
 import { readTakeover } from '../../src/features/takeover/operate/record.js'
 import { blobPath, readImage } from '../../src/image/blobs.js'
-import { readLoaded } from '../../src/image/loaded.js'
+import { readLoadedImages } from '../../src/image/loaded.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
-import { findTarget } from '../../src/operate/access/target.js'
+import { findTarget } from '../../src/operate/access/find-target.js'
 import { listBackups, verifyBackup } from '../../src/operate/commands/backup.js'
 import { readApplied, readIntended } from '../../src/operate/state/applied.js'
 import { parseChange } from '../../src/operate/state/change-record.js'
 import { readObserved } from '../../src/operate/state/observed.js'
 import { findRecordedHost } from '../../src/operate/state/recorded-hosts.js'
-import { drillsOf, journalOf, lockOf, placeOfName, stateOf } from '../../src/operate/state/state.js'
-import { casDigest } from '../../src/pki/authorities.js'
+import {
+  findProviderName,
+  getDrillsDir,
+  getJournalPath,
+  getLockPath,
+  getStateDir,
+} from '../../src/operate/state/state.js'
+import { casDigest } from '../../src/pki/cas.js'
 import { findPki } from '../../src/pki/pki.js'
 import { exportLeaves } from '../../src/pki/share-leaves.js'
 import { appliedPath, intendedPath, sharedLeavesPath } from '../../src/render/identity.js'
 import { takeLock } from '../../src/run/lock.js'
-import { compare } from '../../src/steps/edits/compare.js'
-import { readVersions } from '../../src/steps/edits/last-written.js'
+import { compareThreeWay } from '../../src/steps/edits/compare.js'
+import { readFileVersions } from '../../src/steps/edits/last-written.js'
 import { newStateForEachTest, root } from '../operate/state-root.js'
 import {
   backupOf,
@@ -57,10 +63,10 @@ describe.each(recordedReleases)('%s', (release) => {
     if (place === 'hosts') vi.stubEnv('QUORATE_STATE', join(root, 'state'))
 
     const before = contents(root)
-    expect(placeOfName(cluster)).toBe(place)
+    expect(findProviderName(cluster)).toBe(place)
     expect(contents(root)).toEqual(before)
 
-    return { state: stateOf(cluster, place), journal: journalOf(cluster, place) }
+    return { state: getStateDir(cluster, place), journal: getJournalPath(cluster, place) }
   }
 
   /** Reads the files of a machine by their paths there. */
@@ -82,7 +88,7 @@ describe.each(recordedReleases)('%s', (release) => {
   ])('the journal of %s has its runs', (name, runs) => {
     const events = eventsIn(open(name).journal)
     const activities = [...new Set(events.map(({ run }) => run))].map((id) =>
-      activityOf(events.filter(({ run }) => run === id).reduce(reduceActivity, undefined), false),
+      toActivity(events.filter(({ run }) => run === id).reduce(reduceActivity, undefined), false),
     )
 
     expect(activities.map(({ verb, state }) => `${verb} ${state}`)).toEqual(runs)
@@ -138,7 +144,10 @@ describe.each(recordedReleases)('%s', (release) => {
 
       const results = await Promise.all(
         machine.recorded.map(async (path) =>
-          compare(path, { ...(await readVersions(machine, path)), desired: 'a later version\n' }),
+          compareThreeWay(path, {
+            ...(await readFileVersions(machine, path)),
+            desired: 'a later version\n',
+          }),
         ),
       )
 
@@ -159,7 +168,7 @@ describe.each(recordedReleases)('%s', (release) => {
 
     it('has its image, with every part', async () => {
       const { images: directory } = open('lab').state
-      const { images } = await readLoaded(directory)
+      const { images } = await readLoadedImages(directory)
       expect(images.map(({ name, parts }) => [name, parts.length])).toEqual([
         ['example.com/app:1', 3],
       ])
@@ -176,9 +185,9 @@ describe.each(recordedReleases)('%s', (release) => {
       expect((await findTarget('recorded', () => {})).cluster.kubelet).toEqual({
         config: { maxPods: 99 },
       })
-      expect(existsSync(lockOf('recorded', 'lab'))).toBe(true)
+      expect(existsSync(getLockPath('recorded', 'lab'))).toBe(true)
 
-      await (await takeLock(lockOf('recorded', 'lab'), 'up', () => new Date())).release()
+      await (await takeLock(getLockPath('recorded', 'lab'), 'up', () => new Date())).release()
     })
 
     it('has a backup that is listed and opens', async () => {
@@ -191,7 +200,7 @@ describe.each(recordedReleases)('%s', (release) => {
 
     it('has a drill that is evaluated as then, and a report that is listed and drawn', async () => {
       unpackTo(root, archive('drill'))
-      const drills = drillsOf('recorded', 'lab')
+      const drills = getDrillsDir('recorded', 'lab')
       const [id] = readdirSync(drills)
       const stored = parseReport(
         readFileSync(join(drills, id, 'report.json'), 'utf8'),
@@ -211,8 +220,8 @@ describe.each(recordedReleases)('%s', (release) => {
         'quorum-lost',
       ])
       expect([complete, results(report)]).toMatchObject([true, results(stored)])
-      expect(await reportLister(drills)()).toMatchObject({ reports: [{ id }], troubles: [] })
-      expect(reportHtml(stored)).toContain(stored.faults[1].title)
+      expect(await createReportLister(drills)()).toMatchObject({ reports: [{ id }], troubles: [] })
+      expect(renderHtmlReport(stored)).toContain(stored.faults[1].title)
     })
   })
 
@@ -289,7 +298,7 @@ describe.each(recordedReleases)('%s', (release) => {
 
 it('a record of 18df0d12 keeps dual stack and the version of etcd', async () => {
   unpackTo(root, fixture('18df0d12', 'lab.tar.gz'))
-  const { cluster } = await readApplied(stateOf('recorded', 'lab'))
+  const { cluster } = await readApplied(getStateDir('recorded', 'lab'))
 
   expect(cluster).toMatchObject({
     endpoint: { ipv6Address: 'fd00:10:99::10' },

@@ -10,20 +10,25 @@ import {
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
-import { readArchive } from '../../src/bundle/archive-index.js'
-import { usablePrograms } from '../../src/bundle/former-bundle.js'
-import { readPins, select } from '../../src/bundle/pins.js'
+import { readBundleArchive } from '../../src/bundle/archive-index.js'
+import { findReusableBinaries } from '../../src/bundle/convert-bundle.js'
+import { readPins, selectPins } from '../../src/bundle/pins.js'
 import { verifyObjects } from '../../src/bundle/verify.js'
 import { loadCluster, loadClusterFile } from '../../src/config/load.js'
 import { toYaml } from '../../src/config/to-yaml.js'
-import { evaluateRun } from '../../src/drill/judge-run.js'
+import { evaluateRun } from '../../src/drill/evaluate-run.js'
 import { parseReport } from '../../src/drill/report/json.js'
 import { getTopology, hasEtcdPod } from '../../src/model/cluster.js'
 import { verifyBackup } from '../../src/operate/commands/backup.js'
 import { readApplied } from '../../src/operate/state/applied.js'
 import { migrateState } from '../../src/operate/state/migrations/directory.js'
 import { withRecordedLogin } from '../../src/operate/state/recorded-login.js'
-import { drillsOf, journalOf, placeOfName, stateOf } from '../../src/operate/state/state.js'
+import {
+  findProviderName,
+  getDrillsDir,
+  getJournalPath,
+  getStateDir,
+} from '../../src/operate/state/state.js'
 import { findPki } from '../../src/pki/pki.js'
 import { takeLock } from '../../src/run/lock.js'
 import { newStateForEachTest, root } from '../operate/state-root.js'
@@ -43,9 +48,9 @@ describe.each(['713051b', '91f987d'])('the state of %s', (release) => {
   ] as const)('has the record, keys and journal of %s', async (name, place) => {
     unpack(release)
     const before = contents(root)
-    expect(placeOfName(name)).toBe(place)
+    expect(findProviderName(name)).toBe(place)
 
-    const state = stateOf(name, place)
+    const state = getStateDir(name, place)
     const { cluster } = await loadClusterFile(fixture(release, `${name}.yaml`))
     const {
       versionByDefault: _,
@@ -59,14 +64,14 @@ describe.each(['713051b', '91f987d'])('the state of %s', (release) => {
       kubernetesVersion: release === '713051b' ? 'v1.36.3' : 'v1.37.3',
     })
     expect((await (await findPki(state.pki))?.adminTls())?.cert).toContain('BEGIN CERTIFICATE')
-    expect(readFileSync(journalOf(name, place), 'utf8')).toContain('"type":"step.done"')
+    expect(readFileSync(getJournalPath(name, place), 'utf8')).toContain('"type":"step.done"')
     expect(contents(root)).toEqual(before)
   })
 
   it('keeps root and port 22 only if the release had these defaults', async () => {
     unpack(release)
     const { cluster = expect.unreachable() } = await loadClusterFile(fixture(release, 'prod.yaml'))
-    const [machine] = withRecordedLogin(cluster, stateOf('prod', 'hosts')).machines
+    const [machine] = withRecordedLogin(cluster, getStateDir('prod', 'hosts')).machines
     expect(machine?.ssh).toEqual(
       release === '713051b' ? { user: 'root', port: 22 } : { user: 'admin' },
     )
@@ -76,7 +81,10 @@ describe.each(['713051b', '91f987d'])('the state of %s', (release) => {
 describe('the migration of the first layout', () => {
   it('keeps drills, which are evaluated as then', async () => {
     unpack('713051b')
-    const run = join(drillsOf('prod', 'hosts'), readdirSync(drillsOf('prod', 'hosts'))[0] ?? '')
+    const run = join(
+      getDrillsDir('prod', 'hosts'),
+      readdirSync(getDrillsDir('prod', 'hosts'))[0] ?? '',
+    )
     const stored = parseReport(readFileSync(join(run, 'report.json'), 'utf8'), 'report.json')
     const { report, complete } = await evaluateRun(run, {
       now: Date.now(),
@@ -108,7 +116,7 @@ describe('the migration of the first layout', () => {
     }
 
     const before = contents(root)
-    expect(placeOfName('demo')).toBe('lab')
+    expect(findProviderName('demo')).toBe('lab')
     expect(existsSync(join(root, 'set-aside/demo/pki'))).toBe(true)
     expect(contents(root)).toEqual(before)
   })
@@ -119,19 +127,19 @@ describe('the migration of the first layout', () => {
     writeFileSync(join(root, 'clusters/prod/lab'), '')
 
     const keys = contents(join(root, 'clusters/prod/pki'))
-    expect([contents(stateOf('prod', 'lab').pki), contents(stateOf('prod', 'hosts').pki)]).toEqual([
-      keys,
-      keys,
-    ])
+    expect([
+      contents(getStateDir('prod', 'lab').pki),
+      contents(getStateDir('prod', 'hosts').pki),
+    ]).toEqual([keys, keys])
   })
 
   it('copies the clusters of a user from the shared directory', async () => {
     unpack('713051b', join(root, 'shared'))
     migrateState(join(root, 'own'), join(root, 'shared'))
-    expect((await readApplied(stateOf('prod', 'hosts', join(root, 'own'))))?.cluster.name).toBe(
+    expect((await readApplied(getStateDir('prod', 'hosts', join(root, 'own'))))?.cluster.name).toBe(
       'prod',
     )
-    expect(existsSync(journalOf('prod', 'hosts', join(root, 'own')))).toBe(true)
+    expect(existsSync(getJournalPath('prod', 'hosts', join(root, 'own')))).toBe(true)
   })
 
   it('moves nothing while the earlier version is at work', async () => {
@@ -182,7 +190,7 @@ describe('a bundle archive', () => {
   it.each(['713051b', '91f987d'])(
     'of %s opens, and its files match their digests',
     async (release) => {
-      const { objects } = await readArchive(archiveOf(release))
+      const { objects } = await readBundleArchive(archiveOf(release))
       execFileSync('tar', ['-xpf', 'bundle.tar'], { cwd: root })
 
       const problems = await verifyObjects({ at: join(root, 'objects'), objects, emit: () => {} })
@@ -196,12 +204,12 @@ describe('a bundle archive', () => {
   )
 
   it('gives only programs with the pinned version', async () => {
-    const pins = select(await readPins('v1.36.3'), {})
+    const pins = selectPins(await readPins('v1.36.3'), {})
     const binaries = { kubelet: 'objects/kubernetes-1/kubelet', etcd: 'objects/etcd-1/etcd' }
     const previous = { kubernetesVersion: 'v1.36.3', source: 'modules' as const, binaries }
-    expect(usablePrograms(previous, pins).get('kubelet')).toBe('kubernetes-1')
+    expect(findReusableBinaries(previous, pins).get('kubelet')).toBe('kubernetes-1')
     expect([
-      ...usablePrograms(
+      ...findReusableBinaries(
         { ...previous, versions: { kubelet: 'v1.36.3', etcd: 'v3.5.0' } },
         pins,
       ).keys(),

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, expect, it } from 'vitest'
-import { parse } from '../../src/cli/parse.js'
+import { parseCommandLine } from '../../src/cli/parse.js'
 import { commands, groups } from '../../src/cli/table.js'
-import { previousTimings } from '../../src/config/former-values.js'
+import { previousTimings } from '../../src/config/deprecated-values.js'
 import { previousCodes } from '../../src/model/codes/releases.js'
 import { newStateForEachTest, root } from '../operate/state-root.js'
 import { eventsIn, filesIn, fixture, recordedReleases, unpackTo } from './fixtures.js'
@@ -46,5 +46,5 @@ it.each(withJournals)('the steps in the journal of %s by %s keep their names', (
 })
 
 it('the previous name of a flag sets the present one', () => {
-  expect(parse(['drill', '--confirm', 'prod'], commands, groups).flags.yes).toBe('prod')
+  expect(parseCommandLine(['drill', '--confirm', 'prod'], commands, groups).flags.yes).toBe('prod')
 })

@@ -1,14 +1,17 @@
 import { describe, expect, it } from 'vitest'
-import type { Cluster, RoutedEntry } from '../../src/model/cluster.js'
+import type { BalancedApiAddress, Cluster } from '../../src/model/cluster.js'
 import { renderHaproxy } from '../../src/render/haproxy.js'
 import { renderKubeadmConfig, withoutEndpoint } from '../../src/render/kubeadm.js'
 import { renderKeepalived } from '../../src/virtual-ip/keepalived/config.js'
 import { fast, named, stacked } from './clusters.js'
 
-const previous: RoutedEntry = { address: '10.99.0.10', port: 6443, virtualRouterId: 77 }
-const next: RoutedEntry = { address: '10.99.0.9', port: 6443, virtualRouterId: 78 }
+const previous: BalancedApiAddress = { address: '10.99.0.10', port: 6443, virtualRouterId: 77 }
+const next: BalancedApiAddress = { address: '10.99.0.9', port: 6443, virtualRouterId: 78 }
 
-const at = ({ virtualRouterId, ...endpoint }: RoutedEntry, ...also: RoutedEntry[]): Cluster =>
+const at = (
+  { virtualRouterId, ...endpoint }: BalancedApiAddress,
+  ...also: BalancedApiAddress[]
+): Cluster =>
   stacked({ endpoint: { ...endpoint, ...(also.length > 0 ? { also } : {}) }, virtualRouterId })
 
 const [before, ...steps] = [at(previous), at(previous, next), at(next, previous), at(next)] as [

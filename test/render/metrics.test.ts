@@ -3,9 +3,9 @@ import { builtInObjects } from '../../src/features/addons/render/built-in.js'
 import { scrapeTargets } from '../../src/features/metrics/model.js'
 import { metricsFiles, metricsPaths } from '../../src/features/metrics/render/services.js'
 import type { Cluster } from '../../src/model/cluster.js'
-import { portsOn } from '../../src/preflight/ports.js'
+import { listRequiredPorts } from '../../src/preflight/ports.js'
 import { renderEtcdConfig } from '../../src/render/etcd.js'
-import { morePorts } from '../../src/render/firewall-ports.js'
+import { renderExtraPortsVariable } from '../../src/render/firewall-ports.js'
 import { machineFiles } from '../../src/render/machine-files.js'
 import { colocated, externalEtcd, fast, named, stacked } from './clusters.js'
 
@@ -62,15 +62,15 @@ it.each([stacked, externalEtcd])(
 it('needs its ports free, and opens them only to the cluster', () => {
   const cluster = colocated(on)
   const machine = named(cluster, 'm-1')
-  expect(morePorts(cluster, machine)).toEqual({
+  expect(renderExtraPortsVariable(cluster, machine)).toEqual({
     MORE_PORTS:
       '"tcp:2381:cluster tcp:8405:cluster tcp:8406:cluster tcp:8403:10.99.0.21,10.99.0.22,10.99.0.23"',
   })
 
-  const ports = portsOn(cluster, machine).map(({ port, address }) => `${address}:${port}`)
+  const ports = listRequiredPorts(cluster, machine).map(({ port, address }) => `${address}:${port}`)
   expect(new Set(ports).size).toBe(ports.length)
   expect(
-    portsOn(cluster, machine).flatMap(({ port, address }) =>
+    listRequiredPorts(cluster, machine).flatMap(({ port, address }) =>
       address === machine.address ? [port] : [],
     ),
   ).toEqual(expect.arrayContaining([2381, 8405, 8406]))

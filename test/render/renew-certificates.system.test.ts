@@ -13,7 +13,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { guestFile } from '../../src/package.js'
-import { makeCa } from '../../src/pki/issue.js'
+import { generateCa } from '../../src/pki/issue.js'
 
 let dir = ''
 
@@ -208,7 +208,7 @@ describe('the client certificate of a kubelet', () => {
 
   it('is never one that a clock in the future has issued', async () => {
     issue('kubelet-client-issued.pem', 100)
-    const { cert, key } = await makeCa('w-1', Date.now() + 86_400_000)
+    const { cert, key } = await generateCa('w-1', Date.now() + 86_400_000)
     renewedBy(100)
     write('pki/kubelet-client-2027.pem', cert + key)
 

@@ -1,18 +1,23 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { parseAllDocuments } from 'yaml'
-import { addressAt } from '../../src/base/ipv4.js'
+import { getAddressAt } from '../../src/base/ipv4.js'
 import type { Cluster, MachineSpec } from '../../src/model/cluster.js'
 import { clusterObjects } from '../../src/render/addons.js'
 import { dnsReplicas } from '../../src/render/coredns-scheduling.js'
-import { entryOnNodes, kubeletServerUrl, podsEntry, proxyPlace } from '../../src/render/endpoint.js'
+import {
+  getNodeProxyEndpoint,
+  getPodApiEndpoint,
+  getProxyBinding,
+  kubeletServerUrl,
+} from '../../src/render/endpoint.js'
 import { etcdClusterToken, initialCluster } from '../../src/render/etcd.js'
 import { renderHaproxy } from '../../src/render/haproxy.js'
 import {
+  getRoleTaints,
   renderApiServerAddress,
   renderEtcdPatch,
   renderKubeadmConfig,
-  taintsOf,
   withoutEndpoint,
   withoutImageTags,
 } from '../../src/render/kubeadm.js'
@@ -22,8 +27,8 @@ import { networkFiles } from '../../src/render/routes.js'
 import { dnsServiceIp, kubernetesServiceIp } from '../../src/render/subnet.js'
 import { renderSysctl } from '../../src/render/sysctl.js'
 import {
+  getVrrpPriority,
   masterDownMs,
-  priorityOf,
   renderKeepalived,
 } from '../../src/virtual-ip/keepalived/config.js'
 import { base, colocated, externalEtcd, fast, named, podCidrOf, stacked } from './clusters.js'
@@ -52,7 +57,7 @@ describe('balancers', () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 12 }), (count) => {
         const cluster = balancersOnly(count)
-        const all = cluster.machines.map((machine) => priorityOf(cluster, machine))
+        const all = cluster.machines.map((machine) => getVrrpPriority(cluster, machine))
         expect(new Set(all).size).toBe(count)
         expect(all).toEqual([...all].sort((a, b) => b - a))
         for (const priority of all) expect(priority).toBeGreaterThan(0)
@@ -79,7 +84,9 @@ describe('balancers', () => {
   it('run haproxy on the right address', () => {
     const local = stacked({ balancer: 'node-local' })
     const places = (cluster: Cluster): string[] =>
-      cluster.machines.map((machine) => `${machine.name} ${proxyPlace(cluster, machine) ?? '-'}`)
+      cluster.machines.map(
+        (machine) => `${machine.name} ${getProxyBinding(cluster, machine) ?? '-'}`,
+      )
 
     expect(places(stacked()).filter((place) => !place.endsWith('-'))).toEqual([
       'lb-1 virtual-ip',
@@ -95,8 +102,8 @@ describe('balancers', () => {
 describe('the path from pods to the API', () => {
   it('is the endpoint or the proxy on their node; a single API server publishes its own address', () => {
     const way = (cluster: Cluster): string => {
-      const entry = podsEntry(cluster)
-      return `${entry ? `${entry.address}:${entry.port}` : '-'} ${entryOnNodes(cluster)?.address ?? '-'}`
+      const entry = getPodApiEndpoint(cluster)
+      return `${entry ? `${entry.address}:${entry.port}` : '-'} ${getNodeProxyEndpoint(cluster)?.address ?? '-'}`
     }
 
     const local = stacked({ balancer: 'node-local' })
@@ -168,9 +175,9 @@ describe('kubeadm files', () => {
   })
 
   it('taint control planes only when there are workers', () => {
-    expect(taintsOf(stacked(), named(stacked(), 'cp-1'))).toHaveLength(1)
-    expect(taintsOf(stacked(), named(stacked(), 'w-1'))).toEqual([])
-    expect(taintsOf(colocated(), named(colocated(), 'm-1'))).toEqual([])
+    expect(getRoleTaints(stacked(), named(stacked(), 'cp-1'))).toHaveLength(1)
+    expect(getRoleTaints(stacked(), named(stacked(), 'w-1'))).toEqual([])
+    expect(getRoleTaints(colocated(), named(colocated(), 'm-1'))).toEqual([])
   })
 
   it('leave the assignment of pod subnets to a controller unless quorate sets the routes', () => {
@@ -243,7 +250,7 @@ describe('names and addresses', () => {
       '10.96.0.1',
       '10.96.0.10',
     ])
-    expect([addressAt('10.99.0.0/24', -2), addressAt('192.168.255.0/23', 511)]).toEqual([
+    expect([getAddressAt('10.99.0.0/24', -2), getAddressAt('192.168.255.0/23', 511)]).toEqual([
       '10.99.0.254',
       '192.168.255.255',
     ])
@@ -251,7 +258,7 @@ describe('names and addresses', () => {
     fc.assert(
       fc.property(fc.integer({ min: 8, max: 30 }), fc.nat(), (length, seed) => {
         const n = seed % 2 ** (32 - length)
-        const [a = 0, b = 0, c = 0, d = 0] = addressAt(`10.0.0.0/${length}`, n)
+        const [a = 0, b = 0, c = 0, d = 0] = getAddressAt(`10.0.0.0/${length}`, n)
           .split('.')
           .map(Number)
 

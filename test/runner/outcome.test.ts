@@ -5,7 +5,7 @@ import { join, relative } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 import { outcomeOfReport } from '../../scripts/runner/outcome.mjs'
 import { runProgram } from '../../scripts/runner/process.mjs'
-import { hasEnded } from '../../src/elect/processes.js'
+import { hasPidExited } from '../../src/elect/processes.js'
 import { packageFile } from '../../src/package.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-runner-'))
@@ -76,6 +76,6 @@ describe('a program', () => {
       isLate: true,
       failure: 'ran out of time after 3 s',
     })
-    await expect.poll(() => hasEnded(Number(readFileSync(join(dir, 'pid'), 'utf8')))).toBe(true)
+    await expect.poll(() => hasPidExited(Number(readFileSync(join(dir, 'pid'), 'utf8')))).toBe(true)
   })
 })

@@ -6,12 +6,12 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } 
 import { findBinaries } from '../../src/bundle/ready.js'
 import { defaults } from '../../src/config/defaults.js'
 import { findRelease } from '../../src/features/addons/client.js'
-import { unreadyAddons } from '../../src/features/addons/observe.js'
+import { describeUnreadyAddons } from '../../src/features/addons/observe.js'
 import { reconcileCharts } from '../../src/features/addons/steps/charts.js'
+import { withComponentRemoval } from '../../src/features/addons/steps/disabled-components.js'
 import { reconcileBuiltIn, reconcileManifests } from '../../src/features/addons/steps/sets.js'
-import { withSwitchedOff } from '../../src/features/addons/steps/switched-off.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
-import { declareObjects } from '../../src/steps/cluster.js'
+import { declareObjects } from '../../src/steps/cluster-objects.js'
 import { ApiServer } from '../client/support/api-server.js'
 import { EtcdCluster } from '../client/support/etcd-cluster.js'
 import { demo } from '../demo.js'
@@ -304,7 +304,7 @@ describe('an object that moves', () => {
 })
 
 describe('a component that is switched off', () => {
-  const step = withSwitchedOff(declareObjects)
+  const step = withComponentRemoval(declareObjects)
   const on = { ...demo, loadBalancer: { addressPool: ['10.99.0.200-10.99.0.209'] } }
   const withoutDns = { ...on, dns: { ...on.dns, enabled: false } }
 
@@ -420,7 +420,7 @@ describe('a Job of a manifest', () => {
     await apply(manifest(job('seed'), configMap('other')))
     expect([
       await find(job('seed')),
-      await unreadyAddons(server.client, ctx({}).cluster, {}),
+      await describeUnreadyAddons(server.client, ctx({}).cluster, {}),
     ]).toEqual([undefined, []])
 
     await Promise.all([apply(manifest(job('seed', 'two'))), end('seed', 'Succeeded')])
@@ -471,7 +471,7 @@ describe('a workload', () => {
   it('that was deleted fails the check, like any other object', async () => {
     const addons = { ...manifest(web()), ...chart('checked', [configMap('checked')]) }
     await apply(addons)
-    const check = () => unreadyAddons(server.client, ctx(addons).cluster, {})
+    const check = () => describeUnreadyAddons(server.client, ctx(addons).cluster, {})
     expect(await check()).toEqual([])
 
     for (const object of [deployment, configMap('checked')]) {

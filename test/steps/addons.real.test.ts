@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
-import { unreadyAddons } from '../../src/features/addons/observe.js'
+import { describeUnreadyAddons } from '../../src/features/addons/observe.js'
 import { builtInObjects } from '../../src/features/addons/render/built-in.js'
 import { reconcileBuiltIn, reconcileManifests } from '../../src/features/addons/steps/sets.js'
 import { nodes } from '../../src/model/cluster.js'
@@ -173,7 +173,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         state: 'todo',
         reason: 'the last change has not finished',
       })
-      expect(await unreadyAddons(server.client, context.cluster, {})).toEqual([
+      expect(await describeUnreadyAddons(server.client, context.cluster, {})).toEqual([
         expect.stringMatching(/^Deployment default\/web: /),
       ])
 
@@ -184,7 +184,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       await apply(context)
       expect([
         await plan(context),
-        await unreadyAddons(server.client, context.cluster, {}),
+        await describeUnreadyAddons(server.client, context.cluster, {}),
       ]).toEqual([{ state: 'done' }, []])
     })
 

@@ -5,11 +5,11 @@ import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { findBinaries } from '../../src/bundle/ready.js'
 import { defaults } from '../../src/config/defaults.js'
-import { randomOf, shuffled } from '../../src/drill/faults/random.js'
-import { addons } from '../../src/features/addons/operate/scope.js'
+import { createSeededRandom, toShuffled } from '../../src/drill/faults/random.js'
+import { contributeAddons } from '../../src/features/addons/operate/scope.js'
 import { runProcess } from '../../src/machine/process.js'
-import { keepApplied } from '../../src/operate/state/applied.js'
-import { stateOf } from '../../src/operate/state/state.js'
+import { writeApplied } from '../../src/operate/state/applied.js'
+import { getStateDir } from '../../src/operate/state/state.js'
 import { stepWork } from '../../src/steps/work.js'
 import { ApiServer } from '../client/support/api-server.js'
 import { EtcdCluster } from '../client/support/etcd-cluster.js'
@@ -31,7 +31,7 @@ import { contextOn, objects } from './support/addons.js'
 // do to the objects of a cluster.
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-any-command-'))
-const state = stateOf(demo.name, 'hosts', dir)
+const state = getStateDir(demo.name, 'hosts', dir)
 // No pod runs here, so only a workload without replicas becomes ready.
 const files = addonFiles(dir, objects.widget('data', extras), 0)
 
@@ -68,7 +68,7 @@ const commands = { apply: 'all', 'another command': 'built-in', 'a restore': 'no
 /** The steps of a command that change objects, in an order that their dependencies allow. */
 const stepsOf = async (scope, cluster) => {
   const ctx = contextOn(server, undefined, { cluster, inService: async () => true })
-  const { stages = [], work } = await addons({ cluster, state, ctx }, { addons: scope })
+  const { stages = [], work } = await contributeAddons({ cluster, state, ctx }, { addons: scope })
   const bound = (ids) => ids.map((id) => work[id] ?? stepWork[id])
 
   return {
@@ -99,19 +99,19 @@ const perform = async (scope, cluster) => {
 
 /** QUORATE_SEED gives another sequence. */
 const seed = Number(process.env.QUORATE_SEED ?? 1)
-const random = randomOf(seed)
+const random = createSeededRandom(seed)
 
 const pairs = [
   ...drafts.map((draft) => ({
     command: 'apply',
     draft,
-    setting: shuffled(
+    setting: toShuffled(
       settings.filter(({ isBad }) => !isBad),
       random,
     )[0],
   })),
   ...Object.keys(commands).flatMap((command) =>
-    settings.map((setting) => ({ command, setting, draft: shuffled(drafts, random)[0] })),
+    settings.map((setting) => ({ command, setting, draft: toShuffled(drafts, random)[0] })),
   ),
 ]
 
@@ -138,7 +138,7 @@ beforeAll(async () => {
   controllers = spawn(binaries['kube-controller-manager'], args, { stdio: 'ignore' })
   await server.client.create(objects.crd)
   mkdirSync(state.dir, { recursive: true })
-  await keepApplied(state, changeOf(built))
+  await writeApplied(state, changeOf(built))
   files.write(finished)
 
   expect((await perform('all', built)).failures).toEqual([])
@@ -154,7 +154,7 @@ afterAll(async () => {
   rmSync(dir, { recursive: true })
 })
 
-for (const [index, { command, setting, draft }] of shuffled(pairs, random).entries()) {
+for (const [index, { command, setting, draft }] of toShuffled(pairs, random).entries()) {
   it(`${index + 1}. ${command} with ${setting.about} and ${draft.about} changes only what it names`, async () => {
     const isAll = command === 'apply'
     files.write(draft)

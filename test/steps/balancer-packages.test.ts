@@ -7,7 +7,7 @@ import { fakeFleet } from '../../src/machine/fake.js'
 import { packageScript } from '../../src/machine/package-script.js'
 import { parsePackageUpdate, updateBalancerPackages } from '../../src/steps/balancer-packages.js'
 import type { StepContext } from '../../src/steps/context.js'
-import { entryConfigPaths } from '../../src/steps/units.js'
+import { balancerConfigPaths } from '../../src/steps/units.js'
 import { keepalivedConfigPath } from '../../src/virtual-ip/keepalived/config.js'
 import { stacked } from '../render/clusters.js'
 
@@ -79,7 +79,7 @@ describe('an update of Pacemaker', () => {
         'corosync.service': 'active',
         'pacemaker.service': name === stopped ? 'failed' : 'active',
       },
-      written: entryConfigPaths,
+      written: balancerConfigPaths,
     })
 
     const ctx = { cluster, fleet: { machine }, facts, forget: () => {} } as unknown as StepContext

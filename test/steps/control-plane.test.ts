@@ -6,10 +6,14 @@ import type { FileSpec } from '../../src/model/managed-file.js'
 import { etcdPeerUrl } from '../../src/render/etcd.js'
 import { etcdPatchPath, kubeadmConfigPath } from '../../src/render/kubeadm.js'
 import type { StepContext } from '../../src/steps/context.js'
-import { kubeadmStamp, restartEtcdPod, startControlPlane } from '../../src/steps/control-plane.js'
+import {
+  buildKubeadmStamp,
+  restartEtcdPod,
+  startControlPlane,
+} from '../../src/steps/control-plane.js'
 import { recordPath } from '../../src/steps/edits/last-written.js'
-import { digestsPath, manifestOf } from '../../src/steps/static-pods/files.js'
-import { staysOnce } from '../../src/steps/static-pods/restart.js'
+import { getStaticPodPath, manifestDigestsPath } from '../../src/steps/static-pods/files.js'
+import { findPointOfNoReturn } from '../../src/steps/static-pods/restart.js'
 import { clusterOf, MemberModel, machineOf } from '../etcd/support/model.js'
 
 const planes = (change: Partial<Cluster> = {}): Cluster => ({
@@ -46,7 +50,7 @@ const restarted = async (change: Partial<Cluster> = {}): Promise<string[]> => {
     cluster,
     desired: async () => [{ path: kubeadmConfigPath, content: 'new' }],
     facts: async () => ({
-      files: { [(await kubeadmStamp(ctx, 'm3'))?.file.path ?? '']: 'old' },
+      files: { [(await buildKubeadmStamp(ctx, 'm3'))?.file.path ?? '']: 'old' },
       units: {},
     }),
     forget: () => {},
@@ -75,7 +79,7 @@ it('an API server beside a new etcd member is awaited when the member has a vote
   ])
 })
 
-const api = manifestOf('kube-apiserver')
+const api = getStaticPodPath('kube-apiserver')
 
 const pod = (flags: string[], image = 'api:v1.37.3'): string =>
   stringify({ spec: { containers: [{ image, command: ['api', ...flags] }] } })
@@ -89,7 +93,7 @@ describe('a manifest that somebody has edited', () => {
       text ? `${version} ${path} ${Buffer.from(text).toString('base64')}` : ''
 
     const versions = [
-      line('live', digestsPath, files[digestsPath]),
+      line('live', manifestDigestsPath, files[manifestDigestsPath]),
       line('live', api, files[api]),
       line('wanted', api, desired),
     ]
@@ -128,7 +132,10 @@ describe('a manifest that somebody has edited', () => {
 
   describe.each([
     ['with a record', { [api]: live, [recordPath(api)]: pod(['--a=1']) }],
-    ['with only a digest', { [api]: live, [digestsPath]: `${sha256(pod(['--a=1']))}  ${api}\n` }],
+    [
+      'with only a digest',
+      { [api]: live, [manifestDigestsPath]: `${sha256(pod(['--a=1']))}  ${api}\n` },
+    ],
   ])('%s', (_, files) => {
     it('is kept while quorate has nothing new for it', async () => {
       const { edits, differences } = await observed(files, pod(['--a=1']))
@@ -155,12 +162,14 @@ describe('a manifest that somebody has edited', () => {
 })
 
 it('a manifest is not rolled back after its program may have stored data in a new form', () => {
-  expect(staysOnce('kube-apiserver', pod([]), pod(['--encryption-provider-config=/k']))).toBe(
-    'answered',
-  )
-  expect(staysOnce('kube-apiserver', pod([], 'api:v1.36.3'), pod([]))).toBe('ready')
-  expect(staysOnce('kube-apiserver', pod([], 'api:v1.37.1'), pod(['--v=2']))).toBeUndefined()
-  expect(staysOnce('kube-scheduler', pod([], 'api:v1.36.3'), pod([]))).toBeUndefined()
+  expect(
+    findPointOfNoReturn('kube-apiserver', pod([]), pod(['--encryption-provider-config=/k'])),
+  ).toBe('answered')
+  expect(findPointOfNoReturn('kube-apiserver', pod([], 'api:v1.36.3'), pod([]))).toBe('ready')
+  expect(
+    findPointOfNoReturn('kube-apiserver', pod([], 'api:v1.37.1'), pod(['--v=2'])),
+  ).toBeUndefined()
+  expect(findPointOfNoReturn('kube-scheduler', pod([], 'api:v1.36.3'), pod([]))).toBeUndefined()
 })
 
 it('a new version of etcd changes no other part of the configuration', async () => {
@@ -206,7 +215,7 @@ it('a new version of etcd changes no other part of the configuration', async () 
 
   const stampFor = async (...contents: string[]) =>
     (
-      await kubeadmStamp(
+      await buildKubeadmStamp(
         {
           ...ctx,
           desired: async () => desired.map((one, i) => ({ ...one, content: contents[i] ?? '' })),

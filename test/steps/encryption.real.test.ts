@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
-import { unsafeEncryption } from '../../src/features/encryption/steps/unsafe-change.js'
+import { validateEncryptionChange } from '../../src/features/encryption/steps/unsafe-change.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
 import { stacked } from '../render/clusters.js'
 
@@ -64,7 +64,7 @@ describe.skipIf(!binary)('a change of the encryption configuration', () => {
       fleet: { machine: () => ({ read: async (file: string) => onMachine[file] }) },
     }
 
-    return (await unsafeEncryption(ctx, 'cp-1'))?.data.reason
+    return (await validateEncryptionChange(ctx, 'cp-1'))?.data.reason
   }
 
   it.each([

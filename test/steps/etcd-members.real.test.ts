@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { EtcdClient } from '../../src/client/etcd.js'
-import { agreedMembers, memberAt } from '../../src/etcd/members.js'
-import { addLearner, promote } from '../../src/etcd/membership.js'
-import { requireOthers } from '../../src/etcd/stop.js'
+import { findMachineMember, readMemberList } from '../../src/etcd/members.js'
+import { addLearner, promoteLearner } from '../../src/etcd/membership.js'
+import { requireQuorumWithoutMember } from '../../src/etcd/stop.js'
 import type { Cluster, MachineSpec } from '../../src/model/cluster.js'
 import type { StepContext } from '../../src/steps/context.js'
 import { initialiseEtcd, promoteEtcd, retireEtcd } from '../../src/steps/etcd.js'
@@ -86,7 +86,7 @@ describe.skipIf(!binary)('members of a cluster in service', () => {
     expect(first.list.split(',')).toContain('m2=https://127.0.0.2:2380')
     expect(first.list.split(',')).toContain('m1=https://127.0.0.1:2380')
     // It has no vote, so it may stop.
-    expect(await requireOthers(ctx, 'm2')).toBeUndefined()
+    expect(await requireQuorumWithoutMember(ctx, 'm2')).toBeUndefined()
   })
 
   it('are promoted when they have the store', async () => {
@@ -137,15 +137,17 @@ describe.skipIf(!binary)('members of a cluster in service', () => {
       { stdio: 'ignore' },
     )
 
-    await promote(ctx, newcomer)
-    const agreed = await agreedMembers(ctx)
-    expect(memberAt(agreed?.members ?? [], newcomer)).toMatchObject({
+    await promoteLearner(ctx, newcomer)
+    const agreed = await readMemberList(ctx)
+    expect(findMachineMember(agreed?.members ?? [], newcomer)).toMatchObject({
       name: 'm2',
       isLearner: false,
     })
     expect(await promoteEtcd.observe(ctx, 'm2')).toEqual({ state: 'done' })
     // Now it has a vote.
-    await expect(requireOthers(ctx, 'm2')).rejects.toMatchObject({ problem: { code: 'Q4020' } })
+    await expect(requireQuorumWithoutMember(ctx, 'm2')).rejects.toMatchObject({
+      problem: { code: 'Q4020' },
+    })
   })
 
   it('are removed from the list if they are no longer in the file', async () => {
@@ -157,7 +159,7 @@ describe.skipIf(!binary)('members of a cluster in service', () => {
     })
 
     await retireEtcd.run(alone, '')
-    expect((await agreedMembers(alone))?.members.map((member) => member.name)).toEqual(['m1'])
+    expect((await readMemberList(alone))?.members.map((member) => member.name)).toEqual(['m1'])
     expect(await retireEtcd.observe(alone, '')).toEqual({ state: 'done' })
   })
 })

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import { getTiming } from '../../src/config/timing.js'
 import { hostedComponents } from '../../src/features/hosted/render/names.js'
-import { leadToGuest } from '../../src/features/hosted/steps/declare.js'
-import { hostOf } from '../../src/features/hosted/steps/host-nodes.js'
+import { installGuestRoutes } from '../../src/features/hosted/steps/declare.js'
+import { requireHostAccess } from '../../src/features/hosted/steps/host-nodes.js'
 import { sendHostedImages } from '../../src/features/hosted/steps/images.js'
 import { changeHostedVersion } from '../../src/features/hosted/steps/version.js'
 import { fakeFleet } from '../../src/machine/fake.js'
@@ -250,25 +250,25 @@ describe('the nodes of the host cluster', () => {
 
   it('prevent no change of the hosted cluster when one has failed', async () => {
     const { ctx, fleet, notes } = withSilentNode('cp-3')
-    expect((await leadToGuest.observe(ctx, '')).state).toBe('todo')
+    expect((await installGuestRoutes.observe(ctx, '')).state).toBe('todo')
 
-    await leadToGuest.run(ctx, '')
+    await installGuestRoutes.run(ctx, '')
     expect(notes).toEqual([expect.stringMatching(/skipped cp-3 /)])
     expect(fleet.fakes.get('cp-1')?.scripts.at(-1)).toContain('systemctl start quorate-guest-guest')
   })
 
   it('prevent a change if one may still run pods, or if none responds', async () => {
     const { ctx } = withSilentNode('', { signal: AbortSignal.timeout(1500) })
-    await expect(leadToGuest.run(ctx, '')).rejects.toThrow()
+    await expect(installGuestRoutes.run(ctx, '')).rejects.toThrow()
 
     const host = {
-      ...hostOf(ctx),
+      ...requireHostAccess(ctx),
       cluster: { ...demo, machines: demo.machines.filter(({ name }) => name === 'cp-3') },
     }
     const alone = { ...withSilentNode('cp-3').ctx, host }
 
     await expect(
-      leadToGuest.run(
+      installGuestRoutes.run(
         { ...alone, host: { ...host, api: withSilentNode('cp-3').ctx.host?.api ?? host.api } },
         '',
       ),
@@ -290,7 +290,7 @@ describe('the nodes of the host cluster', () => {
     let asked = 0
     const later = withSilentNode('cp-3').ctx.host
     const host = {
-      ...hostOf(ctx),
+      ...requireHostAccess(ctx),
       api: async (ms: number) => (asked++ < 2 ? ctx.host?.api(ms) : later?.api(ms)),
     }
 

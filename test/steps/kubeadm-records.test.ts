@@ -3,7 +3,7 @@ import type { KubernetesClient } from '../../src/client/kubernetes.js'
 import { defaultCluster } from '../../src/config/init.js'
 import { fakeFleet } from '../../src/machine/fake.js'
 import type { StepContext } from '../../src/steps/context.js'
-import { recordKubeadm } from '../../src/steps/kubeadm-records.js'
+import { uploadKubeadmConfig } from '../../src/steps/kubeadm-records.js'
 
 const cluster = defaultCluster()
 const { address, port } = cluster.endpoint
@@ -53,24 +53,24 @@ const world = () => {
 describe('the ConfigMap cluster-info', () => {
   it('names the endpoint, because new nodes must not depend on one control plane', async () => {
     const { ctx, stored } = world()
-    await recordKubeadm.run(ctx, '')
+    await uploadKubeadmConfig.run(ctx, '')
     expect(stored.get(infoPath)?.data?.kubeconfig).toContain(
       `    server: https://${address}:${port}\n  name`,
     )
-    expect(await recordKubeadm.observe(ctx, '')).toEqual({ state: 'done' })
+    expect(await uploadKubeadmConfig.observe(ctx, '')).toEqual({ state: 'done' })
   })
 
   it('is corrected in a cluster where it names a control plane', async () => {
     const { ctx, stored } = world()
-    await recordKubeadm.run(ctx, '')
+    await uploadKubeadmConfig.run(ctx, '')
     stored.set(infoPath, {
       metadata: {},
       data: { kubeconfig: '    server: https://10.99.0.22:6443\n' },
     })
 
-    expect(await recordKubeadm.observe(ctx, '')).toMatchObject({ state: 'todo' })
+    expect(await uploadKubeadmConfig.observe(ctx, '')).toMatchObject({ state: 'todo' })
 
-    await recordKubeadm.run(ctx, '')
-    expect(await recordKubeadm.observe(ctx, '')).toEqual({ state: 'done' })
+    await uploadKubeadmConfig.run(ctx, '')
+    expect(await uploadKubeadmConfig.observe(ctx, '')).toEqual({ state: 'done' })
   })
 })

@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest'
 import { kubeletConfigPath as path } from '../../src/render/worker-kubelet.js'
-import { differentFiles } from '../../src/steps/edits/managed-files.js'
+import { findDifferentFiles } from '../../src/steps/edits/managed-files.js'
 
 const decide = async (content: string) => {
   const read = async (at: string) => (at === path ? 'maxPods: 200 # more\nport: 1\n' : 'port: 1\n')
   const facts = { machine: 'w-1', reachable: true, files: { [path]: 'other' } }
-  const [found] = await differentFiles({ fleet: { machine: () => ({ read }) } }, facts, [
+  const [found] = await findDifferentFiles({ fleet: { machine: () => ({ read }) } }, facts, [
     { path, content },
   ])
 

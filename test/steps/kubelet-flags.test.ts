@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest'
 import { sha256 } from '../../src/base/sha256.js'
 import { fakeFleet } from '../../src/machine/fake.js'
-import { bundleStamp, uploadStamp } from '../../src/steps/programs.js'
+import { formatBundleStamp, uploadStamp } from '../../src/steps/binaries.js'
 import { stampPath } from '../../src/steps/stamp.js'
 import { stepWork } from '../../src/steps/work.js'
 import { demo } from '../demo.js'
 
 const upload = stepWork['machines/upload']
-const stamp = (digest) => sha256(bundleStamp(digest, 'worker'))
+const stamp = (digest) => sha256(formatBundleStamp(digest, 'worker'))
 
 /** A worker with the bundle `old`, whose uploaded kubelet does not know `flag`. */
 const worker = (flag, bundleDigest, uploaded = {}) => {

@@ -3,7 +3,7 @@ import { defaultCluster } from '../../src/config/init.js'
 import type { Node } from '../../src/drain/cordon.js'
 import type { MachineFacts } from '../../src/model/observed.js'
 import type { StepContext } from '../../src/steps/context.js'
-import { type Leaving, leaveWork } from '../../src/steps/leave.js'
+import { buildLeaveWork, type LeavingMachines } from '../../src/steps/leave.js'
 import { ModelCluster } from '../drain/support/model.js'
 
 let api: ModelCluster
@@ -63,9 +63,9 @@ const leavingHosts = (
     responds: async () => true,
     hasClusterParts: async (name: string) => !done.includes(`remove ${name}`),
     remove: async (name: string) => void done.push(`remove ${name}`),
-  } as unknown as Leaving
+  } as unknown as LeavingMachines
 
-  return { ctx, leaving, done, work: leaveWork(leaving) }
+  return { ctx, leaving, done, work: buildLeaveWork(leaving) }
 }
 
 const leave = async (
@@ -208,9 +208,9 @@ const observeSilent = async (
     ],
     responds: async () => false,
     hasClusterParts: async () => false,
-  } as unknown as Leaving
+  } as unknown as LeavingMachines
 
-  return leaveWork(leaving)[phase]?.observe(ctx, phase === 'leave/end' ? 'lb-2' : 'w-1')
+  return buildLeaveWork(leaving)[phase]?.observe(ctx, phase === 'leave/end' ? 'lb-2' : 'w-1')
 }
 
 it('does not remove a machine that cannot be reached but still runs pods or has the virtual IP', async () => {
@@ -241,7 +241,7 @@ it('reports a local volume that no pod uses as a loss, also of a dead machine, u
   })
 
   await work['leave/obstacles'].run({ ...ctx, acceptLoss: true }, 'w-1')
-  const dead = leaveWork({ ...leaving, responds: async () => false })['leave/obstacles']
+  const dead = buildLeaveWork({ ...leaving, responds: async () => false })['leave/obstacles']
   expect(await dead.observe({ ...ctx, fleet: { isLab: true } }, 'w-1')).toMatchObject({ losses })
 
   api.claims[0].metadata.deletionTimestamp = 'now'
@@ -272,7 +272,7 @@ it('ends the pods of DaemonSets before the machine stops', async () => {
   const { ctx, leaving } = leavingHosts(['10.0.0.31'], '10.0.0.31')
   const running = []
   const fleet = { machine: () => ({ sh: async () => running.push(api.pods.size) }) }
-  await leaveWork({ ...leaving, fleet })['leave/end'].run(ctx, 'w-1')
+  await buildLeaveWork({ ...leaving, fleet })['leave/end'].run(ctx, 'w-1')
 
   expect(running).toEqual([0])
 })

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { whyBalancerStays } from '../../src/steps/leaving-balancer.js'
+import { findBalancerRemovalBlocker } from '../../src/steps/leaving-balancer.js'
 
 const clusterOf = (balancer: string, ...lasts: number[]) => ({
   balancer,
@@ -22,7 +22,7 @@ it.each([
       (machine, i) => machine.address !== cluster.machines[i].address,
     )
 
-    const refusal = await whyBalancerStays(
+    const refusal = await findBalancerRemovalBlocker(
       { cluster, inService: async () => true },
       { machines, running: [before] },
       'lb-3',

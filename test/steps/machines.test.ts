@@ -3,11 +3,11 @@ import { sha256 } from '../../src/base/sha256.js'
 import type { FileSpec, ManagedFile } from '../../src/model/managed-file.js'
 import { retireBalancer } from '../../src/steps/balancer.js'
 import type { StepContext } from '../../src/steps/context.js'
-import { previousFiles, removePreviousFiles } from '../../src/steps/former-files.js'
 import { configureMachine } from '../../src/steps/machines.js'
-import { nothingPending, pendingPath } from '../../src/steps/pending.js'
-import { keepCopies } from '../../src/steps/replaced-files.js'
-import { entryConfigPaths } from '../../src/steps/units.js'
+import { obsoleteFiles, removeObsoleteFilesScript } from '../../src/steps/obsolete-files.js'
+import { clearPendingUnitsScript, pendingUnitsPath } from '../../src/steps/pending-units.js'
+import { balancerConfigPaths } from '../../src/steps/units.js'
+import { renderKeepCopiesScript } from '../../src/steps/user-files.js'
 
 const files: ManagedFile[] = [
   {
@@ -24,7 +24,7 @@ const world = (
   active: string[] = [],
   cluster: object = { machines: [], balancer: 'haproxy-keepalived' },
   desired = files,
-  written = entryConfigPaths.filter((path) => !/corosync|pacemaker/.test(path)),
+  written = balancerConfigPaths.filter((path) => !/corosync|pacemaker/.test(path)),
   outdated: string[] = [],
 ) => {
   const disk = new Map<string, string>()
@@ -54,8 +54,8 @@ const world = (
           .filter(Boolean),
       )
 
-      if (script.includes(nothingPending)) disk.delete(pendingPath)
-      if (script === removePreviousFiles) for (const path of previousFiles) disk.delete(path)
+      if (script.includes(clearPendingUnitsScript)) disk.delete(pendingUnitsPath)
+      if (script === removeObsoleteFilesScript) for (const path of obsoleteFiles) disk.delete(path)
       return { stdout: '' }
     },
   }
@@ -107,7 +107,7 @@ const told = ['set -e', 'systemctl daemon-reload', 'sysctl -q -e -p /etc/sysctl.
 describe('the files of a machine', () => {
   it('are written, and systemd and the kernel are notified', async () => {
     const { configure, state } = world()
-    expect(await configure()).toEqual([...told, nothingPending])
+    expect(await configure()).toEqual([...told, clearPendingUnitsScript])
     expect(await state()).toBe('done')
   })
 
@@ -115,7 +115,7 @@ describe('the files of a machine', () => {
     const { configure, state } = world()
     expect(await configure(1)).toEqual([])
     expect(await state()).toBe('todo')
-    expect(await configure()).toEqual([...told, nothingPending])
+    expect(await configure()).toEqual([...told, clearPendingUnitsScript])
     expect(await state()).toBe('done')
   })
 
@@ -126,7 +126,7 @@ describe('the files of a machine', () => {
     expect(await configure()).toEqual([
       ...told,
       'systemctl restart haproxy.service',
-      nothingPending,
+      clearPendingUnitsScript,
     ])
     expect(await state()).toBe('done')
   })
@@ -134,11 +134,11 @@ describe('the files of a machine', () => {
   it('of an earlier version are removed, even without other changes', async () => {
     const { disk, configure, state } = world(['haproxy.service'])
     await configure()
-    disk.set(previousFiles[0] ?? '', '')
+    disk.set(obsoleteFiles[0] ?? '', '')
     expect(await state()).toBe('todo')
 
     await configure()
-    expect([await state(), disk.has(previousFiles[0] ?? '')]).toEqual(['done', false])
+    expect([await state(), disk.has(obsoleteFiles[0] ?? '')]).toEqual(['done', false])
   })
 
   it('restart a proxy that loses the virtual IP only after its clients have moved, even if quorate was killed in between', async () => {
@@ -155,7 +155,7 @@ describe('the files of a machine', () => {
     }
 
     const [swap, forget, ...end] = await retire()
-    expect([swap, forget]).toEqual(['systemctl restart haproxy.service', nothingPending])
+    expect([swap, forget]).toEqual(['systemctl restart haproxy.service', clearPendingUnitsScript])
     expect(end).toEqual(['# guest/virtual-ip/keepalived/retire.sh'])
     expect(await state()).toBe('done')
   })
@@ -327,7 +327,7 @@ describe('replaced configuration of a host', () => {
   it('is kept next to the new one, and the user is warned', async () => {
     const host = world([], undefined, config, [])
     host.disk.set(path, '[registry]')
-    expect(`${(await host.configure()).join('\n')}\n`).toContain(keepCopies([path]))
+    expect(`${(await host.configure()).join('\n')}\n`).toContain(renderKeepCopiesScript([path]))
     expect(host.notes).toEqual([expect.stringContaining(`replaced ${path}`)])
   })
 

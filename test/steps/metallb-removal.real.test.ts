@@ -1,12 +1,12 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { withSwitchedOff } from '../../src/features/addons/steps/switched-off.js'
+import { withComponentRemoval } from '../../src/features/addons/steps/disabled-components.js'
 import { fakeFleet } from '../../src/machine/fake.js'
-import { declareObjects } from '../../src/steps/cluster.js'
+import { declareObjects } from '../../src/steps/cluster-objects.js'
 import { pooled } from '../check/support/healthy.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
 
-const step = withSwitchedOff(declareObjects)
+const step = withComponentRemoval(declareObjects)
 const namespace = '/api/v1/namespaces/metallb-system'
 const speaker = '/apis/apps/v1/namespaces/metallb-system/daemonsets/speaker'
 const pools = '/apis/metallb.io/v1beta1/namespaces/metallb-system/ipaddresspools'

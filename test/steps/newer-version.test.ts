@@ -1,16 +1,16 @@
 import { expect, it } from 'vitest'
-import { newerPrograms, updateText } from '../../src/steps/newer-version.js'
+import { describeVersionUpdates, findNewerBinaries } from '../../src/steps/newer-version.js'
 
 it('an older release of quorate replaces no newer program', () => {
   const versions = { etcd: 'v3.6.9', etcdctl: 'v3.6.10', runc: 'v1.5.2' }
-  const newer = newerPrograms(
+  const newer = findNewerBinaries(
     ['etcd', 'etcdctl', 'missing'],
     { versions },
     { etcd: 'v3.6.10', etcdctl: 'v3.6.9', runc: 'v1.6.0' },
   )
 
   expect(newer).toEqual([{ name: 'etcd', from: 'v3.6.9', to: 'v3.6.10' }])
-  expect(updateText(newer, ['runc'])).toBe(
+  expect(describeVersionUpdates(newer, ['runc'])).toBe(
     'etcd v3.6.9 becomes v3.6.10, the update of runc is not complete',
   )
 })

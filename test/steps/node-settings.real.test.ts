@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
-import { withSwitchedOff } from '../../src/features/addons/steps/switched-off.js'
+import { withComponentRemoval } from '../../src/features/addons/steps/disabled-components.js'
 import { runProcess } from '../../src/machine/process.js'
 import type { Cluster, MachineSpec } from '../../src/model/cluster.js'
-import { declareObjects } from '../../src/steps/cluster.js'
+import { declareObjects } from '../../src/steps/cluster-objects.js'
 import type { StepContext } from '../../src/steps/context.js'
-import { nodeOfNextHost } from '../../src/steps/node-settings.js'
+import { buildSuccessorNode } from '../../src/steps/node-settings.js'
 import { declareNodes, withDeclaredNode } from '../../src/steps/nodes.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
@@ -131,7 +131,7 @@ describe.skipIf(!etcdPath || !serverPath)('settings of nodes in a real API serve
     await declare(cluster)
     await addTaint('own')
 
-    const next = nodeOfNextHost(cluster, cluster.machines.at(-1), await node())
+    const next = buildSuccessorNode(cluster, cluster.machines.at(-1), await node())
     await server.client.delete(path)
     await server.client.create(next)
 
@@ -258,7 +258,7 @@ describe.skipIf(!etcdPath || !serverPath)('settings of nodes in a real API serve
   })
 
   it('removes CoreDNS only with --accept-loss, and leaves a replacement alone', async () => {
-    const step = withSwitchedOff(declareObjects)
+    const step = withComponentRemoval(declareObjects)
     const on = { ...stacked(), loadBalancer: undefined }
     const off = { ...on, dns: { replicas: 2, enabled: false } }
     const [deployment, service] = [
@@ -292,7 +292,7 @@ describe.skipIf(!etcdPath || !serverPath)('settings of nodes in a real API serve
   it.runIf(mayMount())(
     'removes kube-proxy, then its rules, and continues after an interruption',
     async () => {
-      const step = withSwitchedOff(declareObjects)
+      const step = withComponentRemoval(declareObjects)
       const on = { ...stacked(), loadBalancer: undefined }
       const off = { ...on, kubeProxy: { enabled: false } }
       await server.client.delete('/api/v1/namespaces/kube-system/services/kube-dns')

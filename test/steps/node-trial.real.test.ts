@@ -1,12 +1,15 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { fakeFleet } from '../../src/machine/fake.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
-import { testPodRefusal } from '../../src/observe/restrictions.js'
+import { findTestPodRejection } from '../../src/observe/restrictions.js'
 import { probeNamespace } from '../../src/render/probe.js'
 import { kubeletConfigPath } from '../../src/render/worker-kubelet.js'
-import { applicationsOn, harmedApplications } from '../../src/steps/node-trial/applications.js'
-import { trialPaths } from '../../src/steps/node-trial/record.js'
-import { onTrial, withoutTrial } from '../../src/steps/node-trial/trial.js'
+import {
+  describeDegradedApplications,
+  listNodeApplications,
+} from '../../src/steps/smoke-test/applications.js'
+import { withConfigSmokeTest, withoutSmokeTest } from '../../src/steps/smoke-test/configuration.js'
+import { configSmokeTestPaths } from '../../src/steps/smoke-test/record.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
 import { demo } from '../demo.js'
@@ -103,29 +106,29 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
     it.each(Object.entries(excuses))('is harmed until it is %s', async (name, excuse) => {
       const { client } = server
       const application = await serving(name)
-      const before = await applicationsOn(client, name)
+      const before = await listNodeApplications(client, name)
 
       await client.delete(application.elsewhere, { graceMs: 0 })
-      expect(await harmedApplications(client, name, before)).toEqual([])
+      expect(await describeDegradedApplications(client, name, before)).toEqual([])
 
       await application.startOn('other')
       await client.delete(application.here, { graceMs: 0 })
-      expect(await harmedApplications(client, name, before)).toEqual([
+      expect(await describeDegradedApplications(client, name, before)).toEqual([
         `StatefulSet default/${name} has 1 of 2 pods ready`,
       ])
 
       await excuse(application)
-      expect(await harmedApplications(client, name, before)).toEqual([])
+      expect(await describeDegradedApplications(client, name, before)).toEqual([])
     })
 
     it('does not count if it was rolling out', async () => {
       await serving('rolling', { updatedReplicas: 1 })
-      expect(await applicationsOn(server.client, 'rolling')).toEqual([])
+      expect(await listNodeApplications(server.client, 'rolling')).toEqual([])
     })
   })
 
   describe('a new configuration of a node on which a quota allows no test pod', () => {
-    const path = trialPaths['machines/configure']
+    const path = configSmokeTestPaths['machines/configure']
     beforeAll(async () => {
       const [metadata, hard] = [{ name: 'none', namespace: probeNamespace }, { pods: '0' }]
       const quota = await server.client.create({
@@ -138,7 +141,7 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
       await server.client.patch(`${await server.client.getObjectPath(quota)}/status`, {
         status: { hard, used: hard },
       })
-      await vi.waitUntil(() => testPodRefusal(server.client, demo, {}), { timeout: 30_000 })
+      await vi.waitUntil(() => findTestPodRejection(server.client, demo, {}), { timeout: 30_000 })
     })
 
     /**
@@ -183,15 +186,17 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
 
       const interrupted = (desired) => {
         const work = writing(desired, () => Promise.reject(new Error('connection lost')))
-        return expect(onTrial(work, path).run(ctx, 'w-1')).rejects.toThrow('connection lost')
+        return expect(withConfigSmokeTest(work, path).run(ctx, 'w-1')).rejects.toThrow(
+          'connection lost',
+        )
       }
 
       return {
         notes,
         configuration,
         interrupted,
-        observe: (desired) => onTrial(writing(desired), path).observe(ctx, 'w-1'),
-        run: (desired, wrap = onTrial) => wrap(writing(desired), path).run(ctx, 'w-1'),
+        observe: (desired) => withConfigSmokeTest(writing(desired), path).observe(ctx, 'w-1'),
+        run: (desired, wrap = withConfigSmokeTest) => wrap(writing(desired), path).run(ctx, 'w-1'),
       }
     }
 
@@ -226,7 +231,7 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
     it('never goes back to one from before an upgrade', async () => {
       const { run, interrupted, configuration } = await machineWith('good')
       await interrupted('unknown')
-      await run('upgraded', withoutTrial)
+      await run('upgraded', withoutSmokeTest)
       await failureOf(run('bad'))
 
       expect(await configuration()).toBe('upgraded')

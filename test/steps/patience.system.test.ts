@@ -14,7 +14,7 @@ const waitedFor = async (script: string, signal?: NodeJS.Signals): Promise<numbe
   await once(child.stdout, 'data')
   if (signal) child.kill(signal)
 
-  const wait = `${guestScript('steps/patience.sh')}
+  const wait = `${guestScript('steps/startup-timeout.sh')}
 now=0
 date() { echo $now; }
 begin_wait

@@ -10,7 +10,7 @@ import { containerdFiles } from '../../src/render/containerd.js'
 import { firewallScript } from '../../src/render/firewall-ports.js'
 import { noProxy } from '../../src/render/proxy.js'
 import { configureMachine } from '../../src/steps/machines.js'
-import { nothingPending } from '../../src/steps/pending.js'
+import { clearPendingUnitsScript } from '../../src/steps/pending-units.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-pulls-'))
 afterAll(() => rmSync(dir, { recursive: true }))
@@ -43,8 +43,8 @@ const hostsFile = '/etc/quorate/registries/r.test/hosts.toml'
 const running = () => {
   const host = { restarts: 0, warnings: [], conflicts: '' }
   const machine = new FakeMachine('m', first.address, (script) => {
-    if (script.includes(nothingPending)) {
-      for (const path of nothingPending.split(' ')) machine.files.delete(path)
+    if (script.includes(clearPendingUnitsScript)) {
+      for (const path of clearPendingUnitsScript.split(' ')) machine.files.delete(path)
     }
     if (script.includes('systemctl restart containerd')) host.restarts++
     if (script.includes('guest/steps/remove-unused-files.sh')) {

@@ -1,15 +1,15 @@
 import { beforeEach, expect, it } from 'vitest'
 import { defaultCluster } from '../../src/config/init.js'
 import { cordon, isCordoned, type Node } from '../../src/drain/cordon.js'
-import { keepsDaemonPodsAway } from '../../src/drain/daemon-pods.js'
+import { hasAwayTaint } from '../../src/drain/daemon-pods.js'
 import { fakeFleet } from '../../src/machine/fake.js'
 import { controlPlanes } from '../../src/model/cluster.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
-import { expand } from '../../src/plan/expand.js'
+import { expandStages } from '../../src/plan/expand.js'
 import { rebootStages } from '../../src/plan/reboot-phases.js'
-import { rollOut } from '../../src/plan/rollout.js'
+import { planRollout } from '../../src/plan/rollout.js'
 import type { StepContext } from '../../src/steps/context.js'
-import { rebootWork } from '../../src/steps/reboot.js'
+import { buildRebootWork } from '../../src/steps/reboot.js'
 import { ModelCluster } from '../drain/support/model.js'
 
 const cluster = defaultCluster()
@@ -75,7 +75,7 @@ const context = (): StepContext =>
 
 /** Runs the step of a machine if it is necessary. */
 const reboot = async (name: string, more: Partial<StepContext> = {}): Promise<string> => {
-  const work = rebootWork({ before: { [name]: 'first' }, powerOn })
+  const work = buildRebootWork({ before: { [name]: 'first' }, powerOn })
   const ctx = { ...context(), ...more }
   const seen = await work.observe(ctx, name)
   if (seen.state !== 'done') await work.run(ctx, name)
@@ -161,18 +161,14 @@ it('changes nothing if the other machines cannot take over', async () => {
   await expect(reboot('w-1')).rejects.toMatchObject({
     problem: { code: problemCodes['pod-budget-never-met'] },
   })
-  expect([reboots, isCordoned(node('w-1')), keepsDaemonPodsAway(node('w-1'))]).toEqual([
-    [],
-    false,
-    false,
-  ])
+  expect([reboots, isCordoned(node('w-1')), hasAwayTaint(node('w-1'))]).toEqual([[], false, false])
 })
 
 it('refuses to stop a pod without a controller, and keeps it but not those of DaemonSets if that is accepted', async () => {
   model.run('alone', { replicas: 1 }, ['w-1'])
   model.run('ingress', { replicas: 1, kind: 'DaemonSet' }, ['w-1'])
 
-  const seen = await rebootWork({ before: { 'w-1': 'first' } }).observe(context(), 'w-1')
+  const seen = await buildRebootWork({ before: { 'w-1': 'first' } }).observe(context(), 'w-1')
   expect(seen.losses).toMatchObject([{ loses: 'pod', application: 'Pod default/alone-1' }])
   await expect(reboot('w-1')).rejects.toMatchObject({
     problem: { code: problemCodes['pods-without-controller'] },
@@ -209,7 +205,7 @@ it('reports why systemd refuses the reboot, and opens the node again', async () 
   await expect(reboot('w-1')).rejects.toMatchObject({
     problem: { code: 'Q4304', data: { reason: refusal } },
   })
-  expect([isCordoned(node('w-1')), keepsDaemonPodsAway(node('w-1'))]).toEqual([false, false])
+  expect([isCordoned(node('w-1')), hasAwayTaint(node('w-1'))]).toEqual([false, false])
 })
 
 it.each(['boot', 'kubelet', 'Services'])('stops waiting for the %s on the signal', async (what) => {
@@ -228,7 +224,7 @@ it.each(['boot', 'kubelet', 'Services'])('stops waiting for the %s on the signal
 
   const ctx = { ...context(), signal: stop.signal, clock: { ...clock, sleep } }
   await expect(
-    rebootWork({ before: { 'w-1': 'first' }, powerOn: start }).run(ctx, 'w-1'),
+    buildRebootWork({ before: { 'w-1': 'first' }, powerOn: start }).run(ctx, 'w-1'),
   ).rejects.toThrow('interrupted')
   expect(model.nowMs).toBeLessThan(1000)
 })
@@ -241,8 +237,11 @@ it('reboots one worker first, then up to a third together', () => {
   }))
 
   const large = { ...cluster, machines: [...controlPlanes(cluster), ...added] }
-  const slots = expand(large, rebootStages(new Set(large.machines.map((machine) => machine.name))))
-  const { batches } = rollOut(large, slots, {
+  const slots = expandStages(
+    large,
+    rebootStages(new Set(large.machines.map((machine) => machine.name))),
+  )
+  const { batches } = planRollout(large, slots, {
     interrupts: new Set(slots.map((slot) => slot.id)),
     impaired: [],
     leaders: [],
@@ -254,7 +253,7 @@ it('reboots one worker first, then up to a third together', () => {
 })
 
 it('reboots machines with the API one at a time, the etcd leader and the holder of the virtual IP last', () => {
-  const slots = expand(
+  const slots = expandStages(
     cluster,
     rebootStages(new Set(cluster.machines.map((machine) => machine.name))),
   )
@@ -262,7 +261,7 @@ it('reboots machines with the API one at a time, the etcd leader and the holder 
     slots.filter((slot) => slot.phase === 'reboot/machine').map((slot) => slot.id),
   )
 
-  const { batches } = rollOut(cluster, slots, {
+  const { batches } = planRollout(cluster, slots, {
     interrupts,
     impaired: [],
     leaders: ['lb-1', 'cp-2'],

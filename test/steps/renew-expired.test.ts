@@ -5,9 +5,9 @@ import { afterEach, beforeEach, expect, it } from 'vitest'
 import { FakeMachine } from '../../src/machine/fake.js'
 import { kubeletClientIssued, kubeletClientLink } from '../../src/pki/files.js'
 import { openPki } from '../../src/pki/pki.js'
-import { renewCAs } from '../../src/pki/renew-authorities.js'
+import { renewCAs } from '../../src/pki/renew-cas.js'
 import type { StepContext } from '../../src/steps/context.js'
-import { renewExpired } from '../../src/steps/renew-expired.js'
+import { renewExpiredCertificates } from '../../src/steps/renew-expired.js'
 import { named, stacked } from '../render/clusters.js'
 
 const day = 86_400_000
@@ -72,9 +72,9 @@ const world = async (
   return {
     machine,
     commands,
-    state: async () => (await renewExpired.observe(ctx, 'cp-1')).state,
+    state: async () => (await renewExpiredCertificates.observe(ctx, 'cp-1')).state,
     renew: async () => {
-      await renewExpired.run(ctx, 'cp-1')
+      await renewExpiredCertificates.run(ctx, 'cp-1')
       return changedSoFar()
     },
   }

@@ -6,8 +6,8 @@ import { afterAll, beforeEach, describe, expect, it } from 'vitest'
 import type { KubernetesClient } from '../../src/client/kubernetes.js'
 import { guestScript } from '../../src/machine/guest-script.js'
 import { runProcess } from '../../src/machine/process.js'
+import { reconcileAfterRestore } from '../../src/steps/after-restore.js'
 import type { StepContext } from '../../src/steps/context.js'
-import { followRestore } from '../../src/steps/restore-follow.js'
 import { demo } from '../demo.js'
 
 const root = mkdtempSync(join(tmpdir(), 'quorate-restoring-'))
@@ -118,7 +118,7 @@ it('a restored cluster loses the nodes of previous machines, but none that joine
     fleet: { machine: (name: string) => ({ exec: async () => restarted.push(name) }) },
   } as unknown as StepContext
 
-  await followRestore(ctx, ['w-2'])
+  await reconcileAfterRestore(ctx, ['w-2'])
   expect(deleted.filter((path) => !path.includes('leases')).sort()).toEqual([
     '/api/v1/namespaces/kube-system/secrets/bootstrap-token-abc',
     '/api/v1/nodes/former',

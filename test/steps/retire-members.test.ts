@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import type { StepContext } from '../../src/steps/context.js'
 import { retireEtcd } from '../../src/steps/etcd.js'
-import { type Leaving, leaveWork } from '../../src/steps/leave.js'
+import { buildLeaveWork, type LeavingMachines } from '../../src/steps/leave.js'
 import { clusterOf, MemberModel, machineOf } from '../etcd/support/model.js'
 
 /**
@@ -30,9 +30,9 @@ it('removes all previous members, even if none responds to the first question', 
 
 it('never stops a machine with a vote because its member could not be found', async () => {
   const { model, ctx } = electing()
-  const work = leaveWork({ machines: [machineOf(4), machineOf(5)] } as unknown as Leaving)[
-    'leave/retire'
-  ]
+  const work = buildLeaveWork({
+    machines: [machineOf(4), machineOf(5)],
+  } as unknown as LeavingMachines)['leave/retire']
 
   expect(await work?.observe(ctx, 'm4')).toMatchObject({ state: 'todo' })
 

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import { marksOf } from '../../src/cli/draw/marks.js'
+import { buildMarks } from '../../src/cli/draw/marks.js'
 import { parseBalancer } from '../../src/observe/balancer-facts.js'
 import { healthyObserved, voting } from '../check/support/healthy.js'
 
@@ -123,7 +123,9 @@ it('status marks balancers that do not vote or cannot take over', () => {
   ]
 
   seen.balancers = states.map((facts, i) => ({ ...facts, machine: `lb-${i + 1}` }))
-  expect(seen.balancers.map(({ machine }) => marksOf(voting, seen).machines.get(machine))).toEqual([
+  expect(
+    seen.balancers.map(({ machine }) => buildMarks(voting, seen).machines.get(machine)),
+  ).toEqual([
     { level: 'good', notes: ['has the virtual IP'] },
     { level: 'warn', notes: ['cannot take over'] },
     { level: 'bad', notes: ['not in the quorum'] },

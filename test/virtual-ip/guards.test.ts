@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import type { Cluster } from '../../src/model/cluster.js'
 import { problemError } from '../../src/model/problem.js'
 import type { Baseline } from '../../src/operate/change/baseline.js'
-import { refusalsOf } from '../../src/operate/change/guards.js'
+import { runPlanGuards } from '../../src/operate/change/guards.js'
 import { voting } from '../check/support/healthy.js'
 import { machine } from '../demo.js'
 import { baselineOf, fails, namesOf, planWith } from '../operate/baseline.js'
@@ -13,7 +13,7 @@ const refused = (
   cluster: Cluster = voting,
 ): string[] =>
   namesOf(
-    refusalsOf(
+    runPlanGuards(
       baselineOf(
         { kind: 'maintenance', machines, stops: machines, repairs: true },
         { ...more, cluster },

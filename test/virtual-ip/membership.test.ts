@@ -2,15 +2,15 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { quorumSize } from '../../src/model/cluster.js'
 import {
-  isSame,
+  findNextMembershipMove,
+  isSameCorosyncMember,
   type Member,
+  type MemberIdentity,
   type Membership,
   type Move,
-  type Named,
-  nextMove,
 } from '../../src/virtual-ip/pacemaker/membership.js'
 
-const named = (n: number, at = n): Named => ({ name: `lb-${n}`, address: `10.0.0.${at}` })
+const named = (n: number, at = n): MemberIdentity => ({ name: `lb-${n}`, address: `10.0.0.${at}` })
 
 const voters = (listed: readonly Member[]): string[] =>
   listed.filter(({ votes }) => votes > 0).map(({ address }) => address)
@@ -35,7 +35,7 @@ const after = ({ listed, present }: Membership, move: Move): Membership => {
 /** The states on the way, at most `limit` moves far, and the move that is left. */
 const walk = (
   start: Membership,
-  desired: readonly Named[],
+  desired: readonly MemberIdentity[],
   silent: readonly string[] = [],
   limit = 200,
 ) => {
@@ -45,7 +45,7 @@ const walk = (
   const states = [start]
 
   for (let state = start; ; ) {
-    const move = nextMove(state, desired, startable)
+    const move = findNextMembershipMove(state, desired, startable)
     if (!move || move.kind === 'stuck' || states.length > limit) return { states, state, move }
     state = after(state, move)
     states.push(state)
@@ -69,7 +69,7 @@ const addresses = fc
   .uniqueArray(fc.integer({ min: 1, max: 10 }), { maxLength: 3 })
   .map((all) => all.map((n) => `10.0.0.${n}`))
 
-const running = (file: readonly Named[], dead: readonly string[] = []): Membership => ({
+const running = (file: readonly MemberIdentity[], dead: readonly string[] = []): Membership => ({
   listed: file.map((one) => ({ ...one, votes: 1 })),
   present: file.map(({ address }) => address).filter((address) => !dead.includes(address)),
 })
@@ -120,7 +120,9 @@ it('the moves end with the balancers of the file, if two running members stay', 
     const start = running(first, dead)
     fc.pre(
       first.filter(
-        (one) => start.present.includes(one.address) && desired.some((other) => isSame(one, other)),
+        (one) =>
+          start.present.includes(one.address) &&
+          desired.some((other) => isSameCorosyncMember(one, other)),
       ).length >= 2,
     )
 

@@ -1,9 +1,9 @@
 import { expect, describe as group, it } from 'vitest'
-import { refusedEndpoint } from '../../src/config/endpoint-move.js'
+import { validateEndpointChange } from '../../src/config/endpoint-move.js'
 import { loadCluster } from '../../src/config/load.js'
 import { survivesLoss } from '../../src/config/survives.js'
 import type { BalancerKind, Cluster } from '../../src/model/cluster.js'
-import { describe } from '../../src/model/codes.js'
+import { getProblemTexts } from '../../src/model/codes.js'
 import { namesOf } from '../operate/baseline.js'
 
 interface Wish {
@@ -40,7 +40,7 @@ ${more}`
 
 const found = (wish: Wish): string[] =>
   load(wish).problems.map((problem) => {
-    const { message, remedy } = describe(problem)
+    const { message, remedy } = getProblemTexts(problem)
     expect(`${message} ${remedy}`).not.toMatch(/\{\w+\}|undefined/)
     return `${problem.severity} ${problem.code} ${problem.at?.path}: ${message}`
   })
@@ -111,7 +111,7 @@ group('a cluster file with Pacemaker', () => {
       clusterOf({ zones: 'abc', kind, more: `  virtualRouterId: ${id}` })
 
     const changed = (from: BalancerKind, to: BalancerKind): string[] =>
-      namesOf(refusedEndpoint(withId(from, 1), withId(to, 2)))
+      namesOf(validateEndpointChange(withId(from, 1), withId(to, 2)))
 
     expect(changed('haproxy-pacemaker', 'haproxy-pacemaker')).toEqual([])
     expect(changed('haproxy-pacemaker', 'haproxy-keepalived')).toEqual([])

@@ -2,10 +2,10 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { vi } from 'vitest'
 import type { Bundle } from '../../src/bundle/bundle.js'
-import { contained } from '../../src/bundle/contained.js'
-import { programsFromModules } from '../../src/bundle/from-modules.js'
-import { makePause } from '../../src/bundle/pause.js'
-import { pinsDir, pinsOf } from '../../src/bundle/pins.js'
+import { compileModules } from '../../src/bundle/from-modules.js'
+import { withParentDeathSignal } from '../../src/bundle/parent-death-signal.js'
+import { compilePause } from '../../src/bundle/pause.js'
+import { pinsDir, readSelectedPins } from '../../src/bundle/pins.js'
 import { runProcess } from '../../src/machine/process.js'
 import { otherProcessor } from '../image/images.js'
 import { installPackages, testCache } from '../in-use/images.js'
@@ -33,7 +33,7 @@ export const foreignPrograms = async (own: Bundle) => {
 
   const debian = await testCache.produce(`debian-${otherProcessor}`, async (out) => {
     await runProcess(
-      contained(['sh', '-ec', unpackDebian, 'sh', join(out, 'root'), otherProcessor], {
+      withParentDeathSignal(['sh', '-ec', unpackDebian, 'sh', join(out, 'root'), otherProcessor], {
         alone: true,
       }),
       {
@@ -43,10 +43,10 @@ export const foreignPrograms = async (own: Bundle) => {
   })
 
   const pause = await testCache.produce(`pause-${otherProcessor}`, (out) =>
-    makePause(out, undefined, `${triplet}-gcc`),
+    compilePause(out, undefined, `${triplet}-gcc`),
   )
 
-  const modules = (await pinsOf({ kubernetesVersion })).modules.map((pin) => ({
+  const modules = (await readSelectedPins({ kubernetesVersion })).modules.map((pin) => ({
     ...pin,
     processor: otherProcessor,
     programs: pin.programs.filter(({ as }) => !servers.includes(as)),
@@ -56,13 +56,9 @@ export const foreignPrograms = async (own: Bundle) => {
   vi.stubEnv('CGO_CFLAGS', `-O2 -idirafter ${debian}/root/usr/include`)
   vi.stubEnv('CGO_LDFLAGS', `-L${debian}/root/usr/lib/${triplet}`)
 
-  const compiled = await programsFromModules(
-    testCache,
-    pinsDir,
-    modules,
-    () => undefined,
-    {},
-  ).finally(() => vi.unstubAllEnvs())
+  const compiled = await compileModules(testCache, pinsDir, modules, () => undefined, {}).finally(
+    () => vi.unstubAllEnvs(),
+  )
 
   return {
     kubernetesVersion,

@@ -2,9 +2,9 @@ import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { ownProcessor } from '../../src/base/processor.js'
+import { getLocalArch } from '../../src/base/architecture.js'
 import { cacheRoot } from '../../src/bundle/cache.js'
-import { findBundle, readyKey, readyName } from '../../src/bundle/ready.js'
+import { findBundle, readyFileName, readyKey } from '../../src/bundle/ready.js'
 import { defaults } from '../../src/config/defaults.js'
 import { packageFile } from '../../src/package.js'
 import type { Kernel } from './kernel.js'
@@ -135,7 +135,7 @@ export const debianDisk = (use: Use, { kind, processor }: Kernel): string => {
   if (existsSync(`${disk}.raw`)) return disk
 
   mkdirSync(dir, { recursive: true })
-  const isForeign = processor !== ownProcessor()
+  const isForeign = processor !== getLocalArch()
   installPackages('mmdebstrap', ...(isForeign ? ['arch-test', 'qemu-user-static'] : []))
 
   run((isForeign ? emulating(processor) : '') + makeDebian, [
@@ -168,7 +168,7 @@ rm -rf "$1.files"
 
 /** A cache with the bundle for this CPU, and the paths in it that a lab needs. */
 const bundleFiles = async (processor: string): Promise<[cache: string, paths: string]> => {
-  if (processor !== ownProcessor()) {
+  if (processor !== getLocalArch()) {
     const cache = process.env.QUORATE_VM_CACHE
     if (!cache) {
       throw new Error(
@@ -184,7 +184,7 @@ const bundleFiles = async (processor: string): Promise<[cache: string, paths: st
   if (!bundle) throw new Error('the bundle is missing: ./quorate bundle build')
 
   const paths = [
-    readyName(await readyKey(desired), bundle.source),
+    readyFileName(await readyKey(desired), bundle.source),
     ...Object.keys(bundle.objects).map((label) => `objects/${label}`),
   ]
 

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { ownProcessor } from '../../src/base/processor.js'
+import { getLocalArch } from '../../src/base/architecture.js'
 import { packageFile } from '../../src/package.js'
 
 /**
@@ -19,11 +19,11 @@ export type Kernel = { processor: string } & (
  */
 const hasKvm = (): boolean =>
   existsSync('/dev/kvm') &&
-  (ownProcessor() !== 'amd64' ||
+  (getLocalArch() !== 'amd64' ||
     /^flags.* (vmx|svm)\b/m.test(readFileSync('/proc/cpuinfo', 'utf8')))
 
 const hasQemu = (): boolean =>
-  existsSync(`/usr/bin/qemu-system-${ownProcessor() === 'amd64' ? 'x86_64' : 'aarch64'}`)
+  existsSync(`/usr/bin/qemu-system-${getLocalArch() === 'amd64' ? 'x86_64' : 'aarch64'}`)
 
 /**
  * $QUORATE_VM_EMULATE, $QUORATE_VM_KERNEL, QEMU with KVM, or the result of scripts/build-vm-kernel.
@@ -33,7 +33,7 @@ export const findKernel = (): Kernel | undefined => {
   const { QUORATE_VM_EMULATE: emulated, QUORATE_VM_KERNEL: named } = process.env
   if (emulated) return { kind: 'emulated', processor: emulated }
 
-  const processor = ownProcessor()
+  const processor = getLocalArch()
   if (!named && hasKvm() && hasQemu()) return { kind: 'kvm', processor }
 
   const path = resolve(packageFile('.'), named || '.quorate/vm/linux')

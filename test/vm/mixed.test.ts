@@ -3,13 +3,13 @@ import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { stringify } from 'yaml'
-import { ownProcessor } from '../../src/base/processor.js'
+import { getLocalArch } from '../../src/base/architecture.js'
 import { ensureBundle } from '../../src/bundle/ensure.js'
 import { defaults } from '../../src/config/defaults.js'
 import { openLab } from '../../src/lab/lab.js'
-import { inNamespace } from '../../src/lab/network.js'
-import { podFactsOf } from '../../src/observe/objects.js'
-import { isProbe } from '../../src/observe/probes.js'
+import { buildNsenterPrefix } from '../../src/lab/network.js'
+import { toPodFacts } from '../../src/observe/objects.js'
+import { isProbePod } from '../../src/observe/probes.js'
 import { probeName, probePort } from '../../src/render/probe.js'
 import { machine } from '../e2e/clusters.js'
 import { labImage, labState, machinesOnly } from '../e2e/support.js'
@@ -54,7 +54,7 @@ beforeAll(async () => {
     digest: 'nothing',
   })
 
-  const network = inNamespace(lab.paths)
+  const network = buildNsenterPrefix(lab.paths)
   const card = `ip tuntap add card1 mode tap; ip link set card1 master ${lab.paths.bridge} up`
   execFileSync(network[0], [...network.slice(1), 'sh', '-ec', card])
   laptop = await openLaptop(lab.paths, bundle, {}, [foreign])
@@ -115,12 +115,12 @@ it('machine add gives the worker its own programs and images', async () => {
   expect(done, err).toContain('worker/start/w-1')
 
   const processors = () => get(`nodes -o jsonpath='{.items[*].status.nodeInfo.architecture}'`)
-  await expect.poll(processors, slowly).toBe(`${ownProcessor()} ${otherProcessor}`)
+  await expect.poll(processors, slowly).toBe(`${getLocalArch()} ${otherProcessor}`)
 })
 
 it('pods of both types reach each other, a Service and the API by its name', async () => {
   const pods = async () =>
-    JSON.parse(await get('pods --all-namespaces -o json')).items.map(podFactsOf)
+    JSON.parse(await get('pods --all-namespaces -o json')).items.map(toPodFacts)
 
   const readyOnWorker = async () =>
     (await pods()).flatMap(({ name, node, ready }) =>
@@ -129,7 +129,7 @@ it('pods of both types reach each other, a Service and the API by its name', asy
 
   await expect.poll(readyOnWorker, slowly).toEqual(['coredns', 'kube', 'probe'])
 
-  const probes = (await pods()).filter(isProbe)
+  const probes = (await pods()).filter(isProbePod)
   expect(probes).toHaveLength(2)
 
   for (const [from, to] of [probes, probes.toReversed()]) {

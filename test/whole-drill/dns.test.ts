@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import { clusters } from '../e2e/clusters.js'
 
 const name = 't-whole-dns'
@@ -7,7 +7,7 @@ const lab = clusters(name)
 
 const file = lab.write(
   name,
-  initText({ name, controlPlanes: 3, workers: 2, balancers: 2, zones: 3 }),
+  renderInitialClusterFile({ name, controlPlanes: 3, workers: 2, balancers: 2, zones: 3 }),
 )
 
 const listDnsPods = async (field) => {

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { lifetimes } from '../../src/config/lifetimes.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
-import { stateOf } from '../../src/operate/state/state.js'
+import { getStateDir } from '../../src/operate/state/state.js'
 import { openPki } from '../../src/pki/pki.js'
 import { clusters, machine } from '../e2e/clusters.js'
 
@@ -24,7 +24,7 @@ const leftMs = 230_000
 
 it('continues a cluster whose certificate authorities have expired', async () => {
   const endMs = Date.now() + leftMs
-  await openPki(stateOf(name, 'lab', state).pki, { now: () => endMs - lifetimes.caMs })
+  await openPki(getStateDir(name, 'lab', state).pki, { now: () => endMs - lifetimes.caMs })
   process.env.QUORATE_CERTIFICATE_LIFE = '240'
   await ok(['up', path])
   delete process.env.QUORATE_CERTIFICATE_LIFE

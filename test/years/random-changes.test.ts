@@ -1,18 +1,21 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import { openLab } from '../../src/lab/lab.js'
 import { type Cluster, controlPlanes } from '../../src/model/cluster.js'
-import { loadOrDefault } from '../../src/operate/access/load.js'
+import { loadClusterOrDefault } from '../../src/operate/access/load.js'
 import { clusters } from '../e2e/clusters.js'
 import { startWriter } from '../e2e/writer.js'
 
 const name = 't-random-changes'
 const lab = clusters(name)
 const { state, write, ok, run, settled, down } = lab
-const file = write(name, initText({ name, controlPlanes: 3, workers: 2, balancers: 0, zones: 3 }))
+const file = write(
+  name,
+  renderInitialClusterFile({ name, controlPlanes: 3, workers: 2, balancers: 0, zones: 3 }),
+)
 
-const clusterNow = (): Promise<Cluster> => loadOrDefault(file, () => {})
+const clusterNow = (): Promise<Cluster> => loadClusterOrDefault(file, () => {})
 
 type Kind = 'replace' | 'power' | 'reboot' | 'resize' | 'end etcd'
 

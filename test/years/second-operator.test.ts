@@ -3,11 +3,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { initText } from '../../src/config/init.js'
+import { renderInitialClusterFile } from '../../src/config/init.js'
 import { loadCluster } from '../../src/config/load.js'
 import { knownVersions } from '../../src/config/versions.js'
 import { type Lab, openLab } from '../../src/lab/lab.js'
-import { inNamespace } from '../../src/lab/network.js'
+import { buildNsenterPrefix } from '../../src/lab/network.js'
 import type { UpgradeResult } from '../../src/operate/commands/upgrade.js'
 import { type Ended, quorate, type RunOptions } from '../e2e/quorate.js'
 import { labImage, labState } from '../e2e/support.js'
@@ -22,7 +22,13 @@ const { root, clean } = labState(name)
 const cwd = mkdtempSync(join(tmpdir(), 'quorate-operators-'))
 const file = join(cwd, 'cluster.yaml')
 
-const text = initText({ name, controlPlanes: 3, workers: 0, balancers: 0, zones: 3 })
+const text = renderInitialClusterFile({
+  name,
+  controlPlanes: 3,
+  workers: 0,
+  balancers: 0,
+  zones: 3,
+})
   .replace(/kubernetesVersion: .*/, `kubernetesVersion: ${from}`)
   .replaceAll('[control-plane, etcd, balancer]', '[control-plane, etcd, worker, balancer]')
 
@@ -71,7 +77,7 @@ describe('two operators with different computers', () => {
     return quorate(args, {
       state: join(desk, 'state'),
       cwd: desk,
-      prefix: inNamespace(lab.paths),
+      prefix: buildNsenterPrefix(lab.paths),
       limitMs: 600_000,
       ...more,
     }).ended

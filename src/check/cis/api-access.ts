@@ -1,23 +1,23 @@
-import type { Program } from '../../observe/cis/facts.js'
-import { evaluateEach, type Test } from './control.js'
-import { documentOf, isFalse, program, type Rule, showFlag } from './settings.js'
+import type { ComponentConfig } from '../../observe/cis/facts.js'
+import { type ControlTest, evaluateSources } from './control.js'
+import { describeFlag, isFalse, parseFlagFile, type Rule, testComponent } from './settings.js'
 
 interface AuthenticationConfig {
   anonymous?: { enabled?: boolean; conditions?: { path: string }[] }
   jwt?: { issuer: { url: string } }[]
 }
 
-const parseAuthenticationConfig = (apiServer: Program): AuthenticationConfig =>
-  documentOf(apiServer, 'authentication-config') ?? {}
+const parseAuthenticationConfig = (apiServer: ComponentConfig): AuthenticationConfig =>
+  parseFlagFile(apiServer, 'authentication-config') ?? {}
 
 /** Passes if the API server accepts anonymous requests for these paths at most. */
-export const anonymousOnlyFor = (allowedPaths: readonly string[]): Test => ({
-  ...program('kube-apiserver', 'anonymous-auth', (apiServer) => {
+export const testAnonymousPaths = (allowedPaths: readonly string[]): ControlTest => ({
+  ...testComponent('kube-apiserver', 'anonymous-auth', (apiServer) => {
     const { anonymous } = parseAuthenticationConfig(apiServer)
     const file = apiServer.flags['authentication-config']
     if (!anonymous) {
       const fileNote = file ? `, and no field anonymous in ${file}` : ''
-      const evidence = `${showFlag(apiServer, 'anonymous-auth')}${fileNote}`
+      const evidence = `${describeFlag(apiServer, 'anonymous-auth')}${fileNote}`
       return [isFalse(apiServer.flags['anonymous-auth']), evidence]
     }
 
@@ -35,21 +35,24 @@ export const anonymousOnlyFor = (allowedPaths: readonly string[]): Test => ({
  * Applies a rule to the API server's authorization modes. Without the flag and without a
  * configuration file, the API server allows everything.
  */
-export const authorizers = (rule: Rule): Test =>
-  program('kube-apiserver', 'authorization-mode', (apiServer) => {
-    const file = documentOf<{ authorizers?: { type: string }[] }>(apiServer, 'authorization-config')
+export const testAuthorizers = (rule: Rule): ControlTest =>
+  testComponent('kube-apiserver', 'authorization-mode', (apiServer) => {
+    const file = parseFlagFile<{ authorizers?: { type: string }[] }>(
+      apiServer,
+      'authorization-config',
+    )
     if (!file) {
       const modes = apiServer.flags['authorization-mode'] ?? 'AlwaysAllow'
-      return [rule(modes), showFlag(apiServer, 'authorization-mode')]
+      return [rule(modes), describeFlag(apiServer, 'authorization-mode')]
     }
 
     const types = (file.authorizers ?? []).map(({ type }) => type).join()
     return [rule(types), `${apiServer.flags['authorization-config']} has ${types}`]
   })
 
-export const tokenIssuers: Test = {
+export const tokenIssuersTest: ControlTest = {
   run: ({ components: programs }) =>
-    evaluateEach(programs['kube-apiserver'], (apiServer) => {
+    evaluateSources(programs['kube-apiserver'], (apiServer) => {
       const issuers = [
         apiServer.flags['oidc-issuer-url'] ?? [],
         (parseAuthenticationConfig(apiServer).jwt ?? []).map(({ issuer }) => issuer.url),

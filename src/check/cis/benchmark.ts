@@ -2,13 +2,13 @@ import { isHardened } from '../../features/hardening/model.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { CisFacts } from '../../observe/cis/facts.js'
 import type { CisStatus, Control, Evidence } from './control.js'
-import { access } from './controls/access.js'
-import { apiServer } from './controls/api-server.js'
-import { controlPlaneFiles } from './controls/control-plane-files.js'
-import { controllers } from './controls/controllers.js'
-import { etcd } from './controls/etcd.js'
+import { accessControls } from './controls/access.js'
+import { apiServerControls } from './controls/api-server.js'
+import { controlPlaneFileControls } from './controls/control-plane-files.js'
+import { controllerControls } from './controls/controllers.js'
+import { etcdControls } from './controls/etcd.js'
 import { nodeControls } from './controls/nodes.js'
-import { workloads } from './controls/workloads.js'
+import { workloadControls } from './controls/workloads.js'
 
 export interface CisResult {
   id: string
@@ -30,14 +30,14 @@ export interface CisReport {
   controls: CisResult[]
 }
 
-export const controls: readonly Control[] = [
-  controlPlaneFiles,
-  apiServer,
-  controllers,
-  etcd,
-  access,
+export const cisControls: readonly Control[] = [
+  controlPlaneFileControls,
+  apiServerControls,
+  controllerControls,
+  etcdControls,
+  accessControls,
   nodeControls,
-  workloads,
+  workloadControls,
 ]
   .flat()
   .sort((a, b) => a.id.localeCompare(b.id, 'en', { numeric: true }))
@@ -126,7 +126,7 @@ const evaluateControl = (control: Control, facts: CisFacts): CisResult => {
  * observed, never on the security profile that the cluster file declares.
  */
 export const evaluateCis = (facts: CisFacts): CisReport => {
-  const results = controls.map((control) => evaluateControl(control, facts))
+  const results = cisControls.map((control) => evaluateControl(control, facts))
   const counts = statusPrecedence.map((status) => [
     status,
     results.filter((result) => result.status === status).length,

@@ -1,5 +1,5 @@
-import { describeError } from '../../base/reason.js'
-import type { CisFacts, Response } from '../../observe/cis/facts.js'
+import { describeError } from '../../base/describe-error.js'
+import type { CisFacts, SourceResult } from '../../observe/cis/facts.js'
 
 /** `manual`: only the user can assess the control. `deviation`: it is intentionally not met. */
 export type CisStatus = 'pass' | 'fail' | 'deviation' | 'manual' | 'not-applicable' | 'unknown'
@@ -11,7 +11,7 @@ export interface Evidence {
   seen: string
 }
 
-export interface Test {
+export interface ControlTest {
   /** Returns nothing for a source to which the control does not apply. */
   run(facts: CisFacts): Evidence[]
   /** Why the control does not apply if there is no evidence. */
@@ -28,15 +28,15 @@ export interface Control {
   id: string
   title: string
   /** Absent for a control that only the user can assess. */
-  test?: Test
+  test?: ControlTest
   /** Whether the hardened profile is needed to meet it. */
   profile?: true
   /** Marks a failure as intentional. With `onlyIf`, only on the sources that pass that test. */
-  deviation?: { reason: string; onlyIf?: Test }
+  deviation?: { reason: string; onlyIf?: ControlTest }
 }
 
 /** Whether the control is met, and what was seen. */
-export type Evaluation = readonly [met: boolean | 'manual', evidence: string]
+export type ControlEvaluation = readonly [met: boolean | 'manual', evidence: string]
 
 const toStatus = (met: boolean | 'manual'): CisStatus => {
   if (met === 'manual') return met
@@ -47,9 +47,9 @@ const toStatus = (met: boolean | 'manual'): CisStatus => {
  * Evaluates the response of each source. The status is unknown if the source did not respond or
  * `evaluate` throws. A source for which `evaluate` returns undefined is left out.
  */
-export const evaluateEach = <T>(
-  responses: readonly Response<T>[],
-  evaluate: (value: T, source: string) => Evaluation | undefined,
+export const evaluateSources = <T>(
+  responses: readonly SourceResult<T>[],
+  evaluate: (value: T, source: string) => ControlEvaluation | undefined,
 ): Evidence[] =>
   responses.flatMap((response): Evidence[] => {
     const { source } = response
@@ -67,7 +67,7 @@ export const evaluateEach = <T>(
   })
 
 /** For a test that also needs a second source: throws if that source did not respond. */
-export const required = <T>(response: Response<T>): T => {
+export const getValueOrThrow = <T>(response: SourceResult<T>): T => {
   if ('error' in response) throw new Error(`${response.source}: ${response.error}`)
   return response.value
 }

@@ -1,16 +1,20 @@
 import type { Cluster, MachineSpec } from '../../model/cluster.js'
 import type { FileMode } from '../../observe/cis/facts.js'
-import { type Control, evaluateEach, type Test } from './control.js'
+import { type Control, type ControlTest, evaluateSources } from './control.js'
 
 /** Selects the files that a control covers, and the machines on which to look for them. */
-export interface Files {
+export interface FileSelector {
   /** For titles, such as "The scheduler's manifest". */
   name: string
   on(cluster: Cluster): MachineSpec[]
   matches(file: FileMode): boolean
 }
 
-export const files = (name: string, on: Files['on'], pattern: RegExp): Files => ({
+export const selectFiles = (
+  name: string,
+  on: FileSelector['on'],
+  pattern: RegExp,
+): FileSelector => ({
   name,
   on,
   matches: ({ path, isDirectory }) => !isDirectory && pattern.test(path),
@@ -20,16 +24,16 @@ export const files = (name: string, on: Files['on'], pattern: RegExp): Files => 
 const maxListedFiles = 3
 
 const buildFileTest = (
-  selector: Files,
+  selector: FileSelector,
   isCompliant: (file: FileMode) => boolean,
   describe: (file: FileMode) => string,
   fixCommand: string,
-): Test => ({
+): ControlTest => ({
   run: (facts) => {
     const names = selector.on(facts.cluster).map(({ name }) => name)
     const responses = facts.files.filter(({ source }) => names.includes(source))
 
-    return evaluateEach(responses, (machineFiles) => {
+    return evaluateSources(responses, (machineFiles) => {
       const matches = machineFiles.filter(selector.matches)
       if (matches.length === 0) return undefined
 
@@ -48,7 +52,7 @@ const buildFileTest = (
 
 const formatMode = (mode: number): string => mode.toString(8).padStart(4, '0')
 
-export const modeControl = (id: string, selector: Files, maxMode: number): Control => ({
+export const modeControl = (id: string, selector: FileSelector, maxMode: number): Control => ({
   id,
   title: `${selector.name}: no rights beyond ${formatMode(maxMode)}`,
   test: buildFileTest(
@@ -59,7 +63,7 @@ export const modeControl = (id: string, selector: Files, maxMode: number): Contr
   ),
 })
 
-export const ownedBy = (selector: Files, desiredOwner: string): Test =>
+export const testFileOwner = (selector: FileSelector, desiredOwner: string): ControlTest =>
   buildFileTest(
     selector,
     ({ owner }) => owner === desiredOwner,
@@ -67,8 +71,8 @@ export const ownedBy = (selector: Files, desiredOwner: string): Test =>
     `chown ${desiredOwner}`,
   )
 
-export const ownerControl = (id: string, selector: Files, user = 'root'): Control => ({
+export const ownerControl = (id: string, selector: FileSelector, user = 'root'): Control => ({
   id,
   title: `${selector.name}: owned by ${user}`,
-  test: ownedBy(selector, `${user}:${user}`),
+  test: testFileOwner(selector, `${user}:${user}`),
 })

@@ -1,6 +1,6 @@
-import type { Program } from '../../observe/cis/facts.js'
-import { evaluateEach, required, type Test } from './control.js'
-import { documentOf, has } from './settings.js'
+import type { ComponentConfig } from '../../observe/cis/facts.js'
+import { type ControlTest, evaluateSources, getValueOrThrow } from './control.js'
+import { includesItem, parseFlagFile } from './settings.js'
 
 /** The Pod Security Standards, from the weakest to the strictest. */
 const levels = ['privileged', 'baseline', 'restricted']
@@ -10,10 +10,10 @@ interface PodSecurityConfig {
   exemptions?: { namespaces?: string[]; usernames?: string[]; runtimeClasses?: string[] }
 }
 
-const parsePodSecurityConfig = (apiServer: Program): PodSecurityConfig => {
+const parsePodSecurityConfig = (apiServer: ComponentConfig): PodSecurityConfig => {
   type Plugin = { name: string; path?: string; configuration?: PodSecurityConfig }
   const { plugins = [] } =
-    documentOf<{ plugins?: Plugin[] }>(apiServer, 'admission-control-config-file') ?? {}
+    parseFlagFile<{ plugins?: Plugin[] }>(apiServer, 'admission-control-config-file') ?? {}
   const { configuration, path } = plugins.find(({ name }) => name === 'PodSecurity') ?? {}
   if (path && !configuration) {
     throw new Error(`the settings of Pod Security are in ${path}, which quorate does not read`)
@@ -26,13 +26,13 @@ const parsePodSecurityConfig = (apiServer: Program): PodSecurityConfig => {
  * Passes if Pod Security admission enforces at least this level by default. With `everywhere`, it
  * must also do so in every existing namespace except kube-system, whose pods need host access.
  */
-export const podSecurity = (
+export const testPodSecurity = (
   level: 'baseline' | 'restricted',
   { everywhere }: { everywhere: boolean },
-): Test => ({
+): ControlTest => ({
   run: ({ components: programs, namespaces }) =>
-    evaluateEach(programs['kube-apiserver'], (apiServer) => {
-      if (has('PodSecurity')(apiServer.flags['disable-admission-plugins'])) {
+    evaluateSources(programs['kube-apiserver'], (apiServer) => {
+      if (includesItem('PodSecurity')(apiServer.flags['disable-admission-plugins'])) {
         return [false, 'the plugin PodSecurity is disabled']
       }
 
@@ -45,10 +45,12 @@ export const podSecurity = (
       if (!isStrictEnough(defaultLevel)) return [false, evidence]
       if (!everywhere) return [true, evidence]
 
-      const weakerNamespaces = required(namespaces).filter(({ name, enforce = defaultLevel }) => {
-        if (name === 'kube-system') return false
-        return exemptions.namespaces?.includes(name) || !isStrictEnough(enforce)
-      })
+      const weakerNamespaces = getValueOrThrow(namespaces).filter(
+        ({ name, enforce = defaultLevel }) => {
+          if (name === 'kube-system') return false
+          return exemptions.namespaces?.includes(name) || !isStrictEnough(enforce)
+        },
+      )
 
       const exceptions = [
         ...weakerNamespaces.map(({ name }) => name),

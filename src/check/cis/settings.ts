@@ -1,6 +1,6 @@
 import { parse } from 'yaml'
-import type { Program, ProgramName } from '../../observe/cis/facts.js'
-import { type Evaluation, evaluateEach, type Test } from './control.js'
+import type { CisComponentName, ComponentConfig } from '../../observe/cis/facts.js'
+import { type ControlEvaluation, type ControlTest, evaluateSources } from './control.js'
 
 /**
  * A predicate on the value of a flag or configuration field, which is undefined if it is not set.
@@ -25,7 +25,7 @@ export const atLeast =
   (value) =>
     Number(value) >= minimum
 
-export const has =
+export const includesItem =
   (item: string): Rule =>
   (value) =>
     splitList(value).includes(item)
@@ -33,7 +33,7 @@ export const has =
 export const isLoopback: Rule = (value = '') =>
   /^(127\.[\d.]+|localhost|\[?::1\]?)(:\d+)?$/.test(value)
 
-export const keepsGate =
+export const keepsFeatureGate =
   (gate: string): Rule =>
   (value) =>
     !splitList(value).some((item) => item.startsWith(`${gate}=`) && isFalse(item.split('=')[1]))
@@ -41,11 +41,11 @@ export const keepsGate =
 const strongSuite =
   /^TLS_(ECDHE_(ECDSA|RSA)_WITH_)?(AES_128_GCM_SHA256|AES_256_GCM_SHA384|CHACHA20_POLY1305(_SHA256)?)$/
 
-export const strongCiphers: Rule = (value) =>
+export const hasOnlyStrongCiphers: Rule = (value) =>
   splitList(value).every((suite) => strongSuite.test(suite))
 
 /** The cluster file field that configures each component. */
-const flagFields: Record<ProgramName, string> = {
+const flagFields: Record<CisComponentName, string> = {
   'kube-apiserver': 'spec.controlPlane.extraArgs.apiServer',
   'kube-controller-manager': 'spec.controlPlane.extraArgs.controllerManager',
   'kube-scheduler': 'spec.controlPlane.extraArgs.scheduler',
@@ -55,33 +55,36 @@ const flagFields: Record<ProgramName, string> = {
 }
 
 /** Tests every running instance of a component. `name` is the flag that determines the result. */
-export const program = (
-  component: ProgramName,
+export const testComponent = (
+  component: CisComponentName,
   name: string,
-  evaluate: (instance: Program) => Evaluation | undefined,
-): Test => ({
-  run: ({ components: programs }) => evaluateEach(programs[component], evaluate),
+  evaluate: (instance: ComponentConfig) => ControlEvaluation | undefined,
+): ControlTest => ({
+  run: ({ components: programs }) => evaluateSources(programs[component], evaluate),
   absent: `no machine of the cluster runs ${component}`,
   field: `${flagFields[component]}.${name}`,
 })
 
-export const showFlag = ({ flags }: Program, name: string): string =>
+export const describeFlag = ({ flags }: ComponentConfig, name: string): string =>
   name in flags ? `--${name}=${flags[name]}` : `no --${name}`
 
 /** Returns a function that builds tests of a component's flags. Each flag must satisfy the rule. */
-export const flagsOf =
-  (component: ProgramName) =>
-  (rule: Rule, ...names: [string, ...string[]]): Test =>
-    program(component, names[0], (instance) => [
+export const createFlagTester =
+  (component: CisComponentName) =>
+  (rule: Rule, ...names: [string, ...string[]]): ControlTest =>
+    testComponent(component, names[0], (instance) => [
       names.every((name) => rule(instance.flags[name])),
-      names.map((name) => showFlag(instance, name)).join(', '),
+      names.map((name) => describeFlag(instance, name)).join(', '),
     ])
 
 /**
  * Parses the YAML file that a flag points to. Returns undefined if the flag is not set, and throws
  * if the file could not be read.
  */
-export const documentOf = <T>({ flags, files }: Program, flag: string): T | undefined => {
+export const parseFlagFile = <T>(
+  { flags, files }: ComponentConfig,
+  flag: string,
+): T | undefined => {
   if (!flags[flag]) return undefined
 
   const text = files[flag]
@@ -101,9 +104,9 @@ const getValueAtPath = (config: unknown, path: string): string | undefined => {
  * Tests the configuration that each kubelet reports. A kubelet omits most values that are false or
  * 0.
  */
-export const kubelet = (rule: Rule, ...paths: [string, ...string[]]): Test => ({
+export const testKubeletConfig = (rule: Rule, ...paths: [string, ...string[]]): ControlTest => ({
   run: ({ kubelets }) =>
-    evaluateEach(kubelets, (config) => [
+    evaluateSources(kubelets, (config) => [
       paths.every((path) => rule(getValueAtPath(config, path))),
       paths.map((path) => `${path}: ${getValueAtPath(config, path) ?? 'not set'}`).join(', '),
     ]),

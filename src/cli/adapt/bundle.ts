@@ -1,19 +1,19 @@
-import { runsHere } from '../../base/processor.js'
+import { canRunLocally } from '../../base/architecture.js'
+import { getBundleArchitecture } from '../../bundle/bundle-spec.js'
 import { openCache } from '../../bundle/cache.js'
 import { prepareBundle } from '../../bundle/ensure.js'
 import { exportBundle } from '../../bundle/export.js'
 import { importBundle } from '../../bundle/import.js'
 import { listBundle } from '../../bundle/list.js'
 import { pruneCache } from '../../bundle/prune.js'
-import { readyBundles } from '../../bundle/ready.js'
+import { listReadyBundles } from '../../bundle/ready.js'
 import { verifyObjects } from '../../bundle/verify.js'
-import { processorOf } from '../../bundle/wanted.js'
 import { defaults } from '../../config/defaults.js'
 import { compareVersions } from '../../config/version-change.js'
 import { isPinned, knownVersions, kubernetesVersions } from '../../config/versions.js'
-import { imagesInUse } from '../../lab/image.js'
+import { listLabImagesInUse } from '../../lab/image.js'
 import { problem } from '../../model/problem.js'
-import { stateRoot } from '../../operate/state/state.js'
+import { getStateRoot } from '../../operate/state/state.js'
 import type { BundleOperations } from '../load.js'
 
 /** Implements the `quorate bundle` commands on top of the local cache. */
@@ -21,7 +21,7 @@ const operations: BundleOperations = {
   build: async ({ version: kubernetesVersion = defaults.kubernetesVersion, ...options }) => {
     const startedMs = performance.now()
     const cache = openCache()
-    const forLab = process.getuid?.() === 0 && runsHere(processorOf(options))
+    const forLab = process.getuid?.() === 0 && canRunLocally(getBundleArchitecture(options))
     const { made: builtCount } = await prepareBundle({
       ...options,
       kubernetesVersion,
@@ -42,7 +42,7 @@ const operations: BundleOperations = {
 
   versions: async () => {
     const cachedBundles = new Map(
-      (await readyBundles(openCache().root)).map(({ bundle }) => [
+      (await listReadyBundles(openCache().root)).map(({ bundle }) => [
         bundle.kubernetesVersion,
         bundle,
       ]),
@@ -65,7 +65,7 @@ const operations: BundleOperations = {
 
   verify: async ({ emit, signal }) => {
     const cache = openCache()
-    const ready = await readyBundles(cache.root)
+    const ready = await listReadyBundles(cache.root)
     if (ready.length === 0) return { checked: 0, problems: [problem('bundle-incomplete')] }
 
     const objects: Record<string, string> = Object.assign(
@@ -81,7 +81,7 @@ const operations: BundleOperations = {
     importBundle(file, { ...options, cache: openCache(), forLab: process.getuid?.() === 0 }),
 
   prune: async ({ dryRun }) => {
-    const images = await imagesInUse(stateRoot())
+    const images = await listLabImagesInUse(getStateRoot())
     const used = images.flatMap(({ rootfs, layer, containerd }) => [rootfs, layer, containerd])
     return pruneCache(openCache(), { used, dryRun })
   },

@@ -1,9 +1,9 @@
 import { fieldTable } from '../../config/fields.js'
-import { builtInCluster, initText } from '../../config/init.js'
+import { builtInCluster, renderInitialClusterFile } from '../../config/init.js'
 import { schemaText } from '../../config/json-schema.js'
 import { loadClusterFile } from '../../config/load.js'
+import { loadTogether } from '../../config/load-together.js'
 import { toYaml } from '../../config/to-yaml.js'
-import { loadTogether } from '../../config/together.js'
 import { ProblemError } from '../../model/problem.js'
 import { findRecordedHost } from '../../operate/state/recorded-hosts.js'
 import type { ConfigOperations } from '../load.js'
@@ -29,7 +29,7 @@ const defaults = async (file: string | undefined): Promise<string> => {
 
 /** Implements `quorate init` and the `quorate config` commands. */
 const operations: ConfigOperations = {
-  initText: (options) => initText(options),
+  initText: (options) => renderInitialClusterFile(options),
   readTogether: (files) => loadTogether(files, findRecordedHost()),
   defaults,
   fields: async () => fieldTable(),
@@ -37,4 +37,4 @@ const operations: ConfigOperations = {
 }
 
 export const { fields, readTogether, schema } = operations
-export { defaults, initText }
+export { defaults, renderInitialClusterFile as initText }

@@ -1,24 +1,25 @@
 import { problemError } from '../../model/problem.js'
-import { defineCommand, type Given } from '../command.js'
+import { type CommandInput, defineCommand } from '../command.js'
 import type { Context } from '../context.js'
-import { loginFlags, loginIn } from '../login-flags.js'
+import { loginFlags, parseLoginFlags } from '../login-flags.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
 const usageError = (reason: string): Error =>
   problemError('invalid-usage', { command: 'adopt', what: reason, remedy: 'quorate adopt --help' })
 
-const observe = async (input: Given, context: Context): Promise<number> => {
-  const [{ withProgress }, { observedText }, { pasteable }, operations] = await Promise.all([
-    import('../progress/stream.js'),
-    import('../draw/observed-cluster.js'),
-    import('../../machine/process.js'),
-    context.load.operations(),
-  ])
+const observe = async (input: CommandInput, context: Context): Promise<number> => {
+  const [{ withProgress }, { renderObservedCluster }, { formatShellCommand }, operations] =
+    await Promise.all([
+      import('../progress/stream.js'),
+      import('../draw/observed-cluster.js'),
+      import('../../machine/process.js'),
+      context.load.operations(),
+    ])
 
   const { output, name, identity, knownHosts, jump } = input.flags
   const request = {
     hosts: input.args,
-    ...loginIn(input),
+    ...parseLoginFlags(input),
     ...(typeof name === 'string' ? { name } : {}),
   }
 
@@ -33,17 +34,17 @@ const observe = async (input: Given, context: Context): Promise<number> => {
   })
 
   const loginArguments = flags
-    .map(([flag, value]) => (value ? ` ${pasteable([flag, String(value)])}` : ''))
+    .map(([flag, value]) => (value ? ` ${formatShellCommand([flag, String(value)])}` : ''))
     .join('')
   if (!(await printStructured(result, output, context))) {
-    context.out.write(observedText(result, loginArguments))
+    context.out.write(renderObservedCluster(result, loginArguments))
   }
 
   return 0
 }
 
 const forget = async (
-  { args: [name = '', extraArgument], flags }: Given,
+  { args: [name = '', extraArgument], flags }: CommandInput,
   context: Context,
 ): Promise<number> => {
   if (extraArgument !== undefined || flags.observe) {
@@ -137,7 +138,7 @@ export const adopt = defineCommand({
       host,
       furtherHosts,
       keepBalancers: keepBalancers === true,
-      ...loginIn(input),
+      ...parseLoginFlags(input),
       ...(typeof name === 'string' ? { name } : {}),
     }
 
@@ -148,8 +149,8 @@ export const adopt = defineCommand({
 
     const { cluster, file, by, at, generation, takeover } = result
     if (takeover) {
-      const { takeoverText } = await import('../draw/takeover.js')
-      context.out.write(takeoverText(cluster, file, takeover.notes))
+      const { renderTakeover } = await import('../draw/takeover.js')
+      context.out.write(renderTakeover(cluster, file, takeover.notes))
       return 0
     }
 

@@ -90,13 +90,13 @@ export const advise = defineCommand({
       }),
     }
 
-    const [operations, { adviceText }] = await Promise.all([
+    const [operations, { renderAdvice }] = await Promise.all([
       context.load.operations(),
       import('../draw/advice.js'),
     ])
     const advice = await operations.advise(args[0], assumptions)
     if (!(await printStructured(advice, flags.output, context))) {
-      context.out.write(adviceText(advice))
+      context.out.write(renderAdvice(advice))
     }
 
     return 0

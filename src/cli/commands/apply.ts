@@ -1,5 +1,5 @@
-import { applyFlags, finishApply, goneFlag } from '../apply-result.js'
-import { ownClusterFile, ownFileArgument } from '../cluster-file.js'
+import { applyFlags, goneFlag, runApplyCommand } from '../apply-result.js'
+import { requireClusterFile, requiredFileArgument } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { untestedFlag } from './preflight.js'
 
@@ -8,7 +8,7 @@ export const apply = defineCommand({
   summary: 'Build or update a cluster on existing hosts, over SSH',
   about:
     'Compares the machines with the file and changes only what differs. A lock prevents two changes at the same time. If the command is interrupted, run it again: it continues where it stopped.',
-  arguments: [ownFileArgument],
+  arguments: [requiredFileArgument],
   flags: [
     ...applyFlags,
     {
@@ -29,11 +29,11 @@ export const apply = defineCommand({
     'Binaries, configuration, certificates and services on the machines in the file. On this computer, only state and journal.',
   exits: [0, 1, 4, 5, 130],
   run: async (input, context) => {
-    const file = ownClusterFile(input.args[0], context, 'apply')
+    const file = requireClusterFile(input.args[0], context, 'apply')
     const allowUntestedOs = input.flags.allowUntestedOs === true
     const removeMachines = input.flags.removeMachines === true
 
-    return finishApply('apply', file, input, context, (operations, options) =>
+    return runApplyCommand('apply', file, input, context, (operations, options) =>
       operations.apply(file, { ...options, allowUntestedOs, removeMachines }),
     )
   },

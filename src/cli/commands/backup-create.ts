@@ -1,8 +1,8 @@
-import { clusterFile, fileArgument } from '../cluster-file.js'
+import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
-import { backupUse } from '../draw/backup-use.js'
-import { duration } from '../duration.js'
-import { encryptFlags, keysOf } from '../key-flags.js'
+import { renderObservedBackupNotice } from '../draw/backup-notice.js'
+import { formatElapsed } from '../duration.js'
+import { encryptFlags, parseKeyFlags } from '../key-flags.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
 export const backupCreate = defineCommand({
@@ -39,14 +39,14 @@ export const backupCreate = defineCommand({
       context.load.operations(),
     ])
     const { output, to } = input.flags
-    const file = clusterFile(input.args[0], context)
+    const file = resolveClusterFile(input.args[0], context)
 
     const backup = await withProgress('backup create', context, output, ({ emit }) =>
       operations.createBackup(file, {
         emit,
         signal: context.signal,
         to: typeof to === 'string' ? to : '.',
-        ...keysOf(input),
+        ...parseKeyFlags(input),
       }),
     )
 
@@ -55,9 +55,9 @@ export const backupCreate = defineCommand({
     const { manifest, name, place: location, bytes, ms, keyFile } = backup
     const { objects, revision } = manifest.etcd
     context.out.write(
-      `${location}/${name}: ${(bytes / 1024 ** 2).toFixed(1)} MiB, ${objects} objects up to revision ${revision}, in ${duration(ms)}\n`,
+      `${location}/${name}: ${(bytes / 1024 ** 2).toFixed(1)} MiB, ${objects} objects up to revision ${revision}, in ${formatElapsed(ms)}\n`,
     )
-    context.out.write(backupUse(manifest))
+    context.out.write(renderObservedBackupNotice(manifest))
     if (keyFile) {
       context.err.write(
         `Only the key in ${keyFile} opens it. Keep a copy of that file in another place.\n`,

@@ -16,7 +16,7 @@ export const backupList = defineCommand({
   changes: 'Nothing.',
   exits: [0, 1, 130],
   run: async (input, context) => {
-    const [operations, { table }] = await Promise.all([
+    const [operations, { formatTable }] = await Promise.all([
       context.load.operations(),
       import('../output/table.js'),
     ])
@@ -30,7 +30,7 @@ export const backupList = defineCommand({
       context.err.write('No backups there.\n')
     } else {
       context.out.write(
-        table(
+        formatTable(
           ['NAME', 'CLUSTER', 'TIME (UTC)', 'SIZE', 'RESTORE TESTED'],
           backups.map(({ name, cluster, at, bytes, provenAt }) => [
             name,

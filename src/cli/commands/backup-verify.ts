@@ -1,12 +1,16 @@
-import type { Proof } from '../../operate/commands/prove.js'
-import { defineCommand, type Given } from '../command.js'
+import type { RestoreTestResult } from '../../operate/commands/test-restore.js'
+import { type CommandInput, defineCommand } from '../command.js'
 import type { Context } from '../context.js'
-import { backupUse } from '../draw/backup-use.js'
-import { duration } from '../duration.js'
-import { decryptFlags, keysOf } from '../key-flags.js'
+import { renderObservedBackupNotice } from '../draw/backup-notice.js'
+import { formatElapsed } from '../duration.js'
+import { decryptFlags, parseKeyFlags } from '../key-flags.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
-const restoreInLab = async (backup: string, input: Given, context: Context): Promise<Proof> => {
+const restoreInLab = async (
+  backup: string,
+  input: CommandInput,
+  context: Context,
+): Promise<RestoreTestResult> => {
   const [{ withProgress }, operations] = await Promise.all([
     import('../progress/stream.js'),
     context.load.operations(),
@@ -17,7 +21,7 @@ const restoreInLab = async (backup: string, input: Given, context: Context): Pro
       ...run,
       signal: context.signal,
       source: 'auto',
-      ...keysOf(input),
+      ...parseKeyFlags(input),
     }),
   )
 }
@@ -60,17 +64,18 @@ export const backupVerify = defineCommand({
     const { output } = input.flags
     const [backup = ''] = input.args
     const restoreTest = input.flags.restore ? await restoreInLab(backup, input, context) : undefined
-    const manifest = restoreTest?.manifest ?? (await operations.verifyBackup(backup, keysOf(input)))
+    const manifest =
+      restoreTest?.manifest ?? (await operations.verifyBackup(backup, parseKeyFlags(input)))
     if (await printStructured(restoreTest ?? manifest, output, context)) return 0
 
     const { cluster, at, etcd, versions } = manifest
     context.out.write(
       `Complete: ${cluster} on ${at.slice(0, 16).replace('T', ' ')} UTC, ${etcd.objects} objects up to revision ${etcd.revision}, Kubernetes ${versions.kubernetes}\n`,
     )
-    context.out.write(backupUse(manifest))
+    context.out.write(renderObservedBackupNotice(manifest))
     if (restoreTest) {
       context.out.write(
-        `Restored in a lab in ${duration(restoreTest.ms)}: all ${restoreTest.checks} checks passed. The lab is deleted.\n`,
+        `Restored in a lab in ${formatElapsed(restoreTest.ms)}: all ${restoreTest.checks} checks passed. The lab is deleted.\n`,
       )
     }
 

@@ -1,8 +1,8 @@
 import { problemError } from '../../model/problem.js'
 import { defineCommand } from '../command.js'
-import { duration } from '../duration.js'
+import { formatElapsed } from '../duration.js'
 import { outputFlag, printStructured } from '../output/format.js'
-import { processorFlag, versionArgument, versionGiven } from '../version-argument.js'
+import { architectureFlag, parseVersionArgument, versionArgument } from '../version-argument.js'
 
 export const bundleBuild = defineCommand({
   path: 'bundle build',
@@ -17,7 +17,7 @@ export const bundleBuild = defineCommand({
       choices: ['auto', 'modules', 'releases'],
       default: 'auto',
     },
-    processorFlag,
+    architectureFlag,
     {
       flags: '--from <directory>',
       about: 'Take the Kubernetes binaries from this directory, for a version that is not pinned',
@@ -62,7 +62,7 @@ export const bundleBuild = defineCommand({
 
     const { output, from } = input.flags
     const source = input.flags.source as 'auto' | 'modules' | 'releases'
-    const version = versionGiven(input.args[0])
+    const version = parseVersionArgument(input.args[0])
     const optional = [...new Set(input.flags.with as string[] | undefined)]
     if (optional.filter((name) => name.startsWith('etcd-')).length > 1) {
       throw problemError('invalid-usage', {
@@ -88,7 +88,7 @@ export const bundleBuild = defineCommand({
 
     const outcome = result.built === 0 ? 'nothing to do' : `${result.built} built`
     context.out.write(
-      `bundle ready: ${result.items.length} parts, ${outcome}, ${duration(result.ms)}\n`,
+      `bundle ready: ${result.items.length} parts, ${outcome}, ${formatElapsed(result.ms)}\n`,
     )
 
     return 0

@@ -1,6 +1,6 @@
 import { defineCommand } from '../command.js'
 import { outputFlag, printStructured } from '../output/format.js'
-import { processorFlag, versionArgument, versionGiven } from '../version-argument.js'
+import { architectureFlag, parseVersionArgument, versionArgument } from '../version-argument.js'
 
 const formatMegabytes = (bytes: number | undefined): string =>
   bytes === undefined ? '<unknown>' : `${(bytes / 1e6).toFixed(1)}M`
@@ -10,7 +10,7 @@ export const bundleList = defineCommand({
   summary: 'List the components of the bundle, with version and source',
   arguments: [versionArgument],
   flags: [
-    processorFlag,
+    architectureFlag,
     outputFlag(['table', 'wide', 'json', 'yaml', 'name'], 'One row per component, or data'),
   ],
   examples: [
@@ -20,12 +20,12 @@ export const bundleList = defineCommand({
   changes: 'Nothing.',
   exits: [0, 2],
   run: async (input, context) => {
-    const [bundle, { table }] = await Promise.all([
+    const [bundle, { formatTable }] = await Promise.all([
       context.load.bundle(),
       import('../output/table.js'),
     ])
     const rows = await bundle.list(
-      versionGiven(input.args[0]),
+      parseVersionArgument(input.args[0]),
       input.flags.processor as string | undefined,
     )
     const { output } = input.flags
@@ -56,7 +56,7 @@ export const bundleList = defineCommand({
       ...(wide ? [row.digest] : []),
     ])
 
-    context.out.write(table(titles, cells))
+    context.out.write(formatTable(titles, cells))
     return 0
   },
 })

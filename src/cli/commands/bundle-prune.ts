@@ -17,7 +17,7 @@ export const bundlePrune = defineCommand({
   changes: 'The cache of this computer. No cluster.',
   exits: [0, 1],
   run: async (input, context) => {
-    const [bundle, { bytes, plural }] = await Promise.all([
+    const [bundle, { formatMemorySize, plural }] = await Promise.all([
       context.load.bundle(),
       import('../../drill/report/format.js'),
     ])
@@ -25,7 +25,7 @@ export const bundlePrune = defineCommand({
     const result = await bundle.prune({ dryRun: dryRun === true })
     if (await printStructured(result, output, context)) return 0
 
-    const summary = `${plural(result.names.length, 'unused component')}, ${bytes(result.bytes)}`
+    const summary = `${plural(result.names.length, 'unused component')}, ${formatMemorySize(result.bytes)}`
     if (result.names.length === 0) context.out.write('Every component is used.\n')
     else if (dryRun) context.out.write(`${summary}. To delete them: quorate bundle prune\n`)
     else context.out.write(`Deleted ${summary}.\n`)

@@ -17,13 +17,13 @@ export const bundleVerify = defineCommand({
     const result = await withProgress('bundle verify', context, output, ({ emit }) =>
       bundle.verify({ emit, signal: context.signal }),
     )
-    const { exitOf, problemsText } = await import('../problems.js')
+    const { getProblemsExitStatus, renderProblems } = await import('../problems.js')
 
-    const status = exitOf(result.problems)
+    const status = getProblemsExitStatus(result.problems)
     if (await printStructured(result, output, context)) return status
 
     if (result.problems.length > 0) {
-      context.err.write(problemsText(result.problems, context.errPalette, () => undefined))
+      context.err.write(renderProblems(result.problems, context.errPalette, () => undefined))
     } else {
       context.out.write(`bundle verified: ${result.checked} parts\n`)
     }

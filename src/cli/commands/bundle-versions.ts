@@ -11,7 +11,7 @@ export const bundleVersions = defineCommand({
   changes: 'Nothing.',
   exits: [0],
   run: async (input, context) => {
-    const [bundle, { table }] = await Promise.all([
+    const [bundle, { formatTable }] = await Promise.all([
       context.load.bundle(),
       import('../output/table.js'),
     ])
@@ -31,7 +31,7 @@ export const bundleVersions = defineCommand({
       row.pinned ? 'yes' : 'no',
     ])
 
-    context.out.write(table(['VERSION', 'STATUS', 'RELEASED', 'DEFAULT', 'PINNED'], cells))
+    context.out.write(formatTable(['VERSION', 'STATUS', 'RELEASED', 'DEFAULT', 'PINNED'], cells))
     context.err.write(
       `A cluster can run ${supportedVersions}. To get another one: quorate bundle build VERSION\n`,
     )

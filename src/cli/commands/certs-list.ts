@@ -1,4 +1,4 @@
-import { clusterFile, fileArgument } from '../cluster-file.js'
+import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
@@ -21,14 +21,14 @@ export const certsList = defineCommand({
   changes: 'Nothing.',
   exits: [0, 1, 5, 130],
   run: async (input, context) => {
-    const [{ withProgress }, operations, { table }] = await Promise.all([
+    const [{ withProgress }, operations, { formatTable }] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
       import('../output/table.js'),
     ])
 
     const { output } = input.flags
-    const file = clusterFile(input.args[0], context)
+    const file = resolveClusterFile(input.args[0], context)
     const certificates = await withProgress('certs list', context, output, ({ emit }) =>
       operations.listCertificates(file, { emit, signal: context.signal }),
     )
@@ -51,7 +51,7 @@ export const certsList = defineCommand({
       row.subject,
     ])
 
-    context.out.write(table(['MACHINE', 'CERTIFICATE', 'EXPIRES', 'LEFT', 'SUBJECT'], cells))
+    context.out.write(formatTable(['MACHINE', 'CERTIFICATE', 'EXPIRES', 'LEFT', 'SUBJECT'], cells))
     return 0
   },
 })

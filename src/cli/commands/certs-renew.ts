@@ -1,5 +1,5 @@
-import { applyFlags, finishApply } from '../apply-result.js'
-import { clusterFile, fileArgument } from '../cluster-file.js'
+import { applyFlags, runApplyCommand } from '../apply-result.js'
+import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 
 export const certsRenew = defineCommand({
@@ -13,8 +13,8 @@ export const certsRenew = defineCommand({
   changes: 'Certificates, keys and kubeconfigs on all machines, and your own kubeconfig.',
   exits: [0, 1, 2, 4, 5, 130],
   run: async (input, context) => {
-    const file = clusterFile(input.args[0], context)
-    return finishApply('certs renew', file, input, context, (operations, options) =>
+    const file = resolveClusterFile(input.args[0], context)
+    return runApplyCommand('certs renew', file, input, context, (operations, options) =>
       operations.renewCertificates(file, options),
     )
   },

@@ -1,15 +1,19 @@
-import type { Replaceable, Rotated, RotationPlan } from '../../operate/commands/rotate-ca.js'
+import type { RotatableCa, RotationPlan, RotationResult } from '../../operate/commands/rotate-ca.js'
 import { applyFlags } from '../apply-result.js'
-import { askName, yesFlag } from '../ask-name.js'
-import { clusterFile, fileArgument } from '../cluster-file.js'
+import { promptForClusterName, yesFlag } from '../ask-name.js'
+import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
-import { duration } from '../duration.js'
+import { formatElapsed } from '../duration.js'
+import type { ApplyOptions } from '../operations.js'
 import { printStructured } from '../output/format.js'
-import { permissionsOf } from '../permission-flags.js'
-import type { ApplyOptions } from '../verbs.js'
+import { parsePermissionFlags } from '../permission-flags.js'
 
 /** Describes what stops working, before the user confirms. */
-export const rotationLines = ({ cluster, authorities, continues }: RotationPlan): string[] => [
+export const renderRotationWarning = ({
+  cluster,
+  authorities,
+  continues,
+}: RotationPlan): string[] => [
   `${continues ? 'Continues to replace' : 'Replaces'} the keys of ${cluster} for: ${authorities.join(', ')}.`,
   ...(authorities.includes('kubernetes')
     ? [
@@ -19,7 +23,9 @@ export const rotationLines = ({ cluster, authorities, continues }: RotationPlan)
 ]
 
 /** Lists what still needs the previous service account key, and what the user can do. */
-export const tokenLines = ({ tokensInUse }: Pick<Rotated, 'tokensInUse'>): string[] => {
+export const renderTokensInUse = ({
+  tokensInUse,
+}: Pick<RotationResult, 'tokensInUse'>): string[] => {
   if (!tokensInUse) return []
 
   const { pods, secrets } = tokensInUse
@@ -67,12 +73,12 @@ export const certsRotateCa = defineCommand({
     const [{ withProgress }, operations, { stdoutStyle }] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
-      import('../draw/pen.js'),
+      import('../draw/stdout-style.js'),
     ])
 
-    const file = clusterFile(input.args[0], context)
+    const file = resolveClusterFile(input.args[0], context)
     const { output } = input.flags
-    const only = input.flags.only as Replaceable | undefined
+    const only = input.flags.only as RotatableCa | undefined
     const source = input.flags.source as ApplyOptions['source']
     const plan = await operations.planRotation(file, only, {
       emit: () => {},
@@ -80,33 +86,31 @@ export const certsRotateCa = defineCommand({
     })
 
     // Prompt before the progress view takes over the terminal.
-    const confirmation = await askName(rotationLines(plan), input, context)
+    const confirmation = await promptForClusterName(renderRotationWarning(plan), input, context)
     const result = await withProgress('certs rotate-ca', context, output, (run) =>
       operations.rotateCAs(file, only, confirmation, {
         ...run,
         signal: context.signal,
         source,
-        ...permissionsOf(input),
+        ...parsePermissionFlags(input),
       }),
     )
 
     const exitStatus = result.checks.every((check) => check.verdict === 'True') ? 0 : 4
     if (output === 'events' || (await printStructured(result, output, context))) return exitStatus
 
-    const [{ clientLines }, { brokenChecks, checksLine }] = await Promise.all([
-      import('../draw/client-figures.js'),
-      import('../draw/claims.js'),
-    ])
+    const [{ renderClientMeasurements }, { renderFailedChecks, renderChecksSummary }] =
+      await Promise.all([import('../draw/client-figures.js'), import('../draw/checks.js')])
     const style = stdoutStyle(context)
 
     const lines = [
-      `${style.palette.green(style.glyphs.good)} new keys after ${duration(result.ms)}: ${result.authorities.join(', ')}`,
+      `${style.palette.green(style.glyphs.good)} new keys after ${formatElapsed(result.ms)}: ${result.authorities.join(', ')}`,
       '',
-      ...clientLines(result.clients, style),
+      ...renderClientMeasurements(result.clients, style),
       '',
-      checksLine(result.checks, style, 'necessary checks'),
-      ...brokenChecks(result.checks, style).map((line) => `  ${line}`),
-      ...tokenLines(result),
+      renderChecksSummary(result.checks, style, 'necessary checks'),
+      ...renderFailedChecks(result.checks, style).map((line) => `  ${line}`),
+      ...renderTokensInUse(result),
     ]
 
     context.out.write(`${lines.join('\n')}\n`)

@@ -1,12 +1,12 @@
 import { isEvaluated } from '../../model/check.js'
 import { problemError } from '../../model/problem.js'
-import { clusterFile, fileArgument } from '../cluster-file.js'
-import { defineCommand, type Given } from '../command.js'
+import { fileArgument, resolveClusterFile } from '../cluster-file.js'
+import { type CommandInput, defineCommand } from '../command.js'
 import type { Context } from '../context.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
 const checkCis = async (
-  { args, flags: { output, watch } }: Given,
+  { args, flags: { output, watch } }: CommandInput,
   context: Context,
 ): Promise<number> => {
   if (watch) {
@@ -17,23 +17,23 @@ const checkCis = async (
     })
   }
 
-  const [operations, { stdoutStyle }, { cisLines, isOpen }] = await Promise.all([
+  const [operations, { stdoutStyle }, { renderCisReport, isUnmetControl }] = await Promise.all([
     context.load.operations(),
-    import('../draw/pen.js'),
+    import('../draw/stdout-style.js'),
     import('../draw/cis.js'),
   ])
 
-  const report = await operations.checkCis(clusterFile(args[0], context), {
+  const report = await operations.checkCis(resolveClusterFile(args[0], context), {
     emit: () => {},
     signal: context.signal,
   })
-  const unmetControls = report.controls.filter(isOpen)
+  const unmetControls = report.controls.filter(isUnmetControl)
 
   if (!(await printStructured(report, output, context))) {
     const lines =
       output === 'name'
         ? unmetControls.map(({ id }) => `control/${id}`)
-        : cisLines(report, stdoutStyle(context))
+        : renderCisReport(report, stdoutStyle(context))
     for (const line of lines) context.out.write(`${line}\n`)
   }
 
@@ -73,16 +73,16 @@ export const check = defineCommand({
     const [
       operations,
       { stdoutStyle },
-      { brokenChecks, checksLine, notApplicableLines },
-      { table },
+      { renderFailedChecks, renderChecksSummary, renderNotApplicable },
+      { formatTable },
     ] = await Promise.all([
       context.load.operations(),
-      import('../draw/pen.js'),
-      import('../draw/claims.js'),
+      import('../draw/stdout-style.js'),
+      import('../draw/checks.js'),
       import('../output/table.js'),
     ])
 
-    const file = clusterFile(input.args[0], context)
+    const file = resolveClusterFile(input.args[0], context)
     const { output } = input.flags
     const runChecks = () => operations.check(file, { emit: () => {}, signal: context.signal })
 
@@ -101,13 +101,13 @@ export const check = defineCommand({
 
       rows.push(...skipped.map((result) => [result.id, result.verdict, undefined, result.evidence]))
       if (output === 'wide') {
-        return table(['NAME', 'STATUS', 'MACHINE', 'EVIDENCE'], rows).trimEnd().split('\n')
+        return formatTable(['NAME', 'STATUS', 'MACHINE', 'EVIDENCE'], rows).trimEnd().split('\n')
       }
 
       return [
-        ...brokenChecks(results, stdoutStyle(context)),
-        checksLine(results, stdoutStyle(context)),
-        ...notApplicableLines(skipped, stdoutStyle(context)),
+        ...renderFailedChecks(results, stdoutStyle(context)),
+        renderChecksSummary(results, stdoutStyle(context)),
+        ...renderNotApplicable(skipped, stdoutStyle(context)),
       ]
     }
 

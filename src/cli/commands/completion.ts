@@ -21,8 +21,10 @@ export const completion = defineCommand({
   changes: 'Nothing.',
   exits: [0],
   run: async (input, context) => {
-    const { script } = await import('../completion/script.js')
-    context.out.write(await script(input.args[0] as 'bash' | 'zsh' | 'fish', context.commands))
+    const { renderCompletionScript } = await import('../completion/script.js')
+    context.out.write(
+      await renderCompletionScript(input.args[0] as 'bash' | 'zsh' | 'fish', context.commands),
+    )
     return 0
   },
 })

@@ -1,4 +1,4 @@
-import { clusterFile } from '../cluster-file.js'
+import { resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 
 export const configDefaults = defineCommand({
@@ -20,7 +20,7 @@ export const configDefaults = defineCommand({
   exits: [0],
   run: async (input, context) => {
     const config = await context.load.config()
-    context.out.write(await config.defaults(clusterFile(input.args[0], context)))
+    context.out.write(await config.defaults(resolveClusterFile(input.args[0], context)))
     return 0
   },
 })

@@ -1,4 +1,4 @@
-import { nearestWord } from '../../base/nearest-word.js'
+import { findNearestWord } from '../../base/nearest-word.js'
 import { problemError } from '../../model/problem.js'
 import { defineCommand } from '../command.js'
 
@@ -21,16 +21,16 @@ export const configExplain = defineCommand({
   exits: [0],
   run: async (input, context) => {
     const rows = await (await context.load.config()).fields()
-    const { plainPath } = await import('../../config/fields.js')
+    const { toPlainPath } = await import('../../config/fields.js')
 
-    const path = plainPath(input.args[0]).replace(/^\./, '')
+    const path = toPlainPath(input.args[0]).replace(/^\./, '')
     const matches = path
-      ? rows.filter((row) => `${plainPath(row.path)}.`.startsWith(`${path}.`))
+      ? rows.filter((row) => `${toPlainPath(row.path)}.`.startsWith(`${path}.`))
       : rows
     if (matches.length === 0) {
-      const suggestion = nearestWord(
+      const suggestion = findNearestWord(
         path,
-        rows.map((row) => plainPath(row.path)),
+        rows.map((row) => toPlainPath(row.path)),
       )
       const hint = suggestion
         ? `did you mean ${suggestion}?`
@@ -43,7 +43,7 @@ export const configExplain = defineCommand({
       })
     }
 
-    const field = matches.find((row) => plainPath(row.path) === path)
+    const field = matches.find((row) => toPlainPath(row.path) === path)
     const palette = context.outPalette
     if (field) {
       context.out.write(
@@ -53,10 +53,10 @@ export const configExplain = defineCommand({
 
     const nestedFields = matches.filter((row) => row !== field)
     if (nestedFields.length > 0) {
-      const { table } = await import('../output/table.js')
+      const { formatTable } = await import('../output/table.js')
       const cells = nestedFields.map((row) => [row.path, row.type, row.default, row.about])
       context.out.write(
-        `${field ? '\n' : ''}${table(['FIELD', 'TYPE', 'DEFAULT', 'MEANING'], cells)}`,
+        `${field ? '\n' : ''}${formatTable(['FIELD', 'TYPE', 'DEFAULT', 'MEANING'], cells)}`,
       )
     }
 

@@ -1,6 +1,6 @@
 import type { Survival } from '../../config/survives.js'
 import type { Cluster, Topology } from '../../model/cluster.js'
-import { ownClusterFile, ownFileArgument } from '../cluster-file.js'
+import { requireClusterFile, requiredFileArgument } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
@@ -48,7 +48,7 @@ export const configValidate = defineCommand({
   summary: 'Validate cluster files',
   about: `Reports all problems with line, column and a hint. Contacts no machine. Warnings do not change the exit status.
 With the files of several clusters on one network, it also finds addresses, router IDs and names that two of them use.`,
-  arguments: [{ ...ownFileArgument, variadic: true }],
+  arguments: [{ ...requiredFileArgument, variadic: true }],
   flags: [outputFlag(['text', 'json', 'yaml'], 'The problems; with several files, a list')],
   examples: [
     { run: 'quorate config validate', comment: './cluster.yaml' },
@@ -59,15 +59,17 @@ With the files of several clusters on one network, it also finds addresses, rout
   exits: [0],
   run: async (input, context) => {
     const files =
-      input.args.length > 0 ? input.args : [ownClusterFile(undefined, context, 'config validate')]
+      input.args.length > 0
+        ? input.args
+        : [requireClusterFile(undefined, context, 'config validate')]
     const loaded = await (await context.load.config()).readTogether(files)
-    const [{ exitOf, problemsText }, { survivesLoss }] = await Promise.all([
+    const [{ getProblemsExitStatus, renderProblems }, { survivesLoss }] = await Promise.all([
       import('../problems.js'),
       import('../../config/survives.js'),
     ])
 
     const results = loaded.map(({ file, cluster, problems }) => {
-      const status = exitOf(problems) || (cluster ? 0 : 2)
+      const status = getProblemsExitStatus(problems) || (cluster ? 0 : 2)
       const survives = cluster
         ? [survivesLoss(cluster, 'machine'), survivesLoss(cluster, 'zone')]
         : []
@@ -82,8 +84,8 @@ With the files of several clusters on one network, it also finds addresses, rout
 
     const problems = loaded.flatMap((file) => file.problems)
     if (problems.length > 0) {
-      const { lineReader } = await import('../line-reader.js')
-      context.err.write(problemsText(problems, context.errPalette, lineReader(context.cwd)))
+      const { createLineReader } = await import('../line-reader.js')
+      context.err.write(renderProblems(problems, context.errPalette, createLineReader(context.cwd)))
     }
 
     const { getTopology } = await import('../../model/cluster.js')

@@ -1,5 +1,5 @@
 import { problemError } from '../../model/problem.js'
-import { clusterFile, fileArgument } from '../cluster-file.js'
+import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 
 export const dashboard = defineCommand({
@@ -32,11 +32,11 @@ export const dashboard = defineCommand({
     }
 
     const [
-      { serveWatched },
+      { watchAndServe },
       { openBrowser },
       { serveDashboard },
       { followViews },
-      { drillsOf, journalOf, lockOf },
+      { getDrillsDir, getJournalPath, getLockPath },
     ] = await Promise.all([
       import('../serving.js'),
       import('../open-browser.js'),
@@ -46,17 +46,17 @@ export const dashboard = defineCommand({
     ])
 
     const log = (text: string): unknown => context.quiet || context.err.write(`${text}\n`)
-    return serveWatched(
-      clusterFile(input.args[0], context),
+    return watchAndServe(
+      resolveClusterFile(input.args[0], context),
       context,
       { drift: true },
       async (watcher, stopSignal) => {
         const { name } = watcher.current().cluster
         const { providerName } = watcher.state
         const files = {
-          journal: journalOf(name, providerName),
-          lock: lockOf(name, providerName),
-          drills: drillsOf(name, providerName),
+          journal: getJournalPath(name, providerName),
+          lock: getLockPath(name, providerName),
+          drills: getDrillsDir(name, providerName),
         }
 
         const server = await serveDashboard({

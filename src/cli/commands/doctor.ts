@@ -1,10 +1,10 @@
 import { problemError } from '../../model/problem.js'
-import { defineCommand, type Given } from '../command.js'
-import { sizeOf } from '../context.js'
-import { loginFlags, loginIn } from '../login-flags.js'
+import { type CommandInput, defineCommand } from '../command.js'
+import { getTerminalSize } from '../context.js'
+import { loginFlags, parseLoginFlags } from '../login-flags.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
-const findUsageError = (input: Given): string | undefined => {
+const findUsageError = (input: CommandInput): string | undefined => {
   const { args, flags } = input
   if (args.length === 0 && (flags.ssh || !flags.kubeconfig)) {
     return `${flags.ssh ? 'host' : 'path'} is missing`
@@ -17,7 +17,7 @@ const findUsageError = (input: Given): string | undefined => {
   }
   if (flags.diff && flags.output === 'sarif') return '--diff cannot be printed as SARIF'
   if (flags.context && !flags.kubeconfig) return '--context needs --kubeconfig'
-  if (!flags.ssh && Object.keys(loginIn(input)).length > 0) {
+  if (!flags.ssh && Object.keys(parseLoginFlags(input)).length > 0) {
     return '--identity, --known-hosts and --jump need --ssh'
   }
 
@@ -102,7 +102,7 @@ Each finding has its consequence and the corrected lines. It is an error if a co
       input.flags.ssh || input.flags.kubeconfig
         ? context.load.operations()
         : import('../../operate/commands/doctor.js')
-    const [operations, { diagnosisText, besidePatch }] = await Promise.all([
+    const [operations, { renderDiagnosis, renderPatchNotes }] = await Promise.all([
       loading,
       import('../draw/diagnosis.js'),
     ])
@@ -110,7 +110,7 @@ Each finding has its consequence and the corrected lines. It is an error if a co
 
     const { kubeconfig, context: kubeContext } = input.flags as Record<string, string | undefined>
     const sources = input.flags.ssh
-      ? { paths: [], hosts: input.args, ...loginIn(input) }
+      ? { paths: [], hosts: input.args, ...parseLoginFlags(input) }
       : { paths: input.args }
     const { output, diff, failOn, apiBackend = [] } = input.flags
     const options = { ignore, diff: diff === true, apiBackends: [apiBackend].flat().map(String) }
@@ -125,15 +125,15 @@ Each finding has its consequence and the corrected lines. It is an error if a co
     })
 
     if (output === 'sarif') {
-      const { sarifOf } = await import('../output/sarif.js')
-      await printStructured(sarifOf(diagnosis, context.cwd), 'json', context)
+      const { toSarif } = await import('../output/sarif.js')
+      await printStructured(toSarif(diagnosis, context.cwd), 'json', context)
     } else if (!(await printStructured(diagnosis, output, context))) {
-      const columns = Math.min(sizeOf(context.out).columns, 120)
+      const columns = Math.min(getTerminalSize(context.out).columns, 120)
       context.out.write(
         diagnosis.patch?.text ??
-          diagnosisText(diagnosis, context.outPalette, columns, context.verbose),
+          renderDiagnosis(diagnosis, context.outPalette, columns, context.verbose),
       )
-      if (diagnosis.patch) context.err.write(besidePatch(diagnosis, diagnosis.patch))
+      if (diagnosis.patch) context.err.write(renderPatchNotes(diagnosis, diagnosis.patch))
     }
 
     if (!diagnosis.isLive && diagnosis.examined.length + diagnosis.findings.length === 0) {

@@ -1,7 +1,7 @@
 import { dryRunFlag } from '../apply-result.js'
-import { clusterFile, fileArgument } from '../cluster-file.js'
+import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
-import { duration } from '../duration.js'
+import { formatElapsed } from '../duration.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
 export const down = defineCommand({
@@ -23,7 +23,7 @@ export const down = defineCommand({
       import('../progress/stream.js'),
       context.load.operations(),
     ])
-    const target = clusterFile(input.args[0], context)
+    const target = resolveClusterFile(input.args[0], context)
     const { output } = input.flags
     const result = await withProgress('down', context, output, (run) =>
       operations.down(target, { ...run, signal: context.signal }),
@@ -35,7 +35,9 @@ export const down = defineCommand({
     }
     if (output !== 'name' && !context.quiet) {
       context.err.write(
-        result.removed.length === 0 ? 'Nothing to remove.\n' : `Done in ${duration(result.ms)}.\n`,
+        result.removed.length === 0
+          ? 'Nothing to remove.\n'
+          : `Done in ${formatElapsed(result.ms)}.\n`,
       )
     }
 

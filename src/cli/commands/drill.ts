@@ -1,12 +1,12 @@
 import type { DrillSelection } from '../../drill/plan-drill.js'
-import { askName, yesFlag } from '../ask-name.js'
-import { clusterFile, fileArgument } from '../cluster-file.js'
-import { defineCommand, type Given } from '../command.js'
+import { promptForClusterName, yesFlag } from '../ask-name.js'
+import { fileArgument, resolveClusterFile } from '../cluster-file.js'
+import { type CommandInput, defineCommand } from '../command.js'
 import type { Context } from '../context.js'
 import { outputFlag, printStructured } from '../output/format.js'
-import { probeFlag, probesOf } from '../probe-flag.js'
+import { parseProbeFlag, probeFlag } from '../probe-flag.js'
 
-const parseSelection = ({ flags }: Given): DrillSelection => ({
+const parseSelection = ({ flags }: CommandInput): DrillSelection => ({
   profile: flags.quick ? 'quick' : 'full',
   ...(typeof flags.only === 'string'
     ? {
@@ -23,13 +23,13 @@ const parseSelection = ({ flags }: Given): DrillSelection => ({
 
 const listFaults = async (
   file: string | undefined,
-  input: Given,
+  input: CommandInput,
   context: Context,
 ): Promise<number> => {
-  const [operations, { table }, { leftOutLines }, { milliseconds }] = await Promise.all([
+  const [operations, { formatTable }, { formatSkippedFaults }, { formatMs }] = await Promise.all([
     context.load.operations(),
     import('../output/table.js'),
-    import('../../drill/report/left-out.js'),
+    import('../../drill/report/skipped-faults.js'),
     import('../../drill/report/format.js'),
   ])
 
@@ -50,15 +50,15 @@ const listFaults = async (
     id,
     control ? `control, ${control}` : category,
     role,
-    predicted.worstMs === null ? 'no bound' : milliseconds(predicted.worstMs),
+    predicted.worstMs === null ? 'no bound' : formatMs(predicted.worstMs),
     spec.title,
   ])
 
-  context.out.write(table(['FAULT', 'KIND', 'VICTIM', 'PREDICTED', 'WHAT'], rows))
+  context.out.write(formatTable(['FAULT', 'KIND', 'VICTIM', 'PREDICTED', 'WHAT'], rows))
   context.out.write(
     `\n${rows.length} faults, active for ${Math.round(seconds / 60)} minutes in total. The recovery after each fault takes additional time.\n`,
   )
-  for (const line of leftOutLines(plan.leftOut)) context.out.write(`left out: ${line}\n`)
+  for (const line of formatSkippedFaults(plan.leftOut)) context.out.write(`left out: ${line}\n`)
 
   return 0
 }
@@ -69,10 +69,10 @@ const listFaults = async (
  */
 const confirmOnHosts = async (
   file: string | undefined,
-  input: Given,
+  input: CommandInput,
   context: Context,
 ): Promise<string | undefined> => {
-  const [operations, { drillWarning }] = await Promise.all([
+  const [operations, { renderDrillWarning }] = await Promise.all([
     context.load.operations(),
     import('../draw/drill-warning.js'),
   ])
@@ -81,7 +81,7 @@ const confirmOnHosts = async (
     signal: context.signal,
   })
 
-  return lab ? undefined : askName(drillWarning(cluster, plan), input, context)
+  return lab ? undefined : promptForClusterName(renderDrillWarning(cluster, plan), input, context)
 }
 
 export const drill = defineCommand({
@@ -145,17 +145,22 @@ export const drill = defineCommand({
     'Injects one fault at a time and reverts it. Records everything in the run directory. Creates a namespace quorate-drill-... in the cluster and deletes it. On the machine of a fault, creates a directory and systemd units for the revert, and removes them.',
   exits: [0, 1, 2, 4, 5, 130],
   run: async (input, context) => {
-    const file = clusterFile(input.args[0], context)
+    const file = resolveClusterFile(input.args[0], context)
     if (input.flags.list || context.dryRun) return listFaults(file, input, context)
 
-    const [{ withProgress }, operations, { stdoutStyle }, { drillSummary }, { exitStatusOf }] =
-      await Promise.all([
-        import('../progress/stream.js'),
-        context.load.operations(),
-        import('../draw/pen.js'),
-        import('../draw/drill-summary.js'),
-        import('../../drill/report/verdict.js'),
-      ])
+    const [
+      { withProgress },
+      operations,
+      { stdoutStyle },
+      { renderDrillSummary },
+      { getDrillExitStatus },
+    ] = await Promise.all([
+      import('../progress/stream.js'),
+      context.load.operations(),
+      import('../draw/stdout-style.js'),
+      import('../draw/drill-summary.js'),
+      import('../../drill/report/verdict.js'),
+    ])
 
     const { output, out, seed, forceUnhealthy, compare } = input.flags
     // The prompt must come before the live view uses the terminal.
@@ -165,7 +170,7 @@ export const drill = defineCommand({
         ...run,
         signal: context.signal,
         select: parseSelection(input),
-        ...probesOf(input),
+        ...parseProbeFlag(input),
         ...(typeof out === 'string' ? { out } : {}),
         ...(typeof seed === 'number' ? { seed } : {}),
         ...(confirmation === undefined ? {} : { confirm: confirmation }),
@@ -182,14 +187,14 @@ export const drill = defineCommand({
         isProblemShown: true,
       }
 
-      context.out.write(`${drillSummary(result, stdoutStyle(context), options).join('\n')}\n`)
+      context.out.write(`${renderDrillSummary(result, stdoutStyle(context), options).join('\n')}\n`)
     }
 
     if (result.problem) {
-      const { problemsText } = await import('../problems.js')
-      context.err.write(problemsText([result.problem], context.errPalette, () => undefined))
+      const { renderProblems } = await import('../problems.js')
+      context.err.write(renderProblems([result.problem], context.errPalette, () => undefined))
     }
 
-    return result.complete ? exitStatusOf(result.report) : 4
+    return result.complete ? getDrillExitStatus(result.report) : 4
   },
 })

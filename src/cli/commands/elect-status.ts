@@ -2,7 +2,7 @@ import type { Holder } from '../../elect/lock.js'
 import { problemError } from '../../model/problem.js'
 import { defineCommand } from '../command.js'
 import type { Context } from '../context.js'
-import { lockFlags, lockPlace } from '../elect-flags.js'
+import { lockFlags, parseLockFlags } from '../elect-flags.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
 const printHolder = async (
@@ -19,10 +19,10 @@ const printHolder = async (
     return
   }
 
-  const { table } = await import('../output/table.js')
+  const { formatTable } = await import('../output/table.js')
   const lease = holder?.ttlMs ? `${holder.ttlMs / 1000}s` : undefined
   const row = [lock, holder?.identity, holder?.token, holder?.since, lease]
-  context.out.write(table(['LOCK', 'ACTIVE', 'TOKEN', 'SINCE', 'LEASE'], [row]))
+  context.out.write(formatTable(['LOCK', 'ACTIVE', 'TOKEN', 'SINCE', 'LEASE'], [row]))
 }
 
 export const electStatus = defineCommand({
@@ -50,16 +50,20 @@ export const electStatus = defineCommand({
   changes: 'Nothing.',
   exits: [0, 4, 5],
   run: async (input, context) => {
-    const [{ newClaimant, openLock }, { describeError }, { TransportError }, { EtcdError }] =
-      await Promise.all([
-        import('../../elect/open-lock.js'),
-        import('../../base/reason.js'),
-        import('../../client/transport.js'),
-        import('../../client/etcd-error.js'),
-      ])
+    const [
+      { createElectionCandidate, openLock },
+      { describeError },
+      { TransportError },
+      { EtcdError },
+    ] = await Promise.all([
+      import('../../elect/open-lock.js'),
+      import('../../base/describe-error.js'),
+      import('../../client/transport.js'),
+      import('../../client/etcd-error.js'),
+    ])
 
-    const location = lockPlace(input.flags)
-    const lock = openLock(location, newClaimant(), 5000, context.env)
+    const location = parseLockFlags(input.flags)
+    const lock = openLock(location, createElectionCandidate(), 5000, context.env)
     const attempts = location.etcd?.split(',').length ?? 2
 
     try {

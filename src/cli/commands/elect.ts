@@ -1,6 +1,6 @@
 import { problemError } from '../../model/problem.js'
 import { defineCommand } from '../command.js'
-import { lockFlags, lockPlace } from '../elect-flags.js'
+import { lockFlags, parseLockFlags } from '../elect-flags.js'
 
 export const elect = defineCommand({
   path: 'elect',
@@ -79,9 +79,9 @@ export const elect = defineCommand({
 
     const [
       { elect },
-      { findProgram, newClaimant, openLock },
-      { electTiming, parseDurationMs },
-      { electLine },
+      { resolveElectedCommand, createElectionCandidate, openLock },
+      { calculateElectTiming, parseDurationMs },
+      { describeElectEvent },
       { constants },
     ] = await Promise.all([
       import('../../elect/elector.js'),
@@ -94,7 +94,7 @@ export const elect = defineCommand({
     const { flags } = input
     const getStringFlag = (name: string) =>
       typeof flags[name] === 'string' ? flags[name] : undefined
-    const candidate = newClaimant(getStringFlag('identity'))
+    const candidate = createElectionCandidate(getStringFlag('identity'))
     const ttlMs = parseDurationMs(String(flags.ttl), '--ttl')
     const graceMs =
       getStringFlag('grace') === undefined
@@ -102,10 +102,10 @@ export const elect = defineCommand({
         : parseDurationMs(String(flags.grace), '--grace')
 
     // Validate the timing and the command before the election starts.
-    electTiming(ttlMs, graceMs)
-    findProgram(input.args[0] ?? '', context.env, context.cwd)
+    calculateElectTiming(ttlMs, graceMs)
+    resolveElectedCommand(input.args[0] ?? '', context.env, context.cwd)
 
-    const location = lockPlace(flags)
+    const location = parseLockFlags(flags)
     const lock = openLock(location, candidate, ttlMs, context.env)
 
     // quorate handles Ctrl-C, because COMMAND runs in its own session and does not receive it.
@@ -145,7 +145,7 @@ export const elect = defineCommand({
               `${JSON.stringify({ time: new Date().toISOString(), lock: location.name, ...event })}\n`,
             )
           } else if (!context.quiet) {
-            context.err.write(`elect ${location.name}: ${electLine(event)}\n`)
+            context.err.write(`elect ${location.name}: ${describeElectEvent(event)}\n`)
           }
         },
       })

@@ -1,5 +1,5 @@
 import { dryRunFlag } from '../apply-result.js'
-import { clusterFile, fileArgument } from '../cluster-file.js'
+import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
@@ -24,7 +24,7 @@ export const etcdAlarms = defineCommand({
   changes: 'Nothing; with --disarm, the alarms.',
   exits: [0, 1, 5],
   run: async (input, context) => {
-    const [{ withProgress }, operations, { table }] = await Promise.all([
+    const [{ withProgress }, operations, { formatTable }] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
       import('../output/table.js'),
@@ -32,7 +32,7 @@ export const etcdAlarms = defineCommand({
 
     const { output } = input.flags
     const disarm = input.flags.disarm === true
-    const file = clusterFile(input.args[0], context)
+    const file = resolveClusterFile(input.args[0], context)
 
     const rows = await withProgress('etcd alarms', context, output, (run) =>
       disarm
@@ -50,7 +50,7 @@ export const etcdAlarms = defineCommand({
       context.out.write(
         rows.length === 0
           ? 'No alarm is active\n'
-          : table(['MEMBER', 'ALARM', 'STATE', 'CAUSE'], cells),
+          : formatTable(['MEMBER', 'ALARM', 'STATE', 'CAUSE'], cells),
       )
     }
 

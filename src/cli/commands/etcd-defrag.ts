@@ -1,5 +1,5 @@
 import { dryRunFlag } from '../apply-result.js'
-import { clusterFile, fileArgument } from '../cluster-file.js'
+import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
@@ -30,7 +30,7 @@ export const etcdDefrag = defineCommand({
       context.load.operations(),
     ])
     const { output, always } = input.flags
-    const file = clusterFile(input.args[0], context)
+    const file = resolveClusterFile(input.args[0], context)
     const results = await withProgress('etcd defrag', context, output, (run) =>
       operations.etcdDefrag(file, { ...run, signal: context.signal, always: always === true }),
     )

@@ -1,4 +1,4 @@
-import { clusterFile, fileArgument } from '../cluster-file.js'
+import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
@@ -13,12 +13,12 @@ export const etcdMembers = defineCommand({
   changes: 'Nothing.',
   exits: [0, 1, 5],
   run: async (input, context) => {
-    const [operations, { table }] = await Promise.all([
+    const [operations, { formatTable }] = await Promise.all([
       context.load.operations(),
       import('../output/table.js'),
     ])
     const { output } = input.flags
-    const rows = await operations.etcdMembers(clusterFile(input.args[0], context), {
+    const rows = await operations.etcdMembers(resolveClusterFile(input.args[0], context), {
       emit: () => {},
       signal: context.signal,
     })
@@ -36,7 +36,7 @@ export const etcdMembers = defineCommand({
         row.clientUrls.join(','),
       ])
 
-      context.out.write(table(['MEMBER', 'ID', 'VOTE', 'IN FILE', 'PEERS', 'CLIENTS'], cells))
+      context.out.write(formatTable(['MEMBER', 'ID', 'VOTE', 'IN FILE', 'PEERS', 'CLIENTS'], cells))
     }
 
     return 0

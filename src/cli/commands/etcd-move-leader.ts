@@ -1,5 +1,5 @@
 import { dryRunFlag } from '../apply-result.js'
-import { clusterFile, fileArgument } from '../cluster-file.js'
+import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 
 export const etcdMoveLeader = defineCommand({
@@ -26,7 +26,7 @@ export const etcdMoveLeader = defineCommand({
       context.load.operations(),
     ])
     const [machine = ''] = input.args
-    const file = clusterFile(input.args[1], context)
+    const file = resolveClusterFile(input.args[1], context)
 
     await withProgress('etcd move-leader', context, undefined, (run) =>
       operations.etcdMoveLeader(file, machine, { ...run, signal: context.signal }),

@@ -1,4 +1,4 @@
-import { clusterFile, fileArgument } from '../cluster-file.js'
+import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
@@ -22,7 +22,7 @@ export const etcdSnapshot = defineCommand({
     ])
     const [target = ''] = input.args
     const { output } = input.flags
-    const file = clusterFile(input.args[1], context)
+    const file = resolveClusterFile(input.args[1], context)
     const snapshot = await withProgress('etcd snapshot', context, output, (run) =>
       operations.etcdSnapshot(file, target, { emit: run.emit, signal: context.signal }),
     )

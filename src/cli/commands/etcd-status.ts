@@ -1,6 +1,6 @@
 import { problemError } from '../../model/problem.js'
 import type { MemberRow } from '../../operate/commands/etcd.js'
-import { clusterFile, fileArgument } from '../cluster-file.js'
+import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
@@ -32,12 +32,12 @@ export const etcdStatus = defineCommand({
   changes: 'Nothing.',
   exits: [0, 1, 5],
   run: async (input, context) => {
-    const [operations, { table }] = await Promise.all([
+    const [operations, { formatTable }] = await Promise.all([
       context.load.operations(),
       import('../output/table.js'),
     ])
     const { output } = input.flags
-    const rows = await operations.etcdStatus(clusterFile(input.args[0], context), {
+    const rows = await operations.etcdStatus(resolveClusterFile(input.args[0], context), {
       emit: () => {},
       signal: context.signal,
     })
@@ -58,7 +58,7 @@ export const etcdStatus = defineCommand({
       ])
 
       context.out.write(
-        table(
+        formatTable(
           ['MEMBER', 'ROLE', 'VERSION', 'SIZE', 'IN USE', 'QUOTA', 'REVISION', 'ALARMS'],
           cells,
         ),

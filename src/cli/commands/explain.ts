@@ -1,6 +1,6 @@
 import { defineCommand } from '../command.js'
-import { type Context, sizeOf } from '../context.js'
-import { wrap } from '../help.js'
+import { type Context, getTerminalSize } from '../context.js'
+import { wrapLines } from '../help.js'
 
 /**
  * Breaks the paragraphs of a text into lines of this width. Indented lines, such as commands, stay
@@ -10,18 +10,18 @@ const wrapParagraphs = (text: string, width: number): string[] =>
   text
     .replace(/(?<=^\S.*)\n(?=\S)/gm, ' ')
     .split('\n')
-    .flatMap((line) => (line.startsWith(' ') ? line : wrap(line, width)))
+    .flatMap((line) => (line.startsWith(' ') ? line : wrapLines(line, width)))
 
 const explainRules = async (query: string, context: Context): Promise<number> => {
-  const [{ rules, rulesNamed }, { table }] = await Promise.all([
-    import('../../doctor/programs.js'),
+  const [{ rules, findRules }, { formatTable }] = await Promise.all([
+    import('../../doctor/analyzers.js'),
     import('../output/table.js'),
   ])
-  const matches = query === 'rules' ? rules : rulesNamed(query)
+  const matches = query === 'rules' ? rules : findRules(query)
   const rule = matches.find(({ id }) => id === query)
   if (!rule) {
     context.out.write(
-      table(
+      formatTable(
         ['RULE', 'TITLE'],
         matches.map(({ id, title }) => [id, title]),
       ),
@@ -31,7 +31,10 @@ const explainRules = async (query: string, context: Context): Promise<number> =>
   }
 
   const palette = context.outPalette
-  const text = wrapParagraphs(rule.explanation.trim(), Math.min(sizeOf(context.out).columns, 100))
+  const text = wrapParagraphs(
+    rule.explanation.trim(),
+    Math.min(getTerminalSize(context.out).columns, 100),
+  )
   const ignoreHint = `${palette.dim('To silence it:')} --ignore ${rule.id}, or in the file: # quorate-doctor: ignore ${rule.id}`
 
   context.out.write(
@@ -65,12 +68,12 @@ export const explain = defineCommand({
     const [query] = input.args
     if (query === 'rules' || query?.includes('/')) return explainRules(query.toLowerCase(), context)
 
-    const { codes, forAnyCluster } = await import('../../model/codes.js')
+    const { codes, fillGenericCommands } = await import('../../model/codes.js')
     if (!query) {
-      const { table } = await import('../output/table.js')
+      const { formatTable } = await import('../output/table.js')
       const rows = Object.entries(codes).sort(([a], [b]) => a.localeCompare(b))
       context.out.write(
-        table(
+        formatTable(
           ['CODE', 'EXIT', 'NAME', 'TITLE'],
           rows.map(([code, entry]) => [code, String(entry.exit), entry.name, entry.title]),
         ),
@@ -89,11 +92,11 @@ export const explain = defineCommand({
 
     const entry = code === undefined ? undefined : codes[code]
     if (!code || !entry) {
-      const [{ problemError }, { nearestWord }] = await Promise.all([
+      const [{ problemError }, { findNearestWord }] = await Promise.all([
         import('../../model/problem.js'),
         import('../../base/nearest-word.js'),
       ])
-      const suggestion = nearestWord(
+      const suggestion = findNearestWord(
         query,
         Object.entries(codes).flatMap(([knownCode, { name }]) => [knownCode, name]),
       )
@@ -108,7 +111,9 @@ export const explain = defineCommand({
 
     const palette = context.outPalette
     const highlightPlaceholders = (text: string) =>
-      forAnyCluster(text).replace(/\{(\w+)\}/g, (_, name: string) => palette.cyan(`<${name}>`))
+      fillGenericCommands(text).replace(/\{(\w+)\}/g, (_, name: string) =>
+        palette.cyan(`<${name}>`),
+      )
 
     context.out.write(
       [
@@ -119,8 +124,8 @@ export const explain = defineCommand({
         `  ${palette.dim('next:')} ${highlightPlaceholders(entry.remedy)}`,
         '',
         ...wrapParagraphs(
-          forAnyCluster(entry.explain.trim()),
-          Math.min(sizeOf(context.out).columns, 100),
+          fillGenericCommands(entry.explain.trim()),
+          Math.min(getTerminalSize(context.out).columns, 100),
         ),
         '',
         `${palette.dim('Exit status:')} ${entry.exit}`,

@@ -1,5 +1,5 @@
 import { problemError } from '../../model/problem.js'
-import { clusterFile, fileArgument } from '../cluster-file.js'
+import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 
 /** Parses `ADDRESS:PORT` or `PORT`. As with other exporters, `:PORT` means all addresses. */
@@ -41,20 +41,20 @@ export const exporter = defineCommand({
   exits: [1, 130],
   run: async (input, context) => {
     const { host, port } = parseListen(String(input.flags.listen))
-    const [{ serveWatched }, { serveExporter }, { lockOf }] = await Promise.all([
+    const [{ watchAndServe }, { serveExporter }, { getLockPath }] = await Promise.all([
       import('../serving.js'),
       import('../../dashboard/exporter/exporter.js'),
       import('../../operate/state/state.js'),
     ])
 
-    return serveWatched(
-      clusterFile(input.args[0], context),
+    return watchAndServe(
+      resolveClusterFile(input.args[0], context),
       context,
       { drift: input.flags.drift !== false },
       async (watcher) => {
         const { name } = watcher.current().cluster
         const server = await serveExporter(
-          { current: () => watcher.current(), lock: lockOf(name, watcher.state.providerName) },
+          { current: () => watcher.current(), lock: getLockPath(name, watcher.state.providerName) },
           host,
           port,
         )

@@ -1,5 +1,5 @@
 import { dryRunFlag } from '../apply-result.js'
-import { clusterFile, fileArgument } from '../cluster-file.js'
+import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
@@ -18,14 +18,14 @@ export const heal = defineCommand({
     'Removes processes, firewall rules, mounts, timers and namespaces of a drill; starts and resumes lab machines.',
   exits: [0, 1, 5, 130],
   run: async (input, context) => {
-    const [{ withProgress }, operations, { stdoutStyle }, { table }] = await Promise.all([
+    const [{ withProgress }, operations, { stdoutStyle }, { formatTable }] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
-      import('../draw/pen.js'),
+      import('../draw/stdout-style.js'),
       import('../output/table.js'),
     ])
 
-    const file = clusterFile(input.args[0], context)
+    const file = resolveClusterFile(input.args[0], context)
     const { output } = input.flags
     const { cluster, healed } = await withProgress('heal', context, output, (run) =>
       operations.heal(file, { ...run, signal: context.signal }),
@@ -47,7 +47,7 @@ export const heal = defineCommand({
       revert.ok ? palette.green('undone') : palette.red('FAILED'),
       revert.what,
     ])
-    context.out.write(table(['MACHINE', 'RESULT', 'WHAT'], rows))
+    context.out.write(formatTable(['MACHINE', 'RESULT', 'WHAT'], rows))
     if (exitStatus !== 0) {
       context.err.write(
         'Some faults may still be active: run the command again, or check the machine\n',

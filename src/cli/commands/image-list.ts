@@ -1,4 +1,4 @@
-import { clusterFile, fileArgument } from '../cluster-file.js'
+import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
@@ -11,14 +11,14 @@ export const imageList = defineCommand({
   changes: 'Nothing.',
   exits: [0, 1, 130],
   run: async ({ args, flags }, context) => {
-    const [{ withProgress }, { table }, operations] = await Promise.all([
+    const [{ withProgress }, { formatTable }, operations] = await Promise.all([
       import('../progress/stream.js'),
       import('../output/table.js'),
       context.load.operations(),
     ])
 
     const images = await withProgress('image list', context, flags.output, ({ emit }) =>
-      operations.listImages(clusterFile(args[0], context), { emit, signal: context.signal }),
+      operations.listImages(resolveClusterFile(args[0], context), { emit, signal: context.signal }),
     )
     if (await printStructured(images, flags.output, context)) return 0
 
@@ -28,7 +28,7 @@ export const imageList = defineCommand({
       context.err.write('No image is loaded. To load one: quorate image load ARCHIVE\n')
     } else {
       context.out.write(
-        table(
+        formatTable(
           ['NAME', 'DIGEST', 'SIZE', 'NODES', 'NOT ON'],
           images.map(({ name, digest, sizeBytes, present, missing, unknown }) => [
             name,

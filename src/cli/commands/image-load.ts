@@ -1,5 +1,5 @@
 import { dryRunFlag } from '../apply-result.js'
-import { clusterFile, fileFlag } from '../cluster-file.js'
+import { fileFlag, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { outputFlag } from '../output/format.js'
 
@@ -41,7 +41,7 @@ export const imageLoad = defineCommand({
       context.load.operations(),
     ])
 
-    const file = clusterFile(flags.file as string | undefined, context)
+    const file = resolveClusterFile(flags.file as string | undefined, context)
     const change = await withProgress('image load', context, flags.output, (run) =>
       operations.loadImages(file, args, {
         ...run,

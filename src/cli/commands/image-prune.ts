@@ -14,7 +14,7 @@ export const imagePrune = defineCommand({
   changes: 'The cache of this computer. No cluster.',
   exits: [0, 1],
   run: async ({ flags }, context) => {
-    const [operations, { bytes }] = await Promise.all([
+    const [operations, { formatMemorySize }] = await Promise.all([
       context.load.operations(),
       import('../../drill/report/format.js'),
     ])
@@ -24,9 +24,11 @@ export const imagePrune = defineCommand({
     if (result.bytes === 0) {
       context.out.write('The cache has no images.\n')
     } else if (flags.dryRun) {
-      context.out.write(`${bytes(result.bytes)} of images. To delete them: quorate image prune\n`)
+      context.out.write(
+        `${formatMemorySize(result.bytes)} of images. To delete them: quorate image prune\n`,
+      )
     } else {
-      context.out.write(`Deleted ${bytes(result.bytes)} of images.\n`)
+      context.out.write(`Deleted ${formatMemorySize(result.bytes)} of images.\n`)
     }
 
     return 0

@@ -1,5 +1,5 @@
 import { dryRunFlag } from '../apply-result.js'
-import { clusterFile, fileFlag } from '../cluster-file.js'
+import { fileFlag, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { outputFlag } from '../output/format.js'
 
@@ -37,7 +37,7 @@ export const imageRemove = defineCommand({
       context.load.operations(),
     ])
 
-    const file = clusterFile(flags.file as string | undefined, context)
+    const file = resolveClusterFile(flags.file as string | undefined, context)
     const change = await withProgress('image remove', context, flags.output, (run) =>
       operations.removeImages(file, args, {
         ...run,

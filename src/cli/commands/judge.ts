@@ -30,9 +30,9 @@ export const judge = defineCommand({
   changes: 'Nothing; with --write, the reports in the run directory.',
   exits: [0, 1, 4],
   run: async (input, context) => {
-    const [operations, { stdoutStyle }, { drillSummary }] = await Promise.all([
+    const [operations, { stdoutStyle }, { renderDrillSummary }] = await Promise.all([
       context.load.operations(),
-      import('../draw/pen.js'),
+      import('../draw/stdout-style.js'),
       import('../draw/drill-summary.js'),
     ])
 
@@ -41,18 +41,18 @@ export const judge = defineCommand({
       ...(write ? { write: true } : {}),
       ...(typeof compare === 'string' ? { compare } : {}),
     })
-    const { exitStatusOf } = await import('../../drill/report/verdict.js')
-    const status = evaluation.complete ? exitStatusOf(evaluation.report) : 4
+    const { getDrillExitStatus } = await import('../../drill/report/verdict.js')
+    const status = evaluation.complete ? getDrillExitStatus(evaluation.report) : 4
 
     if (output === 'junit') {
-      const { reportJunit } = await import('../../drill/report/junit.js')
-      context.out.write(reportJunit(evaluation.report))
+      const { renderJunitReport } = await import('../../drill/report/junit.js')
+      context.out.write(renderJunitReport(evaluation.report))
     } else if (output === 'markdown') {
-      const { reportMarkdown } = await import('../../drill/report/markdown.js')
-      context.out.write(reportMarkdown(evaluation.report))
+      const { renderMarkdownReport } = await import('../../drill/report/markdown.js')
+      context.out.write(renderMarkdownReport(evaluation.report))
     } else if (!(await printStructured(evaluation.report, output, context))) {
       context.out.write(
-        `${drillSummary(evaluation, stdoutStyle(context), { wide: output === 'wide' }).join('\n')}\n`,
+        `${renderDrillSummary(evaluation, stdoutStyle(context), { wide: output === 'wide' }).join('\n')}\n`,
       )
     }
 

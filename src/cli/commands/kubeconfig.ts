@@ -1,10 +1,10 @@
 import { problemError } from '../../model/problem.js'
-import { clusterFile, fileArgument } from '../cluster-file.js'
-import { defineCommand, type Given } from '../command.js'
+import { fileArgument, resolveClusterFile } from '../cluster-file.js'
+import { type CommandInput, defineCommand } from '../command.js'
 
 const defaultTtl = '8h'
 
-const validateFlags = ({ user, group, ttl, path }: Given['flags']): void => {
+const validateFlags = ({ user, group, ttl, path }: CommandInput['flags']): void => {
   const usageError = (reason: string, hint: string): Error =>
     problemError('invalid-usage', { command: 'kubeconfig', what: reason, remedy: hint })
 
@@ -52,7 +52,7 @@ export const kubeconfig = defineCommand({
     validateFlags(input.flags)
 
     const operations = await context.load.operations()
-    const file = clusterFile(input.args[0], context)
+    const file = resolveClusterFile(input.args[0], context)
     const options = { emit: () => {}, signal: context.signal }
     const { user, group = [], ttl = defaultTtl, path } = input.flags
 

@@ -1,4 +1,4 @@
-import { clusterFile, fileFlag } from '../cluster-file.js'
+import { fileFlag, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 
 export const kubectl = defineCommand({
@@ -19,7 +19,7 @@ export const kubectl = defineCommand({
   passUnknownFlags: true,
   run: async (input, context) => {
     const operations = await context.load.operations()
-    const file = clusterFile(input.flags.file as string | undefined, context)
+    const file = resolveClusterFile(input.flags.file as string | undefined, context)
     return operations.kubectl(file, input.args, { emit: () => {}, signal: context.signal })
   },
 })

@@ -1,8 +1,8 @@
-import { dryRunFlag, goneOf } from '../apply-result.js'
-import { askName, yesFlag } from '../ask-name.js'
-import { ownClusterFile } from '../cluster-file.js'
+import { dryRunFlag, parseGoneFlag } from '../apply-result.js'
+import { promptForClusterName, yesFlag } from '../ask-name.js'
+import { requireClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
-import { duration } from '../duration.js'
+import { formatElapsed } from '../duration.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
 export const leave = defineCommand({
@@ -39,20 +39,20 @@ export const leave = defineCommand({
   changes: 'Deletes the cluster with all its data. You can restore it only from a backup.',
   exits: [0, 1, 2, 5, 130],
   run: async (input, context) => {
-    const file = ownClusterFile(input.args[0], context, 'leave')
-    const [{ withProgress }, operations, { table }] = await Promise.all([
+    const file = requireClusterFile(input.args[0], context, 'leave')
+    const [{ withProgress }, operations, { formatTable }] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
       import('../output/table.js'),
     ])
 
     const { output } = input.flags
-    const gone = goneOf(input)
+    const gone = parseGoneFlag(input)
     const { cluster, hosts } = await operations.planLeave(file, {
       emit: () => {},
       signal: context.signal,
     })
-    const hostsTable = table(
+    const hostsTable = formatTable(
       ['MACHINE', 'ADDRESS', 'STATUS'],
       hosts.map((host) => [host.machine, host.address, host.status]),
     )
@@ -71,7 +71,7 @@ export const leave = defineCommand({
         : []),
     ]
 
-    const confirm = await askName(warning, input, context)
+    const confirm = await promptForClusterName(warning, input, context)
     const result = await withProgress('leave', context, output, (run) =>
       operations.leave(file, {
         ...run,
@@ -87,7 +87,7 @@ export const leave = defineCommand({
       result.removed.length === 0
         ? 'Nothing to remove'
         : `Removed ${cluster.name} from ${result.removed.join(', ')}`
-    context.out.write(`${text} (${duration(result.ms)}).\n`)
+    context.out.write(`${text} (${formatElapsed(result.ms)}).\n`)
 
     return 0
   },

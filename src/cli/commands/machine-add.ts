@@ -1,7 +1,7 @@
 import type { Role } from '../../model/cluster.js'
 import { problemError } from '../../model/problem.js'
-import { applyFlags, finishMachineChange } from '../apply-result.js'
-import { machinesAndFile } from '../cluster-file.js'
+import { applyFlags, runMachineChangeCommand } from '../apply-result.js'
+import { parseMachinesAndFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 
 const parseRoles = async (text: unknown): Promise<Role[] | undefined> => {
@@ -63,7 +63,7 @@ export const machineAdd = defineCommand({
   exits: [0, 1, 2, 4, 5, 130],
   run: async (input, context) => {
     const { zone } = input.flags
-    const { machines: machineArguments, file } = machinesAndFile(input, context, 'machine add')
+    const { machines: machineArguments, file } = parseMachinesAndFile(input, context, 'machine add')
     const roles = await parseRoles(input.flags.roles)
 
     const machines = machineArguments.map((argument) => {
@@ -78,7 +78,7 @@ export const machineAdd = defineCommand({
       ...(typeof zone === 'string' ? { zone } : {}),
     }
 
-    return finishMachineChange('machine add', file, input, context, (operations) =>
+    return runMachineChangeCommand('machine add', file, input, context, (operations) =>
       operations.prepareAdd(file, request),
     )
   },

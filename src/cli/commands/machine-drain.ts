@@ -1,8 +1,8 @@
 import { dryRunFlag } from '../apply-result.js'
-import { clusterFile, fileArgument, machineArgument } from '../cluster-file.js'
+import { fileArgument, machineArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { outputFlag, printStructured } from '../output/format.js'
-import { acceptLossFlag, permissionsOf } from '../permission-flags.js'
+import { acceptLossFlag, parsePermissionFlags } from '../permission-flags.js'
 
 export const machineDrain = defineCommand({
   path: 'machine drain',
@@ -40,13 +40,13 @@ export const machineDrain = defineCommand({
     ])
     const [machine = ''] = input.args
     const { output, timeout, deleteStandalonePods } = input.flags
-    const file = clusterFile(input.args[1], context)
+    const file = resolveClusterFile(input.args[1], context)
 
     const result = await withProgress('machine drain', context, output, (run) =>
       operations.drainMachine(file, machine, {
         ...run,
         signal: context.signal,
-        ...permissionsOf(input),
+        ...parsePermissionFlags(input),
         standalone: deleteStandalonePods ? 'delete' : 'refuse',
         ...(timeout === undefined ? {} : { withinMs: Number(timeout) * 1000 }),
       }),

@@ -1,6 +1,6 @@
 import { dryRunFlag } from '../apply-result.js'
-import { askName, yesFlag } from '../ask-name.js'
-import { clusterFile, fileArgument, machineArgument } from '../cluster-file.js'
+import { promptForClusterName, yesFlag } from '../ask-name.js'
+import { fileArgument, machineArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
@@ -40,12 +40,12 @@ export const machineFence = defineCommand({
     ])
     const [machine = ''] = input.args
     const { output, yes } = input.flags
-    const file = clusterFile(input.args[1], context)
+    const file = resolveClusterFile(input.args[1], context)
 
     // Prompt before the progress view takes over the terminal.
     const needsConfirmation = !(await operations.canPowerOff(file, machine))
     const confirmation = needsConfirmation
-      ? await askName(renderWarning(machine), input, context)
+      ? await promptForClusterName(renderWarning(machine), input, context)
       : yes?.toString()
     const result = await withProgress('machine fence', context, output, (run) =>
       operations.fenceMachine(file, machine, confirmation, { ...run, signal: context.signal }),

@@ -1,10 +1,10 @@
 import { problemError } from '../../model/problem.js'
-import { clusterFile, fileArgument } from '../cluster-file.js'
+import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
-import { duration } from '../duration.js'
+import { formatElapsed } from '../duration.js'
 import { outputFlag, printStructured } from '../output/format.js'
-import { acceptLossFlag, permissionsOf } from '../permission-flags.js'
-import { probeFlag, probesOf } from '../probe-flag.js'
+import { acceptLossFlag, parsePermissionFlags } from '../permission-flags.js'
+import { parseProbeFlag, probeFlag } from '../probe-flag.js'
 
 export const machineReboot = defineCommand({
   path: 'machine reboot',
@@ -53,40 +53,38 @@ export const machineReboot = defineCommand({
       })
     }
 
-    const file = clusterFile(fileName, context)
+    const file = resolveClusterFile(fileName, context)
     const machines = machine === undefined ? [] : [machine]
     const [{ withProgress }, operations, { stdoutStyle }] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
-      import('../draw/pen.js'),
+      import('../draw/stdout-style.js'),
     ])
 
     const style = stdoutStyle(context)
     const result = await withProgress('machine reboot', context, output, (run) =>
       operations.rebootMachines(
         file,
-        { machines, force: force === true, ...probesOf(input) },
-        { ...run, signal: context.signal, ...permissionsOf(input) },
+        { machines, force: force === true, ...parseProbeFlag(input) },
+        { ...run, signal: context.signal, ...parsePermissionFlags(input) },
       ),
     )
 
     if (output !== 'events' && !(await printStructured(result, output, context))) {
-      const [{ clientLines }, { brokenChecks, checksLine }] = await Promise.all([
-        import('../draw/client-figures.js'),
-        import('../draw/claims.js'),
-      ])
+      const [{ renderClientMeasurements }, { renderFailedChecks, renderChecksSummary }] =
+        await Promise.all([import('../draw/client-figures.js'), import('../draw/checks.js')])
       const subject =
         result.machines.length === 1 ? result.machines[0] : `${result.machines.length} machines`
 
       const lines = [
-        `${style.palette.green(style.glyphs.good)} ${subject} rebooted in ${duration(result.ms)}`,
+        `${style.palette.green(style.glyphs.good)} ${subject} rebooted in ${formatElapsed(result.ms)}`,
         '',
-        ...clientLines(result.clients, style),
+        ...renderClientMeasurements(result.clients, style),
       ]
 
       const checks = [
-        checksLine(result.checks, style, 'necessary checks'),
-        ...brokenChecks(result.checks, style).map((line) => `  ${line}`),
+        renderChecksSummary(result.checks, style, 'necessary checks'),
+        ...renderFailedChecks(result.checks, style).map((line) => `  ${line}`),
       ]
       context.out.write(`${[...lines, '', ...checks].join('\n')}\n`)
     }

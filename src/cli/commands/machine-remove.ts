@@ -1,5 +1,5 @@
-import { applyFlags, finishMachineChange, goneFlag } from '../apply-result.js'
-import { machinesAndFile } from '../cluster-file.js'
+import { applyFlags, goneFlag, runMachineChangeCommand } from '../apply-result.js'
+import { parseMachinesAndFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 
 export const machineRemove = defineCommand({
@@ -32,8 +32,8 @@ export const machineRemove = defineCommand({
     'The cluster file, the removed machines, and the configuration of the others, one machine at a time.',
   exits: [0, 1, 2, 4, 5, 130],
   run: async (input, context) => {
-    const { machines, file } = machinesAndFile(input, context, 'machine remove')
-    return finishMachineChange('machine remove', file, input, context, (operations) =>
+    const { machines, file } = parseMachinesAndFile(input, context, 'machine remove')
+    return runMachineChangeCommand('machine remove', file, input, context, (operations) =>
       operations.prepareRemove(file, machines),
     )
   },

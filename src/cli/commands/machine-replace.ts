@@ -1,5 +1,10 @@
-import { applyFlags, finishMachineChange, goneFlag } from '../apply-result.js'
-import { clusterFile, fileArgument, machineArgument, ownClusterFile } from '../cluster-file.js'
+import { applyFlags, goneFlag, runMachineChangeCommand } from '../apply-result.js'
+import {
+  fileArgument,
+  machineArgument,
+  requireClusterFile,
+  resolveClusterFile,
+} from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 
 export const machineReplace = defineCommand({
@@ -30,14 +35,14 @@ export const machineReplace = defineCommand({
     const [name = ''] = input.args
     const { address } = input.flags
     if (typeof address === 'string') {
-      const file = ownClusterFile(input.args[1], context, 'machine replace')
-      return finishMachineChange('machine replace', file, input, context, (operations) =>
+      const file = requireClusterFile(input.args[1], context, 'machine replace')
+      return runMachineChangeCommand('machine replace', file, input, context, (operations) =>
         operations.prepareMove(file, name, address),
       )
     }
 
-    const file = clusterFile(input.args[1], context)
-    return finishMachineChange('machine replace', file, input, context, (operations) =>
+    const file = resolveClusterFile(input.args[1], context)
+    return runMachineChangeCommand('machine replace', file, input, context, (operations) =>
       operations.prepareReplace(file, name),
     )
   },

@@ -1,5 +1,5 @@
 import { dryRunFlag } from '../apply-result.js'
-import { clusterFile, fileArgument, machineArgument } from '../cluster-file.js'
+import { fileArgument, machineArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 
 export const machineUncordon = defineCommand({
@@ -18,7 +18,7 @@ export const machineUncordon = defineCommand({
       context.load.operations(),
     ])
     const [machine = ''] = input.args
-    const file = clusterFile(input.args[1], context)
+    const file = resolveClusterFile(input.args[1], context)
     const changed = await withProgress('machine uncordon', context, undefined, (run) =>
       operations.uncordonMachine(file, machine, { ...run, signal: context.signal }),
     )

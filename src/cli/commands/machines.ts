@@ -1,6 +1,6 @@
-import { clusterFile, fileArgument } from '../cluster-file.js'
+import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
-import { age } from '../duration.js'
+import { formatAge } from '../duration.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
 export const machines = defineCommand({
@@ -15,12 +15,12 @@ export const machines = defineCommand({
   changes: 'Nothing.',
   exits: [0, 1, 5],
   run: async (input, context) => {
-    const [operations, { table }] = await Promise.all([
+    const [operations, { formatTable }] = await Promise.all([
       context.load.operations(),
       import('../output/table.js'),
     ])
     const { output } = input.flags
-    const rows = await operations.machines(clusterFile(input.args[0], context), {
+    const rows = await operations.machines(resolveClusterFile(input.args[0], context), {
       emit: () => {},
       signal: context.signal,
     })
@@ -48,10 +48,10 @@ export const machines = defineCommand({
       row.zone,
       row.address,
       ...(wide ? [row.cluster, row.where] : []),
-      row.ageMs === undefined ? '<unknown>' : age(row.ageMs),
+      row.ageMs === undefined ? '<unknown>' : formatAge(row.ageMs),
     ])
 
-    context.out.write(table(titles, cells))
+    context.out.write(formatTable(titles, cells))
     return 0
   },
 })

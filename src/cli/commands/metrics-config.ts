@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import { clusterFile, fileArgument } from '../cluster-file.js'
+import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
@@ -29,14 +29,14 @@ export const metricsConfig = defineCommand({
   changes: 'Nothing in the cluster. Replaces the files that it wrote before.',
   exits: [0, 1, 2, 5, 130],
   run: async (input, context) => {
-    const [{ withProgress }, operations, { table }] = await Promise.all([
+    const [{ withProgress }, operations, { formatTable }] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
       import('../output/table.js'),
     ])
 
     const { output, out, exporter, runbookUrl } = input.flags as Record<string, string | undefined>
-    const file = clusterFile(input.args[0], context)
+    const file = resolveClusterFile(input.args[0], context)
     const request = { out: resolve(context.cwd, String(out)), exporter, runbookUrl }
     const result = await withProgress('metrics config', context, output, ({ emit }) =>
       operations.metricsConfig(file, request, { emit, signal: context.signal }),
@@ -45,7 +45,7 @@ export const metricsConfig = defineCommand({
 
     const rows = [...result.files].map(({ name, about }) => [name, about])
     context.out.write(
-      `Wrote the files for ${result.cluster} to ${result.folder}\n\n${table(['FILE', 'CONTENT'], rows)}`,
+      `Wrote the files for ${result.cluster} to ${result.folder}\n\n${formatTable(['FILE', 'CONTENT'], rows)}`,
     )
     context.err.write(
       '\nNext: start Prometheus with prometheus.yml, or copy its scrape_configs and rule_files to your own.\n',

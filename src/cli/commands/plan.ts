@@ -1,7 +1,7 @@
-import { clusterFile, fileArgument } from '../cluster-file.js'
+import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { outputFlag, printStructured } from '../output/format.js'
-import { acceptLossFlag, overwriteFlag, permissionsOf } from '../permission-flags.js'
+import { acceptLossFlag, overwriteFlag, parsePermissionFlags } from '../permission-flags.js'
 
 export const plan = defineCommand({
   path: 'plan',
@@ -30,24 +30,24 @@ export const plan = defineCommand({
       import('../progress/stream.js'),
       context.load.operations(),
     ])
-    const file = clusterFile(input.args[0], context)
+    const file = resolveClusterFile(input.args[0], context)
     const { plan: clusterPlan } = await withProgress('plan', context, undefined, (run) =>
-      operations.plan(file, { ...run, signal: context.signal, ...permissionsOf(input) }),
+      operations.plan(file, { ...run, signal: context.signal, ...parsePermissionFlags(input) }),
     )
     const { output } = input.flags
 
-    const { planLines, planTable } = await import('../draw/plan.js')
-    const { allSteps } = await import('../../model/plan.js')
-    const pendingSteps = allSteps(clusterPlan).filter((step) => step.state !== 'done')
+    const { renderPlan, renderPlanTable } = await import('../draw/plan.js')
+    const { listPlannedSteps } = await import('../../model/plan.js')
+    const pendingSteps = listPlannedSteps(clusterPlan).filter((step) => step.state !== 'done')
 
     if (!(await printStructured(clusterPlan, output, context))) {
-      const { stdoutStyle } = await import('../draw/pen.js')
+      const { stdoutStyle } = await import('../draw/stdout-style.js')
       if (output === 'wide') {
-        context.out.write(planTable(clusterPlan, stdoutStyle(context)))
+        context.out.write(renderPlanTable(clusterPlan, stdoutStyle(context)))
       } else if (output === 'name') {
         context.out.write(pendingSteps.map((step) => `step/${step.id}\n`).join(''))
       } else {
-        context.out.write(`${planLines(clusterPlan, stdoutStyle(context)).join('\n')}\n`)
+        context.out.write(`${renderPlan(clusterPlan, stdoutStyle(context)).join('\n')}\n`)
       }
     }
 

@@ -1,6 +1,6 @@
-import { ownClusterFile, ownFileArgument } from '../cluster-file.js'
+import { requireClusterFile, requiredFileArgument } from '../cluster-file.js'
 import { defineCommand, type FlagSpec } from '../command.js'
-import { duration } from '../duration.js'
+import { formatElapsed } from '../duration.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
 export const untestedFlag: FlagSpec = {
@@ -13,7 +13,7 @@ export const preflight = defineCommand({
   summary: 'Check whether existing hosts can become a cluster',
   about:
     'Inspects all hosts in the file: operating system, CPU, memory, disk latency, ports, clocks, name servers, the network between them, and conflicting software. quorate apply runs the same checks before it changes a new host, and stops if there is an error. Skips hosts that already belong to the cluster.',
-  arguments: [ownFileArgument],
+  arguments: [requiredFileArgument],
   flags: [
     outputFlag(['text', 'json', 'yaml'], 'A table with the problems, or all facts'),
     untestedFlag,
@@ -29,7 +29,7 @@ export const preflight = defineCommand({
     'Nothing. For a few seconds, the hosts listen on the ports of the cluster, and hosts with etcd write to a temporary file.',
   exits: [0, 1, 4, 5, 130],
   run: async (input, context) => {
-    const file = ownClusterFile(input.args[0], context, 'preflight')
+    const file = requireClusterFile(input.args[0], context, 'preflight')
     const [{ withProgress }, operations] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
@@ -41,21 +41,23 @@ export const preflight = defineCommand({
 
     const errors = result.problems.filter((problem) => problem.severity === 'error').length
     if (!(await printStructured(result, input.flags.output, context))) {
-      const [{ hostTable }, { problemsText }, { plural }] = await Promise.all([
+      const [{ renderHostTable }, { renderProblems }, { plural }] = await Promise.all([
         import('../draw/hosts.js'),
         import('../problems.js'),
         import('../../drill/report/format.js'),
       ])
 
-      context.out.write(hostTable(result.hosts))
+      context.out.write(renderHostTable(result.hosts))
       if (result.problems.length > 0) {
-        context.out.write(`\n${problemsText(result.problems, context.outPalette, () => undefined)}`)
+        context.out.write(
+          `\n${renderProblems(result.problems, context.outPalette, () => undefined)}`,
+        )
       }
 
       const warnings = result.problems.length - errors
       const verdict = errors === 0 ? 'The hosts are ready' : plural(errors, 'error')
       context.out.write(
-        `\n${verdict}${warnings > 0 ? `, ${plural(warnings, 'warning')}` : ''} (${duration(result.ms)}).\n`,
+        `\n${verdict}${warnings > 0 ? `, ${plural(warnings, 'warning')}` : ''} (${formatElapsed(result.ms)}).\n`,
       )
     }
 

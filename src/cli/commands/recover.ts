@@ -1,21 +1,21 @@
-import type { Remains } from '../../operate/commands/recover.js'
-import { applyFlags, finishApply } from '../apply-result.js'
-import { askName, yesFlag } from '../ask-name.js'
-import { clusterFile, fileArgument } from '../cluster-file.js'
+import type { SurvivingEtcdData } from '../../operate/commands/recover.js'
+import { applyFlags, runApplyCommand } from '../apply-result.js'
+import { promptForClusterName, yesFlag } from '../ask-name.js'
+import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 
 const formatWriteTime = (at: string | undefined): string =>
   at === undefined ? '' : `, from ${at.slice(0, 19).replace('T', ' ')} UTC`
 
 /** Describes what would be lost, before the user confirms. */
-export const lossLines = ({
+export const renderRecoveryWarning = ({
   cluster,
   members,
   copies,
   damaged,
   empty,
   silent: unreachable,
-}: Remains): string[] => {
+}: SurvivingEtcdData): string[] => {
   const [best, ...others] = copies
   if (!best) return []
 
@@ -56,14 +56,18 @@ export const recover = defineCommand({
       import('../progress/stream.js'),
       context.load.operations(),
     ])
-    const file = clusterFile(input.args[0], context)
+    const file = resolveClusterFile(input.args[0], context)
     const survivingData = await withProgress('recover', context, input.flags.output, (run) =>
       operations.validateRemains(file, { ...run, signal: context.signal }),
     )
 
     // Prompt before the progress view takes over the terminal.
-    const confirmation = await askName(lossLines(survivingData), input, context)
-    return finishApply('recover', file, input, context, (operations, options) =>
+    const confirmation = await promptForClusterName(
+      renderRecoveryWarning(survivingData),
+      input,
+      context,
+    )
+    return runApplyCommand('recover', file, input, context, (operations, options) =>
       operations.recover(file, survivingData, confirmation, options),
     )
   },

@@ -1,4 +1,4 @@
-import { clusterFile, fileArgument } from '../cluster-file.js'
+import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
@@ -28,7 +28,7 @@ export const report = defineCommand({
     const name =
       flags.to ?? `quorate-report-${new Date().toISOString().replace(/[-:]|\.\d+/g, '')}.tar.gz`
     const path = resolve(context.cwd, String(name))
-    const archive = await operations.bugReport(clusterFile(args[0], context), path, {
+    const archive = await operations.bugReport(resolveClusterFile(args[0], context), path, {
       emit: () => {},
       signal: context.signal,
     })

@@ -1,14 +1,14 @@
 import type { OpenBackup } from '../../operate/commands/open-backup.js'
-import { applyFlags, finishApply, goneFlag, goneOf } from '../apply-result.js'
-import { askName, yesFlag } from '../ask-name.js'
+import { applyFlags, goneFlag, parseGoneFlag, runApplyCommand } from '../apply-result.js'
+import { promptForClusterName, yesFlag } from '../ask-name.js'
 import { defineCommand } from '../command.js'
-import { decryptFlags, keysOf } from '../key-flags.js'
-import type { ApplyOptions } from '../verbs.js'
+import { decryptFlags, parseKeyFlags } from '../key-flags.js'
+import type { ApplyOptions } from '../operations.js'
 
 const formatTime = (at: string): string => `${at.slice(0, 19).replace('T', ' ')} UTC`
 
 /** Describes what would be lost, before the user confirms. */
-export const restoreLines = ({
+export const renderRestoreWarning = ({
   name,
   cluster,
   manifest,
@@ -78,16 +78,20 @@ export const restore = defineCommand({
       operations.openBackup(backup, file, {
         emit,
         signal,
-        gone: goneOf(input),
+        gone: parseGoneFlag(input),
         source: input.flags.source as ApplyOptions['source'],
-        ...keysOf(input),
+        ...parseKeyFlags(input),
       }),
     )
 
     try {
       // Prompt before the progress view takes over the terminal.
-      const confirmation = await askName(restoreLines(openedBackup), input, context)
-      return await finishApply(
+      const confirmation = await promptForClusterName(
+        renderRestoreWarning(openedBackup),
+        input,
+        context,
+      )
+      return await runApplyCommand(
         'restore',
         file ?? openedBackup.cluster,
         input,

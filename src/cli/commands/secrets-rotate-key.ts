@@ -1,10 +1,10 @@
 import { applyFlags } from '../apply-result.js'
-import { clusterFile, fileArgument } from '../cluster-file.js'
+import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
-import { duration } from '../duration.js'
+import { formatElapsed } from '../duration.js'
+import type { ApplyOptions } from '../operations.js'
 import { printStructured } from '../output/format.js'
-import { permissionsOf } from '../permission-flags.js'
-import type { ApplyOptions } from '../verbs.js'
+import { parsePermissionFlags } from '../permission-flags.js'
 
 export const secretsRotateKey = defineCommand({
   path: 'secrets rotate-key',
@@ -27,7 +27,7 @@ export const secretsRotateKey = defineCommand({
       import('../progress/stream.js'),
       context.load.operations(),
     ])
-    const file = clusterFile(input.args[0], context)
+    const file = resolveClusterFile(input.args[0], context)
     const { output } = input.flags
     const source = input.flags.source as ApplyOptions['source']
 
@@ -36,27 +36,31 @@ export const secretsRotateKey = defineCommand({
         ...run,
         signal: context.signal,
         source,
-        ...permissionsOf(input),
+        ...parsePermissionFlags(input),
       }),
     )
 
     const exitStatus = result.checks.every((check) => check.verdict === 'True') ? 0 : 4
     if (output === 'events' || (await printStructured(result, output, context))) return exitStatus
 
-    const [{ clientLines }, { brokenChecks, checksLine }, { stdoutStyle }] = await Promise.all([
+    const [
+      { renderClientMeasurements },
+      { renderFailedChecks, renderChecksSummary },
+      { stdoutStyle },
+    ] = await Promise.all([
       import('../draw/client-figures.js'),
-      import('../draw/claims.js'),
-      import('../draw/pen.js'),
+      import('../draw/checks.js'),
+      import('../draw/stdout-style.js'),
     ])
 
     const style = stdoutStyle(context)
     const lines = [
-      `${style.palette.green(style.glyphs.good)} all Secrets are encrypted with the key ${result.key} after ${duration(result.ms)}`,
+      `${style.palette.green(style.glyphs.good)} all Secrets are encrypted with the key ${result.key} after ${formatElapsed(result.ms)}`,
       '',
-      ...clientLines(result.clients, style),
+      ...renderClientMeasurements(result.clients, style),
       '',
-      checksLine(result.checks, style, 'necessary checks'),
-      ...brokenChecks(result.checks, style).map((line) => `  ${line}`),
+      renderChecksSummary(result.checks, style, 'necessary checks'),
+      ...renderFailedChecks(result.checks, style).map((line) => `  ${line}`),
     ]
 
     context.out.write(`${lines.join('\n')}\n`)

@@ -1,7 +1,7 @@
 import type { SetAsideList } from '../../operate/commands/set-aside.js'
 import { dryRunFlag } from '../apply-result.js'
-import { askName, yesFlag } from '../ask-name.js'
-import { clusterFile, fileArgument } from '../cluster-file.js'
+import { promptForClusterName, yesFlag } from '../ask-name.js'
+import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import type { Context } from '../context.js'
 import { outputFlag, printStructured } from '../output/format.js'
@@ -13,7 +13,7 @@ const kindLabels = {
 }
 
 const renderItems = async (items: SetAsideList['items']): Promise<string> => {
-  const [{ table }, { bytes }] = await Promise.all([
+  const [{ formatTable }, { formatMemorySize }] = await Promise.all([
     import('../output/table.js'),
     import('../../drill/report/format.js'),
   ])
@@ -22,11 +22,11 @@ const renderItems = async (items: SetAsideList['items']): Promise<string> => {
     machine,
     path,
     kindLabels[kind],
-    bytes(sizeBytes),
+    formatMemorySize(sizeBytes),
     since.slice(0, 10),
   ])
 
-  return table(['MACHINE', 'PATH', 'CONTENT', 'SIZE', 'SINCE'], rows)
+  return formatTable(['MACHINE', 'PATH', 'CONTENT', 'SIZE', 'SINCE'], rows)
 }
 
 const loadSetAside = async (file: string | undefined, context: Context): Promise<SetAsideList> => {
@@ -52,7 +52,7 @@ export const setAsideList = defineCommand({
   changes: 'Nothing.',
   exits: [0, 1, 130],
   run: async ({ args, flags }, context) => {
-    const list = await loadSetAside(clusterFile(args[0], context), context)
+    const list = await loadSetAside(resolveClusterFile(args[0], context), context)
     if (!(await printStructured(list, flags.output, context))) {
       context.out.write(
         list.items.length === 0
@@ -82,13 +82,13 @@ export const setAsidePrune = defineCommand({
       import('../progress/stream.js'),
       context.load.operations(),
     ])
-    const file = clusterFile(input.args[0], context)
+    const file = resolveClusterFile(input.args[0], context)
     const list = await loadSetAside(file, context)
 
     let deleted: SetAsideList['items'] = []
     const items = list.items.filter(({ kind }) => kind !== 'original')
     if (items.length > 0) {
-      const confirmation = await askName(
+      const confirmation = await promptForClusterName(
         [await renderItems(items), `This deletes the above from the machines of ${list.cluster}.`],
         input,
         context,

@@ -1,4 +1,4 @@
-import { clusterFile, fileFlag } from '../cluster-file.js'
+import { fileFlag, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 
 export const ssh = defineCommand({
@@ -38,7 +38,7 @@ export const ssh = defineCommand({
     // Our hints, like kubectl exec, put `--` before the command. ssh itself would read it as an
     // option.
     const command = rest[0] === '--' ? rest.slice(1) : rest
-    const file = clusterFile(input.flags.file as string | undefined, context)
+    const file = resolveClusterFile(input.flags.file as string | undefined, context)
     return operations.ssh(file, machine, command, { emit: () => {}, signal: context.signal })
   },
 })

@@ -1,22 +1,22 @@
-import { clusterFile, fileArgument } from '../cluster-file.js'
+import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import type { Context } from '../context.js'
-import type { Look } from '../draw/status.js'
+import type { StatusReport } from '../draw/status.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
 const renderOutput = async (
-  snapshot: Look,
+  snapshot: StatusReport,
   output: unknown,
   context: Context,
 ): Promise<string[]> => {
-  const { statusLines, statusTable } = await import('../draw/status.js')
-  const { stdoutStyle } = await import('../draw/pen.js')
+  const { renderStatus, renderStatusTable } = await import('../draw/status.js')
+  const { stdoutStyle } = await import('../draw/stdout-style.js')
   if (output === 'name') {
     return snapshot.cluster.machines.map((machine) => `machine/${machine.name}`)
   }
-  if (output === 'wide') return statusTable(snapshot).trimEnd().split('\n')
+  if (output === 'wide') return renderStatusTable(snapshot).trimEnd().split('\n')
 
-  return statusLines(snapshot, stdoutStyle(context))
+  return renderStatus(snapshot, stdoutStyle(context))
 }
 
 export const status = defineCommand({
@@ -45,7 +45,7 @@ export const status = defineCommand({
   exits: [0, 1, 5, 130],
   run: async (input, context) => {
     const operations = await context.load.operations()
-    const file = clusterFile(input.args[0], context)
+    const file = resolveClusterFile(input.args[0], context)
     const { output } = input.flags
     const withoutSetAside = Boolean(input.flags.watch) || output === 'wide' || output === 'name'
     const readStatus = () =>

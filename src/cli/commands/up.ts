@@ -1,5 +1,5 @@
-import { applyFlags, finishApply } from '../apply-result.js'
-import { clusterFile, fileArgument } from '../cluster-file.js'
+import { applyFlags, runApplyCommand } from '../apply-result.js'
+import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 
 export const up = defineCommand({
@@ -27,8 +27,8 @@ export const up = defineCommand({
     'Creates machines, a network namespace and the state of the cluster on this computer. Builds the bundle and installs Debian packages if needed. Requires root.',
   exits: [0, 1, 4, 5, 130],
   run: async (input, context) => {
-    const file = clusterFile(input.args[0], context)
-    return finishApply('up', file, input, context, (operations, options) =>
+    const file = resolveClusterFile(input.args[0], context)
+    return runApplyCommand('up', file, input, context, (operations, options) =>
       operations.up(file, options),
     )
   },

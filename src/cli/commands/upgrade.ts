@@ -1,21 +1,21 @@
 import { knownVersions, supportedVersions } from '../../config/versions.js'
 import { components } from '../../model/component.js'
-import { requireNone } from '../../model/problem.js'
-import { applyFlags, dryRunStatus } from '../apply-result.js'
-import { ownClusterFile, ownFileArgument } from '../cluster-file.js'
+import { throwIfProblems } from '../../model/problem.js'
+import { applyFlags, getDryRunExitStatus } from '../apply-result.js'
+import { requireClusterFile, requiredFileArgument } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
+import type { ApplyOptions } from '../operations.js'
 import { outputFlag, printStructured } from '../output/format.js'
-import { permissionsOf } from '../permission-flags.js'
-import { probeFlag, probesOf } from '../probe-flag.js'
-import type { ApplyOptions } from '../verbs.js'
-import { versionGiven } from '../version-argument.js'
+import { parsePermissionFlags } from '../permission-flags.js'
+import { parseProbeFlag, probeFlag } from '../probe-flag.js'
+import { parseVersionArgument } from '../version-argument.js'
 
 export const upgrade = defineCommand({
   path: 'upgrade',
   summary: 'Upgrade Kubernetes, or one other component, in a running cluster',
   about:
     'Uploads the new binaries to all machines, saves a backup on this computer, and writes the new version to the cluster file. Then upgrades the control planes one after another, followed by the workers, and measures the outage. Stops if a machine does not recover. After an interruption, run the command again to continue. With --only, updates one other component in the same way. Kubernetes and everything else stay as they are.',
-  arguments: [ownFileArgument],
+  arguments: [requiredFileArgument],
   flags: [
     {
       flags: '--to <version>',
@@ -54,7 +54,7 @@ export const upgrade = defineCommand({
       return (await import('../update-component.js')).updateComponent(input, context)
     }
 
-    const file = ownClusterFile(input.args[0], context, 'upgrade')
+    const file = requireClusterFile(input.args[0], context, 'upgrade')
     const [{ withProgress }, operations, view] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
@@ -65,10 +65,10 @@ export const upgrade = defineCommand({
     const request = {
       signal: context.signal,
       source: source as ApplyOptions['source'],
-      to: versionGiven(to),
+      to: parseVersionArgument(to),
       back: back === true,
-      ...probesOf(input),
-      ...permissionsOf(input),
+      ...parseProbeFlag(input),
+      ...parsePermissionFlags(input),
     }
 
     const asText = output === undefined || output === 'text'
@@ -77,17 +77,17 @@ export const upgrade = defineCommand({
         operations.planUpgrade(file, { ...run, ...request }),
       )
       if (dryRun && (await printStructured(upgradePlan, output, context))) {
-        return dryRunStatus(upgradePlan.plan)
+        return getDryRunExitStatus(upgradePlan.plan)
       }
 
-      if (!dryRun) requireNone(upgradePlan.plan.refusals ?? [])
+      if (!dryRun) throwIfProblems(upgradePlan.plan.refusals ?? [])
       if (asText) {
         context.out.write(
-          `${view.upgradePlanLines(upgradePlan, view.stdoutStyle(context)).join('\n')}\n\n`,
+          `${view.renderUpgradePlan(upgradePlan, view.stdoutStyle(context)).join('\n')}\n\n`,
         )
       }
 
-      if (dryRun) return dryRunStatus(upgradePlan.plan)
+      if (dryRun) return getDryRunExitStatus(upgradePlan.plan)
     }
 
     const result = await withProgress('upgrade', context, output, (run) =>
@@ -96,7 +96,7 @@ export const upgrade = defineCommand({
     const checksPass = result.checks.every((check) => check.verdict === 'True')
     if (output !== 'events' && !(await printStructured(result, output, context))) {
       context.out.write(
-        `${view.upgradeLines(result, file, view.stdoutStyle(context)).join('\n')}\n`,
+        `${view.renderUpgradeResult(result, file, view.stdoutStyle(context)).join('\n')}\n`,
       )
     }
 

@@ -1,8 +1,8 @@
-import { type CommandWords, listFlagNames, listGroups } from './words.js'
+import { type CommandCompletion, listFlagNames, listGroups } from './candidates.js'
 
 const quote = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`
 
-const renderFlagValueCases = (command: CommandWords): string[] =>
+const renderFlagValueCases = (command: CommandCompletion): string[] =>
   command.flags
     .filter((flag) => flag.takesValue)
     .map((flag) => {
@@ -13,7 +13,7 @@ const renderFlagValueCases = (command: CommandWords): string[] =>
       return `        ${names}) ${flag.isFile ? 'COMPREPLY=($(compgen -f -- "$cur")); ' : ''}return ;;`
     })
 
-const renderPositionalCases = (command: CommandWords): string[] =>
+const renderPositionalCases = (command: CommandCompletion): string[] =>
   command.positionals.map((positional, index) => {
     const pattern = index === command.positionals.length - 1 ? '*' : String(index)
     if (positional.from === 'machine') {
@@ -29,7 +29,7 @@ const renderPositionalCases = (command: CommandWords): string[] =>
     return `        ${pattern}) ;;`
   })
 
-const renderCommandCase = (command: CommandWords): string => {
+const renderCommandCase = (command: CommandCompletion): string => {
   const flags = command.flags.flatMap(listFlagNames)
   const values = renderFlagValueCases(command)
   const flagsWithValue = command.flags.filter((flag) => flag.takesValue).flatMap(listFlagNames)
@@ -49,8 +49,8 @@ const renderCommandCase = (command: CommandWords): string => {
 /**
  * Renders the completion script for bash 4 and later. It does not need the package bash-completion.
  */
-export const bashScript = (
-  commands: readonly CommandWords[],
+export const renderBashCompletion = (
+  commands: readonly CommandCompletion[],
   topLevel: ReadonlyMap<string, string>,
 ): string => {
   const groups = listGroups(commands, topLevel)

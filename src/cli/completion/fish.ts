@@ -1,4 +1,4 @@
-import { type CommandWords, listGroups } from './words.js'
+import { type CommandCompletion, listGroups } from './candidates.js'
 
 const quote = (text: string): string => `'${text.replaceAll('\\', '\\\\').replaceAll("'", "\\'")}'`
 
@@ -10,7 +10,7 @@ const renderCondition = (path: string): string => {
   )
 }
 
-const renderCommand = (command: CommandWords): string[] => {
+const renderCommand = (command: CommandCompletion): string[] => {
   const condition = renderCondition(command.path)
   const flags = command.flags.map((flag) => {
     const parts = [
@@ -41,8 +41,8 @@ const renderCommand = (command: CommandWords): string[] => {
 }
 
 /** Renders the completion script for fish 3 and later. */
-export const fishScript = (
-  commands: readonly CommandWords[],
+export const renderFishCompletion = (
+  commands: readonly CommandCompletion[],
   topLevel: ReadonlyMap<string, string>,
 ): string => {
   const groups = listGroups(commands, topLevel)

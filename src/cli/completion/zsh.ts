@@ -1,25 +1,30 @@
-import { type CommandWords, type FlagWords, listFlagNames, listGroups } from './words.js'
+import {
+  type CommandCompletion,
+  type FlagCompletion,
+  listFlagNames,
+  listGroups,
+} from './candidates.js'
 
 const quote = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`
 /** In _arguments and _describe, a colon separates fields, and brackets contain the text. */
 const escapeDescription = (text: string): string =>
   text.replace(/[[\]]/g, '').replaceAll(':', '\\:')
 
-const renderFlagValue = (flag: FlagWords): string => {
+const renderFlagValue = (flag: FlagCompletion): string => {
   if (!flag.takesValue) return ''
   if (flag.choices.length > 0) return `:value:(${flag.choices.join(' ')})`
 
   return flag.isFile ? ':file:_files' : ':value:'
 }
 
-const renderAction = ({ from, words }: CommandWords['positionals'][number]): string => {
+const renderAction = ({ from, words }: CommandCompletion['positionals'][number]): string => {
   if (from === 'file') return '_files'
   if (from === 'machine') return '_quorate_machines'
 
   return words.length > 0 ? `(${words.join(' ')})` : ' '
 }
 
-const renderArgumentSpecs = (command: CommandWords): string[] => {
+const renderArgumentSpecs = (command: CommandCompletion): string[] => {
   const flags = command.flags.flatMap((flag) =>
     listFlagNames(flag).map((name) =>
       quote(`${name}[${escapeDescription(flag.about)}]${renderFlagValue(flag)}`),
@@ -35,8 +40,8 @@ const renderArgumentSpecs = (command: CommandWords): string[] => {
 }
 
 /** Renders the completion script for zsh. It also works with `source` after compinit. */
-export const zshScript = (
-  commands: readonly CommandWords[],
+export const renderZshCompletion = (
+  commands: readonly CommandCompletion[],
   topLevel: ReadonlyMap<string, string>,
 ): string => {
   const groups = listGroups(commands, topLevel)

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
-import { describeError } from '../../base/reason.js'
+import { describeError } from '../../base/describe-error.js'
 import { setTracer } from '../../base/trace.js'
-import { stateRoot } from '../../operate/state/state.js'
+import { getStateRoot } from '../../operate/state/state.js'
 import { packageVersion } from '../../package.js'
 import type { Sink } from '../context.js'
 import { type LogFile, openLogFile } from './log-file.js'
@@ -29,7 +29,7 @@ const openOutput = (
   }
 
   warnOnFailure(() => {
-    if (shouldSave) file = openLogFile(join(stateRoot(), 'debug.log'))
+    if (shouldSave) file = openLogFile(join(getStateRoot(), 'debug.log'))
   })
 
   return {

@@ -1,4 +1,4 @@
-import { forAnyCluster } from '../../model/codes.js'
+import { fillGenericCommands } from '../../model/codes.js'
 import type { CodeEntry } from '../../model/problem.js'
 import { generatedNote } from './markdown.js'
 
@@ -14,10 +14,10 @@ const sectionTitles: Record<string, string> = {
 }
 
 const emphasisePlaceholders = (text: string): string =>
-  forAnyCluster(text).replace(/\{(\w+)\}/g, '*$1*')
+  fillGenericCommands(text).replace(/\{(\w+)\}/g, '*$1*')
 
 /** Renders docs/reference/codes.md: every problem that quorate can print. */
-export const codesPage = (codes: Readonly<Record<string, CodeEntry>>): string => {
+export const renderCodesPage = (codes: Readonly<Record<string, CodeEntry>>): string => {
   const entries = Object.entries(codes).sort(([a], [b]) => a.localeCompare(b))
   const lines = [
     '# Problem codes',
@@ -35,7 +35,7 @@ export const codesPage = (codes: Readonly<Record<string, CodeEntry>>): string =>
         `### ${code}: ${entry.title}`,
         `> ${emphasisePlaceholders(entry.message)}`,
         `**Next.** ${emphasisePlaceholders(entry.remedy)}`,
-        ['```text', forAnyCluster(entry.explain.trim()), '```'].join('\n'),
+        ['```text', fillGenericCommands(entry.explain.trim()), '```'].join('\n'),
         `Exit status ${entry.exit}.`,
       )
     }

@@ -1,30 +1,36 @@
 import { type CommandSpec, exitStatuses } from '../command.js'
-import { commonFlags, environment, exitsOf, type HelpSection, usageOf } from '../help.js'
-import { code, generatedNote, markdownTable } from './markdown.js'
+import {
+  commonFlags,
+  environment,
+  formatUsage,
+  type HelpSection,
+  listExitStatuses,
+} from '../help.js'
+import { generatedNote, inlineCode, markdownTable } from './markdown.js'
 
 const renderFlagTable = (flags: NonNullable<CommandSpec['flags']>): string =>
   markdownTable(
     ['Flag', 'What it does', 'Default'],
     flags.map((flag) => [
-      code(flag.flags),
+      inlineCode(flag.flags),
       flag.about,
-      flag.default === undefined ? '' : code(String(flag.default)),
+      flag.default === undefined ? '' : inlineCode(String(flag.default)),
     ]),
   )
 
 const renderCommand = (spec: CommandSpec): string => {
   const parts = [`### quorate ${spec.path}`, `${spec.summary}.`]
   if (spec.about) parts.push(spec.about)
-  parts.push(['```', usageOf(spec), '```'].join('\n'))
+  parts.push(['```', formatUsage(spec), '```'].join('\n'))
 
   const examples = spec.examples.flatMap((example) => [`# ${example.comment}`, example.run])
   parts.push(['```sh', ...examples, '```'].join('\n'))
 
   if (spec.arguments?.length) {
     const rows = spec.arguments.map((argument) => [
-      code(argument.name),
+      inlineCode(argument.name),
       argument.choices
-        ? `${argument.about}: ${argument.choices.map(code).join(', ')}`
+        ? `${argument.about}: ${argument.choices.map(inlineCode).join(', ')}`
         : argument.about,
     ])
 
@@ -33,14 +39,14 @@ const renderCommand = (spec: CommandSpec): string => {
 
   if (spec.flags?.length) parts.push(renderFlagTable(spec.flags))
 
-  const exits = exitsOf(spec).map((status) => `${status} ${exitStatuses[status]}`)
+  const exits = listExitStatuses(spec).map((status) => `${status} ${exitStatuses[status]}`)
   parts.push(`**What it changes.** ${spec.changes}`, `**Exit status.** ${exits.join('; ')}.`)
 
   return parts.join('\n\n')
 }
 
 /** Renders docs/reference/commands.md, with the commands in the order of `quorate --help`. */
-export const commandsPage = (
+export const renderCommandsPage = (
   commands: readonly CommandSpec[],
   sections: readonly HelpSection[],
 ): string => {
@@ -54,7 +60,7 @@ export const commandsPage = (
     markdownTable(
       ['Variable', 'What it does'],
       environment.map((variable) => [
-        variable.name.split(', ').map(code).join(', '),
+        variable.name.split(', ').map(inlineCode).join(', '),
         variable.about,
       ]),
     ),

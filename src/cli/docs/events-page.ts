@@ -1,11 +1,11 @@
 import { eventTable } from './event-table.js'
-import { code, generatedNote, markdownTable } from './markdown.js'
+import { generatedNote, inlineCode, markdownTable } from './markdown.js'
 
 /**
  * Renders docs/reference/events.md: the events that the terminal, `--output events` and the journal
  * use.
  */
-export const eventsPage = (): string => {
+export const renderEventsPage = (): string => {
   const lines = [
     '# Events',
     generatedNote,
@@ -14,18 +14,21 @@ export const eventsPage = (): string => {
     markdownTable(
       ['Field', 'Meaning'],
       [
-        [code('v'), 'version of this format: 1'],
-        [code('run'), 'id of this run of quorate'],
-        [code('seq'), 'number of the event in its run, counting from 0'],
-        [code('at'), 'time on this computer, ISO 8601 in UTC'],
-        [code('type'), 'one of the types below'],
+        [inlineCode('v'), 'version of this format: 1'],
+        [inlineCode('run'), 'id of this run of quorate'],
+        [inlineCode('seq'), 'number of the event in its run, counting from 0'],
+        [inlineCode('at'), 'time on this computer, ISO 8601 in UTC'],
+        [inlineCode('type'), 'one of the types below'],
       ],
     ),
     'Version 1 can get new types and fields. Ignore those that you do not know.',
   ]
 
   for (const [type, { when, fields }] of Object.entries(eventTable)) {
-    const rows = Object.entries(fields).map(([field, meaning]) => [code(field), String(meaning)])
+    const rows = Object.entries(fields).map(([field, meaning]) => [
+      inlineCode(field),
+      String(meaning),
+    ])
     lines.push(`## ${type}`, when, markdownTable(['Field', 'Meaning'], rows))
   }
 

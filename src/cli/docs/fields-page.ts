@@ -1,10 +1,10 @@
 import type { FieldRow } from '../load.js'
-import { code, generatedNote, markdownTable } from './markdown.js'
+import { generatedNote, inlineCode, markdownTable } from './markdown.js'
 
 /**
  * Renders docs/reference/fields.md: every field of the cluster file with type, default and meaning.
  */
-export const fieldsPage = (rows: readonly FieldRow[]): string =>
+export const renderFieldsPage = (rows: readonly FieldRow[]): string =>
   `${[
     '# Fields of the cluster file',
     generatedNote,
@@ -12,9 +12,9 @@ export const fieldsPage = (rows: readonly FieldRow[]): string =>
     markdownTable(
       ['Field', 'Type', 'Default', 'Meaning'],
       rows.map((row) => [
-        code(row.path),
+        inlineCode(row.path),
         row.type,
-        row.default ? code(row.default) : '',
+        row.default ? inlineCode(row.default) : '',
         row.about,
       ]),
     ),

@@ -1,5 +1,5 @@
 import { readFileSync, writeFileSync } from 'node:fs'
-import { generatedFiles } from './pages.js'
+import { renderGeneratedDocs } from './pages.js'
 
 const readIfExists = (file: string): string | undefined => {
   try {
@@ -13,7 +13,7 @@ const readIfExists = (file: string): string | undefined => {
 const onlyCheck = process.argv.includes('--check')
 let staleCount = 0
 
-for (const [file, text] of Object.entries(await generatedFiles())) {
+for (const [file, text] of Object.entries(await renderGeneratedDocs())) {
   if (readIfExists(file) === text) continue
 
   staleCount++

@@ -12,4 +12,4 @@ export const markdownTable = (
   return [renderRow(titles), renderRow(titles.map(() => '---')), ...rows.map(renderRow)].join('\n')
 }
 
-export const code = (text: string): string => `\`${text}\``
+export const inlineCode = (text: string): string => `\`${text}\``

@@ -1,6 +1,6 @@
+import type { Rule } from '../../doctor/analyzer.js'
 import { limits } from '../../doctor/limits.js'
-import type { Rule } from '../../doctor/program.js'
-import { mostParts } from '../../doctor/proxy/limits.js'
+import { maxProxyConfigItems } from '../../doctor/proxy/limits.js'
 import { generatedNote, markdownTable } from './markdown.js'
 
 const limitRows = [
@@ -10,7 +10,7 @@ const limitRows = [
   ['Included files of one configuration', `${limits.includes}`, 'the file is not examined'],
   [
     'haproxy sections, lines in a section, directives in an nginx block',
-    `${mostParts}`,
+    `${maxProxyConfigItems}`,
     'the file is not examined',
   ],
   ['Configurations within one file', `${limits.embedded}`, 'the file is not examined'],
@@ -21,7 +21,7 @@ const limitRows = [
 ]
 
 /** Renders docs/reference/doctor-rules.md: the rules by component, and doctor's input limits. */
-export const rulesPage = (rules: readonly Rule[]): string => {
+export const renderRulesPage = (rules: readonly Rule[]): string => {
   const getComponent = ({ id }: Rule): string => id.split('/')[0] ?? id
   const sections = [...new Set(rules.map(getComponent))].flatMap((component) => [
     `## ${component}`,

@@ -1,5 +1,5 @@
-import type { Advice, Assumptions, KnownOutage, Option } from '../../advise/advice.js'
-import { table } from '../output/table.js'
+import type { Advice, Assumptions, ControlPlaneOption, KnownOutage } from '../../advise/advice.js'
+import { formatTable } from '../output/table.js'
 
 /** Each unit with its length in milliseconds, and the smallest amount that is shown in it. */
 const units = [
@@ -26,7 +26,7 @@ const describeOutage = ({ ms, source, fault, at }: KnownOutage, { timing }: Assu
     ? `(${fault}, drill of ${at?.slice(0, 10)})`
     : `(predicted for the timing ${timing})`)
 
-const describeOption = ({ controlPlanes, etcd }: Option): string =>
+const describeOption = ({ controlPlanes, etcd }: ControlPlaneOption): string =>
   controlPlanes === 1 && etcd === 'stacked'
     ? 'one control plane with a verified backup'
     : `${controlPlanes} control planes with ${etcd} etcd`
@@ -49,7 +49,7 @@ const describeRecommendation = ({
 }
 
 /** Renders the output of `quorate advise`, which fits on one screen of 80 columns and 24 lines. */
-export const adviceText = (advice: Advice): string => {
+export const renderAdvice = (advice: Advice): string => {
   const { assumptions, options } = advice
   const rows = options.map((option) => [
     String(option.controlPlanes),
@@ -61,7 +61,7 @@ export const adviceText = (advice: Advice): string => {
   ])
 
   const isUnmeasured = assumptions.cluster !== undefined && assumptions.failure.source !== 'drill'
-  return `${table(['CONTROL PLANES', 'ETCD', 'MACHINES', 'MAY FAIL', 'API DOWN/YEAR', 'AVAILABLE'], rows)}
+  return `${formatTable(['CONTROL PLANES', 'ETCD', 'MACHINES', 'MAY FAIL', 'API DOWN/YEAR', 'AVAILABLE'], rows)}
 Assumptions${isUnmeasured ? ` (no drill of ${assumptions.cluster} has measured the loss of a machine)` : ''}:
   A machine fails every ${formatRoughly(assumptions.failureIntervalMs)} and is back after ${formatRoughly(assumptions.repairMs)}.
   It has ${assumptions.reboots} planned reboots a year, of ${formatRoughly(assumptions.rebootMs)} each.

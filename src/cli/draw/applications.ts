@@ -1,4 +1,4 @@
-import { resultsOf } from '../../drill/report/application-verdict.js'
+import { listApplicationResults } from '../../drill/report/application-verdict.js'
 import type { DrillReport } from '../../drill/report/drill-report.js'
 import { renderVerdictSign } from './fault-verdict.js'
 import type { Style } from './topology.js'
@@ -7,7 +7,7 @@ import type { Style } from './topology.js'
  * Renders each probed application of a drill: the faults during which its requests failed and why,
  * then the risks that no fault exposed.
  */
-export const applicationLines = (
+export const renderApplicationResults = (
   { applications = [], faults }: DrillReport,
   style: Style,
 ): string[] =>
@@ -15,7 +15,7 @@ export const applicationLines = (
     const lines = [
       `${renderVerdictSign(application.verdict, style)} ${style.palette.bold(application.url)} ${application.says}`,
     ]
-    const results = resultsOf(application.url, faults)
+    const results = listApplicationResults(application.url, faults)
 
     for (const { fault, result } of results) {
       if (

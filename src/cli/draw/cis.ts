@@ -4,7 +4,8 @@ import type { Style } from './topology.js'
 
 const formatStatus = (status: CisStatus): string => status.replace('-', ' ')
 
-export const isOpen = ({ status }: CisResult): boolean => status === 'fail' || status === 'unknown'
+export const isUnmetControl = ({ status }: CisResult): boolean =>
+  status === 'fail' || status === 'unknown'
 
 /**
  * Sources with the same evidence share a line. If their statuses differ, each line shows its
@@ -24,7 +25,7 @@ const renderEvidence = ({ evidence }: CisResult): string[] => {
 /**
  * Renders `quorate check --cis`: each control with its evidence, then the totals and what to do.
  */
-export const cisLines = (
+export const renderCisReport = (
   { cluster, benchmark, notice, summary, controls }: CisReport,
   { palette, glyphs }: Style,
 ): string[] => {

@@ -1,14 +1,14 @@
-import type { Diagnosis } from '../../doctor/examine.js'
+import type { Diagnosis } from '../../doctor/diagnose.js'
 import type { Finding } from '../../doctor/finding.js'
 import type { Patch } from '../../doctor/patch/patch.js'
-import { nameOf } from '../../doctor/site.js'
+import { formatSourceName } from '../../doctor/site.js'
 import { plural } from '../../drill/report/format.js'
 import { shellQuote } from '../../machine/process.js'
-import { wrap } from '../help.js'
-import { cutTo, type Palette } from '../style.js'
+import { wrapLines } from '../help.js'
+import { type Palette, truncateTo } from '../style.js'
 
 const formatLocation = ({ host, at }: Pick<Finding, 'host' | 'at'>): string =>
-  at ? `${nameOf({ host, path: at.file })}:${at.line}` : (host ?? '')
+  at ? `${formatSourceName({ host, path: at.file })}:${at.line}` : (host ?? '')
 
 /** Findings that differ only in their location, as on hosts with the same file, are shown once. */
 const groupFindings = (findings: readonly Finding[]): Finding[][] => {
@@ -47,7 +47,7 @@ const renderFinding = (group: readonly Finding[], palette: Palette, columns: num
   const withLabel = (label: string, lines: readonly string[]): string[] =>
     lines.map((line, i) => `  ${palette.dim((i === 0 ? label : '').padEnd(9))}${line}`)
 
-  const wrapText = (text: string): string[] => wrap(text, Math.max(30, columns - 11))
+  const wrapText = (text: string): string[] => wrapLines(text, Math.max(30, columns - 11))
   const indent = correction.reduce(
     (minimum, line) => Math.min(minimum, Math.max(0, line.search(/\S/))),
     80,
@@ -55,7 +55,7 @@ const renderFinding = (group: readonly Finding[], palette: Palette, columns: num
 
   const correctionLines = correction.flatMap((line) =>
     /^\s*# /.test(line)
-      ? wrap(protectCommands(line.trim().slice(2)), Math.max(30, columns - 13)).map(
+      ? wrapLines(protectCommands(line.trim().slice(2)), Math.max(30, columns - 13)).map(
           (part) => `# ${part.replaceAll('\0', ' ')}`,
         )
       : palette.green(line.slice(indent)),
@@ -64,7 +64,7 @@ const renderFinding = (group: readonly Finding[], palette: Palette, columns: num
   return [
     `${palette.bold(severity === 'error' ? palette.red(severity) : palette.yellow(severity))} ${palette.bold(rule)}`,
     ...withLabel('where', group.map(formatLocation).filter(Boolean).map(palette.cyan)),
-    ...withLabel('', source ? [`${palette.dim(`${at?.line} |`)} ${cutTo(source, 240)}`] : []),
+    ...withLabel('', source ? [`${palette.dim(`${at?.line} |`)} ${truncateTo(source, 240)}`] : []),
     ...withLabel('mistake', wrapText(message)),
     ...withLabel('effect', wrapText(consequence).map(palette.bold)),
     ...withLabel('doubt', doubt ? wrapText(doubt) : []),
@@ -121,7 +121,7 @@ const renderSummary = (
   ]
 
   return [
-    ...wrap(`${[verdict + scope, ...remarks].join('; ')}.`, columns).map(palette.bold),
+    ...wrapLines(`${[verdict + scope, ...remarks].join('; ')}.`, columns).map(palette.bold),
     ...(findings[0] ? [`${palette.dim('more:')} quorate explain ${findings[0].rule}`] : []),
   ]
 }
@@ -130,7 +130,7 @@ const renderSummary = (
  * Renders the result of `quorate doctor`. With `showAll`, the list of skipped inputs is not
  * truncated.
  */
-export const diagnosisText = (
+export const renderDiagnosis = (
   diagnosis: Diagnosis,
   palette: Palette,
   columns: number,
@@ -146,7 +146,7 @@ export const diagnosisText = (
     .join('')
 
 /** Renders the notes that `quorate doctor --diff` prints to stderr beside its patch. */
-export const besidePatch = (
+export const renderPatchNotes = (
   { unexamined }: Diagnosis,
   { text, folder: directory, left: omitted }: Patch,
 ): string =>

@@ -8,7 +8,7 @@ const maxDiffLines = 60
 const maxVariants = 3
 const maxItemNames = 10
 
-export const namesText = (machines: readonly string[]): string =>
+export const formatMachineList = (machines: readonly string[]): string =>
   machines.slice(0, maxMachineNames).join(', ') +
   (machines.length > maxMachineNames ? ` and ${machines.length - maxMachineNames} more` : '')
 
@@ -44,7 +44,7 @@ const getChangedLines = (lines: readonly string[]): string[] =>
   lines.filter((line) => /^[-+]/.test(line))
 
 const formatOnMachines = (machines: readonly string[]): string =>
-  machines.length > 0 ? ` on ${namesText(machines)}` : ''
+  machines.length > 0 ? ` on ${formatMachineList(machines)}` : ''
 
 const renderDiff = (lines: readonly string[], { palette }: Style): string[] => {
   const diffLines = lines.slice(0, maxDiffLines).map((line) => {
@@ -128,7 +128,7 @@ const renderWithoutDiffs = (
 }
 
 /** Renders the changed lines of each file and object. */
-export const differenceLines = (steps: readonly PlannedStep[], style: Style): string[] => {
+export const renderDifferences = (steps: readonly PlannedStep[], style: Style): string[] => {
   const groups = groupItems(
     steps.filter(({ state }) => state !== 'done'),
     (step) => step.differences,
@@ -160,7 +160,7 @@ const renderEdit = (
 }
 
 /** Renders the manual edits to files and objects since quorate last wrote them. */
-export const editLines = (steps: readonly PlannedStep[], style: Style): string[] => {
+export const renderManualEdits = (steps: readonly PlannedStep[], style: Style): string[] => {
   const groups = groupItems(
     steps,
     (step) => step.edits,
@@ -185,7 +185,7 @@ const describeLoss = ({ loses, problem: { data } }: Loss): string =>
   })[loses]
 
 /** Renders what applications would lose in the change. */
-export const lossLines = (steps: readonly PlannedStep[], style: Style): string[] => {
+export const renderLosses = (steps: readonly PlannedStep[], style: Style): string[] => {
   const groups = groupItems(
     steps,
     (step) => step.losses,

@@ -1,14 +1,14 @@
-import type { EvaluatedRun } from '../../drill/judge-run.js'
+import type { EvaluatedRun } from '../../drill/evaluate-run.js'
 import type { DomainReport, DrillReport, FaultReport } from '../../drill/report/drill-report.js'
-import { explanationsOf } from '../../drill/report/explanation.js'
-import { count, listed, milliseconds, plural } from '../../drill/report/format.js'
-import { leftOutLines } from '../../drill/report/left-out.js'
-import { loadInWords } from '../../drill/report/load.js'
-import { summaryOf } from '../../drill/report/summary.js'
-import { headlineOf } from '../../drill/report/verdict.js'
-import { holderLines } from '../../drill/report/virtual-ip.js'
-import { table } from '../output/table.js'
-import { applicationLines } from './applications.js'
+import { formatExplanations } from '../../drill/report/explanation.js'
+import { formatInteger, formatMs, joinWithAnd, plural } from '../../drill/report/format.js'
+import { describeDrillLoad } from '../../drill/report/load.js'
+import { formatSkippedFaults } from '../../drill/report/skipped-faults.js'
+import { summarizeReport } from '../../drill/report/summary.js'
+import { getPrimaryProbe } from '../../drill/report/verdict.js'
+import { formatHolderOverlaps } from '../../drill/report/virtual-ip.js'
+import { formatTable } from '../output/table.js'
+import { renderApplicationResults } from './applications.js'
 import { renderVerdictLabel, renderVerdictSign } from './fault-verdict.js'
 import type { Style } from './topology.js'
 
@@ -29,20 +29,20 @@ interface WorstOutage {
   fault: string
 }
 
-const formatLimit = (ms: number | null): string => (ms === null ? 'no bound' : milliseconds(ms))
+const formatLimit = (ms: number | null): string => (ms === null ? 'no bound' : formatMs(ms))
 
 const buildFaultRows = (faults: readonly FaultReport[], style: Style): string[][] =>
   faults.map((fault) => {
-    const probe = headlineOf(fault)
+    const probe = getPrimaryProbe(fault)
     return [
       fault.id,
       fault.victim.machines.length > 4
         ? plural(fault.victim.machines.length, 'machine')
         : fault.victim.machines.join(','),
       formatLimit(fault.predicted.worstMs),
-      probe ? milliseconds(probe.spanMs) : '-',
-      probe ? milliseconds(probe.longestMs) : '-',
-      fault.redundancy.tookMs === undefined ? '-' : milliseconds(fault.redundancy.tookMs),
+      probe ? formatMs(probe.spanMs) : '-',
+      probe ? formatMs(probe.longestMs) : '-',
+      fault.redundancy.tookMs === undefined ? '-' : formatMs(fault.redundancy.tookMs),
       fault.safety.verdict === 'valid' ? 'safe' : fault.safety.verdict,
       renderVerdictLabel(fault.verdict, style.palette),
     ]
@@ -52,7 +52,7 @@ const buildFaultRows = (faults: readonly FaultReport[], style: Style): string[][
  * Finds the longest outage of each client class. Ignores control experiments, and faults that are
  * expected to make the API unreachable.
  */
-export const worstByClass = (report: DrillReport): WorstOutage[] => {
+export const findWorstOutages = (report: DrillReport): WorstOutage[] => {
   const worst = new Map<string, WorstOutage>()
 
   for (const fault of report.faults) {
@@ -91,7 +91,7 @@ const describeDomains = (
 
   return parts
     .filter(([, names]) => names.length > 0)
-    .map(([label, names]) => `${label} ${listed(names)}`)
+    .map(([label, names]) => `${label} ${joinWithAnd(names)}`)
     .join('; ')
 }
 
@@ -109,7 +109,7 @@ const renderFaults = (
   const lines: string[] = []
 
   if (rows.length > 0) {
-    const text = table(
+    const text = formatTable(
       ['FAULT', 'VICTIM', 'PREDICTED', 'MEASURED', 'LONGEST', 'REDUNDANT', 'WRITES', 'VERDICT'],
       rows,
     )
@@ -130,36 +130,39 @@ const renderExplanations = (report: DrillReport, { palette }: Style): string[] =
   if (explainedFaults.length === 0) return []
 
   const lines = explainedFaults.flatMap((fault) => [
-    `  ${palette.bold(fault.id)}, ${milliseconds(headlineOf(fault)?.spanMs ?? 0)}`,
-    ...explanationsOf(fault).map((text) => `    ${text}`),
+    `  ${palette.bold(fault.id)}, ${formatMs(getPrimaryProbe(fault)?.spanMs ?? 0)}`,
+    ...formatExplanations(fault).map((text) => `    ${text}`),
   ])
 
   return ['', 'What quorate doctor says about the outages:', ...lines]
 }
 
 const renderWorstOutages = (report: DrillReport): string[] => {
-  const rows = worstByClass(report).map(({ probe, spanMs, longestMs, fault }) => [
+  const rows = findWorstOutages(report).map(({ probe, spanMs, longestMs, fault }) => [
     probe,
-    milliseconds(spanMs),
-    milliseconds(longestMs),
+    formatMs(spanMs),
+    formatMs(longestMs),
     spanMs < 0.5 ? '-' : fault,
   ])
   if (rows.length === 0) return []
 
-  return ['', ...table(['WORST OUTAGE OF', 'SPAN', 'LONGEST', 'FAULT'], rows).trimEnd().split('\n')]
+  return [
+    '',
+    ...formatTable(['WORST OUTAGE OF', 'SPAN', 'LONGEST', 'FAULT'], rows).trimEnd().split('\n'),
+  ]
 }
 
 /**
  * Renders the summary at the end of a drill: the verdict, the problems, the longest outage of each
  * client class, the failure domains, the score and the report's path.
  */
-export const drillSummary = (
+export const renderDrillSummary = (
   { report, notes }: Pick<EvaluatedRun, 'report' | 'notes'>,
   style: Style,
   options: DrillSummaryOptions = {},
 ): string[] => {
   const { palette, glyphs } = style
-  const summary = summaryOf(report)
+  const summary = summarizeReport(report)
   const lines: string[] = []
 
   const sign = {
@@ -180,7 +183,7 @@ export const drillSummary = (
     lines.push(`  ${palette.yellow('!')} the run is incomplete: ${report.ended}`)
   }
   for (const note of notes) lines.push(`  ${palette.yellow('!')} ${note}`)
-  if (report.applications) lines.push('', ...applicationLines(report, style))
+  if (report.applications) lines.push('', ...renderApplicationResults(report, style))
 
   lines.push(
     ...renderFaults(report, style, options),
@@ -194,7 +197,7 @@ export const drillSummary = (
     if (line) lines.push(`${verdict.padEnd(11)} ${line}`)
   }
 
-  for (const line of holderLines(report.faults)) lines.push(`virtual IP  ${line}`)
+  for (const line of formatHolderOverlaps(report.faults)) lines.push(`virtual IP  ${line}`)
 
   const { score } = report
   lines.push(
@@ -210,9 +213,9 @@ export const drillSummary = (
     )
   }
 
-  for (const line of leftOutLines(options.leftOut ?? [])) lines.push(`left out    ${line}`)
-  lines.push(`writes      ${count(summary.acknowledgedWrites)} acknowledged`)
-  if (report.load) lines.push(`load        ${loadInWords(report.load)}`)
+  for (const line of formatSkippedFaults(options.leftOut ?? [])) lines.push(`left out    ${line}`)
+  lines.push(`writes      ${formatInteger(summary.acknowledgedWrites)} acknowledged`)
+  if (report.load) lines.push(`load        ${describeDrillLoad(report.load)}`)
   if (options.html) lines.push(`report      ${options.html}`)
 
   return lines

@@ -1,19 +1,17 @@
-import { longestHoldMs } from '../../drill/await-outage-end.js'
+import { listVictimCandidates } from '../../drill/faults/host-safety.js'
 import { faultsDir, tablePrefix, unitPrefix } from '../../drill/faults/inject/names.js'
-import { candidatesOf } from '../../drill/faults/on-hosts.js'
 import type { DrillPlan } from '../../drill/plan-drill.js'
-import { milliseconds } from '../../drill/report/format.js'
-import { leftOutLines } from '../../drill/report/left-out.js'
+import { formatMs } from '../../drill/report/format.js'
+import { formatSkippedFaults } from '../../drill/report/skipped-faults.js'
+import { getMaxHoldMs } from '../../drill/wait-for-outage-end.js'
 import type { Cluster } from '../../model/cluster.js'
-import { table } from '../output/table.js'
+import { formatTable } from '../output/table.js'
 
 type Step = DrillPlan['steps'][number]
 
 const describeOutage = ({ spec, planned: { predicted } }: Step): string => {
   if (spec.victim === 'nothing' || predicted.worstMs === 0) return 'none'
-  return predicted.worstMs === null
-    ? 'until the revert'
-    : `up to ${milliseconds(predicted.worstMs)}`
+  return predicted.worstMs === null ? 'until the revert' : `up to ${formatMs(predicted.worstMs)}`
 }
 
 /** Lists everything that a drill creates for its duration. */
@@ -42,10 +40,15 @@ const listTemporaryResources = (steps: readonly Step[]): string[] => {
 }
 
 /** Describes what a drill will do to existing hosts and their users, before the user confirms. */
-export const drillWarning = (cluster: Cluster, { steps, leftOut, risks }: DrillPlan): string[] => {
+export const renderDrillWarning = (
+  cluster: Cluster,
+  { steps, leftOut, risks }: DrillPlan,
+): string[] => {
   const distinctSteps = [...new Map(steps.map((step) => [step.spec.id, step])).values()]
   const possibleVictims = new Set(
-    distinctSteps.flatMap(({ spec }) => candidatesOf(spec, cluster).map(({ name }) => name)),
+    distinctSteps.flatMap(({ spec }) =>
+      listVictimCandidates(spec, cluster).map(({ name }) => name),
+    ),
   )
   const machines = cluster.machines
     .filter(({ name }) => possibleVictims.has(name))
@@ -56,7 +59,7 @@ export const drillWarning = (cluster: Cluster, { steps, leftOut, risks }: DrillP
     return [
       spec.id,
       spec.victim,
-      milliseconds(longestHoldMs(spec.holdMs, planned.predicted)),
+      formatMs(getMaxHoldMs(spec.holdMs, planned.predicted)),
       describeOutage(step),
     ]
   })
@@ -78,15 +81,19 @@ export const drillWarning = (cluster: Cluster, { steps, leftOut, risks }: DrillP
         ]
       : []),
     '',
-    ...table(['FAULT', 'TARGET', 'ACTIVE FOR UP TO', 'OUTAGE OF THE API'], rows)
+    ...formatTable(['FAULT', 'TARGET', 'ACTIVE FOR UP TO', 'OUTAGE OF THE API'], rows)
       .trimEnd()
       .split('\n'),
     '',
     ...(risks.length > 0
-      ? ['Only because --only names them:', ...leftOutLines(risks).map((line) => `  ${line}`), '']
+      ? [
+          'Only because --only names them:',
+          ...formatSkippedFaults(risks).map((line) => `  ${line}`),
+          '',
+        ]
       : []),
     ...(leftOut.length > 0
-      ? ['Left out:', ...leftOutLines(leftOut).map((line) => `  ${line}`), '']
+      ? ['Left out:', ...formatSkippedFaults(leftOut).map((line) => `  ${line}`), '']
       : []),
     'It creates the following, and removes it afterwards. If it is killed, quorate heal removes it.',
     ...listTemporaryResources(distinctSteps).map((line) => `  ${line}`),

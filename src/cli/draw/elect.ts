@@ -8,7 +8,7 @@ const stopReasons: Record<Extract<ElectEvent, { type: 'ending' }>['why'], string
 }
 
 /** Formats an election event as a line of text without a newline. */
-export const electLine = (event: ElectEvent): string => {
+export const describeElectEvent = (event: ElectEvent): string => {
   switch (event.type) {
     case 'standing-by':
       return event.holder

@@ -1,5 +1,5 @@
 import type { HostResult } from '../../operate/reconcile/validation/inspect-hosts.js'
-import { table } from '../output/table.js'
+import { formatTable } from '../output/table.js'
 
 const statusNames: Readonly<Record<HostResult['status'], string>> = {
   ready: 'Ready',
@@ -11,8 +11,8 @@ const statusNames: Readonly<Record<HostResult['status'], string>> = {
 const formatGibibytes = (bytes: number): string => `${(bytes / 1024 ** 3).toFixed(1)}Gi`
 
 /** Renders the table of `quorate preflight`, with one row for each host. */
-export const hostTable = (hosts: readonly HostResult[]): string =>
-  table(
+export const renderHostTable = (hosts: readonly HostResult[]): string =>
+  formatTable(
     ['MACHINE', 'ADDRESS', 'STATUS', 'SYSTEM', 'KERNEL', 'CPUS', 'MEMORY', 'DISK', 'LATENCY'],
     hosts.map(({ machine, address, status, facts }) => [
       machine,

@@ -21,7 +21,7 @@ const pickWorse = (a: Level, b: Level): Level =>
   severityOrder.indexOf(a) >= severityOrder.indexOf(b) ? a : b
 
 /** Marks for a cluster without observations. */
-export const plainMarks = (cluster: Cluster): Marks => ({
+export const buildPlainMarks = (cluster: Cluster): Marks => ({
   machines: new Map(
     cluster.machines.map((machine) => [machine.name, { level: 'plain', notes: [] }]),
   ),
@@ -140,7 +140,7 @@ const findEtcdLeader = (observed: Observed): string | undefined => {
  * Converts observations to marks for each machine and the endpoint. What could not be observed is
  * `unknown`, never `good`.
  */
-export const marksOf = (cluster: Cluster, observed: Observed): Marks => {
+export const buildMarks = (cluster: Cluster, observed: Observed): Marks => {
   const leader = findEtcdLeader(observed)
   const endpoint = evaluateEndpoint(observed)
 

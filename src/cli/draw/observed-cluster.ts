@@ -1,4 +1,4 @@
-import { printable } from '../../doctor/printable.js'
+import { escapeUnprintable } from '../../doctor/printable.js'
 import { plural } from '../../drill/report/format.js'
 import { hasVirtualIp } from '../../model/cluster.js'
 import type { ObservedCluster } from '../../operate/commands/observe.js'
@@ -8,7 +8,7 @@ import { userEndpointUrl } from '../../render/endpoint.js'
  * Renders the result of `quorate adopt --observe`. `loginFlags` are the flags with which the hosts
  * were reached.
  */
-export const observedText = (
+export const renderObservedCluster = (
   { cluster, unexamined }: ObservedCluster,
   loginFlags: string,
 ): string => {
@@ -47,6 +47,6 @@ export const observedText = (
       : []),
     ...['check', 'backup create', 'drill'].map((command) => `  quorate ${command} ${name}`),
   ]
-    .map((line) => `${printable(line)}\n`)
+    .map((line) => `${escapeUnprintable(line)}\n`)
     .join('')
 }

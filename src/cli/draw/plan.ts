@@ -1,9 +1,20 @@
 import { plural } from '../../drill/report/format.js'
-import { allSteps, type Batch, type Plan, type PlannedStep, roundsIn } from '../../model/plan.js'
-import { duration } from '../duration.js'
-import { table } from '../output/table.js'
-import { problemLines } from '../problems.js'
-import { differenceLines, editLines, lossLines, namesText } from './differences.js'
+import {
+  type Batch,
+  listPlannedSteps,
+  listPlanRounds,
+  type Plan,
+  type PlannedStep,
+} from '../../model/plan.js'
+import { formatElapsed } from '../duration.js'
+import { formatTable } from '../output/table.js'
+import { renderProblem } from '../problems.js'
+import {
+  formatMachineList,
+  renderDifferences,
+  renderLosses,
+  renderManualEdits,
+} from './differences.js'
 import type { Style } from './topology.js'
 
 const componentNames = {
@@ -27,15 +38,15 @@ const describeOutage = ({ lowMs, highMs, because }: Batch['outage']): string => 
   if (highMs === 0) return 'no interruption expected'
   if (highMs === null) return `the API is interrupted: ${because}`
 
-  const from = lowMs > 0 ? `${duration(lowMs)} to` : 'up to'
-  return `new connections may wait or fail for ${from} ${duration(highMs)}`
+  const from = lowMs > 0 ? `${formatElapsed(lowMs)} to` : 'up to'
+  return `new connections may wait or fail for ${from} ${formatElapsed(highMs)}`
 }
 
 /** Renders the order in which live machines are changed, with each batch's predicted outage. */
-export const batchLines = (batches: readonly Batch[], { palette }: Style): string[] => {
+export const renderBatches = (batches: readonly Batch[], { palette }: Style): string[] => {
   if (batches.length === 0) return []
 
-  const names = batches.map(({ machines }) => namesText(machines))
+  const names = batches.map(({ machines }) => formatMachineList(machines))
   const width = Math.max(...names.map((name) => name.length))
   return [
     '',
@@ -50,7 +61,7 @@ export const batchLines = (batches: readonly Batch[], { palette }: Style): strin
 /**
  * Counts the steps that had work to do. The progress view also counts those that were already done.
  */
-export const neededText = (changed: number): string =>
+export const describeNeededSteps = (changed: number): string =>
   changed === 1 ? '1 step was needed' : `${changed} steps were needed`
 
 /**
@@ -69,10 +80,10 @@ const renderVersionWarning = ({ cluster, version }: Plan, { palette }: Style): s
  * Renders a plan stage by stage. The same step on several machines takes one line, so that 500
  * machines fit on a page.
  */
-export const planLines = (plan: Plan, style: Style): string[] => {
+export const renderPlan = (plan: Plan, style: Style): string[] => {
   const header = renderVersionWarning(plan, style)
-  const footer = consequenceLines(plan, style)
-  const rounds = roundsIn(plan)
+  const footer = renderConsequences(plan, style)
+  const rounds = listPlanRounds(plan)
   if (rounds.length === 1) return [...header, ...renderRound(plan, style), ...footer]
 
   const renderTitle = ({ aim = 'the file is applied' }: Plan, i: number): string[] =>
@@ -89,18 +100,18 @@ export const planLines = (plan: Plan, style: Style): string[] => {
  * Renders manual edits, what applications lose, which workers are left out, and why the change
  * would be refused.
  */
-export const consequenceLines = (plan: Plan, style: Style): string[] => {
-  const steps = allSteps(plan)
+export const renderConsequences = (plan: Plan, style: Style): string[] => {
+  const steps = listPlannedSteps(plan)
   const { refusals = [] } = plan
   return [
-    ...editLines(steps, style),
-    ...lossLines(steps, style),
+    ...renderManualEdits(steps, style),
+    ...renderLosses(steps, style),
     ...(plan.leftOut
       ? ['', `${style.palette.yellow('Left out')}, without a response: ${plan.leftOut.join(', ')}`]
       : []),
     ...(refusals.length > 0 ? ['', style.palette.bold('The change would be refused')] : []),
     ...refusals.flatMap((refusal) =>
-      problemLines(refusal, style.palette, () => undefined).map((line) => `  ${line}`),
+      renderProblem(refusal, style.palette, () => undefined).map((line) => `  ${line}`),
     ),
   ]
 }
@@ -120,11 +131,11 @@ const renderStepGroup = (steps: readonly PlannedStep[], { palette, glyphs }: Sty
   const [first] = steps
   if (!first) return []
 
-  const machines = namesText(steps.flatMap((step) => step.machine ?? []))
+  const machines = formatMachineList(steps.flatMap((step) => step.machine ?? []))
   const sign = first.state === 'blocked' ? palette.red(glyphs.bad) : palette.cyan('+')
   const risk = describeRisk(first) === '' ? '' : palette.yellow(`  [${describeRisk(first)}]`)
   const reason = first.reason ? palette.dim(`  (${first.reason})`) : ''
-  const problem = first.problem ? problemLines(first.problem, palette, () => undefined) : []
+  const problem = first.problem ? renderProblem(first.problem, palette, () => undefined) : []
 
   return [
     `  ${sign} ${first.title}${machines ? `: ${machines}` : ''}${risk}${reason}`,
@@ -153,12 +164,12 @@ const renderRound = (plan: Plan, style: Style): string[] => {
     for (const group of groupSteps(pendingSteps)) lines.push(...renderStepGroup(group, style))
   }
 
-  return [...lines, ...differenceLines(steps, style), ...batchLines(plan.batches, style)]
+  return [...lines, ...renderDifferences(steps, style), ...renderBatches(plan.batches, style)]
 }
 
 /** Renders `plan -o wide`: one row for each step. */
-export const planTable = (plan: Plan, style: Style): string => {
-  const rows = allSteps(plan).map((step) => [
+export const renderPlanTable = (plan: Plan, style: Style): string => {
+  const rows = listPlannedSteps(plan).map((step) => [
     step.id,
     step.state,
     step.machine,
@@ -168,6 +179,6 @@ export const planTable = (plan: Plan, style: Style): string => {
 
   return [
     ...renderVersionWarning(plan, style),
-    table(['STEP', 'STATE', 'MACHINE', 'RISK', 'REASON'], rows),
+    formatTable(['STEP', 'STATE', 'MACHINE', 'RISK', 'REASON'], rows),
   ].join('\n')
 }

@@ -1,14 +1,14 @@
-import { bytes, listed, plural } from '../../drill/report/format.js'
+import { formatMemorySize, joinWithAnd, plural } from '../../drill/report/format.js'
 import type { CheckResult, NotApplicable } from '../../model/check.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { Observed } from '../../model/observed.js'
 import type { SetAsideList } from '../../operate/commands/set-aside.js'
-import { table } from '../output/table.js'
-import { brokenChecks, checksLine, notApplicableLines } from './claims.js'
-import { type Mark, marksOf } from './marks.js'
+import { formatTable } from '../output/table.js'
+import { renderChecksSummary, renderFailedChecks, renderNotApplicable } from './checks.js'
+import { buildMarks, type Mark } from './marks.js'
 import { drawTopology, type Style } from './topology.js'
 
-export interface Look {
+export interface StatusReport {
   cluster: Cluster
   observed: Observed
   checks: CheckResult[]
@@ -20,7 +20,7 @@ export interface Look {
  * Suggests fencing, because Kubernetes does not replace StatefulSet pods on a node that has stopped
  * reporting.
  */
-const renderFenceHints = ({ cluster, observed }: Look): string[] =>
+const renderFenceHints = ({ cluster, observed }: StatusReport): string[] =>
   observed.nodes
     .filter(
       ({ name, ready, reason, fenced }) =>
@@ -35,12 +35,12 @@ const renderFenceHints = ({ cluster, observed }: Look): string[] =>
     )
 
 /** A host's original files do not count, because they stay until `leave`. */
-const renderSetAside = ({ setAside }: Look): string[] => {
+const renderSetAside = ({ setAside }: StatusReport): string[] => {
   const items = setAside?.items.filter(({ kind }) => kind !== 'original') ?? []
   const unknown = setAside?.unknown.map(({ machine }) => machine) ?? []
-  const machines = listed([...new Set(items.map(({ machine }) => machine))])
+  const machines = joinWithAnd([...new Set(items.map(({ machine }) => machine))])
   const sizeBytes = items.reduce((sum, item) => sum + item.sizeBytes, 0)
-  const size = sizeBytes < 2 ** 20 ? 'less than 1 MiB' : bytes(sizeBytes)
+  const size = sizeBytes < 2 ** 20 ? 'less than 1 MiB' : formatMemorySize(sizeBytes)
 
   const lines: string[] = []
   if (items.length > 0) {
@@ -50,7 +50,7 @@ const renderSetAside = ({ setAside }: Look): string[] => {
   }
   if (unknown.length > 0) {
     lines.push(
-      `  Could not see what is set aside on ${listed(unknown)}. To try again: quorate set-aside list`,
+      `  Could not see what is set aside on ${joinWithAnd(unknown)}. To try again: quorate set-aside list`,
     )
   }
 
@@ -58,13 +58,13 @@ const renderSetAside = ({ setAside }: Look): string[] => {
 }
 
 /** Renders `quorate status`: topology and current state, then the checks, then the problems. */
-export const statusLines = (status: Look, style: Style): string[] => {
+export const renderStatus = (status: StatusReport, style: Style): string[] => {
   const { cluster, observed, checks } = status
   const { palette } = style
   const mode = cluster.observed ? 'only observed' : `timing ${cluster.timing}`
   const details = `Kubernetes ${cluster.kubernetesVersion}, ${mode}, seen ${observed.at}`
   const title = `${palette.bold(cluster.name)}  ${palette.dim(details)}`
-  const lines = [title, '', ...drawTopology(cluster, marksOf(cluster, observed), style)]
+  const lines = [title, '', ...drawTopology(cluster, buildMarks(cluster, observed), style)]
 
   const legend = [
     `${palette.green(style.glyphs.good)} good`,
@@ -77,13 +77,13 @@ export const statusLines = (status: Look, style: Style): string[] => {
   if (checks.length > 0) {
     lines.push(
       '',
-      checksLine(checks, style),
-      ...brokenChecks(checks, style).map((line) => `  ${line}`),
+      renderChecksSummary(checks, style),
+      ...renderFailedChecks(checks, style).map((line) => `  ${line}`),
     )
   }
 
   lines.push(
-    ...notApplicableLines(status.notApplicable ?? [], style),
+    ...renderNotApplicable(status.notApplicable ?? [], style),
     ...(cluster.observed ? [] : renderFenceHints(status)),
   )
 
@@ -113,8 +113,8 @@ const describeApiServer = (observed: Observed, name: string): string => {
 }
 
 /** Renders one row for each machine, like `kubectl get nodes`. */
-export const statusTable = ({ cluster, observed }: Look): string => {
-  const marks = marksOf(cluster, observed)
+export const renderStatusTable = ({ cluster, observed }: StatusReport): string => {
+  const marks = buildMarks(cluster, observed)
   const rows = cluster.machines.map((machine) => {
     const node = observed.nodes.find((candidate) => candidate.name === machine.name)
     const mark = marks.machines.get(machine.name)
@@ -134,7 +134,7 @@ export const statusTable = ({ cluster, observed }: Look): string => {
     ]
   })
 
-  return table(
+  return formatTable(
     ['NAME', 'STATUS', 'ROLES', 'ZONE', 'ADDRESS', 'ETCD', 'API', 'KUBELET', 'NOTES'],
     rows,
   )

@@ -1,26 +1,26 @@
-import { keepsPrograms } from '../../features/takeover/model.js'
-import { duration, durationRange } from '../duration.js'
-import { cutTo, padTo, widthOf } from '../style.js'
-import type { ApplyResult, BudgetRow } from '../verbs.js'
-import { brokenChecks, checksLine } from './claims.js'
-import { clientLines } from './client-figures.js'
-import { plainMarks } from './marks.js'
-import { neededText } from './plan.js'
+import { keepsComponents } from '../../features/takeover/model.js'
+import { formatElapsed, formatElapsedRange } from '../duration.js'
+import type { ApplyResult, BudgetRow } from '../operations.js'
+import { displayWidth, padTo, truncateTo } from '../style.js'
+import { renderChecksSummary, renderFailedChecks } from './checks.js'
+import { renderClientMeasurements } from './client-figures.js'
+import { buildPlainMarks } from './marks.js'
+import { describeNeededSteps } from './plan.js'
 import { drawTopology, type Style } from './topology.js'
 
 const describeOutage = (row: BudgetRow): string => {
   if (row.highMs <= 0) return 'nothing'
   if (!Number.isFinite(row.highMs)) return 'until repaired'
-  if (row.lowMs === row.highMs) return duration(row.highMs)
-  if (row.lowMs <= 0) return `up to ${duration(row.highMs)}`
+  if (row.lowMs === row.highMs) return formatElapsed(row.highMs)
+  if (row.lowMs <= 0) return `up to ${formatElapsed(row.highMs)}`
 
-  return durationRange(row.lowMs, row.highMs)
+  return formatElapsedRange(row.lowMs, row.highMs)
 }
 
 /** Renders the predicted outages from the timing profile, one failure per line. */
-export const budgetLines = (rows: readonly BudgetRow[], style: Style): string[] => {
-  const labelWidth = Math.max(...rows.map((row) => widthOf(row.failure)))
-  const timeWidth = Math.max(...rows.map((row) => widthOf(describeOutage(row))))
+export const renderOutageBudget = (rows: readonly BudgetRow[], style: Style): string[] => {
+  const labelWidth = Math.max(...rows.map((row) => displayWidth(row.failure)))
+  const timeWidth = Math.max(...rows.map((row) => displayWidth(describeOutage(row))))
   const spaceLeft = style.columns - labelWidth - timeWidth - 8
   return rows.map((row) => {
     const reason = row.because.length <= spaceLeft ? `   ${style.palette.dim(row.because)}` : ''
@@ -30,14 +30,14 @@ export const budgetLines = (rows: readonly BudgetRow[], style: Style): string[] 
 
 const renderStageTimes = (result: ApplyResult, style: Style): string[] => {
   const { palette, glyphs } = style
-  const labelWidth = Math.max(...result.stages.map((stage) => widthOf(stage.title)))
+  const labelWidth = Math.max(...result.stages.map((stage) => displayWidth(stage.title)))
   const longest = Math.max(1, ...result.stages.map((stage) => stage.ms))
-  const timeWidth = Math.max(8, ...result.stages.map((stage) => duration(stage.ms).length))
+  const timeWidth = Math.max(8, ...result.stages.map((stage) => formatElapsed(stage.ms).length))
   const barWidth = Math.max(8, Math.min(30, style.columns - labelWidth - timeWidth - 8))
 
   return result.stages.map((stage) => {
     const length = Math.max(stage.ms > 0 ? 1 : 0, Math.round((stage.ms / longest) * barWidth))
-    return `  ${padTo(stage.title, labelWidth)}   ${duration(stage.ms).padStart(timeWidth)}  ${palette.cyan(glyphs.bar.full.repeat(length))}`
+    return `  ${padTo(stage.title, labelWidth)}   ${formatElapsed(stage.ms).padStart(timeWidth)}  ${palette.cyan(glyphs.bar.full.repeat(length))}`
   })
 }
 
@@ -46,9 +46,9 @@ const maxListedChanges = 8
 
 /** Renders what a repair found to differ from the cluster file. */
 const renderChanges = ({ changes }: ApplyResult, { palette, columns }: Style): string[] => {
-  const labelWidth = Math.max(...changes.map(({ step }) => widthOf(step)))
+  const labelWidth = Math.max(...changes.map(({ step }) => displayWidth(step)))
   return changes.map(({ step, reason }) =>
-    cutTo(`  ${padTo(step, labelWidth)}   ${palette.dim(reason)}`, columns),
+    truncateTo(`  ${padTo(step, labelWidth)}   ${palette.dim(reason)}`, columns),
   )
 }
 
@@ -66,7 +66,7 @@ const renderNextCommands = (
 
   if (result.place === 'lab') {
     rows.push([`quorate down${fileArgument}`, 'delete it'])
-  } else if (!keepsPrograms(result.cluster)) {
+  } else if (!keepsComponents(result.cluster)) {
     rows.push([`quorate leave${fileArgument}`, 'remove it from its hosts'])
   }
 
@@ -85,14 +85,14 @@ const describeOutcome = (result: ApplyResult, failedChecks: number): string => {
   if (result.alreadyUp) return `${name}${without} matches its file; nothing to do`
   if (failedChecks > 0) return `${name} was built, but some checks fail`
 
-  return `${name} is up${without} in ${duration(result.ms)}`
+  return `${name} is up${without} in ${formatElapsed(result.ms)}`
 }
 
 /**
  * Renders the summary at the end of `up` and `apply`: topology, durations, predicted outages,
  * checks and next commands.
  */
-export const summaryLines = (
+export const renderApplySummary = (
   result: ApplyResult,
   file: string | undefined,
   style: Style,
@@ -104,17 +104,17 @@ export const summaryLines = (
   const headline = describeOutcome(result, failedChecks)
 
   const details = [
-    ...(result.alreadyUp || failedChecks > 0 ? [duration(result.ms)] : []),
+    ...(result.alreadyUp || failedChecks > 0 ? [formatElapsed(result.ms)] : []),
     `Kubernetes ${cluster.kubernetesVersion}`,
   ]
-  if (result.changed > 0) details.push(neededText(result.changed))
+  if (result.changed > 0) details.push(describeNeededSteps(result.changed))
 
   const lines = [`${sign} ${palette.bold(headline)}  ${palette.dim(details.join(', '))}`]
   if (result.changes.length > 0 && result.changes.length <= maxListedChanges) {
     lines.push('', palette.bold('What was missing'), ...renderChanges(result, style))
   }
   if (!result.alreadyUp || failedChecks > 0) {
-    lines.push('', ...drawTopology(cluster, plainMarks(cluster), style))
+    lines.push('', ...drawTopology(cluster, buildPlainMarks(cluster), style))
   }
   if (!result.alreadyUp && result.stages.length > 0) {
     lines.push('', palette.bold('Where the time went'), ...renderStageTimes(result, style))
@@ -125,15 +125,15 @@ export const summaryLines = (
       '',
       `${palette.bold('Predicted outage per failure')} ${palette.dim(`(timing profile ${cluster.timing}; not measured)`)}`,
     )
-    lines.push(...budgetLines(result.budget, style))
+    lines.push(...renderOutageBudget(result.budget, style))
   }
 
-  if (result.clients?.length) lines.push('', ...clientLines(result.clients, style))
+  if (result.clients?.length) lines.push('', ...renderClientMeasurements(result.clients, style))
   if (result.checks.length > 0) {
     lines.push(
       '',
-      checksLine(result.checks, style, 'necessary checks'),
-      ...brokenChecks(result.checks, style).map((line) => `  ${line}`),
+      renderChecksSummary(result.checks, style, 'necessary checks'),
+      ...renderFailedChecks(result.checks, style).map((line) => `  ${line}`),
     )
   }
 

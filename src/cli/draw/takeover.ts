@@ -1,8 +1,12 @@
-import { pasteable } from '../../machine/process.js'
+import { formatShellCommand } from '../../machine/process.js'
 import { type Cluster, controlPlanes } from '../../model/cluster.js'
 
 /** Renders the result of `quorate adopt` on a kubeadm cluster. */
-export const takeoverText = (cluster: Cluster, file: string, notes: readonly string[]): string => {
+export const renderTakeover = (
+  cluster: Cluster,
+  file: string,
+  notes: readonly string[],
+): string => {
   const { name, kubernetesVersion, machines } = cluster
   const singleControlPlaneNote =
     'It has one control plane. To get three, add machines and a virtual IP to the file; the comment at its endpoint says how.'
@@ -18,8 +22,8 @@ export const takeoverText = (cluster: Cluster, file: string, notes: readonly str
     ...(allNotes.length > 0 ? ['', ...allNotes] : []),
     '',
     'Next',
-    `  quorate plan ${pasteable([file])}`,
-    `  quorate apply ${pasteable([file])}`,
+    `  quorate plan ${formatShellCommand([file])}`,
+    `  quorate apply ${formatShellCommand([file])}`,
     '',
   ].join('\n')
 }

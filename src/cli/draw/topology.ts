@@ -1,8 +1,13 @@
-import { balancers, type Cluster, hasOnlyName, type MachineSpec } from '../../model/cluster.js'
-import { proxyIn } from '../../model/proxy.js'
+import {
+  balancers,
+  type Cluster,
+  isEndpointNameOnly,
+  type MachineSpec,
+} from '../../model/cluster.js'
+import { getProxyKind } from '../../model/proxy.js'
 import { getVipManager } from '../../virtual-ip/managers.js'
 import type { Glyphs } from '../glyphs.js'
-import { cutTo, type Palette, padTo, widthOf } from '../style.js'
+import { displayWidth, type Palette, padTo, truncateTo } from '../style.js'
 import type { Level, Mark, Marks } from './marks.js'
 
 export interface Style {
@@ -37,7 +42,7 @@ const roleNames: Record<MachineKind, string> = {
   worker: 'worker',
 }
 
-export const markSign = (
+export const renderMarkSign = (
   level: Level,
   { glyphs, palette }: Pick<Style, 'glyphs' | 'palette'>,
 ): string =>
@@ -59,7 +64,7 @@ const renderCell = (machine: MachineSpec, mark: Mark, width: number, style: Styl
   const { palette } = style
   const roles = kinds.filter((role) => machine.roles.includes(role))
   const lines = [
-    `${markSign(mark.level, style)} ${palette.bold(machine.name)}  ${palette.dim(machine.address)}`,
+    `${renderMarkSign(mark.level, style)} ${palette.bold(machine.name)}  ${palette.dim(machine.address)}`,
   ]
   let line = ''
 
@@ -75,7 +80,7 @@ const renderCell = (machine: MachineSpec, mark: Mark, width: number, style: Styl
 
   lines.push(`  ${line}`)
   for (const note of mark.notes) lines.push(`  ${getNoteColour(mark.level, palette)(note)}`)
-  return lines.map((text) => cutTo(text, width))
+  return lines.map((text) => truncateTo(text, width))
 }
 
 const describeHiddenMachines = (
@@ -123,7 +128,7 @@ const buildBox = (
 
     if (visibleMachines.length < machinesOfKind.length) {
       kindCells.push([
-        cutTo(
+        truncateTo(
           style.palette.dim(
             describeHiddenMachines(machinesOfKind.slice(visibleMachines.length), kind, marks),
           ),
@@ -152,10 +157,10 @@ const buildFrame = (
 ): { top: string; bottom: string; side: string } => {
   const { line } = style.glyphs
   const { dim } = style.palette
-  const name = title ? ` ${cutTo(title, innerWidth - 2)} ` : ''
+  const name = title ? ` ${truncateTo(title, innerWidth - 2)} ` : ''
 
   return {
-    top: `${dim(`${line.tl}${line.h}`)}${style.palette.bold(name)}${dim(`${line.h.repeat(Math.max(0, innerWidth + 1 - widthOf(name)))}${line.tr}`)}`,
+    top: `${dim(`${line.tl}${line.h}`)}${style.palette.bold(name)}${dim(`${line.h.repeat(Math.max(0, innerWidth + 1 - displayWidth(name)))}${line.tr}`)}`,
     bottom: dim(`${line.bl}${line.h.repeat(innerWidth + 2)}${line.br}`),
     side: dim(line.v),
   }
@@ -205,7 +210,7 @@ const flowRows = (cells: readonly string[][], cellsPerRow: number, width: number
 }
 
 const centre = (text: string, middle: number): string =>
-  `${' '.repeat(Math.max(0, middle - Math.floor(widthOf(text) / 2)))}${text}`
+  `${' '.repeat(Math.max(0, middle - Math.floor(displayWidth(text) / 2)))}${text}`
 
 /**
  * Draws lines from one point above to several points below, to connect the endpoint with the zones.
@@ -237,7 +242,7 @@ const renderConnector = (from: number, to: readonly number[], style: Style): str
 
 const describeEndpoint = (cluster: Cluster): string => {
   const manager = getVipManager(cluster)
-  if (manager) return `virtual IP, ${proxyIn(cluster)} + ${manager.title}`
+  if (manager) return `virtual IP, ${getProxyKind(cluster)} + ${manager.title}`
   if (cluster.balancer === 'external') return 'a balancer of yours'
 
   return cluster.hosted
@@ -254,13 +259,15 @@ const renderEndpoint = (
 ): string[] => {
   const { palette } = style
   const { endpoint } = cluster
-  const sign = level === 'plain' ? '' : `${markSign(level, style)} `
+  const sign = level === 'plain' ? '' : `${renderMarkSign(level, style)} `
   const note = notes.length > 0 ? `, ${getNoteColour(level, palette)(notes.join(', '))}` : ''
-  const address = hasOnlyName(cluster) ? 'any API server' : `${endpoint.address}:${endpoint.port}`
+  const address = isEndpointNameOnly(cluster)
+    ? 'any API server'
+    : `${endpoint.address}:${endpoint.port}`
 
   return [
     `${sign}${palette.bold(address)}`,
-    cutTo(`${palette.dim(describeEndpoint(cluster))}${note}`, columns),
+    truncateTo(`${palette.dim(describeEndpoint(cluster))}${note}`, columns),
   ]
 }
 

@@ -1,39 +1,43 @@
 import { plural } from '../../drill/report/format.js'
-import { allSteps, roundsIn } from '../../model/plan.js'
+import { listPlannedSteps, listPlanRounds } from '../../model/plan.js'
 import type { UpgradePlan, UpgradeResult } from '../../operate/commands/upgrade.js'
-import { duration } from '../duration.js'
-import { brokenChecks, checksLine } from './claims.js'
-import { clientLines } from './client-figures.js'
-import { batchLines, consequenceLines, neededText } from './plan.js'
+import { formatElapsed } from '../duration.js'
+import { renderChecksSummary, renderFailedChecks } from './checks.js'
+import { renderClientMeasurements } from './client-figures.js'
+import { describeNeededSteps, renderBatches, renderConsequences } from './plan.js'
 import type { Style } from './topology.js'
 
-export { stdoutStyle } from './pen.js'
+export { stdoutStyle } from './stdout-style.js'
 
 /** Renders the versions, and the order in which the machines change. */
-export const upgradePlanLines = (
+export const renderUpgradePlan = (
   { from, to, continues, plan }: UpgradePlan,
   style: Style,
 ): string[] => {
   const change = from === to ? `Kubernetes stays at ${to}` : `Kubernetes ${from} becomes ${to}`
   const headline = continues ? `continues with the change to ${to}` : change
-  const stepCount = allSteps(plan).filter(
+  const stepCount = listPlannedSteps(plan).filter(
     (step) => step.state === 'todo' && !step.id.startsWith('gate/'),
   ).length
 
   return [
     `${style.palette.bold(plan.cluster)}: ${headline}, ${plural(stepCount, 'step')}`,
-    ...batchLines(
-      roundsIn(plan).flatMap(({ batches }) => batches),
+    ...renderBatches(
+      listPlanRounds(plan).flatMap(({ batches }) => batches),
       style,
     ),
-    ...consequenceLines(plan, style),
+    ...renderConsequences(plan, style),
   ]
 }
 
 /**
  * Renders the result of an upgrade: the measured outage, the snapshot path, and how to roll back.
  */
-export const upgradeLines = (result: UpgradeResult, file: string, style: Style): string[] => {
+export const renderUpgradeResult = (
+  result: UpgradeResult,
+  file: string,
+  style: Style,
+): string[] => {
   const { palette, glyphs } = style
   const { cluster, checks, from, to, snapshot, clients, changed, ms } = result
   const hasFailedChecks = checks.some((check) => check.verdict !== 'True')
@@ -45,11 +49,11 @@ export const upgradeLines = (result: UpgradeResult, file: string, style: Style):
       : `${cluster.name} runs Kubernetes ${to}`
 
   return [
-    `${sign} ${palette.bold(headline)}  ${palette.dim(`${duration(ms)}, ${neededText(changed)}`)}`,
-    ...(clients.length > 0 ? ['', ...clientLines(clients, style)] : []),
+    `${sign} ${palette.bold(headline)}  ${palette.dim(`${formatElapsed(ms)}, ${describeNeededSteps(changed)}`)}`,
+    ...(clients.length > 0 ? ['', ...renderClientMeasurements(clients, style)] : []),
     '',
-    checksLine(checks, style, 'necessary checks'),
-    ...brokenChecks(checks, style).map((line) => `  ${line}`),
+    renderChecksSummary(checks, style, 'necessary checks'),
+    ...renderFailedChecks(checks, style).map((line) => `  ${line}`),
     ...(snapshot ? ['', `Backup from before the upgrade: ${snapshot}`] : []),
     ...(from === to ? [] : [`To return to ${from}: quorate upgrade --back${fileArgument}`]),
   ]

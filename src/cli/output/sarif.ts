@@ -1,8 +1,8 @@
 import { isAbsolute } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import type { Diagnosis } from '../../doctor/examine.js'
+import { rules } from '../../doctor/analyzers.js'
+import type { Diagnosis } from '../../doctor/diagnose.js'
 import type { Finding } from '../../doctor/finding.js'
-import { rules } from '../../doctor/programs.js'
 import { packageVersion } from '../../package.js'
 
 /** In a SARIF message, braces are placeholders and brackets can be links. */
@@ -50,7 +50,7 @@ const toResult = ({
  * Converts a diagnosis to a SARIF 2.1.0 log. A skipped input becomes a notification, and a silenced
  * finding has a suppression.
  */
-export const sarifOf = (
+export const toSarif = (
   { findings, silenced, examined, unexamined, isLive }: Diagnosis,
   cwd: string,
 ): object => {

@@ -1,13 +1,13 @@
-import { duration } from '../duration.js'
+import { formatElapsed } from '../duration.js'
 import type { Glyphs } from '../glyphs.js'
-import { cutTo, type Palette, padTo, widthOf } from '../style.js'
+import { displayWidth, type Palette, padTo, truncateTo } from '../style.js'
 import {
-  type Amount,
+  estimateRemainingMs,
+  getProgressUnit,
   type Lane,
   type RunningStep,
   type RunState,
-  remainingMs,
-  stepWord,
+  type StepAmount,
 } from './state.js'
 
 export interface FrameSize {
@@ -23,7 +23,7 @@ const renderBar = (fraction: number, width: number, glyphs: Glyphs, palette: Pal
 }
 
 /** "812 of 3,021 packages  27 %  about 4 min left". A total of 0 is unknown. */
-export const amountText = (amount: Amount): string => {
+export const describeAmount = (amount: StepAmount): string => {
   const [unit, size] = amount.unit === 'bytes' ? ['MB', 1e6] : [amount.unit, 1]
   const formatNumber = (value: number) => Math.round(value / size).toLocaleString('en')
   const parts = [
@@ -32,7 +32,7 @@ export const amountText = (amount: Amount): string => {
 
   if (amount.total > 0) parts.push(`${Math.floor((100 * amount.done) / amount.total)} %`)
 
-  const msLeft = remainingMs(amount)
+  const msLeft = estimateRemainingMs(amount)
   if (msLeft !== undefined && amount.done < amount.total) {
     parts.push(`${formatEstimate(msLeft)} left`)
   }
@@ -47,11 +47,11 @@ const formatEstimate = (ms: number): string => {
 }
 
 /** Formats a running timer. Empty in the first second, because most steps end within it. */
-const formatTimer = (ms: number): string => (ms < 1000 ? '' : duration(ms))
+const formatTimer = (ms: number): string => (ms < 1000 ? '' : formatElapsed(ms))
 
 const justify = (left: string, right: string, columns: number): string => {
-  const leftWidth = columns - widthOf(right) - 2
-  return `${padTo(cutTo(left, leftWidth), leftWidth)}  ${right}`
+  const leftWidth = columns - displayWidth(right) - 2
+  return `${padTo(truncateTo(left, leftWidth), leftWidth)}  ${right}`
 }
 
 const renderStep = (
@@ -60,10 +60,10 @@ const renderStep = (
   hiddenSteps: number,
   state: RunState,
   columns: number,
-  { glyphs, palette }: Look,
+  { glyphs, palette }: ProgressStyle,
 ): string => {
   const others = hiddenSteps > 0 ? palette.dim(` +${hiddenSteps}`) : ''
-  const amount = step.amount ? `  ${palette.dim(amountText(step.amount))}` : ''
+  const amount = step.amount ? `  ${palette.dim(describeAmount(step.amount))}` : ''
   const note = step.amount?.note ? `  ${palette.dim(step.amount.note)}` : ''
   const time = palette.dim(formatTimer(state.nowMs - step.startedMs))
 
@@ -80,7 +80,7 @@ const renderLane = (
   state: RunState,
   width: number,
   columns: number,
-  style: Look,
+  style: ProgressStyle,
 ): string => {
   const { glyphs, palette } = style
   const name = padTo(lane.machine, width)
@@ -89,19 +89,22 @@ const renderLane = (
   const [current] = running
   if (current) return renderStep(name, current, running.length - 1, state, columns, style)
   if (lane.failed > 0) {
-    return cutTo(`  ${palette.bold(name)}  ${palette.red(glyphs.bad)} ${lane.last ?? ''}`, columns)
+    return truncateTo(
+      `  ${palette.bold(name)}  ${palette.red(glyphs.bad)} ${lane.last ?? ''}`,
+      columns,
+    )
   }
   if (lane.done > 0) {
-    return cutTo(
+    return truncateTo(
       `  ${name}  ${palette.green(glyphs.good)} ${palette.dim(`${lane.last ?? ''}`)}`,
       columns,
     )
   }
 
-  return cutTo(`  ${palette.dim(name)}  ${palette.dim(glyphs.wait)}`, columns)
+  return truncateTo(`  ${palette.dim(name)}  ${palette.dim(glyphs.wait)}`, columns)
 }
 
-export interface Look {
+export interface ProgressStyle {
   glyphs: Glyphs
   palette: Palette
 }
@@ -125,7 +128,7 @@ const renderHeader = (
   state: RunState,
   columns: number,
   tick: number,
-  { glyphs, palette }: Look,
+  { glyphs, palette }: ProgressStyle,
 ): string[] => {
   const spinner = palette.cyan(glyphs.spin[tick % glyphs.spin.length] ?? '')
   const command = palette.bold(`${state.command} ${state.cluster}`.trim())
@@ -140,8 +143,8 @@ const renderHeader = (
   const checks = [...state.checks.values()]
   const passed = checks.filter((check) => check.verdict === 'True').length
   const checkCount = checks.length > 0 ? `, ${passed} of ${checks.length} checks pass` : ''
-  const text = `${state.done} of ${total} ${stepWord(state.command)}${checkCount}`
-  const barWidth = Math.max(10, Math.min(40, columns - widthOf(text) - 4))
+  const text = `${state.done} of ${total} ${getProgressUnit(state.command)}${checkCount}`
+  const barWidth = Math.max(10, Math.min(40, columns - displayWidth(text) - 4))
 
   return [headline, `  ${renderBar(state.done / total, barWidth, glyphs, palette)}  ${text}`]
 }
@@ -165,7 +168,7 @@ export const drawFrame = (
   state: RunState,
   size: FrameSize,
   tick: number,
-  style: Look,
+  style: ProgressStyle,
 ): string[] => {
   const columns = Math.max(20, size.columns - 1)
   const running = new Map<string, RunningStep[]>()
@@ -187,7 +190,7 @@ export const drawFrame = (
   const visibleLanes = selectLanes(lanes, running, Math.max(1, freeRows - visibleSteps.length))
   const width = Math.max(
     visibleSteps.length > 0 ? localLabel.length : 0,
-    ...visibleLanes.map((lane) => widthOf(lane.machine)),
+    ...visibleLanes.map((lane) => displayWidth(lane.machine)),
   )
 
   if (visibleLanes.length + visibleSteps.length > 0) lines.push('')
@@ -204,10 +207,10 @@ export const drawFrame = (
 
   if (visibleLanes.length < lanes.length) {
     const hiddenLanes = lanes.filter((lane) => !visibleLanes.includes(lane))
-    lines.push(style.palette.dim(cutTo(describeHiddenLanes(hiddenLanes, running), columns)))
+    lines.push(style.palette.dim(truncateTo(describeHiddenLanes(hiddenLanes, running), columns)))
   }
 
-  return lines.slice(0, Math.max(1, size.rows - 1)).map((line) => cutTo(line, columns))
+  return lines.slice(0, Math.max(1, size.rows - 1)).map((line) => truncateTo(line, columns))
 }
 
 const selectLanes = (

@@ -1,10 +1,10 @@
 import type { Event } from '../../model/event.js'
-import { type Sink, sizeOf } from '../context.js'
-import { cutTo, widthOf } from '../style.js'
-import { drawFrame, type Look } from './frame.js'
-import { emptyRun, takeEvent } from './state.js'
+import { getTerminalSize, type Sink } from '../context.js'
+import { displayWidth, truncateTo } from '../style.js'
+import { drawFrame, type ProgressStyle } from './frame.js'
+import { renderPermanentLines } from './permanent-lines.js'
+import { createRunState, updateRunState } from './state.js'
 import { clearBelow, clearLineEnd, hideCursor, showCursor, upLines } from './terminal.js'
-import { lastingLines } from './words.js'
 
 export interface Progress {
   take(event: Event): void
@@ -18,25 +18,25 @@ const refreshMs = 100
  * Redraws the progress at the bottom and prints permanent lines above it. Each redraw is a single
  * write, and unchanged progress is not written, to avoid flickering and load on slow connections.
  */
-export const liveProgress = (
+export const startLiveProgress = (
   command: string,
   err: Sink,
-  style: Look,
+  style: ProgressStyle,
   nowMs: () => number,
 ): Progress => {
-  const state = emptyRun(command, nowMs())
+  const state = createRunState(command, nowMs())
   let lastFrame: string[] = []
   let pendingLines: string[] = []
   const reportedChecks = new Set<string>()
   let tick = 0
 
-  const getSize = () => sizeOf(err)
+  const getSize = () => getTerminalSize(err)
   /**
    * Number of rows that the last output covers now. After the window became narrower, its lines may
    * be wrapped.
    */
   const countFrameRows = (columns: number) =>
-    lastFrame.reduce((rows, line) => rows + Math.max(1, Math.ceil(widthOf(line) / columns)), 0)
+    lastFrame.reduce((rows, line) => rows + Math.max(1, Math.ceil(displayWidth(line) / columns)), 0)
 
   const redraw = () => {
     state.nowMs = Math.max(state.nowMs, nowMs())
@@ -45,7 +45,7 @@ export const liveProgress = (
     if (pendingLines.length === 0 && frame.join('\n') === lastFrame.join('\n')) return
 
     const permanentText = pendingLines
-      .map((line) => `${cutTo(line, columns - 1)}${clearLineEnd}\n`)
+      .map((line) => `${truncateTo(line, columns - 1)}${clearLineEnd}\n`)
       .join('')
     const body = frame.map((line) => `${line}${clearLineEnd}\n`).join('')
     err.write(`${upLines(countFrameRows(columns))}\r${permanentText}${body}${clearBelow}`)
@@ -65,10 +65,10 @@ export const liveProgress = (
 
   return {
     take: (event) => {
-      takeEvent(state, event)
+      updateRunState(state, event)
       const getStageTitle = (id: string) =>
         state.stages.find((stage) => stage.id === id)?.title ?? id
-      for (const line of lastingLines(event, style.glyphs, style.palette, getStageTitle)) {
+      for (const line of renderPermanentLines(event, style.glyphs, style.palette, getStageTitle)) {
         // A check that is being waited for is reported once, not after every poll.
         const key = event.type === 'check.changed' ? event.result.id : undefined
         if (key && reportedChecks.has(key)) continue
@@ -83,7 +83,7 @@ export const liveProgress = (
 
       const { columns } = getSize()
       const permanentText = pendingLines
-        .map((line) => `${cutTo(line, columns - 1)}${clearLineEnd}\n`)
+        .map((line) => `${truncateTo(line, columns - 1)}${clearLineEnd}\n`)
         .join('')
 
       // Clears line by line: if a terminal is told to clear the whole screen, it may store the old

@@ -1,11 +1,11 @@
 import type { Event } from '../../model/event.js'
 import type { Sink } from '../context.js'
-import { duration } from '../duration.js'
-import { startedLine } from './drill-words.js'
-import { amountText, type Look } from './frame.js'
+import { formatElapsed } from '../duration.js'
+import { renderFaultStarted } from './drill-events.js'
+import { describeAmount, type ProgressStyle } from './frame.js'
 import type { Progress } from './live.js'
-import { emptyRun, stepWord, takeEvent } from './state.js'
-import { lastingLines } from './words.js'
+import { renderPermanentLines } from './permanent-lines.js'
+import { createRunState, getProgressUnit, updateRunState } from './state.js'
 
 /** The minimum interval between two lines about the same step or check. */
 const throttleMs = 10_000
@@ -16,13 +16,13 @@ const reminderMs = 60_000
  * Prints one line for each important event, with the time since the start: for logs, pipes and
  * continuous integration.
  */
-export const plainProgress = (
+export const startPlainProgress = (
   command: string,
   err: Sink,
-  style: Look,
+  style: ProgressStyle,
   nowMs: () => number,
 ): Progress => {
-  const state = emptyRun(command, nowMs())
+  const state = createRunState(command, nowMs())
   const reportedMs = new Map<string, number>()
   let lastPrintedMs = state.nowMs
 
@@ -49,7 +49,7 @@ export const plainProgress = (
     for (const { machine, title, startedMs, amount } of runningSteps.slice(0, 5)) {
       const note = amount?.note ? ` (${amount.note})` : ''
       print(
-        `${machine ? `${machine}: ` : ''}not done after ${duration(state.nowMs - startedMs)}: ${title}${note}`,
+        `${machine ? `${machine}: ` : ''}not done after ${formatElapsed(state.nowMs - startedMs)}: ${title}${note}`,
       )
     }
   }
@@ -58,7 +58,7 @@ export const plainProgress = (
 
   return {
     take: (event: Event) => {
-      takeEvent(state, event)
+      updateRunState(state, event)
       const getStageTitle = (id: string) =>
         state.stages.find((stage) => stage.id === id)?.title ?? id
 
@@ -68,13 +68,13 @@ export const plainProgress = (
       } else if (event.type === 'steps.planned') {
         // Steps can turn out to be done already.
         print(
-          `${state.command === 'drill' ? '' : 'checking '}${event.steps} ${stepWord(state.command)}`,
+          `${state.command === 'drill' ? '' : 'checking '}${event.steps} ${getProgressUnit(state.command)}`,
         )
       } else if (event.type === 'drill.fault.started') {
-        print(startedLine(event))
+        print(renderFaultStarted(event))
       } else if (event.type === 'step.done' && event.changed) {
         const prefix = event.machine ? `${event.machine}: ` : ''
-        print(`${prefix}${event.title} ${style.palette.dim(`(${duration(event.ms)})`)}`)
+        print(`${prefix}${event.title} ${style.palette.dim(`(${formatElapsed(event.ms)})`)}`)
       } else if (
         event.type === 'step.progress' &&
         ((event.total > 0 && event.done >= event.total) || !isThrottled(event.step))
@@ -82,11 +82,16 @@ export const plainProgress = (
         const step = state.running.get(`${event.step}\n${event.machine ?? ''}`)
         if (step?.amount) {
           print(
-            `${event.machine ? `${event.machine}: ` : ''}${step.title}: ${amountText(step.amount)}`,
+            `${event.machine ? `${event.machine}: ` : ''}${step.title}: ${describeAmount(step.amount)}`,
           )
         }
       } else if (event.type !== 'check.changed' || !isThrottled(event.result.id)) {
-        for (const line of lastingLines(event, style.glyphs, style.palette, getStageTitle)) {
+        for (const line of renderPermanentLines(
+          event,
+          style.glyphs,
+          style.palette,
+          getStageTitle,
+        )) {
           print(line)
         }
       }

@@ -1,10 +1,10 @@
-import { phaseWords } from '../../drill/report/phase-words.js'
+import { getFaultPhaseLabel } from '../../drill/report/phase-labels.js'
 import type { CheckResult } from '../../model/check.js'
 import type { Event } from '../../model/event.js'
 import type { Problem } from '../../model/problem.js'
 
 /** The progress of a long step, such as a download. */
-export interface Amount {
+export interface StepAmount {
   done: number
   total: number
   unit: string
@@ -19,7 +19,7 @@ export interface RunningStep {
   /** '' = this computer. */
   machine: string
   startedMs: number
-  amount?: Amount
+  amount?: StepAmount
 }
 
 /** One machine's row in the live view. */
@@ -58,7 +58,7 @@ export interface RunState {
   finished?: { ok: boolean; ms: number }
 }
 
-export const emptyRun = (command: string, nowMs: number): RunState => ({
+export const createRunState = (command: string, nowMs: number): RunState => ({
   command,
   cluster: '',
   startedMs: nowMs,
@@ -74,7 +74,8 @@ export const emptyRun = (command: string, nowMs: number): RunState => ({
 })
 
 /** Name of the counted units for this command. */
-export const stepWord = (command: string): string => (command === 'drill' ? 'faults' : 'steps')
+export const getProgressUnit = (command: string): string =>
+  command === 'drill' ? 'faults' : 'steps'
 
 /** How long samples are kept. Compilation speed varies fivefold from one minute to the next. */
 const windowMs = 300_000
@@ -144,7 +145,7 @@ const applyDrillEvent = (
   const faultSteps = [...state.running].filter(([, step]) => step.step === event.fault)
   if (event.type === 'drill.fault.phase') {
     for (const [, step] of faultSteps) {
-      step.title = `${step.title.split(' · ')[0]} · ${phaseWords(event.phase)}`
+      step.title = `${step.title.split(' · ')[0]} · ${getFaultPhaseLabel(event.phase)}`
     }
     return
   }
@@ -162,7 +163,7 @@ const applyDrillEvent = (
  * Updates the state with one event. Events may be late or incomplete (after a resumed run), so this
  * never throws.
  */
-export const takeEvent = (state: RunState, event: Event): void => {
+export const updateRunState = (state: RunState, event: Event): void => {
   state.nowMs = Math.max(state.nowMs, Date.parse(event.at) || 0)
   switch (event.type) {
     case 'run.started':
@@ -229,7 +230,7 @@ export const takeEvent = (state: RunState, event: Event): void => {
 }
 
 /** Remaining milliseconds at the recent speed. Undefined until the speed is known. */
-export const remainingMs = (amount: Amount): number | undefined => {
+export const estimateRemainingMs = (amount: StepAmount): number | undefined => {
   const first = amount.samples[0]
   const last = amount.samples.at(-1)
   if (!first || !last || last.atMs - first.atMs < 3000 || last.done <= first.done) return undefined

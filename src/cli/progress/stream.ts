@@ -1,16 +1,16 @@
 import { type Run, startRun } from '../../run/journal.js'
 import type { Context } from '../context.js'
-import { glyphsFor } from '../glyphs.js'
-import { liveProgress, type Progress } from './live.js'
-import { plainProgress } from './plain.js'
+import { selectGlyphs } from '../glyphs.js'
+import { type Progress, startLiveProgress } from './live.js'
+import { startPlainProgress } from './plain.js'
 
 const noProgress: Progress = { take: () => {}, close: () => {} }
 
 const startView = (command: string, context: Context): Progress => {
   if (context.quiet) return noProgress
 
-  const style = { glyphs: glyphsFor(context.env), palette: context.errPalette }
-  const start = context.live ? liveProgress : plainProgress
+  const style = { glyphs: selectGlyphs(context.env), palette: context.errPalette }
+  const start = context.live ? startLiveProgress : startPlainProgress
   return start(context.dryRun ? 'plan' : command, context.err, style, context.nowMs)
 }
 

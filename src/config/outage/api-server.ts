@@ -1,6 +1,11 @@
-import type { Cluster, Hosted } from '../../model/cluster.js'
-import { proxyIn } from '../../model/proxy.js'
-import { inTurn, type Span, span, unbounded } from '../../model/span.js'
+import type { Cluster, HostedControlPlane } from '../../model/cluster.js'
+import {
+  combineSequential,
+  type OutageSpan,
+  span,
+  unboundedOutage,
+} from '../../model/outage-span.js'
+import { getProxyKind } from '../../model/proxy.js'
 import type { Timing } from '../../model/timing.js'
 
 type BackendCheck = Pick<
@@ -14,7 +19,7 @@ type BackendCheck = Pick<
  * between them (haproxy: inter, fastinter, fall, timeout check). The backend does not complete the
  * handshake, which haproxy limits to one interval.
  */
-export const backendDetectMs = (timing: { backendCheck: BackendCheck }): Span => {
+export const backendDetectMs = (timing: { backendCheck: BackendCheck }): OutageSpan => {
   const { intervalMs, fastIntervalMs, timeoutMs, fall } = timing.backendCheck
   const limitMs = Math.min(timeoutMs, intervalMs)
   const failingChecksMs = fall * limitMs + (fall - 1) * fastIntervalMs
@@ -29,7 +34,7 @@ export const backendDetectMs = (timing: { backendCheck: BackendCheck }): Span =>
  * Time until haproxy detects a backend whose checks fail at once: its port is closed, or /readyz
  * responds with an error.
  */
-export const backendFailedMs = ({ intervalMs, fastIntervalMs, fall }: BackendCheck): Span =>
+export const backendFailedMs = ({ intervalMs, fastIntervalMs, fall }: BackendCheck): OutageSpan =>
   span(
     (fall - 1) * fastIntervalMs,
     intervalMs + (fall - 1) * fastIntervalMs,
@@ -43,7 +48,7 @@ const synRetriesMs = 127_000
  * How long a proxy keeps a new connection waiting for a machine that does not respond, if it tries
  * that machine `attempts` times.
  */
-export const connectWaitMs = (connectMs: number, attempts: number): Span => {
+export const connectWaitMs = (connectMs: number, attempts: number): OutageSpan => {
   const attemptMs = Math.min(connectMs, synRetriesMs)
   // Before it tries the same server again, haproxy pauses for the connect timeout, but for at most
   // a second.
@@ -62,7 +67,7 @@ const healthCheckMs = 2000
  * checks `etcd` and `etcd-readiness`. Each queries at most once per half of its time limit, and
  * otherwise returns the last result (k8s.io/apiserver, storagebackend/factory/etcd3.go).
  */
-export const withoutStoreMs = (timing: Timing): Span => {
+export const withoutEtcdMs = (timing: Timing): OutageSpan => {
   const { intervalMs, fastIntervalMs, timeoutMs, fall } = timing.backendCheck
   const { readyCheckMs } = timing.etcd
 
@@ -83,32 +88,35 @@ export const withoutStoreMs = (timing: Timing): Span => {
 export const nftStartMs = 150
 
 /** Only quorate's own nginx has health checks. */
-export const lacksChecks = (cluster: Cluster): boolean =>
-  proxyIn(cluster) === 'nginx' && cluster.observed !== undefined
+export const proxyHasNoHealthChecks = (cluster: Cluster): boolean =>
+  getProxyKind(cluster) === 'nginx' && cluster.observed !== undefined
 
 /**
  * `detection` is the time that haproxy needs. For nginx, quorate starts curl for each check, and
  * then nft (guest/services/nginx-checks.pl).
  */
-export const withChecksMs = (cluster: Cluster, detection: Span): Span =>
-  proxyIn(cluster) === 'nginx' && !cluster.observed
-    ? inTurn(detection, span(0, 2 * nftStartMs, 'the firewall rejects connections of nginx'))
+export const withChecksMs = (cluster: Cluster, detection: OutageSpan): OutageSpan =>
+  getProxyKind(cluster) === 'nginx' && !cluster.observed
+    ? combineSequential(
+        detection,
+        span(0, 2 * nftStartMs, 'the firewall rejects connections of nginx'),
+      )
     : detection
 
 /**
  * A server accepts connections and does not respond. The outage lasts until a proxy with health
  * checks detects it. Requests that it already has wait for the client's own timeout.
  */
-export const unansweredMs = (cluster: Cluster, detection: Span): Span =>
-  lacksChecks(cluster)
-    ? unbounded('nginx sees only failed connections, not unanswered ones')
+export const unresponsiveServerMs = (cluster: Cluster, detection: OutageSpan): OutageSpan =>
+  proxyHasNoHealthChecks(cluster)
+    ? unboundedOutage('nginx sees only failed connections, not unanswered ones')
     : withChecksMs(cluster, detection)
 
 /**
  * The etcd member of a stacked API server does not respond. The health gate rejects connections to
  * the API server, and the proxy tries the next one (render/api-health-gate.ts).
  */
-export const apiGateMs = ({ etcd: { lookMs, silentMs } }: Timing): Span =>
+export const apiGateMs = ({ etcd: { lookMs, silentMs } }: Timing): OutageSpan =>
   span(
     0,
     lookMs + silentMs + nftStartMs,
@@ -127,7 +135,7 @@ const processExitMs = 450
  * server for the same client connection (measured: none of 200 failed), so only running requests
  * fail.
  */
-export const backendRefusedMs = (timing: Timing): Span => {
+export const backendRefusedMs = (timing: Timing): OutageSpan => {
   return span(
     0,
     processExitMs + timing.connectMs,
@@ -140,7 +148,7 @@ export const backendRefusedMs = (timing: Timing): Span => {
  * responds, and its share of connections waits. Measured with nginx: the last failure was 2.3 and
  * 8.5 s after the kill, with never more than 220 ms of failures in a row.
  */
-export const usedTooEarlyMs = (): Span =>
+export const usedTooEarlyMs = (): OutageSpan =>
   span(0, 30_000, 'nginx cannot probe /readyz, so it uses a restarted server before it is ready')
 
 /**
@@ -148,7 +156,10 @@ export const usedTooEarlyMs = (): Span =>
  * node stop using it like any other API server. An address of MetalLB has to move first (measured:
  * 6.9 s, and 0.4 s with a node port).
  */
-export const carrierLostMs = (timing: Timing, hosted: Hosted | undefined): Span =>
+export const hostNodeLostMs = (
+  timing: Timing,
+  hosted: HostedControlPlane | undefined,
+): OutageSpan =>
   hosted?.service.type === 'LoadBalancer'
     ? span(0, 15_000, 'MetalLB in the host cluster moves the address')
     : backendDetectMs(timing)
@@ -158,7 +169,7 @@ export const carrierLostMs = (timing: Timing, hosted: Hosted | undefined): Span 
  * no outage if the proxy detects the failure within that time; otherwise the outage is the
  * remaining detection time.
  */
-export const apiServerStoppedMs = (timing: Timing): Span => {
+export const apiServerStoppedMs = (timing: Timing): OutageSpan => {
   // The server responds with status 500, so no check times out.
   const detectionMs = backendFailedMs(timing.backendCheck).highMs
   if (detectionMs < timing.apiShutdownDelayMs) {
@@ -172,14 +183,14 @@ export const apiServerStoppedMs = (timing: Timing): Span => {
  * The only API server, until kubelet has restarted its container. The upper limit allows for a slow
  * disk.
  */
-export const apiServerRestartMs = (): Span =>
+export const apiServerRestartMs = (): OutageSpan =>
   span(1000, 30_000, 'the kubelet restarts the only API server')
 
 /**
  * An open connection to a machine that is off or cut off, from a Go client: the HTTP/2 ping detects
  * it (k8s.io/apimachinery, net/http.go).
  */
-export const keptConnectionMs = (timing: Pick<Timing, 'http2'>): Span =>
+export const openConnectionMs = (timing: Pick<Timing, 'http2'>): OutageSpan =>
   span(
     timing.http2.pingMs,
     timing.http2.readIdleMs + timing.http2.pingMs,
@@ -192,5 +203,5 @@ export const keptConnectionMs = (timing: Pick<Timing, 'http2'>): Span =>
  * (k8s.io/kubernetes, controlplane/reconcilers/lease.go). No flag changes this. With a virtual IP,
  * the Service sends pods there instead (render/kubernetes-service.ts).
  */
-export const kubernetesServiceMs = (): Span =>
+export const kubernetesServiceMs = (): OutageSpan =>
   span(5000, 25_000, 'lease of 15 s behind the Service kubernetes')

@@ -1,5 +1,5 @@
-import { type Cluster, getTopology, usedMembers } from '../../model/cluster.js'
-import { inTurn, type Span, span } from '../../model/span.js'
+import { type Cluster, getTopology, listEtcdMembersInUse } from '../../model/cluster.js'
+import { combineSequential, type OutageSpan, span } from '../../model/outage-span.js'
 import type { Timing } from '../../model/timing.js'
 import { nftStartMs } from './api-server.js'
 
@@ -10,7 +10,7 @@ import { nftStartMs } from './api-server.js'
  */
 export const etcdElectionMs = (timing: {
   etcd: Pick<Timing['etcd'], 'electionMs' | 'heartbeatMs'>
-}): Span => {
+}): OutageSpan => {
   const { electionMs, heartbeatMs } = timing.etcd
   return span(
     electionMs - heartbeatMs,
@@ -20,7 +20,7 @@ export const etcdElectionMs = (timing: {
 }
 
 /** A leader that stops cleanly transfers its leadership first: one exchange of messages. */
-export const etcdHandOverMs = (timing: Timing): Span =>
+export const etcdHandOverMs = (timing: Timing): OutageSpan =>
   span(0, 2 * timing.etcd.heartbeatMs, 'the etcd leadership is transferred')
 
 /**
@@ -29,7 +29,7 @@ export const etcdHandOverMs = (timing: Timing): Span =>
  * (k8s.io/apiserver, storage/factory: keepaliveTime, keepaliveTimeout; neither is a flag). Applies
  * only if API servers use members on other machines, and quorate does not check these.
  */
-export const etcdClientMs = (): Span =>
+export const etcdClientMs = (): OutageSpan =>
   span(0, 40_000, 'keep-alive of 30 + 10 s from API server to etcd')
 
 /**
@@ -40,7 +40,7 @@ export const hasEtcdChecks = (cluster: Cluster): boolean =>
   !cluster.observed &&
   !cluster.hosted &&
   getTopology(cluster) === 'external-etcd' &&
-  usedMembers(cluster).length >= 3
+  listEtcdMembersInUse(cluster).length >= 3
 
 /**
  * From another machine, a member that is stuck looks like one that is slow. So it gets more time
@@ -49,20 +49,23 @@ export const hasEtcdChecks = (cluster: Cluster): boolean =>
 export const etcdMemberTimeoutMs = ({ etcd }: Timing): number => 2 * etcd.silentMs
 
 /** The checks poll once more, and then start nft and ss. */
-const excludeMemberMs = ({ etcd }: Timing): Span =>
+const excludeMemberMs = ({ etcd }: Timing): OutageSpan =>
   span(0, etcd.lookMs + 2 * nftStartMs, 'the API servers stop using the member')
 
 /** A separate member stops responding, and the others have a leader. */
-export const silentMemberMs = (timing: Timing): Span =>
-  inTurn(excludeMemberMs(timing), span(0, timing.etcd.lookMs + etcdMemberTimeoutMs(timing), ''))
+export const unresponsiveMemberMs = (timing: Timing): OutageSpan =>
+  combineSequential(
+    excludeMemberMs(timing),
+    span(0, timing.etcd.lookMs + etcdMemberTimeoutMs(timing), ''),
+  )
 
 /**
  * A leader on a separate machine stops responding. It is excluded once the other members have
  * served for a moment.
  */
-export const silentLeaderMs = (timing: Timing): Span =>
-  inTurn(
+export const unresponsiveLeaderMs = (timing: Timing): OutageSpan =>
+  combineSequential(
     etcdElectionMs(timing),
-    inTurn(excludeMemberMs(timing), span(0, timing.etcd.silentMs, '')),
+    combineSequential(excludeMemberMs(timing), span(0, timing.etcd.silentMs, '')),
     'etcd election, then the API servers stop using the member',
   )

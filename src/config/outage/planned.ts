@@ -5,24 +5,30 @@ import {
   etcdMachines,
   hasVirtualIp,
 } from '../../model/cluster.js'
-import type { Interrupted } from '../../model/plan.js'
-import { nothing, type Span, slowestOf, span, unbounded } from '../../model/span.js'
+import {
+  combineParallel,
+  noOutage,
+  type OutageSpan,
+  span,
+  unboundedOutage,
+} from '../../model/outage-span.js'
+import type { InterruptedService } from '../../model/plan.js'
 import type { Timing } from '../../model/timing.js'
 import { getTiming } from '../timing.js'
 import { apiServerRestartMs, apiServerStoppedMs } from './api-server.js'
-import { addressMoveMs } from './entry.js'
 import { etcdHandOverMs } from './etcd.js'
+import { addressMoveMs } from './virtual-ip.js'
 
-const predictBalancerRestart = (cluster: Cluster): Span => {
-  if (!hasVirtualIp(cluster)) return nothing('every node has a proxy of its own')
-  if (balancers(cluster).length < 2) return unbounded('there is no other balancer')
+const predictBalancerRestart = (cluster: Cluster): OutageSpan => {
+  if (!hasVirtualIp(cluster)) return noOutage('every node has a proxy of its own')
+  if (balancers(cluster).length < 2) return unboundedOutage('there is no other balancer')
   return addressMoveMs(cluster, 'handOver')
 }
 
-const predictApiServerRestart = (cluster: Cluster, timing: Timing): Span =>
+const predictApiServerRestart = (cluster: Cluster, timing: Timing): OutageSpan =>
   apiServerCount(cluster) > 1 ? apiServerStoppedMs(timing) : apiServerRestartMs()
 
-const predictEtcdRestart = (cluster: Cluster, timing: Timing): Span => {
+const predictEtcdRestart = (cluster: Cluster, timing: Timing): OutageSpan => {
   const memberCount = etcdMachines(cluster).length
   if (memberCount > 2) return etcdHandOverMs(timing)
 
@@ -33,13 +39,16 @@ const predictEtcdRestart = (cluster: Cluster, timing: Timing): Span => {
 /**
  * Outage of new connections to the API while a planned change restarts these parts of one machine.
  */
-export const plannedOutage = (cluster: Cluster, parts: ReadonlySet<Interrupted>): Span => {
+export const predictPlannedOutage = (
+  cluster: Cluster,
+  parts: ReadonlySet<InterruptedService>,
+): OutageSpan => {
   const timing = getTiming(cluster)
 
-  const outages: Span[] = []
+  const outages: OutageSpan[] = []
   if (parts.has('entry')) outages.push(predictBalancerRestart(cluster))
   if (parts.has('api-server')) outages.push(predictApiServerRestart(cluster, timing))
   if (parts.has('etcd')) outages.push(predictEtcdRestart(cluster, timing))
 
-  return slowestOf(nothing('no component that serves users restarts'), ...outages)
+  return combineParallel(noOutage('no component that serves users restarts'), ...outages)
 }

@@ -1,9 +1,9 @@
-import { parseAddress, parseCidr, within } from '../../base/ipv4.js'
-import { type Finding, pathText, wrong } from '../finding.js'
-import { machinePath, type Rule, type Subject } from './rule.js'
+import { isInRange, parseAddress, parseCidr } from '../../base/ipv4.js'
+import { errorAt, type Finding, formatConfigPath } from '../finding.js'
+import { machinePath, type Rule, type ValidationInput } from './rule.js'
 
 /** Why a text is not an address, for the end of a sentence; '' if that is obvious. */
-export const addressFault = (text: string): string => {
+export const explainInvalidAddress = (text: string): string => {
   if (/:[0-9a-f]*:/i.test(text)) return ' (an IPv6 address belongs in ipv6Address, beside this one)'
   if (/[:@]/.test(text)) {
     return ' (write only the address; a user and a port have fields of their own)'
@@ -19,14 +19,17 @@ export const addressFault = (text: string): string => {
 }
 
 /** A note for messages on where the machine subnet comes from, if the file does not set it. */
-export const derivedHint = ({ wire }: Subject): string =>
+export const describeInferredSubnet = ({ wire }: ValidationInput): string =>
   wire.spec.network?.machineSubnet === undefined ? ', the /24 of most machines' : ''
 
 /**
  * Why no machine can have an address: it is a network or broadcast address, or not an address of a
  * single host.
  */
-export const unusable = (address: number, machineSubnet: string): string | undefined => {
+export const explainUnusableAddress = (
+  address: number,
+  machineSubnet: string,
+): string | undefined => {
   const firstOctet = Math.floor(address / 2 ** 24)
   if (firstOctet === 0) return 'which cannot be the address of a machine'
   if (firstOctet === 127) return 'which is a loopback address'
@@ -47,10 +50,10 @@ export const machineAddresses: Rule = (subject) => {
     const ip = parseAddress(address)
     if (ip === undefined) {
       return [
-        wrong('invalid-address', path, {
-          field: pathText(path),
+        errorAt('invalid-address', path, {
+          field: formatConfigPath(path),
           found: address,
-          why: addressFault(address),
+          why: explainInvalidAddress(address),
         }),
       ]
     }
@@ -58,25 +61,25 @@ export const machineAddresses: Rule = (subject) => {
     const zoneSubnet =
       new Map(Object.entries(cluster.network.zoneSubnets ?? {})).get(zone) ??
       cluster.network.machineSubnet
-    const reason = unusable(ip, zoneSubnet)
+    const reason = explainUnusableAddress(ip, zoneSubnet)
     if (reason) {
       return [
-        wrong('unusable-address', path, {
-          field: pathText(path),
+        errorAt('unusable-address', path, {
+          field: formatConfigPath(path),
           address,
           why: reason,
           subnet: zoneSubnet,
         }),
       ]
     }
-    if (!subnet || cluster.network.zoneSubnets || within(ip, subnet)) return []
+    if (!subnet || cluster.network.zoneSubnets || isInRange(ip, subnet)) return []
 
     return [
-      wrong('machine-outside-subnet', path, {
+      errorAt('machine-outside-subnet', path, {
         name,
         address,
         subnet: cluster.network.machineSubnet,
-        derived: derivedHint(subject),
+        derived: describeInferredSubnet(subject),
       }),
     ]
   })
@@ -87,6 +90,6 @@ export const uniqueAddresses: Rule = ({ cluster }) =>
     const firstIndex = cluster.machines.findIndex((machine) => machine.address === address)
     const other = cluster.machines[firstIndex]?.name ?? ''
     return firstIndex < i
-      ? [wrong('duplicate-machine-address', machinePath(i, 'address'), { name, address, other })]
+      ? [errorAt('duplicate-machine-address', machinePath(i, 'address'), { name, address, other })]
       : []
   })

@@ -1,9 +1,9 @@
 import { balancers, controlPlanes, hasVirtualIp } from '../../model/cluster.js'
 import { getVipManager, neededBalancers } from '../../virtual-ip/managers.js'
-import { doubtful, type Finding, wrong } from '../finding.js'
+import { errorAt, type Finding, warningAt } from '../finding.js'
 import { machinePath, type Rule } from './rule.js'
 
-export const someBalancer: Rule = ({ cluster, wire }): Finding[] => {
+export const balancerCountInRange: Rule = ({ cluster, wire }): Finding[] => {
   const manager = getVipManager(cluster)
   if (!manager || wire.spec.controlPlane?.hosted) return []
 
@@ -13,7 +13,7 @@ export const someBalancer: Rule = ({ cluster, wire }): Finding[] => {
 
   if (fewest > 1 && machines.length < fewest) {
     return [
-      wrong('too-few-balancers', ['spec', 'balancer'], {
+      errorAt('too-few-balancers', ['spec', 'balancer'], {
         kind: cluster.balancer,
         count: machines.length,
         fewest,
@@ -25,7 +25,7 @@ export const someBalancer: Rule = ({ cluster, wire }): Finding[] => {
   if (!firstBalancer) {
     return [
       {
-        ...wrong('no-balancer', ['spec', wire.spec.balancer ? 'balancer' : 'machines'], {
+        ...errorAt('no-balancer', ['spec', wire.spec.balancer ? 'balancer' : 'machines'], {
           kind: cluster.balancer,
         }),
         atKey: true,
@@ -44,13 +44,13 @@ export const someBalancer: Rule = ({ cluster, wire }): Finding[] => {
   }
 
   if (machines.length === 1) {
-    return [doubtful('single-balancer', path, { machine: firstBalancer.name })]
+    return [warningAt('single-balancer', path, { machine: firstBalancer.name })]
   }
   if (machines.length <= mostBalancers) return []
 
   const firstExcess = machines[mostBalancers] ?? firstBalancer
   return [
-    wrong('too-many-balancers', machinePath(cluster.machines.indexOf(firstExcess), 'roles'), {
+    errorAt('too-many-balancers', machinePath(cluster.machines.indexOf(firstExcess), 'roles'), {
       count: machines.length,
       most: mostBalancers,
     }),
@@ -67,7 +67,7 @@ export const oddBalancers: Rule = ({ cluster }) => {
   if (needed === neededBalancers(cluster, count - 1)) return []
 
   const data = { count, needed, survives: count - needed, odd: count - 1 }
-  return [doubtful('even-balancers', machinePath(cluster.machines.indexOf(last), 'roles'), data)]
+  return [warningAt('even-balancers', machinePath(cluster.machines.indexOf(last), 'roles'), data)]
 }
 
 export const balancerAddresses: Rule = ({ cluster }) =>
@@ -78,7 +78,7 @@ export const balancerAddresses: Rule = ({ cluster }) =>
     }),
   )
 
-export const balancerHasUse: Rule = ({ cluster, wire }) => {
+export const balancerRoleIsUsed: Rule = ({ cluster, wire }) => {
   if (hasVirtualIp(cluster) || wire.spec.controlPlane?.hosted) return []
 
   return cluster.machines.flatMap(({ name, roles }, i) => {
@@ -86,6 +86,6 @@ export const balancerHasUse: Rule = ({ cluster, wire }) => {
     if (roleIndex < 0) return []
 
     const path = machinePath(i, 'roles', roleIndex)
-    return [doubtful('unused-balancer-role', path, { name, kind: cluster.balancer })]
+    return [warningAt('unused-balancer-role', path, { name, kind: cluster.balancer })]
   })
 }

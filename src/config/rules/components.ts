@@ -2,40 +2,45 @@ import { isMapping, type Mapping } from '../../base/merge.js'
 import { isQuantity } from '../../base/quantity.js'
 import type { Cluster } from '../../model/cluster.js'
 import { hasKubeProxy } from '../../model/node.js'
-import { doubtful, type FieldPath, type Finding, pathText, wrong } from '../finding.js'
-import { type OwnedField, ownedByKubelet, ownedByKubeProxy, settingAt } from '../owned-fields.js'
+import { errorAt, type FieldPath, type Finding, formatConfigPath, warningAt } from '../finding.js'
+import {
+  findSettingAt,
+  type OwnedField,
+  ownedKubeletFields,
+  ownedKubeProxyFields,
+} from '../owned-fields.js'
 import { machinePath, type Rule } from './rule.js'
 
-export const badValue = (
+export const reportBadValue = (
   path: FieldPath,
   value: unknown,
   expected: string,
   atKey = false,
 ): Finding => ({
-  ...wrong('invalid-node-setting', path, {
-    field: `${atKey ? 'a name in ' : ''}${pathText(atKey ? path.slice(0, -1) : path)}`,
+  ...errorAt('invalid-node-setting', path, {
+    field: `${atKey ? 'a name in ' : ''}${formatConfigPath(atKey ? path.slice(0, -1) : path)}`,
     found: JSON.stringify(value),
     expected,
   }),
   atKey,
 })
 
-export const owned = (path: FieldPath, instead: string, atKey = true): Finding => ({
-  ...wrong('setting-owned-by-quorate', path, { field: pathText(path), instead }),
+export const reportOwnedSetting = (path: FieldPath, instead: string, atKey = true): Finding => ({
+  ...errorAt('setting-owned-by-quorate', path, { field: formatConfigPath(path), instead }),
   atKey,
 })
 
-export const withoutEffect = (path: FieldPath, reason: string): Finding => ({
-  ...wrong('setting-without-effect', path, { field: pathText(path), reason }),
+export const reportNoEffect = (path: FieldPath, reason: string): Finding => ({
+  ...errorAt('setting-without-effect', path, { field: formatConfigPath(path), reason }),
   atKey: true,
 })
 
 /** Reports the values of a mapping that are not Kubernetes quantities. */
-export const badQuantities = (path: FieldPath, amounts: unknown): Finding[] =>
+export const validateQuantities = (path: FieldPath, amounts: unknown): Finding[] =>
   Object.entries(isMapping(amounts) ? amounts : {}).flatMap(([name, amount]) =>
     isQuantity(String(amount))
       ? []
-      : [badValue([...path, name], amount, 'a quantity such as 500m, 256Mi or 2Gi')],
+      : [reportBadValue([...path, name], amount, 'a quantity such as 500m, 256Mi or 2Gi')],
   )
 
 const findOwnedOverrides = (
@@ -44,9 +49,9 @@ const findOwnedOverrides = (
   fields: readonly OwnedField[],
 ): Finding[] =>
   fields.flatMap(({ field, allowedValue, instead }) => {
-    const setting = field === undefined ? undefined : settingAt(config, field.split('.'))
+    const setting = field === undefined ? undefined : findSettingAt(config, field.split('.'))
     return setting && setting.value !== allowedValue
-      ? [owned([...path, ...setting.path], instead)]
+      ? [reportOwnedSetting([...path, ...setting.path], instead)]
       : []
   })
 
@@ -55,28 +60,28 @@ const plainValue = /^[^\s"'`$\\\P{ASCII}\p{Cc}]*$/u
 
 const validateFlags = (flags: Record<string, string>, path: FieldPath): Finding[] =>
   Object.entries(flags).flatMap(([name, value]) => {
-    const ownedField = ownedByKubelet.find(({ flag }) => flag === name)
+    const ownedField = ownedKubeletFields.find(({ flag }) => flag === name)
     if (
       ownedField &&
       (ownedField.allowedValue === undefined || String(ownedField.allowedValue) !== value)
     ) {
-      return [owned([...path, name], ownedField.instead)]
+      return [reportOwnedSetting([...path, name], ownedField.instead)]
     }
 
     return plainValue.test(value)
       ? []
-      : [badValue([...path, name], value, 'ASCII text without spaces, quotes, $ and \\')]
+      : [reportBadValue([...path, name], value, 'ASCII text without spaces, quotes, $ and \\')]
   })
 
 const validateKubelet = (
   { config, extraArgs = {} }: NonNullable<Cluster['kubelet']>,
   path: FieldPath,
 ): Finding[] => [
-  ...findOwnedOverrides(config, [...path, 'config'], ownedByKubelet),
+  ...findOwnedOverrides(config, [...path, 'config'], ownedKubeletFields),
   ...validateFlags(extraArgs, [...path, 'extraArgs']),
   // The kubelet reads these only after it has validated its configuration.
   ...['systemReserved', 'kubeReserved'].flatMap((name) =>
-    badQuantities([...path, 'config', name], config?.[name]),
+    validateQuantities([...path, 'config', name], config?.[name]),
   ),
 ]
 
@@ -91,11 +96,11 @@ export const kubeletSettings: Rule = ({ cluster }) => [
 export const kubeProxySettings: Rule = ({ cluster }) => {
   const path = ['spec', 'kubeProxy', 'config']
   if (hasKubeProxy(cluster)) {
-    return findOwnedOverrides(cluster.kubeProxy?.config, path, ownedByKubeProxy)
+    return findOwnedOverrides(cluster.kubeProxy?.config, path, ownedKubeProxyFields)
   }
-  if (cluster.kubeProxy?.config) return [withoutEffect(path, 'kube-proxy is not enabled')]
+  if (cluster.kubeProxy?.config) return [reportNoEffect(path, 'kube-proxy is not enabled')]
 
   return cluster.network.plugin.kind === 'routed'
-    ? [doubtful('nothing-provides-services', ['spec', 'kubeProxy', 'enabled'])]
+    ? [warningAt('nothing-provides-services', ['spec', 'kubeProxy', 'enabled'])]
     : []
 }

@@ -3,12 +3,12 @@ import { LineCounter, parseAllDocuments } from 'yaml'
 import { z } from 'zod'
 import { discardError } from '../../base/trace.js'
 import { type Cluster, controlPlanes, hasEtcdPod } from '../../model/cluster.js'
-import { type FieldPath, type Finding, pathText, wrong } from '../finding.js'
-import { encryptionFlag, type UserFile, userFilesOf } from '../flag-files.js'
+import { errorAt, type FieldPath, type Finding, formatConfigPath } from '../finding.js'
+import { encryptionFlag, listControlPlaneUserFiles, type UserFile } from '../flag-files.js'
 import { readOrEmpty } from '../local-files.js'
 import { parsePatchName } from '../patch-name.js'
-import { locator } from '../positions.js'
-import { fileFault } from './files.js'
+import { createLocator } from '../positions.js'
+import { explainUnreadableFile } from './files.js'
 import { issuerPattern, issuerRule } from './oidc.js'
 import type { Rule } from './rule.js'
 
@@ -146,8 +146,12 @@ const findFirstError = (
 
     const field = issue.path as FieldPath
     const { line = 1, column = 1 } =
-      locator(doc, lines, path)(wrong('invalid-flag-file', field)).at ?? {}
-    return { line, column, reason: [pathText(field), issue.message].filter(Boolean).join(': ') }
+      createLocator(doc, lines, path)(errorAt('invalid-flag-file', field)).at ?? {}
+    return {
+      line,
+      column,
+      reason: [formatConfigPath(field), issue.message].filter(Boolean).join(': '),
+    }
   }
 
   return undefined
@@ -155,12 +159,12 @@ const findFirstError = (
 
 /** `settingFiles` reports files that cannot be read. */
 const validateFile = (field: FieldPath, path: string, schema: z.ZodType | undefined): Finding[] => {
-  const error = schema && !fileFault(path) && findFirstError(path, schema)
-  return error ? [wrong('invalid-flag-file', field, { path, ...error })] : []
+  const error = schema && !explainUnreadableFile(path) && findFirstError(path, schema)
+  return error ? [errorAt('invalid-flag-file', field, { path, ...error })] : []
 }
 
 const reportUnusable = (field: FieldPath, reason: string): Finding[] => [
-  wrong('unusable-control-plane-setting', field, { field: pathText(field), reason }),
+  errorAt('unusable-control-plane-setting', field, { field: formatConfigPath(field), reason }),
 ]
 
 /** File names that the certificates and kubeconfigs take in a hosted component's Secret. */
@@ -192,7 +196,7 @@ const explainUnusableFile = (
 }
 
 export const controlPlaneFiles: Rule = ({ cluster }) =>
-  userFilesOf(cluster).flatMap((file, _, files) => {
+  listControlPlaneUserFiles(cluster).flatMap((file, _, files) => {
     const reason = explainUnusableFile(cluster, file, files)
     return reason
       ? reportUnusable(file.field, reason)
@@ -239,5 +243,5 @@ export const controlPlanePatches: Rule = ({ cluster }) =>
 export const anonymousHealthChecks: Rule = ({ cluster }) => {
   const isDisabled = /^(false|f|0)$/i.test(cluster.extraArgs?.apiServer?.['anonymous-auth'] ?? '')
   const path = ['spec', 'controlPlane', 'extraArgs', 'apiServer', 'anonymous-auth']
-  return isDisabled ? [wrong('health-checks-need-anonymous', path)] : []
+  return isDisabled ? [errorAt('health-checks-need-anonymous', path)] : []
 }

@@ -3,7 +3,7 @@ import { parseMilliValue } from '../../base/quantity.js'
 import type { Cluster } from '../../model/cluster.js'
 import { hasCoredns } from '../../model/node.js'
 import type { FieldPath, Finding } from '../finding.js'
-import { badQuantities, badValue, withoutEffect } from './components.js'
+import { reportBadValue, reportNoEffect, validateQuantities } from './components.js'
 import { isDomain } from './labels.js'
 import type { Rule } from './rule.js'
 
@@ -19,7 +19,7 @@ const validateServers = (
     const [, host = '', port = '53'] = /^([^:]*)(?::([1-9]\d*))?$/.exec(server) ?? []
     const address = parseAddress(host)
     if (address === undefined || Number(port) > 65_535) {
-      return [badValue([...path, i], server, 'an IPv4 address, or ADDRESS:PORT')]
+      return [reportBadValue([...path, i], server, 'an IPv4 address, or ADDRESS:PORT')]
     }
 
     const isItself =
@@ -27,16 +27,16 @@ const validateServers = (
     if (!isItself) return []
 
     const expected = 'the address of another server: CoreDNS would forward to itself'
-    return [badValue([...path, i], server, expected)]
+    return [reportBadValue([...path, i], server, expected)]
   })
 
 const validateStubDomains = (cluster: Cluster): Finding[] =>
   Object.entries(cluster.dns.stubDomains ?? {}).flatMap(([key, servers]) => {
     const [path, domain] = [dnsPath('stubDomains', key), key.toLowerCase().replace(/\.$/, '')]
-    if (!isDomain(domain)) return [badValue(path, key, 'a domain such as corp.example', true)]
+    if (!isDomain(domain)) return [reportBadValue(path, key, 'a domain such as corp.example', true)]
     if (`.${domain}`.endsWith(`.${cluster.network.dnsDomain}`)) {
       return [
-        badValue(
+        reportBadValue(
           path,
           key,
           `a domain outside of ${cluster.network.dnsDomain}, which has the names of Services`,
@@ -53,8 +53,8 @@ const validateResources = ({
   limits = {},
 }: NonNullable<Cluster['dns']['resources']>): Finding[] => {
   const quantityFindings = [
-    ...badQuantities(dnsPath('resources', 'requests'), requests),
-    ...badQuantities(dnsPath('resources', 'limits'), limits),
+    ...validateQuantities(dnsPath('resources', 'requests'), requests),
+    ...validateQuantities(dnsPath('resources', 'limits'), limits),
   ]
   if (quantityFindings.length > 0) return quantityFindings
 
@@ -63,7 +63,7 @@ const validateResources = ({
       ([name, amount]) => name in limits && parseMilliValue(amount) > parseMilliValue(limits[name]),
     )
     .map(([name, amount]) =>
-      badValue(
+      reportBadValue(
         dnsPath('resources', 'requests', name),
         amount,
         `at most the limit, ${limits[name]}`,
@@ -76,7 +76,7 @@ export const dnsSettings: Rule = ({ cluster }) => {
   if (!hasCoredns(cluster)) {
     return (['stubDomains', 'upstreams', 'resources'] as const)
       .filter((field) => dns[field] !== undefined)
-      .map((field) => withoutEffect(dnsPath(field), 'CoreDNS is not enabled'))
+      .map((field) => reportNoEffect(dnsPath(field), 'CoreDNS is not enabled'))
   }
 
   return [

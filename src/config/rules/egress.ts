@@ -1,11 +1,11 @@
 import { X509Certificate } from 'node:crypto'
 import { parseAddress, parseCidr } from '../../base/ipv4.js'
-import { pemBlocks } from '../../base/pem.js'
+import { splitPemBlocks } from '../../base/pem.js'
 import { discardError } from '../../base/trace.js'
 import { anyRegistry, type Registry } from '../../model/settings/egress.js'
-import { type FieldPath, type Finding, pathText, wrong } from '../finding.js'
+import { errorAt, type FieldPath, type Finding, formatConfigPath } from '../finding.js'
 import { parsePortRange } from '../port-range.js'
-import { registryAt } from '../registries.js'
+import { findRegistry } from '../registries.js'
 import type { Rule } from './rule.js'
 
 /** Pairs of a field and its error message. The message is falsy if the field is valid. */
@@ -18,7 +18,12 @@ const toFindings = (
 ): Finding[] =>
   errors.flatMap(([field, reason]) =>
     reason
-      ? [wrong(name, [...base, ...field], { field: pathText([...base, ...field]), why: reason })]
+      ? [
+          errorAt(name, [...base, ...field], {
+            field: formatConfigPath([...base, ...field]),
+            why: reason,
+          }),
+        ]
       : [],
   )
 
@@ -55,7 +60,9 @@ const validateCA = (text: string): string | undefined => {
   }
 
   try {
-    const certificates = pemBlocks(text, 'CERTIFICATE').map((block) => new X509Certificate(block))
+    const certificates = splitPemBlocks(text, 'CERTIFICATE').map(
+      (block) => new X509Certificate(block),
+    )
     return certificates.length > 0 ? undefined : 'the file has no certificate in PEM format'
   } catch (error) {
     discardError(error)
@@ -69,7 +76,7 @@ export const registries: Rule = ({ cluster }) => {
     if (error) return error
 
     const url = new URL(mirror)
-    const mirrorRegistry = registryAt(cluster, url)?.[1]
+    const mirrorRegistry = findRegistry(cluster, url)?.[1]
     const isExposed =
       url.protocol === 'http:' && mirrorRegistry?.password && !mirrorRegistry.plainHttp
     return isExposed

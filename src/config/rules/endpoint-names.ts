@@ -1,16 +1,16 @@
 import { isIPv4 } from 'node:net'
 import { hasVirtualIp } from '../../model/cluster.js'
-import { type FieldPath, type Finding, pathText, wrong } from '../finding.js'
-import { endpointFields } from '../foreign-words.js'
-import { withoutAddress } from './endpoint.js'
-import { dnsNameFault, dnsNameFrom } from './names.js'
+import { errorAt, type FieldPath, type Finding, formatConfigPath } from '../finding.js'
+import { formatEndpointFields } from '../other-tools.js'
+import { noFreeAddressHint } from './endpoint.js'
+import { explainInvalidDnsName, toDnsName } from './names.js'
 import type { Rule } from './rule.js'
 
 const endpointPath: FieldPath = ['spec', 'endpoint']
 
 const reportInvalid = (path: FieldPath, value: string, reason: string, hint: string): Finding[] => [
-  wrong('invalid-endpoint-name', path, {
-    field: pathText(path),
+  errorAt('invalid-endpoint-name', path, {
+    field: formatConfigPath(path),
     found: value,
     why: reason,
     what: hint,
@@ -33,10 +33,10 @@ const validateName = (path: FieldPath, value: string, name = value): Finding[] =
     return reportInvalid(path, value, 'IPv6 is not supported', 'write a DNS name')
   }
 
-  const reason = dnsNameFault(name)
+  const reason = explainInvalidDnsName(name)
   const host = name.replace(/^.*@|^\w+:\/\/|[:/].*$/g, '')
   return reason
-    ? reportInvalid(path, value, reason, `write ${dnsNameFrom(host, 'api.example.org')}`)
+    ? reportInvalid(path, value, reason, `write ${toDnsName(host, 'api.example.org')}`)
     : []
 }
 
@@ -44,7 +44,7 @@ export const endpointName: Rule = ({ cluster: { endpoint } }) => {
   const path = [...endpointPath, 'name']
   if (endpoint.name === undefined) return []
 
-  const fields = endpoint.name.includes(':') && endpointFields(endpoint.name)
+  const fields = endpoint.name.includes(':') && formatEndpointFields(endpoint.name)
   if (fields) {
     return reportInvalid(
       path,
@@ -74,14 +74,17 @@ export const endpointHasAddress: Rule = ({ cluster, wire: { spec } }) => {
   if (spec.endpoint.address !== undefined) return []
 
   const reportMissing = (reason: string, hint: string): Finding[] => [
-    { ...wrong('endpoint-needs-address', endpointPath, { why: reason, what: hint }), atKey: true },
+    {
+      ...errorAt('endpoint-needs-address', endpointPath, { why: reason, what: hint }),
+      atKey: true,
+    },
   ]
 
-  const about = `The virtual IP, or the address of your own balancer. For one that has only a DNS name, set spec.endpoint.name. ${withoutAddress}.`
+  const about = `The virtual IP, or the address of your own balancer. For one that has only a DNS name, set spec.endpoint.name. ${noFreeAddressHint}.`
   if (spec.endpoint.name === undefined) {
     return [
       {
-        ...wrong('missing-field', [...endpointPath, 'address'], {
+        ...errorAt('missing-field', [...endpointPath, 'address'], {
           field: 'spec.endpoint.address',
           about,
         }),
@@ -97,6 +100,6 @@ export const endpointHasAddress: Rule = ({ cluster, wire: { spec } }) => {
 
   return reportMissing(
     `for the virtual IP of ${cluster.balancer}`,
-    `set spec.endpoint.address to a free address, or spec.balancer to external if the name leads to your own load balancer. ${withoutAddress}`,
+    `set spec.endpoint.address to a free address, or spec.balancer to external if the name leads to your own load balancer. ${noFreeAddressHint}`,
   )
 }

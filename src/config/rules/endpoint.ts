@@ -1,17 +1,21 @@
-import { parseAddress, parseCidr, within } from '../../base/ipv4.js'
+import { isInRange, parseAddress, parseCidr } from '../../base/ipv4.js'
 import {
   type Cluster,
   controlPlanes,
-  entriesOf,
   hasVirtualIp,
+  isSameApiEndpoint,
+  listApiEndpoints,
   type MachineSpec,
   nodeLocalAddress,
-  sameEntry,
 } from '../../model/cluster.js'
 import { usesRouterIds } from '../../virtual-ip/managers.js'
-import { doubtful, type FieldPath, type Finding, pathText, wrong } from '../finding.js'
-import { endpointFields } from '../foreign-words.js'
-import { addressFault, derivedHint, unusable } from './addresses.js'
+import { errorAt, type FieldPath, type Finding, formatConfigPath, warningAt } from '../finding.js'
+import { formatEndpointFields } from '../other-tools.js'
+import {
+  describeInferredSubnet,
+  explainInvalidAddress,
+  explainUnusableAddress,
+} from './addresses.js'
 import type { Rule } from './rule.js'
 
 const addressPath: FieldPath = ['spec', 'endpoint', 'address']
@@ -38,32 +42,34 @@ const listEndpointAddresses = ({ endpoint }: Cluster): { address: string; path: 
 
 const isInside = (address: string, subnet: string): boolean => {
   const [ip, block] = [parseAddress(address), parseCidr(subnet)]
-  return ip !== undefined && block !== undefined && within(ip, block)
+  return ip !== undefined && block !== undefined && isInRange(ip, block)
 }
 
 export const endpointAddress: Rule = ({ cluster, wire }) =>
   listEndpointAddresses(cluster).flatMap(({ address, path }): Finding[] => {
     if (path === addressPath && wire.spec.endpoint.address === undefined) return []
 
-    const [field, ip] = [pathText(path), parseAddress(address)]
-    const fields = address.includes(':') && endpointFields(address)
+    const [field, ip] = [formatConfigPath(path), parseAddress(address)]
+    const fields = address.includes(':') && formatEndpointFields(address)
     const dnsNameNote = /[a-z]/i.test(address) ? ' (a DNS name belongs in spec.endpoint.name)' : ''
-    const note = fields ? ` (write ${fields})` : addressFault(address) || dnsNameNote
+    const note = fields ? ` (write ${fields})` : explainInvalidAddress(address) || dnsNameNote
 
     if (ip === undefined) {
-      return [wrong('invalid-address', path, { field, found: address, why: note })]
+      return [errorAt('invalid-address', path, { field, found: address, why: note })]
     }
 
     const subnet = cluster.network.machineSubnet
-    const reason = unusable(ip, subnet)
-    return reason ? [wrong('unusable-address', path, { field, address, why: reason, subnet })] : []
+    const reason = explainUnusableAddress(ip, subnet)
+    return reason
+      ? [errorAt('unusable-address', path, { field, address, why: reason, subnet })]
+      : []
   })
 
-export const withoutAddress =
+export const noFreeAddressHint =
   "If you have none, set spec.balancer to node-local and use a control plane's address"
 
 /** The endpoint can be a machine's own address only with node-local balancers. */
-export const endpointIsNoMachine: Rule = ({ cluster }) => {
+export const endpointIsNotMachineAddress: Rule = ({ cluster }) => {
   if (cluster.balancer === 'node-local') return []
 
   const hint =
@@ -75,9 +81,9 @@ export const endpointIsNoMachine: Rule = ({ cluster }) => {
     const owner = findMachineByAddress(cluster, address)
     if (!owner) return []
 
-    const alternative = path === addressPath ? `. ${withoutAddress}` : ''
+    const alternative = path === addressPath ? `. ${noFreeAddressHint}` : ''
     const data = { address, machine: owner.name, what: hint + alternative }
-    return [wrong('endpoint-is-machine-address', path, data)]
+    return [errorAt('endpoint-is-machine-address', path, data)]
   })
 }
 
@@ -88,7 +94,9 @@ export const virtualIpInSubnet: Rule = (subject) => {
 
   return listEndpointAddresses(cluster).flatMap(({ address, path }) => {
     const ip = parseAddress(address)
-    if (ip === undefined || unusable(ip, subnet) || isInside(address, subnet)) return []
+    if (ip === undefined || explainUnusableAddress(ip, subnet) || isInside(address, subnet)) {
+      return []
+    }
     // If the address is in the pod or Service subnet, another rule reports that.
     if (
       isInside(address, cluster.network.podSubnet) ||
@@ -98,17 +106,21 @@ export const virtualIpInSubnet: Rule = (subject) => {
     }
 
     return [
-      wrong('virtual-ip-outside-subnet', path, { address, subnet, derived: derivedHint(subject) }),
+      errorAt('virtual-ip-outside-subnet', path, {
+        address,
+        subnet,
+        derived: describeInferredSubnet(subject),
+      }),
     ]
   })
 }
 
 /** Balancers with the same router id agree on one holder, so every virtual IP needs its own. */
-export const entriesDiffer: Rule = ({ cluster }) => {
-  const entries = entriesOf(cluster)
+export const uniqueEndpoints: Rule = ({ cluster }) => {
+  const entries = listApiEndpoints(cluster)
   return entries.flatMap((entry, i): Finding[] => {
     const reportConflict = (reason: string, hint: string): Finding[] => [
-      wrong('endpoint-entries-conflict', [...alsoPath, i - 1], {
+      errorAt('endpoint-entries-conflict', [...alsoPath, i - 1], {
         address: entry.address,
         why: reason,
         what: hint,
@@ -116,7 +128,7 @@ export const entriesDiffer: Rule = ({ cluster }) => {
     ]
 
     const earlierEntries = entries.slice(0, i)
-    if (earlierEntries.some((other) => sameEntry(entry, other))) {
+    if (earlierEntries.some((other) => isSameApiEndpoint(entry, other))) {
       return reportConflict('is listed twice', 'remove it from spec.endpoint.also')
     }
 
@@ -144,7 +156,7 @@ export const endpointOutsidePods: Rule = ({ cluster: { network }, cluster }) =>
     if (!field || isInside(address, network.machineSubnet)) return []
 
     return [
-      wrong('endpoint-inside-cluster-subnet', path, {
+      errorAt('endpoint-inside-cluster-subnet', path, {
         address,
         field: `spec.network.${field}`,
         subnet: network[field],
@@ -167,14 +179,14 @@ export const nodeLocalEndpoint: Rule = ({ cluster, wire }): Finding[] => {
     const isUnserved =
       !cluster.network.zoneSubnets && isInside(address, cluster.network.machineSubnet)
     return isUnserved
-      ? [wrong('virtual-ip-without-balancer', addressPath, { address, example })]
+      ? [errorAt('virtual-ip-without-balancer', addressPath, { address, example })]
       : []
   }
 
   if (!owner.roles.includes('control-plane')) {
     const reason = `${owner.name} is not a control plane`
     return [
-      wrong('endpoint-without-api-server', addressPath, {
+      errorAt('endpoint-without-api-server', addressPath, {
         address,
         port,
         why: reason,
@@ -186,7 +198,7 @@ export const nodeLocalEndpoint: Rule = ({ cluster, wire }): Finding[] => {
   if (port !== apiServerPort) {
     const reason = `the API server of ${owner.name} listens on port ${apiServerPort}`
     return [
-      wrong('endpoint-without-api-server', portPath, {
+      errorAt('endpoint-without-api-server', portPath, {
         address,
         port,
         why: reason,
@@ -196,7 +208,7 @@ export const nodeLocalEndpoint: Rule = ({ cluster, wire }): Finding[] => {
   }
 
   return controlPlanes(cluster).length > 1
-    ? [doubtful('endpoint-depends-on-one-machine', addressPath, { machine: owner.name })]
+    ? [warningAt('endpoint-depends-on-one-machine', addressPath, { machine: owner.name })]
     : []
 }
 
@@ -207,8 +219,8 @@ export const nodeLocalAddressFree: Rule = ({ cluster, wire }) => {
   if (cluster.balancer !== 'node-local' || wire.spec.controlPlane?.hosted) return []
 
   const reportConflict = (path: FieldPath, value: string): Finding =>
-    wrong('node-proxy-address-taken', path, {
-      field: pathText(path),
+    errorAt('node-proxy-address-taken', path, {
+      field: formatConfigPath(path),
       value,
       address: nodeLocalAddress,
     })
@@ -239,12 +251,12 @@ export const endpointPortFree: Rule = ({ cluster }) => {
   if (!hasVirtualIp(cluster)) return []
 
   const machines = cluster.machines.filter((machine) => machine.roles.includes('balancer'))
-  const findings = entriesOf(cluster).flatMap(({ port }, i): Finding[] => {
+  const findings = listApiEndpoints(cluster).flatMap(({ port }, i): Finding[] => {
     const path = i === 0 ? portPath : [...alsoPath, i - 1]
     for (const machine of machines) {
       const listener = listUsedPorts(machine).find(([usedPort]) => usedPort === port)?.[1]
       if (listener) {
-        return [wrong('endpoint-port-taken', path, { port, machine: machine.name, by: listener })]
+        return [errorAt('endpoint-port-taken', path, { port, machine: machine.name, by: listener })]
       }
     }
 

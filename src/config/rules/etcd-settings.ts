@@ -1,4 +1,4 @@
-import { pathText, wrong } from '../finding.js'
+import { errorAt, formatConfigPath } from '../finding.js'
 import { getTiming } from '../timing.js'
 import type { Rule } from './rule.js'
 
@@ -45,7 +45,7 @@ const validateFlag = (flag: string, value: string): string | undefined => {
 }
 
 const reportUnusable = (path: string[], reason: string) => ({
-  ...wrong('unusable-etcd-setting', path, { field: pathText(path), reason }),
+  ...errorAt('unusable-etcd-setting', path, { field: formatConfigPath(path), reason }),
   atKey: true,
 })
 

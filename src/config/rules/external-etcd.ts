@@ -1,4 +1,4 @@
-import { doubtful, type FieldPath, type Finding, pathText, wrong } from '../finding.js'
+import { errorAt, type FieldPath, type Finding, formatConfigPath, warningAt } from '../finding.js'
 import type { Rule } from './rule.js'
 
 const validateUrl = (text: string): string | undefined => {
@@ -25,22 +25,22 @@ export const etcdEndpoints: Rule = ({ cluster }): Finding[] => {
     const reason = validateUrl(endpoint)
     if (reason) {
       return [
-        wrong('invalid-etcd-endpoint', path, {
-          field: pathText(path),
+        errorAt('invalid-etcd-endpoint', path, {
+          field: formatConfigPath(path),
           found: endpoint,
           why: reason,
         }),
       ]
     }
     return endpoints.indexOf(endpoint) < i
-      ? [wrong('duplicate-etcd-endpoint', path, { found: endpoint })]
+      ? [errorAt('duplicate-etcd-endpoint', path, { found: endpoint })]
       : []
   })
 
   const [firstEndpoint] = endpoints
   const isSingle = endpoints.length === 1 && firstEndpoint && findings.length === 0
   return isSingle
-    ? [doubtful('single-etcd-endpoint', [...externalPath, 'endpoints'], { found: firstEndpoint })]
+    ? [warningAt('single-etcd-endpoint', [...externalPath, 'endpoints'], { found: firstEndpoint })]
     : findings
 }
 
@@ -58,5 +58,5 @@ export const etcdPrefix: Rule = ({ cluster }) => {
   if (!reason) return []
 
   const data = { found: prefix, why: reason, name: cluster.name }
-  return [wrong('invalid-etcd-prefix', [...externalPath, 'prefix'], data)]
+  return [errorAt('invalid-etcd-prefix', [...externalPath, 'prefix'], data)]
 }

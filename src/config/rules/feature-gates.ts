@@ -1,6 +1,6 @@
 import { isMapping } from '../../base/merge.js'
 import type { Cluster } from '../../model/cluster.js'
-import { doubtful, type FieldPath, pathText } from '../finding.js'
+import { type FieldPath, formatConfigPath, warningAt } from '../finding.js'
 import { isRemovedGate } from '../removed-gates.js'
 import { machinePath, type Rule } from './rule.js'
 
@@ -44,5 +44,8 @@ export const featureGates: Rule = ({
     .filter(([name]) => isRemovedGate(name, kubernetesVersion))
     .map(([name, path]) => {
       const reason = `remove ${name}: Kubernetes ${kubernetesVersion} no longer has this feature gate, so the component will not start`
-      return doubtful('unusable-control-plane-setting', path, { field: pathText(path), reason })
+      return warningAt('unusable-control-plane-setting', path, {
+        field: formatConfigPath(path),
+        reason,
+      })
     })

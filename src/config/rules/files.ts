@@ -1,13 +1,13 @@
 import { accessSync, constants, existsSync, readFileSync, statSync } from 'node:fs'
-import { sectionIn } from '../../base/ini.js'
-import { describeError } from '../../base/reason.js'
+import { describeError } from '../../base/describe-error.js'
+import { parseIniSection } from '../../base/ini.js'
 import type { FieldPath, Finding } from '../finding.js'
-import { doubtful, pathText, wrong } from '../finding.js'
-import { manifestObjects } from '../manifest.js'
+import { errorAt, formatConfigPath, warningAt } from '../finding.js'
+import { parseManifestObjects } from '../manifest.js'
 import { machinePath, type Rule } from './rule.js'
 
 /** Why a file cannot be used; undefined if it can. */
-export const fileFault = (path: string): string | undefined => {
+export const explainUnreadableFile = (path: string): string | undefined => {
   try {
     if (!statSync(path).isFile()) return 'it is not a file'
     accessSync(path, constants.R_OK)
@@ -22,13 +22,19 @@ export const fileFault = (path: string): string | undefined => {
 const validateFile = (
   field: FieldPath,
   path: string,
-  { pem, report = wrong }: { pem?: RegExp; report?: typeof wrong } = {},
+  { pem, report = errorAt }: { pem?: RegExp; report?: typeof errorAt } = {},
 ): Finding[] => {
   const reason =
-    fileFault(path) ??
+    explainUnreadableFile(path) ??
     (pem && !pem.test(readFileSync(path, 'latin1')) ? 'it is not in PEM format' : undefined)
   return reason
-    ? [report('unreadable-referenced-file', field, { field: pathText(field), path, reason })]
+    ? [
+        report('unreadable-referenced-file', field, {
+          field: formatConfigPath(field),
+          path,
+          reason,
+        }),
+      ]
     : []
 }
 
@@ -36,7 +42,7 @@ const validateFile = (
 export const settingFiles: Rule = ({ files }) =>
   files.flatMap(({ field, path, holds }) => {
     if (holds === 'unchecked' || (holds === 'files' && existsSync(`${path}/.`))) return []
-    return validateFile(field, path, { report: holds === 'password' ? doubtful : wrong })
+    return validateFile(field, path, { report: holds === 'password' ? warningAt : errorAt })
   })
 
 export const etcdFiles: Rule = ({ cluster }) => {
@@ -61,7 +67,7 @@ export const backupPossible: Rule = ({ cluster: { backup, hosted, etcd } }) => {
   if (!hosted && !etcd.external) return []
 
   const reason = hosted ? 'its control plane runs in another cluster' : 'its etcd is your own'
-  return [{ ...wrong('backup-not-possible', ['spec', 'backup'], { reason }), atKey: true }]
+  return [{ ...errorAt('backup-not-possible', ['spec', 'backup'], { reason }), atKey: true }]
 }
 
 /**
@@ -73,27 +79,27 @@ export const backupCredentials: Rule = ({ cluster: { backup } }) => {
   if (!backup?.folder.startsWith('s3://')) return []
 
   const field: FieldPath = ['spec', 'backup', 'credentialsFile']
-  const name = pathText(field)
+  const name = formatConfigPath(field)
   const { credentialsFile: path } = backup
   if (path === undefined) {
     return [
-      wrong('missing-field', field, {
+      errorAt('missing-field', field, {
         field: name,
         about: 'the file with the credentials for s3://',
       }),
     ]
   }
 
-  const reason = fileFault(path) ?? validateCredentialsFile(path)
+  const reason = explainUnreadableFile(path) ?? validateCredentialsFile(path)
   return reason
-    ? [doubtful('unreadable-referenced-file', field, { field: name, path, reason })]
+    ? [warningAt('unreadable-referenced-file', field, { field: name, path, reason })]
     : []
 }
 
 const validateCredentialsFile = (path: string): string | undefined => {
   if (statSync(path).mode & 0o077) return 'other users can read it; run chmod 600'
 
-  const { aws_access_key_id: id, aws_secret_access_key: secret } = sectionIn(
+  const { aws_access_key_id: id, aws_secret_access_key: secret } = parseIniSection(
     readFileSync(path, 'utf8'),
     'default',
   )
@@ -107,10 +113,10 @@ const validateCredentialsFile = (path: string): string | undefined => {
  * Rejects a URL or a directory, which kubectl would accept. The loader has already resolved a URL
  * as if it were a relative path.
  */
-export const manifestFile = (field: FieldPath, path: string): Finding[] => {
+export const validateManifestFile = (field: FieldPath, path: string): Finding[] => {
   const reportWrongType = (actual: string, about: string): Finding[] => [
-    wrong('wrong-type', field, {
-      field: pathText(field),
+    errorAt('wrong-type', field, {
+      field: formatConfigPath(field),
       expected: 'the path of a YAML or JSON file with objects',
       found: actual,
       about,
@@ -121,7 +127,7 @@ export const manifestFile = (field: FieldPath, path: string): Finding[] => {
   if (existsSync(`${path}/.`)) {
     return reportWrongType('a directory', 'name its files, or save the output of kubectl kustomize')
   }
-  if (fileFault(path)) return validateFile(field, path)
+  if (explainUnreadableFile(path)) return validateFile(field, path)
 
   return readFileSync(path, 'utf8').trim() === ''
     ? reportWrongType('an empty file', 'fill this one, or remove the entry')
@@ -133,16 +139,16 @@ export const networkManifest: Rule = ({ cluster: { network } }) => {
 
   const { path, text } = network.plugin
   const field: FieldPath = ['spec', 'network', 'plugin', 'manifest']
-  const fileFindings = manifestFile(field, path)
+  const fileFindings = validateManifestFile(field, path)
   if (fileFindings.length > 0) return fileFindings
 
   try {
-    manifestObjects(text)
+    parseManifestObjects(text)
     return []
   } catch (error) {
     return [
-      wrong('unreadable-referenced-file', field, {
-        field: pathText(field),
+      errorAt('unreadable-referenced-file', field, {
+        field: formatConfigPath(field),
         path,
         reason: describeError(error),
       }),
@@ -170,9 +176,15 @@ export const sshFiles: Rule = ({ cluster, wire }) =>
     ]
 
     return fields.flatMap(([field, path]): Finding[] => {
-      const reason = path === undefined ? undefined : fileFault(path)
+      const reason = path === undefined ? undefined : explainUnreadableFile(path)
       return reason && path
-        ? [doubtful('unreadable-referenced-file', field, { field: pathText(field), path, reason })]
+        ? [
+            warningAt('unreadable-referenced-file', field, {
+              field: formatConfigPath(field),
+              path,
+              reason,
+            }),
+          ]
         : []
     })
   })

@@ -1,6 +1,6 @@
 import { needsKeptProxy } from '../../features/takeover/model.js'
 import { hasCoredns, hasKubeProxy } from '../../model/node.js'
-import { badValue, withoutEffect } from './components.js'
+import { reportBadValue, reportNoEffect } from './components.js'
 import { machinePath, type Rule } from './rule.js'
 
 /** What a cluster keeps after a takeover must exist, and no other field may try to change it. */
@@ -16,17 +16,17 @@ export const keptParts: Rule = ({ cluster }) => {
 
   return [
     ...ignoredDnsFields.map((field) =>
-      withoutEffect(
+      reportNoEffect(
         ['spec', 'dns', field],
         'with spec.keep.corefile, you edit the ConfigMap coredns yourself',
       ),
     ),
     ...(keep.kubeProxy && !hasKubeProxy(cluster)
-      ? [withoutEffect(['spec', 'keep', 'kubeProxy'], 'kube-proxy is not enabled')]
+      ? [reportNoEffect(['spec', 'keep', 'kubeProxy'], 'kube-proxy is not enabled')]
       : []),
     ...(keep.overlappingSubnets && !keep.kubeProxy && needsKeptProxy(cluster)
       ? [
-          badValue(
+          reportBadValue(
             ['spec', 'keep', 'overlappingSubnets'],
             true,
             'spec.keep.kubeProxy too: with nftables, kube-proxy would drop all traffic to the machines',
@@ -35,12 +35,12 @@ export const keptParts: Rule = ({ cluster }) => {
       : []),
     ...machines.flatMap(({ keep, roles }, i) =>
       keep && !isNode(roles)
-        ? [withoutEffect(machinePath(i, 'keep'), 'the machine is not a node')]
+        ? [reportNoEffect(machinePath(i, 'keep'), 'the machine is not a node')]
         : [],
     ),
     ...(network.plugin.kind === 'routed' && machines.some((machine) => machine.keep)
       ? [
-          badValue(
+          reportBadValue(
             ['spec', 'network', 'plugin'],
             'routed',
             'none or a manifest, because a machine with keep has its own network plugin',

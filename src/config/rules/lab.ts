@@ -1,5 +1,5 @@
-import { formatAddress, parseCidr, parsePool, within } from '../../base/ipv4.js'
-import { type FieldPath, type Finding, wrong } from '../finding.js'
+import { formatAddress, isInRange, parseCidr, parsePool } from '../../base/ipv4.js'
+import { errorAt, type FieldPath, type Finding } from '../finding.js'
 import { machinePath, type Rule } from './rule.js'
 
 /**
@@ -15,7 +15,7 @@ export const labGateway: Rule = ({ cluster }) => {
   const gateway = subnet.last - 1
   const address = formatAddress(gateway)
   const reportConflict = (path: FieldPath, subject: string): Finding =>
-    wrong('lab-gateway-taken', path, {
+    errorAt('lab-gateway-taken', path, {
       what: subject,
       address,
       subnet: cluster.network.machineSubnet,
@@ -32,7 +32,7 @@ export const labGateway: Rule = ({ cluster }) => {
     ),
     ...(cluster.loadBalancer?.addressPool ?? []).flatMap((text, i) => {
       const range = parsePool(text)
-      return range && within(gateway, range)
+      return range && isInRange(gateway, range)
         ? [reportConflict(['spec', 'loadBalancer', 'addressPool', i], `the pool ${text} contains`)]
         : []
     }),

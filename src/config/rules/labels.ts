@@ -1,8 +1,8 @@
 import { type MachineSpec, nodes, workers } from '../../model/cluster.js'
-import { repellingTaints, taintEffects, taintsInFile } from '../../model/node.js'
-import { type FieldPath, type Finding, wrong } from '../finding.js'
-import { badValue, owned, withoutEffect } from './components.js'
-import { listed, machinePath, type Rule } from './rule.js'
+import { listBlockingTaints, listDeclaredTaints, taintEffects } from '../../model/node.js'
+import { errorAt, type FieldPath, type Finding } from '../finding.js'
+import { reportBadValue, reportNoEffect, reportOwnedSetting } from './components.js'
+import { joinNames, machinePath, type Rule } from './rule.js'
 
 const namePattern = /^[A-Za-z0-9]([-\w.]{0,61}[A-Za-z0-9])?$/
 const nameSyntax = 'at most 63 letters, digits, -, _ and ., with a letter or digit at both ends'
@@ -43,25 +43,27 @@ const findReservedHint = (list: ReservedKeys, key: string): string | undefined =
 const validateLabels = ({ labels = {} }: MachineSpec, path: FieldPath): Finding[] =>
   Object.entries(labels).flatMap(([key, value]) => {
     const [itemPath, hint] = [[...path, key], findReservedHint(reservedLabels, key)]
-    if (!isKey(key)) return [badValue(itemPath, key, keySyntax, true)]
-    if (hint) return [owned(itemPath, hint)]
-    return value === '' || namePattern.test(value) ? [] : [badValue(itemPath, value, nameSyntax)]
+    if (!isKey(key)) return [reportBadValue(itemPath, key, keySyntax, true)]
+    if (hint) return [reportOwnedSetting(itemPath, hint)]
+    return value === '' || namePattern.test(value)
+      ? []
+      : [reportBadValue(itemPath, value, nameSyntax)]
   })
 
 const validateTaints = (machine: MachineSpec, path: FieldPath): Finding[] =>
-  taintsInFile(machine).flatMap(({ key, value, effect }, i, taints) => {
+  listDeclaredTaints(machine).flatMap(({ key, value, effect }, i, taints) => {
     const [itemPath, hint] = [[...path, i], findReservedHint(reservedTaints, key)]
     const reportInvalid = (expected: string): Finding[] => [
-      badValue(itemPath, machine.taints?.[i], expected),
+      reportBadValue(itemPath, machine.taints?.[i], expected),
     ]
     if (!taintEffects.includes(effect)) {
-      return reportInvalid(`KEY=VALUE:EFFECT, where EFFECT is ${listed(taintEffects, 'or')}`)
+      return reportInvalid(`KEY=VALUE:EFFECT, where EFFECT is ${joinNames(taintEffects, 'or')}`)
     }
     if (!isKey(key)) return reportInvalid(`a key of the form ${keySyntax}`)
     if (value !== undefined && !namePattern.test(value)) {
       return reportInvalid(`a value of ${nameSyntax}`)
     }
-    if (hint) return [owned(itemPath, hint, false)]
+    if (hint) return [reportOwnedSetting(itemPath, hint, false)]
 
     return taints.findIndex((taint) => taint.key === key && taint.effect === effect) < i
       ? reportInvalid('each key only once with the same effect')
@@ -78,7 +80,7 @@ export const labelsAndTaints: Rule = ({ cluster }) =>
       : (['labels', 'taints', 'kubelet'] as const)
           .filter((field) => machine[field] !== undefined)
           .map((field) =>
-            withoutEffect(
+            reportNoEffect(
               machinePath(i, field),
               `${machine.name} is neither a worker nor a control plane`,
             ),
@@ -86,16 +88,16 @@ export const labelsAndTaints: Rule = ({ cluster }) =>
   )
 
 /** The pods of MetalLB tolerate no taint. */
-export const placeForMetallb: Rule = ({ cluster }) => {
+export const metallbIsSchedulable: Rule = ({ cluster }) => {
   const candidates = workers(cluster).length > 0 ? workers(cluster) : nodes(cluster)
   const last = candidates.at(-1)
   if (
     !cluster.loadBalancer ||
     !last ||
-    candidates.some((node) => repellingTaints(node).length === 0)
+    candidates.some((node) => listBlockingTaints(node).length === 0)
   ) {
     return []
   }
 
-  return [wrong('no-node-for-metallb', machinePath(cluster.machines.indexOf(last), 'taints'))]
+  return [errorAt('no-node-for-metallb', machinePath(cluster.machines.indexOf(last), 'taints'))]
 }

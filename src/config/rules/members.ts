@@ -5,20 +5,20 @@ import {
   type MachineSpec,
   quorumSize,
 } from '../../model/cluster.js'
-import { doubtful, type Finding, wrong } from '../finding.js'
-import { listed, machinePath, type Rule } from './rule.js'
+import { errorAt, type Finding, warningAt } from '../finding.js'
+import { joinNames, machinePath, type Rule } from './rule.js'
 
 const etcdGuidanceLimit = 7
 
 export const someControlPlane: Rule = ({ cluster, wire }) =>
   controlPlanes(cluster).length > 0 || wire.spec.controlPlane?.hosted
     ? []
-    : [{ ...wrong('no-control-plane', ['spec', 'machines']), atKey: true }]
+    : [{ ...errorAt('no-control-plane', ['spec', 'machines']), atKey: true }]
 
 export const someEtcd: Rule = ({ cluster }) =>
   cluster.etcd.external || etcdMachines(cluster).length > 0
     ? []
-    : [{ ...wrong('no-etcd', ['spec', 'machines']), atKey: true }]
+    : [{ ...errorAt('no-etcd', ['spec', 'machines']), atKey: true }]
 
 export const oneEtcd: Rule = ({ cluster }) => {
   const members = etcdMachines(cluster)
@@ -26,8 +26,8 @@ export const oneEtcd: Rule = ({ cluster }) => {
 
   return [
     {
-      ...wrong('etcd-both-internal-and-external', ['spec', 'etcd', 'external'], {
-        machines: listed(members.map((machine) => machine.name)),
+      ...errorAt('etcd-both-internal-and-external', ['spec', 'etcd', 'external'], {
+        machines: joinNames(members.map((machine) => machine.name)),
       }),
       atKey: true,
     },
@@ -45,16 +45,16 @@ export const oddMembers: Rule = ({ cluster }): Finding[] => {
   const quorum = quorumSize(count)
   const data = { count, quorum, survives: count - quorum, odd: count - 1, more: count + 1 }
   if (count % 2 === 0 && !cluster.etcd.allowEvenMembers) {
-    return [wrong('even-etcd-members', path, data)]
+    return [errorAt('even-etcd-members', path, data)]
   }
 
   const cost =
     count === 2
       ? 'The API stops while either is down, also during upgrades'
       : 'A split into equal halves stops both'
-  if (count % 2 === 0) return [doubtful('even-members-allowed', path, { ...data, cost })]
+  if (count % 2 === 0) return [warningAt('even-members-allowed', path, { ...data, cost })]
 
-  return count > etcdGuidanceLimit ? [doubtful('many-etcd-members', path, { count, quorum })] : []
+  return count > etcdGuidanceLimit ? [warningAt('many-etcd-members', path, { count, quorum })] : []
 }
 
 /**
@@ -66,7 +66,7 @@ export const redundancy: Rule = ({ cluster, wire }) => {
   const members = cluster.etcd.external ? [] : etcdMachines(cluster)
 
   const reportSingle = (machine: MachineSpec, role: string, impact: string): Finding =>
-    doubtful('single-machine-for-role', machinePath(cluster.machines.indexOf(machine), 'roles'), {
+    warningAt('single-machine-for-role', machinePath(cluster.machines.indexOf(machine), 'roles'), {
       what: role,
       machine: machine.name,
       loses: impact,
@@ -96,7 +96,7 @@ export const stackedComplete: Rule = ({ cluster }) => {
 
   return cluster.machines.flatMap(({ name, roles }, i) =>
     roles.includes('control-plane') && !roles.includes('etcd')
-      ? [wrong('control-plane-without-etcd', machinePath(i, 'roles'), { name })]
+      ? [errorAt('control-plane-without-etcd', machinePath(i, 'roles'), { name })]
       : [],
   )
 }
@@ -111,9 +111,12 @@ export const etcdNotMixed: Rule = ({ cluster, wire }) => {
   const separateMember = members.find(({ roles }) => !roles.includes('control-plane'))
   if (!separateMember || stackedMembers.length === 0 || wire.spec.controlPlane?.hosted) return []
 
-  const data = { name: separateMember.name, others: listed(stackedMembers.map(({ name }) => name)) }
+  const data = {
+    name: separateMember.name,
+    others: joinNames(stackedMembers.map(({ name }) => name)),
+  }
   return [
-    doubtful(
+    warningAt(
       'etcd-partly-stacked',
       machinePath(cluster.machines.indexOf(separateMember), 'roles'),
       data,
@@ -125,7 +128,7 @@ export const rolesOnce: Rule = ({ cluster }) =>
   cluster.machines.flatMap(({ name, roles }, i) =>
     roles.flatMap((role, j) =>
       roles.indexOf(role) < j
-        ? [doubtful('duplicate-role', machinePath(i, 'roles', j), { name, role })]
+        ? [warningAt('duplicate-role', machinePath(i, 'roles', j), { name, role })]
         : [],
     ),
   )

@@ -1,9 +1,9 @@
 import { isIPv4 } from 'node:net'
-import { type FieldPath, type Finding, pathText, wrong } from '../finding.js'
+import { errorAt, type FieldPath, type Finding, formatConfigPath } from '../finding.js'
 import { machinePath, type Rule } from './rule.js'
 
 /** Why a text is not an RFC 1123 label; undefined if it is one. */
-export const labelFault = (text: string): string | undefined => {
+export const explainInvalidLabel = (text: string): string | undefined => {
   if (text.length > 63) return `it has ${text.length} characters; the limit is 63`
   if (/^[a-z0-9]([a-z0-9-]*[a-z0-9])?$/.test(text)) return undefined
   if (/[A-Z]/.test(text)) return 'lower case letters only'
@@ -17,15 +17,17 @@ export const labelFault = (text: string): string | undefined => {
 /**
  * Why a text is not a DNS name of at most `limit` characters (RFC 1123); undefined if it is one.
  */
-export const dnsNameFault = (text: string, limit = 253): string | undefined => {
+export const explainInvalidDnsName = (text: string, limit = 253): string | undefined => {
   if (text.length > limit) return `it has ${text.length} characters; the limit is ${limit}`
-  const part = text.split('.').find((candidate) => labelFault(candidate) !== undefined)
+  const part = text.split('.').find((candidate) => explainInvalidLabel(candidate) !== undefined)
   if (part === undefined) return undefined
-  return part === '' ? 'it starts or ends with a dot, or has two dots in a row' : labelFault(part)
+  return part === ''
+    ? 'it starts or ends with a dot, or has two dots in a row'
+    : explainInvalidLabel(part)
 }
 
 /** The valid label that is most similar to a text. */
-export const labelFrom = (text: string, fallback: string): string =>
+export const toDnsLabel = (text: string, fallback: string): string =>
   text
     .toLowerCase()
     .replace(/[^a-z0-9]+/g, '-')
@@ -33,25 +35,30 @@ export const labelFrom = (text: string, fallback: string): string =>
     .replace(/^-+|-+$/g, '') || fallback
 
 /** The valid DNS name that is most similar to a text. */
-export const dnsNameFrom = (text: string, fallback: string): string =>
+export const toDnsName = (text: string, fallback: string): string =>
   text
     .split('.')
-    .flatMap((part) => labelFrom(part, '') || [])
+    .flatMap((part) => toDnsLabel(part, '') || [])
     .join('.') || fallback
 
 const validateLabel = (path: FieldPath, name: string, fallback: string): Finding[] => {
-  const reason = labelFault(name)
+  const reason = explainInvalidLabel(name)
   if (reason === undefined) return []
 
-  const suggestion = labelFrom(name, fallback)
+  const suggestion = toDnsLabel(name, fallback)
   return [
-    wrong('invalid-name', path, { field: pathText(path), found: name, why: reason, suggestion }),
+    errorAt('invalid-name', path, {
+      field: formatConfigPath(path),
+      found: name,
+      why: reason,
+      suggestion,
+    }),
   ]
 }
 
 const suggestMachineName = (name: string, fallback: string): string => {
-  const dnsName = dnsNameFrom(name, fallback)
-  if (dnsName.length > 63) return labelFrom(dnsName.replace(/\..*/, ''), fallback)
+  const dnsName = toDnsName(name, fallback)
+  if (dnsName.length > 63) return toDnsLabel(dnsName.replace(/\..*/, ''), fallback)
   return isIPv4(dnsName) ? fallback : dnsName
 }
 
@@ -63,13 +70,18 @@ export const clusterName: Rule = ({ cluster }) =>
  */
 export const machineNames: Rule = ({ cluster }) =>
   cluster.machines.flatMap(({ name }, i) => {
-    const reason = isIPv4(name) ? 'it is an address' : dnsNameFault(name, 63)
+    const reason = isIPv4(name) ? 'it is an address' : explainInvalidDnsName(name, 63)
     if (reason === undefined) return []
 
     const path = machinePath(i, 'name')
     const suggestion = suggestMachineName(name, `machine-${i + 1}`)
     return [
-      wrong('invalid-name', path, { field: pathText(path), found: name, why: reason, suggestion }),
+      errorAt('invalid-name', path, {
+        field: formatConfigPath(path),
+        found: name,
+        why: reason,
+        suggestion,
+      }),
     ]
   })
 
@@ -83,14 +95,14 @@ export const zoneNames: Rule = ({ cluster }) =>
       return []
     }
 
-    const field = pathText(machinePath(i, 'zone'))
+    const field = formatConfigPath(machinePath(i, 'zone'))
     const reason = 'a Kubernetes label has up to 63 letters, digits, hyphens, dots and underscores'
     return [
-      wrong('invalid-name', machinePath(i, 'zone'), {
+      errorAt('invalid-name', machinePath(i, 'zone'), {
         field,
         found: zone,
         why: reason,
-        suggestion: labelFrom(zone, 'a'),
+        suggestion: toDnsLabel(zone, 'a'),
       }),
     ]
   })
@@ -100,9 +112,9 @@ export const uniqueNames: Rule = ({ cluster }) =>
     const firstIndex = cluster.machines.findIndex((machine) => machine.name === name)
     return firstIndex < i
       ? [
-          wrong('duplicate-machine-name', machinePath(i, 'name'), {
+          errorAt('duplicate-machine-name', machinePath(i, 'name'), {
             name,
-            other: pathText(machinePath(firstIndex)),
+            other: formatConfigPath(machinePath(firstIndex)),
           }),
         ]
       : []

@@ -1,5 +1,5 @@
-import { ownApiFlags } from '../../features/hardening/model.js'
-import { doubtful, type Finding, pathText, wrong } from '../finding.js'
+import { listUserApiServerFlags } from '../../features/hardening/model.js'
+import { errorAt, type Finding, formatConfigPath, warningAt } from '../finding.js'
 import type { Rule } from './rule.js'
 
 /** What validateURL of k8s.io/apiserver accepts. */
@@ -12,9 +12,11 @@ export const issuerRule =
 export const oidcFlags: Rule = ({ cluster }) => {
   const flags = cluster.extraArgs?.apiServer ?? {}
 
-  const reportUnusable = (report: typeof wrong, flag: string, reason: string): Finding[] => {
+  const reportUnusable = (report: typeof errorAt, flag: string, reason: string): Finding[] => {
     const path = ['spec', 'controlPlane', 'extraArgs', 'apiServer', flag]
-    return [report('unusable-control-plane-setting', path, { field: pathText(path), reason })]
+    return [
+      report('unusable-control-plane-setting', path, { field: formatConfigPath(path), reason }),
+    ]
   }
 
   const firstOidcFlag = Object.keys(flags).find((flag) => flag.startsWith('oidc-'))
@@ -22,11 +24,11 @@ export const oidcFlags: Rule = ({ cluster }) => {
 
   const issuer = flags['oidc-issuer-url']
   if (issuer && !issuerPattern.test(issuer)) {
-    return reportUnusable(wrong, 'oidc-issuer-url', issuerRule)
+    return reportUnusable(errorAt, 'oidc-issuer-url', issuerRule)
   }
-  if (ownApiFlags(cluster).includes('authentication-config')) {
+  if (listUserApiServerFlags(cluster).includes('authentication-config')) {
     return reportUnusable(
-      doubtful,
+      warningAt,
       firstOidcFlag,
       'the API server will not start with both oidc flags and authentication-config: keep one of the two',
     )
@@ -35,7 +37,7 @@ export const oidcFlags: Rule = ({ cluster }) => {
   if (issuer && flags['oidc-client-id']) return []
 
   return reportUnusable(
-    doubtful,
+    warningAt,
     firstOidcFlag,
     'the API server will not start: set both oidc-issuer-url and oidc-client-id',
   )

@@ -1,6 +1,6 @@
 import { parseCidr } from '../../base/ipv4.js'
 import { type Cluster, nodes } from '../../model/cluster.js'
-import { doubtful, type FieldPath, type Finding, pathText } from '../finding.js'
+import { type FieldPath, type Finding, formatConfigPath, warningAt } from '../finding.js'
 import { machinePath, type Rule } from './rule.js'
 
 const unlessOwnAddresses = 'unless your network plugin assigns addresses by itself'
@@ -21,7 +21,7 @@ const getNodeMaskSize = ({ network, extraArgs }: Cluster): number | undefined =>
  * With the user's plugin, the controller manager divides the subnet. Only a warning, because
  * Calico, for example, ignores the nodes' pod CIDRs.
  */
-export const partForEachNode: Rule = ({ cluster }) => {
+export const podCidrForEachNode: Rule = ({ cluster }) => {
   const { podSubnet: subnet, plugin } = cluster.network
   const [pods, size, clusterNodes] = [parseCidr(subnet), getNodeMaskSize(cluster), nodes(cluster)]
   if (plugin.kind === 'routed' || !pods || !size) return []
@@ -38,7 +38,7 @@ export const partForEachNode: Rule = ({ cluster }) => {
     'raise node-cidr-mask-size-ipv4 in spec.controlPlane.extraArgs.controllerManager'
 
   return [
-    doubtful('pod-subnet-too-small', ['spec', 'network', 'podSubnet'], {
+    warningAt('pod-subnet-too-small', ['spec', 'network', 'podSubnet'], {
       subnet,
       size,
       name: nodeWithoutCidr.name,
@@ -70,11 +70,11 @@ export const addressForEachPod: Rule = ({ cluster }) => {
     ]
 
     const [path = [], value] = byPrecedence.find(([, setting]) => setting !== undefined) ?? []
-    const [field, maxPods] = [pathText(path), Number(value)]
+    const [field, maxPods] = [formatConfigPath(path), Number(value)]
     if (maxPods > addressCount) {
       findings.set(
         field,
-        doubtful('invalid-node-setting', path, { field, found: maxPods, expected }),
+        warningAt('invalid-node-setting', path, { field, found: maxPods, expected }),
       )
     }
   }

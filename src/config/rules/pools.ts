@@ -1,13 +1,13 @@
 import {
-  overlaps,
+  isInRange,
   parseAddress,
   parseCidr,
   parsePool,
   type Range,
-  within,
+  rangesOverlap,
 } from '../../base/ipv4.js'
-import { entryAddresses, nodes } from '../../model/cluster.js'
-import { doubtful, type FieldPath, type Finding, pathText, wrong } from '../finding.js'
+import { listApiEndpointAddresses, nodes } from '../../model/cluster.js'
+import { errorAt, type FieldPath, type Finding, formatConfigPath, warningAt } from '../finding.js'
 import type { Rule } from './rule.js'
 
 interface Pool {
@@ -29,24 +29,26 @@ export const addressPools: Rule = ({ cluster }) => {
   const { network } = cluster
   return pools.flatMap(({ text, path, range }, i): Finding[] => {
     if (!range) {
-      return [wrong('invalid-address-range', path, { field: pathText(path), found: text })]
+      return [
+        errorAt('invalid-address-range', path, { field: formatConfigPath(path), found: text }),
+      ]
     }
 
     const isInPool = (address: string): boolean => {
       const ip = parseAddress(address)
-      return ip !== undefined && within(ip, range)
+      return ip !== undefined && isInRange(ip, range)
     }
 
     const overlapsPool = (subnet: string): boolean => {
       const block = parseCidr(subnet)
-      return block !== undefined && overlaps(block, range)
+      return block !== undefined && rangesOverlap(block, range)
     }
 
     const reportConflict = (description: string): Finding[] => [
-      wrong('pool-holds-used-addresses', path, { pool: text, what: description }),
+      errorAt('pool-holds-used-addresses', path, { pool: text, what: description }),
     ]
 
-    const endpoint = entryAddresses(cluster).find(isInPool)
+    const endpoint = listApiEndpointAddresses(cluster).find(isInPool)
     if (endpoint) return reportConflict(`the endpoint ${endpoint}`)
 
     const machine = cluster.machines.find((candidate) => isInPool(candidate.address))
@@ -58,19 +60,21 @@ export const addressPools: Rule = ({ cluster }) => {
       return reportConflict(`the Service subnet ${network.serviceSubnet}`)
     }
 
-    const earlierPool = pools.slice(0, i).find((pool) => pool.range && overlaps(pool.range, range))
+    const earlierPool = pools
+      .slice(0, i)
+      .find((pool) => pool.range && rangesOverlap(pool.range, range))
     if (earlierPool) return reportConflict(`the pool ${earlierPool.text}`)
 
     const machineSubnet = parseCidr(network.machineSubnet)
     if (
       !machineSubnet ||
       network.zoneSubnets ||
-      (within(range.first, machineSubnet) && within(range.last, machineSubnet))
+      (isInRange(range.first, machineSubnet) && isInRange(range.last, machineSubnet))
     ) {
       return []
     }
 
-    return [doubtful('pool-outside-subnet', path, { pool: text, subnet: network.machineSubnet })]
+    return [warningAt('pool-outside-subnet', path, { pool: text, subnet: network.machineSubnet })]
   })
 }
 
@@ -84,7 +88,7 @@ export const dnsReplicas: Rule = ({ cluster, wire }) => {
   if (replicas === undefined || replicas <= count) return []
 
   return [
-    doubtful('more-dns-replicas-than-nodes', ['spec', 'dns', 'replicas'], {
+    warningAt('more-dns-replicas-than-nodes', ['spec', 'dns', 'replicas'], {
       replicas,
       nodes: count,
     }),

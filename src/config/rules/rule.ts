@@ -7,7 +7,7 @@ import type { Wire } from '../v1alpha1.js'
  * Input of a rule: the cluster with all defaults, the file as written but with absolute paths, and
  * the files that it names.
  */
-export interface Subject {
+export interface ValidationInput {
   cluster: Cluster
   wire: Wire
   files: readonly LocalFile[]
@@ -17,7 +17,7 @@ export interface Subject {
  * One rule across fields. Ignores values that another rule reports as invalid, so that one mistake
  * is reported once.
  */
-export type Rule = (subject: Subject) => Finding[]
+export type Rule = (subject: ValidationInput) => Finding[]
 
 export const machinePath = (index: number, ...rest: readonly (string | number)[]): FieldPath => [
   'spec',
@@ -27,7 +27,7 @@ export const machinePath = (index: number, ...rest: readonly (string | number)[]
 ]
 
 /** `cp-1, cp-2 and cp-3`. */
-export const listed = (names: readonly string[], conjunction: 'and' | 'or' = 'and'): string =>
+export const joinNames = (names: readonly string[], conjunction: 'and' | 'or' = 'and'): string =>
   names.length < 2
     ? names.join('')
     : `${names.slice(0, -1).join(', ')} ${conjunction} ${names.at(-1)}`

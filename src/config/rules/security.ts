@@ -1,5 +1,9 @@
-import { isHardened, ownApiFlags, ownAuthentication } from '../../features/hardening/model.js'
-import { doubtful, wrong } from '../finding.js'
+import {
+  findUserAuthenticationFlag,
+  isHardened,
+  listUserApiServerFlags,
+} from '../../features/hardening/model.js'
+import { errorAt, warningAt } from '../finding.js'
 import type { Rule } from './rule.js'
 
 const path = ['spec', 'security', 'profile']
@@ -13,13 +17,15 @@ const replacedBy: Record<string, string> = {
 /** The user's flags win, so the profile then does less than its name says. */
 export const hardenedProfile: Rule = ({ cluster }) => {
   if (!isHardened(cluster)) return []
-  if (cluster.hosted) return [wrong('profile-needs-machines', path)]
+  if (cluster.hosted) return [errorAt('profile-needs-machines', path)]
 
-  return ownApiFlags(cluster).flatMap((flag) => {
+  return listUserApiServerFlags(cluster).flatMap((flag) => {
     const replacedFeature =
-      flag === ownAuthentication(cluster) ? 'the limit for anonymous requests' : replacedBy[flag]
+      flag === findUserAuthenticationFlag(cluster)
+        ? 'the limit for anonymous requests'
+        : replacedBy[flag]
     return replacedFeature
-      ? [doubtful('profile-partly-replaced', path, { flag, what: replacedFeature })]
+      ? [warningAt('profile-partly-replaced', path, { flag, what: replacedFeature })]
       : []
   })
 }

@@ -1,29 +1,37 @@
-import { formatAddress, overlaps, parseAddress, parseCidr, within } from '../../base/ipv4.js'
+import {
+  formatAddress,
+  isInRange,
+  parseAddress,
+  parseCidr,
+  rangesOverlap,
+} from '../../base/ipv4.js'
 import { nodes } from '../../model/cluster.js'
 import { isAligned } from '../convert.js'
-import { type FieldPath, type Finding, pathText, wrong } from '../finding.js'
-import { podCidrOf } from '../pod-cidr.js'
-import { dnsNameFault } from './names.js'
+import { errorAt, type FieldPath, type Finding, formatConfigPath } from '../finding.js'
+import { getNodePodCidr } from '../pod-cidr.js'
+import { explainInvalidDnsName } from './names.js'
 import type { Rule } from './rule.js'
 
 type SubnetField = 'podSubnet' | 'serviceSubnet' | 'machineSubnet'
 const fields: readonly SubnetField[] = ['machineSubnet', 'podSubnet', 'serviceSubnet']
 const networkPath = (field: SubnetField): FieldPath => ['spec', 'network', field]
 
-export const subnetTexts: Rule = ({ cluster, wire }) =>
+export const subnetSyntax: Rule = ({ cluster, wire }) =>
   fields.flatMap((field): Finding[] => {
     const value = cluster.network[field]
     const path = networkPath(field)
     const block = parseCidr(value)
     if (wire.spec.network?.[field] === undefined) return []
-    if (!block) return [wrong('invalid-subnet', path, { field: pathText(path), found: value })]
+    if (!block) {
+      return [errorAt('invalid-subnet', path, { field: formatConfigPath(path), found: value })]
+    }
 
     const networkAddress = formatAddress(block.first)
     return isAligned(value)
       ? []
       : [
-          wrong('subnet-has-host-bits', path, {
-            field: pathText(path),
+          errorAt('subnet-has-host-bits', path, {
+            field: formatConfigPath(path),
             found: value,
             meant: networkAddress,
             length: block.length,
@@ -51,7 +59,7 @@ export const disjointSubnets: Rule = ({ cluster, wire }) => {
       parseCidr(cluster.network[firstField]),
       parseCidr(cluster.network[secondField]),
     ]
-    if (!firstBlock || !secondBlock || !overlaps(firstBlock, secondBlock)) return []
+    if (!firstBlock || !secondBlock || !rangesOverlap(firstBlock, secondBlock)) return []
 
     const reportedField =
       wire.spec.network?.[firstField] === undefined &&
@@ -61,10 +69,10 @@ export const disjointSubnets: Rule = ({ cluster, wire }) => {
     const other = reportedField === firstField ? secondField : firstField
 
     return [
-      wrong('subnets-overlap', networkPath(reportedField), {
-        field: pathText(networkPath(reportedField)),
+      errorAt('subnets-overlap', networkPath(reportedField), {
+        field: formatConfigPath(networkPath(reportedField)),
         subnet: cluster.network[reportedField],
-        otherField: pathText(networkPath(other)),
+        otherField: formatConfigPath(networkPath(other)),
         otherSubnet: cluster.network[other],
       }),
     ]
@@ -89,8 +97,8 @@ export const podBlocks: Rule = ({ cluster }) => {
 
   const nodeWithoutCidr = nodes(cluster).find((node) => {
     const address = parseAddress(node.address)
-    if (address === undefined || !within(address, machines)) return false
-    const block = parseCidr(podCidrOf(cluster, node))
+    if (address === undefined || !isInRange(address, machines)) return false
+    const block = parseCidr(getNodePodCidr(cluster, node))
     return !block || block.first < pods.first || block.last > pods.last
   })
   if (!nodeWithoutCidr) return []
@@ -99,14 +107,14 @@ export const podBlocks: Rule = ({ cluster }) => {
     subnet: cluster.network.podSubnet,
     name: nodeWithoutCidr.name,
     machineSubnet: cluster.network.machineSubnet,
-    block: podCidrOf(cluster, nodeWithoutCidr),
+    block: getNodePodCidr(cluster, nodeWithoutCidr),
     size: 24,
-    why: `its position in ${cluster.network.machineSubnet} requires ${podCidrOf(cluster, nodeWithoutCidr)}`,
+    why: `its position in ${cluster.network.machineSubnet} requires ${getNodePodCidr(cluster, nodeWithoutCidr)}`,
     instead: 'set a smaller spec.network.machineSubnet',
     length: Math.max(0, machines.length - 8),
   }
 
-  return [wrong('pod-subnet-too-small', networkPath('podSubnet'), data)]
+  return [errorAt('pod-subnet-too-small', networkPath('podSubnet'), data)]
 }
 
 /**
@@ -117,13 +125,18 @@ export const serviceSubnetSize: Rule = ({ cluster }) => {
   const length = parseCidr(cluster.network.serviceSubnet)?.length
   if (length === undefined || (length >= 12 && length <= 28)) return []
   const data = { subnet: cluster.network.serviceSubnet, what: length < 12 ? 'large' : 'small' }
-  return [wrong('service-subnet-size', networkPath('serviceSubnet'), data)]
+  return [errorAt('service-subnet-size', networkPath('serviceSubnet'), data)]
 }
 
 export const dnsDomain: Rule = ({ cluster }) => {
   const value = cluster.network.dnsDomain
-  const reason = dnsNameFault(value)
+  const reason = explainInvalidDnsName(value)
   return reason
-    ? [wrong('invalid-dns-domain', ['spec', 'network', 'dnsDomain'], { found: value, why: reason })]
+    ? [
+        errorAt('invalid-dns-domain', ['spec', 'network', 'dnsDomain'], {
+          found: value,
+          why: reason,
+        }),
+      ]
     : []
 }

@@ -1,5 +1,5 @@
 import { isHardened } from '../../features/hardening/model.js'
-import { doubtful, type Finding, pathText, wrong } from '../finding.js'
+import { errorAt, type Finding, formatConfigPath, warningAt } from '../finding.js'
 import {
   firstCurrentMinor,
   isSupported,
@@ -13,7 +13,7 @@ import type { Rule } from './rule.js'
  * Values for the message unknown-kubernetes-version. The hint keeps the minor version if it is
  * supported.
  */
-export const unknownVersion = (
+export const describeUnknownVersion = (
   requestedVersion: string,
 ): { found: string; versions: string; hint: string } => {
   const [, minor, patch] = /^v?1\.(\d+)(?:\.(\d+))?/.exec(requestedVersion) ?? []
@@ -33,7 +33,7 @@ const path = ['spec', 'kubernetesVersion']
 export const knownVersion: Rule = ({ cluster }) => {
   const requestedVersion = cluster.kubernetesVersion
   if (!isSupported(requestedVersion)) {
-    return [wrong('unknown-kubernetes-version', path, unknownVersion(requestedVersion))]
+    return [errorAt('unknown-kubernetes-version', path, describeUnknownVersion(requestedVersion))]
   }
 
   const { minor } = parseVersion(requestedVersion)
@@ -44,8 +44,8 @@ export const knownVersion: Rule = ({ cluster }) => {
     requiredVersion: string,
     hint: string,
   ): Finding[] => [
-    wrong('setting-needs-other-version', field, {
-      setting: `${pathText(field)}: ${value}`,
+    errorAt('setting-needs-other-version', field, {
+      setting: `${formatConfigPath(field)}: ${value}`,
       needed: requiredVersion,
       found: requestedVersion,
       remedy: hint,
@@ -70,7 +70,7 @@ export const knownVersion: Rule = ({ cluster }) => {
     ...(isHardened(cluster)
       ? reportRequirement(['spec', 'security', 'profile'], 'hardened', ...upgradeFirst)
       : []),
-    doubtful('old-kubernetes-version', path, {
+    warningAt('old-kubernetes-version', path, {
       found: requestedVersion,
       current: firstCurrentMinor,
       next: `v1.${minor + 1}`,

@@ -1,28 +1,34 @@
-import { formatAddress, overlaps, parseAddress, parseCidr, within } from '../../base/ipv4.js'
+import {
+  formatAddress,
+  isInRange,
+  parseAddress,
+  parseCidr,
+  rangesOverlap,
+} from '../../base/ipv4.js'
 import { hasVirtualIp } from '../../model/cluster.js'
 import { isAligned } from '../convert.js'
-import { type FieldPath, type Finding, pathText, wrong } from '../finding.js'
+import { errorAt, type FieldPath, type Finding, formatConfigPath } from '../finding.js'
 import { machinePath, type Rule } from './rule.js'
 
 const zonesPath: FieldPath = ['spec', 'network', 'zoneSubnets']
 
 /** Zones can share a subnet. */
-export const zoneSubnetTexts: Rule = ({ cluster: { network } }) => {
+export const validZoneSubnets: Rule = ({ cluster: { network } }) => {
   const clusterSubnets = (['podSubnet', 'serviceSubnet'] as const).map((name) => ({
     field: `spec.network.${name}`,
     subnet: network[name],
   }))
   const zones = Object.entries(network.zoneSubnets ?? {}).map(([zone, subnet]) => {
     const path = [...zonesPath, zone]
-    return { path, field: pathText(path), subnet }
+    return { path, field: formatConfigPath(path), subnet }
   })
 
   return zones.flatMap(({ path, field, subnet }, i): Finding[] => {
     const block = parseCidr(subnet)
-    if (!block) return [wrong('invalid-subnet', path, { field, found: subnet })]
+    if (!block) return [errorAt('invalid-subnet', path, { field, found: subnet })]
     if (!isAligned(subnet)) {
       return [
-        wrong('subnet-has-host-bits', path, {
+        errorAt('subnet-has-host-bits', path, {
           field,
           found: subnet,
           meant: formatAddress(block.first),
@@ -34,12 +40,12 @@ export const zoneSubnetTexts: Rule = ({ cluster: { network } }) => {
     const earlierZones = zones.slice(0, i).filter((zone) => zone.subnet !== subnet)
     const conflict = [...clusterSubnets, ...earlierZones].find((candidate) => {
       const otherBlock = parseCidr(candidate.subnet)
-      return otherBlock !== undefined && overlaps(block, otherBlock)
+      return otherBlock !== undefined && rangesOverlap(block, otherBlock)
     })
     if (!conflict) return []
 
     const data = { field, subnet, otherField: conflict.field, otherSubnet: conflict.subnet }
-    return [wrong('subnets-overlap', path, data)]
+    return [errorAt('subnets-overlap', path, data)]
   })
 }
 
@@ -49,7 +55,7 @@ export const machinesInZoneSubnets: Rule = ({ cluster: { network, machines } }) 
   const subnets = new Map(Object.entries(network.zoneSubnets))
   return machines.flatMap(({ name, address, zone }, i): Finding[] => {
     const reportOutside = (path: FieldPath, reason: string, hint: string): Finding[] => [
-      wrong('machine-outside-zone-subnet', path, { name, why: reason, what: hint }),
+      errorAt('machine-outside-zone-subnet', path, { name, why: reason, what: hint }),
     ]
 
     if (zone === undefined) {
@@ -70,7 +76,7 @@ export const machinesInZoneSubnets: Rule = ({ cluster: { network, machines } }) 
     }
 
     const [ip, block] = [parseAddress(address), parseCidr(subnet)]
-    if (ip === undefined || !block || within(ip, block)) return []
+    if (ip === undefined || !block || isInRange(ip, block)) return []
 
     return reportOutside(
       machinePath(i, 'address'),
@@ -84,7 +90,7 @@ export const machinesInZoneSubnets: Rule = ({ cluster: { network, machines } }) 
  * Some components need a single subnet: they find their neighbours with ARP, which no router
  * forwards.
  */
-export const partsCrossRouters: Rule = ({ cluster }) => {
+export const componentsWorkAcrossSubnets: Rule = ({ cluster }) => {
   if (!cluster.network.zoneSubnets) return []
 
   const parts: [isUsed: boolean, part: string, hint: string][] = [
@@ -107,7 +113,7 @@ export const partsCrossRouters: Rule = ({ cluster }) => {
 
   return parts.flatMap(([isUsed, part, hint]) =>
     isUsed
-      ? [{ ...wrong('part-needs-one-subnet', zonesPath, { part, what: hint }), atKey: true }]
+      ? [{ ...errorAt('part-needs-one-subnet', zonesPath, { part, what: hint }), atKey: true }]
       : [],
   )
 }

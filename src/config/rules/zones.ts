@@ -10,8 +10,8 @@ import {
 } from '../../model/cluster.js'
 import type { ProblemName } from '../../model/problem-codes.js'
 import { getVipManager } from '../../virtual-ip/managers.js'
-import { doubtful, type Finding } from '../finding.js'
-import { listed, machinePath, type Rule } from './rule.js'
+import { type Finding, warningAt } from '../finding.js'
+import { joinNames, machinePath, type Rule } from './rule.js'
 
 const listZones = (machines: readonly MachineSpec[]): string[] => [
   ...new Set(machines.flatMap((machine) => (machine.zone ? [machine.zone] : []))),
@@ -26,11 +26,11 @@ export const zonesComplete: Rule = ({ cluster }) => {
   if (!first || machinesWithoutZone.length === cluster.machines.length) return []
 
   const data = {
-    machines: listed(machinesWithoutZone.map((machine) => machine.name)),
+    machines: joinNames(machinesWithoutZone.map((machine) => machine.name)),
     have: machinesWithoutZone.length === 1 ? 'has' : 'have',
   }
 
-  return [doubtful('machines-without-zone', machinePath(cluster.machines.indexOf(first)), data)]
+  return [warningAt('machines-without-zone', machinePath(cluster.machines.indexOf(first)), data)]
 }
 
 /** If all machines are in a single zone, only this is reported. */
@@ -48,7 +48,7 @@ export const severalZones: Rule = ({ cluster }) => {
   }
 
   return [
-    doubtful('single-zone', zonePath(cluster, first), { count: cluster.machines.length, zone }),
+    warningAt('single-zone', zonePath(cluster, first), { count: cluster.machines.length, zone }),
   ]
 }
 
@@ -56,7 +56,7 @@ export const severalZones: Rule = ({ cluster }) => {
  * All machines of one kind are in the same zone, although there are several zones. Other rules
  * report a single machine of a kind.
  */
-export const kindsSpread: Rule = ({ cluster }) => {
+export const rolesSpread: Rule = ({ cluster }) => {
   const zones = listZones(cluster.machines)
   if (zones.length < 2) return []
 
@@ -87,13 +87,13 @@ export const kindsSpread: Rule = ({ cluster }) => {
     if (reportedGroups.has(groupKey)) return []
 
     reportedGroups.add(groupKey)
-    const otherZones = listed(
+    const otherZones = joinNames(
       zones.filter((candidate) => candidate !== zone),
       'or',
     )
 
     return [
-      doubtful('role-in-one-zone', zonePath(cluster, last), {
+      warningAt('role-in-one-zone', zonePath(cluster, last), {
         count: machines.length === 2 ? 'both' : `all ${machines.length}`,
         what: roleName,
         zone,
@@ -123,11 +123,11 @@ const findQuorumCriticalZones = (
     const otherZones = clusterZones.filter((candidate) => candidate !== zone)
     const hint =
       clusterZones.length > 2
-        ? `move ${last.name} to another zone: ${listed(otherZones, 'or')}`
+        ? `move ${last.name} to another zone: ${joinNames(otherZones, 'or')}`
         : `spread the ${roleName} across three zones; with two, one of them always has the majority`
 
     return [
-      doubtful(name, zonePath(cluster, last), {
+      warningAt(name, zonePath(cluster, last), {
         count: zoneVoters.length,
         all: voters.length,
         zone,

@@ -3,14 +3,14 @@ import { Hono } from 'hono'
 import { Gauge, Registry } from 'prom-client'
 import { isProcessLockHeld } from '../../machine/process-lock.js'
 import type { Snapshot } from '../../model/snapshot.js'
-import { type Listening, listen } from '../listen.js'
+import { type ListeningServer, listen } from '../listen.js'
 import { type Metric, metricsOf } from './metrics.js'
 
 /**
  * Renders a snapshot in the Prometheus text format. Each call uses a new registry, so a removed
  * machine leaves no series behind.
  */
-export const metricsText = (
+export const renderMetrics = (
   snapshot: Snapshot,
   nowMs: number,
   isLocked: boolean,
@@ -44,13 +44,13 @@ export const serveExporter = (
   { current, lock }: { current: () => Snapshot; lock: string },
   host: string,
   port: number,
-): Promise<Listening> => {
+): Promise<ListeningServer> => {
   const app = new Hono()
   app.get('/metrics', async (context) => {
     const snapshot = current()
     const nowMs = Date.now()
     const isLocked = await isProcessLockHeld(resolve(lock))
-    const text = await metricsText(snapshot, nowMs, isLocked)
+    const text = await renderMetrics(snapshot, nowMs, isLocked)
 
     return context.body(text, 200, { 'Content-Type': Registry.PROMETHEUS_CONTENT_TYPE })
   })

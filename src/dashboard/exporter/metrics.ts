@@ -1,4 +1,9 @@
-import { isCurrent, type Seen, type Snapshot, type WatchedMachine } from '../../model/snapshot.js'
+import {
+  type Freshness,
+  isCurrent,
+  type Snapshot,
+  type WatchedMachine,
+} from '../../model/snapshot.js'
 
 type Row = [labels: Record<string, string>, value: number | boolean]
 
@@ -10,7 +15,7 @@ export interface Metric {
 }
 
 /** Returns `[part]`, or `[]` if that part of the snapshot is unknown or stale. */
-type FreshnessFilter = <T extends Seen>(part: T | undefined) => T[]
+type FreshnessFilter = <T extends Freshness>(part: T | undefined) => T[]
 
 const metric = (name: string, help: string, rows: Row[]): Metric => ({ name, help, rows })
 

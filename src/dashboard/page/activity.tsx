@@ -1,22 +1,22 @@
 import type { VNode } from 'preact'
-import { count, listed, milliseconds, plural } from '../../drill/report/format.js'
-import { markOfFault, wordOfFault } from '../../drill/report/html/marks.js'
-import type { ClientFigures } from '../../model/event.js'
+import { formatInteger, formatMs, joinWithAnd, plural } from '../../drill/report/format.js'
+import { faultVerdictLabels, getFaultMark } from '../../drill/report/html/marks.js'
+import type { ClientStats } from '../../model/event.js'
 import type { Activity } from '../../model/view.js'
 import { Chart } from './chart.js'
-import { Badge, Card, Folded, Sign } from './parts.js'
-import { type Clock, roughly, when } from './time.js'
+import { Badge, Card, Collapsible, StatusIcon } from './components.js'
+import { type Clock, formatPastTime, formatRoughDuration } from './time.js'
 
 const marks = { done: 'good', failed: 'bad', killed: 'bad', warning: 'warn' } as const
 const maxVisibleSteps = 4
 
 const describeOutage = (outageMs: number): string =>
-  outageMs > 0 ? `outage of ${milliseconds(outageMs)}` : 'no outage'
+  outageMs > 0 ? `outage of ${formatMs(outageMs)}` : 'no outage'
 
 const countFailedFaults = ({ faults }: Activity): number =>
   faults.filter((fault) => fault.verdict === 'fail').length
 
-const ClientTable = ({ clients }: { clients: readonly ClientFigures[] }): VNode => (
+const ClientTable = ({ clients }: { clients: readonly ClientStats[] }): VNode => (
   <table>
     <thead>
       <tr>
@@ -30,9 +30,9 @@ const ClientTable = ({ clients }: { clients: readonly ClientFigures[] }): VNode 
         <tr key={name}>
           <td>{[name, ...causes].join('; ')}</td>
           <td class="n">
-            <b class={failed > 0 ? 'bad' : ''}>{count(failed)}</b>/{count(requests)}
+            <b class={failed > 0 ? 'bad' : ''}>{formatInteger(failed)}</b>/{formatInteger(requests)}
           </td>
-          <td class="n">{failed === 0 ? 'none' : milliseconds(longestMs)}</td>
+          <td class="n">{failed === 0 ? 'none' : formatMs(longestMs)}</td>
         </tr>
       ))}
     </tbody>
@@ -43,7 +43,7 @@ const History = ({ activity: { faults, log } }: { activity: Activity }): VNode =
   <ul class="rows">
     {faults.toReversed().map(({ n, title, verdict, outageMs, reasons }) => (
       <li key={n}>
-        <Sign mark={markOfFault(verdict)} label={wordOfFault[verdict]} />
+        <StatusIcon mark={getFaultMark(verdict)} label={faultVerdictLabels[verdict]} />
         <div>
           <p>{title}</p>
           <p class="small">{[describeOutage(outageMs), ...reasons].join('; ')}</p>
@@ -52,7 +52,7 @@ const History = ({ activity: { faults, log } }: { activity: Activity }): VNode =
     ))}
     {log.toReversed().map(({ at, level, text, machine, code }) => (
       <li key={`${at} ${machine} ${text}`}>
-        <Sign mark={marks[level]} label={level} />
+        <StatusIcon mark={marks[level]} label={level} />
         <p>
           {text} <span class="small">{[machine, code].filter(Boolean).join(' · ')}</span>
         </p>
@@ -71,9 +71,9 @@ const CurrentWork = ({ activity: { fault, running } }: { activity: Activity }): 
           <b>{fault.title}</b>
           <span class="small">
             {[
-              listed(fault.victims),
+              joinWithAnd(fault.victims),
               fault.phase,
-              fault.predictedMs && `predicted ${milliseconds(fault.predictedMs)}`,
+              fault.predictedMs && `predicted ${formatMs(fault.predictedMs)}`,
             ]
               .filter(Boolean)
               .join(' · ')}
@@ -99,19 +99,19 @@ const StateBadge = ({ activity, clock }: { activity: Activity; clock: Clock }): 
     if (clock.lost) return <Badge mark="open">stale</Badge>
 
     const elapsedMs = clock.nowMs - Date.parse(startedAt)
-    return <span class="badge live">running for {roughly(elapsedMs)}</span>
+    return <span class="badge live">running for {formatRoughDuration(elapsedMs)}</span>
   }
 
   const mark = state === 'done' && countFailedFaults(activity) > 0 ? 'warn' : marks[state]
   return (
     <Badge mark={mark}>
-      {state} {when(Date.parse(lastAt), clock)}
+      {state} {formatPastTime(Date.parse(lastAt), clock)}
     </Badge>
   )
 }
 
 /** Shows the progress of the running change or drill, or the result of the last one. */
-export const Run = ({ activity, clock }: { activity: Activity; clock: Clock }): VNode => {
+export const ActivityCard = ({ activity, clock }: { activity: Activity; clock: Clock }): VNode => {
   const { verb: command, state, done, total, clients, requests, faults, log } = activity
   const failed = countFailedFaults(activity)
   const running = state === 'running'
@@ -152,14 +152,14 @@ export const Run = ({ activity, clock }: { activity: Activity; clock: Clock }): 
       {running && <CurrentWork activity={activity} />}
       {running && measurements}
       {faults.length + log.length + clients.length > 0 && (
-        <Folded summary="What happened">
+        <Collapsible summary="What happened">
           {() => (
             <>
               {!running && measurements}
               <History activity={activity} />
             </>
           )}
-        </Folded>
+        </Collapsible>
       )}
     </Card>
   )

@@ -1,17 +1,17 @@
 import { render, type VNode } from 'preact'
 import { plural } from '../../drill/report/format.js'
-import { Run } from './activity.js'
-import { answerOf } from './answer.js'
+import { ActivityCard } from './activity.js'
 import { Checks } from './checks.js'
-import { connect, type Received } from './connection.js'
+import { Badge } from './components.js'
+import { type ConnectionState, connect } from './connection.js'
+import { summarizeHealth } from './health.js'
 import { Hero } from './hero.js'
 import { Machines } from './machines.js'
-import { Badge } from './parts.js'
-import { Drift, DueSoon, Latency, Leaders, Reports } from './side.js'
-import { timeOfDay } from './time.js'
+import { Drift, DueSoon, Latency, Leaders, Reports } from './sidebar.js'
+import { formatTimeOfDay } from './time.js'
 
 /** The root component of the dashboard. It is rendered again after every server message. */
-const Page = ({ view, samples, ...clock }: Received): VNode => {
+const Page = ({ view, samples, ...clock }: ConnectionState): VNode => {
   if (view === undefined) {
     return (
       <p class="waiting">
@@ -22,7 +22,7 @@ const Page = ({ view, samples, ...clock }: Received): VNode => {
 
   const { snapshot, activity, reports } = view
   const { name, version, balancer, observed, hostedBy } = snapshot.cluster
-  const health = answerOf(snapshot, clock)
+  const health = summarizeHealth(snapshot, clock)
 
   // The title shows the health even while the tab is in the background.
   const title = `${health.word}: ${name} · quorate`
@@ -36,7 +36,7 @@ const Page = ({ view, samples, ...clock }: Received): VNode => {
     hostedBy && `hosted by ${hostedBy}`,
   ]
 
-  const activityCard = activity && <Run activity={activity} clock={clock} />
+  const activityCard = activity && <ActivityCard activity={activity} clock={clock} />
   const isRunning = activity?.state === 'running'
   return (
     <div class={clock.lost ? 'page lost' : 'page'}>
@@ -46,7 +46,7 @@ const Page = ({ view, samples, ...clock }: Received): VNode => {
         </p>
         <p role="status">
           {clock.lost ? (
-            <Badge mark="bad">Disconnected since {timeOfDay(clock.nowMs)}</Badge>
+            <Badge mark="bad">Disconnected since {formatTimeOfDay(clock.nowMs)}</Badge>
           ) : (
             <span class="badge live">Connected</span>
           )}

@@ -1,9 +1,9 @@
 import type { VNode } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
 import uPlot from 'uplot'
+import { useWidth } from './components.js'
 import type { Sample } from './connection.js'
-import { useWidth } from './parts.js'
-import { timeOfDay } from './time.js'
+import { formatTimeOfDay } from './time.js'
 
 const height = 116
 
@@ -40,7 +40,7 @@ const buildOptions = (width: number): uPlot.Options => ({
       space: 90,
       grid: { show: false },
       values: (plot, times) =>
-        times.map((ms) => (plot.valToPos(ms, 'x') > plot.width - 86 ? '' : timeOfDay(ms))),
+        times.map((ms) => (plot.valToPos(ms, 'x') > plot.width - 86 ? '' : formatTimeOfDay(ms))),
     },
     {
       ...axisDefaults,

@@ -1,8 +1,8 @@
 import type { VNode } from 'preact'
 import { plural } from '../../drill/report/format.js'
 import type { Snapshot, WatchedCheck } from '../../model/snapshot.js'
-import { openChecks } from './answer.js'
-import { Age, Badge, Card, Folded, Remedy, Sign } from './parts.js'
+import { Age, Badge, Card, Collapsible, HintText, StatusIcon } from './components.js'
+import { listUnpassedChecks } from './health.js'
 import { type Clock, isStale } from './time.js'
 
 const verdictStyles = {
@@ -16,7 +16,7 @@ const Check = ({ check }: { check: WatchedCheck }): VNode => {
   const { mark, word } = verdictStyles[check.verdict]
   return (
     <li class={mark}>
-      <Sign mark={mark} label={word} />
+      <StatusIcon mark={mark} label={word} />
       <div>
         <p class="line">
           <span>
@@ -32,7 +32,7 @@ const Check = ({ check }: { check: WatchedCheck }): VNode => {
             {text}
           </p>
         ))}
-        {check.remedy && <Remedy text={check.remedy} />}
+        {check.remedy && <HintText text={check.remedy} />}
       </div>
     </li>
   )
@@ -71,7 +71,7 @@ const Areas = ({ checks, stale }: { checks: readonly WatchedCheck[]; stale: bool
 /** Lists the failed checks, and collapses the rest. */
 export const Checks = ({ snapshot, clock }: { snapshot: Snapshot; clock: Clock }): VNode => {
   const { checks } = snapshot
-  const unpassedChecks = openChecks(snapshot)
+  const unpassedChecks = listUnpassedChecks(snapshot)
 
   // One failure makes many other checks unknown, so unknown checks only show if none has failed.
   const visibleCount = unpassedChecks.filter((check) => check.verdict === 'False').length || 3
@@ -87,21 +87,21 @@ export const Checks = ({ snapshot, clock }: { snapshot: Snapshot; clock: Clock }
       />
       <CheckList checks={unpassedChecks.slice(0, visibleCount)} />
       {unpassedChecks.length > visibleCount && (
-        <Folded
+        <Collapsible
           summary={`${plural(unpassedChecks.length - visibleCount, 'check')} without a result`}
         >
           {() => <CheckList checks={unpassedChecks.slice(visibleCount)} />}
-        </Folded>
+        </Collapsible>
       )}
       {passedChecks.length > 0 && (
-        <Folded summary={`${plural(passedChecks.length, 'check')} passed`}>
+        <Collapsible summary={`${plural(passedChecks.length, 'check')} passed`}>
           {() => <CheckList checks={passedChecks} />}
-        </Folded>
+        </Collapsible>
       )}
       {inapplicableChecks.length > 0 && (
-        <Folded summary={`${inapplicableChecks.length} not applicable`}>
+        <Collapsible summary={`${inapplicableChecks.length} not applicable`}>
           {() => <CheckList checks={inapplicableChecks} />}
-        </Folded>
+        </Collapsible>
       )}
     </Card>
   )

@@ -1,4 +1,4 @@
-import { printable } from '../../drill/report/html/markup.js'
+import { replaceUnprintable } from '../../drill/report/html/markup.js'
 import { heartbeatMs, type View } from '../../model/view.js'
 
 /** One measurement of the endpoint. `ms` is null without a successful request. */
@@ -8,7 +8,7 @@ export interface Sample {
   failed: boolean
 }
 
-export interface Received {
+export interface ConnectionState {
   view?: View
   /** The server's time in its last message. The browser's own clock may differ. */
   nowMs: number
@@ -37,11 +37,11 @@ const withSample = (
  * Subscribes to the server's events. Calls `onUpdate` after each message, and when the connection
  * is lost. The browser reconnects automatically.
  */
-export const connect = (onUpdate: (state: Received) => void): void => {
-  let state: Received = { nowMs: 0, lost: false, samples: [] }
+export const connect = (onUpdate: (state: ConnectionState) => void): void => {
+  let state: ConnectionState = { nowMs: 0, lost: false, samples: [] }
   let heartbeatTimer: ReturnType<typeof setTimeout> | undefined
 
-  const update = (change: Partial<Received>): void => {
+  const update = (change: Partial<ConnectionState>): void => {
     state = { ...state, ...change }
     clearTimeout(heartbeatTimer)
 
@@ -53,7 +53,7 @@ export const connect = (onUpdate: (state: Received) => void): void => {
   const events = new EventSource('events')
   events.addEventListener('message', ({ data }: MessageEvent<string>) => {
     const view = JSON.parse(data, (_, value: unknown) =>
-      typeof value === 'string' ? printable(value) : value,
+      typeof value === 'string' ? replaceUnprintable(value) : value,
     ) as View
 
     update({

@@ -2,8 +2,8 @@ import type { VNode } from 'preact'
 import type { Mark } from '../../drill/report/html/marks.js'
 import type { WatchedLayer } from '../../model/snapshot.js'
 import type { View } from '../../model/view.js'
-import { layerWords, type Response } from './answer.js'
-import { Badge, Remedy, Sign } from './parts.js'
+import { Badge, HintText, StatusIcon } from './components.js'
+import { type HealthSummary, layerLabels } from './health.js'
 import { type Clock, isStale } from './time.js'
 
 const getToleranceMark = (survives: number): Mark => {
@@ -20,14 +20,14 @@ const Layer = ({ layer, clock }: { layer: WatchedLayer; clock: Clock }): VNode =
 
   return (
     <li class={`layer ${mark}`} data-layer={layer.layer}>
-      <h2>{layerWords[layer.layer].title}</h2>
+      <h2>{layerLabels[layer.layer].title}</h2>
       <p class="figure">
         <b>{stale ? '?' : tolerance}</b>
         {stale ? ' stale' : survives >= 0 && ' more may fail'}
       </p>
       <p class="pips">
         {Array.from({ length: total }, (_, i) => (
-          <Sign key={i} mark={stale ? 'plain' : getInstanceMark(i)} />
+          <StatusIcon key={i} mark={stale ? 'plain' : getInstanceMark(i)} />
         ))}
       </p>
       <p class="small">
@@ -37,7 +37,7 @@ const Layer = ({ layer, clock }: { layer: WatchedLayer; clock: Clock }): VNode =
   )
 }
 
-const layerOrder = Object.keys(layerWords)
+const layerOrder = Object.keys(layerLabels)
 
 /** The top card: the health summary, and how many more failures each layer survives. */
 export const Hero = ({
@@ -46,7 +46,7 @@ export const Hero = ({
   clock,
 }: {
   view: View
-  health: Response
+  health: HealthSummary
   clock: Clock
 }): VNode => {
   const runningCommand =
@@ -67,7 +67,7 @@ export const Hero = ({
               Wait until quorate {runningCommand} has finished before you repair.
             </p>
           ) : (
-            <Remedy text={health.hint} />
+            <HintText text={health.hint} />
           ))}
       </div>
       <ul class="layers" aria-label="Failures that each layer survives">

@@ -2,8 +2,13 @@ import type { VNode } from 'preact'
 import { plural } from '../../drill/report/format.js'
 import { drawMap } from '../../drill/report/html/map.js'
 import type { Snapshot } from '../../model/snapshot.js'
-import { Folded, useWidth } from './parts.js'
-import { drawingOf, reasonsOf, tileOf, versionOf } from './tiles.js'
+import { Collapsible, useWidth } from './components.js'
+import {
+  buildClusterDrawing,
+  buildMachineTile,
+  getMachineVersion,
+  listUnhealthyReasons,
+} from './tiles.js'
 import type { Clock } from './time.js'
 
 interface Props {
@@ -30,14 +35,14 @@ const MachineTable = ({ snapshot, clock }: Props): VNode => (
             <td>{machine.zone}</td>
             <td>{machine.roles.join(', ')}</td>
             <td>
-              {[versionOf(machine), machine.etcd?.version && `etcd ${machine.etcd.version}`]
+              {[getMachineVersion(machine), machine.etcd?.version && `etcd ${machine.etcd.version}`]
                 .filter(Boolean)
                 .join(', ')}
             </td>
             <td>
               {[
-                ...tileOf(machine, snapshot, clock).chips.map((chip) => chip.text),
-                ...reasonsOf(machine),
+                ...buildMachineTile(machine, snapshot, clock).chips.map((chip) => chip.text),
+                ...listUnhealthyReasons(machine),
               ].join(', ')}
             </td>
           </tr>
@@ -52,13 +57,13 @@ export const Machines = ({ snapshot, clock }: Props): VNode => {
   const [element, width] = useWidth()
   // The map is built as Markup, so all text in it is escaped. The DOM is only updated when the SVG
   // changes.
-  const svg = width === 0 ? '' : drawMap({ ...drawingOf(snapshot, clock), width }).text
+  const svg = width === 0 ? '' : drawMap({ ...buildClusterDrawing(snapshot, clock), width }).text
   return (
     <section class="card" aria-label="Topology">
       <div ref={element} dangerouslySetInnerHTML={{ __html: svg }} />
-      <Folded summary={`${plural(snapshot.machines.length, 'machine')} as a table`}>
+      <Collapsible summary={`${plural(snapshot.machines.length, 'machine')} as a table`}>
         {() => <MachineTable snapshot={snapshot} clock={clock} />}
-      </Folded>
+      </Collapsible>
     </section>
   )
 }

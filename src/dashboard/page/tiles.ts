@@ -1,8 +1,8 @@
-import { listed } from '../../drill/report/format.js'
+import { joinWithAnd } from '../../drill/report/format.js'
 import type { Drawing } from '../../drill/report/html/map.js'
 import type { Chip, Tile } from '../../drill/report/html/map-tile.js'
-import type { Seen, Snapshot, WatchedMachine } from '../../model/snapshot.js'
-import { type Clock, isStale, timeOfDay } from './time.js'
+import type { Freshness, Snapshot, WatchedMachine } from '../../model/snapshot.js'
+import { type Clock, formatTimeOfDay, isStale } from './time.js'
 
 const buildStatusChip = (isGood: boolean, goodText: string, badText: string): Chip =>
   isGood ? { text: goodText, tone: 'good' } : { text: badText, tone: 'bad' }
@@ -43,7 +43,7 @@ const buildObservedChips = (
   clock: Clock,
 ): Chip[] => {
   const chips: Chip[] = []
-  const add = (source: Seen | undefined, ...newChips: Chip[]): void => {
+  const add = (source: Freshness | undefined, ...newChips: Chip[]): void => {
     for (const chip of newChips) {
       chips.push(isStale(source, clock) ? { text: chip.text, tone: 'plain' } : chip)
     }
@@ -94,11 +94,11 @@ const buildChips = (machine: WatchedMachine, snapshot: Snapshot, clock: Clock): 
   return [{ text: 'not seen', tone: 'open' }]
 }
 
-export const versionOf = ({ apiServer, node }: WatchedMachine): string | undefined =>
+export const getMachineVersion = ({ apiServer, node }: WatchedMachine): string | undefined =>
   apiServer?.version ?? node?.version
 
 /** The reasons that a machine's components give for being unhealthy. */
-export const reasonsOf = ({ ssh, apiServer, etcd, proxy }: WatchedMachine): string[] =>
+export const listUnhealthyReasons = ({ ssh, apiServer, etcd, proxy }: WatchedMachine): string[] =>
   [
     ssh?.reason,
     apiServer?.reason,
@@ -109,14 +109,14 @@ export const reasonsOf = ({ ssh, apiServer, etcd, proxy }: WatchedMachine): stri
     ),
   ].filter((reason) => reason !== undefined)
 
-export const tileOf = (
+export const buildMachineTile = (
   machine: WatchedMachine,
   snapshot: Snapshot,
   clock: Clock,
 ): Tile & { chips: Chip[] } => {
   const { name, address, roles, zone = '' } = machine
   const chips = buildChips(machine, snapshot, clock)
-  const detail = [address, versionOf(machine)].filter(Boolean).join(' · ')
+  const detail = [address, getMachineVersion(machine)].filter(Boolean).join(' · ')
 
   // A backend that is down counts against that backend's machine, not against the balancer.
   const localChips = chips.filter(({ text, tone }) => tone !== 'warn' || !text.endsWith('backends'))
@@ -126,7 +126,7 @@ export const tileOf = (
   const hint = [
     `${name} · ${detail}`,
     chips.map((chip) => chip.text).join(', '),
-    ...reasonsOf(machine),
+    ...listUnhealthyReasons(machine),
   ].join('\n')
 
   const holdsVirtualIp =
@@ -168,20 +168,20 @@ const buildEndpointBox = (
 
   const { holders, silent, movedAtMs } = virtualIp
   const noHolder = silent.length > 0 ? 'no responding machine' : 'no machine'
-  const location = `virtual IP on ${listed(holders) || noHolder}`
+  const location = `virtual IP on ${joinWithAnd(holders) || noHolder}`
   if (isStale(virtualIp, clock)) return { text, caption: `stale: ${location}`, mark: 'open' }
   if (isDown) return { text, caption: `not ready; ${location}`, mark: 'bad' }
   if (holders.length !== 1) return { text, caption: location, mark: 'bad' }
 
   const movedRecently = movedAtMs !== undefined && clock.nowMs - movedAtMs < dayMs
-  const caption = movedRecently ? `${location} since ${timeOfDay(movedAtMs)}` : location
+  const caption = movedRecently ? `${location} since ${formatTimeOfDay(movedAtMs)}` : location
   return { text, caption, mark: 'good' }
 }
 
 /** Converts a snapshot to the input of the topology map: the endpoint and a tile per machine. */
-export const drawingOf = (snapshot: Snapshot, clock: Clock): Drawing => {
+export const buildClusterDrawing = (snapshot: Snapshot, clock: Clock): Drawing => {
   const tiles = shrinkWorkerTiles(
-    snapshot.machines.map((machine) => tileOf(machine, snapshot, clock)),
+    snapshot.machines.map((machine) => buildMachineTile(machine, snapshot, clock)),
   )
   const endpoint = buildEndpointBox(snapshot, clock)
   return {

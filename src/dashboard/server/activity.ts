@@ -1,5 +1,5 @@
-import { phaseWords } from '../../drill/report/phase-words.js'
-import { describe } from '../../model/codes.js'
+import { getFaultPhaseLabel } from '../../drill/report/phase-labels.js'
+import { getProblemTexts } from '../../model/codes.js'
 import type { Event } from '../../model/event.js'
 import type { Activity } from '../../model/view.js'
 
@@ -10,7 +10,7 @@ import type { Activity } from '../../model/view.js'
 const limits = { log: 30, faults: 100, requests: 150 }
 
 /** The state of a run, accumulated from its journal events. */
-export interface Reduced extends Omit<Activity, 'running'> {
+export interface ActivityState extends Omit<Activity, 'running'> {
   /** The running steps, keyed by step id and machine. */
   steps: Map<string, Activity['running'][number]>
 }
@@ -22,7 +22,7 @@ const append = <T>(list: T[], item: T, limit: number): void => {
 const toMachineField = (machine: string | undefined): { machine?: string } =>
   machine ? { machine } : {}
 
-const applyEvent = (state: Reduced, event: Event): void => {
+const applyEvent = (state: ActivityState, event: Event): void => {
   const { at } = event
   const log = (entry: Omit<Activity['log'][number], 'at'>): void =>
     append(state.log, { at, ...entry }, limits.log)
@@ -47,7 +47,7 @@ const applyEvent = (state: Reduced, event: Event): void => {
       state.steps.delete(`${event.step}\n${event.machine}`)
       log({
         level: 'failed',
-        text: `${event.title}: ${describe(event.problem).message}`,
+        text: `${event.title}: ${getProblemTexts(event.problem).message}`,
         code: event.problem.code,
         ...toMachineField(event.machine),
       })
@@ -60,7 +60,7 @@ const applyEvent = (state: Reduced, event: Event): void => {
     case 'warned':
       log({
         level: 'warning',
-        text: describe(event.problem).message,
+        text: getProblemTexts(event.problem).message,
         code: event.problem.code,
         ...toMachineField(event.problem.machine),
       })
@@ -69,12 +69,12 @@ const applyEvent = (state: Reduced, event: Event): void => {
       state.fault = {
         title: event.title,
         victims: event.victims,
-        phase: phaseWords('prepare'),
+        phase: getFaultPhaseLabel('prepare'),
         predictedMs: event.predictedMs,
       }
       break
     case 'drill.fault.phase':
-      if (state.fault) state.fault.phase = phaseWords(event.phase)
+      if (state.fault) state.fault.phase = getFaultPhaseLabel(event.phase)
       break
     case 'drill.fault.done': {
       const { n, title, victims, verdict, spanMs, reasons } = event
@@ -103,7 +103,10 @@ const applyEvent = (state: Reduced, event: Event): void => {
  * Applies a journal event and returns the state of the latest run. Mutates `state`, and ignores
  * unknown events.
  */
-export const reduceActivity = (state: Reduced | undefined, event: Event): Reduced | undefined => {
+export const reduceActivity = (
+  state: ActivityState | undefined,
+  event: Event,
+): ActivityState | undefined => {
   if (event.type === 'run.started') {
     const { run, verb, at, steps: total = 0 } = event
     const lists = { steps: new Map(), log: [], faults: [], clients: [], requests: [] }
@@ -118,7 +121,7 @@ export const reduceActivity = (state: Reduced | undefined, event: Event): Reduce
  * Converts the state to what the page shows. `isLocked` says whether a process holds the cluster
  * lock. A run holds it until its last event is written, so an unfinished run without it was killed.
  */
-export const activityOf = ({ steps, ...state }: Reduced, isLocked: boolean): Activity => {
+export const toActivity = ({ steps, ...state }: ActivityState, isLocked: boolean): Activity => {
   const { fault, ...activity } = structuredClone(state)
   if (activity.state === 'running' && isLocked) {
     return { ...activity, running: [...steps.values()], ...(fault ? { fault } : {}) }

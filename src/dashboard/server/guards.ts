@@ -2,10 +2,10 @@ import { randomBytes, timingSafeEqual } from 'node:crypto'
 import type { MiddlewareHandler } from 'hono'
 import { sha256 } from '../../base/sha256.js'
 
-export const newSecret = (): string => randomBytes(16).toString('hex')
+export const generateUrlSecret = (): string => randomBytes(16).toString('hex')
 
 /** Compares in constant time. Hashing first gives both sides the same length. */
-export const isSecret = (candidate: string, secret: string): boolean =>
+export const matchesSecret = (candidate: string, secret: string): boolean =>
   timingSafeEqual(Buffer.from(sha256(candidate)), Buffer.from(sha256(secret)))
 
 /**

@@ -43,7 +43,7 @@ const parseEvent = (line: string): Event | undefined => {
  * `onEvent` and reports whether the file changed. A journal grows for years, so reading starts at
  * the last run, both initially and after the file was replaced or truncated.
  */
-export const journalReader = (
+export const createJournalReader = (
   path: string,
   onEvent: (event: Event) => void,
 ): (() => Promise<boolean>) => {

@@ -1,6 +1,6 @@
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { describeError } from '../../base/reason.js'
+import { describeError } from '../../base/describe-error.js'
 import { discardError } from '../../base/trace.js'
 import { parseReport } from '../../drill/report/json.js'
 import type { ReportLink } from '../../model/view.js'
@@ -37,7 +37,7 @@ const readReportLink = async (id: string, file: string): Promise<ReportLink> => 
  * Lists the latest drills that have a report. Reports are large, so each is read only when it has
  * changed. `troubles` names those that cannot be read.
  */
-export const reportLister = (
+export const createReportLister = (
   directory: string,
 ): (() => Promise<{ reports: ReportLink[]; troubles: string[] }>) => {
   let cache = new Map<string, ReportLink | string>()

@@ -4,9 +4,9 @@ import { Hono } from 'hono'
 import { compress } from 'hono/compress'
 import { packageFile } from '../../package.js'
 import { listen } from '../listen.js'
-import { guards, isSecret, newSecret, reportPolicy } from './guards.js'
+import { generateUrlSecret, guards, matchesSecret, reportPolicy } from './guards.js'
 import { readReportPage } from './reports.js'
-import { viewStream } from './stream.js'
+import { createViewStream } from './stream.js'
 import type { ViewSource } from './views.js'
 
 export interface DashboardOptions {
@@ -50,7 +50,7 @@ export const serveDashboard = async ({
   // this server.
   const script = await readFile(join(pageDir, 'app.js'), 'utf8')
   const style = await readFile(join(pageDir, 'app.css'), 'utf8')
-  const secret = newSecret()
+  const secret = generateUrlSecret()
   let ticket: { text: string; untilMs: number } | undefined
 
   const app = new Hono()
@@ -64,7 +64,7 @@ export const serveDashboard = async ({
 
   app.get('/open/:ticket', (context) => {
     if (!ticket || performance.now() > ticket.untilMs) return context.notFound()
-    if (!isSecret(context.req.param('ticket'), ticket.text)) return context.notFound()
+    if (!matchesSecret(context.req.param('ticket'), ticket.text)) return context.notFound()
 
     ticket = undefined
     return context.redirect(`/${secret}/`)
@@ -73,11 +73,11 @@ export const serveDashboard = async ({
   // Every route below requires the secret as the first path segment.
   app.use(async (context, next) => {
     const firstSegment = context.req.path.split('/')[1] ?? ''
-    return isSecret(firstSegment, secret) ? next() : context.notFound()
+    return matchesSecret(firstSegment, secret) ? next() : context.notFound()
   })
 
   app.get('/:secret/events', (context) =>
-    context.body(viewStream(source), 200, { 'Content-Type': 'text/event-stream' }),
+    context.body(createViewStream(source), 200, { 'Content-Type': 'text/event-stream' }),
   )
   app.use(compress())
   app.get('/:secret', (context) => context.redirect(`/${secret}/`))
@@ -101,7 +101,7 @@ export const serveDashboard = async ({
   return {
     url: `${origin}/${secret}/`,
     oneTimeUrl: () => {
-      ticket = { text: newSecret(), untilMs: performance.now() + ticketLifetimeMs }
+      ticket = { text: generateUrlSecret(), untilMs: performance.now() + ticketLifetimeMs }
       return `${origin}/open/${ticket.text}`
     },
     close,

@@ -11,7 +11,7 @@ const retryMs = 1000
  * Streams views as server-sent events. A view is only built when the connection accepts more data,
  * so nothing queues up for a slow browser: it skips to the latest view.
  */
-export const viewStream = (source: ViewSource): ReadableStream<Uint8Array> => {
+export const createViewStream = (source: ViewSource): ReadableStream<Uint8Array> => {
   let hasChanged = true
   let isCancelled = false
   let sentMs = Number.NEGATIVE_INFINITY

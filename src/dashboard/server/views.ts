@@ -1,12 +1,12 @@
 import { resolve } from 'node:path'
 import { monotonicMs, pause } from '../../base/clock.js'
-import { describeError } from '../../base/reason.js'
+import { describeError } from '../../base/describe-error.js'
 import { isProcessLockHeld } from '../../machine/process-lock.js'
 import type { Activity, ReportLink, View } from '../../model/view.js'
 import type { Watcher } from '../../operate/watch/watch.js'
-import { activityOf, type Reduced, reduceActivity } from './activity.js'
-import { journalReader } from './journal-reader.js'
-import { reportLister } from './reports.js'
+import { type ActivityState, reduceActivity, toActivity } from './activity.js'
+import { createJournalReader } from './journal-reader.js'
+import { createReportLister } from './reports.js'
 
 export interface ViewSource {
   current(): Omit<View, 'at'>
@@ -34,16 +34,16 @@ export const followViews = async (
   signal: AbortSignal,
 ): Promise<ViewSource> => {
   const listeners = new Set<() => void>()
-  let runState: Reduced | undefined
+  let runState: ActivityState | undefined
   let activity: Activity | undefined
   let listing: { reports: ReportLink[]; troubles: string[] } = { reports: [], troubles: [] }
   let listedAtMs = Number.NEGATIVE_INFINITY
   let readError: string | undefined
-  const readJournal = journalReader(files.journal, (event) => {
+  const readJournal = createJournalReader(files.journal, (event) => {
     runState = reduceActivity(runState, event)
   })
 
-  const listReports = reportLister(files.drills)
+  const listReports = createReportLister(files.drills)
 
   /** Returns whether something has changed. */
   const poll = async (): Promise<boolean> => {
@@ -55,7 +55,7 @@ export const followViews = async (
 
       // The run may have ended, and another may have started, while the lock was tested.
       const isNewer = !isLocked && (await readJournal()) && runState?.run !== run
-      activity = runState && activityOf(runState, isLocked || isNewer)
+      activity = runState && toActivity(runState, isLocked || isNewer)
     }
 
     const isSameRunState = activity?.state === previous?.state && activity?.run === previous?.run

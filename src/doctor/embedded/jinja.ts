@@ -1,4 +1,4 @@
-import type { Origin } from '../program.js'
+import type { Origin } from '../analyzer.js'
 
 const statementPattern = /\{%[-+]?\s{0,20}(\w+).{0,500}?%\}/g
 
@@ -28,7 +28,9 @@ const getBlockKind = (keyword: string): BlockKind | undefined => {
  * Renders one possible output of a Jinja template: a placeholder for each value, one iteration of
  * each loop, and the first branch of each condition. All other lines become comments.
  */
-export const filledIn = (template: string): Pick<Origin, 'text' | 'conditional' | 'hiddenFrom'> => {
+export const renderSampleTemplate = (
+  template: string,
+): Pick<Origin, 'text' | 'conditional' | 'hiddenFrom'> => {
   const openBlocks: BlockKind[] = []
   const conditional = new Set<number>()
   let hiddenFrom: number | undefined

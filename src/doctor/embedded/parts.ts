@@ -1,7 +1,7 @@
 import { checkNesting } from '../limits.js'
 
 /** Lines of a script, a manifest or a page that may be a file of their own. */
-export interface Part {
+export interface EmbeddedPart {
   /** The path to which it is written, if that is known. */
   name: string | undefined
   /** The number of its first line in the outermost file. */
@@ -12,7 +12,7 @@ export interface Part {
 }
 
 /** `end` is the index of the first line after the block. */
-type Block = Pick<Part, 'name' | 'lines'> & { end: number }
+type Block = Pick<EmbeddedPart, 'name' | 'lines'> & { end: number }
 
 const getIndent = (line: string): number => line.search(/\S/)
 
@@ -97,8 +97,11 @@ const viewCommandPattern =
 const commandPattern = /^(sudo|systemctl|chmod|mkdir|yum|dnf|apt|apt-get|kubectl|kubeadm) /
 
 /** Returns the text between the shell commands and here-documents of a fenced block. */
-const splitIntoExcerpts = ({ line, lines }: Part, hereDocuments: ReadonlySet<number>): Part[] => {
-  const parts: (Part & { lines: string[] })[] = [
+const splitIntoExcerpts = (
+  { line, lines }: EmbeddedPart,
+  hereDocuments: ReadonlySet<number>,
+): EmbeddedPart[] => {
+  const parts: (EmbeddedPart & { lines: string[] })[] = [
     { name: undefined, line, lines: [], isExcerpt: true },
   ]
 
@@ -119,16 +122,16 @@ const splitIntoExcerpts = ({ line, lines }: Part, hereDocuments: ReadonlySet<num
  * here-documents occupy. Throws InputLimitError.
  */
 const findNestedParts = (
-  outer: Part,
+  outer: EmbeddedPart,
   isMarkdown: boolean,
   depth: number,
-): { parts: Part[]; hereDocuments: Set<number> } => {
+): { parts: EmbeddedPart[]; hereDocuments: Set<number> } => {
   checkNesting(depth)
   const { lines } = outer
   const lastIndexByDelimiter = new Map(lines.map((line, index) => [getDelimiter(line), index]))
   lastIndexByDelimiter.delete('')
 
-  const parts: Part[] = []
+  const parts: EmbeddedPart[] = []
   const hereDocuments = new Set<number>()
   for (let index = 0; index < lines.length; index++) {
     const fence = isMarkdown ? parseFencedBlock(lines, index) : undefined
@@ -163,7 +166,7 @@ const findNestedParts = (
  * Finds the here-documents and YAML literal blocks in a file, and the fenced blocks if it is
  * Markdown. Throws InputLimitError.
  */
-export const partsIn = (path: string, lines: readonly string[]): Part[] =>
+export const findEmbeddedParts = (path: string, lines: readonly string[]): EmbeddedPart[] =>
   findNestedParts(
     { name: path, line: 1, lines, isExcerpt: false },
     /\.(md|mdx|markdown)$/i.test(path),

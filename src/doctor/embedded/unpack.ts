@@ -1,14 +1,14 @@
-import type { Discovery } from '../../model/survey.js'
+import type { Discovery } from '../../model/discovery.js'
+import type { SourceFile } from '../analyzer.js'
+import { analyzers } from '../analyzers.js'
 import { etcdReader } from '../etcd/reader.js'
-import { isProse, isTemplate, linesOf } from '../formats/setting.js'
+import { getSourceLines, isScriptOrDocument, isTemplate } from '../formats/setting.js'
 import { kubernetesReader } from '../kubernetes/reader.js'
-import { BeyondLimit, limits } from '../limits.js'
-import type { SourceFile } from '../program.js'
-import { programs } from '../programs.js'
-import { beyondLimits, nameOf } from '../site.js'
+import { InputLimitError, limits } from '../limits.js'
+import { describeExceededLimit, formatSourceName } from '../site.js'
 import { systemdReader } from '../systemd/reader.js'
-import { filledIn } from './jinja.js'
-import { type Part, partsIn } from './parts.js'
+import { renderSampleTemplate } from './jinja.js'
+import { type EmbeddedPart, findEmbeddedParts } from './parts.js'
 
 /**
  * An embedded file has the path `OUTER/<LINE>/NAME`. Shortens all such paths in a text to `OUTER`.
@@ -21,12 +21,12 @@ const needsRendering = (file: SourceFile): boolean =>
   [etcdReader, kubernetesReader, systemdReader].some((reader) => reader.recognises(file))
 
 const isRecognised = (file: SourceFile): boolean =>
-  programs.some((analyzer) => analyzer.recognises(file))
+  analyzers.some((analyzer) => analyzer.recognises(file))
 
 const renderIfTemplate = (file: SourceFile): SourceFile => {
-  if (!isTemplate(file) || isProse(file)) return file
+  if (!isTemplate(file) || isScriptOrDocument(file)) return file
 
-  const { text, ...branches } = filledIn(file.text)
+  const { text, ...branches } = renderSampleTemplate(file.text)
   const origin = {
     path: file.path,
     text: file.text,
@@ -40,7 +40,7 @@ const renderIfTemplate = (file: SourceFile): SourceFile => {
   return needsRendering(renderedFile) && !isTemplate(renderedFile) ? renderedFile : file
 }
 
-const getPartName = ({ name, lines }: Part): string => {
+const getPartName = ({ name, lines }: EmbeddedPart): string => {
   const sanitisedName = name?.replace(/[^\w./-]+/g, '').replace(/^[./]+|\.\.+|[./-]+$/g, '')
   return (
     sanitisedName ||
@@ -53,7 +53,7 @@ const getPartName = ({ name, lines }: Part): string => {
  * InputLimitError.
  */
 const extractEmbeddedFiles = (outer: SourceFile): SourceFile[] => {
-  const candidates = partsIn(outer.path, linesOf(outer)).map((part) => {
+  const candidates = findEmbeddedParts(outer.path, getSourceLines(outer)).map((part) => {
     const file = {
       path: `${outer.path}/<${part.line}>/${getPartName(part)}`,
       text: `${part.lines.join('\n')}\n`,
@@ -67,7 +67,7 @@ const extractEmbeddedFiles = (outer: SourceFile): SourceFile[] => {
   )
   if (!relevantParts.some(({ isConfiguration }) => isConfiguration)) return []
   if (relevantParts.length > limits.embedded) {
-    throw new BeyondLimit(`it contains more than ${limits.embedded} files`)
+    throw new InputLimitError(`it contains more than ${limits.embedded} files`)
   }
 
   return relevantParts.map(
@@ -89,18 +89,18 @@ const extractEmbeddedFiles = (outer: SourceFile): SourceFile[] => {
  * Replaces scripts, manifests and documentation pages with the configurations embedded in them, and
  * renders templates. Files from live hosts are left unchanged.
  */
-export const unpacked = (discovery: Discovery): Discovery => {
+export const unpackEmbeddedFiles = (discovery: Discovery): Discovery => {
   const unexamined = [...discovery.unexamined]
   let remainingBytes: number = limits.totalBytes
 
   const unpackFile = (file: SourceFile, host: string): SourceFile[] => {
-    if (beyondLimits(file)) return [file]
+    if (describeExceededLimit(file)) return [file]
 
     try {
       const parts = extractEmbeddedFiles(file)
       remainingBytes -= parts.reduce((sum, { text }) => sum + text.length, 0)
       if (parts.length > 0 && remainingBytes < 0) {
-        throw new BeyondLimit(
+        throw new InputLimitError(
           `the embedded files are larger than ${limits.totalBytes / 2 ** 20} MiB in all`,
         )
       }
@@ -109,10 +109,10 @@ export const unpacked = (discovery: Discovery): Discovery => {
         parts.length === 0 || (/\.ya?ml$/.test(file.path) && needsRendering(file))
       return (keepsOuterFile ? [file, ...parts] : parts).map(renderIfTemplate)
     } catch (error) {
-      if (!(error instanceof BeyondLimit)) throw error
+      if (!(error instanceof InputLimitError)) throw error
 
       unexamined.push({
-        what: nameOf({ host: host || undefined, path: file.path }),
+        what: formatSourceName({ host: host || undefined, path: file.path }),
         reason: error.message,
       })
 

@@ -1,8 +1,8 @@
 import { posix } from 'node:path'
-import { flagsOf, type Invocation, wordsOf } from '../formats/command-line.js'
+import type { SourceFile } from '../analyzer.js'
+import { type Invocation, parseFlagArguments, splitArguments } from '../formats/command-line.js'
 import type { Setting } from '../formats/setting.js'
 import type { YamlValue } from '../formats/yaml.js'
-import type { SourceFile } from '../program.js'
 
 interface Container {
   image: Setting
@@ -48,7 +48,7 @@ const toInvocation = ({ image, command, variables, ports }: Container): Invocati
     file: image.file,
     line: image.line,
     form: 'unit',
-    flags: new Map([...flagsOf(args).flags].filter(isRelevant)),
+    flags: new Map([...parseFlagArguments(args).flags].filter(isRelevant)),
     strays: [],
     environment: new Map(environment.filter(isRelevant)),
     isComplete: false,
@@ -56,7 +56,7 @@ const toInvocation = ({ image, command, variables, ports }: Container): Invocati
 }
 
 /** Finds etcd in the arguments of `docker run`, `podman run` or `nerdctl run`. */
-export const startInRun = (args: readonly Setting[]): Invocation | undefined => {
+export const parseContainerRun = (args: readonly Setting[]): Invocation | undefined => {
   const optionsTakingName = /^(--(name|hostname|net|network|user|volume|label|pod)|-[huvl])$/
   const imageIndex = args.findIndex(
     ({ value }, i) => isEtcdImage(value) && !optionsTakingName.test(args[i - 1]?.value ?? ''),
@@ -94,14 +94,14 @@ export const isCompose = ({ text }: SourceFile): boolean =>
   /^services *:/m.test(text) && /^[ \t]+image *:.*\betcd\b/m.test(text)
 
 /** The services of a Compose file that run etcd. */
-export const startsInCompose = (document: YamlValue): Invocation[] =>
+export const findComposeInvocations = (document: YamlValue): Invocation[] =>
   document.get('services').entries.flatMap(([, service]) => {
     const image = service.get('image').setting
     if (!image || !isEtcdImage(image.value)) return []
 
     const getList = (key: string): Setting[] => {
       const { setting, items } = service.get(key)
-      return setting ? wordsOf(setting) : items.flatMap((item) => item.setting ?? [])
+      return setting ? splitArguments(setting) : items.flatMap((item) => item.setting ?? [])
     }
 
     const mappedVariables = service

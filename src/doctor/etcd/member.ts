@@ -1,18 +1,20 @@
-import { processOf } from '../../model/survey.js'
-import { known } from '../formats/setting.js'
-import { type Url, urlOf, urlsOf } from '../formats/url.js'
-import type { Site } from '../program.js'
-import { etcdReader, type Member } from './reader.js'
+import { findRunningProcess } from '../../model/discovery.js'
+import type { Site } from '../analyzer.js'
+import { unlessPlaceholder } from '../formats/setting.js'
+import { parseLenientUrl, parseUrlList, type Url } from '../formats/url.js'
+import { etcdReader, type MemberConfig } from './reader.js'
 
-export const membersOf = (site: Site): Member[] => site.read(etcdReader).map(({ config }) => config)
+export const listConfiguredMembers = (site: Site): MemberConfig[] =>
+  site.read(etcdReader).map(({ config }) => config)
 
-export const valueIn = (member: Member, name: string): string | undefined =>
-  known(member.flags.get(name))?.value
+export const getMemberValue = (member: MemberConfig, name: string): string | undefined =>
+  unlessPlaceholder(member.flags.get(name))?.value
 
-export const urlsIn = (member: Member, name: string): Url[] => urlsOf(valueIn(member, name))
+export const getMemberUrls = (member: MemberConfig, name: string): Url[] =>
+  parseUrlList(getMemberValue(member, name))
 
 /** The setting is known to be absent. */
-export const lacks = (member: Member, name: string): boolean =>
+export const isFlagUnset = (member: MemberConfig, name: string): boolean =>
   member.isComplete && !member.flags.has(name)
 
 export interface Peer {
@@ -21,7 +23,7 @@ export interface Peer {
 }
 
 /** Parses the value of initial-cluster. A member with several URLs has one entry for each. */
-export const peersIn = (list: string | undefined): Peer[] =>
+export const parseInitialCluster = (list: string | undefined): Peer[] =>
   (list ?? '')
     .split(',')
     .filter(Boolean)
@@ -29,16 +31,17 @@ export const peersIn = (list: string | undefined): Peer[] =>
       const separator = entry.indexOf('=')
       return separator < 0
         ? { name: entry, url: undefined }
-        : { name: entry.slice(0, separator), url: urlOf(entry.slice(separator + 1)) }
+        : { name: entry.slice(0, separator), url: parseLenientUrl(entry.slice(separator + 1)) }
     })
 
-export const peersOf = (member: Member): Peer[] => peersIn(valueIn(member, 'initial-cluster'))
+export const getInitialPeers = (member: MemberConfig): Peer[] =>
+  parseInitialCluster(getMemberValue(member, 'initial-cluster'))
 
 /** True if the member bootstraps the cluster, so that its initial-cluster lists all members. */
-export const isFounder = (member: Member): boolean =>
+export const isFoundingMember = (member: MemberConfig): boolean =>
   !member.isManagedByKubeadm &&
   (member.flags.get('initial-cluster-state')?.value ?? 'new') !== 'existing'
 
 /** A running member has data, so etcd ignores its `initial-*` settings. */
-export const isRunning = ({ discovery }: Site, { file }: Member): boolean =>
-  discovery.hosts.some((host) => host.name === file.host && processOf(host, 'etcd'))
+export const isMemberRunning = ({ discovery }: Site, { file }: MemberConfig): boolean =>
+  discovery.hosts.some((host) => host.name === file.host && findRunningProcess(host, 'etcd'))

@@ -1,13 +1,21 @@
-import { firstConfirm } from '../correction.js'
+import type { Rule } from '../analyzer.js'
+import { confirmFirst } from '../correction.js'
 import type { Mistake } from '../finding.js'
-import { written } from '../formats/command-line.js'
+import { formatSetting } from '../formats/command-line.js'
 import { setFlags } from '../formats/set-flags.js'
-import { placeOfSetting } from '../formats/setting.js'
+import { locateSetting } from '../formats/setting.js'
 import { isAddress, isLoopback, isWildcard, type Url } from '../formats/url.js'
-import type { Rule } from '../program.js'
-import { nameOf } from '../site.js'
-import { isFounder, isRunning, lacks, membersOf, peersOf, urlsIn, valueIn } from './member.js'
-import type { Member } from './reader.js'
+import { formatSourceName } from '../site.js'
+import {
+  getInitialPeers,
+  getMemberUrls,
+  getMemberValue,
+  isFlagUnset,
+  isFoundingMember,
+  isMemberRunning,
+  listConfiguredMembers,
+} from './member.js'
+import type { MemberConfig } from './reader.js'
 
 const advertiseFlag = 'initial-advertise-peer-urls'
 const exitsAtStartup =
@@ -17,13 +25,13 @@ const neverJoins =
   'The member runs, but never joins the others, so the cluster has one member less than you count on.'
 
 const buildMistake = (
-  member: Member,
+  member: MemberConfig,
   name: string,
   message: string,
   consequence: string,
   valueOrAdvice: string,
 ): Mistake => ({
-  ...placeOfSetting(member.flags.get(name) ?? member),
+  ...locateSetting(member.flags.get(name) ?? member),
   message,
   consequence,
   harm: 'cannot-start',
@@ -42,8 +50,8 @@ const certainlyDiffer = (a: Url, b: Url): boolean =>
   (a.host !== b.host && [a, b].every(({ host }) => isAddress(host) || host === 'localhost'))
 
 /** Compares a member's settings with its own entry in initial-cluster. */
-const findEntryMistake = (member: Member): Mistake | undefined => {
-  const peers = peersOf(member)
+const findEntryMistake = (member: MemberConfig): Mistake | undefined => {
+  const peers = getInitialPeers(member)
   if (peers.length === 0 || peers.some(({ url }) => !url)) return undefined
 
   const trimmedList = peers.map(({ name, url }) => `${name.trim()}=${url?.text}`).join()
@@ -74,10 +82,10 @@ const findEntryMistake = (member: Member): Mistake | undefined => {
     nameByUrl.set(url?.text, name)
   }
 
-  const name = lacks(member, 'name') ? 'default' : valueIn(member, 'name')
+  const name = isFlagUnset(member, 'name') ? 'default' : getMemberValue(member, 'name')
   if (name === undefined) return undefined
 
-  const advertisedUrls = urlsIn(member, advertiseFlag)
+  const advertisedUrls = getMemberUrls(member, advertiseFlag)
   const owner = advertisedUrls.map(({ text }) => nameByUrl.get(text)).find(Boolean)
   const listedUrls = peers.flatMap((peer) => (peer.name === name && peer.url ? peer.url : []))
   if (listedUrls.length === 0) {
@@ -104,7 +112,7 @@ const findEntryMistake = (member: Member): Mistake | undefined => {
   }
 
   if (
-    lacks(member, advertiseFlag) &&
+    isFlagUnset(member, advertiseFlag) &&
     listedUrls.every(({ host }) => isAddress(host) && !isLoopback(host)) &&
     !member.flags.has('listen-peer-urls')
   ) {
@@ -133,15 +141,17 @@ const findEntryMistake = (member: Member): Mistake | undefined => {
 }
 
 /** Compares the peer URLs that a member listens on with the URL that it advertises. */
-const findListenMistake = (member: Member): Mistake | undefined => {
-  const [url] = urlsIn(member, advertiseFlag)
-  const otherPeers = peersOf(member).filter(({ name }) => name !== valueIn(member, 'name'))
-  const listenUrls = urlsIn(member, 'listen-peer-urls')
+const findListenMistake = (member: MemberConfig): Mistake | undefined => {
+  const [url] = getMemberUrls(member, advertiseFlag)
+  const otherPeers = getInitialPeers(member).filter(
+    ({ name }) => name !== getMemberValue(member, 'name'),
+  )
+  const listenUrls = getMemberUrls(member, 'listen-peer-urls')
   if (
     !url ||
     otherPeers.length === 0 ||
     isLoopback(url.host) ||
-    (listenUrls.length === 0 && !lacks(member, 'listen-peer-urls'))
+    (listenUrls.length === 0 && !isFlagUnset(member, 'listen-peer-urls'))
   ) {
     return undefined
   }
@@ -183,25 +193,34 @@ const findListenMistake = (member: Member): Mistake | undefined => {
   }
 }
 
-const normaliseInitialCluster = (member: Member): string =>
-  peersOf(member)
+const normaliseInitialCluster = (member: MemberConfig): string =>
+  getInitialPeers(member)
     .map(({ name, url }) => `${name.trim()}=${url?.text}`)
     .sort()
     .join()
 
-const getClusterToken = (member: Member): string | undefined =>
-  lacks(member, 'initial-cluster-token') ? 'etcd-cluster' : valueIn(member, 'initial-cluster-token')
+const getClusterToken = (member: MemberConfig): string | undefined =>
+  isFlagUnset(member, 'initial-cluster-token')
+    ? 'etcd-cluster'
+    : getMemberValue(member, 'initial-cluster-token')
 
 /** Compares founding members that list each other. The minority value is reported as wrong. */
-function* compareFounders(members: readonly Member[]): Iterable<[Member, Mistake]> {
+function* compareFounders(members: readonly MemberConfig[]): Iterable<[MemberConfig, Mistake]> {
   const founders = members
-    .filter((member) => isFounder(member) && valueIn(member, 'name') && peersOf(member).length > 1)
+    .filter(
+      (member) =>
+        isFoundingMember(member) &&
+        getMemberValue(member, 'name') &&
+        getInitialPeers(member).length > 1,
+    )
     .map((member) => ({
       member,
-      name: valueIn(member, 'name'),
-      peerUrl: valueIn(member, advertiseFlag) ?? '',
+      name: getMemberValue(member, 'name'),
+      peerUrl: getMemberValue(member, advertiseFlag) ?? '',
       urls: new Set(
-        peersOf(member).flatMap(({ url }) => (url && !isLoopback(url.host) ? url.text : [])),
+        getInitialPeers(member).flatMap(({ url }) =>
+          url && !isLoopback(url.host) ? url.text : [],
+        ),
       ),
       'initial-cluster': normaliseInitialCluster(member),
       'initial-cluster-token': getClusterToken(member),
@@ -258,7 +277,7 @@ function* compareFounders(members: readonly Member[]): Iterable<[Member, Mistake
         buildMistake(
           member,
           key,
-          `${key} differs from that in ${nameOf(other.member.file)}, so the two compute different cluster IDs.`,
+          `${key} differs from that in ${formatSourceName(other.member.file)}, so the two compute different cluster IDs.`,
           neverJoins,
           other[key] ?? '',
         ),
@@ -277,14 +296,14 @@ another member.
 A member with data ignores these settings. So for a member that doctor sees running, the finding is a warning: the mistake
 shows when the machine is rebuilt.`,
   *check(site) {
-    const members = membersOf(site)
-    const memberMistakes = members.flatMap((member): [Member, Mistake][] => {
+    const members = listConfiguredMembers(site)
+    const memberMistakes = members.flatMap((member): [MemberConfig, Mistake][] => {
       const mistake = findEntryMistake(member) ?? findListenMistake(member)
       return mistake ? [[member, mistake]] : []
     })
 
     for (const [member, mistake] of [...memberMistakes, ...compareFounders(members)]) {
-      yield isRunning(site, member) && mistake.harm
+      yield isMemberRunning(site, member) && mistake.harm
         ? {
             ...mistake,
             harm: undefined,
@@ -302,10 +321,10 @@ export const noFounder: Rule = {
   explanation: `A member without data and with the state existing gets the cluster from the others. If all have that state, none creates it.
 Members with data ignore the state, and installers set it after the first start, so this is a warning.`,
   *check(site) {
-    const members = membersOf(site).filter(
-      (member) => !member.isManagedByKubeadm && peersOf(member).length > 1,
+    const members = listConfiguredMembers(site).filter(
+      (member) => !member.isManagedByKubeadm && getInitialPeers(member).length > 1,
     )
-    const groups = new Map<string, Member[]>()
+    const groups = new Map<string, MemberConfig[]>()
     for (const member of members) {
       groups.set(normaliseInitialCluster(member), [
         ...(groups.get(normaliseInitialCluster(member)) ?? []),
@@ -315,21 +334,26 @@ Members with data ignore the state, and installers set it after the first start,
 
     for (const group of groups.values()) {
       const [first] = group
-      const names = new Set(group.map((member) => valueIn(member, 'name')))
-      if (!first || group.some((member) => isFounder(member) || isRunning(site, member))) continue
-      if (!peersOf(first).every(({ name }) => names.has(name))) continue
+      const names = new Set(group.map((member) => getMemberValue(member, 'name')))
+      if (
+        !first ||
+        group.some((member) => isFoundingMember(member) || isMemberRunning(site, member))
+      ) {
+        continue
+      }
+      if (!getInitialPeers(first).every(({ name }) => names.has(name))) continue
 
       yield {
-        ...placeOfSetting(first.flags.get('initial-cluster-state') ?? first),
+        ...locateSetting(first.flags.get('initial-cluster-state') ?? first),
         message: 'All members have the state existing.',
         consequence: 'Unless the members already have data, each of them exits at its start.',
         correction: [
-          firstConfirm(
+          confirmFirst(
             'etcdctl member list',
             'finds no cluster, and use this only for the first start',
             'an empty member founds a second one',
           ),
-          written(first, 'initial-cluster-state', 'new'),
+          formatSetting(first, 'initial-cluster-state', 'new'),
         ],
       }
     }

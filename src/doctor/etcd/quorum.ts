@@ -1,26 +1,33 @@
-import { written } from '../formats/command-line.js'
-import { placeOfSetting } from '../formats/setting.js'
+import type { Rule, Site } from '../analyzer.js'
+import { formatSetting } from '../formats/command-line.js'
+import { locateSetting } from '../formats/setting.js'
 import { isLoopback } from '../formats/url.js'
-import type { Rule, Site } from '../program.js'
-import { isFounder, membersOf, peersIn, peersOf, urlsIn, valueIn } from './member.js'
-import type { Member } from './reader.js'
+import {
+  getInitialPeers,
+  getMemberUrls,
+  getMemberValue,
+  isFoundingMember,
+  listConfiguredMembers,
+  parseInitialCluster,
+} from './member.js'
+import type { MemberConfig } from './reader.js'
 
-/** `isCertain` is false if members may have joined that the files do not show. */
+/** `isSectionCertain` is false if members may have joined that the files do not show. */
 const estimateClusterSize = (
   site: Site,
-  member: Member,
-  allMembers: readonly Member[],
+  member: MemberConfig,
+  allMembers: readonly MemberConfig[],
 ): { count: number; isCertain: boolean } | undefined => {
   const { etcd, hosts } = site.discovery
   if (etcd?.length && hosts.some(({ name, live }) => live && name === member.file.host)) {
     return { count: etcd.length, isCertain: true }
   }
 
-  const listPeerUrls = (otherMember: Member): (string | undefined)[] => [
-    ...new Map(peersOf(otherMember).map(({ name, url }) => [name, url?.text])).values(),
+  const listPeerUrls = (otherMember: MemberConfig): (string | undefined)[] => [
+    ...new Map(getInitialPeers(otherMember).map(({ name, url }) => [name, url?.text])).values(),
   ]
 
-  if (!isFounder(member)) {
+  if (!isFoundingMember(member)) {
     const count = new Set(allMembers.flatMap(listPeerUrls)).size
     return count > 0 ? { count, isCertain: false } : undefined
   }
@@ -28,7 +35,7 @@ const estimateClusterSize = (
   const initialCluster = member.flags.get('initial-cluster')
   if (initialCluster) {
     // A placeholder can stand for a name or an address, or for further entries.
-    const peers = peersIn(initialCluster.value)
+    const peers = parseInitialCluster(initialCluster.value)
     if (
       peers.length === 0 ||
       initialCluster.value.endsWith(',') ||
@@ -40,7 +47,7 @@ const estimateClusterSize = (
     const founderUrls = listPeerUrls(member)
     const laterMembers = allMembers.filter(
       (otherMember) =>
-        !isFounder(otherMember) &&
+        !isFoundingMember(otherMember) &&
         listPeerUrls(otherMember).some((url) => founderUrls.includes(url)),
     )
 
@@ -61,14 +68,14 @@ const estimateClusterSize = (
   // If an environment file has no peer settings, assume that its unit adds no initial-cluster.
   const isAlone =
     member.form === 'environment' &&
-    valueIn(member, 'listen-client-urls') &&
+    getMemberValue(member, 'listen-client-urls') &&
     ![...member.flags.keys()].some((name) => name.includes('peer'))
 
   return member.isComplete || isAlone ? { count: 1, isCertain: true } : undefined
 }
 
 /** The correction that grows the cluster to three members. */
-const suggestThreeMembers = (member: Member): string[] => {
+const suggestThreeMembers = (member: MemberConfig): string[] => {
   if (member.isManagedByKubeadm) {
     return [
       '# Join control planes until there are three.',
@@ -76,8 +83,8 @@ const suggestThreeMembers = (member: Member): string[] => {
     ]
   }
 
-  const scheme = urlsIn(member, 'listen-peer-urls')[0]?.scheme ?? 'https'
-  const entries = peersOf(member).flatMap(({ name, url }) =>
+  const scheme = getMemberUrls(member, 'listen-peer-urls')[0]?.scheme ?? 'https'
+  const entries = getInitialPeers(member).flatMap(({ name, url }) =>
     url && !isLoopback(url.host) ? `${name}=${url.text}` : [],
   )
   const initialCluster = [0, 1, 2]
@@ -86,11 +93,11 @@ const suggestThreeMembers = (member: Member): string[] => {
 
   return [
     '# First count the members with `etcdctl member list`. Add each new one to a running cluster with `etcdctl member add --learner`, and promote it when it runs: a voting member that does not run can stop the cluster. For a new cluster:',
-    written(member, 'initial-cluster', initialCluster),
+    formatSetting(member, 'initial-cluster', initialCluster),
   ]
 }
 
-export const quorum: Rule = {
+export const etcdQuorum: Rule = {
   id: 'etcd/quorum',
   title: 'etcd does not survive the loss of one member',
   explanation: `etcd works only while more than half of its members do. With one or two members, the loss of any of them stops all reads and
@@ -99,16 +106,16 @@ writes of the API; two fail twice as often as one. Three members survive one los
 The files of kubeadm, and of members that joined later, list only the members of that time. For those, the finding is a
 warning, unless doctor can query the cluster. If one member is intended, silence the finding and keep a tested backup.`,
   *check(site) {
-    const allMembers = membersOf(site)
+    const allMembers = listConfiguredMembers(site)
     for (const member of allMembers) {
       const size = estimateClusterSize(site, member, allMembers)
       if (!size) continue
 
       const { count, isCertain } = size
-      const location = placeOfSetting(
+      const location = locateSetting(
         member.flags.get('initial-cluster') ?? member.flags.get('listen-client-urls') ?? member,
       )
-      const hosts = new Set(peersOf(member).map(({ url }) => url?.host))
+      const hosts = new Set(getInitialPeers(member).map(({ url }) => url?.host))
       const outages = [
         { fault: 'control-plane-power', span: 'until repaired' as const },
         { fault: 'etcd-leader-freeze', span: 'until repaired' as const },
@@ -134,10 +141,10 @@ warning, unless doctor can query the cluster. If one member is intended, silence
           ],
         }
       } else if (
-        isFounder(member) &&
+        isFoundingMember(member) &&
         hosts.size === 1 &&
-        peersOf(member).length === count &&
-        new Set(peersOf(member).map(({ url }) => url?.port)).size === count
+        getInitialPeers(member).length === count &&
+        new Set(getInitialPeers(member).map(({ url }) => url?.port)).size === count
       ) {
         yield {
           ...location,

@@ -1,28 +1,28 @@
+import type { Reader, Siblings, SourceFile } from '../analyzer.js'
 import type { Invocation } from '../formats/command-line.js'
 import {
   isEnvironmentFile,
-  joined,
+  joinContinuedLines,
   readEnvironmentFile,
   type Variable,
 } from '../formats/environment-file.js'
-import { containersOf } from '../formats/pod.js'
+import { listHostNetworkContainers } from '../formats/pod.js'
 import {
   isPlaceholder,
-  isProse,
+  isScriptOrDocument,
   isTemplate,
   type Setting,
   templateReason,
 } from '../formats/setting.js'
 import { mentionsKind, readYaml, type YamlValue } from '../formats/yaml.js'
-import type { Reader, Siblings, SourceFile } from '../program.js'
-import { containerPrograms, systemdReader } from '../systemd/reader.js'
-import { isCompose, startInRun, startsInCompose } from './container.js'
+import { containerLaunchers, systemdReader } from '../systemd/reader.js'
+import { findComposeInvocations, isCompose, parseContainerRun } from './container.js'
 
 /**
  * The configuration of an etcd member. `flags` also holds the settings from environment variables
  * and the configuration file, keyed by flag name.
  */
-export interface Member extends Invocation {
+export interface MemberConfig extends Invocation {
   flags: Map<string, Variable>
   /** Flags that a variable sets too. */
   flagsSetTwice: string[]
@@ -55,7 +55,7 @@ const isEtcdEnvironmentFile = (file: SourceFile): boolean =>
 const isConfig = (file: SourceFile): boolean =>
   yamlPattern.test(file.text) && !/\bapiVersion\b/.test(file.text)
 
-const toMember = (invocation: Invocation): Member => {
+const toMember = (invocation: Invocation): MemberConfig => {
   const flags = new Map(invocation.flags)
   const flagsSetTwice: string[] = []
   for (const [variable, setting] of invocation.environment) {
@@ -67,7 +67,10 @@ const toMember = (invocation: Invocation): Member => {
     } else {
       flags.set(
         name,
-        Object.assign({ ...setting, value: joined(setting.value) }, { isVariable: true }),
+        Object.assign(
+          { ...setting, value: joinContinuedLines(setting.value) },
+          { isVariable: true },
+        ),
       )
     }
   }
@@ -92,7 +95,7 @@ const toMember = (invocation: Invocation): Member => {
   }
 }
 
-const createEmptyInvocation = (file: SourceFile, form: Member['form']): Invocation => ({
+const createEmptyInvocation = (file: SourceFile, form: MemberConfig['form']): Invocation => ({
   program: 'etcd',
   file,
   line: 1,
@@ -116,10 +119,10 @@ const listSettings = (value: YamlValue, prefix = ''): [string, Setting][] =>
 const runsAsProxy = ({ strays }: Pick<Invocation, 'strays'>): boolean =>
   /^(gateway|grpc-proxy)$/.test(strays[0]?.value ?? '')
 
-const readFromUnit = (file: SourceFile, siblings: Siblings): Member | undefined => {
+const readFromUnit = (file: SourceFile, siblings: Siblings): MemberConfig | undefined => {
   const unit = systemdReader.parse(file, siblings)
-  if (unit?.start && containerPrograms.test(unit.start.program)) {
-    const invocation = startInRun(unit.start.words)
+  if (unit?.start && containerLaunchers.test(unit.start.program)) {
+    const invocation = parseContainerRun(unit.start.words)
     if (invocation) return toMember(invocation)
 
     siblings.skip(file, unit.start.line, 'the flags of this container are not read')
@@ -132,7 +135,7 @@ const readFromUnit = (file: SourceFile, siblings: Siblings): Member | undefined 
   return toMember(unit.start)
 }
 
-const readMember = (file: SourceFile, siblings: Siblings): Member | undefined => {
+const readMember = (file: SourceFile, siblings: Siblings): MemberConfig | undefined => {
   if (isUnit(file)) return readFromUnit(file, siblings)
   if (isTemplate(file)) return void siblings.skip(file, undefined, templateReason)
   if (isEtcdEnvironmentFile(file)) {
@@ -144,7 +147,7 @@ const readMember = (file: SourceFile, siblings: Siblings): Member | undefined =>
 
   const yaml = readYaml(file, siblings)
   if (yaml && isCompose(file)) {
-    const [member, ...others] = yaml.documents.flatMap(startsInCompose).map(toMember)
+    const [member, ...others] = yaml.documents.flatMap(findComposeInvocations).map(toMember)
     if (others.length === 0 && member?.flags.get('initial-cluster')?.value.includes(',')) {
       return member
     }
@@ -158,7 +161,7 @@ const readMember = (file: SourceFile, siblings: Siblings): Member | undefined =>
 
   if (!isConfig(file)) {
     const container = yaml?.documents
-      .flatMap((document) => containersOf(file, document))
+      .flatMap((document) => listHostNetworkContainers(file, document))
       .find(({ program }) => program === 'etcd')
     return container && !runsAsProxy(container) ? toMember(container) : undefined
   }
@@ -198,10 +201,10 @@ const readMember = (file: SourceFile, siblings: Siblings): Member | undefined =>
  * Reads an etcd member from its systemd unit and environment files, an environment file alone, its
  * YAML configuration, or its static pod.
  */
-export const etcdReader: Reader<Member> = {
+export const etcdReader: Reader<MemberConfig> = {
   name: 'etcd',
   recognises: (file) =>
-    !isProse(file) &&
+    !isScriptOrDocument(file) &&
     (isUnit(file) ||
       isEtcdEnvironmentFile(file) ||
       isConfig(file) ||

@@ -1,15 +1,15 @@
 import { etcdElectionMs } from '../../config/outage/etcd.js'
-import { firstConfirm } from '../correction.js'
-import { seriousOutageMs, spanText } from '../finding.js'
-import { removeSwitch, setFlags } from '../formats/set-flags.js'
-import { booleanOf, placeOfSetting, type Setting } from '../formats/setting.js'
+import type { Analyzer, Rule } from '../analyzer.js'
+import { confirmFirst } from '../correction.js'
+import { formatOutageSpan, seriousOutageMs } from '../finding.js'
+import { removeBooleanFlag, setFlags } from '../formats/set-flags.js'
+import { locateSetting, parseGoBoolean, type Setting } from '../formats/setting.js'
 import { isLoopback, isWildcard } from '../formats/url.js'
-import type { Program, Rule } from '../program.js'
-import { broken, commentInValue, setTwice } from './broken.js'
-import { lacks, membersOf, urlsIn, valueIn } from './member.js'
+import { commentInValue, invalidEtcdSetting, setTwice } from './invalid-settings.js'
+import { getMemberUrls, getMemberValue, isFlagUnset, listConfiguredMembers } from './member.js'
 import { noFounder, peerMismatch } from './peers.js'
-import { quorum } from './quorum.js'
-import { etcdReader, type Member } from './reader.js'
+import { etcdQuorum } from './quorum.js'
+import { etcdReader, type MemberConfig } from './reader.js'
 import { networkDisk } from './storage.js'
 
 const listeners = [
@@ -18,7 +18,7 @@ const listeners = [
 ] as const
 
 const buildTlsCorrection = (
-  member: Member,
+  member: MemberConfig,
   anchor: Setting,
   prefix: string,
   settings: Record<string, string>,
@@ -51,21 +51,21 @@ const plainHttp: Rule = {
   explanation: `etcd holds all Secrets of the cluster, and Kubernetes permissions do not apply to it. Use TLS with client certificates
 for clients and for peers. Plain HTTP on loopback is not reported.`,
   *check(site) {
-    for (const member of membersOf(site)) {
+    for (const member of listConfiguredMembers(site)) {
       for (const { name, prefix, audience } of listeners) {
         const setting = member.flags.get(name)
         if (!setting || !hasPlainUrl(setting)) continue
 
         const file = `/etc/etcd/pki/${prefix ? 'peer' : 'server'}`
         yield {
-          ...placeOfSetting(setting),
+          ...locateSetting(setting),
           message: `etcd serves ${audience} on the network without TLS.`,
           consequence: prefix
             ? 'Anybody on this network can read what the members replicate, Secrets included, and pose as a member.'
             : 'Anybody who reaches this port can read all Secrets and change the cluster.',
           harm: 'exposes-data',
           correction: [
-            firstConfirm(
+            confirmFirst(
               `openssl verify -CAfile ${clientAuthSettings['trusted-ca-file']} ${file}.crt`,
               `prints OK on every member, and that all ${prefix ? 'members' : 'API servers'} have certificates too`,
               'these lines stop etcd and the API',
@@ -94,28 +94,28 @@ const anyClient: Rule = {
   explanation: `TLS alone only encrypts. etcd verifies clients if it has trusted-ca-file. This is a warning because the files do not show
 whether etcd's own users and passwords are switched on; the API server cannot use those passwords.`,
   *check(site) {
-    for (const member of membersOf(site)) {
+    for (const member of listConfiguredMembers(site)) {
       const setting = member.flags.get('listen-client-urls')
-      const isExposed = urlsIn(member, 'listen-client-urls').some(
+      const isExposed = getMemberUrls(member, 'listen-client-urls').some(
         ({ scheme, host }) => scheme === 'https' && !isLoopback(host),
       )
       if (
         !setting ||
         !isExposed ||
-        !lacks(member, 'trusted-ca-file') ||
+        !isFlagUnset(member, 'trusted-ca-file') ||
         member.flags.has('ca-file') ||
-        booleanOf(valueIn(member, 'client-cert-auth'))
+        parseGoBoolean(getMemberValue(member, 'client-cert-auth'))
       ) {
         continue
       }
 
       yield {
-        ...placeOfSetting(setting),
+        ...locateSetting(setting),
         message: 'etcd accepts clients without a certificate.',
         consequence:
           "Unless etcd's own authentication is on, anybody who reaches this port can read all Secrets.",
         correction: [
-          firstConfirm(
+          confirmFirst(
             `openssl verify -CAfile ${clientAuthSettings['trusted-ca-file']} CERTIFICATE`,
             'prints OK for the --etcd-certfile of every API server',
             'these lines stop the API',
@@ -132,9 +132,9 @@ const noLoopback: Rule = {
   title: 'etcd does not listen on loopback',
   explanation: `etcdctl connects to 127.0.0.1:2379 unless it gets --endpoints. A healthy member without that address looks dead to such a command.`,
   *check(site) {
-    for (const member of membersOf(site)) {
+    for (const member of listConfiguredMembers(site)) {
       const setting = member.flags.get('listen-client-urls')
-      const urls = urlsIn(member, 'listen-client-urls')
+      const urls = getMemberUrls(member, 'listen-client-urls')
       if (
         !setting ||
         !urls[0]?.scheme ||
@@ -144,12 +144,12 @@ const noLoopback: Rule = {
       }
 
       yield {
-        ...placeOfSetting(setting),
+        ...locateSetting(setting),
         message: 'etcd does not listen for clients on 127.0.0.1.',
         consequence:
           'On this machine, etcdctl without --endpoints reports a healthy member as unreachable.',
         correction: [
-          firstConfirm(
+          confirmFirst(
             `ss -Hltn src 127.0.0.1:${urls[0].port}`,
             'prints nothing',
             'etcd does not start',
@@ -169,20 +169,20 @@ const slowElection: Rule = {
   explanation: `When the leader fails, the others wait for one to two election timeouts, and nothing is written meanwhile. The timeout should
 be about ten times the round trip between members, and the default of 1000 ms fits one region.`,
   *check(site) {
-    for (const member of membersOf(site)) {
+    for (const member of listConfiguredMembers(site)) {
       const setting = member.flags.get('election-timeout')
       const electionMs = Number(setting?.value)
-      const heartbeatMs = Number(valueIn(member, 'heartbeat-interval') ?? 100)
+      const heartbeatMs = Number(getMemberValue(member, 'heartbeat-interval') ?? 100)
       const span = etcdElectionMs({ etcd: { electionMs, heartbeatMs } })
       if (!setting || !(span.highMs > seriousOutageMs / 2) || electionMs > 50_000) continue
 
       yield {
-        ...placeOfSetting(setting),
+        ...locateSetting(setting),
         message: `The election timeout is ${electionMs} ms.`,
-        consequence: `If the etcd leader fails, the API is down for ${spanText(span)}.`,
+        consequence: `If the etcd leader fails, the API is down for ${formatOutageSpan(span)}.`,
         outages: ['etcd-leader-kill', 'etcd-leader-freeze'].map((fault) => ({ fault, span })),
         correction: [
-          firstConfirm(
+          confirmFirst(
             'ping',
             'between all members stays below 100 ms, and then change all of them',
             'they elect a leader again and again',
@@ -203,29 +203,29 @@ const unsafeData: Rule = {
   explanation: `force-new-cluster is for one start during a recovery: it removes all other members. unsafe-no-fsync and a data directory in
 memory or in a temporary directory lose confirmed writes when the machine restarts.`,
   *check(site) {
-    for (const member of membersOf(site)) {
+    for (const member of listConfiguredMembers(site)) {
       const [forceNewCluster, noSync, directory] = [
         'force-new-cluster',
         'unsafe-no-fsync',
         'data-dir',
       ].map((name) => member.flags.get(name))
-      if (forceNewCluster && booleanOf(forceNewCluster.value)) {
+      if (forceNewCluster && parseGoBoolean(forceNewCluster.value)) {
         yield {
-          ...placeOfSetting(forceNewCluster),
+          ...locateSetting(forceNewCluster),
           message: 'force-new-cluster is still set.',
           consequence:
             'At its next restart, this member drops all others and goes on alone, with data that diverges from theirs.',
           harm: 'cuts-normal-use',
-          correction: removeSwitch(forceNewCluster, 'force-new-cluster'),
+          correction: removeBooleanFlag(forceNewCluster, 'force-new-cluster'),
         }
       }
 
-      if (noSync && booleanOf(noSync.value)) {
+      if (noSync && parseGoBoolean(noSync.value)) {
         yield {
-          ...placeOfSetting(noSync),
+          ...locateSetting(noSync),
           message: 'etcd does not wait for its disk.',
           consequence: 'A loss of power can lose confirmed writes.',
-          correction: removeSwitch(noSync, 'unsafe-no-fsync'),
+          correction: removeBooleanFlag(noSync, 'unsafe-no-fsync'),
         }
       }
 
@@ -235,12 +235,12 @@ memory or in a temporary directory lose confirmed writes when the machine restar
         /^\/(tmp|run|dev\/shm)(\/|$)/.test(directory.value)
       ) {
         yield {
-          ...placeOfSetting(directory),
+          ...locateSetting(directory),
           message: 'The data is in a temporary directory.',
           consequence:
             'After a reboot, the member can be without data, and then cannot join again by itself.',
           correction: [
-            firstConfirm(
+            confirmFirst(
               'ls /var/lib/etcd/member',
               'finds the data, after you have stopped the member and moved it',
               'the member starts empty',
@@ -253,13 +253,13 @@ memory or in a temporary directory lose confirmed writes when the machine restar
   },
 }
 
-export const etcd: Program = {
+export const etcdAnalyzer: Analyzer = {
   ...etcdReader,
   rules: [
-    quorum,
+    etcdQuorum,
     peerMismatch,
     noFounder,
-    broken,
+    invalidEtcdSetting,
     commentInValue,
     setTwice,
     plainHttp,

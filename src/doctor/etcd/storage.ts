@@ -1,12 +1,12 @@
-import { firstConfirm } from '../correction.js'
-import { written } from '../formats/command-line.js'
-import { linesOf, placeOfSetting } from '../formats/setting.js'
-import type { Rule, SourceFile } from '../program.js'
-import { membersOf, valueIn } from './member.js'
+import type { Rule, SourceFile } from '../analyzer.js'
+import { confirmFirst } from '../correction.js'
+import { formatSetting } from '../formats/command-line.js'
+import { getSourceLines, locateSetting } from '../formats/setting.js'
+import { getMemberValue, listConfiguredMembers } from './member.js'
 
 /** The type of the file system that holds a directory, according to an fstab. */
 const findFileSystemType = (fstab: SourceFile, directory: string): string | undefined =>
-  linesOf(fstab)
+  getSourceLines(fstab)
     .map((line) => line.trim().split(/\s+/))
     .flatMap(([source = '', mountPoint, type]) =>
       mountPoint && !source.startsWith('#')
@@ -22,9 +22,9 @@ export const networkDisk: Rule = {
   explanation: `etcd replicates its data itself, and waits for its disk at every write. A file server adds delay, and a component that all members
 may depend on. Use a local disk. doctor sees this only if the fstab of the host is among the files.`,
   *check(site) {
-    for (const member of membersOf(site)) {
+    for (const member of listConfiguredMembers(site)) {
       const setting = member.flags.get('data-dir')
-      const directory = valueIn(member, 'data-dir')
+      const directory = getMemberValue(member, 'data-dir')
       const files =
         site.discovery.hosts.find(({ name }) => name === (member.file.host ?? ''))?.files ?? []
       const fstab = files.find(({ path }) => /(^|\/)fstab$/.test(path))
@@ -34,16 +34,16 @@ may depend on. Use a local disk. doctor sees this only if the fstab of the host 
       }
 
       yield {
-        ...placeOfSetting(setting),
+        ...locateSetting(setting),
         message: `${directory} is on a file system of the type ${type}.`,
         consequence: 'If the file server is slow or down, so is every member that uses it.',
         correction: [
-          firstConfirm(
+          confirmFirst(
             'ls FOLDER/member',
             'finds the data, after you have stopped the member and moved it to a local disk',
             'the member starts empty',
           ),
-          written(member, 'data-dir', 'FOLDER'),
+          formatSetting(member, 'data-dir', 'FOLDER'),
         ],
       }
     }

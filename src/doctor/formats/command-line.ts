@@ -1,5 +1,5 @@
 import { posix } from 'node:path'
-import type { SourceFile } from '../program.js'
+import type { SourceFile } from '../analyzer.js'
 import type { Variable } from './environment-file.js'
 import { isPlaceholder, type Setting } from './setting.js'
 
@@ -22,7 +22,7 @@ export interface Invocation {
 }
 
 /** Splits at white space outside of quotes. Each argument records the line on which it begins. */
-export const wordsOf = ({ value, file, line }: Setting): Setting[] => {
+export const splitArguments = ({ value, file, line }: Setting): Setting[] => {
   const args: Setting[] = []
   let arg: Setting | undefined
   let quote = ''
@@ -63,14 +63,14 @@ export const wordsOf = ({ value, file, line }: Setting): Setting[] => {
 }
 
 /** Flags that take no value from the next argument. */
-export const switches =
+export const booleanFlags =
   /^(((peer-)?(client-cert-auth|auto-tls))|force-new-cluster|unsafe-no-fsync|strict-reconfig-check|pre-vote|debug|enable-(v2|pprof|grpc-gateway)|leader-elect|anonymous-auth|allow-privileged)$/
 
 /**
  * Reads `--name=value`, `--name value` and `-name`. An unexpanded variable can stand for
  * any flags.
  */
-export const flagsOf = (
+export const parseFlagArguments = (
   args: readonly Setting[],
 ): Pick<Invocation, 'flags' | 'strays' | 'isComplete'> => {
   const result = { flags: new Map<string, Setting>(), strays: [] as Setting[], isComplete: true }
@@ -89,7 +89,7 @@ export const flagsOf = (
       }
     } else if (value !== undefined) {
       result.flags.set(name, { ...arg, value })
-    } else if (!next || switches.test(name) || /^[-–—]/.test(next.value)) {
+    } else if (!next || booleanFlags.test(name) || /^[-–—]/.test(next.value)) {
       result.flags.set(name, { ...arg, value: 'true' })
     } else {
       result.flags.set(name, { ...arg, value: args[++i]?.value ?? '' })
@@ -106,7 +106,7 @@ const componentPattern = /^(etcd|kube(let|-apiserver|-controller-manager|-schedu
  * Finds the binary and its flags, unwrapping `sh -c`, `env` and `hyperkube`. Anything else that a
  * script does is unknown.
  */
-export const commandOf = (
+export const parseInvocation = (
   args: readonly Setting[],
 ): Pick<Invocation, 'program' | 'flags' | 'strays' | 'isComplete'> => {
   const getBaseName = (arg: Setting | undefined): string => posix.basename(arg?.value ?? '')
@@ -115,12 +115,12 @@ export const commandOf = (
     const subcommand = getBaseName(args[1])
     return {
       program: subcommand.startsWith('kube') ? subcommand : `kube-${subcommand}`,
-      ...flagsOf(args.slice(2)),
+      ...parseFlagArguments(args.slice(2)),
     }
   }
 
   let wrappedArgs: Setting[] = []
-  if (shellPattern.test(executable)) wrappedArgs = args.slice(2, 3).flatMap(wordsOf)
+  if (shellPattern.test(executable)) wrappedArgs = args.slice(2, 3).flatMap(splitArguments)
   else if (executable === 'env') wrappedArgs = args.slice(1)
 
   const componentIndex = wrappedArgs.findLastIndex(
@@ -128,18 +128,18 @@ export const commandOf = (
       componentPattern.test(getBaseName(arg)) &&
       (i === 0 || /^exec$|^\w+=|[;&]$/.test(wrappedArgs[i - 1]?.value ?? '')),
   )
-  if (componentIndex < 0) return { program: executable, ...flagsOf(args.slice(1)) }
+  if (componentIndex < 0) return { program: executable, ...parseFlagArguments(args.slice(1)) }
 
   return {
     program: getBaseName(wrappedArgs[componentIndex]),
-    flags: flagsOf(wrappedArgs.slice(componentIndex + 1)).flags,
+    flags: parseFlagArguments(wrappedArgs.slice(componentIndex + 1)).flags,
     strays: [],
     isComplete: false,
   }
 }
 
 /** Formats a corrected setting in the syntax of its file. */
-export const written = (
+export const formatSetting = (
   { form, program, flags }: Invocation,
   name: string,
   value: string,

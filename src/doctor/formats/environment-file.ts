@@ -1,5 +1,5 @@
-import type { SourceFile } from '../program.js'
-import { isProse, linesOf, type Setting } from './setting.js'
+import type { SourceFile } from '../analyzer.js'
+import { getSourceLines, isScriptOrDocument, type Setting } from './setting.js'
 
 export interface Variable extends Setting {
   /** A comment follows the value. systemd makes it a part of the value; `value` is without it. */
@@ -10,9 +10,9 @@ const assignmentPattern = /^\s*(export\s+)?([A-Za-z_]\w*)\s*=[ \t]*/
 
 /** True if the first line other than comments and section headers is an assignment. */
 export const isEnvironmentFile = (file: SourceFile): boolean =>
-  !isProse(file) &&
+  !isScriptOrDocument(file) &&
   assignmentPattern.test(
-    linesOf(file).find((line) => !/^\s*([#;]|\[(?!Unit|Service)|$)/.test(line)) ?? '',
+    getSourceLines(file).find((line) => !/^\s*([#;]|\[(?!Unit|Service)|$)/.test(line)) ?? '',
   )
 
 /**
@@ -21,7 +21,7 @@ export const isEnvironmentFile = (file: SourceFile): boolean =>
  */
 export const readEnvironmentFile = (file: SourceFile): Map<string, Variable> => {
   const variables = new Map<string, Variable>()
-  const lines = linesOf(file)
+  const lines = getSourceLines(file)
   for (let i = 0; i < lines.length; i++) {
     const [head, exportKeyword, name] = assignmentPattern.exec(lines[i] ?? '') ?? []
     if (head === undefined || name === undefined) continue
@@ -71,4 +71,4 @@ export const readEnvironmentFile = (file: SourceFile): Map<string, Variable> => 
 }
 
 /** Returns the value as the process receives it. */
-export const joined = (value: string): string => value.replaceAll('\\\n', '')
+export const joinContinuedLines = (value: string): string => value.replaceAll('\\\n', '')

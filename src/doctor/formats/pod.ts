@@ -1,5 +1,5 @@
-import type { SourceFile } from '../program.js'
-import { commandOf, type Invocation } from './command-line.js'
+import type { SourceFile } from '../analyzer.js'
+import { type Invocation, parseInvocation } from './command-line.js'
 import type { Setting } from './setting.js'
 import type { YamlValue } from './yaml.js'
 
@@ -11,7 +11,7 @@ export interface Container extends Invocation {
  * Lists the containers of a Pod or DaemonSet with `hostNetwork`, such as a control plane static
  * pod.
  */
-export const containersOf = (file: SourceFile, document: YamlValue): Container[] => {
+export const listHostNetworkContainers = (file: SourceFile, document: YamlValue): Container[] => {
   const kind = document.get('kind').text
   const pod = kind === 'DaemonSet' ? document.get('spec', 'template', 'spec') : document.get('spec')
   if ((kind !== 'Pod' && kind !== 'DaemonSet') || pod.get('hostNetwork').text !== 'true') return []
@@ -39,7 +39,7 @@ export const containersOf = (file: SourceFile, document: YamlValue): Container[]
       }),
     )
 
-    const invocation = commandOf([...(command.length > 0 ? command : [image]), ...args])
+    const invocation = parseInvocation([...(command.length > 0 ? command : [image]), ...args])
     // An image's entrypoint can add flags and accept positional arguments.
     const isComplete =
       invocation.isComplete && command.length > 0 && spec.get('envFrom').items.length === 0

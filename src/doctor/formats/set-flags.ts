@@ -1,11 +1,12 @@
-import { editsOf } from '../correction.js'
-import { type Invocation, written } from './command-line.js'
-import { linesOf, type Setting } from './setting.js'
+import { createEdits } from '../correction.js'
+import { formatSetting, type Invocation } from './command-line.js'
+import { getSourceLines, type Setting } from './setting.js'
 
 type SourceLine = Pick<Setting, 'file' | 'line'>
 
 const toLocated = ({ file, line }: SourceLine) => ({ at: { file: file.path, line } })
-const getLineText = ({ file, line }: SourceLine): string => linesOf(file)[line - 1]?.trim() ?? ''
+const getLineText = ({ file, line }: SourceLine): string =>
+  getSourceLines(file)[line - 1]?.trim() ?? ''
 
 /** Matches the name as a flag, variable or key, with the separator before its value. */
 const buildNamePattern = (name: string): string =>
@@ -15,7 +16,11 @@ const buildNamePattern = (name: string): string =>
  * Returns the setting's line with a new value, or undefined if the old value does not appear there
  * literally.
  */
-export const lineWith = (setting: Setting, name: string, value: string): string | undefined => {
+export const replaceSettingValue = (
+  setting: Setting,
+  name: string,
+  value: string,
+): string | undefined => {
   const pattern = new RegExp(
     `${buildNamePattern(name)}${setting.value.replace(/[^\w\s]/g, '\\$&')}(?=$|[\\s"'\\\\,}])`,
     'i',
@@ -27,7 +32,7 @@ export const lineWith = (setting: Setting, name: string, value: string): string 
 }
 
 export const replaceLine = (findingLine: SourceLine, target: SourceLine, line: string): string[] =>
-  editsOf(toLocated(findingLine)).replace(toLocated(target), line)
+  createEdits(toLocated(findingLine)).replace(toLocated(target), line)
 
 /**
  * Finds a setting that has a line to itself, so that more settings can be added after it. `end` is
@@ -76,7 +81,7 @@ export const setFlags = (
     // Several settings can share a line.
     const line =
       setting &&
-      lineWith(
+      replaceSettingValue(
         earlierChange
           ? { ...setting, file: { path: '', text: earlierChange.line }, line: 1 }
           : setting,
@@ -87,11 +92,11 @@ export const setFlags = (
     if (setting && line) {
       changedLines.set(key, { setting, line })
     } else if (setting || !anchor) {
-      unanchoredLines.push(written(invocation, name, value))
+      unanchoredLines.push(formatSetting(invocation, name, value))
     } else {
       const target: Invocation =
         'isVariable' in anchor.setting ? { ...invocation, form: 'environment' } : invocation
-      addedLines.push(written(target, name, value) + anchor.end)
+      addedLines.push(formatSetting(target, name, value) + anchor.end)
     }
   }
 
@@ -100,16 +105,16 @@ export const setFlags = (
       replaceLine(findingLine, setting, line),
     ),
     ...(anchor && addedLines.length > 0
-      ? editsOf(toLocated(findingLine)).addAfter(toLocated(anchor.setting), ...addedLines)
+      ? createEdits(toLocated(findingLine)).addAfter(toLocated(anchor.setting), ...addedLines)
       : []),
     ...(unanchoredLines.length > 0 ? ['# Set:', ...unanchoredLines] : []),
   ]
 }
 
 /** Builds a correction that removes a boolean flag and keeps the rest of its line. */
-export const removeSwitch = (setting: Setting, name: string): string[] => {
+export const removeBooleanFlag = (setting: Setting, name: string): string[] => {
   const text = getLineText(setting)
-  const edits = editsOf(toLocated(setting))
+  const edits = createEdits(toLocated(setting))
   const argument = new RegExp(`(?<=\\s)--?${name}(=\\S+)?(?=\\s|$)`).exec(text)?.[0]
   if (/^(ETCD_\w+=\S+|- \S+|[\w-]+: \w+|--\S+ \\)$/.test(text)) {
     return edits.remove(toLocated(setting))

@@ -1,5 +1,5 @@
+import { locateLine, type SourceFile } from '../analyzer.js'
 import type { Mistake } from '../finding.js'
-import { placeOf, type SourceFile } from '../program.js'
 
 /** A value, and where it is written. */
 export interface Setting {
@@ -8,10 +8,10 @@ export interface Setting {
   line: number
 }
 
-export const placeOfSetting = ({
+export const locateSetting = ({
   file,
   line,
-}: Pick<Setting, 'file' | 'line'>): Pick<Mistake, 'host' | 'at'> => placeOf(file, line)
+}: Pick<Setting, 'file' | 'line'>): Pick<Mistake, 'host' | 'at'> => locateLine(file, line)
 
 /**
  * Detects Jinja, Go, ERB and Terraform templates, whose conditions and loops can change the whole
@@ -29,11 +29,11 @@ export const isPlaceholder = (value: string): boolean =>
   )
 
 /** The setting, unless its value is still to be filled in. */
-export const known = (setting: Setting | undefined): Setting | undefined =>
+export const unlessPlaceholder = (setting: Setting | undefined): Setting | undefined =>
   setting && !isPlaceholder(setting.value) ? setting : undefined
 
 /** Accepts the same values as Go's strconv.ParseBool. */
-export const booleanOf = (value: string | undefined): boolean | undefined => {
+export const parseGoBoolean = (value: string | undefined): boolean | undefined => {
   if (/^(1|t|T|true|TRUE|True)$/.test(value ?? '')) return true
   return /^(0|f|F|false|FALSE|False)$/.test(value ?? '') ? false : undefined
 }
@@ -41,12 +41,12 @@ export const booleanOf = (value: string | undefined): boolean | undefined => {
 const lineCache = new WeakMap<SourceFile, string[]>()
 
 /** The lines without a byte order mark and carriage returns. */
-export const linesOf = (file: SourceFile): readonly string[] => {
+export const getSourceLines = (file: SourceFile): readonly string[] => {
   const lines = lineCache.get(file) ?? file.text.replace(/^\uFEFF/, '').split(/\r?\n/)
   lineCache.set(file, lines)
   return lines
 }
 
 /** Scripts and documentation may embed a configuration, but are not one themselves. */
-export const isProse = ({ path, text }: SourceFile): boolean =>
+export const isScriptOrDocument = ({ path, text }: SourceFile): boolean =>
   /\.(md|rst|adoc|html|sh|bash|py|go|tf)$/.test(path) || text.startsWith('#!/')

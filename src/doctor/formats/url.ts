@@ -10,7 +10,7 @@ export interface Url {
 }
 
 /** Unlike `URL`, keeps the host as it is written, such as 10.0.0.01. The scheme is optional. */
-export const urlOf = (text: string): Url | undefined => {
+export const parseLenientUrl = (text: string): Url | undefined => {
   const match = /^(?:([A-Za-z]+):\/\/)?(?:[^\s/@]*@)?(\[[^\]]*\]|[^\s/:]*)(?::(\d+))?(\/.*)?$/.exec(
     text,
   )
@@ -26,8 +26,8 @@ export const urlOf = (text: string): Url | undefined => {
   }
 }
 
-export const urlsOf = (list: string | undefined): Url[] =>
-  list ? list.split(',').flatMap((entry) => urlOf(entry.trim()) ?? []) : []
+export const parseUrlList = (list: string | undefined): Url[] =>
+  list ? list.split(',').flatMap((entry) => parseLenientUrl(entry.trim()) ?? []) : []
 
 export const isAddress = (host: string): boolean => isIP(host) !== 0
 

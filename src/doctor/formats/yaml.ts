@@ -10,10 +10,16 @@ import {
   visit,
   type YAMLError,
 } from 'yaml'
+import type { Siblings, SourceFile } from '../analyzer.js'
 import type { Mistake } from '../finding.js'
-import { BeyondLimit, checkNesting, limits } from '../limits.js'
-import type { Siblings, SourceFile } from '../program.js'
-import { isTemplate, linesOf, placeOfSetting, type Setting, templateReason } from './setting.js'
+import { checkNesting, InputLimitError, limits } from '../limits.js'
+import {
+  getSourceLines,
+  isTemplate,
+  locateSetting,
+  type Setting,
+  templateReason,
+} from './setting.js'
 
 /**
  * A YAML node with its line number. Aliases are followed only when they are read, so they cannot
@@ -108,7 +114,7 @@ export interface YamlFile {
 const checkDepth = (file: SourceFile): void => {
   const indents: number[] = []
   let bracketDepth = 0
-  for (const line of linesOf(file)) {
+  for (const line of getSourceLines(file)) {
     const prefix = /^ *(?:[-?:] +)*/.exec(line)?.[0] ?? ''
     if (/^\s*(#|$)/.test(line)) continue
 
@@ -131,7 +137,7 @@ const resolveAliases = (document: Document): Map<Node, Node | undefined> => {
       if (isAlias(node)) targets.set(node, anchors.get(node.source))
       else if (node.anchor) anchors.set(node.anchor, node)
       if (targets.size > limits.aliases) {
-        throw new BeyondLimit(`it has more than ${limits.aliases} aliases`)
+        throw new InputLimitError(`it has more than ${limits.aliases} aliases`)
       }
     },
   })
@@ -181,7 +187,7 @@ const describeYamlError = (
   lines: LineCounter,
 ): string | undefined => {
   const [from = 1, to = 1] = firstError.pos.map((offset) => lines.linePos(offset).line)
-  const nearbyLines = linesOf(file).slice(Math.max(0, from - 2), to + 1)
+  const nearbyLines = getSourceLines(file).slice(Math.max(0, from - 2), to + 1)
   const isNearPlaceholder = nearbyLines.some((line) =>
     /^[^#]*([$<`]|%[s(A-Z]|@\w+@|__\w+__)/.test(line),
   )
@@ -255,8 +261,8 @@ const parse = (file: SourceFile): YamlFile => {
   return error ? { documents, error } : { documents }
 }
 
-export const yamlMistake = (error: Setting): Mistake => ({
-  ...placeOfSetting(error),
+export const toYamlMistake = (error: Setting): Mistake => ({
+  ...locateSetting(error),
   message: `This is not valid YAML: ${error.value}.`,
   consequence: 'The component that reads this file rejects it.',
   harm: 'cannot-start',

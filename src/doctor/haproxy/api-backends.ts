@@ -1,22 +1,27 @@
-import { listenAddress } from '../proxy/endpoint.js'
+import { normaliseListenAddress } from '../proxy/endpoint.js'
 import { hasPlaceholder } from '../proxy/placeholder.js'
-import { type Clues, servingApi } from '../proxy/recognise-api.js'
-import { type ApiProxy, optionsOf, type ProxyListener } from '../proxy/summary.js'
-import { isCertain } from './check-sections.js'
+import { type BackendClues, selectApiBackends } from '../proxy/recognise-api.js'
+import { type ApiProxy, type ProxyListener, toOptionsField } from '../proxy/summary.js'
+import { isSectionCertain } from './check-sections.js'
 import {
+  findOptionLine,
+  findOwnLines,
+  findSetting,
+  getProxyMode,
   type HaproxyConfig,
   isBackend,
   isFrontend,
   type Line,
-  modeOf,
-  optionLine,
-  ownLines,
-  routesOf,
+  listBackendRoutes,
   type Section,
-  setting,
 } from './config.js'
-import { type HealthCheck, healthCheckOf, timeoutMs } from './health-check.js'
-import { endpointOf, optionsOn, type Server, serversOf } from './servers.js'
+import { getHealthCheck, getSectionTimeoutMs, type HealthCheck } from './health-check.js'
+import {
+  listBackendServers,
+  parseHaproxyEndpoint,
+  parseServerOptions,
+  type Server,
+} from './servers.js'
 
 export interface Backend {
   section: Section
@@ -36,32 +41,32 @@ export interface ApiBackend extends Backend {
   summary: ApiProxy
 }
 
-export const listenersOf = (frontend: Section): ProxyListener[] =>
-  ownLines(frontend, 'bind').flatMap(({ words, raw, at }) =>
+export const listFrontendListeners = (frontend: Section): ProxyListener[] =>
+  findOwnLines(frontend, 'bind').flatMap(({ words, raw, at }) =>
     (words[1] ?? '')
       .split(',')
-      .map(endpointOf)
+      .map(parseHaproxyEndpoint)
       .filter(({ address }) => !/^\/|^\w+@/.test(address))
       .map(({ address, port }) => ({
-        address: listenAddress(address),
+        address: normaliseListenAddress(address),
         port,
         transparent: words.includes('transparent'),
-        ...optionsOf(raw.slice(2)),
+        ...toOptionsField(raw.slice(2)),
         at,
       })),
   )
 
-export const endsTls = (frontend: Section): boolean =>
-  ownLines(frontend, 'bind').some(({ words }) => words.includes('ssl'))
+export const terminatesTls = (frontend: Section): boolean =>
+  findOwnLines(frontend, 'bind').some(({ words }) => words.includes('ssl'))
 
 /** Lists the backends that receive connections. In a file without frontends, all of them count. */
-export const backendsOf = (config: HaproxyConfig): Backend[] => {
+export const listUsedBackends = (config: HaproxyConfig): Backend[] => {
   const sections = config.sections.filter(
-    (section) => !setting(section, 'disabled') || setting(section, 'enabled'),
+    (section) => !findSetting(section, 'disabled') || findSetting(section, 'enabled'),
   )
   const frontendsByBackend = new Map<string, Set<Section>>()
   for (const frontend of sections.filter(isFrontend)) {
-    for (const [, name = ''] of routesOf(frontend).map(({ words }) => words)) {
+    for (const [, name = ''] of listBackendRoutes(frontend).map(({ words }) => words)) {
       frontendsByBackend.set(name, (frontendsByBackend.get(name) ?? new Set()).add(frontend))
     }
   }
@@ -82,25 +87,28 @@ export const backendsOf = (config: HaproxyConfig): Backend[] => {
           ...(frontendsByBackend.get(section.name) ?? []),
         ]),
       ],
-      servers: serversOf(section).filter(({ options }) => !options.has('disabled')),
+      servers: listBackendServers(section).filter(({ options }) => !options.has('disabled')),
     }))
     .filter(({ frontends }) => frontends.length > 0 || mayUseAll || hasUnknownName)
 }
 
-export const cluesOf = ({ section, frontends, servers }: Backend): Clues => {
-  const listenPorts = frontends.flatMap(listenersOf).map(({ port }) => port)
+export const collectBackendClues = ({ section, frontends, servers }: Backend): BackendClues => {
+  const listenPorts = frontends.flatMap(listFrontendListeners).map(({ port }) => port)
   return {
     // The name of a frontend with several backends says nothing about any single backend.
-    names: [section, ...frontends.filter((frontend) => routesOf(frontend).length === 1)].map(
-      ({ name }) => name,
-    ),
+    names: [
+      section,
+      ...frontends.filter((frontend) => listBackendRoutes(frontend).length === 1),
+    ].map(({ name }) => name),
     serverAddresses: servers.map(({ address }) => address),
     // A server without a port gets the port on which the connection arrived.
     serverPorts: servers.map(({ port, portText, address }) =>
       portText === undefined && !hasPlaceholder(address) ? listenPorts[0] : port,
     ),
-    listenPorts: frontends.every((frontend) => routesOf(frontend).length <= 1) ? listenPorts : [],
-    passesThrough: modeOf(section) !== 'http' && !frontends.some(endsTls),
+    listenPorts: frontends.every((frontend) => listBackendRoutes(frontend).length <= 1)
+      ? listenPorts
+      : [],
+    passesThrough: getProxyMode(section) !== 'http' && !frontends.some(terminatesTls),
   }
 }
 
@@ -111,16 +119,16 @@ const resolveCheck = (
   server: Server,
 ): HealthCheck | undefined => {
   const tracked = server.options.get('track')?.value?.split('/')
-  if (!tracked) return healthCheckOf(section, server)
+  if (!tracked) return getHealthCheck(section, server)
 
   const trackedSection =
     tracked.length > 1
       ? config.sections.find((candidate) => isBackend(candidate) && candidate.name === tracked[0])
       : section
   const trackedServer =
-    trackedSection && serversOf(trackedSection).find(({ name }) => name === tracked.at(-1))
+    trackedSection && listBackendServers(trackedSection).find(({ name }) => name === tracked.at(-1))
 
-  return trackedServer && healthCheckOf(trackedSection, trackedServer)
+  return trackedServer && getHealthCheck(trackedSection, trackedServer)
 }
 
 /** In mode tcp, `timeout tunnel` overrides the client and server timeouts. */
@@ -129,11 +137,14 @@ const findIdleTimeout = ({
   frontends,
 }: Backend): { ms: number; line: Line | undefined } => {
   const getTimeout = (owner: Section, name: string) => ({
-    ms: timeoutMs(owner, name),
-    line: setting(owner, 'timeout', name),
+    ms: getSectionTimeoutMs(owner, name),
+    line: findSetting(owner, 'timeout', name),
   })
 
-  if (getTimeout(section, 'tunnel').ms !== Number.POSITIVE_INFINITY && modeOf(section) === 'tcp') {
+  if (
+    getTimeout(section, 'tunnel').ms !== Number.POSITIVE_INFINITY &&
+    getProxyMode(section) === 'tcp'
+  ) {
     return getTimeout(section, 'tunnel')
   }
 
@@ -148,12 +159,14 @@ const findIdleTimeout = ({
 const findMonitorEndpoint = (config: HaproxyConfig): ApiProxy['monitor'] => {
   const candidates = config.sections.filter(
     (section) =>
-      isFrontend(section) && modeOf(section) === 'http' && !setting(section, 'monitor', 'fail'),
+      isFrontend(section) &&
+      getProxyMode(section) === 'http' &&
+      !findSetting(section, 'monitor', 'fail'),
   )
 
   for (const frontend of candidates) {
-    const path = setting(frontend, 'monitor-uri')?.words[1]
-    const listener = listenersOf(frontend)[0]
+    const path = findSetting(frontend, 'monitor-uri')?.words[1]
+    const listener = listFrontendListeners(frontend)[0]
     if (path && listener?.address && listener.port) {
       return { address: listener.address, port: listener.port, path }
     }
@@ -164,7 +177,7 @@ const findMonitorEndpoint = (config: HaproxyConfig): ApiProxy['monitor'] => {
 
 /** The raw options of a `server` line, without those that are specific to that server. */
 const listSharedOptions = (line: Line): string[] =>
-  optionsOn(line)
+  parseServerOptions(line)
     .filter(({ name }) => !/^(backup|id|cookie|addr|track)$/.test(name))
     .flatMap(({ index, value }) => line.raw.slice(index, index + (value === undefined ? 1 : 2)))
 
@@ -175,25 +188,25 @@ const summarise = (
 ): ApiProxy => {
   const { section, frontends, servers } = backend
   const global = { lines: config.global }
-  const statsSocket = ownLines(global, 'stats', 'socket')
+  const statsSocket = findOwnLines(global, 'stats', 'socket')
     .map(({ words }) => words[2]?.replace(/^unix@/, ''))
     .find((path) => path?.startsWith('/'))
   const monitor = findMonitorEndpoint(config)
   const check = [...checks.values()].find((candidate) => candidate !== undefined)
 
-  const retries = Number.parseInt(setting(section, 'retries')?.words[1] ?? '3', 10)
-  const redispatch = optionLine(section, 'redispatch')
+  const retries = Number.parseInt(findSetting(section, 'retries')?.words[1] ?? '3', 10)
+  const redispatch = findOptionLine(section, 'redispatch')
   return {
     program: 'haproxy',
     backend: section.name,
     at: section.at,
-    listeners: frontends.flatMap(listenersOf),
+    listeners: frontends.flatMap(listFrontendListeners),
     servers: servers.map(({ name, address, port, options, line }) => ({
       name,
       address,
       port,
       backup: options.has('backup'),
-      ...optionsOf(listSharedOptions(line)),
+      ...toOptionsField(listSharedOptions(line)),
       at: line.at,
     })),
     listsAllServers:
@@ -212,12 +225,14 @@ const summarise = (
       fall: check.fall,
       rise: check.rise,
     },
-    connectMs: timeoutMs(section, 'connect'),
+    connectMs: getSectionTimeoutMs(section, 'connect'),
     idleMs: findIdleTimeout(backend).ms,
     retries,
     redispatch: redispatch !== undefined && redispatch.words[2] !== '0' && retries !== 0,
     closesSessions:
-      ownLines(global, 'lua-load').some(({ words }) => words[1]?.includes('shutdown-sessions')) ||
+      findOwnLines(global, 'lua-load').some(({ words }) =>
+        words[1]?.includes('shutdown-sessions'),
+      ) ||
       servers.every(
         ({ options }) =>
           options.has('backup') || options.get('on-marked-down')?.value === 'shutdown-sessions',
@@ -230,30 +245,32 @@ const summarise = (
 const cache = new WeakMap<HaproxyConfig, ApiBackend[]>()
 
 /** The backends of a configuration that serve the Kubernetes API. */
-export const apiBackendsOf = (config: HaproxyConfig): ApiBackend[] => {
+export const listApiBackends = (config: HaproxyConfig): ApiBackend[] => {
   const backends =
     cache.get(config) ??
-    servingApi(backendsOf(config), cluesOf, config.apiNames).map((candidate) => {
-      const backend = {
-        ...candidate,
-        frontends: candidate.frontends.filter(
-          (frontend) => frontend === candidate.section || isCertain(frontend),
-        ),
-      }
+    selectApiBackends(listUsedBackends(config), collectBackendClues, config.apiNames).map(
+      (candidate) => {
+        const backend = {
+          ...candidate,
+          frontends: candidate.frontends.filter(
+            (frontend) => frontend === candidate.section || isSectionCertain(frontend),
+          ),
+        }
 
-      const checks = new Map(
-        backend.servers.map((server) => [server, resolveCheck(config, backend.section, server)]),
-      )
+        const checks = new Map(
+          backend.servers.map((server) => [server, resolveCheck(config, backend.section, server)]),
+        )
 
-      return {
-        ...backend,
-        config,
-        checks,
-        idle: findIdleTimeout(backend).line,
-        isCertain: isCertain(backend.section),
-        summary: summarise(config, backend, checks),
-      }
-    })
+        return {
+          ...backend,
+          config,
+          checks,
+          idle: findIdleTimeout(backend).line,
+          isCertain: isSectionCertain(backend.section),
+          summary: summarise(config, backend, checks),
+        }
+      },
+    )
 
   cache.set(config, backends)
   return backends

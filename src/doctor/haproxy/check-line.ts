@@ -1,14 +1,14 @@
-import { nearestWord } from '../../base/nearest-word.js'
-import { endpointFault } from '../proxy/endpoint.js'
+import { findNearestWord } from '../../base/nearest-word.js'
+import { describeInvalidEndpoint } from '../proxy/endpoint.js'
 import { hasPlaceholder } from '../proxy/placeholder.js'
-import type { Refusal } from '../proxy/rule.js'
+import type { ProxyConfigError } from '../proxy/rule.js'
 import type { Line } from './config.js'
 import * as keywords from './keywords.js'
-import { endpointOf, optionsOn, type ServerOption } from './servers.js'
-import { timeMs } from './words.js'
+import { parseHaproxyEndpoint, parseServerOptions, type ServerOption } from './servers.js'
+import { parseHaproxyTime } from './tokens.js'
 
 /** `unknown` is a keyword that a later version of haproxy may have. */
-export type Verdict = Omit<Refusal, 'at'> | { unknown: string } | undefined
+export type LineVerdict = Omit<ProxyConfigError, 'at'> | { unknown: string } | undefined
 
 const withWord = ({ raw }: Line, index: number, word: string): string =>
   raw.with(index, word).join(' ')
@@ -18,7 +18,7 @@ const reportUnknownWord = (
   index: number,
   category: string,
   validWords: Iterable<string>,
-): Verdict => {
+): LineVerdict => {
   const word = line.words[index]
   if (word === undefined) {
     return {
@@ -27,7 +27,7 @@ const reportUnknownWord = (
     }
   }
 
-  const suggestion = word.length < 40 ? nearestWord(word, [...validWords]) : undefined
+  const suggestion = word.length < 40 ? findNearestWord(word, [...validWords]) : undefined
   // New keywords often extend an existing one, so a very different length is not a typo.
   const isTypo = suggestion !== undefined && Math.abs(suggestion.length - word.length) <= 2
   if (!isTypo && /^[a-z]+([-_.][a-z0-9]+)+$/.test(word)) return { unknown: word }
@@ -45,9 +45,9 @@ const reportUnknownWord = (
   }
 }
 
-const checkTime = (line: Line, index: number): Verdict => {
+const checkTime = (line: Line, index: number): LineVerdict => {
   const text = line.words[index] ?? ''
-  if (!Number.isNaN(timeMs(text))) return undefined
+  if (!Number.isNaN(parseHaproxyTime(text))) return undefined
 
   const suggestedTime = /^(client|server|tunnel)$/.test(line.words[index - 1] ?? '') ? '1h' : '2s'
   return {
@@ -58,7 +58,7 @@ const checkTime = (line: Line, index: number): Verdict => {
   }
 }
 
-const checkLength = (line: Line, length: number): Verdict =>
+const checkLength = (line: Line, length: number): LineVerdict =>
   line.words.length > length
     ? {
         message: `${line.words.slice(0, length - 1).join(' ')} takes only one value`,
@@ -66,7 +66,7 @@ const checkLength = (line: Line, length: number): Verdict =>
       }
     : undefined
 
-const checkServerOption = ({ name, value, line, index }: ServerOption): Verdict => {
+const checkServerOption = ({ name, value, line, index }: ServerOption): LineVerdict => {
   if (keywords.serverFlags.has(name.replace(/^no-/, ''))) return undefined
   if (!keywords.serverValues.has(name)) {
     return reportUnknownWord(line, index, 'server option', [
@@ -82,7 +82,7 @@ const checkServerOption = ({ name, value, line, index }: ServerOption): Verdict 
   }
 
   const isTime = /^(inter|fastinter|downinter|slowstart)$/.test(name)
-  if (isTime && timeMs(value) !== 0) return checkTime(line, index + 1)
+  if (isTime && parseHaproxyTime(value) !== 0) return checkTime(line, index + 1)
 
   const mustBePositive = name !== 'slowstart' && (isTime || name === 'fall' || name === 'rise')
   if (!mustBePositive || Number.parseInt(value, 10) > 0) return undefined
@@ -93,8 +93,8 @@ const checkServerOption = ({ name, value, line, index }: ServerOption): Verdict 
   }
 }
 
-const checkServerOptions = (line: Line): Verdict => {
-  for (const option of optionsOn(line)) {
+const checkServerOptions = (line: Line): LineVerdict => {
+  for (const option of parseServerOptions(line)) {
     const verdict = checkServerOption(option)
     if (verdict) return verdict
   }
@@ -102,7 +102,7 @@ const checkServerOptions = (line: Line): Verdict => {
   return undefined
 }
 
-const checkServer = (line: Line, kind: string): Verdict => {
+const checkServer = (line: Line, kind: string): LineVerdict => {
   const [, name = '', address] = line.words
   if (kind === 'defaults' || kind === 'frontend') {
     return {
@@ -118,13 +118,13 @@ const checkServer = (line: Line, kind: string): Verdict => {
     }
   }
 
-  const problem = endpointFault(endpointOf(address))
+  const problem = describeInvalidEndpoint(parseHaproxyEndpoint(address))
   return problem
     ? { message: problem, correction: withWord(line, 2, 'ADDRESS:PORT') }
     : checkServerOptions(line)
 }
 
-const checkBind = (line: Line, kind: string): Verdict => {
+const checkBind = (line: Line, kind: string): LineVerdict => {
   if (kind === 'backend') return undefined
   if (kind === 'defaults') {
     return {
@@ -138,8 +138,10 @@ const checkBind = (line: Line, kind: string): Verdict => {
     .filter((address, i) => (address || i === 0) && !/^\/|@/.test(address))
 
   for (const text of addresses) {
-    const endpoint = endpointOf(text)
-    const problem = endpoint.portText ? endpointFault(endpoint) : 'bind needs a colon and a port'
+    const endpoint = parseHaproxyEndpoint(text)
+    const problem = endpoint.portText
+      ? describeInvalidEndpoint(endpoint)
+      : 'bind needs a colon and a port'
     if (problem) {
       return {
         message: problem,
@@ -156,12 +158,12 @@ const checkWord = (
   index: number,
   category: string,
   validWords: ReadonlySet<string>,
-): Verdict =>
+): LineVerdict =>
   validWords.has(line.words[index]?.split('(', 1)[0] ?? '')
     ? undefined
     : reportUnknownWord(line, index, category, validWords)
 
-const checksByKeyword: ReadonlyMap<string, (line: Line, kind: string) => Verdict> = new Map([
+const checksByKeyword: ReadonlyMap<string, (line: Line, kind: string) => LineVerdict> = new Map([
   [
     'timeout',
     (line: Line) =>
@@ -185,7 +187,7 @@ const checksByKeyword: ReadonlyMap<string, (line: Line, kind: string) => Verdict
  * Validates one line of a proxy section. All keywords are checked, but values only where they
  * affect a backend's availability.
  */
-export const checkLine = (line: Line, kind: string): Verdict => {
+export const checkLine = (line: Line, kind: string): LineVerdict => {
   const keyword = line.words[0] ?? ''
   if (line.words.some(hasPlaceholder)) return undefined
   if (!keywords.proxyKeywords.has(keyword)) {

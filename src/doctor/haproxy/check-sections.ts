@@ -1,20 +1,20 @@
 import { hasPlaceholder } from '../proxy/placeholder.js'
-import type { Refusal } from '../proxy/rule.js'
+import type { ProxyConfigError } from '../proxy/rule.js'
 import {
-  ancestry,
+  findOwnLines,
+  findSetting,
+  getInheritanceChain,
+  getProxyMode,
   type HaproxyConfig,
   isBackend,
   isFrontend,
-  modeOf,
-  ownLines,
-  routesOf,
+  listBackendRoutes,
   type Section,
-  setting,
 } from './config.js'
-import { serversOf } from './servers.js'
+import { listBackendServers } from './servers.js'
 
-export const isCertain = (section: Section): boolean =>
-  ancestry(section).every(({ uncertain }) => !uncertain)
+export const isSectionCertain = (section: Section): boolean =>
+  getInheritanceChain(section).every(({ uncertain }) => !uncertain)
 
 /** Returns the items that reuse the name of an earlier item. */
 const findDuplicates = <Item extends { name: string }>(items: readonly Item[]): Item[] => {
@@ -30,8 +30,8 @@ const findDuplicates = <Item extends { name: string }>(items: readonly Item[]): 
   return duplicates
 }
 
-function* checkServers(section: Section, config: HaproxyConfig): Generator<Refusal> {
-  const servers = serversOf(section).filter(({ line }) => line.words[0] === 'server')
+function* checkServers(section: Section, config: HaproxyConfig): Generator<ProxyConfigError> {
+  const servers = listBackendServers(section).filter(({ line }) => line.words[0] === 'server')
   for (const { name, line, options } of findDuplicates(servers)) {
     if (!options.has('id') && !section.repeats) {
       yield {
@@ -45,9 +45,9 @@ function* checkServers(section: Section, config: HaproxyConfig): Generator<Refus
   if (config.isFragment) return
 
   const verifiesByDefault =
-    ownLines({ lines: config.global }, 'ssl-server-verify', 'none').length === 0
+    findOwnLines({ lines: config.global }, 'ssl-server-verify', 'none').length === 0
   const connect =
-    setting(section, 'http-check', 'connect') ?? setting(section, 'tcp-check', 'connect')
+    findSetting(section, 'http-check', 'connect') ?? findSetting(section, 'tcp-check', 'connect')
   const literalServers = servers.filter(({ line }) => !line.words.slice(3).some(hasPlaceholder))
 
   for (const { name, line, options, portText, address } of literalServers) {
@@ -83,8 +83,8 @@ function* checkServers(section: Section, config: HaproxyConfig): Generator<Refus
 export function* checkSections(
   config: HaproxyConfig,
   isElsewhere: (backend: string) => boolean,
-): Generator<Refusal> {
-  const certainSections = config.sections.filter(isCertain)
+): Generator<ProxyConfigError> {
+  const certainSections = config.sections.filter(isSectionCertain)
   const unconditionalSections = certainSections.filter(({ isOptional }) => !isOptional)
   const duplicates = new Set([
     ...findDuplicates(unconditionalSections.filter(isBackend)),
@@ -106,9 +106,9 @@ export function* checkSections(
     ![...backends.keys()].some(hasPlaceholder) && certainSections.length === config.sections.length
 
   for (const frontend of certainSections.filter(
-    (section) => isFrontend(section) && !setting(section, 'disabled'),
+    (section) => isFrontend(section) && !findSetting(section, 'disabled'),
   )) {
-    for (const { words, at } of routesOf(frontend)) {
+    for (const { words, at } of listBackendRoutes(frontend)) {
       const name = words[1] ?? ''
       const backend = backends.get(name)
       const isDynamicName = hasPlaceholder(name) || name.includes('%')
@@ -122,10 +122,10 @@ export function* checkSections(
 
       if (
         backend &&
-        isCertain(backend) &&
+        isSectionCertain(backend) &&
         !config.isFragment &&
-        modeOf(frontend) === 'http' &&
-        modeOf(backend) === 'tcp'
+        getProxyMode(frontend) === 'http' &&
+        getProxyMode(backend) === 'tcp'
       ) {
         yield {
           at,
@@ -137,7 +137,7 @@ export function* checkSections(
   }
 
   for (const backend of certainSections.filter(
-    (section) => isBackend(section) && !setting(section, 'disabled'),
+    (section) => isBackend(section) && !findSetting(section, 'disabled'),
   )) {
     yield* checkServers(backend, config)
   }

@@ -1,8 +1,8 @@
 import type { Position } from '../finding.js'
-import type { Refusal } from '../proxy/rule.js'
-import type { Words } from './words.js'
+import type { ProxyConfigError } from '../proxy/rule.js'
+import type { TokenizedLine } from './tokens.js'
 
-export interface Line extends Words {
+export interface Line extends TokenizedLine {
   at: Position
 }
 
@@ -24,7 +24,7 @@ export interface Section {
 export interface HaproxyConfig {
   global: Line[]
   sections: Section[]
-  refusals: Refusal[]
+  refusals: ProxyConfigError[]
   /** The backends that serve the API, as given by the user. */
   apiNames?: readonly string[]
   /** The file has neither `global` nor `defaults`, so another file may supply settings. */
@@ -32,40 +32,41 @@ export interface HaproxyConfig {
 }
 
 /** The lines of a section that start with these words. */
-export const ownLines = (section: Pick<Section, 'lines'>, ...prefix: string[]): Line[] =>
+export const findOwnLines = (section: Pick<Section, 'lines'>, ...prefix: string[]): Line[] =>
   section.lines.filter(({ words }) => prefix.every((word, i) => words[i] === word))
 
 /** Returns the `defaults` sections that a section inherits from, followed by the section itself. */
-export const ancestry = (section: Section): Section[] =>
-  section.defaults ? [...ancestry(section.defaults), section] : [section]
+export const getInheritanceChain = (section: Section): Section[] =>
+  section.defaults ? [...getInheritanceChain(section.defaults), section] : [section]
 
 /** Finds the last matching line in a section, falling back to its defaults. */
-export const lastLine = (
+export const findEffectiveLine = (
   section: Section,
   matches: (words: readonly string[]) => boolean,
 ): Line | undefined =>
   section.lines.findLast(({ words }) => matches(words)) ??
-  (section.defaults && lastLine(section.defaults, matches))
+  (section.defaults && findEffectiveLine(section.defaults, matches))
 
-export const setting = (section: Section, ...prefix: string[]): Line | undefined =>
-  lastLine(section, (words) => prefix.every((word, i) => words[i] === word))
+export const findSetting = (section: Section, ...prefix: string[]): Line | undefined =>
+  findEffectiveLine(section, (words) => prefix.every((word, i) => words[i] === word))
 
 /** The line that switches an option on, unless `no option` or `default option` follows it. */
-export const optionLine = (section: Section, name: string): Line | undefined => {
-  const line = lastLine(section, (words) =>
+export const findOptionLine = (section: Section, name: string): Line | undefined => {
+  const line = findEffectiveLine(section, (words) =>
     words[0] === 'option' ? words[1] === name : words[1] === 'option' && words[2] === name,
   )
   return line?.words[0] === 'option' ? line : undefined
 }
 
-export const modeOf = (section: Section): string => setting(section, 'mode')?.words[1] ?? 'tcp'
+export const getProxyMode = (section: Section): string =>
+  findSetting(section, 'mode')?.words[1] ?? 'tcp'
 
 export const isFrontend = ({ kind }: Section): boolean => kind === 'frontend' || kind === 'listen'
 
 export const isBackend = ({ kind }: Section): boolean => kind === 'backend' || kind === 'listen'
 
 /** The lines that send the connections of a frontend to a backend. */
-export const routesOf = (frontend: Section): Line[] => {
-  const fallback = setting(frontend, 'default_backend')
-  return [...ownLines(frontend, 'use_backend'), ...(fallback ? [fallback] : [])]
+export const listBackendRoutes = (frontend: Section): Line[] => {
+  const fallback = findSetting(frontend, 'default_backend')
+  return [...findOwnLines(frontend, 'use_backend'), ...(fallback ? [fallback] : [])]
 }

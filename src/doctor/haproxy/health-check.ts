@@ -1,7 +1,14 @@
 import type { ProxyCheck } from '../proxy/summary.js'
-import { ancestry, type Line, lastLine, ownLines, type Section, setting } from './config.js'
+import {
+  findEffectiveLine,
+  findOwnLines,
+  findSetting,
+  getInheritanceChain,
+  type Line,
+  type Section,
+} from './config.js'
 import type { Server } from './servers.js'
-import { timeMs } from './words.js'
+import { parseHaproxyTime } from './tokens.js'
 
 const checkOption =
   /^(httpchk|ssl-hello-chk|tcp-check|external-check|smtpchk|(ldap|mysql|pgsql|redis|spop)-check)$/
@@ -28,16 +35,16 @@ export interface HealthCheck extends ProxyCheck {
 }
 
 /** A timeout of a section: Infinity if there is none, NaN if it cannot be read. */
-export const timeoutMs = (section: Section, name: string): number => {
-  const line = setting(section, 'timeout', name)
-  const ms = line ? timeMs(line.words[2]) : 0
+export const getSectionTimeoutMs = (section: Section, name: string): number => {
+  const line = findSetting(section, 'timeout', name)
+  const ms = line ? parseHaproxyTime(line.words[2]) : 0
   return ms === 0 ? Number.POSITIVE_INFINITY : ms
 }
 
 /** A section with its own rules for a check does not inherit any. */
 const findRuleLines = (section: Section, keyword: string): Line[] =>
-  ancestry(section)
-    .map((ancestor) => ownLines(ancestor, keyword))
+  getInheritanceChain(section)
+    .map((ancestor) => findOwnLines(ancestor, keyword))
     .findLast((lines) => lines.length > 0) ?? []
 
 const getWordAfter = (line: Line | undefined, word: string): string | undefined =>
@@ -45,13 +52,13 @@ const getWordAfter = (line: Line | undefined, word: string): string | undefined 
 
 const getTiming = (section: Section, { options }: Server): Omit<ProxyCheck, 'kind'> => {
   const getTime = (name: string, fallback: number): number =>
-    options.has(name) ? timeMs(options.get(name)?.value) : fallback
+    options.has(name) ? parseHaproxyTime(options.get(name)?.value) : fallback
 
   const intervalMs = getTime('inter', 2000)
   // Without `timeout check`, the interval is the limit of the whole check. With it, `timeout
   // connect` also limits the handshake.
-  const limitMs = Number.isFinite(timeoutMs(section, 'check'))
-    ? timeoutMs(section, 'connect')
+  const limitMs = Number.isFinite(getSectionTimeoutMs(section, 'check'))
+    ? getSectionTimeoutMs(section, 'connect')
     : intervalMs
 
   return {
@@ -79,11 +86,11 @@ const classifyCheck = (
 }
 
 /** Returns the health check configured for a server, without following `track`. */
-export const healthCheckOf = (section: Section, server: Server): HealthCheck | undefined => {
+export const getHealthCheck = (section: Section, server: Server): HealthCheck | undefined => {
   const { options } = server
   if (!options.has('check')) return undefined
 
-  const option = lastLine(section, selectsCheck)
+  const option = findEffectiveLine(section, selectsCheck)
   const name = option?.words[1] ?? 'tcp-check'
   const rules = findRuleLines(section, name === 'httpchk' ? 'http-check' : 'tcp-check')
   const findRule = (action: string): Line | undefined =>

@@ -54,7 +54,7 @@ export const serverFlags =
   send-proxy-v2-ssl send-proxy-v2-ssl-cn sni-auto ssl ssl-reuse sslv3 stick strict-maxconn tfo tls-tickets tlsv10 tlsv11 tlsv12 tlsv13`)
 
 /** Keywords removed in haproxy 2.1, with their replacements. */
-export const renamed: ReadonlyMap<string, readonly string[]> = new Map([
+export const renamedKeywords: ReadonlyMap<string, readonly string[]> = new Map([
   ['contimeout', ['timeout', 'connect']],
   ['clitimeout', ['timeout', 'client']],
   ['srvtimeout', ['timeout', 'server']],
@@ -63,9 +63,9 @@ export const renamed: ReadonlyMap<string, readonly string[]> = new Map([
 ])
 
 /** The first version that refuses a keyword. */
-export const removedIn = (keyword: string): string | undefined => {
+export const getRemovalVersion = (keyword: string): string | undefined => {
   if (
-    renamed.has(keyword) ||
+    renamedKeywords.has(keyword) ||
     /^(block|(req|rsp)i?(add|allow|del|deny|pass|rep|tarpit|setbe))$/.test(keyword)
   ) {
     return '2.1'

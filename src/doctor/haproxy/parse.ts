@@ -1,15 +1,21 @@
 import { posix } from 'node:path'
+import type { Reader, Siblings, SourceFile } from '../analyzer.js'
 import { checkNesting } from '../limits.js'
-import type { Reader, Siblings, SourceFile } from '../program.js'
 import { checkCount } from '../proxy/limits.js'
-import { hasPlaceholder, templateStatement } from '../proxy/placeholder.js'
+import { classifyTemplateStatement, hasPlaceholder } from '../proxy/placeholder.js'
 import { checkLine } from './check-line.js'
 import { checkSections } from './check-sections.js'
 import { Conditions } from './conditions.js'
-import { ancestry, type HaproxyConfig, isBackend, type Line, type Section } from './config.js'
-import { otherSections, proxySections, removedIn, renamed } from './keywords.js'
-import { Branches, withInlineStatements } from './template.js'
-import { splitWords } from './words.js'
+import {
+  getInheritanceChain,
+  type HaproxyConfig,
+  isBackend,
+  type Line,
+  type Section,
+} from './config.js'
+import { getRemovalVersion, otherSections, proxySections, renamedKeywords } from './keywords.js'
+import { replaceInlineStatements, TemplateBranches } from './template.js'
+import { splitWords } from './tokens.js'
 
 const maxSyntaxErrors = 20
 
@@ -25,7 +31,7 @@ class Parser {
   private readonly namedDefaults = new Map<string, Section>()
   private defaults: Section | undefined
   private current: Section | 'global' | 'other' | undefined
-  private readonly branches = new Branches()
+  private readonly branches = new TemplateBranches()
   /** The branch of a template in which the current section begins. */
   private sectionBranch = 0
   private uncertainLineCount = 0
@@ -38,7 +44,7 @@ class Parser {
   }
 
   read(file: SourceFile): void {
-    const texts = file.text.split('\n').map(withInlineStatements)
+    const texts = file.text.split('\n').map(replaceInlineStatements)
     const toPosition = (line: number) => ({ file: file.path, line })
     if (file.text.startsWith('\uFEFF')) {
       this.refuse(
@@ -98,7 +104,7 @@ class Parser {
 
   private readLine(text: string, line: Line): void {
     const keyword = line.words[0] ?? ''
-    const statement = templateStatement(text.split(' #', 1)[0] ?? '')
+    const statement = classifyTemplateStatement(text.split(' #', 1)[0] ?? '')
     const hasBranchStatement = statement !== undefined && this.branches.read(text)
     checkNesting(this.branches.depth)
     if (statement === 'loop' && typeof this.current === 'object') this.current.repeats = true
@@ -168,7 +174,7 @@ class Parser {
       isOptional: this.sectionBranch > 0,
     }
 
-    checkNesting(ancestry(section).length)
+    checkNesting(getInheritanceChain(section).length)
     this.current = section
     if (defaultsName && !defaults) {
       this.markUncertain(line, `the defaults ${defaultsName} are not in this file`)
@@ -207,7 +213,7 @@ class Parser {
         line,
         'nbproc no longer exists',
         `# Remove line ${line.at.line}.`,
-        removedIn(keyword),
+        getRemovalVersion(keyword),
       )
     }
 
@@ -222,8 +228,8 @@ class Parser {
 
   private readProxy(line: Line, section: Section, isIndented: boolean): void {
     const keyword = line.words[0] ?? ''
-    const since = removedIn(keyword)
-    const replacement = renamed.get(keyword)
+    const since = getRemovalVersion(keyword)
+    const replacement = renamedKeywords.get(keyword)
     const updatedLine = replacement
       ? {
           ...line,
@@ -276,7 +282,7 @@ const recognises = ({ path, text }: SourceFile): boolean => {
   const firstLine =
     content
       .split('\n')
-      .find((line) => !/^\s*(#|$|\.[a-z])/.test(line) && !templateStatement(line)) ?? ''
+      .find((line) => !/^\s*(#|$|\.[a-z])/.test(line) && !classifyTemplateStatement(line)) ?? ''
   const keyword = firstLine.trim().split(/\s/, 1)[0] ?? ''
 
   if (

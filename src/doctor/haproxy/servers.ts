@@ -24,7 +24,7 @@ const firstOptionIndex: ReadonlyMap<string, number> = new Map([
 ])
 
 /** Empty for lines that are not about servers. */
-export const optionsOn = (line: Line): ServerOption[] => {
+export const parseServerOptions = (line: Line): ServerOption[] => {
   const options: ServerOption[] = []
   const firstIndex = firstOptionIndex.get(line.words[0] ?? '') ?? line.words.length
 
@@ -42,7 +42,7 @@ export const optionsOn = (line: Line): ServerOption[] => {
 }
 
 /** Parses `ADDRESS:PORT`, ignoring an address family prefix such as `ipv4@`. */
-export const endpointOf = (text: string): Endpoint =>
+export const parseHaproxyEndpoint = (text: string): Endpoint =>
   splitEndpoint(text.replace(/^(ipv|tcp)[46]?@/, ''))
 
 const withOptions = (
@@ -50,7 +50,7 @@ const withOptions = (
   line: Line,
 ): Map<string, ServerOption> => {
   const options = new Map(inheritedOptions)
-  for (const option of optionsOn(line)) {
+  for (const option of parseServerOptions(line)) {
     if (option.name === 'enabled') options.delete('disabled')
     else if (option.name.startsWith('no-')) options.delete(option.name.slice(3))
     else options.set(option.name, option)
@@ -85,7 +85,7 @@ const readServers = (section: Section): SectionServers => {
       result.servers.push({
         name,
         line,
-        ...endpointOf(address),
+        ...parseHaproxyEndpoint(address),
         options: withOptions(result.defaults, line),
       })
     }
@@ -96,4 +96,4 @@ const readServers = (section: Section): SectionServers => {
 }
 
 /** The servers of a backend. `default-server` applies only to the servers after it. */
-export const serversOf = (section: Section): Server[] => readServers(section).servers
+export const listBackendServers = (section: Section): Server[] => readServers(section).servers

@@ -2,7 +2,7 @@ const statementPattern =
   /(?:\{%|\{\{|%\{|<%)[-~+]? *(if|unless|with|for|range|else|elif|elsif|end)|\.each\b/g
 
 /** Tracks the conditions and loops of a Jinja, ERB, Go or Terraform template. */
-export class Branches {
+export class TemplateBranches {
   /** For each open block, the number of its branch, or 0 for a loop. */
   private readonly openBlocks: number[] = []
   private count = 0
@@ -31,7 +31,7 @@ export class Branches {
 }
 
 /** Replaces a complete Jinja condition or loop within a directive's line with a placeholder. */
-export const withInlineStatements = (text: string): string =>
+export const replaceInlineStatements = (text: string): string =>
   /^\s*[a-z].*\{%[-+]? *end\w+ *[-+]?%\}/.test(text) && /\{%[-+]? *(if|for)\b/.test(text)
     ? text.replace(/\{%.*%\}/, ' {{ options }}')
     : text

@@ -1,18 +1,18 @@
-import { firstConfirm, type Located } from '../correction.js'
+import { confirmFirst, type Located } from '../correction.js'
 import type { Balancer } from './balancers.js'
-import { type Block, entriesOf, lastOf } from './blocks.js'
-import { editsAt } from './edits.js'
+import { type Block, findLastBlock, listBlockEntries } from './blocks.js'
+import { createBlockEdits } from './edits.js'
 
 /** The lines that make a holder drop packets for the virtual IP, unless its priority is 255. */
 export const findDroppingLines = ({ instance, config }: Balancer): Block[] => {
   const lines = instance.block.children
-  const globals = entriesOf(config.top, 'global_defs')
-  if (lastOf(globals, 'vrrp_iptables')?.words.length === 1) return []
+  const globals = listBlockEntries(config.top, 'global_defs')
+  if (findLastBlock(globals, 'vrrp_iptables')?.words.length === 1) return []
 
-  const causes = [lastOf(lines, 'no_accept')]
-  const accepts = lastOf(lines, 'accept') && instance.version === 3
+  const causes = [findLastBlock(lines, 'no_accept')]
+  const accepts = findLastBlock(lines, 'accept') && instance.version === 3
   if (instance.strict && instance.peers.length === 0 && !accepts) {
-    causes.push(lastOf(lines, 'strict_mode'), lastOf(globals, 'vrrp_strict'))
+    causes.push(findLastBlock(lines, 'strict_mode'), findLastBlock(globals, 'vrrp_strict'))
   }
 
   return causes.filter((line) => line !== undefined)
@@ -25,8 +25,11 @@ export const keepAcceptingPackets = (balancer: Balancer, findingLine: Located): 
   const causes = findDroppingLines(balancer)
   if (balancer.instance.priority !== 255 || causes.length === 0) return []
 
-  const removals = causes.flatMap(editsAt(findingLine).remove)
-  if (!balancer.instance.strict || !lastOf(balancer.instance.block.children, 'authentication')) {
+  const removals = causes.flatMap(createBlockEdits(findingLine).remove)
+  if (
+    !balancer.instance.strict ||
+    !findLastBlock(balancer.instance.block.children, 'authentication')
+  ) {
     return removals
   }
 
@@ -34,7 +37,7 @@ export const keepAcceptingPackets = (balancer: Balancer, findingLine: Located): 
   const outcome =
     'shows strict mode on no balancer after this change, and only then reload them together'
   return [
-    firstConfirm('grep -r strict /etc/keepalived', outcome, 'two of them hold the virtual IP'),
+    confirmFirst('grep -r strict /etc/keepalived', outcome, 'two of them hold the virtual IP'),
     ...removals,
   ]
 }

@@ -1,19 +1,19 @@
 import { posix } from 'node:path'
-import type { LiveHost } from '../../model/survey.js'
+import type { LiveHost } from '../../model/discovery.js'
 import type { VrrpTimes } from '../../virtual-ip/keepalived/outages.js'
-import { placeOf, type Site, type SourceFile } from '../program.js'
-import { apiProxiesIn } from '../proxy/api-proxies.js'
+import { locateLine, type Site, type SourceFile } from '../analyzer.js'
+import { listApiProxies } from '../proxy/api-proxies.js'
 import type { ApiProxy } from '../proxy/summary.js'
-import { allOf, type Block, lastOf } from './blocks.js'
+import { type Block, findBlocks, findLastBlock } from './blocks.js'
 import type { Instance } from './instance.js'
-import { isLeftover, type Keepalived, keepalivedReader } from './reader.js'
+import { isBackupOrSample, keepalivedReader, type ParsedKeepalivedConfig } from './reader.js'
 
 /** One VRRP instance on one machine, with its context. */
 export interface Balancer {
   /** For messages: the machine, or "this balancer". */
   name: string
   file: SourceFile
-  config: Keepalived
+  config: ParsedKeepalivedConfig
   instance: Instance
   live: LiveHost | undefined
   /** The API proxies configured on the same host. */
@@ -26,13 +26,13 @@ export interface Balancer {
   isKnownAsApi: boolean
 }
 
-export const at = ({ file, line }: Block) => placeOf(file, line)
+export const locateBlock = ({ file, line }: Block) => locateLine(file, line)
 
 /** The line with this keyword in the instance, otherwise the first line of the instance. */
-export const lineOf = ({ instance }: Balancer, keyword: string) =>
-  at(lastOf(instance.block.children, keyword) ?? instance.block)
+export const locateKeyword = ({ instance }: Balancer, keyword: string) =>
+  locateBlock(findLastBlock(instance.block.children, keyword) ?? instance.block)
 
-export const nameOfKubernetes =
+export const kubernetesNamePattern =
   /k8s|k3s|k0s|rke2|kube|api[-_ ]?server|control[-_ ]?plane|openshift|okd|\b1?6443\b/i
 
 const otherServices =
@@ -62,26 +62,26 @@ const servesApi = (
     tracked.map(({ check }) => `\n${check?.name} ${check?.text}`)
 
   const instanceText = getInstanceText(instance)
-  if (nameOfKubernetes.test(instanceText)) return true
+  if (kubernetesNamePattern.test(instanceText)) return true
   if (
     otherServices.test(instanceText) ||
-    config.instances.some((other) => nameOfKubernetes.test(getInstanceText(other)))
+    config.instances.some((other) => kubernetesNamePattern.test(getInstanceText(other)))
   ) {
     return false
   }
 
-  if (proxies.length > 0 || nameOfKubernetes.test(file.text)) return true
+  if (proxies.length > 0 || kubernetesNamePattern.test(file.text)) return true
 
   const isRouter =
     ['virtual_routes', 'virtual_rules'].some((keyword) =>
-      lastOf(instance.block.children, keyword),
+      findLastBlock(instance.block.children, keyword),
     ) ||
     config.instances.length > 2 ||
     new Set(config.instances.map((other) => other.interface)).size > 1 ||
     instance.addresses.some((address) => /\.(1|254)$|^fe80:/i.test(address))
 
   const forwardsOthers =
-    allOf(config.top, 'virtual_server').some(({ words }) => words[2] !== '8443') &&
+    findBlocks(config.top, 'virtual_server').some(({ words }) => words[2] !== '8443') &&
     instance.tracked.length === 0
 
   return (
@@ -101,10 +101,10 @@ const getDirectory = ({ file }: Balancer): string => posix.dirname(file.origin?.
  * inferred from a directory and their settings differ like those of two balancers. Files without a
  * host count as peers, unless one is a copy or an example.
  */
-export const onTwoMachines = (a: Balancer, b: Balancer): boolean => {
+export const areOnDifferentMachines = (a: Balancer, b: Balancer): boolean => {
   if (a.file === b.file) return a.config !== b.config
   if (a.file.host !== b.file.host) return true
-  if ([a, b].some(({ file }) => isLeftover(file.path))) return false
+  if ([a, b].some(({ file }) => isBackupOrSample(file.path))) return false
 
   return (
     a.file.host === undefined ||
@@ -116,7 +116,7 @@ export const onTwoMachines = (a: Balancer, b: Balancer): boolean => {
  * Two instances with the same address may belong to different clusters. Returns that doubt, unless
  * their location, file names or settings show that they belong together.
  */
-export const doubtAboutPair = (a: Balancer, b: Balancer): string | undefined => {
+export const findDoubtAboutPair = (a: Balancer, b: Balancer): string | undefined => {
   const [pathA, pathB] = [a, b].map(({ file }) =>
     (file.origin?.path ?? file.path).replace(
       /master|backup|slave|primary|secondary|standby|(?<![\d.])\d+(?![\d.]?\d)/gi,
@@ -140,11 +140,11 @@ const maxInstances = 500
 
 const cache = new WeakMap<Site, Balancer[]>()
 
-export const proxiesOn = (site: Site, host: string | undefined): ApiProxy[] =>
-  apiProxiesIn(site).flatMap(({ file, proxy }) => (file.host === host ? [proxy] : []))
+export const listProxiesOnHost = (site: Site, host: string | undefined): ApiProxy[] =>
+  listApiProxies(site).flatMap(({ file, proxy }) => (file.host === host ? [proxy] : []))
 
 /** All VRRP instances of a site. */
-export const balancersOf = (site: Site): Balancer[] => {
+export const listVrrpBalancers = (site: Site): Balancer[] => {
   const cached = cache.get(site)
   if (cached) return cached
 
@@ -152,7 +152,7 @@ export const balancersOf = (site: Site): Balancer[] => {
   const proxies = new Map(
     [...new Set(parsedFiles.map(({ file }) => file.host))].map((host) => [
       host,
-      proxiesOn(site, host),
+      listProxiesOnHost(site, host),
     ]),
   )
 
@@ -182,7 +182,7 @@ export const balancersOf = (site: Site): Balancer[] => {
       const isKnownAsApi =
         balancer.proxies.length > 0 ||
         site.discovery.endpoint !== undefined ||
-        nameOfKubernetes.test(file.text)
+        kubernetesNamePattern.test(file.text)
 
       return { ...balancer, servesApi: servesApi(site, balancer), isKnownAsApi }
     })
@@ -191,7 +191,7 @@ export const balancersOf = (site: Site): Balancer[] => {
     const addresses = new Set(balancer.instance.addresses)
     balancer.peers = balancers.filter(
       (other) =>
-        onTwoMachines(balancer, other) &&
+        areOnDifferentMachines(balancer, other) &&
         other.instance.addresses.some((address) => addresses.has(address)),
     )
   }
@@ -200,15 +200,15 @@ export const balancersOf = (site: Site): Balancer[] => {
   return balancers
 }
 
-export const apiBalancersOf = (site: Site): Balancer[] =>
-  balancersOf(site).filter((balancer) => balancer.servesApi)
+export const listApiBalancers = (site: Site): Balancer[] =>
+  listVrrpBalancers(site).filter((balancer) => balancer.servesApi)
 
 /** Describes an outage of the virtual IP, for use in a message. */
-export const isDown = ({ isKnownAsApi }: Balancer): string =>
+export const describeDowntime = ({ isKnownAsApi }: Balancer): string =>
   isKnownAsApi ? 'the API is down' : 'nothing responds there'
 
 /** Names another balancer, for use in a message. */
-export const otherName = ({ config, file }: Balancer): string =>
+export const describePeer = ({ config, file }: Balancer): string =>
   config.machine ??
   (file.origin ? `line ${file.origin.line} of ${file.path}` : (file.host ?? file.path))
 
@@ -216,7 +216,7 @@ export const otherName = ({ config, file }: Balancer): string =>
  * The standby with the highest priority takes over. If no peer is known, its priority is assumed to
  * be near this one.
  */
-export const takeoverTimesOf = (
+export const getTakeoverTimes = (
   { instance, peers }: Balancer,
   advertMs = instance.advertMs,
 ): VrrpTimes => {

@@ -73,24 +73,24 @@ export const readBlocks = (lines: readonly Line[]): Block[] => {
   return read(topLevelGrammar, 0)
 }
 
-export const allOf = (blocks: readonly Block[], keyword: string): Block[] =>
+export const findBlocks = (blocks: readonly Block[], keyword: string): Block[] =>
   blocks.filter(({ words }) => words[0] === keyword)
 
 /** If a keyword is repeated, the last one counts. */
-export const lastOf = (blocks: readonly Block[], keyword: string): Block | undefined =>
-  allOf(blocks, keyword).at(-1)
+export const findLastBlock = (blocks: readonly Block[], keyword: string): Block | undefined =>
+  findBlocks(blocks, keyword).at(-1)
 
 /** The lines of all blocks with this keyword. */
-export const entriesOf = (blocks: readonly Block[], keyword: string): Block[] =>
-  allOf(blocks, keyword).flatMap(({ children }) => children)
+export const listBlockEntries = (blocks: readonly Block[], keyword: string): Block[] =>
+  findBlocks(blocks, keyword).flatMap(({ children }) => children)
 
 /** Undefined if the value is a placeholder. Like keepalived, it ignores what follows the number. */
-export const numberOf = (
+export const readNumberSetting = (
   blocks: readonly Block[],
   keyword: string,
   defaultValue: number,
 ): number | undefined => {
-  const line = lastOf(blocks, keyword)
+  const line = findLastBlock(blocks, keyword)
   if (!line) return defaultValue
 
   const value = /^[-+]?(\d+\.?\d*|\.\d+)(?![\d.]*\$)/.exec(line.words[1] ?? '')?.[0]

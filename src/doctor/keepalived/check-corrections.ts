@@ -1,21 +1,27 @@
-import { firstConfirm, type Located } from '../correction.js'
-import { anonymousRefusalOf } from '../kubernetes/anonymous.js'
-import type { Site } from '../program.js'
+import type { Site } from '../analyzer.js'
+import { confirmFirst, type Located } from '../correction.js'
+import { findAnonymousRefusal } from '../kubernetes/anonymous-auth.js'
 import type { Balancer } from './balancers.js'
-import { allOf, type Block, entriesOf, lastOf, numberOf } from './blocks.js'
-import { anonymousPathsOf } from './check-script.js'
+import {
+  type Block,
+  findBlocks,
+  findLastBlock,
+  listBlockEntries,
+  readNumberSetting,
+} from './blocks.js'
+import { listAnonymousPaths } from './check-script.js'
 import { findCheckUrl } from './check-url.js'
-import type { Definition } from './checks.js'
-import { editsAt, findExceededLimits } from './edits.js'
+import type { CheckDefinition } from './checks.js'
+import { createBlockEdits, findExceededLimits } from './edits.js'
 
 const confirmCommand = (command: string): string =>
-  firstConfirm(
+  confirmFirst(
     command,
     'succeeds on every balancer, also on a standby',
     'this change removes the virtual IP',
   )
 
-const confirmCheck = ({ text, block }: Definition): string => {
+const confirmCheck = ({ text, block }: CheckDefinition): string => {
   const [command = ''] = text.split('\n')
   return confirmCommand(
     block.words[0] === 'vrrp_script'
@@ -31,7 +37,7 @@ const confirmCheck = ({ text, block }: Definition): string => {
 const buildRequest = (
   site: Site,
   balancer: Balancer,
-  check?: Definition,
+  check?: CheckDefinition,
 ): { command: string; preparation: string[] } => {
   const url = findCheckUrl(site, balancer, check)
   const command = `/usr/bin/curl -sk -o /dev/null --max-time 1 ${url ?? 'https://127.0.0.1:PORT/livez'}`
@@ -45,18 +51,18 @@ const buildRequest = (
 /** Lowers the settings of a `vrrp_script` that exceed their limit. */
 export const speedUpScript = (
   findingLine: Located,
-  { block }: Definition,
+  { block }: CheckDefinition,
   extraLimits: { timeout?: number } = {},
 ): string[] => {
-  const interval = numberOf(block.children, 'interval', 1)
-  const timeout = numberOf(block.children, 'timeout', 0)
+  const interval = readNumberSetting(block.children, 'interval', 1)
+  const timeout = readNumberSetting(block.children, 'timeout', 0)
   const current = {
     interval,
     timeout: timeout === 0 ? interval : timeout,
-    fall: numberOf(block.children, 'fall', 1),
+    fall: readNumberSetting(block.children, 'fall', 1),
   }
 
-  return editsAt(findingLine).set(
+  return createBlockEdits(findingLine).set(
     block,
     findExceededLimits({ interval: 2, ...extraLimits, fall: 2 }, current),
   )
@@ -66,10 +72,10 @@ export const speedUpScript = (
  * Tunes a new or previously unused script. With the default `fall`, one slow response would move
  * the virtual IP.
  */
-export const tuneNewScript = (findingLine: Located, check: Definition): string[] => {
+export const tuneNewScript = (findingLine: Located, check: CheckDefinition): string[] => {
   const edits = speedUpScript(findingLine, check)
-  if (lastOf(check.block.children, 'fall')) return edits
-  return [...edits, ...editsAt(findingLine).add(check.block, 'fall 2')]
+  if (findLastBlock(check.block.children, 'fall')) return edits
+  return [...edits, ...createBlockEdits(findingLine).add(check.block, 'fall 2')]
 }
 
 const runsScripts = (blocks: readonly Block[]): boolean =>
@@ -88,15 +94,16 @@ const addScriptSecurity = (
   firstInstance: Block,
 ): string[] => {
   const hasGlobal = (keyword: string): boolean =>
-    lastOf(entriesOf(config.top, 'global_defs'), keyword.split(' ')[0] ?? '') !== undefined
+    findLastBlock(listBlockEntries(config.top, 'global_defs'), keyword.split(' ')[0] ?? '') !==
+    undefined
 
   const lines = ['enable_script_security', 'script_user nobody'].filter((line) => !hasGlobal(line))
   if (lines.length === 0 || runsScripts(config.top)) return []
 
-  const [globals] = allOf(config.top, 'global_defs')
+  const [globals] = findBlocks(config.top, 'global_defs')
   return globals
-    ? editsAt(findingLine).add(globals, ...lines)
-    : editsAt(findingLine).addBefore(
+    ? createBlockEdits(findingLine).add(globals, ...lines)
+    : createBlockEdits(findingLine).addBefore(
         firstInstance,
         'global_defs {',
         ...lines.map((line) => `  ${line}`),
@@ -105,14 +112,14 @@ const addScriptSecurity = (
 }
 
 /** Builds a correction that adds a script with an HTTP request and makes the instance track it. */
-export const addRequest = (
+export const addRequestCheck = (
   site: Site,
   balancer: Balancer,
   findingLine: Located,
-  check?: Definition,
+  check?: CheckDefinition,
 ): string[] => {
   const { config, instance } = balancer
-  const edits = editsAt(findingLine)
+  const edits = createBlockEdits(findingLine)
   const firstInstance = config.instances[0]?.block ?? instance.block
   const name = config.definitions.has('track_script proxy') ? 'proxy_responds' : 'proxy'
   const { command, preparation } = buildRequest(site, balancer, check)
@@ -129,27 +136,27 @@ export const addRequest = (
       '  rise 2',
       '}',
     ),
-    ...track(balancer, findingLine, name),
+    ...addTrackScript(balancer, findingLine, name),
   ]
 }
 
-export const track = (
+export const addTrackScript = (
   { instance: { block } }: Balancer,
   findingLine: Located,
   name: string,
-): string[] => editsAt(findingLine).add(block, 'track_script {', `  ${name}`, '}')
+): string[] => createBlockEdits(findingLine).add(block, 'track_script {', `  ${name}`, '}')
 
 /** Makes a `vrrp_script` send a request. */
-export const replaceByRequest = (
+export const replaceWithRequestCheck = (
   site: Site,
   balancer: Balancer,
   findingLine: Located,
-  check: Definition,
+  check: CheckDefinition,
 ): string[] => {
   const { command, preparation } = buildRequest(site, balancer, check)
   return [
     ...preparation,
-    ...editsAt(findingLine).set(check.block, { script: `"${command}"` }),
+    ...createBlockEdits(findingLine).set(check.block, { script: `"${command}"` }),
     ...tuneNewScript(findingLine, check),
   ]
 }
@@ -159,11 +166,11 @@ export const replaceByRequest = (
  * harmless while it is ignored or weighted, but after the correction it would remove the address
  * from all balancers.
  */
-export const beforeRelyingOn = (
+export const confirmCheckWorks = (
   site: Site,
   balancer: Balancer,
   findingLine: Located,
-  check: Definition | undefined,
+  check: CheckDefinition | undefined,
 ): string[] => {
   if (!check) return []
 
@@ -177,12 +184,12 @@ export const beforeRelyingOn = (
     addresses: servers.length > 0 ? servers.map(({ address }) => address) : ['localhost'],
   }
 
-  const [refusal] = anonymousPathsOf(check.text).flatMap(
-    (path) => anonymousRefusalOf(site, target, path) ?? [],
+  const [refusal] = listAnonymousPaths(check.text).flatMap(
+    (path) => findAnonymousRefusal(site, target, path) ?? [],
   )
   if (!refusal) return [confirmCheck(check)]
 
-  const [confirmation = '', ...edits] = replaceByRequest(site, balancer, findingLine, check)
+  const [confirmation = '', ...edits] = replaceWithRequestCheck(site, balancer, findingLine, check)
   return [
     confirmation,
     `# ${refusal.reason}, and the present script of ${check.name} fails with status 401.`,
@@ -194,18 +201,18 @@ export const beforeRelyingOn = (
  * Builds a correction after which any failed check releases the virtual IP. The caller has already
  * asked the user to test `confirmedCheck`.
  */
-export const withoutWeights = (
+export const suggestZeroWeights = (
   { instance }: Balancer,
   findingLine: Located,
-  confirmedCheck: Definition | undefined,
+  confirmedCheck: CheckDefinition | undefined,
 ): string[] =>
   instance.tracked.flatMap(({ entry, check }) => {
     if (!check?.weight) return []
 
     const edits =
       entry.words[1] === 'weight'
-        ? editsAt(findingLine).replace(entry, `${entry.words[0]} weight 0`)
-        : editsAt(findingLine).set(check.block, { weight: 0 })
+        ? createBlockEdits(findingLine).replace(entry, `${entry.words[0]} weight 0`)
+        : createBlockEdits(findingLine).set(check.block, { weight: 0 })
 
     return check.block === confirmedCheck?.block ? edits : [confirmCheck(check), ...edits]
   })

@@ -23,7 +23,7 @@ const classifyScript = (code: string): CheckKind => {
 }
 
 /** Classifies a command line, or the text of a shell script. */
-export const behaviourOf = (text: string): ScriptBehaviour => {
+export const analyzeCheckScript = (text: string): ScriptBehaviour => {
   const code = text
     .split('\n')
     .filter((line) => !line.trimStart().startsWith('#'))
@@ -52,7 +52,7 @@ const credentialsPattern = /--cert|\s-E\s|authorization:/i
  * The paths for which a script needs a successful HTTPS request without credentials. curl alone
  * accepts any status.
  */
-export const anonymousPathsOf = (text: string): string[] =>
+export const listAnonymousPaths = (text: string): string[] =>
   text
     .replaceAll('\\\n', ' ')
     .split('\n')
@@ -66,7 +66,7 @@ export const anonymousPathsOf = (text: string): string[] =>
     .map((path: string | undefined) => path ?? '/')
 
 /** Finds the script that a command runs, such as `check.sh` in `/bin/bash check.sh 6443`. */
-export const scriptPathOf = (command: string): string | undefined =>
+export const findScriptPath = (command: string): string | undefined =>
   command
     .split(/\s+/)
     .find((argument) => argument !== '' && !/^-|(^|\/)(env|sh|bash|sudo)$/.test(argument))

@@ -1,9 +1,9 @@
 import { isIP } from 'node:net'
-import type { Site } from '../program.js'
-import { apiProxiesIn } from '../proxy/api-proxies.js'
+import type { Site } from '../analyzer.js'
+import { listApiProxies } from '../proxy/api-proxies.js'
 import type { ApiProxy } from '../proxy/summary.js'
-import { type Balancer, balancersOf } from './balancers.js'
-import type { Definition } from './checks.js'
+import { type Balancer, listVrrpBalancers } from './balancers.js'
+import type { CheckDefinition } from './checks.js'
 
 /** A port after a colon, in a path of /dev/tcp, or after the host as `nc` takes it. */
 const addressWithPort = /(?<![\w.-])(localhost|\d{1,3}(?:\.\d{1,3}){3})[:/ ](\d{2,5})\b/g
@@ -38,9 +38,9 @@ const findProxyUrl = (balancer: Balancer, { monitor, listeners }: ApiProxy): str
 /** Proxies in a directory without keepalived, such as another role of the same playbook. */
 const findUnassignedProxies = (site: Site): ApiProxy[] => {
   const assignedFiles = new Set(
-    balancersOf(site).flatMap(({ proxies }) => proxies.map(({ at }) => at.file)),
+    listVrrpBalancers(site).flatMap(({ proxies }) => proxies.map(({ at }) => at.file)),
   )
-  const unassigned = apiProxiesIn(site).filter(({ proxy }) => !assignedFiles.has(proxy.at.file))
+  const unassigned = listApiProxies(site).filter(({ proxy }) => !assignedFiles.has(proxy.at.file))
 
   // Keep only wildcard listeners: a specific address may belong to a different machine.
   return unassigned
@@ -69,7 +69,7 @@ const findCommonUrl = (balancer: Balancer, proxies: readonly ApiProxy[]): string
 export const findCheckUrl = (
   site: Site,
   balancer: Balancer,
-  check: Definition | undefined,
+  check: CheckDefinition | undefined,
 ): string | undefined => {
   if (!check) return findCommonUrl(balancer, balancer.proxies)
 

@@ -1,10 +1,16 @@
-import type { Siblings } from '../program.js'
-import { allOf, type Block, entriesOf, lastOf, numberOf } from './blocks.js'
-import { behaviourOf, type ScriptBehaviour, scriptPathOf } from './check-script.js'
+import type { Siblings } from '../analyzer.js'
+import {
+  type Block,
+  findBlocks,
+  findLastBlock,
+  listBlockEntries,
+  readNumberSetting,
+} from './blocks.js'
+import { analyzeCheckScript, findScriptPath, type ScriptBehaviour } from './check-script.js'
 import type { VrrpCheck } from './summary.js'
 
 /** A `vrrp_script` or `vrrp_track_process`. */
-export interface Definition extends VrrpCheck, Pick<ScriptBehaviour, 'stopsKeepalived'> {
+export interface CheckDefinition extends VrrpCheck, Pick<ScriptBehaviour, 'stopsKeepalived'> {
   name: string
   block: Block
   /** The value of `script`, with the text of the file that it runs. */
@@ -15,23 +21,23 @@ export interface Definition extends VrrpCheck, Pick<ScriptBehaviour, 'stopsKeepa
 }
 
 /** An entry of `track_script` or `track_process`. */
-export interface Tracked {
+export interface TrackedCheck {
   entry: Block
   /** The definition, with the entry's weight applied. Undefined if no check has this name. */
-  check: Definition | undefined
+  check: CheckDefinition | undefined
   /** Why keepalived does not use it. */
   ignored?: 'not-defined' | 'defined-later' | 'owner' | 'sync-group'
 }
 
-const parseScriptCheck = (block: Block, siblings: Siblings): Definition => {
-  const line = lastOf(block.children, 'script')
+const parseScriptCheck = (block: Block, siblings: Siblings): CheckDefinition => {
+  const line = findLastBlock(block.children, 'script')
   const command = line?.words.slice(1).join(' ').replace(/^'|'$/g, '') ?? ''
-  const scriptPath = scriptPathOf(command)
+  const scriptPath = findScriptPath(command)
   const scriptFile =
     scriptPath === undefined || /[*?]/.test(scriptPath)
       ? undefined
       : siblings.find(scriptPath, block.file)[0]
-  const { kind, stopsKeepalived, limitMs } = behaviourOf(scriptFile?.text ?? command)
+  const { kind, stopsKeepalived, limitMs } = analyzeCheckScript(scriptFile?.text ?? command)
   if (line && kind === 'unknown') {
     siblings.skip(
       line.file,
@@ -51,7 +57,7 @@ const parseScriptCheck = (block: Block, siblings: Siblings): Definition => {
   ] as const
 
   const values = defaults.map(([keyword, defaultValue]) =>
-    numberOf(block.children, keyword, defaultValue),
+    readNumberSetting(block.children, keyword, defaultValue),
   )
   const [interval, timeout, fall, rise, weight = 0] = values
   const intervalMs = Math.max(0, interval ?? 0) * 1000 || 1000
@@ -76,10 +82,10 @@ const parseScriptCheck = (block: Block, siblings: Siblings): Definition => {
 }
 
 /** Has no interval or timeout, because the kernel reports a process exit immediately. */
-const parseProcessCheck = (block: Block): Definition => ({
+const parseProcessCheck = (block: Block): CheckDefinition => ({
   name: block.words[1] ?? '',
   block,
-  text: lastOf(block.children, 'process')?.words.join(' ') ?? '',
+  text: findLastBlock(block.children, 'process')?.words.join(' ') ?? '',
   program: undefined,
   exact: false,
   kind: 'process',
@@ -88,18 +94,21 @@ const parseProcessCheck = (block: Block): Definition => ({
   timeoutMs: 0,
   fall: 1,
   rise: 1,
-  weight: numberOf(block.children, 'weight', 0) ?? 0,
+  weight: readNumberSetting(block.children, 'weight', 0) ?? 0,
 })
 
 /** Keyed by `track_script NAME` and `track_process NAME`. */
-export type Definitions = ReadonlyMap<string, Definition>
+export type CheckDefinitions = ReadonlyMap<string, CheckDefinition>
 
-export const definitionsOf = (top: readonly Block[], siblings: Siblings): Definitions =>
+export const parseCheckDefinitions = (
+  top: readonly Block[],
+  siblings: Siblings,
+): CheckDefinitions =>
   new Map([
-    ...allOf(top, 'vrrp_script').map(
+    ...findBlocks(top, 'vrrp_script').map(
       (block) => [`track_script ${block.words[1]}`, parseScriptCheck(block, siblings)] as const,
     ),
-    ...allOf(top, 'vrrp_track_process').map(
+    ...findBlocks(top, 'vrrp_track_process').map(
       (block) => [`track_process ${block.words[1]}`, parseProcessCheck(block)] as const,
     ),
   ])
@@ -108,13 +117,13 @@ export const definitionsOf = (top: readonly Block[], siblings: Siblings): Defini
  * What an instance or a sync group tracks. keepalived looks a name up when it reads the entry, so
  * the definition must come first.
  */
-export const trackedBy = (
+export const listTrackedChecks = (
   owner: Block,
-  definitions: Definitions,
+  definitions: CheckDefinitions,
   order: ReadonlyMap<Block, number>,
-): Tracked[] =>
+): TrackedCheck[] =>
   ['track_script', 'track_process'].flatMap((keyword) =>
-    entriesOf(owner.children, keyword).map((entry): Tracked => {
+    listBlockEntries(owner.children, keyword).map((entry): TrackedCheck => {
       const definition = definitions.get(`${keyword} ${entry.words[0]}`)
       if (!definition) return { entry, check: undefined, ignored: 'not-defined' }
 

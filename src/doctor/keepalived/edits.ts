@@ -1,12 +1,12 @@
-import { editsOf, type Located } from '../correction.js'
-import { linesOf } from '../formats/setting.js'
-import { type Block, lastOf } from './blocks.js'
+import { createEdits, type Located } from '../correction.js'
+import { getSourceLines } from '../formats/setting.js'
+import { type Block, findLastBlock } from './blocks.js'
 import { type Line, withoutComment } from './lines.js'
 
 const toLocated = ({ file, line }: Line): Located => ({ at: { file: file.path, line } })
 
 const getCode = ({ file, line }: Line, offset = 0): string =>
-  withoutComment(linesOf(file)[line - 1 + offset] ?? '')
+  withoutComment(getSourceLines(file)[line - 1 + offset] ?? '')
 
 /** True if the statement shares its line with no other statement, condition or definition. */
 const isAloneOnLine = (statement: Line): boolean => {
@@ -34,8 +34,8 @@ export const findExceededLimits = (
  * Returns builders for the lines of a keepalived correction. Where editing a whole line would
  * affect other statements, they produce written advice instead.
  */
-export const editsAt = (findingLine: Located) => {
-  const edits = editsOf(findingLine)
+export const createBlockEdits = (findingLine: Located) => {
+  const edits = createEdits(findingLine)
 
   const formatAdvice = (
     prefix: string,
@@ -69,7 +69,7 @@ export const editsAt = (findingLine: Located) => {
     /** Gives a block these values, unless it has them. */
     set: (block: Block, values: Readonly<Record<string, string | number>>): string[] =>
       Object.entries(values).flatMap(([keyword, value]) => {
-        const existingLine = lastOf(block.children, keyword)
+        const existingLine = findLastBlock(block.children, keyword)
         const text = `${keyword} ${value}`.trim()
         if (!existingLine) return add(block, text)
 

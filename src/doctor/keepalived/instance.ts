@@ -1,6 +1,6 @@
 import { parseAddress } from '../../base/ipv4.js'
-import { type Block, entriesOf, lastOf, numberOf } from './blocks.js'
-import type { Tracked } from './checks.js'
+import { type Block, findLastBlock, listBlockEntries, readNumberSetting } from './blocks.js'
+import type { TrackedCheck } from './checks.js'
 import type { VrrpInstance } from './summary.js'
 
 /** A `vrrp_instance` as keepalived runs it, with the lines behind its values. */
@@ -8,7 +8,7 @@ export interface Instance extends VrrpInstance {
   block: Block
   /** The lines of `virtual_ipaddress`. */
   addressLines: Block[]
-  tracked: Tracked[]
+  tracked: TrackedCheck[]
   /** It also depends on a file or a BFD session, which other processes control. */
   tracksMore: boolean
   /** `unicast_src_ip`. */
@@ -22,11 +22,11 @@ export interface Instance extends VrrpInstance {
   strict: boolean
 }
 
-export interface Surroundings {
+export interface InstanceContext {
   globals: readonly Block[]
   /** The `vrrp_sync_group` of the instance. */
   group: Block | undefined
-  tracked(owner: Block): Tracked[]
+  tracked(owner: Block): TrackedCheck[]
   /** The file is a template with branches. */
   branches: boolean
 }
@@ -34,7 +34,7 @@ export interface Surroundings {
 export const isAddress = (word: string): boolean =>
   parseAddress(word) !== undefined || /^[\da-f]*:[\da-f:.]+$/i.test(word)
 
-export const addressIn = ({ words }: Block): string => words[0]?.split('/')[0] ?? ''
+export const getLineAddress = ({ words }: Block): string => words[0]?.split('/')[0] ?? ''
 
 /**
  * Whether a template or a person still has to fill in this value: `$NAME`, `<priority>`, `__ID__`,
@@ -54,9 +54,9 @@ const parseByteValue = (
 }
 
 const readAuthentication = (settings: readonly Block[]): string | undefined => {
-  const lines = entriesOf(settings, 'authentication')
+  const lines = listBlockEntries(settings, 'authentication')
   const [type = '', password = ''] = ['auth_type', 'auth_pass'].map(
-    (keyword) => lastOf(lines, keyword)?.words[1] ?? '',
+    (keyword) => findLastBlock(lines, keyword)?.words[1] ?? '',
   )
   if (/[$<]/.test(type + password) || password === 'REDACTED') return undefined
 
@@ -69,59 +69,62 @@ const readAuthentication = (settings: readonly Block[]): string | undefined => {
 const findReasonToIgnoreWeights = (
   priority: number | undefined,
   group: Block | undefined,
-): Tracked['ignored'] => {
+): TrackedCheck['ignored'] => {
   if (priority === 255) return 'owner'
   if (!group) return undefined
 
-  const members = entriesOf(group.children, 'group').flatMap(({ words }) => words)
+  const members = listBlockEntries(group.children, 'group').flatMap(({ words }) => words)
   const allowsWeights = ['sync_group_tracking_weight', 'global_tracking'].some((keyword) =>
-    lastOf(group.children, keyword),
+    findLastBlock(group.children, keyword),
   )
   return members.length > 1 && !allowsWeights ? 'sync-group' : undefined
 }
 
-export const instanceOf = (
+export const parseVrrpInstance = (
   block: Block,
-  { globals, group, tracked: listTracked, branches }: Surroundings,
+  { globals, group, tracked: listTracked, branches }: InstanceContext,
 ): Instance => {
   const settings = block.children
-  const getValue = (keyword: string): string | undefined => lastOf(settings, keyword)?.words[1]
-  const addressLines = entriesOf(settings, 'virtual_ipaddress')
-  const addresses = addressLines.map(addressIn).filter(isAddress)
+  const getValue = (keyword: string): string | undefined =>
+    findLastBlock(settings, keyword)?.words[1]
+  const addressLines = listBlockEntries(settings, 'virtual_ipaddress')
+  const addresses = addressLines.map(getLineAddress).filter(isAddress)
   const isVersion3 =
-    (getValue('version') ?? lastOf(globals, 'vrrp_version')?.words[1]) === '3' ||
+    (getValue('version') ?? findLastBlock(globals, 'vrrp_version')?.words[1]) === '3' ||
     addresses[0]?.includes(':') === true
-  const advertSeconds = Math.max(0, numberOf(settings, 'advert_int', 1) ?? 1) || 1
+  const advertSeconds = Math.max(0, readNumberSetting(settings, 'advert_int', 1) ?? 1) || 1
   const hasBranches = branches && settings.filter(({ words }) => words[0] === 'priority').length > 1
 
-  const priority = hasBranches ? undefined : parseByteValue(lastOf(settings, 'priority'), 100)
+  const priority = hasBranches
+    ? undefined
+    : parseByteValue(findLastBlock(settings, 'priority'), 100)
   const ignoreReason = findReasonToIgnoreWeights(priority, group)
   const instanceChecks = listTracked(block).map(
-    (entry): Tracked =>
+    (entry): TrackedCheck =>
       ignoreReason && !entry.ignored && entry.check?.weight
         ? { ...entry, ignored: ignoreReason }
         : entry,
   )
   const tracked = [...instanceChecks, ...(group ? listTracked(group) : [])]
 
-  const strictMode = lastOf(settings, 'strict_mode')
+  const strictMode = findLastBlock(settings, 'strict_mode')
   const strict = strictMode
     ? !/^(off|false|no)$/.test(strictMode.words[1] ?? '')
-    : lastOf(globals, 'vrrp_strict') !== undefined
+    : findLastBlock(globals, 'vrrp_strict') !== undefined
 
   const startsAsMaster = settings.some(({ words }) => words[0] === 'state' && words[1] !== 'BACKUP')
-  const peers = entriesOf(settings, 'unicast_peer').map(addressIn)
+  const peers = listBlockEntries(settings, 'unicast_peer').map(getLineAddress)
   return {
     name: block.words[1] ?? '',
     at: { file: block.file.path, line: block.line },
     addresses,
-    routerId: parseByteValue(lastOf(settings, 'virtual_router_id'), undefined),
+    routerId: parseByteValue(findLastBlock(settings, 'virtual_router_id'), undefined),
     version: isVersion3 ? 3 : 2,
     advertMs: Math.round(
       isVersion3 ? advertSeconds * 1000 : Math.max(1, Math.round(advertSeconds)) * 1000,
     ),
     priority,
-    preempts: !lastOf(settings, 'nopreempt') || startsAsMaster || priority === 255,
+    preempts: !findLastBlock(settings, 'nopreempt') || startsAsMaster || priority === 255,
     interface: getValue('interface'),
     peers,
     checks: tracked.flatMap(({ check, ignored }) => (check && !ignored ? [check] : [])),
@@ -129,7 +132,7 @@ export const instanceOf = (
     addressLines,
     tracked,
     tracksMore: [settings, group?.children ?? []].some(
-      (lines) => lastOf(lines, 'track_file') ?? lastOf(lines, 'track_bfd'),
+      (lines) => findLastBlock(lines, 'track_file') ?? findLastBlock(lines, 'track_bfd'),
     ),
     source: getValue('unicast_src_ip') ?? getValue('mcast_src_ip'),
     authentication: isVersion3 || strict ? '' : readAuthentication(settings),

@@ -1,10 +1,13 @@
-import type { DiscoveredFile } from '../../model/survey.js'
+import type { DiscoveredFile } from '../../model/discovery.js'
 import { openSite } from '../site.js'
-import { type Keepalived, keepalivedReader } from './reader.js'
+import { keepalivedReader, type ParsedKeepalivedConfig } from './reader.js'
 import type { VrrpInstance } from './summary.js'
 
 /** keepalived's configurations among the files of one host. */
-export const keepalivedOf = (files: readonly DiscoveredFile[], host = ''): Keepalived[] =>
+export const readKeepalivedConfigs = (
+  files: readonly DiscoveredFile[],
+  host = '',
+): ParsedKeepalivedConfig[] =>
   openSite({ hosts: [{ name: host, files: [...files] }], unexamined: [] })
     .read(keepalivedReader)
     .flatMap(({ config }) => config.slice(0, 1))
@@ -13,8 +16,8 @@ export const keepalivedOf = (files: readonly DiscoveredFile[], host = ''): Keepa
  * The VRRP instances in the files of one host, as plain data without passwords. `host` decides
  * conditions such as `@lb-1`.
  */
-export const vrrpInstancesOf = (files: readonly DiscoveredFile[], host = ''): VrrpInstance[] =>
-  keepalivedOf(files, host)
+export const readVrrpInstances = (files: readonly DiscoveredFile[], host = ''): VrrpInstance[] =>
+  readKeepalivedConfigs(files, host)
     .flatMap(({ instances }) => instances)
     .map((instance) => ({
       name: instance.name,

@@ -1,33 +1,33 @@
-import { span } from '../../model/span.js'
+import { span } from '../../model/outage-span.js'
+import type { Rule, Site } from '../analyzer.js'
 import type { Located } from '../correction.js'
-import { seriousOutageMs, spanText } from '../finding.js'
+import { formatOutageSpan, seriousOutageMs } from '../finding.js'
 import {
   type AnonymousRefusal,
-  anonymousRefusalOf,
   confirmReadyz,
-} from '../kubernetes/anonymous.js'
-import type { Rule, Site } from '../program.js'
-import { at, nameOfKubernetes } from './balancers.js'
-import { allOf, type Block, lastOf, numberOf } from './blocks.js'
-import { editsAt, findExceededLimits } from './edits.js'
+  findAnonymousRefusal,
+} from '../kubernetes/anonymous-auth.js'
+import { kubernetesNamePattern, locateBlock } from './balancers.js'
+import { type Block, findBlocks, findLastBlock, readNumberSetting } from './blocks.js'
+import { createBlockEdits, findExceededLimits } from './edits.js'
 import { keepalivedReader } from './reader.js'
 
 /** The `virtual_server` blocks for the API. */
-export const servicesOf = (
+export const listApiVirtualServers = (
   site: Site,
 ): { service: Block; servers: Block[]; partial: boolean; isTemplate: boolean }[] =>
   site.read(keepalivedReader).flatMap(({ file, config }) =>
-    allOf(config[0]?.top ?? [], 'virtual_server')
+    findBlocks(config[0]?.top ?? [], 'virtual_server')
       .map((service) => ({
         service,
-        servers: allOf(service.children, 'real_server'),
+        servers: findBlocks(service.children, 'real_server'),
         partial: config[0]?.partial === true,
         isTemplate: /\{[%{]|<%|%\{/.test(file.text),
       }))
       .filter(({ service, servers }) =>
         [service, ...servers].some(
           ({ words: [, , port = ''] }) =>
-            /^1?6443$/.test(port) || (port === '8443' && nameOfKubernetes.test(file.text)),
+            /^1?6443$/.test(port) || (port === '8443' && kubernetesNamePattern.test(file.text)),
         ),
       ),
   )
@@ -43,7 +43,7 @@ const readTiming = (service: Block, server: Block): typeof quickRetry & { delay_
   const isTcp = check?.words[0] === 'TCP_CHECK'
   const lines = [...service.children, ...server.children, ...(check?.children ?? [])]
   const read = (keyword: string, defaultValue: number): number =>
-    numberOf(lines, keyword, defaultValue) ?? Number.NaN
+    readNumberSetting(lines, keyword, defaultValue) ?? Number.NaN
 
   return {
     delay_loop: read('delay_loop', 60),
@@ -58,14 +58,14 @@ const speedUpChecks = (
   service: Block,
   servers: readonly Block[],
 ): string[] => {
-  const edits = editsAt(findingLine)
+  const edits = createBlockEdits(findingLine)
 
   const lowerDelay = (block: Block, defaultValue: number): string[] =>
     edits.set(
       block,
       findExceededLimits(
         { delay_loop: 2 },
-        { delay_loop: numberOf(block.children, 'delay_loop', defaultValue) },
+        { delay_loop: readNumberSetting(block.children, 'delay_loop', defaultValue) },
       ),
     )
 
@@ -84,8 +84,8 @@ const speedUpChecks = (
 const isCheckedElsewhere = (server: Block): boolean => {
   const [, address, port] = server.words
   const lines = findCheck(server)?.children ?? []
-  const checkedAddress = lastOf(lines, 'connect_ip')?.words[1] ?? address
-  const checkedPort = lastOf(lines, 'connect_port')?.words[1] ?? port
+  const checkedAddress = findLastBlock(lines, 'connect_ip')?.words[1] ?? address
+  const checkedPort = findLastBlock(lines, 'connect_port')?.words[1] ?? port
 
   return checkedAddress !== address || checkedPort !== port
 }
@@ -122,7 +122,7 @@ const oneServer: Rule = {
   explanation:
     'With one real_server, it does not help that the virtual IP moves: every holder forwards to the same machine.',
   *check(site) {
-    const services = servicesOf(site)
+    const services = listApiVirtualServers(site)
     for (const { service, servers, partial, isTemplate } of services) {
       const [onlyServer] = servers
       const target = onlyServer?.words[1] ?? ''
@@ -140,7 +140,7 @@ const oneServer: Rule = {
       if (hasOtherTargets) continue
 
       yield {
-        ...at(onlyServer),
+        ...locateBlock(onlyServer),
         message: `${target} is the only real_server of the API.`,
         consequence: `If ${target} fails, the API is down until it is repaired.`,
         outages: [{ fault: 'control-plane-power', span: 'until repaired' }],
@@ -159,20 +159,20 @@ const noReadiness: Rule = {
     'then allow /readyz under `anonymous.conditions` of an AuthenticationConfiguration, which replaces the flag. If flags, names or ports ' +
     'show such a cluster, TCP_CHECK is only a warning.',
   *check(site) {
-    for (const { service, servers, partial, isTemplate } of servicesOf(site)) {
+    for (const { service, servers, partial, isTemplate } of listApiVirtualServers(site)) {
       const server = servers.find((candidate) =>
         [undefined, 'TCP_CHECK', 'PING_CHECK'].includes(findCheck(candidate)?.words[0]),
       )
       if (!server || partial || (servers.length < 2 && !isTemplate)) continue
 
       const check = findCheck(server)
-      const refusal = anonymousRefusalOf(site, {
+      const refusal = findAnonymousRefusal(site, {
         names: [server.file.text],
         addresses: servers.map(({ words }) => words[1] ?? ''),
       })
 
       yield {
-        ...at(check ?? server),
+        ...locateBlock(check ?? server),
         message: check
           ? `${check.words[0]} succeeds for an API server that is not ready.`
           : 'This real_server has no check.',
@@ -199,7 +199,7 @@ const slowServerCheck: Rule = {
     'Checks are delay_loop seconds apart, 60 by default. A machine that does not respond is removed after connect_timeout for the first ' +
     'attempt and for each retry, with delay_before_retry between them.',
   *check(site) {
-    for (const { service, servers } of servicesOf(site)) {
+    for (const { service, servers } of listApiVirtualServers(site)) {
       const [server] = servers
       const check = server && findCheck(server)
       if (
@@ -222,11 +222,11 @@ const slowServerCheck: Rule = {
       )
       if (!(outage.highMs >= seriousOutageMs)) continue
 
-      const findingLine = at(lastOf(service.children, 'delay_loop') ?? service)
+      const findingLine = locateBlock(findLastBlock(service.children, 'delay_loop') ?? service)
       yield {
         ...findingLine,
         message: `An API server is checked every ${timing.delay_loop} s, and ${retries + 1} attempts must fail.`,
-        consequence: `If a control plane fails, its share of the new connections fails for ${spanText(outage)}.`,
+        consequence: `If a control plane fails, its share of the new connections fails for ${formatOutageSpan(outage)}.`,
         outages: [{ fault: 'control-plane-power', span: outage }],
         correction: speedUpChecks(findingLine, service, servers),
       }
@@ -241,17 +241,17 @@ const persistence: Rule = {
     'With persistence, IPVS sends every connection of a client to the same server, so its retries fail too, until the check removes that ' +
     'server. With inhibit_on_failure, they go on failing afterwards. API servers keep no sessions, so they need no persistence.',
   *check(site) {
-    for (const { service, servers, isTemplate } of servicesOf(site)) {
-      const line = lastOf(service.children, 'persistence_timeout')
+    for (const { service, servers, isTemplate } of listApiVirtualServers(site)) {
+      const line = findLastBlock(service.children, 'persistence_timeout')
       if (!line || line.words[1] === '0' || (servers.length < 2 && !isTemplate)) continue
 
       yield {
-        ...at(line),
+        ...locateBlock(line),
         message: 'All connections of a client go to the same API server.',
         consequence:
           'If that server fails or hangs, each retry of its clients goes there again, although others could respond.',
-        correction: allOf(service.children, 'persistence_timeout').flatMap(
-          editsAt(at(line)).remove,
+        correction: findBlocks(service.children, 'persistence_timeout').flatMap(
+          createBlockEdits(locateBlock(line)).remove,
         ),
       }
     }

@@ -1,5 +1,5 @@
-import { BeyondLimit, checkNesting, limits } from '../limits.js'
-import type { Siblings, SourceFile } from '../program.js'
+import type { Siblings, SourceFile } from '../analyzer.js'
+import { checkNesting, InputLimitError, limits } from '../limits.js'
 
 /** A line as keepalived's parser sees it. Each brace is a line of its own. */
 export interface Line {
@@ -8,7 +8,7 @@ export interface Line {
   line: number
 }
 
-export interface Lines {
+export interface PreprocessedLines {
   lines: Line[]
   /** The machines that conditions select (`@lb-1 priority 100`). */
   names: Set<string>
@@ -60,12 +60,12 @@ const tokenize = (text: string): string[][] => {
  * comments, conditions, definitions and includes. Conditions are compared with `hostName`. Throws
  * InputLimitError.
  */
-export const readLines = (
+export const preprocessConfig = (
   mainFile: SourceFile,
   siblings: Siblings,
   hostName: string | undefined,
-): Lines => {
-  const result: Lines = { lines: [], names: new Set(), partial: false, branches: false }
+): PreprocessedLines => {
+  const result: PreprocessedLines = { lines: [], names: new Set(), partial: false, branches: false }
   const definitions = new Map<string, string>()
   let budget = 4 * limits.fileBytes
 
@@ -77,7 +77,9 @@ export const readLines = (
   const processLine = (lineText: string, file: SourceFile, line: number, depth: number): void => {
     checkNesting(depth)
     budget -= lineText.length + 16
-    if (budget < 0) throw new BeyondLimit('its includes and definitions expand to too many lines')
+    if (budget < 0) {
+      throw new InputLimitError('its includes and definitions expand to too many lines')
+    }
 
     const [condition = '', negation, conditionHost] = /^@(\^?)(\S+)\s*/.exec(lineText) ?? []
     // `@NAME@` is a placeholder of autoconf and of many installation scripts.

@@ -1,8 +1,8 @@
-import type { DiscoveredHost } from '../../model/survey.js'
-import { apiProxiesIn } from '../proxy/api-proxies.js'
+import type { DiscoveredHost } from '../../model/discovery.js'
+import { listApiProxies } from '../proxy/api-proxies.js'
 import { openSite } from '../site.js'
-import { allOf, entriesOf, lastOf } from './blocks.js'
-import { type Keepalived, keepalivedReader } from './reader.js'
+import { findBlocks, findLastBlock, listBlockEntries } from './blocks.js'
+import { keepalivedReader, type ParsedKeepalivedConfig } from './reader.js'
 
 const standardConfigs: Readonly<Record<string, string>> = {
   haproxy: '/etc/haproxy/haproxy.cfg',
@@ -27,7 +27,7 @@ const servingDirectives = {
 }
 
 const listOtherKeepalivedUses = (
-  { top, instances, partial }: Keepalived,
+  { top, instances, partial }: ParsedKeepalivedConfig,
   virtualIp: string,
 ): string[] => {
   const uses: string[] = []
@@ -37,15 +37,19 @@ const listOtherKeepalivedUses = (
     if (address !== virtualIp) uses.push(`keepalived also holds ${address}`)
   }
 
-  const vrrpLines = [...entriesOf(top, 'vrrp_instance'), ...entriesOf(top, 'vrrp_sync_group')]
+  const vrrpLines = [
+    ...listBlockEntries(top, 'vrrp_instance'),
+    ...listBlockEntries(top, 'vrrp_sync_group'),
+  ]
   const keywords = [
     ...vrrpLines.map(({ words }) => words[0] ?? '').filter((word) => extraKeywords.test(word)),
     ...top.map(({ words }) => words[0] ?? '').filter((word) => extraBlocks.test(word)),
   ]
   for (const keyword of keywords) uses.push(`keepalived uses ${keyword}`)
 
-  const usesFifo = allOf(top, 'global_defs').some(
-    ({ children }) => lastOf(children, 'vrrp_notify_fifo') ?? lastOf(children, 'notify_fifo'),
+  const usesFifo = findBlocks(top, 'global_defs').some(
+    ({ children }) =>
+      findLastBlock(children, 'vrrp_notify_fifo') ?? findLastBlock(children, 'notify_fifo'),
   )
   if (usesFifo) uses.push('keepalived uses notify_fifo')
 
@@ -57,7 +61,7 @@ const listOtherKeepalivedUses = (
  * "keepalived also holds 192.0.2.20". quorate's configuration would break each of these, so the
  * machine's setup can be replaced only if the list is empty.
  */
-export const otherUsesOf = (
+export const listOtherBalancerUses = (
   host: DiscoveredHost,
   endpoint: { address: string; port: number },
 ): string[] => {
@@ -65,7 +69,7 @@ export const otherUsesOf = (
   const configs = site.read(keepalivedReader).flatMap(({ config }) => config.slice(0, 1))
   const uses = configs.flatMap((config) => listOtherKeepalivedUses(config, endpoint.address))
 
-  const proxies = apiProxiesIn(site).map(({ proxy }) => proxy)
+  const proxies = listApiProxies(site).map(({ proxy }) => proxy)
   const apiProxy = proxies.find(({ listeners }) =>
     listeners.some(({ port }) => port === endpoint.port),
   )

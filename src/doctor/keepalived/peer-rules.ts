@@ -1,8 +1,15 @@
+import type { Rule } from '../analyzer.js'
 import type { Mistake } from '../finding.js'
-import type { Rule } from '../program.js'
-import { at, type Balancer, balancersOf, doubtAboutPair, lineOf, otherName } from './balancers.js'
-import { entriesOf, lastOf } from './blocks.js'
-import { editsAt } from './edits.js'
+import {
+  type Balancer,
+  describePeer,
+  findDoubtAboutPair,
+  listVrrpBalancers,
+  locateBlock,
+  locateKeyword,
+} from './balancers.js'
+import { findLastBlock, listBlockEntries } from './blocks.js'
+import { createBlockEdits } from './edits.js'
 import { isAddress } from './instance.js'
 
 type Difference = Pick<Mistake, 'host' | 'at' | 'message' | 'correction'>
@@ -29,12 +36,12 @@ const hasLiteralAddresses = ({ instance }: Balancer): boolean =>
 function* findDifferences(balancer: Balancer, other: Balancer): Iterable<Difference> {
   const instance = balancer.instance
   const peerInstance = other.instance
-  const name = otherName(other)
+  const name = describePeer(other)
 
   const suggestValue = (keyword: string, value: number, betterValue = value): string[] => [
     `# First compare \`grep -r ${keyword} /etc/keepalived\` on all balancers of this address, and give all of them one value.`,
     ...(betterValue === value
-      ? editsAt(lineOf(balancer, keyword)).set(instance.block, { [keyword]: value })
+      ? createBlockEdits(locateKeyword(balancer, keyword)).set(instance.block, { [keyword]: value })
       : [`# On ${name}, set:`, `${keyword} ${betterValue}`]),
   ]
 
@@ -44,7 +51,7 @@ function* findDifferences(balancer: Balancer, other: Balancer): Iterable<Differe
     instance.routerId !== peerInstance.routerId
   ) {
     yield {
-      ...lineOf(balancer, 'virtual_router_id'),
+      ...locateKeyword(balancer, 'virtual_router_id'),
       message: `The router ID is ${instance.routerId} here and ${peerInstance.routerId} on ${name}.`,
       correction: suggestValue('virtual_router_id', peerInstance.routerId),
     }
@@ -52,7 +59,7 @@ function* findDifferences(balancer: Balancer, other: Balancer): Iterable<Differe
 
   if (instance.version !== peerInstance.version) {
     yield {
-      ...lineOf(balancer, 'version'),
+      ...locateKeyword(balancer, 'version'),
       message: `The VRRP version is ${instance.version} here and ${peerInstance.version} on ${name}.`,
       correction: suggestValue(
         'version',
@@ -66,14 +73,14 @@ function* findDifferences(balancer: Balancer, other: Balancer): Iterable<Differe
     instance.authentication !== peerInstance.authentication
   ) {
     yield {
-      ...lineOf(balancer, 'authentication'),
+      ...locateKeyword(balancer, 'authentication'),
       message: `The authentication differs from that on ${name}.`,
       correction: [`# Copy the block authentication from ${name}, or remove it on both.`],
     }
   }
 
   const areNumbers = [instance, peerInstance].every(({ block }) =>
-    /^[\d.]+$/.test(lastOf(block.children, 'advert_int')?.words[1] ?? '1'),
+    /^[\d.]+$/.test(findLastBlock(block.children, 'advert_int')?.words[1] ?? '1'),
   )
   if (
     instance.version === 2 &&
@@ -82,7 +89,7 @@ function* findDifferences(balancer: Balancer, other: Balancer): Iterable<Differe
     instance.advertMs !== peerInstance.advertMs
   ) {
     yield {
-      ...lineOf(balancer, 'advert_int'),
+      ...locateKeyword(balancer, 'advert_int'),
       message: `Adverts are ${instance.advertMs / 1000} s apart here and ${peerInstance.advertMs / 1000} s on ${name}; VRRP version 2 rejects that.`,
       correction: suggestValue(
         'advert_int',
@@ -98,7 +105,7 @@ function* findDifferences(balancer: Balancer, other: Balancer): Iterable<Differe
     formatVirtualIps(balancer) !== formatVirtualIps(other)
   ) {
     yield {
-      ...lineOf(balancer, 'virtual_ipaddress'),
+      ...locateKeyword(balancer, 'virtual_ipaddress'),
       message: `The addresses are ${formatVirtualIps(balancer)} here and ${formatVirtualIps(other)} on ${name}.`,
       correction: [
         '# First find out with `ss -tn` on both which addresses clients use, and give both the same list:',
@@ -138,7 +145,7 @@ const peerMismatch: Rule = {
     'The balancers of one virtual IP must agree in router ID, VRRP version, authentication and addresses, and with version 2 in the ' +
     'interval of adverts. Otherwise each of them concludes that it is alone.',
   *check(site) {
-    const balancers = balancersOf(site)
+    const balancers = listVrrpBalancers(site)
     for (const [i, balancer] of balancers.entries()) {
       const earlierPeer = [...balancer.peers, ...findMistypedPeers(balancer, balancers)].find(
         (other) => balancers.indexOf(other) < i,
@@ -146,7 +153,7 @@ const peerMismatch: Rule = {
       if (!earlierPeer || balancer.config.partial || earlierPeer.config.partial) continue
 
       for (const difference of findDifferences(balancer, earlierPeer)) {
-        yield { ...difference, ...twoHolders, doubt: doubtAboutPair(balancer, earlierPeer) }
+        yield { ...difference, ...twoHolders, doubt: findDoubtAboutPair(balancer, earlierPeer) }
       }
     }
   },
@@ -159,11 +166,11 @@ const unicastPeers: Rule = {
     'With unicast, a holder sends its adverts only to the addresses in unicast_peer. The list must name every other balancer, and ' +
     'unicast_src_ip must be the address of the machine itself. A file that is copied between machines is wrong in both.',
   *check(site) {
-    for (const balancer of balancersOf(site)) {
+    for (const balancer of listVrrpBalancers(site)) {
       const { peers: listedAddresses, source, block } = balancer.instance
       if (balancer.config.partial || !listedAddresses.every(isAddress)) continue
 
-      const location = lineOf(balancer, 'unicast_peer')
+      const location = locateKeyword(balancer, 'unicast_peer')
       const knownPeers = balancer.peers.filter(
         (peer) =>
           listMachineAddresses(peer).length > 0 && listMachineAddresses(peer).every(isAddress),
@@ -194,10 +201,10 @@ const unicastPeers: Rule = {
       // Files without a host that have the same source may be two copies from one machine.
       if (sameSourcePeer && balancer.file.host !== undefined) {
         yield {
-          ...lineOf(balancer, 'unicast_src_ip'),
-          message: `${otherName(sameSourcePeer)} also has the source address ${source}.`,
+          ...locateKeyword(balancer, 'unicast_src_ip'),
+          message: `${describePeer(sameSourcePeer)} also has the source address ${source}.`,
           ...twoHolders,
-          doubt: doubtAboutPair(balancer, sameSourcePeer),
+          doubt: findDoubtAboutPair(balancer, sameSourcePeer),
           correction: [
             '# Name the address of this machine in unicast_src_ip, and those of the others in unicast_peer.',
           ],
@@ -207,7 +214,7 @@ const unicastPeers: Rule = {
         listedAddresses.every((address) => listMachineAddresses(balancer).includes(address))
       ) {
         yield {
-          ...at(entriesOf(block.children, 'unicast_peer')[0] ?? block),
+          ...locateBlock(listBlockEntries(block.children, 'unicast_peer')[0] ?? block),
           message: 'The only unicast peer is this machine itself.',
           ...twoHolders,
           correction,
@@ -215,18 +222,18 @@ const unicastPeers: Rule = {
       } else if (listedAddresses.length > 0 && missingPeer && !sameSourcePeer) {
         yield {
           ...location,
-          message: `The unicast peers do not include ${otherName(missingPeer)}.`,
+          message: `The unicast peers do not include ${describePeer(missingPeer)}.`,
           ...twoHolders,
           correction,
-          doubt: doubtAboutPair(balancer, missingPeer),
+          doubt: findDoubtAboutPair(balancer, missingPeer),
         }
       } else if (listedAddresses.length === 0 && unicastPeer) {
         yield {
           ...location,
-          message: `This instance uses multicast, but ${otherName(unicastPeer)} uses unicast.`,
+          message: `This instance uses multicast, but ${describePeer(unicastPeer)} uses unicast.`,
           ...twoHolders,
           correction,
-          doubt: doubtAboutPair(balancer, unicastPeer),
+          doubt: findDoubtAboutPair(balancer, unicastPeer),
         }
       }
     }

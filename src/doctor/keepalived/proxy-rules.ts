@@ -1,13 +1,19 @@
 import { parseAddress } from '../../base/ipv4.js'
-import type { DiscoveredHost } from '../../model/survey.js'
-import { editsOf, firstConfirm } from '../correction.js'
+import type { DiscoveredHost } from '../../model/discovery.js'
+import type { Rule, Site } from '../analyzer.js'
+import { confirmFirst, createEdits } from '../correction.js'
 import type { Mistake } from '../finding.js'
 import { isLoopback } from '../formats/url.js'
-import type { Rule, Site } from '../program.js'
-import { apiProxiesIn } from '../proxy/api-proxies.js'
+import { listApiProxies } from '../proxy/api-proxies.js'
 import type { ApiProxy, ProxyListener } from '../proxy/summary.js'
-import { apiBalancersOf, at, type Balancer, balancersOf, proxiesOn } from './balancers.js'
-import { lastOf } from './blocks.js'
+import {
+  type Balancer,
+  listApiBalancers,
+  listProxiesOnHost,
+  listVrrpBalancers,
+  locateBlock,
+} from './balancers.js'
+import { findLastBlock } from './blocks.js'
 
 /** Lets a proxy listen on the virtual IP too, also while another machine has it. */
 const suggestListener = (
@@ -17,17 +23,17 @@ const suggestListener = (
   edit: 'addAfter' | 'replace',
 ): string[] =>
   program === 'haproxy'
-    ? editsOf(listener)[edit](
+    ? createEdits(listener)[edit](
         listener,
         `bind ${address}:${listener.port}${listener.options ?? ''} transparent`,
       )
     : [
-        firstConfirm(
+        confirmFirst(
           'sysctl -n net.ipv4.ip_nonlocal_bind',
           'prints 1 on every balancer',
           'nginx does not start on a standby',
         ),
-        ...editsOf(listener)[edit](
+        ...createEdits(listener)[edit](
           listener,
           `listen ${address}:${listener.port}${listener.options ?? ''};`,
         ),
@@ -39,7 +45,7 @@ const hasIpv4Address = ({ address = '' }: ProxyListener): boolean =>
 
 /** The first instance of each configuration stands for its machine. */
 const listMachines = (site: Site): (Balancer & { virtualIps: string[] })[] =>
-  apiBalancersOf(site)
+  listApiBalancers(site)
     .filter(
       (balancer, i, balancers) =>
         balancers.findIndex(({ config }) => config === balancer.config) === i,
@@ -78,7 +84,7 @@ const notListening: Rule = {
 
       const { address = '' } = external.listener
       // IPVS forwards the virtual IP to the proxy.
-      if (lastOf(config.top, 'virtual_server')) continue
+      if (findLastBlock(config.top, 'virtual_server')) continue
       // Files without a host do not belong together if their networks differ.
       if (file.host === undefined && getNetworkPrefix(address) !== getNetworkPrefix(virtualIp)) {
         continue
@@ -118,7 +124,7 @@ const nonlocalBind: Rule = {
         site.discovery.hosts.find((host) => host.name === (file.host ?? '')),
       )
       const startsProxy = ['notify', 'notify_master'].some((keyword) =>
-        lastOf(instance.block.children, keyword),
+        findLastBlock(instance.block.children, keyword),
       )
 
       if (isAllowed) continue
@@ -210,7 +216,7 @@ const secondBalancerAdvice = [
 
 /** In a repository, directories are not hosts, and one file may be deployed to several machines. */
 const checkRepository = (site: Site): Mistake[] =>
-  (mentionsVirtualIp(site) ? [] : apiProxiesIn(site))
+  (mentionsVirtualIp(site) ? [] : listApiProxies(site))
     .filter(({ proxy }) => !proxy.listeners.every(({ address }) => address && isLoopback(address)))
     .slice(0, 1)
     .map(({ file, proxy }) => ({
@@ -243,14 +249,14 @@ const oneBalancer: Rule = {
       unexamined.some(({ what }) => what === 'other load balancers')
     if (hosts.length < 2 || mayHaveMore) return
 
-    for (const { name, instance, peers } of apiBalancersOf(site)) {
+    for (const { name, instance, peers } of listApiBalancers(site)) {
       if (
         peers.length === 0 &&
         instance.addresses.length > 0 &&
         instance.peers.every((peer) => peer === instance.source)
       ) {
         yield {
-          ...at(instance.block),
+          ...locateBlock(instance.block),
           message: `No other examined host has the virtual IP ${instance.addresses[0]} in its configuration.`,
           consequence: `Unless another balancer exists, the API is down for as long as ${name} is.`,
           correction: [
@@ -260,10 +266,10 @@ const oneBalancer: Rule = {
       }
     }
 
-    if (balancersOf(site).length > 0 || mentionsVirtualIp(site)) return
+    if (listVrrpBalancers(site).length > 0 || mentionsVirtualIp(site)) return
 
     const [onlyBalancer, ...others] = hosts.flatMap((host) =>
-      proxiesOn(site, host.name)
+      listProxiesOnHost(site, host.name)
         .filter(listensOnNetwork)
         .slice(0, 1)
         .map((proxy) => ({ host, proxy })),

@@ -1,16 +1,22 @@
 import { posix } from 'node:path'
-import type { Reader, Siblings, SourceFile } from '../program.js'
-import { allOf, type Block, beginsTopLevelBlock, entriesOf, readBlocks } from './blocks.js'
-import { type Definitions, definitionsOf, trackedBy } from './checks.js'
-import { type Instance, instanceOf, isPlaceholder } from './instance.js'
-import { type Lines, readLines } from './lines.js'
+import type { Reader, Siblings, SourceFile } from '../analyzer.js'
+import {
+  type Block,
+  beginsTopLevelBlock,
+  findBlocks,
+  listBlockEntries,
+  readBlocks,
+} from './blocks.js'
+import { type CheckDefinitions, listTrackedChecks, parseCheckDefinitions } from './checks.js'
+import { type Instance, isPlaceholder, parseVrrpInstance } from './instance.js'
+import { type PreprocessedLines, preprocessConfig } from './lines.js'
 
 /** The configuration of keepalived on one machine. */
-export interface Keepalived {
+export interface ParsedKeepalivedConfig {
   /** The name that its conditions (`@lb-1`) select, if the file serves several machines. */
   machine: string | undefined
   top: Block[]
-  definitions: Definitions
+  definitions: CheckDefinitions
   instances: Instance[]
   /** Lines may be missing, so nothing follows from the absence of a keyword. */
   partial: boolean
@@ -52,33 +58,33 @@ const findUnknownLines = (top: readonly Block[]): Block[] =>
 const parseConfig = (
   file: SourceFile,
   siblings: Siblings,
-  { lines, partial, branches }: Lines,
+  { lines, partial, branches }: PreprocessedLines,
   machine: string | undefined,
-): Keepalived => {
+): ParsedKeepalivedConfig => {
   const top = readBlocks(lines)
   const unknownLines = findUnknownLines(top)
   for (const line of unknownLines) {
     siblings.skip(line.file, line.line, 'keepalived does not accept this keyword here')
   }
 
-  const definitions = definitionsOf(top, siblings)
+  const definitions = parseCheckDefinitions(top, siblings)
   const order = new Map(top.map((block, i) => [block, i]))
   const groups = new Map(
-    allOf(top, 'vrrp_sync_group').flatMap((group) =>
-      entriesOf(group.children, 'group').flatMap(({ words }) =>
+    findBlocks(top, 'vrrp_sync_group').flatMap((group) =>
+      listBlockEntries(group.children, 'group').flatMap(({ words }) =>
         words.map((name) => [name, group] as const),
       ),
     ),
   )
 
-  const globals = entriesOf(top, 'global_defs')
-  const listTracked = (owner: Block) => trackedBy(owner, definitions, order)
+  const globals = listBlockEntries(top, 'global_defs')
+  const listTracked = (owner: Block) => listTrackedChecks(owner, definitions, order)
   return {
     machine,
     top,
     definitions,
-    instances: allOf(top, 'vrrp_instance').map((block) =>
-      instanceOf(block, {
+    instances: findBlocks(top, 'vrrp_instance').map((block) =>
+      parseVrrpInstance(block, {
         globals,
         group: groups.get(block.words[1] ?? ''),
         tracked: listTracked,
@@ -95,7 +101,7 @@ const parseConfig = (
 }
 
 /** A copy or an example, which keepalived does not read. */
-export const isLeftover = (path: string): boolean =>
+export const isBackupOrSample = (path: string): boolean =>
   /(\.(bak|old|orig|sample|example|save|before-quorate|dpkg-\w+|rpm\w+)|~)$/.test(path)
 
 /** The maximum number of machines that are compared for one file. */
@@ -105,7 +111,7 @@ const maxMachines = 8
  * A file with conditions gives one configuration for each machine that it names, unless its host is
  * one of them.
  */
-export const keepalivedReader: Reader<Keepalived[]> = {
+export const keepalivedReader: Reader<ParsedKeepalivedConfig[]> = {
   name: 'keepalived',
   recognises: ({ path, text }) =>
     // Scripts, playbooks and manuals quote whole configurations.
@@ -117,7 +123,7 @@ export const keepalivedReader: Reader<Keepalived[]> = {
     const hasMain = siblings.files.some(
       ({ path }) => path === `${posix.dirname(file.path)}/keepalived.conf`.replace(/^\.\//, ''),
     )
-    if (isLeftover(file.path) && (hasMain || file.host !== undefined)) return undefined
+    if (isBackupOrSample(file.path) && (hasMain || file.host !== undefined)) return undefined
 
     const reportedLines = new Set<string>()
     const deduplicatingSiblings: Siblings = {
@@ -132,7 +138,7 @@ export const keepalivedReader: Reader<Keepalived[]> = {
     }
 
     const host = file.host?.split('.')[0]
-    const lines = readLines(file, deduplicatingSiblings, host)
+    const lines = preprocessConfig(file, deduplicatingSiblings, host)
     if (lines.names.size === 0 || lines.names.has(host ?? '')) {
       return [parseConfig(file, deduplicatingSiblings, lines, undefined)]
     }
@@ -143,7 +149,7 @@ export const keepalivedReader: Reader<Keepalived[]> = {
         parseConfig(
           file,
           deduplicatingSiblings,
-          readLines(file, deduplicatingSiblings, name),
+          preprocessConfig(file, deduplicatingSiblings, name),
           name,
         ),
       )

@@ -1,11 +1,17 @@
-import { parseAddress, parseCidr, within } from '../../base/ipv4.js'
+import { isInRange, parseAddress, parseCidr } from '../../base/ipv4.js'
+import type { Rule } from '../analyzer.js'
 import type { Mistake } from '../finding.js'
-import type { Rule } from '../program.js'
 import { findDroppingLines } from './accept-mode.js'
-import { apiBalancersOf, at, type Balancer, balancersOf, lineOf } from './balancers.js'
-import { allOf, type Block, beginsTopLevelBlock, lastOf } from './blocks.js'
-import { editsAt } from './edits.js'
-import { addressIn, isAddress, isPlaceholder } from './instance.js'
+import {
+  type Balancer,
+  listApiBalancers,
+  listVrrpBalancers,
+  locateBlock,
+  locateKeyword,
+} from './balancers.js'
+import { type Block, beginsTopLevelBlock, findBlocks, findLastBlock } from './blocks.js'
+import { createBlockEdits } from './edits.js'
+import { getLineAddress, isAddress, isPlaceholder } from './instance.js'
 import { keepalivedReader } from './reader.js'
 
 type StartupProblem = Omit<Mistake, 'consequence' | 'harm'>
@@ -17,13 +23,13 @@ function* findStartupProblems(balancer: Balancer): Iterable<StartupProblem> {
   const { instance, config } = balancer
   const lines = instance.block.children
   const isComplete = !config.partial && !lines.some(({ words }) => isPlaceholder(words[0] ?? ''))
-  const routerIdLine = lastOf(lines, 'virtual_router_id')
+  const routerIdLine = findLastBlock(lines, 'virtual_router_id')
   if (
     instance.routerId === undefined &&
     (routerIdLine ? /^-?\d+[;,]?$/.test(routerIdLine.words[1] ?? '') : isComplete)
   ) {
     yield {
-      ...lineOf(balancer, 'virtual_router_id'),
+      ...locateKeyword(balancer, 'virtual_router_id'),
       message: `The instance ${instance.name} has no virtual_router_id from 1 to 255.`,
       correction: [
         '# The same number on every balancer, which no other VRRP router on the network uses.',
@@ -34,15 +40,15 @@ function* findStartupProblems(balancer: Balancer): Iterable<StartupProblem> {
     }
   }
 
-  const interfaceLine = lastOf(lines, 'interface')
+  const interfaceLine = findLastBlock(lines, 'interface')
   if (
     !interfaceLine &&
     isComplete &&
-    !lastOf(lines, 'unicast_src_ip') &&
-    !lastOf(lines, 'use_vmac')
+    !findLastBlock(lines, 'unicast_src_ip') &&
+    !findLastBlock(lines, 'use_vmac')
   ) {
     yield {
-      ...at(instance.block),
+      ...locateBlock(instance.block),
       message: `The instance ${instance.name} names no interface.`,
       correction: ['interface eth0 # the one in the network of the virtual IP'],
     }
@@ -50,9 +56,9 @@ function* findStartupProblems(balancer: Balancer): Iterable<StartupProblem> {
 
   if (interfaceLine?.words[1]?.endsWith(';')) {
     yield {
-      ...at(interfaceLine),
+      ...locateBlock(interfaceLine),
       message: 'The semicolon becomes a part of the name of the interface.',
-      correction: editsAt(at(interfaceLine)).replace(
+      correction: createBlockEdits(locateBlock(interfaceLine)).replace(
         interfaceLine,
         withoutSemicolon(interfaceLine),
       ),
@@ -63,14 +69,16 @@ function* findStartupProblems(balancer: Balancer): Iterable<StartupProblem> {
   // Installation scripts have placeholders such as 10.0.0.x, so only numeric values count as
   // invalid.
   const areAllInvalid = instance.addressLines.every(
-    (line) => /^\d+(\.\d+){2,}[;,]?$/.test(addressIn(line)) && !isAddress(addressIn(line)),
+    (line) =>
+      /^\d+(\.\d+){2,}[;,]?$/.test(getLineAddress(line)) && !isAddress(getLineAddress(line)),
   )
   if (firstAddress && areAllInvalid) {
     yield {
-      ...at(firstAddress),
+      ...locateBlock(firstAddress),
       message: `${firstAddress.words[0]} is not an IP address.`,
       correction: [
-        isAddress(addressIn(firstAddress).slice(0, -1)) && /[;,]$/.test(addressIn(firstAddress))
+        isAddress(getLineAddress(firstAddress).slice(0, -1)) &&
+        /[;,]$/.test(getLineAddress(firstAddress))
           ? withoutSemicolon(firstAddress)
           : '# Write the virtual IP as four numbers from 0 to 255.',
       ],
@@ -79,7 +87,7 @@ function* findStartupProblems(balancer: Balancer): Iterable<StartupProblem> {
 
   if (instance.strict && instance.peers.length > 0) {
     yield {
-      ...lineOf(balancer, 'unicast_peer'),
+      ...locateKeyword(balancer, 'unicast_peer'),
       message: 'Strict mode does not allow unicast peers.',
       correction: ['# In the instance, or remove vrrp_strict from global_defs:', 'strict_mode off'],
     }
@@ -96,7 +104,7 @@ function* findStartupProblems(balancer: Balancer): Iterable<StartupProblem> {
     duplicate?.addresses[0]?.includes(':') === instance.addresses[0]?.includes(':')
   const useDefaultMulticast = [instance, duplicate].every(
     (candidate) =>
-      candidate?.peers.length === 0 && !lastOf(candidate.block.children, 'mcast_dst_ip'),
+      candidate?.peers.length === 0 && !findLastBlock(candidate.block.children, 'mcast_dst_ip'),
   )
   if (
     duplicate &&
@@ -107,7 +115,7 @@ function* findStartupProblems(balancer: Balancer): Iterable<StartupProblem> {
     duplicate.at.line < instance.at.line
   ) {
     yield {
-      ...lineOf(balancer, 'virtual_router_id'),
+      ...locateKeyword(balancer, 'virtual_router_id'),
       message: `The instances ${duplicate.name} and ${instance.name} have the same virtual_router_id on one interface.`,
       correction: [`virtual_router_id ${(instance.routerId % 255) + 1}`],
     }
@@ -132,27 +140,27 @@ const broken: Rule = {
         const nestedInstances = top
           .filter(({ words }) => beginsTopLevelBlock(words[0] ?? ''))
           .flatMap((outer) =>
-            allOf(outer.children, 'vrrp_instance').map((inner) => ({ outer, inner })),
+            findBlocks(outer.children, 'vrrp_instance').map((inner) => ({ outer, inner })),
           )
 
         const mayHideBraces = partial || /\{[%{]|<%/.test(file.text)
         for (const { outer, inner } of mayHideBraces ? [] : nestedInstances) {
           yield {
-            ...at(inner),
+            ...locateBlock(inner),
             message: `The block ${outer.words[0]} of line ${outer.line} is not closed before this instance.`,
             ...describeEffect(name),
             correction: ['}', `${inner.words.join(' ')} {`],
           }
         }
 
-        const strayBlock = lastOf(top, 'virtual_ipaddress')
+        const strayBlock = findLastBlock(top, 'virtual_ipaddress')
         if (
           strayBlock &&
           !partial &&
           instances.some(({ addressLines }) => addressLines.length === 0)
         ) {
           yield {
-            ...at(strayBlock),
+            ...locateBlock(strayBlock),
             message: 'This block is outside the instance, because an earlier brace has closed it.',
             ...describeEffect(name),
             correction: [
@@ -163,7 +171,7 @@ const broken: Rule = {
       }
     }
 
-    for (const balancer of balancersOf(site)) {
+    for (const balancer of listVrrpBalancers(site)) {
       for (const problem of findStartupProblems(balancer)) {
         yield { ...problem, ...describeEffect(balancer.name) }
       }
@@ -178,16 +186,16 @@ const dropsTraffic: Rule = {
     'In strict mode, and with no_accept, only a machine with priority 255 accepts packets for the address. On the others, keepalived ' +
     'adds a firewall rule that drops them. That suits a router, not a load balancer. The sample file of many packages has vrrp_strict.',
   *check(site) {
-    for (const balancer of apiBalancersOf(site)) {
+    for (const balancer of listApiBalancers(site)) {
       const [cause] = findDroppingLines(balancer)
       if (!cause || balancer.instance.priority === 255) continue
 
       yield {
-        ...at(cause),
+        ...locateBlock(cause),
         message: `With ${cause.words[0]}, keepalived adds a firewall rule that drops packets for the virtual IP.`,
         consequence: `While ${balancer.name} holds the virtual IP, no client reaches it.`,
         harm: 'cuts-normal-use',
-        correction: editsAt(at(cause)).remove(cause),
+        correction: createBlockEdits(locateBlock(cause)).remove(cause),
       }
     }
   },
@@ -195,7 +203,7 @@ const dropsTraffic: Rule = {
 
 const contains = (subnet: string, address: string): boolean => {
   const range = parseCidr(subnet)
-  return range !== undefined && within(parseAddress(address) ?? -1, range)
+  return range !== undefined && isInRange(parseAddress(address) ?? -1, range)
 }
 
 const wrongInterface: Rule = {
@@ -205,10 +213,10 @@ const wrongInterface: Rule = {
     'A new holder announces the address on the interface that has it. If the clients are in the network of another interface, they ' +
     'miss the announcement and use the previous holder until their ARP entry expires.',
   *check(site) {
-    for (const balancer of apiBalancersOf(site)) {
+    for (const balancer of listApiBalancers(site)) {
       for (const line of balancer.instance.addressLines) {
         const { instance, live } = balancer
-        const address = addressIn(line)
+        const address = getLineAddress(line)
         const interfaceName = line.words.includes('dev')
           ? line.words[line.words.indexOf('dev') + 1]
           : instance.interface
@@ -224,10 +232,10 @@ const wrongInterface: Rule = {
         if (
           matchingInterfaces.length > 0 &&
           !matchingInterfaces.includes(interfaceName ?? '') &&
-          !lastOf(instance.block.children, 'use_vmac')
+          !findLastBlock(instance.block.children, 'use_vmac')
         ) {
           yield {
-            ...at(line),
+            ...locateBlock(line),
             message: `${address} is in the network of ${matchingInterfaces[0]}, but keepalived puts it on ${interfaceName}.`,
             consequence: `If the virtual IP moves to ${balancer.name}, clients miss that until their ARP entry expires, after 15 to 60 s on Linux.`,
             outages: [
@@ -255,7 +263,7 @@ const wrongInterface: Rule = {
           !contains(line.words[0] ?? '', source)
         ) {
           yield {
-            ...at(line),
+            ...locateBlock(line),
             message: `${line.words[0]} is not in the network of ${source}, the address of this machine on ${interfaceName}.`,
             consequence:
               'Clients reach the virtual IP only if that network is on the same link, or is routed to it.',

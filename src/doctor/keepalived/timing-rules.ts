@@ -1,26 +1,33 @@
-import { inTurn, type Span } from '../../model/span.js'
+import { combineSequential, type OutageSpan } from '../../model/outage-span.js'
 import { failedChecksMs, missedAdvertsMs, releasedMs } from '../../virtual-ip/keepalived/outages.js'
-import { firstConfirm } from '../correction.js'
-import { seriousOutageMs, spanText } from '../finding.js'
-import type { Rule } from '../program.js'
-import { apiBalancersOf, at, type Balancer, isDown, lineOf, takeoverTimesOf } from './balancers.js'
-import { lastOf } from './blocks.js'
-import { beforeRelyingOn, speedUpScript, withoutWeights } from './check-corrections.js'
-import type { Definition } from './checks.js'
-import { editsAt } from './edits.js'
-import { checksOf } from './tracking-rules.js'
+import type { Rule } from '../analyzer.js'
+import { confirmFirst } from '../correction.js'
+import { formatOutageSpan, seriousOutageMs } from '../finding.js'
+import {
+  type Balancer,
+  describeDowntime,
+  getTakeoverTimes,
+  listApiBalancers,
+  locateBlock,
+  locateKeyword,
+} from './balancers.js'
+import { findLastBlock } from './blocks.js'
+import { confirmCheckWorks, speedUpScript, suggestZeroWeights } from './check-corrections.js'
+import type { CheckDefinition } from './checks.js'
+import { createBlockEdits } from './edits.js'
+import { listInstanceChecks } from './tracking-rules.js'
 
 /**
  * Estimates the time to detect a failed proxy and move the virtual IP. A stopped proxy fails each
  * check immediately; a hanging one fails it at the timeout.
  */
-export const outageOf = (
+export const estimateProxyOutage = (
   balancer: Balancer,
-  check: Definition,
+  check: CheckDefinition,
   proxy: 'stopped' | 'hanging',
   advertMs?: number,
-): Span => {
-  const times = takeoverTimesOf(balancer, advertMs)
+): OutageSpan => {
+  const times = getTakeoverTimes(balancer, advertMs)
   const fall = check.stopsKeepalived ? 1 : check.fall
   const because = `${fall} failed checks ${check.intervalMs} ms apart`
 
@@ -30,13 +37,13 @@ export const outageOf = (
     because,
   )
 
-  return inTurn(
+  return combineSequential(
     detection,
     check.weight === 0 || check.stopsKeepalived ? releasedMs(times) : missedAdvertsMs(times),
   )
 }
 
-const findShortest = (spans: readonly Span[]): Span | undefined =>
+const findShortest = (spans: readonly OutageSpan[]): OutageSpan | undefined =>
   spans.toSorted((a, b) => a.highMs - b.highMs)[0]
 
 const slowDetection: Rule = {
@@ -46,23 +53,25 @@ const slowDetection: Rule = {
     'The address moves after fall failed checks, which are interval seconds apart. If the check has a weight, the standby then waits ' +
     'for three more adverts. A check that waits for a hanging proxy longer than its interval can make keepalived skip the next run.',
   *check(site) {
-    for (const balancer of apiBalancersOf(site)) {
-      const checks = checksOf(balancer)
+    for (const balancer of listApiBalancers(site)) {
+      const checks = listInstanceChecks(balancer)
       const [check] = checks.toSorted((a, b) => a.intervalMs * a.fall - b.intervalMs * b.fall)
       if (!check || checks.some(({ exact }) => !exact)) continue
 
       const estimateOutages = (advertMs?: number) => ({
-        stopped: outageOf(balancer, check, 'stopped', advertMs),
+        stopped: estimateProxyOutage(balancer, check, 'stopped', advertMs),
         hanging: findShortest(
           checks
             .filter(({ kind }) => kind === 'request')
-            .map((requestCheck) => outageOf(balancer, requestCheck, 'hanging', advertMs)),
+            .map((requestCheck) =>
+              estimateProxyOutage(balancer, requestCheck, 'hanging', advertMs),
+            ),
         ),
       })
 
       // Adverts that are too slow by themselves have their own finding.
       const checkOutages = estimateOutages(
-        missedAdvertsMs(takeoverTimesOf(balancer)).highMs >= seriousOutageMs ? 1000 : undefined,
+        missedAdvertsMs(getTakeoverTimes(balancer)).highMs >= seriousOutageMs ? 1000 : undefined,
       )
 
       // Only some keepalived versions skip runs, so use the lower bound for a hanging proxy.
@@ -75,20 +84,20 @@ const slowDetection: Rule = {
       const { children } = check.block
 
       const dominantSetting = check.fall * 1000 > check.intervalMs ? 'fall' : 'interval'
-      const findingLine = at(lastOf(children, dominantSetting) ?? check.block)
+      const findingLine = locateBlock(findLastBlock(children, dominantSetting) ?? check.block)
 
       yield {
         ...findingLine,
         message: `The check ${check.name} runs every ${check.intervalMs / 1000} s and must fail ${check.fall === 1 ? 'once' : `${check.fall} times`}.`,
-        consequence: `${opening} the proxy on ${balancer.name} stops while it holds the virtual IP, ${isDown(balancer)} for ${spanText(stopped)}${hanging ? `; if it hangs, for ${spanText(hanging)}` : ''}.`,
+        consequence: `${opening} the proxy on ${balancer.name} stops while it holds the virtual IP, ${describeDowntime(balancer)} for ${formatOutageSpan(stopped)}${hanging ? `; if it hangs, for ${formatOutageSpan(hanging)}` : ''}.`,
         outages: [
           { fault: 'proxy-stop', span: stopped },
           ...(hanging ? [{ fault: 'proxy-freeze', span: hanging }] : []),
         ],
         correction: [
-          ...beforeRelyingOn(site, balancer, findingLine, check),
+          ...confirmCheckWorks(site, balancer, findingLine, check),
           ...speedUpScript(findingLine, check, { timeout: 1 }),
-          ...withoutWeights(balancer, findingLine, check),
+          ...suggestZeroWeights(balancer, findingLine, check),
         ],
       }
     }
@@ -101,26 +110,26 @@ const slowAdvert: Rule = {
   explanation:
     'A standby takes over when it has missed three adverts. The default is one advert a second; VRRP version 3 allows less.',
   *check(site) {
-    for (const balancer of apiBalancersOf(site)) {
+    for (const balancer of listApiBalancers(site)) {
       if (balancer.instance.advertMs <= 1000) continue
 
-      const span = missedAdvertsMs(takeoverTimesOf(balancer))
-      const findingLine = lineOf(balancer, 'advert_int')
+      const span = missedAdvertsMs(getTakeoverTimes(balancer))
+      const findingLine = locateKeyword(balancer, 'advert_int')
       yield {
         ...findingLine,
         message: `Adverts are ${balancer.instance.advertMs / 1000} s apart, and a standby waits for three of them.`,
-        consequence: `If ${balancer.name} fails while it holds the virtual IP, ${isDown(balancer)} for ${spanText(span)}.`,
+        consequence: `If ${balancer.name} fails while it holds the virtual IP, ${describeDowntime(balancer)} for ${formatOutageSpan(span)}.`,
         outages: ['holder-power', 'holder-freeze', 'holder-isolated'].map((fault) => ({
           fault,
           span,
         })),
         correction: [
-          firstConfirm(
+          confirmFirst(
             'grep -r advert_int /etc/keepalived',
             'shows the new value on all balancers, and only then reload them together',
             'they reject the adverts of each other, and both hold the virtual IP',
           ),
-          ...editsAt(findingLine).set(balancer.instance.block, { advert_int: 1 }),
+          ...createBlockEdits(findingLine).set(balancer.instance.block, { advert_int: 1 }),
         ],
       }
     }

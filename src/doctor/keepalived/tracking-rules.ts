@@ -1,27 +1,36 @@
+import type { Rule } from '../analyzer.js'
 import type { Mistake } from '../finding.js'
-import type { Rule } from '../program.js'
 import { keepAcceptingPackets } from './accept-mode.js'
-import { apiBalancersOf, at, type Balancer, isDown, lineOf, nameOfKubernetes } from './balancers.js'
-import { allOf, lastOf } from './blocks.js'
 import {
-  addRequest,
-  beforeRelyingOn,
-  replaceByRequest,
-  track,
+  type Balancer,
+  describeDowntime,
+  kubernetesNamePattern,
+  listApiBalancers,
+  locateBlock,
+  locateKeyword,
+} from './balancers.js'
+import { findBlocks, findLastBlock } from './blocks.js'
+import {
+  addRequestCheck,
+  addTrackScript,
+  confirmCheckWorks,
+  replaceWithRequestCheck,
+  suggestZeroWeights,
   tuneNewScript,
-  withoutWeights,
 } from './check-corrections.js'
-import type { Definition, Tracked } from './checks.js'
-import { editsAt } from './edits.js'
+import type { CheckDefinition, TrackedCheck } from './checks.js'
+import { createBlockEdits } from './edits.js'
 
-export const staysAfterStop = (balancer: Balancer): Pick<Mistake, 'consequence' | 'outages'> => ({
-  consequence: `If the proxy on ${balancer.name} stops while it holds the virtual IP, the address stays, and ${isDown(balancer)} until somebody logs in.`,
+export const describeStuckVirtualIp = (
+  balancer: Balancer,
+): Pick<Mistake, 'consequence' | 'outages'> => ({
+  consequence: `If the proxy on ${balancer.name} stops while it holds the virtual IP, the address stays, and ${describeDowntime(balancer)} until somebody logs in.`,
   outages: ['proxy-stop', 'proxy-freeze'].map((fault) => ({ fault, span: 'until repaired' })),
 })
 
 /** With IPVS, keepalived itself is the proxy. */
 const forwardsItself = ({ config }: Balancer): boolean =>
-  allOf(config.top, 'virtual_server').length > 0
+  findBlocks(config.top, 'virtual_server').length > 0
 
 const hasNoActiveCheck = ({ instance, config }: Balancer): boolean =>
   instance.checks.length === 0 && !instance.tracksMore && !config.partial
@@ -34,7 +43,7 @@ const noTracking: Rule = {
     'the address stays where nothing responds. A vrrp_script has no effect until an instance tracks it. This is only a warning if the ' +
     'file defines no script, and neither its path, its text nor a proxy beside it shows that the address is for Kubernetes.',
   *check(site) {
-    for (const balancer of apiBalancersOf(site)) {
+    for (const balancer of listApiBalancers(site)) {
       const { instance, config } = balancer
       const usesIpvs = forwardsItself(balancer) && balancer.proxies.length === 0
       if (
@@ -49,30 +58,30 @@ const noTracking: Rule = {
       const unusedScript = [...config.definitions.values()].find(
         ({ block }) => block.words[0] === 'vrrp_script',
       )
-      const findingLine = at(instance.block)
+      const findingLine = locateBlock(instance.block)
       const isUsable =
         unusedScript && config.top.indexOf(unusedScript.block) < config.top.indexOf(instance.block)
 
       yield {
         ...findingLine,
         message: `The instance ${instance.name} tracks no check${unusedScript ? `, although the script ${unusedScript.name} is defined` : ''}.`,
-        ...staysAfterStop(balancer),
+        ...describeStuckVirtualIp(balancer),
         // An address that only has to survive the loss of its machine needs no check.
-        ...(unusedScript || balancer.isKnownAsApi || nameOfKubernetes.test(balancer.file.path)
+        ...(unusedScript || balancer.isKnownAsApi || kubernetesNamePattern.test(balancer.file.path)
           ? {}
           : { outages: [] }),
         correction: isUsable
           ? [
               ...(unusedScript.kind === 'process'
-                ? replaceByRequest(site, balancer, findingLine, unusedScript)
-                : beforeRelyingOn(site, balancer, findingLine, unusedScript)),
+                ? replaceWithRequestCheck(site, balancer, findingLine, unusedScript)
+                : confirmCheckWorks(site, balancer, findingLine, unusedScript)),
               ...(unusedScript.kind === 'process' ? [] : tuneNewScript(findingLine, unusedScript)),
               ...(unusedScript.weight === 0
                 ? []
-                : editsAt(findingLine).set(unusedScript.block, { weight: 0 })),
-              ...track(balancer, findingLine, unusedScript.name),
+                : createBlockEdits(findingLine).set(unusedScript.block, { weight: 0 })),
+              ...addTrackScript(balancer, findingLine, unusedScript.name),
             ]
-          : addRequest(site, balancer, findingLine),
+          : addRequestCheck(site, balancer, findingLine),
       }
     }
   },
@@ -83,7 +92,7 @@ const describeIgnoredCheckImpact = (
   balancer: Balancer,
 ): Pick<Mistake, 'consequence' | 'outages'> =>
   hasNoActiveCheck(balancer)
-    ? staysAfterStop(balancer)
+    ? describeStuckVirtualIp(balancer)
     : { consequence: 'A failure that only this check would notice does not move the virtual IP.' }
 
 const ownerPriority: Rule = {
@@ -93,22 +102,22 @@ const ownerPriority: Rule = {
     'VRRP reserves priority 255 for the machine that owns the address, and that priority never changes. So keepalived drops every ' +
     'check with a weight there, and does not even run it.',
   *check(site) {
-    for (const balancer of apiBalancersOf(site)) {
+    for (const balancer of listApiBalancers(site)) {
       const ignoredScript = balancer.instance.tracked.find(
         ({ ignored }) => ignored === 'owner',
       )?.check
       if (!ignoredScript) continue
 
-      const findingLine = lineOf(balancer, 'priority')
+      const findingLine = locateKeyword(balancer, 'priority')
       yield {
         ...findingLine,
         message: `With priority 255, keepalived ignores the check ${ignoredScript.name}, because it has a weight.`,
         ...describeIgnoredCheckImpact(balancer),
         correction: [
-          ...beforeRelyingOn(site, balancer, findingLine, ignoredScript),
-          ...editsAt(findingLine).set(balancer.instance.block, { priority: 254 }),
+          ...confirmCheckWorks(site, balancer, findingLine, ignoredScript),
+          ...createBlockEdits(findingLine).set(balancer.instance.block, { priority: 254 }),
           ...keepAcceptingPackets(balancer, findingLine),
-          ...withoutWeights(balancer, findingLine, ignoredScript),
+          ...suggestZeroWeights(balancer, findingLine, ignoredScript),
         ],
       }
     }
@@ -117,10 +126,10 @@ const ownerPriority: Rule = {
 
 const explainIgnoredCheck = (
   { config }: Balancer,
-  { entry, ignored }: Tracked,
+  { entry, ignored }: TrackedCheck,
 ): Pick<Mistake, 'message' | 'correction'> | undefined => {
   const [name = ''] = entry.words
-  const edits = editsAt(at(entry))
+  const edits = createBlockEdits(locateBlock(entry))
   if (ignored === 'defined-later') {
     return {
       message: `The check ${name} is defined after the instance, so keepalived ignores it.`,
@@ -160,19 +169,19 @@ const ignoredCheck: Rule = {
     'keepalived logs one line and starts without a check if its name is not defined before the instance, if it has a weight in a sync ' +
     'group, or if its script is missing or not executable.',
   *check(site) {
-    for (const balancer of apiBalancersOf(site)) {
+    for (const balancer of listApiBalancers(site)) {
       for (const tracked of balancer.instance.tracked) {
         const explanation = explainIgnoredCheck(balancer, tracked)
-        const confirmation = beforeRelyingOn(
+        const confirmation = confirmCheckWorks(
           site,
           balancer,
-          at(tracked.entry),
+          locateBlock(tracked.entry),
           tracked.check ?? [...balancer.config.definitions.values()][0],
         )
 
         if (explanation) {
           yield {
-            ...at(tracked.entry),
+            ...locateBlock(tracked.entry),
             ...explanation,
             correction: [...confirmation, ...explanation.correction],
             ...describeIgnoredCheckImpact(balancer),
@@ -190,10 +199,10 @@ const ignoredCheck: Rule = {
         if (!tracked.check.text.startsWith(scriptPath) || !scriptPath.startsWith('/')) continue
 
         yield {
-          ...at(lastOf(tracked.check.block.children, 'script') ?? tracked.entry),
+          ...locateBlock(findLastBlock(tracked.check.block.children, 'script') ?? tracked.entry),
           message: `${scriptPath} ${scriptFile ? 'is not executable' : 'does not exist'}, so keepalived disables the check.`,
           ...(balancer.instance.checks.length === 1
-            ? staysAfterStop(balancer)
+            ? describeStuckVirtualIp(balancer)
             : describeIgnoredCheckImpact(balancer)),
           correction: [
             ...confirmation,
@@ -208,7 +217,7 @@ const ignoredCheck: Rule = {
 }
 
 /** Lists an instance's checks, including those that keepalived currently ignores. */
-export const checksOf = ({ instance }: Balancer): Definition[] =>
+export const listInstanceChecks = ({ instance }: Balancer): CheckDefinition[] =>
   instance.tracked.flatMap(({ check }) => check ?? [])
 
 const processCheck: Rule = {
@@ -219,8 +228,8 @@ const processCheck: Rule = {
     'more, because the kernel accepts it. Only a request shows that the proxy works. This is only a warning if nothing ' +
     'shows that the address is that of the Kubernetes API.',
   *check(site) {
-    for (const balancer of apiBalancersOf(site)) {
-      const checks = checksOf(balancer)
+    for (const balancer of listApiBalancers(site)) {
+      const checks = listInstanceChecks(balancer)
       const [firstCheck] = checks
       if (
         !firstCheck ||
@@ -231,16 +240,18 @@ const processCheck: Rule = {
       }
       if (balancer.config.partial && checks.length < balancer.instance.tracked.length) continue
 
-      const findingLine = at(lastOf(firstCheck.block.children, 'script') ?? firstCheck.block)
+      const findingLine = locateBlock(
+        findLastBlock(firstCheck.block.children, 'script') ?? firstCheck.block,
+      )
       yield {
         ...findingLine,
         message: `The check ${firstCheck.name} sends no request, so it succeeds while the proxy hangs.`,
-        consequence: `If the proxy on ${balancer.name} hangs while it holds the virtual IP, ${isDown(balancer)} until somebody logs in.`,
+        consequence: `If the proxy on ${balancer.name} hangs while it holds the virtual IP, ${describeDowntime(balancer)} until somebody logs in.`,
         outages: balancer.isKnownAsApi ? [{ fault: 'proxy-freeze', span: 'until repaired' }] : [],
         correction:
           firstCheck.block.words[0] === 'vrrp_script'
-            ? replaceByRequest(site, balancer, findingLine, firstCheck)
-            : addRequest(site, balancer, findingLine, firstCheck),
+            ? replaceWithRequestCheck(site, balancer, findingLine, firstCheck)
+            : addRequestCheck(site, balancer, findingLine, firstCheck),
       }
     }
   },
@@ -250,7 +261,7 @@ const processCheck: Rule = {
  * True if the local proxy responds to the request itself. Unlike a request to an API server, this
  * succeeds even when the machine is cut off.
  */
-const queriesOnlyProxy = ({ kind, text }: Definition): boolean => {
+const queriesOnlyProxy = ({ kind, text }: CheckDefinition): boolean => {
   const urls = text.match(/\bhttps?:\/\/[^\s/"']*/g) ?? []
   return (
     kind === 'request' &&
@@ -267,8 +278,8 @@ const deafHolder: Rule = {
     'that reaches no API server. VRRP notices neither, and checks of the local proxy succeed. This is a warning, because few guides ' +
     'cover it. It needs the files of two balancers. quorate runs a service for it on its own balancers.',
   *check(site) {
-    for (const balancer of apiBalancersOf(site)) {
-      const checks = checksOf(balancer)
+    for (const balancer of listApiBalancers(site)) {
+      const checks = listInstanceChecks(balancer)
       const [firstCheck] = checks
       if (
         !firstCheck ||
@@ -288,7 +299,7 @@ const deafHolder: Rule = {
       }
 
       yield {
-        ...at(firstCheck.block),
+        ...locateBlock(firstCheck.block),
         message: `No check of the instance ${balancer.instance.name} depends on another machine.`,
         consequence: `If ${balancer.name} holds the virtual IP and receives no packets, the API is down until somebody logs in.`,
         outages: ['holder-deaf', 'holder-without-servers'].map((fault) => ({

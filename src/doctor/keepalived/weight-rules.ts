@@ -1,19 +1,25 @@
-import type { Rule, Site } from '../program.js'
-import { apiBalancersOf, at, type Balancer, doubtAboutPair, otherName } from './balancers.js'
-import { lastOf } from './blocks.js'
-import { beforeRelyingOn, withoutWeights } from './check-corrections.js'
+import type { Rule, Site } from '../analyzer.js'
+import {
+  type Balancer,
+  describePeer,
+  findDoubtAboutPair,
+  listApiBalancers,
+  locateBlock,
+} from './balancers.js'
+import { findLastBlock } from './blocks.js'
+import { confirmCheckWorks, suggestZeroWeights } from './check-corrections.js'
 import { isPlaceholder } from './instance.js'
-import { checksOf, staysAfterStop } from './tracking-rules.js'
+import { describeStuckVirtualIp, listInstanceChecks } from './tracking-rules.js'
 
 /** True if a failed check only changes the priority and never releases the virtual IP. */
 const hasOnlyWeightedChecks = (balancer: Balancer): boolean =>
   balancer.instance.checks.length > 0 &&
   !balancer.instance.tracksMore &&
-  checksOf(balancer).every(
+  listInstanceChecks(balancer).every(
     ({ weight, stopsKeepalived, block }) =>
       weight !== 0 &&
       !stopsKeepalived &&
-      !isPlaceholder(lastOf(block.children, 'weight')?.words[1] ?? ''),
+      !isPlaceholder(findLastBlock(block.children, 'weight')?.words[1] ?? ''),
   )
 
 /** A positive weight applies while its check passes, and a negative weight while it fails. */
@@ -26,25 +32,25 @@ const getEffectivePriority = ({ instance }: Balancer, checksPass: boolean): numb
 }
 
 const locateAndCorrectWeight = (site: Site, balancer: Balancer) => {
-  const [check] = checksOf(balancer)
+  const [check] = listInstanceChecks(balancer)
   const entry = balancer.instance.tracked.find(({ entry }) => entry.words[1] === 'weight')?.entry
-  const findingLine = at(
-    entry ?? lastOf(check?.block.children ?? [], 'weight') ?? balancer.instance.block,
+  const findingLine = locateBlock(
+    entry ?? findLastBlock(check?.block.children ?? [], 'weight') ?? balancer.instance.block,
   )
 
   return {
     ...findingLine,
     correction: [
-      ...beforeRelyingOn(site, balancer, findingLine, check),
-      ...withoutWeights(balancer, findingLine, check),
+      ...confirmCheckWorks(site, balancer, findingLine, check),
+      ...suggestZeroWeights(balancer, findingLine, check),
     ],
   }
 }
 
 /** A script that is not given may stop keepalived itself, as those of many guides do. */
-const describeImpact = (balancer: Balancer): ReturnType<typeof staysAfterStop> => {
-  const impact = staysAfterStop(balancer)
-  const isCertain = checksOf(balancer).every(({ kind }) => kind !== 'unknown')
+const describeImpact = (balancer: Balancer): ReturnType<typeof describeStuckVirtualIp> => {
+  const impact = describeStuckVirtualIp(balancer)
+  const isCertain = listInstanceChecks(balancer).every(({ kind }) => kind !== 'unknown')
   return isCertain
     ? impact
     : {
@@ -60,7 +66,7 @@ const weightTooSmall: Rule = {
     'A check with a weight only changes the priority. The address moves if the priority of the holder falls below that of a standby; ' +
     'equal is not enough. With weight 0, a failure always releases the address.',
   *check(site) {
-    for (const balancer of apiBalancersOf(site)) {
+    for (const balancer of listApiBalancers(site)) {
       const [bestPeer] = balancer.peers.toSorted(
         (a, b) => getEffectivePriority(b, true) - getEffectivePriority(a, true),
       )
@@ -75,9 +81,9 @@ const weightTooSmall: Rule = {
 
       yield {
         ...locateAndCorrectWeight(site, balancer),
-        message: `After a failed check the priority is ${failedPriority}, which is not below the ${getEffectivePriority(bestPeer, true)} of ${otherName(bestPeer)}.`,
+        message: `After a failed check the priority is ${failedPriority}, which is not below the ${getEffectivePriority(bestPeer, true)} of ${describePeer(bestPeer)}.`,
         ...describeImpact(balancer),
-        doubt: doubtAboutPair(balancer, bestPeer),
+        doubt: findDoubtAboutPair(balancer, bestPeer),
       }
     }
   },
@@ -90,7 +96,7 @@ const weightWithoutPreemption: Rule = {
     'A standby with nopreempt never takes the address from a holder that still sends adverts, however low its priority is. Only a check ' +
     'with weight 0 makes the holder release it.',
   *check(site) {
-    for (const balancer of apiBalancersOf(site)) {
+    for (const balancer of listApiBalancers(site)) {
       const standbys = balancer.peers.length > 0 ? balancer.peers : [balancer]
       if (!hasOnlyWeightedChecks(balancer) || standbys.some(({ instance }) => instance.preempts)) {
         continue

@@ -1,12 +1,12 @@
-import { known } from '../formats/setting.js'
+import type { Site, SourceFile } from '../analyzer.js'
+import { unlessPlaceholder } from '../formats/setting.js'
 import { isLoopback, isWildcard } from '../formats/url.js'
 import { keepalivedReader } from '../keepalived/reader.js'
 import { cibReader } from '../pacemaker/cib.js'
-import type { Site, SourceFile } from '../program.js'
-import { documentsOf, kubernetesReader, startsOf } from './reader.js'
+import { kubernetesReader, listDocumentsOfKind, listInvocations } from './reader.js'
 
 /** The virtual IPs of keepalived, Pacemaker and kube-vip. */
-export const virtualIpsOf = (site: Site): Set<string | undefined> =>
+export const listConfiguredVirtualIps = (site: Site): Set<string | undefined> =>
   new Set([
     ...site
       .read(keepalivedReader)
@@ -26,18 +26,18 @@ export const virtualIpsOf = (site: Site): Set<string | undefined> =>
   ])
 
 /** The addresses of individual control planes, each with the file that names it. */
-export const controlPlaneAddresses = (site: Site): Map<string, SourceFile> => {
-  const virtualIps = virtualIpsOf(site)
+export const findAdvertisedAddresses = (site: Site): Map<string, SourceFile> => {
+  const virtualIps = listConfiguredVirtualIps(site)
   const settings = [
-    ...documentsOf(site, 'InitConfiguration').map(
+    ...listDocumentsOfKind(site, 'InitConfiguration').map(
       ({ document }) => document.get('localAPIEndpoint', 'advertiseAddress').setting,
     ),
-    ...documentsOf(site, 'JoinConfiguration').map(
+    ...listDocumentsOfKind(site, 'JoinConfiguration').map(
       ({ document }) =>
         document.get('controlPlane', 'localAPIEndpoint', 'advertiseAddress').setting,
     ),
-    ...startsOf(site, 'kube-apiserver').map(({ flags }) => flags.get('advertise-address')),
-  ].flatMap((setting) => known(setting) ?? [])
+    ...listInvocations(site, 'kube-apiserver').map(({ flags }) => flags.get('advertise-address')),
+  ].flatMap((setting) => unlessPlaceholder(setting) ?? [])
 
   const machineAddresses = settings.filter(
     ({ value }) => value && !isLoopback(value) && !isWildcard(value) && !virtualIps.has(value),
@@ -61,7 +61,9 @@ export const controlPlaneAddresses = (site: Site): Map<string, SourceFile> => {
   )
 }
 
-export const isLive = ({ discovery }: Site, { host }: SourceFile): boolean =>
+export const isFromLiveHost = ({ discovery }: Site, { host }: SourceFile): boolean =>
   discovery.hosts.some(({ name, live }) => live && name === host)
 
-export const controlPlaneLost = [{ fault: 'control-plane-power', span: 'until repaired' }] as const
+export const controlPlaneLossOutages = [
+  { fault: 'control-plane-power', span: 'until repaired' },
+] as const

@@ -1,11 +1,11 @@
 import { X509Certificate } from 'node:crypto'
 import { posix } from 'node:path'
 import { discardError } from '../../base/trace.js'
-import { known } from '../formats/setting.js'
-import { isAddress, isLoopback, urlOf } from '../formats/url.js'
-import type { Program, Reader, Rule, Site, SourceFile } from '../program.js'
-import { controlPlaneAddresses, isLive } from './addresses.js'
-import { documentsOf, startsOf } from './reader.js'
+import type { Analyzer, Reader, Rule, Site, SourceFile } from '../analyzer.js'
+import { unlessPlaceholder } from '../formats/setting.js'
+import { isAddress, isLoopback, parseLenientUrl } from '../formats/url.js'
+import { findAdvertisedAddresses, isFromLiveHost } from './addresses.js'
+import { listDocumentsOfKind, listInvocations } from './reader.js'
 
 /** Reads the public files in kubeadm's pki directory, as the base64 bodies of their PEM blocks. */
 const reader: Reader<string[]> = {
@@ -23,16 +23,16 @@ const reader: Reader<string[]> = {
 /** The shared addresses that the kubeadm files and kubeconfigs of a host name. */
 const listEndpointsOnHost = (site: Site, { host }: SourceFile): string[] => {
   const settings = [
-    ...documentsOf(site, 'ClusterConfiguration').map(
+    ...listDocumentsOfKind(site, 'ClusterConfiguration').map(
       ({ document }) => document.get('controlPlaneEndpoint').setting,
     ),
-    ...documentsOf(site, 'Config')
+    ...listDocumentsOfKind(site, 'Config')
       .filter(({ file }) => /(^|\/)(admin|kubelet)\.conf$/.test(file.path))
       .map(({ document }) => document.get('clusters').items[0]?.get('cluster', 'server').setting),
-  ].flatMap((setting) => known(setting) ?? [])
+  ].flatMap((setting) => unlessPlaceholder(setting) ?? [])
 
   const hosts = settings.flatMap(
-    ({ file, value }) => (file.host === host && urlOf(value)?.host) || [],
+    ({ file, value }) => (file.host === host && parseLenientUrl(value)?.host) || [],
   )
   return [...new Set(hosts)].filter((name) => !isLoopback(name))
 }
@@ -52,15 +52,17 @@ const missingName: Rule = {
   explanation: `A proxy passes TLS through, so every API server needs the shared address or name in its certificate. doctor compares
 pki/apiserver.crt with controlPlaneEndpoint, admin.conf and kubelet.conf of the same host.`,
   *check(site) {
-    const machineAddresses = controlPlaneAddresses(site)
+    const machineAddresses = findAdvertisedAddresses(site)
     // Another certificate or another name can serve the endpoint.
     const usesSni =
-      startsOf(site, 'kube-apiserver').some(({ flags }) => flags.has('tls-sni-cert-key')) ||
-      documentsOf(site, 'Config').some(({ file }) => file.text.includes('tls-server-name'))
+      listInvocations(site, 'kube-apiserver').some(({ flags }) => flags.has('tls-sni-cert-key')) ||
+      listDocumentsOfKind(site, 'Config').some(({ file }) => file.text.includes('tls-server-name'))
 
     for (const { file, config } of usesSni ? [] : site.read(reader)) {
       const certificate =
-        file.path.endsWith('apiserver.crt') && !isLive(site, file) && parseCertificate(config[0])
+        file.path.endsWith('apiserver.crt') &&
+        !isFromLiveHost(site, file) &&
+        parseCertificate(config[0])
       if (!certificate) continue
 
       const endpoints = listEndpointsOnHost(site, file).filter(
@@ -114,7 +116,7 @@ pki of hosts that name the same endpoint.`,
       if (
         !endpoint ||
         !file.host ||
-        isLive(site, file) ||
+        isFromLiveHost(site, file) ||
         posix.basename(name) === 'apiserver.crt'
       ) {
         continue
@@ -144,4 +146,4 @@ pki of hosts that name the same endpoint.`,
   },
 }
 
-export const certificates: Program = { ...reader, rules: [missingName, hostsDiffer] }
+export const certificatesAnalyzer: Analyzer = { ...reader, rules: [missingName, hostsDiffer] }

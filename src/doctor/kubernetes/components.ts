@@ -1,16 +1,16 @@
-import { firstConfirm } from '../correction.js'
-import { type Invocation, written } from '../formats/command-line.js'
+import type { Rule } from '../analyzer.js'
+import { confirmFirst } from '../correction.js'
+import { formatSetting, type Invocation } from '../formats/command-line.js'
 import { setFlags } from '../formats/set-flags.js'
-import { booleanOf, known, placeOfSetting } from '../formats/setting.js'
-import { strayMistakes } from '../formats/strays.js'
+import { locateSetting, parseGoBoolean, unlessPlaceholder } from '../formats/setting.js'
+import { findStrayArguments } from '../formats/stray-arguments.js'
 import { isLoopback } from '../formats/url.js'
-import { yamlMistake } from '../formats/yaml.js'
-import type { Rule } from '../program.js'
-import { etcdServers } from './etcd-servers.js'
-import { documentsOf, kubernetesReader, startsOf } from './reader.js'
+import { toYamlMistake } from '../formats/yaml.js'
+import { wrongEtcdServers } from './etcd-servers.js'
+import { kubernetesReader, listDocumentsOfKind, listInvocations } from './reader.js'
 
 const getFlagValue = ({ flags }: Invocation, name: string): string | undefined =>
-  known(flags.get(name))?.value
+  unlessPlaceholder(flags.get(name))?.value
 
 const broken: Rule = {
   id: 'kubernetes/broken',
@@ -19,9 +19,9 @@ const broken: Rule = {
 with a typographic dash. A boolean flag takes its value only after an equals sign.`,
   *check(site) {
     for (const { config } of site.read(kubernetesReader)) {
-      if (config.syntaxError) yield yamlMistake(config.syntaxError)
+      if (config.syntaxError) yield toYamlMistake(config.syntaxError)
     }
-    for (const invocation of startsOf(site)) yield* strayMistakes(invocation)
+    for (const invocation of listInvocations(site)) yield* findStrayArguments(invocation)
   },
 }
 
@@ -34,8 +34,8 @@ const insecurePort: Rule = {
   explanation: `The insecure port of old API servers has no TLS, no authentication and no authorization. Since Kubernetes 1.20 it cannot be
 opened, and since 1.24 the API server rejects the flag.`,
   *check(site) {
-    for (const invocation of startsOf(site, 'kube-apiserver')) {
-      const address = known(
+    for (const invocation of listInvocations(site, 'kube-apiserver')) {
+      const address = unlessPlaceholder(
         invocation.flags.get('insecure-bind-address') ?? invocation.flags.get('address'),
       )
       const port = invocation.flags.get('insecure-port') ?? invocation.flags.get('port')
@@ -49,7 +49,7 @@ opened, and since 1.24 the API server rejects the flag.`,
       if (!isOpen) continue
 
       yield {
-        ...placeOfSetting(address),
+        ...locateSetting(address),
         message: `The API server opens its insecure port on ${address.value}.`,
         consequence:
           'Anybody who reaches this port is an administrator of the cluster. A current API server does not start with this flag.',
@@ -63,7 +63,7 @@ opened, and since 1.24 the API server rejects the flag.`,
   },
 }
 
-const confirmKubeletClient = firstConfirm(
+const confirmKubeletClient = confirmFirst(
   'pgrep -a kube-apiserver',
   'shows --kubelet-client-certificate, and that the kubelet has a kubeconfig and the CA of that certificate as its client CA',
   'kubectl logs and exec stop working',
@@ -83,24 +83,24 @@ of them. With one, both are off unless the file switches them on.`,
       harm: 'exposes-data',
     } as const
 
-    for (const invocation of startsOf(site, 'kubelet')) {
+    for (const invocation of listInvocations(site, 'kubelet')) {
       const getEffectiveValue = (name: string, defaultValue: string): string | undefined =>
         invocation.flags.get(name)?.value ??
         (invocation.isComplete && !invocation.flags.has('config') ? defaultValue : undefined)
 
-      if (!booleanOf(getEffectiveValue('anonymous-auth', 'true'))) continue
+      if (!parseGoBoolean(getEffectiveValue('anonymous-auth', 'true'))) continue
       if (getEffectiveValue('authorization-mode', 'AlwaysAllow') !== 'AlwaysAllow') continue
       if (isLoopback(invocation.flags.get('address')?.value ?? '')) continue
-      if (booleanOf(getFlagValue(invocation, 'enable-server')) === false) continue
+      if (parseGoBoolean(getFlagValue(invocation, 'enable-server')) === false) continue
 
       const correction = [
         confirmKubeletClient,
-        written(invocation, 'anonymous-auth', 'false'),
-        written(invocation, 'authorization-mode', 'Webhook'),
+        formatSetting(invocation, 'anonymous-auth', 'false'),
+        formatSetting(invocation, 'authorization-mode', 'Webhook'),
       ]
 
       yield {
-        ...placeOfSetting(
+        ...locateSetting(
           invocation.flags.get('anonymous-auth') ?? invocation.flags.get('address') ?? invocation,
         ),
         ...sharedFields,
@@ -108,7 +108,7 @@ of them. With one, both are off unless the file switches them on.`,
       }
     }
 
-    for (const { document } of documentsOf(site, 'KubeletConfiguration')) {
+    for (const { document } of listDocumentsOfKind(site, 'KubeletConfiguration')) {
       const mode = document.get('authorization', 'mode').setting
       const isAnonymous = document.get('authentication', 'anonymous', 'enabled').text === 'true'
       if (
@@ -117,7 +117,7 @@ of them. With one, both are off unless the file switches them on.`,
         !isLoopback(document.get('address').text ?? '')
       ) {
         yield {
-          ...placeOfSetting(mode),
+          ...locateSetting(mode),
           ...sharedFields,
           correction: [
             confirmKubeletClient,
@@ -140,24 +140,24 @@ const removedFlag: Rule = {
   title: 'A flag no longer exists',
   explanation: `Components exit if they get a flag that they do not know. This is a warning because the files do not show the version.`,
   *check(site) {
-    for (const invocation of startsOf(site)) {
+    for (const invocation of listInvocations(site)) {
       for (const name of removedFlags[invocation.program] ?? []) {
         const setting = invocation.flags.get(name)
         if (!setting) continue
 
         yield {
-          ...placeOfSetting(setting),
+          ...locateSetting(setting),
           message: `${invocation.program} no longer has --${name}.`,
           consequence: 'With a current version of Kubernetes, it exits at its start.',
           correction: [
             ...(name.startsWith('insecure-') && setting.value !== '0' ? [moveChecksAdvice] : []),
-            firstConfirm(
+            confirmFirst(
               `${invocation.program} --help`,
               `no longer lists --${name}`,
               'wait until its upgrade',
             ),
             name === 'api-servers'
-              ? written(invocation, 'kubeconfig', '/etc/kubernetes/kubelet.conf')
+              ? formatSetting(invocation, 'kubeconfig', '/etc/kubernetes/kubelet.conf')
               : `# Remove --${name}.`,
           ],
         }
@@ -173,15 +173,15 @@ const advertiseAddress: Rule = {
 that entry. The reconciler master-count keeps dead servers in the list instead, or lets servers overwrite each other.`,
   *check(site) {
     const firstHostByAddress = new Map<string, string | undefined>()
-    for (const invocation of startsOf(site, 'kube-apiserver')) {
-      const address = known(invocation.flags.get('advertise-address'))
+    for (const invocation of listInvocations(site, 'kube-apiserver')) {
+      const address = unlessPlaceholder(invocation.flags.get('advertise-address'))
       const reconciler = invocation.flags.get('endpoint-reconciler-type')
       const firstHost = address && firstHostByAddress.get(address.value)
       if (address && !firstHost) firstHostByAddress.set(address.value, invocation.file.host)
 
       if (reconciler?.value === 'master-count') {
         yield {
-          ...placeOfSetting(reconciler),
+          ...locateSetting(reconciler),
           message: 'The API servers use the reconciler master-count.',
           consequence:
             'If a control plane fails, its share of the requests from pods fails until it is back.',
@@ -194,14 +194,14 @@ that entry. The reconciler master-count keeps dead servers in the list instead, 
       const isShared = firstHost && invocation.file.host && firstHost !== invocation.file.host
       if (isLoopback(address.value) || isShared) {
         yield {
-          ...placeOfSetting(address),
+          ...locateSetting(address),
           message: isShared
             ? `The API server of ${firstHost} advertises the same address.`
             : 'The API server advertises loopback.',
           consequence: isShared
             ? 'Pods have one route to the API, and a server that stops removes that entry for all.'
             : 'Pods cannot reach this API server through the Service kubernetes.',
-          correction: [written(invocation, 'advertise-address', 'ADDRESS-OF-THIS-MACHINE')],
+          correction: [formatSetting(invocation, 'advertise-address', 'ADDRESS-OF-THIS-MACHINE')],
         }
       }
     }
@@ -244,11 +244,11 @@ const leaderElection: Rule = {
   explanation: `All API servers serve at once, but only one controller-manager and one scheduler may act. Each holds a lease. The lease must
 last longer than the renew deadline, and that longer than 1.2 retry periods.`,
   *check(site) {
-    for (const invocation of startsOf(site, 'kube-controller-manager', 'kube-scheduler')) {
+    for (const invocation of listInvocations(site, 'kube-controller-manager', 'kube-scheduler')) {
       const leaderElect = invocation.flags.get('leader-elect')
-      if (leaderElect && booleanOf(leaderElect.value) === false) {
+      if (leaderElect && parseGoBoolean(leaderElect.value) === false) {
         yield {
-          ...placeOfSetting(leaderElect),
+          ...locateSetting(leaderElect),
           message: `${invocation.program} runs without an election.`,
           consequence:
             'With several control planes, all of them act at once, and create or place pods twice.',
@@ -273,7 +273,7 @@ last longer than the renew deadline, and that longer than 1.2 retry periods.`,
       const [setting] = Object.keys(defaults).flatMap((name) => invocation.flags.get(name) ?? [])
       if (setting && (lease <= renew || renew <= 1.2 * retry)) {
         yield {
-          ...placeOfSetting(setting),
+          ...locateSetting(setting),
           message:
             lease <= renew
               ? `The lease of ${lease} s is not longer than the renew deadline of ${renew} s.`
@@ -291,7 +291,7 @@ export const componentRules: readonly Rule[] = [
   broken,
   insecurePort,
   openKubelet,
-  etcdServers,
+  wrongEtcdServers,
   advertiseAddress,
   leaderElection,
   removedFlag,

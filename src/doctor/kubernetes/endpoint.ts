@@ -1,11 +1,16 @@
-import { formatAddress, parseAddress, parseCidr, within } from '../../base/ipv4.js'
-import { firstConfirm } from '../correction.js'
-import { known, placeOfSetting } from '../formats/setting.js'
-import { isLoopback, isPlainOnNetwork, urlOf } from '../formats/url.js'
-import { placeOf, type Rule } from '../program.js'
-import { apiProxiesIn } from '../proxy/api-proxies.js'
-import { controlPlaneAddresses, controlPlaneLost, isLive, virtualIpsOf } from './addresses.js'
-import { documentsOf } from './reader.js'
+import { formatAddress, isInRange, parseAddress, parseCidr } from '../../base/ipv4.js'
+import { locateLine, type Rule } from '../analyzer.js'
+import { confirmFirst } from '../correction.js'
+import { locateSetting, unlessPlaceholder } from '../formats/setting.js'
+import { isLoopback, isPlainOnNetwork, parseLenientUrl } from '../formats/url.js'
+import { listApiProxies } from '../proxy/api-proxies.js'
+import {
+  controlPlaneLossOutages,
+  findAdvertisedAddresses,
+  isFromLiveHost,
+  listConfiguredVirtualIps,
+} from './addresses.js'
+import { listDocumentsOfKind } from './reader.js'
 
 const endpointLine = 'controlPlaneEndpoint: ENDPOINT:6443'
 
@@ -13,7 +18,7 @@ const endpointAdvice =
   '# First set up a virtual IP or a balancer, and confirm that `nc -z ENDPOINT 6443` succeeds. A running cluster also needs new certificates and kubeconfigs.'
 
 const confirmEndpoint = (endpoint: string, otherwise: string): string =>
-  firstConfirm(`kubectl --server https://${endpoint} get --raw /readyz`, 'prints ok', otherwise)
+  confirmFirst(`kubectl --server https://${endpoint} get --raw /readyz`, 'prints ok', otherwise)
 
 const noEndpoint: Rule = {
   id: 'kubeadm/no-endpoint',
@@ -21,33 +26,36 @@ const noEndpoint: Rule = {
   explanation: `kubeadm writes controlPlaneEndpoint into certificates and into the kubeconfig of every node. Without it, it uses the address of
 the first control plane and refuses to add another one. Set a name from the first day, even with one control plane.`,
   *check(site) {
-    const machineAddresses = controlPlaneAddresses(site)
-    const virtualIps = virtualIpsOf(site)
+    const machineAddresses = findAdvertisedAddresses(site)
+    const virtualIps = listConfiguredVirtualIps(site)
     const machineNames = [
       ...['InitConfiguration', 'JoinConfiguration']
-        .flatMap((kind) => documentsOf(site, kind))
+        .flatMap((kind) => listDocumentsOfKind(site, kind))
         .map(({ document }) => document.get('nodeRegistration', 'name').text),
-      ...apiProxiesIn(site).flatMap(({ proxy }) =>
+      ...listApiProxies(site).flatMap(({ proxy }) =>
         proxy.servers.length > 1 ? proxy.servers.map(({ address }) => address) : [],
       ),
     ].flatMap((name) =>
       name && !isLoopback(name) && !virtualIps.has(name) ? name.toLowerCase() : [],
     )
 
-    for (const { file, document } of documentsOf(site, 'ClusterConfiguration')) {
+    for (const { file, document } of listDocumentsOfKind(site, 'ClusterConfiguration')) {
       const endpoint = document.get('controlPlaneEndpoint')
-      const sharedFields = { outages: controlPlaneLost, correction: [endpointAdvice, endpointLine] }
+      const sharedFields = {
+        outages: controlPlaneLossOutages,
+        correction: [endpointAdvice, endpointLine],
+      }
 
       // A file for an external etcd member, or only for listing images, creates no control plane.
       const isForCluster = document.entries.some(([key]) =>
         /^(networking|apiServer|controllerManager|controlPlaneEndpoint)$/.test(key),
       )
-      const url = urlOf(known(endpoint.setting)?.value ?? '/')
+      const url = parseLenientUrl(unlessPlaceholder(endpoint.setting)?.value ?? '/')
       const isForEtcd = document.get('etcd', 'local', 'peerCertSANs').items.length > 0
       if (!endpoint.text && (isForCluster || !isForEtcd) && !file.origin?.hiddenFrom) {
         const hasEmptyKey = document.entries.some(([key]) => key === 'controlPlaneEndpoint')
         yield {
-          ...placeOf(file, hasEmptyKey ? endpoint.line : document.get('kind').line),
+          ...locateLine(file, hasEmptyKey ? endpoint.line : document.get('kind').line),
           message: 'The cluster has no controlPlaneEndpoint.',
           consequence:
             'No second control plane can join. If the only one fails, the API is down until it is back.',
@@ -58,7 +66,7 @@ the first control plane and refuses to add another one. Set a name from the firs
         }
       } else if (url?.host && (machineAddresses.has(url.host) || machineNames.includes(url.host))) {
         yield {
-          ...placeOf(file, endpoint.line),
+          ...locateLine(file, endpoint.line),
           message: `${url.host} is one control plane, not a shared address.`,
           consequence:
             'If that machine fails, every client of this address has no API until it is back, however many others run.',
@@ -74,18 +82,18 @@ const joinsOneServer: Rule = {
   title: 'Nodes join through one control plane',
   explanation: `apiServerEndpoint should be the controlPlaneEndpoint of the cluster, so that a node can join while any control plane runs.`,
   *check(site) {
-    const machineAddresses = controlPlaneAddresses(site)
-    for (const { document } of documentsOf(site, 'JoinConfiguration')) {
+    const machineAddresses = findAdvertisedAddresses(site)
+    for (const { document } of listDocumentsOfKind(site, 'JoinConfiguration')) {
       const setting = document.get('discovery', 'bootstrapToken', 'apiServerEndpoint').setting
-      if (!setting || !machineAddresses.has(urlOf(setting.value)?.host ?? '')) continue
+      if (!setting || !machineAddresses.has(parseLenientUrl(setting.value)?.host ?? '')) continue
 
       yield {
-        ...placeOfSetting(setting),
+        ...locateSetting(setting),
         message: `${setting.value} is one control plane.`,
         consequence: 'While that machine is down, no node can join, not even its replacement.',
         correction: [
           confirmEndpoint('ENDPOINT:6443', 'no node can join'),
-          `apiServerEndpoint: ${documentsOf(site, 'ClusterConfiguration')[0]?.document.get('controlPlaneEndpoint').text || 'ENDPOINT:6443'}`,
+          `apiServerEndpoint: ${listDocumentsOfKind(site, 'ClusterConfiguration')[0]?.document.get('controlPlaneEndpoint').text || 'ENDPOINT:6443'}`,
         ],
       }
     }
@@ -99,10 +107,10 @@ const joinSecret: Rule = {
 certificateKey. Whoever has that key and a bootstrap token can read them. Do not keep or publish such a file.`,
   *check(site) {
     const keys = [
-      ...documentsOf(site, 'InitConfiguration').map(({ document }) =>
+      ...listDocumentsOfKind(site, 'InitConfiguration').map(({ document }) =>
         document.get('certificateKey'),
       ),
-      ...documentsOf(site, 'JoinConfiguration').map(({ document }) =>
+      ...listDocumentsOfKind(site, 'JoinConfiguration').map(({ document }) =>
         document.get('controlPlane', 'certificateKey'),
       ),
     ]
@@ -110,7 +118,7 @@ certificateKey. Whoever has that key and a bootstrap token can read them. Do not
     for (const { setting } of keys) {
       if (setting && /^[\da-f]{64}$/.test(setting.value)) {
         yield {
-          ...placeOfSetting(setting),
+          ...locateSetting(setting),
           message: 'The file contains the certificate key.',
           consequence:
             'For two hours after each upload with this key, a reader with a bootstrap token can take over the cluster.',
@@ -131,7 +139,7 @@ const foreignDns: Rule = {
 of a cache on the node.`,
   *check(site) {
     const subnets = new Set(
-      documentsOf(site, 'ClusterConfiguration').map(
+      listDocumentsOfKind(site, 'ClusterConfiguration').map(
         ({ document }) => document.get('networking', 'serviceSubnet').text,
       ),
     )
@@ -140,19 +148,19 @@ of a cache on the node.`,
     const range = subnets.size === 1 ? parseCidr(subnet) : undefined
     if (!range) return
 
-    for (const { document } of documentsOf(site, 'KubeletConfiguration')) {
+    for (const { document } of listDocumentsOfKind(site, 'KubeletConfiguration')) {
       const setting = document.get('clusterDNS').items[0]?.setting
       const address = parseAddress(setting?.value ?? '')
       if (!setting || address === undefined) continue
-      if (within(address, range) || setting.value.startsWith('169.254.')) continue
+      if (isInRange(address, range) || setting.value.startsWith('169.254.')) continue
 
       yield {
-        ...placeOfSetting(setting),
+        ...locateSetting(setting),
         message: `${setting.value} is not in the range of Services, ${subnet}.`,
         consequence:
           'Unless that server forwards to the DNS of this cluster, pods cannot resolve the names of Services.',
         correction: [
-          firstConfirm(
+          confirmFirst(
             'kubectl -n kube-system get service kube-dns',
             'shows this address',
             'pods resolve no name',
@@ -170,20 +178,21 @@ const oneServer: Rule = {
   explanation: `A client uses only the server in its kubeconfig. doctor knows the addresses of single control planes from their manifests, units
 and kubeadm files, so give it those too. A component may use the API server on its own machine, as kubeadm arranges it.`,
   *check(site) {
-    const machineAddresses = controlPlaneAddresses(site)
-    const endpoints = documentsOf(site, 'ClusterConfiguration').flatMap(
+    const machineAddresses = findAdvertisedAddresses(site)
+    const endpoints = listDocumentsOfKind(site, 'ClusterConfiguration').flatMap(
       ({ document }) => document.get('controlPlaneEndpoint').text || [],
     )
     const endpoint =
-      endpoints.find((candidate) => !machineAddresses.has(urlOf(candidate)?.host ?? '')) ??
-      'ENDPOINT:6443'
+      endpoints.find(
+        (candidate) => !machineAddresses.has(parseLenientUrl(candidate)?.host ?? ''),
+      ) ?? 'ENDPOINT:6443'
 
-    for (const { file, document } of documentsOf(site, 'Config')) {
-      if (isLive(site, file)) continue
+    for (const { file, document } of listDocumentsOfKind(site, 'Config')) {
+      if (isFromLiveHost(site, file)) continue
 
       for (const cluster of document.get('clusters').items) {
         const setting = cluster.get('cluster', 'server').setting
-        const host = urlOf(setting?.value ?? '')?.host ?? ''
+        const host = parseLenientUrl(setting?.value ?? '')?.host ?? ''
         const sourceFile = machineAddresses.get(host)
         if (!setting || !sourceFile) continue
 
@@ -196,10 +205,10 @@ and kubeadm files, so give it those too. A component may use the API server on i
         if (mayBeLocal && mayUseLocalServer) continue
 
         yield {
-          ...placeOfSetting(setting),
+          ...locateSetting(setting),
           message: `${host} is ${sourceFile.host ?? 'one control plane'}, not a shared address.`,
           consequence: `If ${sourceFile.host ?? 'that machine'} fails, this client has no API until it is back.`,
-          outages: mayBeLocal ? undefined : controlPlaneLost,
+          outages: mayBeLocal ? undefined : controlPlaneLossOutages,
           correction: [
             confirmEndpoint(endpoint, 'this client loses the API'),
             `server: https://${endpoint}`,
@@ -216,17 +225,17 @@ const unverified: Rule = {
   explanation: `insecure-skip-tls-verify is often a workaround for a certificate that is missing the virtual IP. Add the address to the certificate
 instead. A server with http:// has no protection at all.`,
   *check(site) {
-    for (const { document } of documentsOf(site, 'Config')) {
+    for (const { document } of listDocumentsOfKind(site, 'Config')) {
       for (const cluster of document.get('clusters').items) {
         const [server, skipVerify] = ['server', 'insecure-skip-tls-verify'].map(
           (key) => cluster.get('cluster', key).setting,
         )
-        const url = urlOf(known(server)?.value ?? '/')
+        const url = parseLenientUrl(unlessPlaceholder(server)?.value ?? '/')
         if (!server || !url?.host || isLoopback(url.host)) continue
 
         if (isPlainOnNetwork(url)) {
           yield {
-            ...placeOfSetting(server),
+            ...locateSetting(server),
             message: 'The client reaches the API over the network without TLS.',
             consequence:
               'Anybody on this network can read and change its requests, Secrets included.',
@@ -238,11 +247,11 @@ instead. A server with http:// has no protection at all.`,
           }
         } else if (skipVerify?.value === 'true') {
           yield {
-            ...placeOfSetting(skipVerify),
+            ...locateSetting(skipVerify),
             message: 'The client accepts any certificate.',
             consequence: 'A machine that takes over the address gets its requests and its token.',
             correction: [
-              firstConfirm(
+              confirmFirst(
                 `curl --cacert /etc/kubernetes/pki/ca.crt ${server.value}`,
                 'gets a response',
                 'this client loses the API',

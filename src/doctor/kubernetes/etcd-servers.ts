@@ -1,14 +1,14 @@
-import { firstConfirm } from '../correction.js'
-import { membersOf, urlsIn } from '../etcd/member.js'
-import { written } from '../formats/command-line.js'
-import { known, placeOfSetting } from '../formats/setting.js'
-import { isAddress, isLoopback, isPlainOnNetwork, urlsOf } from '../formats/url.js'
-import type { Rule, Site } from '../program.js'
-import { controlPlaneLost } from './addresses.js'
-import { documentsOf, startsOf } from './reader.js'
+import type { Rule, Site } from '../analyzer.js'
+import { confirmFirst } from '../correction.js'
+import { getMemberUrls, listConfiguredMembers } from '../etcd/member.js'
+import { formatSetting } from '../formats/command-line.js'
+import { locateSetting, unlessPlaceholder } from '../formats/setting.js'
+import { isAddress, isLoopback, isPlainOnNetwork, parseUrlList } from '../formats/url.js'
+import { controlPlaneLossOutages } from './addresses.js'
+import { listDocumentsOfKind, listInvocations } from './reader.js'
 
 const confirmMembers = (urls: string): string =>
-  firstConfirm(
+  confirmFirst(
     `etcdctl --endpoints ${urls} endpoint health`,
     'succeeds with the certificate of the API server',
     'this line stops it',
@@ -16,18 +16,19 @@ const confirmMembers = (urls: string): string =>
 
 /** The etcd endpoints of each API server, from its flags or from kubeadm's configuration. */
 const findEndpointLists = (site: Site) => {
-  const fromFlags = startsOf(site, 'kube-apiserver').map((invocation) => ({
-    setting: known(invocation.flags.get('etcd-servers')),
+  const fromFlags = listInvocations(site, 'kube-apiserver').map((invocation) => ({
+    setting: unlessPlaceholder(invocation.flags.get('etcd-servers')),
     advertiseAddress: invocation.flags.get('advertise-address')?.value,
-    formatLine: (urls: string) => written(invocation, 'etcd-servers', urls),
+    formatLine: (urls: string) => formatSetting(invocation, 'etcd-servers', urls),
   }))
 
-  const fromKubeadm = documentsOf(site, 'ClusterConfiguration').map(({ document }) => {
+  const fromKubeadm = listDocumentsOfKind(site, 'ClusterConfiguration').map(({ document }) => {
     const endpoints = document
       .get('etcd', 'external', 'endpoints')
       .items.flatMap(({ setting }) => setting ?? [])
     const setting =
-      endpoints[0] && known({ ...endpoints[0], value: endpoints.map(({ value }) => value).join() })
+      endpoints[0] &&
+      unlessPlaceholder({ ...endpoints[0], value: endpoints.map(({ value }) => value).join() })
 
     return {
       setting,
@@ -39,15 +40,17 @@ const findEndpointLists = (site: Site) => {
   return [...fromFlags, ...fromKubeadm]
 }
 
-export const etcdServers: Rule = {
+export const wrongEtcdServers: Rule = {
   id: 'kubernetes/etcd-servers',
   title: 'An API server has the wrong etcd members',
   explanation: `An API server uses either the member on its own machine, as with kubeadm, or all members. With one member on another machine,
 it fails when either machine does. Each URL needs the scheme and the port on which that member listens for clients.`,
   *check(site) {
-    const members = membersOf(site)
+    const members = listConfiguredMembers(site)
     const listeners = members.flatMap((member) =>
-      ['listen-client-urls', 'advertise-client-urls'].flatMap((name) => urlsIn(member, name)),
+      ['listen-client-urls', 'advertise-client-urls'].flatMap((name) =>
+        getMemberUrls(member, name),
+      ),
     )
 
     const lists = findEndpointLists(site)
@@ -55,7 +58,7 @@ it fails when either machine does. Each URL needs the scheme and the port on whi
     const advertisedUrls = [
       ...new Set(
         members.flatMap((member) =>
-          urlsIn(member, 'advertise-client-urls')
+          getMemberUrls(member, 'advertise-client-urls')
             .slice(0, 1)
             .map(({ text }) => text),
         ),
@@ -69,12 +72,12 @@ it fails when either machine does. Each URL needs the scheme and the port on whi
     const configuredValues = lists.flatMap(({ setting }) => setting?.value ?? [])
 
     for (const { setting, advertiseAddress, formatLine } of lists) {
-      const urls = urlsOf(setting?.value)
+      const urls = parseUrlList(setting?.value)
       const [firstUrl] = urls
       if (!setting || !firstUrl) continue
 
       const sharedFields = {
-        ...placeOfSetting(setting),
+        ...locateSetting(setting),
         correction: [confirmMembers(suggestedUrls), formatLine(suggestedUrls)],
       }
       const unreachableUrls = urls.filter((url) => {
@@ -96,7 +99,7 @@ it fails when either machine does. Each URL needs the scheme and the port on whi
       const isMember = members.some(
         (member) =>
           member.file.host !== setting.file.host &&
-          urlsIn(member, 'advertise-client-urls').some(({ text }) => text === firstUrl.text),
+          getMemberUrls(member, 'advertise-client-urls').some(({ text }) => text === firstUrl.text),
       )
 
       if (unreachableUrls.length === urls.length) {
@@ -122,7 +125,7 @@ it fails when either machine does. Each URL needs the scheme and the port on whi
               ...sharedFields,
               message: `All API servers use only ${firstUrl.text}.`,
               consequence: 'If that member fails, the API is down until it is back.',
-              outages: controlPlaneLost,
+              outages: controlPlaneLossOutages,
             }
           : {
               ...sharedFields,
@@ -134,7 +137,7 @@ it fails when either machine does. Each URL needs the scheme and the port on whi
 
       if (urls.some(isPlainOnNetwork)) {
         yield {
-          ...placeOfSetting(setting),
+          ...locateSetting(setting),
           message: 'The API server reaches etcd over the network without TLS.',
           consequence:
             'Anybody on this network can read all Secrets, and etcd cannot tell the API server from an intruder.',

@@ -1,13 +1,13 @@
-import { leaseTakeoverMs } from '../../config/outage/cluster-parts.js'
-import { seriousOutageMs, spanText } from '../finding.js'
+import { leaseTakeoverMs } from '../../config/outage/components.js'
+import type { Rule, Site } from '../analyzer.js'
+import { formatOutageSpan, seriousOutageMs } from '../finding.js'
 import type { Container } from '../formats/pod.js'
-import { lineWith, replaceLine } from '../formats/set-flags.js'
-import { booleanOf, placeOfSetting } from '../formats/setting.js'
-import type { Rule, Site } from '../program.js'
+import { replaceLine, replaceSettingValue } from '../formats/set-flags.js'
+import { locateSetting, parseGoBoolean } from '../formats/setting.js'
 import { kubernetesReader } from './reader.js'
 
 const isEnabled = ({ environment }: Container, name: string): boolean =>
-  booleanOf(environment.get(name)?.value) === true
+  parseGoBoolean(environment.get(name)?.value) === true
 
 const listControlPlaneKubeVips = (site: Site): Container[] =>
   site
@@ -33,11 +33,11 @@ vip_leaseduration, the time depends on the version of kube-vip and can be 15 s; 
       // The deadline must exceed the retry period, so 2 s is the only valid one below 3 s.
       const renewSeconds = environment.get('vip_renewdeadline')?.value === '2' ? 2 : 3
       yield {
-        ...placeOfSetting(lease ?? container),
+        ...locateSetting(lease ?? container),
         message: lease
           ? `The lease lasts ${lease.value} s.`
           : 'The lease has its default, which is 15 s in some versions.',
-        consequence: `If the holder of the virtual IP fails, the API ${lease ? 'is' : 'can be'} down for ${spanText(span)}.`,
+        consequence: `If the holder of the virtual IP fails, the API ${lease ? 'is' : 'can be'} down for ${formatOutageSpan(span)}.`,
         outages: lease && [{ fault: 'holder-power', span }],
         correction: Object.entries({
           vip_leaseduration: 5,
@@ -58,9 +58,9 @@ const alwaysPulls: Rule = {
       const { setting } = spec.get('imagePullPolicy')
       if (setting?.value !== 'Always') continue
 
-      const line = lineWith(setting, 'imagePullPolicy', 'IfNotPresent')
+      const line = replaceSettingValue(setting, 'imagePullPolicy', 'IfNotPresent')
       yield {
-        ...placeOfSetting(setting),
+        ...locateSetting(setting),
         message: 'kube-vip starts only if its registry responds.',
         consequence:
           'If the machines restart while the registry or DNS is down, the cluster has no virtual IP.',

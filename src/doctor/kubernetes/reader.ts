@@ -1,9 +1,9 @@
-import { flagsOf, type Invocation, wordsOf } from '../formats/command-line.js'
+import type { Reader, Siblings, Site, SourceFile } from '../analyzer.js'
+import { type Invocation, parseFlagArguments, splitArguments } from '../formats/command-line.js'
 import { isEnvironmentFile, readEnvironmentFile } from '../formats/environment-file.js'
-import { type Container, containersOf } from '../formats/pod.js'
-import { isProse, isTemplate, type Setting, templateReason } from '../formats/setting.js'
+import { type Container, listHostNetworkContainers } from '../formats/pod.js'
+import { isScriptOrDocument, isTemplate, type Setting, templateReason } from '../formats/setting.js'
 import { mentionsKind, readYaml, type YamlValue } from '../formats/yaml.js'
-import type { Reader, Siblings, Site, SourceFile } from '../program.js'
 import { systemdReader } from '../systemd/reader.js'
 
 /** What one file says about the Kubernetes components. */
@@ -68,10 +68,16 @@ const readEnvironmentInvocations = (file: SourceFile): Invocation[] => {
   const variables = [...readEnvironmentFile(file)]
   return componentsByVariable.flatMap(([pattern, program]) => {
     const args = variables.flatMap(([name, variable]) =>
-      pattern.test(name) ? wordsOf(variable) : [],
+      pattern.test(name) ? splitArguments(variable) : [],
     )
     return args[0]
-      ? createPartialInvocation(program, file, args[0].line, 'environment', flagsOf(args).flags)
+      ? createPartialInvocation(
+          program,
+          file,
+          args[0].line,
+          'environment',
+          parseFlagArguments(args).flags,
+        )
       : []
   })
 }
@@ -132,7 +138,7 @@ const read = (file: SourceFile, siblings: Siblings): KubernetesFile | undefined 
   const yaml = readYaml(file, siblings)
   if (!yaml) return undefined
 
-  const containers = yaml.documents.flatMap((document) => containersOf(file, document))
+  const containers = yaml.documents.flatMap((document) => listHostNetworkContainers(file, document))
   const documents = yaml.documents.filter(isRelevantDocument)
   const clusters = documents.filter(
     (document) => document.get('kind').text === 'ClusterConfiguration',
@@ -155,7 +161,7 @@ const read = (file: SourceFile, siblings: Siblings): KubernetesFile | undefined 
 export const kubernetesReader: Reader<KubernetesFile> = {
   name: 'kubernetes',
   recognises: (file) =>
-    !isProse(file) && (isYaml(file) || isUnit(file) || isKubeEnvironmentFile(file)),
+    !isScriptOrDocument(file) && (isYaml(file) || isUnit(file) || isKubeEnvironmentFile(file)),
   parse: (file, siblings) => {
     const config = read(file, siblings)
     if (!config) return undefined
@@ -165,7 +171,7 @@ export const kubernetesReader: Reader<KubernetesFile> = {
   },
 }
 
-export const startsOf = (site: Site, ...components: string[]): Invocation[] =>
+export const listInvocations = (site: Site, ...components: string[]): Invocation[] =>
   site
     .read(kubernetesReader)
     .flatMap(({ config }) =>
@@ -174,7 +180,7 @@ export const startsOf = (site: Site, ...components: string[]): Invocation[] =>
       ),
     )
 
-export const documentsOf = (
+export const listDocumentsOfKind = (
   site: Site,
   kind: string,
 ): { file: SourceFile; document: YamlValue }[] =>

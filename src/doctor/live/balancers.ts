@@ -1,30 +1,33 @@
-import type { DiscoveredHost } from '../../model/survey.js'
-import { vrrpInstancesOf } from '../keepalived/instances.js'
+import type { DiscoveredHost } from '../../model/discovery.js'
+import { readVrrpInstances } from '../keepalived/instances.js'
 import type { VrrpInstance } from '../keepalived/summary.js'
 import { pacemakerHasEndpoint } from '../pacemaker/hosts.js'
-import { apiProxiesOf } from '../proxy/api-proxies.js'
+import { readApiProxies } from '../proxy/api-proxies.js'
 import type { ApiProxy } from '../proxy/summary.js'
-import type { Known } from './topology.js'
+import type { DiscoveredTopology } from './topology.js'
 
 /** Finds the keepalived instance on a host that manages the endpoint's address. */
-export const instanceOn = (
-  { endpoint }: Known,
+export const findEndpointInstance = (
+  { endpoint }: DiscoveredTopology,
   { files }: DiscoveredHost,
 ): VrrpInstance | undefined =>
-  vrrpInstancesOf(files).find(({ addresses }) => addresses.includes(endpoint?.address ?? ''))
+  readVrrpInstances(files).find(({ addresses }) => addresses.includes(endpoint?.address ?? ''))
 
 /** Finds the component on a host that moves the endpoint's address between machines. */
-export const moverOn = (
-  discovery: Known,
+export const findVirtualIpManager = (
+  discovery: DiscoveredTopology,
   host: DiscoveredHost,
 ): 'keepalived' | 'pacemaker' | undefined => {
-  if (instanceOn(discovery, host)) return 'keepalived'
+  if (findEndpointInstance(discovery, host)) return 'keepalived'
   return pacemakerHasEndpoint(discovery, host) ? 'pacemaker' : undefined
 }
 
 /** Finds the proxy on a host that serves the endpoint. The host may also proxy other clusters. */
-export const proxyOn = ({ endpoint }: Known, { files }: DiscoveredHost): ApiProxy | undefined => {
-  const proxies = apiProxiesOf(files)
+export const findEndpointProxy = (
+  { endpoint }: DiscoveredTopology,
+  { files }: DiscoveredHost,
+): ApiProxy | undefined => {
+  const proxies = readApiProxies(files)
 
   const findListeningOn = (address: string | undefined): ApiProxy | undefined =>
     proxies.find(({ listeners }) =>

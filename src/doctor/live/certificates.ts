@@ -1,16 +1,16 @@
 import { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
 import { groupBy } from '../../base/group-by.js'
-import { serverIn } from '../../client/kubeconfig.js'
+import { findKubeconfigServer } from '../../client/kubeconfig.js'
 import {
   type DiscoveredCertificate,
   type DiscoveredHost,
   type Discovery,
-  programOf,
-  textOf,
-} from '../../model/survey.js'
-import type { Rule } from '../program.js'
-import { apiServerOn, hasHosts, isLoopback, onlyServerAt } from './topology.js'
+  findConfiguredProcess,
+  findHostFileText,
+} from '../../model/discovery.js'
+import type { Rule } from '../analyzer.js'
+import { findApiServerOnHost, findSoleApiServer, hasLiveHosts, isLoopback } from './topology.js'
 
 const dayMs = 86_400_000
 const adminKubeconfig = '/etc/kubernetes/admin.conf'
@@ -30,7 +30,8 @@ const listCertificatesInUse = (host: DiscoveredHost): DiscoveredCertificate[] =>
     referencedPaths.some(
       (referencedPath) =>
         referencedPath === path ||
-        (serverIn(textOf(host, referencedPath)) && textOf(host, referencedPath)?.includes(path)),
+        (findKubeconfigServer(findHostFileText(host, referencedPath)) &&
+          findHostFileText(host, referencedPath)?.includes(path)),
     )
 
   const sorted = certificates.filter(isUsed).sort((a, b) => a.notAfterMs - b.notAfterMs)
@@ -66,7 +67,7 @@ const suggestRenewal = (certificateGroup: readonly DiscoveredCertificate[]): str
   ]
 }
 
-export const certificateEnds: Rule = {
+export const certificateExpiryRule: Rule = {
   id: 'cluster/certificate-ends',
   title: 'A certificate has expired, or will soon',
   explanation: `kubeadm issues certificates for one year and renews them only in an upgrade. Those of all control planes were issued on the
@@ -75,7 +76,7 @@ that of a CA. It looks only at files that a component uses.`,
   *check({ discovery: { hosts, api } }) {
     const nowMs = Date.now()
     const fromApi =
-      !hasHosts({ hosts }) && api?.certificate
+      !hasLiveHosts({ hosts }) && api?.certificate
         ? [{ name: undefined, certificates: [api.certificate] }]
         : []
     const fromHosts = hosts.map((host) => ({
@@ -115,20 +116,22 @@ that of a CA. It looks only at files that a component uses.`,
 const listSharedNames = (discovery: Discovery): string[] => {
   const { endpoint, hosts, api } = discovery
   const loopbackNames = hosts.flatMap((host) => {
-    const text = textOf(host, programOf(host, 'kubelet')?.paths.kubeconfig)
+    const text = findHostFileText(host, findConfiguredProcess(host, 'kubelet')?.paths.kubeconfig)
     const server =
-      text?.includes('tls-server-name') || apiServerOn(host) ? undefined : serverIn(text)
+      text?.includes('tls-server-name') || findApiServerOnHost(host)
+        ? undefined
+        : findKubeconfigServer(text)
     return server && isLoopback(server.host) ? [server.host] : []
   })
 
   const serviceIp = api?.services?.find(({ metadata }) => metadata.namespace === 'default')?.spec
     ?.clusterIP
-  const endpointNames = endpoint && !onlyServerAt(discovery, endpoint) ? [endpoint.host] : []
+  const endpointNames = endpoint && !findSoleApiServer(discovery, endpoint) ? [endpoint.host] : []
 
   return [...new Set([endpointNames, loopbackNames, serviceIp ?? []].flat())]
 }
 
-export const certificateLacksName: Rule = {
+export const certificateMissingName: Rule = {
   id: 'cluster/certificate-lacks-name',
   title: "An API server's certificate is missing the name of the endpoint",
   explanation: `The load balancer passes TLS through, so every API server must have the name or address of the endpoint in its certificate,
@@ -137,7 +140,7 @@ the load balancer keeps using it.`,
   *check({ discovery }) {
     const names = listSharedNames(discovery)
     for (const host of discovery.hosts) {
-      const server = programOf(host, 'kube-apiserver')
+      const server = findConfiguredProcess(host, 'kube-apiserver')
       const servingCertificate = host.live?.certificates.find(
         ({ path }) => path === server?.paths['tls-cert-file'],
       )

@@ -1,7 +1,7 @@
-import { hasAddress, processOf, programOf } from '../../model/survey.js'
-import type { Rule } from '../program.js'
-import { moverOn, proxyOn } from './balancers.js'
-import { addressesOf, nodeAddressOf } from './topology.js'
+import { findConfiguredProcess, findRunningProcess, hasAddress } from '../../model/discovery.js'
+import type { Rule } from '../analyzer.js'
+import { findEndpointProxy, findVirtualIpManager } from './balancers.js'
+import { getNodeInternalIp, getResolvedAddresses } from './topology.js'
 
 const holderLossOutages = [{ fault: 'holder-power', span: 'until repaired' as const }]
 
@@ -32,13 +32,16 @@ majority. Doctor reads the hosts within a few seconds, so run it again to rule o
   *check({ discovery }) {
     const address = discovery.endpoint?.address ?? ''
     const balancers = discovery.hosts.filter(
-      (host) => host.live && (moverOn(discovery, host) || programOf(host, 'kube-vip')?.manifest),
+      (host) =>
+        host.live &&
+        (findVirtualIpManager(discovery, host) ||
+          findConfiguredProcess(host, 'kube-vip')?.manifest),
     )
     const holders = balancers.filter((host) => hasAddress(host, address))
     const [firstHolder, secondHolder] = holders
 
     // With BGP, every kube-vip host has the address.
-    const managers = balancers.map((host) => moverOn(discovery, host))
+    const managers = balancers.map((host) => findVirtualIpManager(discovery, host))
     const [manager] = managers
     if (!manager || managers.includes(undefined)) return
 
@@ -58,7 +61,10 @@ majority. Doctor reads the hosts within a few seconds, so run it again to rule o
         harm: 'cuts-normal-use',
         correction: advice.several,
       }
-    } else if (firstHolder && !processOf(firstHolder, moverOn(discovery, firstHolder) ?? manager)) {
+    } else if (
+      firstHolder &&
+      !findRunningProcess(firstHolder, findVirtualIpManager(discovery, firstHolder) ?? manager)
+    ) {
       yield {
         host: firstHolder.name,
         message: `${firstHolder.name} has the virtual IP ${address}, but its ${manager} does not run.`,
@@ -84,7 +90,7 @@ export const oneLoadBalancer: Rule = {
 control planes do not help if the one machine in front of them fails.`,
   *check({ discovery }) {
     const { endpoint } = discovery
-    if (!endpoint || addressesOf(discovery, endpoint.host).length !== 1) return
+    if (!endpoint || getResolvedAddresses(discovery, endpoint.host).length !== 1) return
 
     // Tools such as Pacemaker add a virtual IP after the interface's primary address.
     const host = discovery.hosts.find(({ live }) =>
@@ -95,8 +101,9 @@ control planes do not help if the one machine in front of them fails.`,
     )
 
     const listens =
-      host && proxyOn(discovery, host)?.listeners.some(({ port }) => port === endpoint.port)
-    if (host && listens && !moverOn(discovery, host)) {
+      host &&
+      findEndpointProxy(discovery, host)?.listeners.some(({ port }) => port === endpoint.port)
+    if (host && listens && !findVirtualIpManager(discovery, host)) {
       yield {
         host: host.name,
         message: `The endpoint ${endpoint.host} is the primary address of ${host.name}.`,
@@ -117,10 +124,10 @@ export const nodeHasVirtualIp: Rule = {
 node reach another one.`,
   *check({ discovery }) {
     const address = discovery.endpoint?.address
-    if (!discovery.hosts.some((host) => moverOn(discovery, host))) return
+    if (!discovery.hosts.some((host) => findVirtualIpManager(discovery, host))) return
 
     for (const node of discovery.api?.nodes ?? []) {
-      if (nodeAddressOf(node) !== address) continue
+      if (getNodeInternalIp(node) !== address) continue
 
       const { name } = node.metadata
       yield {

@@ -1,10 +1,14 @@
-import { type DiscoveredHost, programOf, textOf } from '../../model/survey.js'
+import {
+  type DiscoveredHost,
+  findConfiguredProcess,
+  findHostFileText,
+} from '../../model/discovery.js'
 import { sameKey } from '../../pki/same-key.js'
-import type { Rule } from '../program.js'
-import { yamlIn } from './topology.js'
+import type { Rule } from '../analyzer.js'
+import { parseYamlOrUndefined } from './topology.js'
 
 const getFlagPath = (host: DiscoveredHost, flag: string): string =>
-  programOf(host, 'kube-apiserver')?.paths[flag] ?? ''
+  findConfiguredProcess(host, 'kube-apiserver')?.paths[flag] ?? ''
 
 const getFileDigest = (host: DiscoveredHost, flag: string): string | undefined =>
   host.live?.digests[getFlagPath(host, flag)]
@@ -32,7 +36,7 @@ const shareNoCa = (flag: string) => (a: DiscoveredHost, b: DiscoveredHost) => {
 /** During key rotation, API servers sign with different keys and accept both. */
 const rejectsTokens = (a: DiscoveredHost, b: DiscoveredHost): boolean => {
   const hasOneFile = (host: DiscoveredHost): boolean =>
-    programOf(host, 'kube-apiserver')?.argv.filter((argument) =>
+    findConfiguredProcess(host, 'kube-apiserver')?.argv.filter((argument) =>
       argument.startsWith('--service-account-key-file'),
     ).length === 1 && host.live?.publicKeys[getFlagPath(host, 'service-account-key-file')] === 1
 
@@ -51,7 +55,7 @@ const listEncryptionProviders = (host: DiscoveredHost): string[][] | undefined =
   const path = getFlagPath(host, 'encryption-provider-config')
   if (!path) return []
 
-  const resources = yamlIn(textOf(host, path))?.resources
+  const resources = parseYamlOrUndefined(findHostFileText(host, path))?.resources
   if (!Array.isArray(resources)) return undefined
 
   type Provider = { name?: string; keys?: { name: string; secret: string }[] } | null
@@ -114,7 +118,7 @@ export const keysDiffer: Rule = {
 keys for Secrets. Otherwise requests fail depending on the server that the load balancer has chosen. This happens if a
 control plane was set up without a copy of these files. Doctor compares digests and public keys only.`,
   *check({ discovery }) {
-    const hosts = discovery.hosts.filter((host) => programOf(host, 'kube-apiserver'))
+    const hosts = discovery.hosts.filter((host) => findConfiguredProcess(host, 'kube-apiserver'))
     for (const { flag, label, effect, conflict } of keyKinds) {
       const listConflictingHosts = (host: DiscoveredHost): DiscoveredHost[] =>
         hosts.filter((other) => conflict(host, other) || conflict(other, host))

@@ -1,24 +1,28 @@
-import { hostAndPort } from '../../client/kubeconfig.js'
-import type { Discovery } from '../../model/survey.js'
-import type { Rule } from '../program.js'
-import { addressesOf, type Known, yamlIn } from './topology.js'
+import { parseHostAndPort } from '../../client/kubeconfig.js'
+import type { Discovery } from '../../model/discovery.js'
+import type { Rule } from '../analyzer.js'
+import { type DiscoveredTopology, getResolvedAddresses, parseYamlOrUndefined } from './topology.js'
 
 /** The ClusterConfiguration stored in kubeadm-config. It may differ from what actually runs. */
-export const kubeadmConfigOf = ({ api }: Known): ReturnType<typeof yamlIn> =>
-  yamlIn(api?.configMaps['kubeadm-config']?.ClusterConfiguration)
+export const getKubeadmClusterConfig = ({
+  api,
+}: DiscoveredTopology): ReturnType<typeof parseYamlOrUndefined> =>
+  parseYamlOrUndefined(api?.configMaps['kubeadm-config']?.ClusterConfiguration)
 
-export const recordedEndpointOf = (discovery: Known): ReturnType<typeof hostAndPort> =>
-  hostAndPort(kubeadmConfigOf(discovery)?.controlPlaneEndpoint, 6443)
+export const getRecordedEndpoint = (
+  discovery: DiscoveredTopology,
+): ReturnType<typeof parseHostAndPort> =>
+  parseHostAndPort(getKubeadmClusterConfig(discovery)?.controlPlaneEndpoint, 6443)
 
 /** Describes how kubeadm's recorded endpoint differs from the one in use, if it does. */
-export const endpointDisagreement = (discovery: Discovery): string | undefined => {
-  const recordedEndpoint = recordedEndpointOf(discovery)
+export const describeEndpointMismatch = (discovery: Discovery): string | undefined => {
+  const recordedEndpoint = getRecordedEndpoint(discovery)
   const actualEndpoint = discovery.endpoint
   if (!recordedEndpoint || !actualEndpoint) return undefined
 
   const isSameHost =
     recordedEndpoint.host === actualEndpoint.host ||
-    addressesOf(discovery, recordedEndpoint.host).includes(actualEndpoint.address ?? '')
+    getResolvedAddresses(discovery, recordedEndpoint.host).includes(actualEndpoint.address ?? '')
   if (isSameHost && recordedEndpoint.port === actualEndpoint.port) return undefined
 
   return `The ConfigMap kubeadm-config has the controlPlaneEndpoint ${recordedEndpoint.host}:${recordedEndpoint.port}, but the cluster uses ${actualEndpoint.host}:${actualEndpoint.port}.`
@@ -30,7 +34,7 @@ export const outdatedEndpointRecord: Rule = {
   explanation: `When the kubeconfigs of a cluster get a new endpoint, kubeadm's own record stays as it was. kubeadm reads it when a control
 plane joins, and in an upgrade.`,
   *check({ discovery }) {
-    const message = endpointDisagreement(discovery)
+    const message = describeEndpointMismatch(discovery)
     if (message) {
       yield {
         message,

@@ -1,15 +1,20 @@
-import { hostAndPort, serverIn } from '../../client/kubeconfig.js'
-import { type DiscoveredHost, type Discovery, programOf, textOf } from '../../model/survey.js'
-import { firstConfirm } from '../correction.js'
-import type { Mistake } from '../finding.js'
-import type { Rule } from '../program.js'
+import { findKubeconfigServer, parseHostAndPort } from '../../client/kubeconfig.js'
 import {
-  type ApiServerAt,
-  apiServersOf,
-  hasHosts,
-  onlyServerAt,
-  untilRepaired,
-  yamlIn,
+  type DiscoveredHost,
+  type Discovery,
+  findConfiguredProcess,
+  findHostFileText,
+} from '../../model/discovery.js'
+import type { Rule } from '../analyzer.js'
+import { confirmFirst } from '../correction.js'
+import type { Mistake } from '../finding.js'
+import {
+  type ApiServerLocation,
+  findSoleApiServer,
+  hasLiveHosts,
+  listDiscoveredApiServers,
+  outageUntilRepaired,
+  parseYamlOrUndefined,
 } from './topology.js'
 
 /**
@@ -17,12 +22,12 @@ import {
  * API server.
  */
 const getSuggestedEndpoint = (discovery: Discovery): { host: string; port: number | string } =>
-  discovery.endpoint && !onlyServerAt(discovery, discovery.endpoint)
+  discovery.endpoint && !findSoleApiServer(discovery, discovery.endpoint)
     ? discovery.endpoint
     : { host: 'VIRTUAL-IP', port: 6443 }
 
 const confirmEndpoint = (discovery: Discovery): string =>
-  firstConfirm(
+  confirmFirst(
     `kubectl --server ${getSuggestedUrl(discovery)} get --raw /readyz`,
     'prints ok on every node',
     'these clients lose the API',
@@ -36,9 +41,9 @@ const findPinnedServer = (
   discovery: Discovery,
   endpoint: { host: string; port: number } | undefined,
   from?: DiscoveredHost,
-): ApiServerAt | undefined =>
-  endpoint && apiServersOf(discovery).length > 1
-    ? onlyServerAt(discovery, endpoint, from)
+): ApiServerLocation | undefined =>
+  endpoint && listDiscoveredApiServers(discovery).length > 1
+    ? findSoleApiServer(discovery, endpoint, from)
     : undefined
 
 /** A client on a control plane may use the API server beside it: they fail together. */
@@ -47,8 +52,8 @@ const findPinInKubeconfig = (
   host: DiscoveredHost,
   path: string | undefined,
 ): (Pick<Mistake, 'host' | 'at'> & { server: string }) | undefined => {
-  const text = textOf(host, path)
-  const server = findPinnedServer(discovery, serverIn(text), host)?.name
+  const text = findHostFileText(host, path)
+  const server = findPinnedServer(discovery, findKubeconfigServer(text), host)?.name
   if (!path || !text || !server || server === host.name) return undefined
 
   const serverLineIndex = text.split('\n').findIndex((line) => /\bserver"?:/.test(line))
@@ -66,8 +71,11 @@ const findKubeconfigPath = (
   host: DiscoveredHost,
   component: keyof typeof impactByComponent,
 ): string | undefined => {
-  const { paths = {} } = programOf(host, component) ?? {}
-  return paths.kubeconfig ?? yamlIn(textOf(host, paths.config))?.clientConnection?.kubeconfig
+  const { paths = {} } = findConfiguredProcess(host, component) ?? {}
+  return (
+    paths.kubeconfig ??
+    parseYamlOrUndefined(findHostFileText(host, paths.config))?.clientConnection?.kubeconfig
+  )
 }
 
 function* findPinnedDaemonSets(discovery: Discovery): Iterable<Mistake> {
@@ -75,13 +83,13 @@ function* findPinnedDaemonSets(discovery: Discovery): Iterable<Mistake> {
   const { host, port } = getSuggestedEndpoint(discovery)
   const kubeProxyServer = findPinnedServer(
     discovery,
-    serverIn(configMaps['kube-proxy']?.['kubeconfig.conf']),
+    findKubeconfigServer(configMaps['kube-proxy']?.['kubeconfig.conf']),
   )
   if (kubeProxyServer && daemonSets.some(({ metadata }) => metadata.name === 'kube-proxy')) {
     yield {
       message: `kube-proxy reaches the API only through ${kubeProxyServer.name}, on all nodes.`,
       consequence: `If ${kubeProxyServer.name} fails, ${impactByComponent['kube-proxy']} until it is back.`,
-      outages: untilRepaired,
+      outages: outageUntilRepaired,
       correction: [
         confirmEndpoint(discovery),
         'kubectl -n kube-system edit configmap kube-proxy',
@@ -100,13 +108,13 @@ function* findPinnedDaemonSets(discovery: Discovery): Iterable<Mistake> {
 
     const server = findPinnedServer(
       discovery,
-      hostAndPort(getServiceVariable('HOST'), Number(getServiceVariable('PORT') ?? 443)),
+      parseHostAndPort(getServiceVariable('HOST'), Number(getServiceVariable('PORT') ?? 443)),
     )?.name
     if (server) {
       yield {
         message: `The DaemonSet ${metadata.namespace}/${metadata.name} reaches the API only through ${server}.`,
         consequence: `If ${server} fails, its pods lose the API until it is back. With a network plugin, no new pod starts.`,
-        outages: untilRepaired,
+        outages: outageUntilRepaired,
         correction: [
           confirmEndpoint(discovery),
           `kubectl -n ${metadata.namespace} set env daemonset/${metadata.name} KUBERNETES_SERVICE_HOST=${host} KUBERNETES_SERVICE_PORT=${port}`,
@@ -137,7 +145,7 @@ A component on a control plane may use the API server of its own machine.`,
           ...location,
           message: `${component} reaches the API only through ${server}.`,
           consequence: `If ${server} fails, ${impactByComponent[component]}.`,
-          outages: untilRepaired,
+          outages: outageUntilRepaired,
           correction: [
             confirmEndpoint(discovery),
             `server: ${getSuggestedUrl(discovery)}`,
@@ -172,15 +180,15 @@ cluster-info names one control plane. The cluster survives its loss, but whoever
       }
     }
 
-    const userServer = !hasHosts(discovery)
-      ? findPinnedServer(discovery, hostAndPort(discovery.api?.server))
+    const userServer = !hasLiveHosts(discovery)
+      ? findPinnedServer(discovery, parseHostAndPort(discovery.api?.server))
       : undefined
     if (userServer) yield buildMistake('The given kubeconfig', userServer.name)
 
-    const clusterInfo = yamlIn(discovery.api?.configMaps['cluster-info']?.kubeconfig)
+    const clusterInfo = parseYamlOrUndefined(discovery.api?.configMaps['cluster-info']?.kubeconfig)
     const publishedServer = findPinnedServer(
       discovery,
-      hostAndPort(clusterInfo?.clusters?.[0]?.cluster?.server),
+      parseHostAndPort(clusterInfo?.clusters?.[0]?.cluster?.server),
     )
     if (publishedServer) {
       yield {

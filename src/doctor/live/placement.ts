@@ -1,18 +1,18 @@
 import { groupBy } from '../../base/group-by.js'
 import { isReady } from '../../client/kubernetes-object.js'
 import { quorumSize } from '../../model/cluster.js'
-import type { DiscoveredObject, Discovery } from '../../model/survey.js'
-import type { Rule } from '../program.js'
+import type { DiscoveredObject, Discovery } from '../../model/discovery.js'
+import type { Rule } from '../analyzer.js'
 import {
-  apiServersOf,
-  hasHosts,
+  getNodeZone,
+  hasLiveHosts,
   isControlPlaneNode,
-  staticPodsOf,
-  untilRepaired,
-  zoneOf,
+  listDiscoveredApiServers,
+  listMirrorPods,
+  outageUntilRepaired,
 } from './topology.js'
 
-export const dnsPodsOf = ({ api }: Pick<Discovery, 'api'>): DiscoveredObject[] =>
+export const listReadyDnsPods = ({ api }: Pick<Discovery, 'api'>): DiscoveredObject[] =>
   (api?.pods ?? []).filter(
     (pod) => pod.metadata.labels?.['k8s-app'] === 'kube-dns' && isReady(pod as object),
   )
@@ -23,7 +23,7 @@ export const dnsOnOneNode: Rule = {
   explanation: `kubeadm starts CoreDNS while the cluster has one node, so both pods land there, and nothing moves them later. If that node
 fails, Kubernetes waits for the grace period of the node and the toleration of the pods before it starts others.`,
   *check({ discovery }) {
-    const pods = dnsPodsOf(discovery)
+    const pods = listReadyDnsPods(discovery)
     const [node, secondNode] = new Set(pods.map(({ spec }) => spec.nodeName))
     if (node === undefined || secondNode !== undefined || (discovery.api?.nodes?.length ?? 0) < 2) {
       return
@@ -57,7 +57,7 @@ fails, Kubernetes waits for the grace period of the node and the toleration of t
 
 const listEtcdNodes = (discovery: Discovery): string[] =>
   discovery.etcd?.filter((member) => !member.isLearner).map(({ machine }) => machine) ??
-  staticPodsOf(discovery, 'etcd').map(({ spec }) => spec.nodeName)
+  listMirrorPods(discovery, 'etcd').map(({ spec }) => spec.nodeName)
 
 export const quorumInOneZone: Rule = {
   id: 'cluster/quorum-in-one-zone',
@@ -69,7 +69,7 @@ zones this is always so; it takes three. Doctor knows zones only from the label 
     if (members.length < 3) return
 
     const getMemberZone = (name: string): string | undefined =>
-      zoneOf(discovery.api?.nodes?.find(({ metadata }) => metadata.name === name))
+      getNodeZone(discovery.api?.nodes?.find(({ metadata }) => metadata.name === name))
 
     for (const [zone, zoneMembers] of groupBy(members, getMemberZone)) {
       if (zone !== undefined && members.length - zoneMembers.length < quorumSize(members.length)) {
@@ -90,7 +90,7 @@ export const tooFewControlPlanes: Rule = {
 but nothing is scheduled, repaired or changed. quorate advise helps to decide whether that is acceptable.`,
   *check({ discovery }) {
     const { api, hosts, unreached = [] } = discovery
-    const [firstServer, secondServer] = apiServersOf(discovery)
+    const [firstServer, secondServer] = listDiscoveredApiServers(discovery)
     const unreachedCandidates = unreached.filter(
       ({ roles }) =>
         !roles.includes('worker') && !roles.includes('balancer') && !roles.includes('etcd'),
@@ -105,14 +105,14 @@ but nothing is scheduled, repaired or changed. quorate advise helps to decide wh
     const correction = [
       '# Use three control planes behind one address. quorate adopt and quorate apply can add them.',
     ]
-    const members = !hasHosts({ hosts }) ? listEtcdNodes(discovery) : []
+    const members = !hasLiveHosts({ hosts }) ? listEtcdNodes(discovery) : []
 
     if (firstServer && !secondServer && api?.nodes && Math.max(...controlPlaneCounts) === 1) {
       yield {
         host: firstServer.name,
         message: `${firstServer.name} is the only control plane.`,
         consequence: `If ${firstServer.name} fails, the API is down until it is back.`,
-        outages: untilRepaired,
+        outages: outageUntilRepaired,
         correction,
       }
     } else if (members.length === 2 && Math.max(...controlPlaneCounts) === 2) {
@@ -120,7 +120,7 @@ but nothing is scheduled, repaired or changed. quorate advise helps to decide wh
       yield {
         message: `etcd has two members: ${members.toSorted().join(', ')}.`,
         consequence: 'If either fails, the API is down until it is back.',
-        outages: untilRepaired,
+        outages: outageUntilRepaired,
         correction,
       }
     }

@@ -1,12 +1,12 @@
-import type { Rule } from '../program.js'
-import { certificateEnds, certificateLacksName } from './certificates.js'
+import type { Rule } from '../analyzer.js'
+import { certificateExpiryRule, certificateMissingName } from './certificates.js'
 import { nodeHasVirtualIp, oneLoadBalancer, virtualIpHolders } from './endpoint.js'
 import { keysDiffer } from './keys.js'
 import { outdatedEndpointRecord } from './kubeadm-records.js'
 import { pinnedComponent, pinnedUser } from './pinned.js'
 import { dnsOnOneNode, quorumInOneZone, tooFewControlPlanes } from './placement.js'
-import { notRunning } from './services.js'
-import { hasHosts } from './topology.js'
+import { componentNotRunning } from './services.js'
+import { hasLiveHosts } from './topology.js'
 
 /** The rules that need a live cluster. */
 export const liveRules: readonly Rule[] = [
@@ -19,11 +19,11 @@ export const liveRules: readonly Rule[] = [
   outdatedEndpointRecord,
   virtualIpHolders,
   nodeHasVirtualIp,
-  certificateEnds,
-  certificateLacksName,
+  certificateExpiryRule,
+  certificateMissingName,
   keysDiffer,
-  notRunning,
+  componentNotRunning,
 ].map((rule) => ({
   ...rule,
-  check: (site) => (site.discovery.api || hasHosts(site.discovery) ? rule.check(site) : []),
+  check: (site) => (site.discovery.api || hasLiveHosts(site.discovery) ? rule.check(site) : []),
 }))

@@ -2,12 +2,16 @@ import {
   type DiscoveredHost,
   type DiscoveredProcess,
   type Discovery,
+  findConfiguredProcess,
   hasAddress,
-  programOf,
-} from '../../model/survey.js'
-import { pacemakerHasEndpoint, pacemakerPeersOf, pacemakerRuns } from '../pacemaker/hosts.js'
-import type { Rule } from '../program.js'
-import { instanceOn, proxyOn } from './balancers.js'
+} from '../../model/discovery.js'
+import type { Rule } from '../analyzer.js'
+import {
+  isManagedByPacemaker,
+  listPacemakerPeers,
+  pacemakerHasEndpoint,
+} from '../pacemaker/hosts.js'
+import { findEndpointInstance, findEndpointProxy } from './balancers.js'
 
 /** A host can also have a web server or an etcd that the cluster does not use. */
 const servesCluster = (
@@ -15,11 +19,11 @@ const servesCluster = (
   host: DiscoveredHost,
   { program }: DiscoveredProcess,
 ): boolean => {
-  if (pacemakerRuns(host, program)) return false
+  if (isManagedByPacemaker(host, program)) return false
   if (program === 'corosync' || program === 'pacemaker') {
     return pacemakerHasEndpoint(discovery, host)
   }
-  if (program === 'keepalived') return instanceOn(discovery, host) !== undefined
+  if (program === 'keepalived') return findEndpointInstance(discovery, host) !== undefined
   if (program === 'etcd') {
     return discovery.etcd?.some(({ machine }) => machine === host.name) === true
   }
@@ -27,22 +31,22 @@ const servesCluster = (
     return discovery.api?.nodes?.some(({ metadata }) => metadata.name === host.name) === true
   }
 
-  return program.startsWith('kube-') || proxyOn(discovery, host)?.program === program
+  return program.startsWith('kube-') || findEndpointProxy(discovery, host)?.program === program
 }
 
-export const notRunning: Rule = {
+export const componentNotRunning: Rule = {
   id: 'cluster/not-running',
   title: 'A component does not run, or will not after a reboot',
   explanation: `While the other hosts work, nobody notices that a standby is down, or that its service was started by hand and never
 enabled. The cluster then has less redundancy than its configuration shows.`,
   *check({ discovery }) {
-    const members = discovery.hosts.flatMap((host) => pacemakerPeersOf(discovery, host))
+    const members = discovery.hosts.flatMap((host) => listPacemakerPeers(discovery, host))
     for (const host of discovery.hosts) {
       const { stopped = [], processes = [], units = {} } = host.live ?? {}
       const referringHost = discovery.hosts.find((other) =>
-        instanceOn(discovery, other)?.peers.some((peer) => hasAddress(host, peer)),
+        findEndpointInstance(discovery, other)?.peers.some((peer) => hasAddress(host, peer)),
       )
-      if (referringHost && !programOf(host, 'keepalived')) {
+      if (referringHost && !findConfiguredProcess(host, 'keepalived')) {
         yield {
           host: host.name,
           message: `keepalived neither runs nor is enabled, although ${referringHost.name} has this host as its peer.`,
@@ -55,7 +59,7 @@ enabled. The cluster then has less redundancy than its configuration shows.`,
         ({ name, address = '' }) =>
           hasAddress(host, address) || (name ?? address) === host.live?.hostname,
       )
-      if (isListed && !programOf(host, 'pacemaker')) {
+      if (isListed && !findConfiguredProcess(host, 'pacemaker')) {
         yield {
           host: host.name,
           message: `Pacemaker neither runs nor is enabled, although Corosync has this host in its list of nodes.`,

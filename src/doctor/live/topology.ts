@@ -3,22 +3,22 @@
 import { isIP } from 'node:net'
 import { parse } from 'yaml'
 import { discardError } from '../../base/trace.js'
-import { hostAndPort } from '../../client/kubeconfig.js'
+import { parseHostAndPort } from '../../client/kubeconfig.js'
 import {
+  type DiscoveredComponent,
   type DiscoveredHost,
   type DiscoveredObject,
-  type DiscoveredProgram,
   type Discovery,
+  findConfiguredProcess,
   hasAddress,
-  programOf,
-} from '../../model/survey.js'
+} from '../../model/discovery.js'
 import type { Outage } from '../finding.js'
 
-export type Known = Pick<Discovery, 'hosts' | 'api' | 'etcd' | 'endpoint'>
+export type DiscoveredTopology = Pick<Discovery, 'hosts' | 'api' | 'etcd' | 'endpoint'>
 
 /** Returns undefined for invalid YAML. If doctor recognises the file, a rule reports the error. */
 // biome-ignore lint/suspicious/noExplicitAny: the fields differ by file
-export const yamlIn = (text: string | undefined): any => {
+export const parseYamlOrUndefined = (text: string | undefined): any => {
   try {
     return parse(text ?? '', { logLevel: 'error', uniqueKeys: false }) ?? undefined
   } catch (error) {
@@ -28,7 +28,7 @@ export const yamlIn = (text: string | undefined): any => {
 }
 
 /** For a mistake that makes one control plane indispensable. */
-export const untilRepaired: readonly Outage[] = [
+export const outageUntilRepaired: readonly Outage[] = [
   { fault: 'control-plane-power', span: 'until repaired' },
 ]
 
@@ -41,44 +41,51 @@ export const isControlPlaneNode = ({ metadata: { labels = {} } }: DiscoveredObje
   controlPlaneKeys.some((key) => key in labels)
 
 /** Whether a host was read, not only the API. */
-export const hasHosts = ({ hosts }: Pick<Discovery, 'hosts'>): boolean =>
+export const hasLiveHosts = ({ hosts }: Pick<Discovery, 'hosts'>): boolean =>
   hosts.some(({ live }) => live)
 
 export const isLoopback = (host: string): boolean => /^(127\.|localhost$|::1$)/.test(host)
 
-export const nodeAddressOf = (node: DiscoveredObject): string | undefined =>
+export const getNodeInternalIp = (node: DiscoveredObject): string | undefined =>
   node.status?.addresses?.find(
     ({ type, address }: Record<string, string>) =>
       type === 'InternalIP' && isIP(address ?? '') === 4,
   )?.address
 
-export const zoneOf = (node: DiscoveredObject | undefined): string | undefined =>
+export const getNodeZone = (node: DiscoveredObject | undefined): string | undefined =>
   node?.metadata.labels?.['topology.kubernetes.io/zone']
 
 /** Lists the mirror pods of a component's static pods. */
-export const staticPodsOf = ({ api }: Known, component: DiscoveredProgram): DiscoveredObject[] =>
+export const listMirrorPods = (
+  { api }: DiscoveredTopology,
+  component: DiscoveredComponent,
+): DiscoveredObject[] =>
   (api?.pods ?? []).filter(
     ({ metadata: { labels, annotations } }) =>
       labels?.component === component && annotations?.['kubernetes.io/config.mirror'],
   )
 
 /** The addresses that a host name stands for, as `from` or else any host resolves it. */
-export const addressesOf = ({ hosts }: Known, host: string, from?: DiscoveredHost): string[] => {
+export const getResolvedAddresses = (
+  { hosts }: DiscoveredTopology,
+  host: string,
+  from?: DiscoveredHost,
+): string[] => {
   if (isIP(host)) return [host]
 
   const results = [from, ...hosts].map((resolver) => resolver?.live?.resolved[host])
   return results.find((addresses) => addresses?.length) ?? []
 }
 
-export interface ApiServerAt {
+export interface ApiServerLocation {
   /** The name of its host or node. */
   name: string
   address: string
   port: number
 }
 
-export const apiServerOn = (host: DiscoveredHost): ApiServerAt | undefined => {
-  const flags = programOf(host, 'kube-apiserver')?.flags
+export const findApiServerOnHost = (host: DiscoveredHost): ApiServerLocation | undefined => {
+  const flags = findConfiguredProcess(host, 'kube-apiserver')?.flags
   if (!flags || !host.live) return undefined
 
   const bindAddress = flags['bind-address'] ?? ''
@@ -88,34 +95,36 @@ export const apiServerOn = (host: DiscoveredHost): ApiServerAt | undefined => {
 }
 
 /** Lists the API servers on the hosts that were read, and those in static pods on other nodes. */
-export const apiServersOf = (discovery: Known): ApiServerAt[] => {
-  const onHosts = discovery.hosts.flatMap((host) => apiServerOn(host) ?? [])
-  const inPods = staticPodsOf(discovery, 'kube-apiserver').flatMap(({ metadata, spec, status }) => {
-    const name = String(spec.nodeName)
-    const node = discovery.api?.nodes?.find((candidate) => candidate.metadata.name === name)
-    const advertised = hostAndPort(
-      metadata.annotations?.['kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint'],
-    )
-    const address = (node && nodeAddressOf(node)) ?? status?.hostIP ?? advertised?.host
+export const listDiscoveredApiServers = (discovery: DiscoveredTopology): ApiServerLocation[] => {
+  const onHosts = discovery.hosts.flatMap((host) => findApiServerOnHost(host) ?? [])
+  const inPods = listMirrorPods(discovery, 'kube-apiserver').flatMap(
+    ({ metadata, spec, status }) => {
+      const name = String(spec.nodeName)
+      const node = discovery.api?.nodes?.find((candidate) => candidate.metadata.name === name)
+      const advertised = parseHostAndPort(
+        metadata.annotations?.['kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint'],
+      )
+      const address = (node && getNodeInternalIp(node)) ?? status?.hostIP ?? advertised?.host
 
-    return address && !onHosts.some((host) => host.name === name)
-      ? [{ name, address, port: advertised?.port ?? 6443 }]
-      : []
-  })
+      return address && !onHosts.some((host) => host.name === name)
+        ? [{ name, address, port: advertised?.port ?? 6443 }]
+        : []
+    },
+  )
 
   return [...onHosts, ...inPods]
 }
 
 /** The API server that a client of this address reaches, if it can reach no other. */
-export const onlyServerAt = (
-  discovery: Known,
+export const findSoleApiServer = (
+  discovery: DiscoveredTopology,
   { host, port }: { host: string; port: number },
   from?: DiscoveredHost,
-): ApiServerAt | undefined => {
-  const [address, secondAddress] = addressesOf(discovery, host, from)
+): ApiServerLocation | undefined => {
+  const [address, secondAddress] = getResolvedAddresses(discovery, host, from)
   if (secondAddress !== undefined) return undefined
 
-  return apiServersOf(discovery).find(
+  return listDiscoveredApiServers(discovery).find(
     (server) =>
       server.port === port &&
       (address === undefined ? server.name === host : server.address === address),

@@ -1,12 +1,18 @@
-import { listenAddress, splitEndpoint } from '../proxy/endpoint.js'
+import { normaliseListenAddress, splitEndpoint } from '../proxy/endpoint.js'
 import { hasPlaceholder } from '../proxy/placeholder.js'
-import { type Clues, servingApi } from '../proxy/recognise-api.js'
-import { type ApiProxy, optionsOf, type ProxyListener } from '../proxy/summary.js'
-import { type Block, blocksNamed, type Directive, type NginxConfig, named } from './config.js'
-import { timeMs } from './tokens.js'
+import { type BackendClues, selectApiBackends } from '../proxy/recognise-api.js'
+import { type ApiProxy, type ProxyListener, toOptionsField } from '../proxy/summary.js'
+import {
+  type Block,
+  type Directive,
+  findBlockDirectives,
+  findDirectives,
+  type NginxConfig,
+} from './config.js'
+import { parseNginxTime } from './tokens.js'
 
 /** An upstream, or the address in a `proxy_pass`, with the `server` block that uses it. */
-export interface Route {
+export interface StreamRoute {
   stream: Block
   /** Undefined in a fragment that has only the upstream. */
   server: (Directive & { block: Block }) | undefined
@@ -21,21 +27,22 @@ export interface Route {
 }
 
 /** The directive that applies to a `server` block. */
-export const settingOf = (
-  { server, stream }: Pick<Route, 'server' | 'stream'>,
+export const findRouteSetting = (
+  { server, stream }: Pick<StreamRoute, 'server' | 'stream'>,
   name: string,
-): Directive | undefined => named(server?.block, name)[0] ?? named(stream, name)[0]
+): Directive | undefined =>
+  findDirectives(server?.block, name)[0] ?? findDirectives(stream, name)[0]
 
 const listListeners = (server: Block | undefined): ProxyListener[] =>
-  named(server, 'listen')
+  findDirectives(server, 'listen')
     .filter(({ values }) => !values[0]?.startsWith('unix:') && !values.includes('udp'))
     .map(({ values: [text = '', ...parameters], at }) => {
       const { address, port } = splitEndpoint(/^\d+$/.test(text) ? `:${text}` : text)
       return {
-        address: listenAddress(address),
+        address: normaliseListenAddress(address),
         port,
         transparent: false,
-        ...optionsOf(parameters),
+        ...toOptionsField(parameters),
         at,
       }
     })
@@ -43,15 +50,15 @@ const listListeners = (server: Block | undefined): ProxyListener[] =>
 const buildRoute = (
   config: NginxConfig,
   stream: Block,
-  server: Route['server'],
-  upstream: Route['upstream'],
+  server: StreamRoute['server'],
+  upstream: StreamRoute['upstream'],
   proxyPass: Directive,
-): Route => {
+): StreamRoute => {
   const targets = upstream
-    ? named(upstream.block, 'server').filter(({ values }) => !values.includes('down'))
+    ? findDirectives(upstream.block, 'server').filter(({ values }) => !values.includes('down'))
     : [proxyPass]
   const getValue = (name: string): string | undefined =>
-    settingOf({ server, stream }, name)?.values[0]
+    findRouteSetting({ server, stream }, name)?.values[0]
   const tries = Number(getValue('proxy_next_upstream_tries') ?? 0) || targets.length
 
   const servers = targets.map(({ values: [name = '', ...parameters], at }) => {
@@ -61,7 +68,7 @@ const buildRoute = (
       address,
       port,
       backup: parameters.includes('backup'),
-      ...optionsOf(parameters.filter((parameter) => parameter !== 'backup')),
+      ...toOptionsField(parameters.filter((parameter) => parameter !== 'backup')),
       at,
     }
   })
@@ -79,8 +86,8 @@ const buildRoute = (
     servers,
     listsAllServers: !upstream?.block.incomplete && !upstream?.block.repeats && !mayBeSeveral,
     check: undefined,
-    connectMs: timeMs(getValue('proxy_connect_timeout') ?? '60s'),
-    idleMs: timeMs(getValue('proxy_timeout') ?? '10m'),
+    connectMs: parseNginxTime(getValue('proxy_connect_timeout') ?? '60s'),
+    idleMs: parseNginxTime(getValue('proxy_timeout') ?? '10m'),
     retries: Math.max(0, tries - 1),
     redispatch:
       getValue('proxy_next_upstream') !== 'off' && getValue('proxy_next_upstream_tries') !== '1',
@@ -101,21 +108,21 @@ const buildRoute = (
 const listPossibleUpstreams = (stream: Block, target: string): string[] => {
   if (!target.startsWith('$')) return [target]
 
-  const maps = blocksNamed(stream, 'map').filter(({ values }) => values[1] === target)
+  const maps = findBlockDirectives(stream, 'map').filter(({ values }) => values[1] === target)
   if (maps.length === 0) return [target]
 
   return maps.flatMap(({ block }) => block.directives.flatMap(({ values }) => values))
 }
 
-export const routesOf = (config: NginxConfig): Route[] =>
+export const listStreamRoutes = (config: NginxConfig): StreamRoute[] =>
   config.streams.flatMap((stream) => {
     const upstreams = new Map(
-      blocksNamed(stream, 'upstream').map((upstream) => [
+      findBlockDirectives(stream, 'upstream').map((upstream) => [
         upstream.values[0]?.toLowerCase(),
         upstream,
       ]),
     )
-    const servers = blocksNamed(stream, 'server')
+    const servers = findBlockDirectives(stream, 'server')
     if (servers.length === 0) {
       return [...upstreams.values()].map((upstream) =>
         buildRoute(config, stream, undefined, upstream, upstream),
@@ -123,7 +130,7 @@ export const routesOf = (config: NginxConfig): Route[] =>
     }
 
     return servers.flatMap((server) => {
-      const [proxyPass] = named(server.block, 'proxy_pass')
+      const [proxyPass] = findDirectives(server.block, 'proxy_pass')
       if (!proxyPass) return []
 
       return [...new Set(listPossibleUpstreams(stream, proxyPass.values[0] ?? ''))].flatMap(
@@ -137,28 +144,31 @@ export const routesOf = (config: NginxConfig): Route[] =>
     })
   })
 
-export const endsTls = ({ server }: Route): boolean =>
-  named(server?.block, 'listen').some(({ values }) => values.includes('ssl'))
+export const routeTerminatesTls = ({ server }: StreamRoute): boolean =>
+  findDirectives(server?.block, 'listen').some(({ values }) => values.includes('ssl'))
 
-export const cluesOf = (route: Route): Clues => {
+export const collectRouteClues = (route: StreamRoute): BackendClues => {
   const { backend, servers, listeners } = route.summary
   const selectsByVariable =
-    named(route.server?.block, 'proxy_pass')[0]?.values[0]?.startsWith('$') && route.upstream
+    findDirectives(route.server?.block, 'proxy_pass')[0]?.values[0]?.startsWith('$') &&
+    route.upstream
 
   return {
     names: [backend],
     serverAddresses: servers.map(({ address }) => address),
     serverPorts: servers.map(({ port }) => port),
     listenPorts: selectsByVariable ? [] : listeners.map(({ port }) => port),
-    passesThrough: !endsTls(route),
+    passesThrough: !routeTerminatesTls(route),
   }
 }
 
-const cache = new WeakMap<NginxConfig, Route[]>()
+const cache = new WeakMap<NginxConfig, StreamRoute[]>()
 
 /** The routes of a configuration that serve the Kubernetes API. */
-export const apiRoutesOf = (config: NginxConfig): Route[] => {
-  const routes = cache.get(config) ?? servingApi(routesOf(config), cluesOf, config.apiNames)
+export const listApiStreamRoutes = (config: NginxConfig): StreamRoute[] => {
+  const routes =
+    cache.get(config) ??
+    selectApiBackends(listStreamRoutes(config), collectRouteClues, config.apiNames)
   cache.set(config, routes)
   return routes
 }

@@ -1,17 +1,17 @@
-import { nearestWord } from '../../base/nearest-word.js'
-import { endpointFault, splitEndpoint } from '../proxy/endpoint.js'
+import { findNearestWord } from '../../base/nearest-word.js'
+import { describeInvalidEndpoint, splitEndpoint } from '../proxy/endpoint.js'
 import { hasPlaceholder } from '../proxy/placeholder.js'
-import type { Refusal } from '../proxy/rule.js'
+import type { ProxyConfigError } from '../proxy/rule.js'
 import {
-  allIn,
   type Block,
-  blocksNamed,
   type Directive,
+  findBlockDirectives,
+  findDirectives,
+  flattenDirectives,
+  getDirectiveParameter,
   type NginxConfig,
-  named,
-  parameter,
 } from './config.js'
-import { timeMs } from './tokens.js'
+import { parseNginxTime } from './tokens.js'
 
 const timeDirectives = ['proxy_timeout', 'proxy_connect_timeout', 'proxy_next_upstream_timeout']
 const singleValueDirectives = [
@@ -32,7 +32,7 @@ const serverParameters =
 const formatDirective = (name: string, values: readonly string[]): string =>
   `${[name, ...values].join(' ')};`
 
-const reportMissingSemicolon = ({ name, values, at, endLine }: Directive): Refusal => {
+const reportMissingSemicolon = ({ name, values, at, endLine }: Directive): ProxyConfigError => {
   const isSimple = singleValueDirectives.includes(name) && endLine > at.line
   return {
     at,
@@ -43,7 +43,7 @@ const reportMissingSemicolon = ({ name, values, at, endLine }: Directive): Refus
   }
 }
 
-const checkUpstreamServer = (directive: Directive): Refusal | undefined => {
+const checkUpstreamServer = (directive: Directive): ProxyConfigError | undefined => {
   const { at, values } = directive
   const [address = '', ...parameters] = values
   const invalidParameter = parameters.find((parameter) => !serverParameters.test(parameter))
@@ -60,10 +60,10 @@ const checkUpstreamServer = (directive: Directive): Refusal | undefined => {
     }
   }
 
-  const failTimeout = parameter(directive, 'fail_timeout')
+  const failTimeout = getDirectiveParameter(directive, 'fail_timeout')
   if (
     failTimeout?.endsWith('ms') ||
-    (failTimeout && !/[yM]/.test(failTimeout) && Number.isNaN(timeMs(failTimeout)))
+    (failTimeout && !/[yM]/.test(failTimeout) && Number.isNaN(parseNginxTime(failTimeout)))
   ) {
     return {
       at,
@@ -75,11 +75,13 @@ const checkUpstreamServer = (directive: Directive): Refusal | undefined => {
     }
   }
 
-  if (address.startsWith('unix:') || parameter(directive, 'service')) return undefined
+  if (address.startsWith('unix:') || getDirectiveParameter(directive, 'service')) return undefined
 
   const endpoint = splitEndpoint(address)
   const problem =
-    endpoint.port === undefined ? `The server ${address} has no port` : endpointFault(endpoint)
+    endpoint.port === undefined
+      ? `The server ${address} has no port`
+      : describeInvalidEndpoint(endpoint)
   return problem
     ? {
         at,
@@ -89,7 +91,7 @@ const checkUpstreamServer = (directive: Directive): Refusal | undefined => {
     : undefined
 }
 
-const checkInStream = (directive: Directive): Refusal | undefined => {
+const checkInStream = (directive: Directive): ProxyConfigError | undefined => {
   const { name, values, at } = directive
   if (httpOnlyDirectives.test(name)) {
     return { at, message: `${name} is for http, not for stream`, correction: `# Remove ${name}.` }
@@ -103,7 +105,7 @@ const checkInStream = (directive: Directive): Refusal | undefined => {
   if (name === 'listen' && values.some((value) => commonDirectives.includes(value))) {
     return reportMissingSemicolon(directive)
   }
-  if (timeDirectives.includes(name) && Number.isNaN(timeMs(values[0]))) {
+  if (timeDirectives.includes(name) && Number.isNaN(parseNginxTime(values[0]))) {
     return {
       at,
       message: `"${values[0] ?? ''}" is not a time: nginx needs a whole number with ms, s, m, h or d`,
@@ -115,7 +117,7 @@ const checkInStream = (directive: Directive): Refusal | undefined => {
   const suggestion =
     commonDirectives.includes(name) || name.length > 40
       ? undefined
-      : nearestWord(name, commonDirectives)
+      : findNearestWord(name, commonDirectives)
   if (!suggestion || Math.abs(suggestion.length - name.length) > 1) return undefined
 
   const missingLetters = [...suggestion].filter((letter) => !name.includes(letter))
@@ -128,9 +130,13 @@ const checkInStream = (directive: Directive): Refusal | undefined => {
   }
 }
 
-function* checkServer(server: Block, stream: Block, isComplete: boolean): Generator<Refusal> {
+function* checkServer(
+  server: Block,
+  stream: Block,
+  isComplete: boolean,
+): Generator<ProxyConfigError> {
   for (const name of singleValueDirectives) {
-    const duplicate = named(server, name)[1]
+    const duplicate = findDirectives(server, name)[1]
     if (duplicate && !server.incomplete) {
       yield {
         at: duplicate.at,
@@ -140,11 +146,11 @@ function* checkServer(server: Block, stream: Block, isComplete: boolean): Genera
     }
   }
 
-  const [proxyPass] = named(server, 'proxy_pass')
+  const [proxyPass] = findDirectives(server, 'proxy_pass')
   const target = proxyPass?.values[0] ?? ''
   if (!proxyPass || hasPlaceholder(target)) return
 
-  const upstreams = blocksNamed(stream, 'upstream').map(
+  const upstreams = findBlockDirectives(stream, 'upstream').map(
     ({ values }) => values[0]?.toLowerCase() ?? '',
   )
 
@@ -172,9 +178,13 @@ function* checkServer(server: Block, stream: Block, isComplete: boolean): Genera
  * Finds the directives that nginx rejects in a syntactically valid file. Only stream directives are
  * checked.
  */
-export function* checkDirectives({ root, streams, isFragment }: NginxConfig): Generator<Refusal> {
-  const nestedStreams = blocksNamed(root, 'http').flatMap(({ block }) =>
-    blocksNamed(block, 'stream'),
+export function* checkDirectives({
+  root,
+  streams,
+  isFragment,
+}: NginxConfig): Generator<ProxyConfigError> {
+  const nestedStreams = findBlockDirectives(root, 'http').flatMap(({ block }) =>
+    findBlockDirectives(block, 'stream'),
   )
   for (const { at } of nestedStreams) {
     yield {
@@ -184,7 +194,7 @@ export function* checkDirectives({ root, streams, isFragment }: NginxConfig): Ge
     }
   }
 
-  for (const { at } of root.incomplete ? [] : blocksNamed(root, 'stream').slice(1)) {
+  for (const { at } of root.incomplete ? [] : findBlockDirectives(root, 'stream').slice(1)) {
     yield {
       at,
       message: 'There is a second stream block',
@@ -193,8 +203,8 @@ export function* checkDirectives({ root, streams, isFragment }: NginxConfig): Ge
   }
 
   for (const stream of streams) {
-    const upstreams = blocksNamed(stream, 'upstream')
-    const servers = blocksNamed(stream, 'server')
+    const upstreams = findBlockDirectives(stream, 'upstream')
+    const servers = findBlockDirectives(stream, 'server')
     const nestedDirectives = [...upstreams, ...servers].flatMap(({ block }) => block.directives)
     yield* [...stream.directives, ...nestedDirectives].flatMap(
       (directive) => checkInStream(directive) ?? [],
@@ -203,7 +213,7 @@ export function* checkDirectives({ root, streams, isFragment }: NginxConfig): Ge
     for (const { at, block, values } of upstreams) {
       const mayHaveServer =
         block.incomplete ||
-        allIn(block).some(
+        flattenDirectives(block).some(
           ({ name, values }) =>
             name === 'server' || values.includes('server') || name.includes('lua'),
         )

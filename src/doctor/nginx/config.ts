@@ -1,5 +1,5 @@
 import type { Position } from '../finding.js'
-import type { Refusal } from '../proxy/rule.js'
+import type { ProxyConfigError } from '../proxy/rule.js'
 
 export interface Directive {
   name: string
@@ -25,29 +25,29 @@ export interface NginxConfig {
   streams: Block[]
   /** The file is meant to be included in a `stream` or `http` block, which may supply settings. */
   isFragment: boolean
-  refusals: Refusal[]
+  refusals: ProxyConfigError[]
   /** The backends that serve the API, as given by the user. */
   apiNames?: readonly string[]
 }
 
-export const named = (block: Block | undefined, name: string): Directive[] =>
+export const findDirectives = (block: Block | undefined, name: string): Directive[] =>
   block?.directives.filter((directive) => directive.name === name) ?? []
 
-export const blocksNamed = (
+export const findBlockDirectives = (
   block: Block | undefined,
   name: string,
 ): (Directive & { block: Block })[] =>
-  named(block, name).filter(
+  findDirectives(block, name).filter(
     (directive): directive is Directive & { block: Block } => directive.block !== undefined,
   )
 
 /** All directives, including nested ones. */
-export const allIn = (block: Block): Directive[] =>
+export const flattenDirectives = (block: Block): Directive[] =>
   block.directives.flatMap((directive) => [
     directive,
-    ...(directive.block ? allIn(directive.block) : []),
+    ...(directive.block ? flattenDirectives(directive.block) : []),
   ])
 
 /** The value of a parameter such as `max_fails=3`. */
-export const parameter = ({ values }: Directive, name: string): string | undefined =>
+export const getDirectiveParameter = ({ values }: Directive, name: string): string | undefined =>
   values.find((value) => value.startsWith(`${name}=`))?.slice(name.length + 1)

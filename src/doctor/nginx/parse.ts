@@ -1,10 +1,16 @@
-import { BeyondLimit, checkNesting, limits } from '../limits.js'
-import type { Reader, Siblings, SourceFile } from '../program.js'
+import type { Reader, Siblings, SourceFile } from '../analyzer.js'
+import { checkNesting, InputLimitError, limits } from '../limits.js'
 import { checkCount } from '../proxy/limits.js'
-import type { Refusal } from '../proxy/rule.js'
+import type { ProxyConfigError } from '../proxy/rule.js'
 import { checkDirectives } from './check-directives.js'
-import { type Block, blocksNamed, type Directive, type NginxConfig, named } from './config.js'
-import { type Token, tokensOf } from './tokens.js'
+import {
+  type Block,
+  type Directive,
+  findBlockDirectives,
+  findDirectives,
+  type NginxConfig,
+} from './config.js'
+import { type Token, tokenizeNginx } from './tokens.js'
 
 const emptyBlock = (): Block => ({ directives: [], incomplete: false, repeats: false })
 
@@ -13,7 +19,7 @@ const isTemplate = ({ text }: SourceFile): boolean =>
 
 /** Reads a file and those that it includes. Like nginx, it stops at the first syntax error. */
 class Parser {
-  refusal: Refusal | undefined
+  refusal: ProxyConfigError | undefined
   private characters = 0
   private readonly siblings: Siblings
 
@@ -25,7 +31,7 @@ class Parser {
   read(file: SourceFile, parents: readonly (Directive | undefined)[], block: Block): void {
     this.characters += file.text.length
     if (this.characters > 4 * limits.fileBytes) {
-      throw new BeyondLimit('its includes are larger than 4 MiB')
+      throw new InputLimitError('its includes are larger than 4 MiB')
     }
 
     const openBlocks: Directive[] = []
@@ -39,7 +45,7 @@ class Parser {
       refuse(1, 'The file starts with a byte order mark', 'Save the file as UTF-8 without it.')
     }
 
-    for (const token of tokensOf(file.text)) {
+    for (const token of tokenizeNginx(file.text)) {
       if (this.refusal) return
 
       const currentBlock = openBlocks.at(-1)?.block ?? block
@@ -123,22 +129,23 @@ class Parser {
 
 /** A fragment is for `stream` if its servers pass connections on without a `location`. */
 const findStreamBlocks = (root: Block, isFragment: boolean): Block[] => {
-  if (!isFragment) return blocksNamed(root, 'stream').map(({ block }) => block)
+  if (!isFragment) return findBlockDirectives(root, 'stream').map(({ block }) => block)
 
-  const servers = blocksNamed(root, 'server').map(({ block }) => block)
+  const servers = findBlockDirectives(root, 'server').map(({ block }) => block)
   const isStream = (server: Block): boolean =>
-    named(server, 'proxy_pass').length > 0 && named(server, 'location').length === 0
+    findDirectives(server, 'proxy_pass').length > 0 &&
+    findDirectives(server, 'location').length === 0
 
-  const hasApiPort = blocksNamed(root, 'upstream').some(
+  const hasApiPort = findBlockDirectives(root, 'upstream').some(
     ({ block }) =>
       block.directives.every(({ name }) => !/^(keepalive|ip_hash)/.test(name)) &&
-      /:1?6443$/.test(named(block, 'server')[0]?.values[0] ?? ''),
+      /:1?6443$/.test(findDirectives(block, 'server')[0]?.values[0] ?? ''),
   )
 
   const isStreamFragment =
     servers.length > 0
       ? servers.every(isStream)
-      : hasApiPort && blocksNamed(root, 'upstream').length === 1
+      : hasApiPort && findBlockDirectives(root, 'upstream').length === 1
   return isStreamFragment ? [root] : []
 }
 
@@ -160,7 +167,7 @@ const parse = (file: SourceFile, siblings: Siblings): NginxConfig | undefined =>
   }
 
   const isFragment = !['stream', 'http', 'events'].some(
-    (name) => blocksNamed(root, name).length > 0,
+    (name) => findBlockDirectives(root, name).length > 0,
   )
   if (refusal) return { root: emptyBlock(), streams: [], isFragment, refusals: [refusal] }
 

@@ -1,23 +1,30 @@
 import { connectWaitMs } from '../../config/outage/api-server.js'
-import { confirmNotInherited, editsOf, type Located } from '../correction.js'
-import { type Mistake, spanText } from '../finding.js'
+import type { Rule, Site, SourceFile } from '../analyzer.js'
+import { confirmNotInherited, createEdits, type Located } from '../correction.js'
+import { formatOutageSpan, type Mistake } from '../finding.js'
 import { isLoopback } from '../formats/url.js'
-import type { Rule, Site, SourceFile } from '../program.js'
 import { insecurePort } from '../proxy/insecure-port.js'
-import { servingInsecurePort } from '../proxy/recognise-api.js'
-import { confirmNames, refusalMistake, ruleForEach } from '../proxy/rule.js'
-import { idleRules, longConnectMs, seconds } from '../proxy/timeouts.js'
-import { apiRoutesOf, cluesOf, endsTls, type Route, routesOf, settingOf } from './api-streams.js'
-import { allIn, blocksNamed, named } from './config.js'
+import { selectInsecurePortBackends } from '../proxy/recognise-api.js'
+import { confirmCertificateNames, defineRuleForEach, toConfigErrorMistake } from '../proxy/rule.js'
+import { formatProxyTimeout, idleRules, longConnectMs } from '../proxy/timeouts.js'
+import {
+  collectRouteClues,
+  findRouteSetting,
+  listApiStreamRoutes,
+  listStreamRoutes,
+  routeTerminatesTls,
+  type StreamRoute,
+} from './api-streams.js'
+import { findBlockDirectives, findDirectives, flattenDirectives } from './config.js'
 import { nginxReader } from './parse.js'
 
-type ServedRoute = Route & { server: NonNullable<Route['server']> }
+type ServedRoute = StreamRoute & { server: NonNullable<StreamRoute['server']> }
 
 const listServedRoutes = (site: Site): { file: SourceFile; route: ServedRoute }[] =>
   site
     .read(nginxReader)
     .flatMap(({ file, config }) =>
-      apiRoutesOf(config).flatMap((route) =>
+      listApiStreamRoutes(config).flatMap((route) =>
         route.server ? [{ file, route: { ...route, server: route.server } }] : [],
       ),
     )
@@ -26,7 +33,7 @@ const listServedRoutes = (site: Site): { file: SourceFile; route: ServedRoute }[
 const defineServerRule = (
   rule: Omit<Rule, 'check'>,
   check: (route: ServedRoute) => Mistake | undefined,
-): Rule => ruleForEach('nginx', rule, listServedRoutes, ({ route }) => check(route))
+): Rule => defineRuleForEach('nginx', rule, listServedRoutes, ({ route }) => check(route))
 
 /** Sets a directive in the `server` block, so that other servers keep their value. */
 const suggestSetting = (
@@ -35,17 +42,17 @@ const suggestSetting = (
   name: string,
   value: string,
 ): string[] => {
-  const [existingDirective] = named(server.block, name)
+  const [existingDirective] = findDirectives(server.block, name)
   const line = `${name} ${value};`
-  const anchor = existingDirective ?? named(server.block, 'proxy_pass')[0] ?? server
+  const anchor = existingDirective ?? findDirectives(server.block, 'proxy_pass')[0] ?? server
   const sharesLine = [server, ...server.block.directives].some(
     (directive) => directive !== anchor && directive.at.line === anchor.at.line,
   )
   if (sharesLine) return [`# In the block server of line ${server.at.line}, set:`, line]
 
   return existingDirective
-    ? editsOf(findingLine).replace(existingDirective, line)
-    : editsOf(findingLine).addAfter(anchor, line)
+    ? createEdits(findingLine).replace(existingDirective, line)
+    : createEdits(findingLine).addAfter(anchor, line)
 }
 
 const suggestTimeout = (
@@ -55,18 +62,18 @@ const suggestTimeout = (
   value: string,
 ): string[] => {
   const edits = suggestSetting(findingLine, route, name, value)
-  const mayOverride = route.mayInherit && !settingOf(route, name)
+  const mayOverride = route.mayInherit && !findRouteSetting(route, name)
   return mayOverride ? [confirmNotInherited(`nginx -T | grep ${name}`), ...edits] : edits
 }
 
-const hasSeveralServers = ({ summary }: Route): boolean =>
+const hasSeveralServers = ({ summary }: StreamRoute): boolean =>
   summary.servers.length > 1 || !summary.listsAllServers
 
 /** Also true for a single remote server, because another rule tells the user to add more. */
-const needsFailover = (route: Route): boolean =>
+const needsFailover = (route: StreamRoute): boolean =>
   hasSeveralServers(route) || !isLoopback(route.summary.servers[0]?.address ?? '')
 
-const describeInheritance = ({ mayInherit }: Route): string =>
+const describeInheritance = ({ mayInherit }: StreamRoute): string =>
   mayInherit ? ', unless another file sets it' : ''
 
 const broken: Rule = {
@@ -79,7 +86,7 @@ const broken: Rule = {
     site
       .read(nginxReader)
       .flatMap(({ file, config }) =>
-        config.refusals.map((refusal) => refusalMistake('nginx', file, refusal)),
+        config.refusals.map((refusal) => toConfigErrorMistake('nginx', file, refusal)),
       ),
 }
 
@@ -88,12 +95,12 @@ const idleTimeoutRules = idleRules.map((rule) =>
     const verdict = rule.evaluate(route.summary.idleMs)
     if (!verdict) return undefined
 
-    const line = settingOf(route, 'proxy_timeout')
+    const line = findRouteSetting(route, 'proxy_timeout')
     const findingLine = line ?? route.server
     return {
       at: findingLine.at,
       message: line
-        ? `proxy_timeout closes a connection to the API that is idle for ${seconds(route.summary.idleMs)}.`
+        ? `proxy_timeout closes a connection to the API that is idle for ${formatProxyTimeout(route.summary.idleMs)}.`
         : `The idle timeout, proxy_timeout, has its default of 10 minutes${describeInheritance(route)}.`,
       ...verdict,
       correction: suggestTimeout(findingLine, route, 'proxy_timeout', '1h'),
@@ -113,15 +120,15 @@ const connectTimeout = defineServerRule(
     const { connectMs } = route.summary
     if (!(connectMs >= longConnectMs) || !needsFailover(route)) return undefined
 
-    const line = settingOf(route, 'proxy_connect_timeout')
+    const line = findRouteSetting(route, 'proxy_connect_timeout')
     const findingLine = line ?? route.server
     const wait = connectWaitMs(connectMs, 1)
     return {
       at: findingLine.at,
       message: line
-        ? `proxy_connect_timeout is ${seconds(connectMs)}.`
+        ? `proxy_connect_timeout is ${formatProxyTimeout(connectMs)}.`
         : `proxy_connect_timeout has its default of 60 s${describeInheritance(route)}.`,
-      consequence: `If a control plane loses power, each connection that is sent there hangs for ${spanText(wait)}.`,
+      consequence: `If a control plane loses power, each connection that is sent there hangs for ${formatOutageSpan(wait)}.`,
       outages:
         (!line && route.mayInherit) || !hasSeveralServers(route)
           ? []
@@ -139,11 +146,11 @@ const noRedispatch = defineServerRule(
       'By default, nginx repeats a failed connection attempt with the next server. This file switches that off.',
   },
   (route) => {
-    const nextUpstream = settingOf(route, 'proxy_next_upstream')
+    const nextUpstream = findRouteSetting(route, 'proxy_next_upstream')
     const line =
       nextUpstream?.values[0] === 'off'
         ? nextUpstream
-        : settingOf(route, 'proxy_next_upstream_tries')
+        : findRouteSetting(route, 'proxy_next_upstream_tries')
     if (route.summary.redispatch || !line || !needsFailover(route)) return undefined
 
     return {
@@ -164,27 +171,29 @@ const httpMode: Rule = {
     '`stream` block without `ssl`. A proxy that terminates TLS on purpose can serve only clients with tokens.',
   check: (site) =>
     site.read(nginxReader).flatMap(({ file, config }) => {
-      const directives = allIn(config.root)
+      const directives = flattenDirectives(config.root)
       const upstreams = directives.filter(
         ({ name, values, block }) =>
           name === 'upstream' &&
           /kube|k8s|k3s|master|api.?server/i.test(values[0] ?? '') &&
-          /:6443$/.test(named(block, 'server')[0]?.values[0] ?? ''),
+          /:6443$/.test(findDirectives(block, 'server')[0]?.values[0] ?? ''),
       )
 
       const urls = new Set(
         upstreams.flatMap(({ values }) => [`https://${values[0]}`, `http://${values[0]}`]),
       )
       const httpProxyPasses = directives
-        .flatMap(({ block }) => blocksNamed(block, 'location'))
-        .flatMap(({ block }) => named(block, 'proxy_pass'))
+        .flatMap(({ block }) => findBlockDirectives(block, 'location'))
+        .flatMap(({ block }) => findDirectives(block, 'proxy_pass'))
 
       const lines = [
         ...httpProxyPasses
           .filter(({ values }) => urls.has(values[0]?.replace(/\/$/, '') ?? ''))
           .slice(0, 1),
-        ...apiRoutesOf(config).flatMap((route) =>
-          endsTls(route) ? named(route.server?.block, 'listen').slice(0, 1) : [],
+        ...listApiStreamRoutes(config).flatMap((route) =>
+          routeTerminatesTls(route)
+            ? findDirectives(route.server?.block, 'listen').slice(0, 1)
+            : [],
         ),
       ]
 
@@ -195,7 +204,7 @@ const httpMode: Rule = {
         consequence:
           'Client certificates do not reach the API server, so kubelets and kubeadm cannot use this address.',
         correction: [
-          confirmNames,
+          confirmCertificateNames,
           '# Use this, with the upstream, in a block stream:',
           'server {',
           '  listen PORT;',
@@ -211,7 +220,7 @@ const insecurePortRule: Rule = {
   id: 'nginx/insecure-port',
   check: (site) =>
     site.read(nginxReader).flatMap(({ file, config }) =>
-      servingInsecurePort(routesOf(config), cluesOf)
+      selectInsecurePortBackends(listStreamRoutes(config), collectRouteClues)
         .filter(({ summary }) =>
           summary.listeners.some(({ address }) => !address || !isLoopback(address)),
         )

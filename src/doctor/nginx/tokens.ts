@@ -1,4 +1,4 @@
-import { placeholderEnd, templateStatement } from '../proxy/placeholder.js'
+import { classifyTemplateStatement, findPlaceholderEnd } from '../proxy/placeholder.js'
 
 /**
  * `loop` and `template` are lines of a template engine. The text of a `fault` says why nginx stops
@@ -42,7 +42,7 @@ const findWordEnd = (text: string, start: number): number => {
   let i = start
   while (i < text.length) {
     const character = text[i] ?? ''
-    const end = '{<%$'.includes(character) ? placeholderEnd(text, i) : undefined
+    const end = '{<%$'.includes(character) ? findPlaceholderEnd(text, i) : undefined
     if (end === undefined && ' \t\r\n;{'.includes(character)) break
     i = end ?? i + (character === '\\' ? 2 : 1)
   }
@@ -98,13 +98,13 @@ const readToken = (
   if (directiveName === undefined && '{<%$.…_@'.includes(character)) {
     const end = findLineEnd(text, start)
     const restOfLine = text.slice(start, Math.min(end, start + 200))
-    const statement = templateStatement(restOfLine)
+    const statement = classifyTemplateStatement(restOfLine)
     const isNginxVariable = character === '$' && /[;{]\s*$/.test(restOfLine)
     if (statement && !isNginxVariable) return [tokenKindByStatement[statement], '', end]
   }
 
   if (character === ';' || character === '}') return [character, character, start + 1]
-  if (character === '{' && placeholderEnd(text, start) === undefined) {
+  if (character === '{' && findPlaceholderEnd(text, start) === undefined) {
     return [
       '{',
       character,
@@ -126,7 +126,7 @@ const readToken = (
 }
 
 /** Splits a file as nginx does (core/ngx_conf_file.c). */
-export function* tokensOf(text: string): Generator<Token> {
+export function* tokenizeNginx(text: string): Generator<Token> {
   let line = 1
   let i = 0
   let directiveName: string | undefined
@@ -147,7 +147,7 @@ const unitsMs = [604_800_000, 86_400_000, 3_600_000, 60_000, 1000, 1, 1000]
  * A time in milliseconds, or NaN if nginx refuses it. Units go from large to small, and a number
  * without a unit is seconds.
  */
-export const timeMs = (text = ''): number => {
+export const parseNginxTime = (text = ''): number => {
   if (text.length > 40) return Number.NaN
 
   const parts =

@@ -1,20 +1,26 @@
 import { shellQuote } from '../../machine/process.js'
-import { placeOf, type Rule, type Site, type SourceFile } from '../program.js'
+import { locateLine, type Rule, type Site, type SourceFile } from '../analyzer.js'
 import {
-  below,
   type Cib,
-  descendants,
-  infinity,
+  findNvpairValue,
+  getClusterProperty,
+  getMetaAttribute,
+  infiniteScore,
   isFalse,
   isTrue,
-  optionOf,
-  propertyOf,
+  listDescendants,
+  parseScore,
   type Resource,
-  scoreOf,
-  valueIn,
+  selectTags,
 } from './cib.js'
-import { apiClustersOf, companionsOf, isAuxiliary, isProxy, locationsOf } from './clusters.js'
-import { holderLost } from './quorum-rules.js'
+import {
+  isAuxiliary,
+  isProxy,
+  listApiClusters,
+  listColocatedResources,
+  listLocationConstraints,
+} from './clusters.js'
+import { holderLossOutages } from './quorum-rules.js'
 
 interface ManagedAddress {
   file: SourceFile
@@ -24,8 +30,13 @@ interface ManagedAddress {
 }
 
 const listManagedAddresses = (site: Site): ManagedAddress[] =>
-  apiClustersOf(site).flatMap(({ file, config: cib, addresses }) =>
-    addresses.map((resource) => ({ file, cib, resource, companions: companionsOf(cib, resource) })),
+  listApiClusters(site).flatMap(({ file, config: cib, addresses }) =>
+    addresses.map((resource) => ({
+      file,
+      cib,
+      resource,
+      companions: listColocatedResources(cib, resource),
+    })),
   )
 
 const listServices = ({ companions }: ManagedAddress): Resource[] =>
@@ -37,7 +48,7 @@ const listServices = ({ companions }: ManagedAddress): Resource[] =>
  */
 const followsAttribute = ({ cib, companions }: ManagedAddress): boolean =>
   companions
-    .flatMap((companion) => locationsOf(cib, companion).flatMap(descendants))
+    .flatMap((companion) => listLocationConstraints(cib, companion).flatMap(listDescendants))
     .some(
       ({ attributes }) =>
         attributes['id-ref'] !== undefined ||
@@ -45,8 +56,8 @@ const followsAttribute = ({ cib, companions }: ManagedAddress): boolean =>
     )
 
 const isMonitored = ({ tag }: Resource): boolean =>
-  below(tag, 'operations').some(({ attributes }) => attributes['id-ref']) ||
-  below(tag, 'operations', 'op').some(
+  selectTags(tag, 'operations').some(({ attributes }) => attributes['id-ref']) ||
+  selectTags(tag, 'operations', 'op').some(
     ({ attributes: op }) =>
       op.name === 'monitor' && /[1-9]/.test(op.interval ?? '') && !isFalse(op.enabled),
   )
@@ -69,7 +80,7 @@ other agents check, or what sets an attribute of a node, and assumes that they a
       const [firstService] = services
       if (!firstService) {
         yield {
-          ...placeOf(file, resource.tag.line),
+          ...locateLine(file, resource.tag.line),
           message: `Nothing ties ${resource.address} to the service that serves it.`,
           consequence: `If that service stops on the holder, ${addressStays}`,
           outages: proxyStops,
@@ -85,7 +96,7 @@ other agents check, or what sets an attribute of a node, and assumes that they a
         )
       ) {
         yield {
-          ...placeOf(file, firstService.tag.line),
+          ...locateLine(file, firstService.tag.line),
           message: `Pacemaker checks only that ${firstService.id} runs, not that it responds.`,
           consequence: `If the proxy hangs on the holder, ${addressStays}`,
           outages: [{ fault: 'proxy-freeze', span: 'until repaired' }],
@@ -114,7 +125,7 @@ const noMonitor: Rule = {
         if (!isAddress && followsAttribute(address)) continue
 
         yield {
-          ...placeOf(address.file, resource.tag.line),
+          ...locateLine(address.file, resource.tag.line),
           message: `${resource.id} has no recurring monitor.`,
           consequence: isAddress
             ? 'If the address is removed, as by a restart of the network, Pacemaker does not add it again.'
@@ -142,29 +153,29 @@ soon as it can. A move by hand leaves such a preference behind, with an id that 
           companion === resource || companion.lineage.every(({ name }) => name !== 'clone'),
       )
       const scores = movingResources.map((companion) =>
-        scoreOf(optionOf(cib, companion, 'resource-stickiness')?.text),
+        parseScore(getMetaAttribute(cib, companion, 'resource-stickiness')?.text),
       )
       const stickiness = Math.min(
-        infinity,
+        infiniteScore,
         scores.reduce((sum, score) => sum + score),
       )
 
-      const preferences = locationsOf(cib, resource).filter(
-        ({ attributes }) => attributes.node && scoreOf(attributes.score) > 0,
+      const preferences = listLocationConstraints(cib, resource).filter(
+        ({ attributes }) => attributes.node && parseScore(attributes.score) > 0,
       )
       const [strongestPreference] = preferences.toSorted(
-        (a, b) => scoreOf(b.attributes.score) - scoreOf(a.attributes.score),
+        (a, b) => parseScore(b.attributes.score) - parseScore(a.attributes.score),
       )
       const lowestScore =
         preferences.length < cib.nodes.length
           ? 0
-          : Math.min(...preferences.map(({ attributes }) => scoreOf(attributes.score)))
+          : Math.min(...preferences.map(({ attributes }) => parseScore(attributes.score)))
       if (
         strongestPreference &&
-        scoreOf(strongestPreference.attributes.score) - lowestScore > stickiness
+        parseScore(strongestPreference.attributes.score) - lowestScore > stickiness
       ) {
         yield {
-          ...placeOf(file, strongestPreference.line),
+          ...locateLine(file, strongestPreference.line),
           message: `${resource.address} returns to ${strongestPreference.attributes.node} whenever that node is back.`,
           consequence: 'Each failure of that node cuts all connections to the API twice.',
           correction: [
@@ -187,7 +198,7 @@ interface ExcludedNode {
 const findExcludedNodes = (cib: Cib, resource: Resource): ExcludedNode[] => {
   const excludedNodes: ExcludedNode[] = []
 
-  for (const { attributes, line } of locationsOf(cib, resource)) {
+  for (const { attributes, line } of listLocationConstraints(cib, resource)) {
     const { id = '', node, rsc = resource.id } = attributes
     if (!id.startsWith('cli-ban-') || !node) continue
 
@@ -197,7 +208,7 @@ const findExcludedNodes = (cib: Cib, resource: Resource): ExcludedNode[] => {
 
   for (const tag of cib.nodes) {
     for (const name of ['standby', 'maintenance']) {
-      const value = valueIn(below(tag, 'instance_attributes'), name)
+      const value = findNvpairValue(selectTags(tag, 'instance_attributes'), name)
       if (!value || !isTrue(value.text)) continue
 
       excludedNodes.push({
@@ -224,17 +235,17 @@ the address has to move.`,
 
       const switches = [
         [
-          propertyOf(cib, 'maintenance-mode'),
+          getClusterProperty(cib, 'maintenance-mode'),
           isTrue,
           'crm_attribute --name maintenance-mode --delete',
         ],
         [
-          optionOf(cib, resource, 'maintenance'),
+          getMetaAttribute(cib, resource, 'maintenance'),
           isTrue,
           `${buildSetCommand('maintenance')} --parameter-value false`,
         ],
         [
-          optionOf(cib, resource, 'is-managed'),
+          getMetaAttribute(cib, resource, 'is-managed'),
           isFalse,
           `${buildSetCommand('is-managed')} --parameter-value true`,
         ],
@@ -243,11 +254,11 @@ the address has to move.`,
       for (const [value, isSet, command] of switches) {
         if (value && isSet(value.text)) {
           yield {
-            ...placeOf(file, value.line),
+            ...locateLine(file, value.line),
             message: `Pacemaker is told not to manage ${resource.address}.`,
             consequence:
               'If the holder fails, no other node takes the address, and the API is down until somebody logs in.',
-            outages: holderLost,
+            outages: holderLossOutages,
             correction: [command],
           }
         }
@@ -259,12 +270,12 @@ the address has to move.`,
 
       for (const { node, line, reason, undoCommand } of excludedNodes) {
         yield {
-          ...placeOf(file, line),
+          ...locateLine(file, line),
           message: `${node} ${reason}, so it does not take ${resource.address}.`,
           consequence: hasNoSpare
             ? 'If the holder fails, the API is down until somebody logs in.'
             : 'The address has one node less to move to.',
-          outages: hasNoSpare ? holderLost : undefined,
+          outages: hasNoSpare ? holderLossOutages : undefined,
           correction: [`${undoCommand} --node ${shellQuote(node)}`],
         }
       }

@@ -2,9 +2,9 @@
 
 import { posix } from 'node:path'
 import { parseXml, XmlElement, XmlError } from '@rgrove/parse-xml'
+import type { Reader } from '../analyzer.js'
 import { checkNesting } from '../limits.js'
-import type { Reader } from '../program.js'
-import type { Value } from './corosync.js'
+import type { LocatedValue } from './corosync.js'
 
 export interface Tag {
   name: string
@@ -31,40 +31,46 @@ export interface Cib {
 }
 
 /** Selects the descendants of a tag along a path of element names. */
-export const below = (tag: Tag, ...path: string[]): Tag[] =>
+export const selectTags = (tag: Tag, ...path: string[]): Tag[] =>
   path.reduce(
     (tags, name) => tags.flatMap(({ children }) => children.filter((child) => child.name === name)),
     [tag],
   )
 
-export const descendants = ({ children }: Tag): Tag[] =>
-  children.flatMap((child) => [child, ...descendants(child)])
+export const listDescendants = ({ children }: Tag): Tag[] =>
+  children.flatMap((child) => [child, ...listDescendants(child)])
 
 /**
  * The first value with one of these names. Sets that apply only under a rule, such as at night, are
  * left out.
  */
-export const valueIn = (sets: readonly Tag[], ...names: string[]): Value | undefined => {
+export const findNvpairValue = (
+  sets: readonly Tag[],
+  ...names: string[]
+): LocatedValue | undefined => {
   const pair = sets
-    .filter((set) => below(set, 'rule').length === 0)
-    .flatMap((set) => below(set, 'nvpair'))
+    .filter((set) => selectTags(set, 'rule').length === 0)
+    .flatMap((set) => selectTags(set, 'nvpair'))
     .find(({ attributes }) => names.includes(attributes.name ?? ''))
 
   return pair && { text: pair.attributes.value ?? '', line: pair.line }
 }
 
-export const propertyOf = ({ configuration }: Cib, ...names: string[]): Value | undefined =>
-  valueIn(below(configuration, 'crm_config', 'cluster_property_set'), ...names)
+export const getClusterProperty = (
+  { configuration }: Cib,
+  ...names: string[]
+): LocatedValue | undefined =>
+  findNvpairValue(selectTags(configuration, 'crm_config', 'cluster_property_set'), ...names)
 
 /** A resource inherits these options from its group, its clone and the defaults. */
-export const optionOf = (
+export const getMetaAttribute = (
   { configuration }: Cib,
   { lineage }: Resource,
   name: string,
-): Value | undefined =>
-  valueIn(
-    [...lineage, ...below(configuration, 'rsc_defaults')].flatMap((tag) =>
-      below(tag, 'meta_attributes'),
+): LocatedValue | undefined =>
+  findNvpairValue(
+    [...lineage, ...selectTags(configuration, 'rsc_defaults')].flatMap((tag) =>
+      selectTags(tag, 'meta_attributes'),
     ),
     name,
   )
@@ -74,10 +80,10 @@ export const isTrue = (text: string | undefined): boolean => /^(true|on|yes|y|1)
 export const isFalse = (text: string | undefined): boolean =>
   /^(false|off|no|n|0)$/i.test(text ?? '')
 
-export const infinity = 1_000_000
+export const infiniteScore = 1_000_000
 
-export const scoreOf = (text = '0'): number =>
-  Math.min(infinity, Number(text.replace('INFINITY', String(infinity))) || 0)
+export const parseScore = (text = '0'): number =>
+  Math.min(infiniteScore, Number(text.replace('INFINITY', String(infiniteScore))) || 0)
 
 const parseTags = (text: string): Tag[] => {
   let offset = 0
@@ -121,7 +127,7 @@ const collectResources = (
     }
 
     const address = /^IPaddr2?$/.test(tag.attributes.type ?? '')
-      ? valueIn(below(tag, 'instance_attributes'), 'ip')?.text
+      ? findNvpairValue(selectTags(tag, 'instance_attributes'), 'ip')?.text
       : undefined
     return [{ id: tag.attributes.id ?? '', tag, lineage: [tag, ...ancestors], address }]
   })
@@ -139,7 +145,7 @@ export const cibReader: Reader<Cib> = {
     try {
       const [root] = parseTags(file.text.replace(/^\uFEFF/, ''))
       const configuration =
-        root?.name === 'configuration' ? root : root && below(root, 'configuration')[0]
+        root?.name === 'configuration' ? root : root && selectTags(root, 'configuration')[0]
       if (!configuration) {
         return void siblings.skip(
           file,
@@ -152,9 +158,9 @@ export const cibReader: Reader<Cib> = {
         configuration,
         version:
           Number(root?.attributes.admin_epoch ?? 0) * 2 ** 32 + Number(root?.attributes.epoch ?? 0),
-        nodes: below(configuration, 'nodes', 'node'),
-        resources: below(configuration, 'resources').flatMap((section) =>
-          collectResources(section, [], below(section, 'template')),
+        nodes: selectTags(configuration, 'nodes', 'node'),
+        resources: selectTags(configuration, 'resources').flatMap((section) =>
+          collectResources(section, [], selectTags(section, 'template')),
         ),
       }
     } catch (error) {

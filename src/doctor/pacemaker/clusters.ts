@@ -1,23 +1,23 @@
-import { nameOfKubernetes, proxiesOn } from '../keepalived/balancers.js'
-import type { Parsed, Site } from '../program.js'
-import { apiProxiesIn } from '../proxy/api-proxies.js'
+import type { ParsedFile, Site } from '../analyzer.js'
+import { kubernetesNamePattern, listProxiesOnHost } from '../keepalived/balancers.js'
+import { listApiProxies } from '../proxy/api-proxies.js'
 import {
-  below,
   type Cib,
   cibReader,
-  descendants,
+  getClusterProperty,
   isFalse,
-  propertyOf,
+  listDescendants,
+  parseScore,
   type Resource,
-  scoreOf,
+  selectTags,
   type Tag,
 } from './cib.js'
-import { type Corosync, corosyncReader, type Value } from './corosync.js'
+import { corosyncReader, type LocatedValue, type ParsedCorosyncConfig } from './corosync.js'
 
 /** A Pacemaker cluster that manages the API's virtual IP. */
-export interface ApiCluster extends Parsed<Cib> {
+export interface ApiCluster extends ParsedFile<Cib> {
   addresses: Resource[]
-  corosync: Parsed<Corosync> | undefined
+  corosync: ParsedFile<ParsedCorosyncConfig> | undefined
 }
 
 export const isProxy = ({ tag }: Resource): boolean =>
@@ -36,19 +36,24 @@ export const isAuxiliary = (resource: Resource): boolean =>
  * Most files do not say what an address is for. Unless one is identified as the API's, all count if
  * the host has an API proxy or the cluster runs no other services.
  */
-const findApiAddresses = (site: Site, { file, config: { resources } }: Parsed<Cib>): Resource[] => {
+const findApiAddresses = (
+  site: Site,
+  { file, config: { resources } }: ParsedFile<Cib>,
+): Resource[] => {
   const virtualIps = resources.filter(({ address }) => address)
   const endpoint = site.discovery.endpoint?.address
   if (endpoint !== undefined) return virtualIps.filter(({ address }) => address === endpoint)
 
-  const boundAddresses = apiProxiesIn(site).flatMap(({ proxy }) =>
+  const boundAddresses = listApiProxies(site).flatMap(({ proxy }) =>
     proxy.listeners.map(({ address }) => address),
   )
   const apiAddresses = virtualIps.filter(
     ({ id, address }) =>
-      boundAddresses.includes(address) || nameOfKubernetes.test(id) || id.startsWith('quorate-'),
+      boundAddresses.includes(address) ||
+      kubernetesNamePattern.test(id) ||
+      id.startsWith('quorate-'),
   )
-  const hasApiProxy = proxiesOn(site, file.host).some(({ listeners }) =>
+  const hasApiProxy = listProxiesOnHost(site, file.host).some(({ listeners }) =>
     listeners.some(({ address }) => address === '*'),
   )
 
@@ -59,7 +64,7 @@ const findApiAddresses = (site: Site, { file, config: { resources } }: Parsed<Ci
 }
 
 /** Every node has a copy of the configuration. Only the newest counts. */
-export const apiClustersOf = (site: Site): ApiCluster[] => {
+export const listApiClusters = (site: Site): ApiCluster[] => {
   const coveredAddresses = new Set<string | undefined>()
   const corosyncFiles = site.read(corosyncReader)
   return site
@@ -87,15 +92,15 @@ export const apiClustersOf = (site: Site): ApiCluster[] => {
     })
 }
 
-export const fencingOption = (cib: Cib): Value | undefined =>
-  propertyOf(cib, 'fencing-enabled', 'stonith-enabled')
+export const getFencingOption = (cib: Cib): LocatedValue | undefined =>
+  getClusterProperty(cib, 'fencing-enabled', 'stonith-enabled')
 
-export const wantsFencing = (cib: Cib): boolean => !isFalse(fencingOption(cib)?.text)
+export const isFencingEnabled = (cib: Cib): boolean => !isFalse(getFencingOption(cib)?.text)
 
 export const canFence = (cib: Cib): boolean =>
   cib.resources.some(isFenceDevice) ||
   Number.parseInt(
-    propertyOf(cib, 'fencing-watchdog-timeout', 'stonith-watchdog-timeout')?.text ?? '0',
+    getClusterProperty(cib, 'fencing-watchdog-timeout', 'stonith-watchdog-timeout')?.text ?? '0',
     10,
   ) !== 0
 
@@ -111,15 +116,17 @@ const refersTo = ({ configuration }: Cib, constraint: Tag, resource: Resource): 
   const directIds = [
     rsc,
     other,
-    ...below(constraint, 'resource_set', 'resource_ref').map(({ attributes }) => attributes.id),
+    ...selectTags(constraint, 'resource_set', 'resource_ref').map(
+      ({ attributes }) => attributes.id,
+    ),
   ]
 
-  const tags = below(configuration, 'tags', 'tag').filter(({ attributes }) =>
+  const tags = selectTags(configuration, 'tags', 'tag').filter(({ attributes }) =>
     directIds.includes(attributes.id),
   )
   const referencedIds = [
     ...directIds,
-    ...tags.flatMap(descendants).map(({ attributes }) => attributes.id),
+    ...tags.flatMap(listDescendants).map(({ attributes }) => attributes.id),
   ]
 
   // Running an arbitrary regular expression could take very long, so compare only its first word.
@@ -132,15 +139,15 @@ const refersTo = ({ configuration }: Cib, constraint: Tag, resource: Resource): 
   )
 }
 
-export const locationsOf = (cib: Cib, resource: Resource): Tag[] =>
-  below(cib.configuration, 'constraints', 'rsc_location').filter((constraint) =>
+export const listLocationConstraints = (cib: Cib, resource: Resource): Tag[] =>
+  selectTags(cib.configuration, 'constraints', 'rsc_location').filter((constraint) =>
     refersTo(cib, constraint, resource),
   )
 
 /** The resource, and those that groups and colocations keep on its node. */
-export const companionsOf = (cib: Cib, resource: Resource): Resource[] => {
-  const colocations = below(cib.configuration, 'constraints', 'rsc_colocation')
-    .filter(({ attributes }) => scoreOf(attributes.score ?? '1') > 0)
+export const listColocatedResources = (cib: Cib, resource: Resource): Resource[] => {
+  const colocations = selectTags(cib.configuration, 'constraints', 'rsc_colocation')
+    .filter(({ attributes }) => parseScore(attributes.score ?? '1') > 0)
     .map((constraint) => cib.resources.filter((other) => refersTo(cib, constraint, other)))
   const companions = new Set([resource])
 

@@ -1,10 +1,10 @@
-import { firstConfirm } from '../correction.js'
-import { type Parsed, type Program, placeOf, type Rule, type Site } from '../program.js'
-import { type Corosync, corosyncReader } from './corosync.js'
+import { type Analyzer, locateLine, type ParsedFile, type Rule, type Site } from '../analyzer.js'
+import { confirmFirst } from '../correction.js'
+import { corosyncReader, type ParsedCorosyncConfig } from './corosync.js'
 import { pacemakerHasEndpoint } from './hosts.js'
 
 /** A live host can also be in a Corosync cluster that has nothing to do with the API. */
-const listRelevantConfigs = ({ discovery, read }: Site): Parsed<Corosync>[] =>
+const listRelevantConfigs = ({ discovery, read }: Site): ParsedFile<ParsedCorosyncConfig>[] =>
   read(corosyncReader).filter(
     ({ file }) =>
       !discovery.endpoint ||
@@ -22,7 +22,7 @@ only this structure; corosync -t also checks the values.`,
     for (const { file, config } of listRelevantConfigs(site)) {
       if (config.broken) {
         yield {
-          ...placeOf(file, config.broken.line),
+          ...locateLine(file, config.broken.line),
           message: config.broken.text,
           consequence:
             'Corosync does not start with this file, and Pacemaker does not start without Corosync.',
@@ -52,7 +52,7 @@ Only the transport knet can encrypt.`,
 
       const isUnauthenticated = isDisabled('crypto_hash')
       yield {
-        ...placeOf(
+        ...locateLine(
           file,
           (getTotemValue('crypto_cipher') ?? getTotemValue('secauth') ?? config.values.get('totem'))
             ?.line ?? 1,
@@ -61,7 +61,7 @@ Only the transport knet can encrypt.`,
         consequence: `Whoever is on this network can read the configuration of Pacemaker${isUnauthenticated ? ', and can pose as a node to change it' : ''}.`,
         harm: isUnauthenticated ? 'exposes-data' : undefined,
         correction: [
-          firstConfirm(
+          confirmFirst(
             'sha256sum /etc/corosync/authkey',
             'prints the same on all nodes',
             'Corosync does not start; corosync-keygen creates a key',
@@ -76,7 +76,7 @@ Only the transport knet can encrypt.`,
   },
 }
 
-const describeMembers = ({ members }: Corosync): string[] =>
+const describeMembers = ({ members }: ParsedCorosyncConfig): string[] =>
   members.map(({ name, id, address, votes }) =>
     [name, address, id && `id ${id}`, votes !== 1 && `${votes} votes`].filter(Boolean).join(' '),
   )
@@ -104,7 +104,7 @@ was added or removed on some hosts only.`,
       ]
       if (differences.length > 0) {
         yield {
-          ...placeOf(file, config.values.get('nodelist')?.line ?? 1),
+          ...locateLine(file, config.values.get('nodelist')?.line ?? 1),
           message: `The list of nodes differs from that of ${reference.file.host ?? reference.file.path} in: ${differences.join('; ')}.`,
           consequence:
             'A node may be unable to join, and the nodes can disagree about who has the majority.',
@@ -115,4 +115,7 @@ was added or removed on some hosts only.`,
   },
 }
 
-export const corosync: Program = { ...corosyncReader, rules: [syntax, unencrypted, nodesDiffer] }
+export const corosyncAnalyzer: Analyzer = {
+  ...corosyncReader,
+  rules: [syntax, unencrypted, nodesDiffer],
+}

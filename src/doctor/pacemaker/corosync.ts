@@ -1,12 +1,12 @@
 import { posix } from 'node:path'
-import type { Reader } from '../program.js'
+import type { Reader } from '../analyzer.js'
 
-export interface Value {
+export interface LocatedValue {
   text: string
   line: number
 }
 
-export interface Member {
+export interface CorosyncMember {
   name: string | undefined
   id: string | undefined
   /** The address or host name of the node's first link. */
@@ -14,12 +14,12 @@ export interface Member {
   votes: number
 }
 
-export interface Corosync {
+export interface ParsedCorosyncConfig {
   /** By path, such as `totem.crypto_hash`. A section has an empty text. */
-  values: ReadonlyMap<string, Value>
-  members: Member[]
+  values: ReadonlyMap<string, LocatedValue>
+  members: CorosyncMember[]
   /** The first line that Corosync refuses. The values end there. */
-  broken?: Value
+  broken?: LocatedValue
 }
 
 const invisibleCharacterMessage = 'The line begins with a byte order mark or a non-breaking space.'
@@ -28,10 +28,10 @@ const invisibleCharacterMessage = 'The line begins with a byte order mark or a n
  * Parses corosync.conf as Corosync 3 does: a line opens a section, sets a value or closes a
  * section, and a comment has a line of its own.
  */
-export const parseCorosync = (text: string): Corosync => {
-  const values = new Map<string, Value>()
+export const parseCorosync = (text: string): ParsedCorosyncConfig => {
+  const values = new Map<string, LocatedValue>()
   const nodes: Map<string, string>[] = []
-  const openSections: Value[] = []
+  const openSections: LocatedValue[] = []
   const getPath = (name: string): string =>
     [...openSections.slice(0, 3).map((section) => section.text), name].join('.')
 
@@ -95,7 +95,7 @@ export const parseCorosync = (text: string): Corosync => {
   return { values, members }
 }
 
-export const corosyncReader: Reader<Corosync> = {
+export const corosyncReader: Reader<ParsedCorosyncConfig> = {
   name: 'corosync',
   recognises: ({ path, text }) =>
     posix.basename(path) === 'corosync.conf' || /^[ \t\uFEFF]*totem[ \t]*\{/m.test(text),

@@ -1,11 +1,11 @@
 /** What Pacemaker manages on a host. Used by machine discovery and by the live cluster rules. */
 
-import type { DiscoveredFile, DiscoveredHost } from '../../model/survey.js'
-import type { Known } from '../live/topology.js'
-import type { Reader } from '../program.js'
+import type { DiscoveredFile, DiscoveredHost } from '../../model/discovery.js'
+import type { Reader } from '../analyzer.js'
+import type { DiscoveredTopology } from '../live/topology.js'
 import { openSite } from '../site.js'
 import { cibReader, type Resource } from './cib.js'
-import { corosyncReader, type Member } from './corosync.js'
+import { type CorosyncMember, corosyncReader } from './corosync.js'
 
 const readConfigs = <Config>(files: readonly DiscoveredFile[], reader: Reader<Config>): Config[] =>
   openSite({ hosts: [{ name: '', files: files.filter(reader.recognises) }], unexamined: [] })
@@ -15,24 +15,29 @@ const readConfigs = <Config>(files: readonly DiscoveredFile[], reader: Reader<Co
 const listResources = ({ files }: DiscoveredHost): Resource[] =>
   readConfigs(files, cibReader).flatMap(({ resources }) => resources)
 
-export const pacemakerAddressesOn = (host: DiscoveredHost): string[] =>
+export const listPacemakerAddresses = (host: DiscoveredHost): string[] =>
   listResources(host).flatMap(({ address }) => address ?? [])
 
 /** Whether the Pacemaker of this host moves the address of the endpoint. */
-export const pacemakerHasEndpoint = ({ endpoint }: Known, host: DiscoveredHost): boolean =>
-  pacemakerAddressesOn(host).includes(endpoint?.address ?? '')
+export const pacemakerHasEndpoint = (
+  { endpoint }: DiscoveredTopology,
+  host: DiscoveredHost,
+): boolean => listPacemakerAddresses(host).includes(endpoint?.address ?? '')
 
 /**
  * Whether Pacemaker starts and stops this component. Its service is then disabled, and may run on
  * one host only.
  */
-export const pacemakerRuns = (host: DiscoveredHost, component: string): boolean =>
+export const isManagedByPacemaker = (host: DiscoveredHost, component: string): boolean =>
   listResources(host).some(
     ({ tag }) => tag.attributes.type?.replace(/@.*|\.service$/, '') === component,
   )
 
 /** The nodes that can hold the address of the endpoint, according to this host. */
-export const pacemakerPeersOf = (discovery: Known, host: DiscoveredHost): Member[] =>
+export const listPacemakerPeers = (
+  discovery: DiscoveredTopology,
+  host: DiscoveredHost,
+): CorosyncMember[] =>
   pacemakerHasEndpoint(discovery, host)
     ? readConfigs(host.files, corosyncReader).flatMap(({ members }) => members)
     : []

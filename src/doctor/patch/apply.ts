@@ -1,5 +1,5 @@
 import { groupBy } from '../../base/group-by.js'
-import type { Step } from '../correction.js'
+import type { CorrectionStep } from '../correction.js'
 
 const getIndent = (line: string): string => /^[ \t]*/.exec(line)?.[0] ?? ''
 const isCode = (line: string): boolean => /^\s*[^\s#!]/.test(line)
@@ -16,7 +16,7 @@ const removeWords = (line: string, words: string): string => {
 }
 
 /** Whether one of two steps would undo the other. */
-export const contradicts = (a: Step, b: Step): boolean =>
+export const contradicts = (a: CorrectionStep, b: CorrectionStep): boolean =>
   a.at.line === b.at.line &&
   [a, b].some(({ verb }) => verb === 'Replace') &&
   [a, b].every(({ verb }) => !verb.startsWith('Add')) &&
@@ -26,7 +26,7 @@ export const contradicts = (a: Step, b: Step): boolean =>
  * Applies steps that do not contradict each other. New lines get the line endings and the
  * indentation of the text. Equal steps count once.
  */
-export const applied = (text: string, steps: readonly Step[]): string => {
+export const applyCorrectionSteps = (text: string, steps: readonly CorrectionStep[]): string => {
   const byteOrderMark = text.startsWith('\uFEFF') ? '\uFEFF' : ''
   const lines = text.slice(byteOrderMark.length).split(/(?<=\n)/)
   const stepsByLine = groupBy(
@@ -34,7 +34,11 @@ export const applied = (text: string, steps: readonly Step[]): string => {
     ({ at }) => at.line,
   )
 
-  const editLine = (rawLine: string, index: number, lineSteps: readonly Step[]): string => {
+  const editLine = (
+    rawLine: string,
+    index: number,
+    lineSteps: readonly CorrectionStep[],
+  ): string => {
     const [, line = '', lineEnding = ''] = /^(.*?)(\r?\n)?$/s.exec(rawLine) ?? []
     const lineIndent = getIndent(line)
     const nextIndent = getIndent(lines.slice(index + 1, index + 50).find(isCode) ?? '')
@@ -42,7 +46,7 @@ export const applied = (text: string, steps: readonly Step[]): string => {
     const indentUnit =
       innerIndent.slice(lineIndent.length) || (lineIndent.includes('\t') ? '\t' : '  ')
 
-    const getLines = (verb: Step['verb']): string[] =>
+    const getLines = (verb: CorrectionStep['verb']): string[] =>
       lineSteps.flatMap((step) => (step.verb === verb ? step.lines : []))
 
     const indentLines = (indent: string, newLines: string[]): string[] =>

@@ -1,15 +1,15 @@
 import { realpathSync } from 'node:fs'
 import { dirname, relative, resolve } from 'node:path'
 import { structuredPatch } from 'diff'
-import { type Step, stepsOf } from '../correction.js'
-import type { Evaluated, Examination } from '../examine.js'
+import type { SourceFile } from '../analyzer.js'
+import { type CorrectionStep, parseCorrection } from '../correction.js'
+import type { Analysis, EvaluatedMistake } from '../diagnose.js'
 import type { Finding } from '../finding.js'
-import { linesOf } from '../formats/setting.js'
-import { isInsideAny } from '../hosts-of-paths.js'
-import { printable } from '../printable.js'
-import type { SourceFile } from '../program.js'
+import { getSourceLines } from '../formats/setting.js'
+import { isInsideAny } from '../infer-hosts.js'
+import { escapeUnprintable } from '../printable.js'
 import type { Redaction } from '../secrets.js'
-import { applied, contradicts } from './apply.js'
+import { applyCorrectionSteps, contradicts } from './apply.js'
 
 type OmittedCorrection = Pick<Finding, 'rule' | 'at'> & { reason: string }
 
@@ -26,7 +26,7 @@ export interface Patch {
 interface PatchTarget {
   text: string
   lines: readonly string[]
-  steps: Step[]
+  steps: CorrectionStep[]
 }
 
 const contextLines = 2
@@ -40,14 +40,14 @@ const findReasonToHide = (lines: readonly string[], redaction: Redaction): strin
 }
 
 const findReasonToOmit = (
-  step: Step,
+  step: CorrectionStep,
   file: SourceFile,
   target: PatchTarget,
   redaction: Redaction,
 ): string | undefined => {
   const { line } = step.at
   const isAsWritten =
-    !file.origin || linesOf(file)[line - 1]?.trim() === target.lines[line - 1]?.trim()
+    !file.origin || getSourceLines(file)[line - 1]?.trim() === target.lines[line - 1]?.trim()
   if (file.origin?.conditional?.has(line) || (!isAsWritten && !step.verb.startsWith('Add'))) {
     return 'a template or a shell changes its line'
   }
@@ -74,7 +74,7 @@ const quoteFileName = (name: string): string => {
 }
 
 const renderDiff = (name: string, { text, steps }: PatchTarget): string[] => {
-  const { hunks } = structuredPatch('', '', text, applied(text, steps), '', '', {
+  const { hunks } = structuredPatch('', '', text, applyCorrectionSteps(text, steps), '', '', {
     context: contextLines,
   })
   const lines = hunks.flatMap((hunk) => [
@@ -91,7 +91,10 @@ const renderDiff = (name: string, { text, steps }: PatchTarget): string[] => {
  * Builds one patch from the corrections that need no test or decision by the user. Each correction
  * is included completely or not at all.
  */
-export const patchOf = ({ mistakes, fileAt, hide: redaction }: Examination, cwd: string): Patch => {
+export const buildCorrectionPatch = (
+  { mistakes, fileAt, hide: redaction }: Analysis,
+  cwd: string,
+): Patch => {
   const targets = new Map<string, PatchTarget>()
 
   const getTarget = ({ origin, ...file }: SourceFile): PatchTarget | undefined => {
@@ -99,7 +102,7 @@ export const patchOf = ({ mistakes, fileAt, hide: redaction }: Examination, cwd:
     // patch does not follow a link. A pipe has no real path.
     const realPath = /^\/(dev|proc)\//.test(path) ? undefined : realpathSync(resolve(cwd, path))
     if (realPath && !targets.has(realPath)) {
-      targets.set(realPath, { text, lines: linesOf({ path, text }), steps: [] })
+      targets.set(realPath, { text, lines: getSourceLines({ path, text }), steps: [] })
     }
 
     return realPath ? targets.get(realPath) : undefined
@@ -108,12 +111,12 @@ export const patchOf = ({ mistakes, fileAt, hide: redaction }: Examination, cwd:
   /** Adds a correction to the patch, or returns the reason for leaving it out. */
   const addCorrection = ({
     mistake: { host, at, correction, doubt },
-  }: Evaluated): string | undefined => {
-    const { steps, isAutomatic } = stepsOf(correction, at?.file ?? '')
+  }: EvaluatedMistake): string | undefined => {
+    const { steps, isAutomatic } = parseCorrection(correction, at?.file ?? '')
     if (correction[0]?.startsWith('# First')) return 'it begins with a test'
     if (!isAutomatic || doubt) return 'it needs your decision'
 
-    const pendingSteps: [Step, PatchTarget][] = []
+    const pendingSteps: [CorrectionStep, PatchTarget][] = []
     for (const step of steps) {
       const file = fileAt(host, step.at.file)
       const target = file && getTarget(file)
@@ -153,5 +156,5 @@ export const patchOf = ({ mistakes, fileAt, hide: redaction }: Examination, cwd:
   const text = lines
     .map((line) => `${/^(---|\+\+\+) /.test(line) ? line : redaction.line(line)}\n`)
     .join('')
-  return { text, folder: printable(directory), left: omitted }
+  return { text, folder: escapeUnprintable(directory), left: omitted }
 }

@@ -16,13 +16,13 @@ export const splitEndpoint = (text: string): Endpoint => {
 }
 
 /** Returns `*` for any wildcard address, and undefined for a placeholder. */
-export const listenAddress = (address: string): string | undefined => {
+export const normaliseListenAddress = (address: string): string | undefined => {
   if (['', '*', '0.0.0.0', '::', '0'].includes(address)) return '*'
   return hasPlaceholder(address) ? undefined : address
 }
 
 /** Explains why an address or port is invalid, if it is. */
-export const endpointFault = ({ address, port }: Endpoint): string | undefined => {
+export const describeInvalidEndpoint = ({ address, port }: Endpoint): string | undefined => {
   if (port !== undefined && port > 65_535) return `${port} is not a port`
   if (!/^\d+(\.\d+){3,}$/.test(address)) return undefined
 

@@ -1,4 +1,4 @@
-import { firstConfirm } from '../correction.js'
+import { confirmFirst } from '../correction.js'
 import type { Mistake } from '../finding.js'
 
 /** Texts shared by the haproxy and nginx rules about the API server's insecure port 8080. */
@@ -9,7 +9,7 @@ export const insecurePort = {
       'Before Kubernetes 1.20, the API server could serve port 8080 without authentication or authorization. Later versions have no such ' +
       'port. Use the TLS port, 6443.',
   },
-  confirmUnused: firstConfirm(
+  confirmUnused: confirmFirst(
     'ss -Htn dport = :8080',
     'prints nothing on the balancers',
     'give those clients a kubeconfig for the TLS port',

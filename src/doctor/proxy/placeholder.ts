@@ -19,7 +19,7 @@ const brackets = [
  * The end of the template expression that starts at `start`, which may contain spaces and quotes.
  * Undefined if none starts there.
  */
-export const placeholderEnd = (text: string, start: number): number | undefined => {
+export const findPlaceholderEnd = (text: string, start: number): number | undefined => {
   const close = brackets.find(([open]) => text.startsWith(open, start))?.[1]
   if (close === undefined) return undefined
 
@@ -31,7 +31,9 @@ export const placeholderEnd = (text: string, start: number): number | undefined 
  * Classifies a Jinja, ERB, Go or Terraform template statement. A `loop` leaves only the number of
  * lines uncertain, a `neutral` statement changes nothing, and any `other` can change the content.
  */
-export const templateStatement = (text: string): 'loop' | 'neutral' | 'other' | undefined => {
+export const classifyTemplateStatement = (
+  text: string,
+): 'loop' | 'neutral' | 'other' | undefined => {
   if (/^\s*(\{#|\{\{-? ?\/\*|<%#)/.test(text)) return 'neutral'
   if (!/\{%|<%(?!=)|^\s*(\{\{|<%|%\{|\$[{(\w]|\.\.\.|…|<[^<>]{1,60}>|__\w|@\w|%[A-Z])/.test(text)) {
     return undefined

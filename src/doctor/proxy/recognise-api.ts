@@ -1,5 +1,5 @@
 /** The properties from which the purpose of a backend or upstream is inferred. */
-export interface Clues {
+export interface BackendClues {
   /** Its own name and those of its frontends. */
   names: readonly string[]
   serverAddresses: readonly string[]
@@ -18,13 +18,13 @@ const controlPlaneNames = /api|master|control|(^|[^a-z])cp([^a-z]|$)/
 const otherServiceNames =
   /ingress|traefik|istio|gateway|dashboard|router|apps|registry|konnectivity|etcd|oauth|keycloak|arcgis|esri|harbor|rancher.?ui/
 
-const hasNameMatching = ({ names }: Clues, ...patterns: RegExp[]): boolean =>
+const hasNameMatching = ({ names }: BackendClues, ...patterns: RegExp[]): boolean =>
   names.some((name) => patterns.every((pattern) => pattern.test(name.toLowerCase())))
 
-const hasApiPort = (ports: Clues['serverPorts']): boolean =>
+const hasApiPort = (ports: BackendClues['serverPorts']): boolean =>
   ports.some((port) => port !== undefined && apiPorts.includes(port))
 
-const isCertainlyApi = (clues: Clues): boolean => {
+const isCertainlyApi = (clues: BackendClues): boolean => {
   if (!hasApiPort(clues.serverPorts)) return false
   if (hasNameMatching(clues, otherServiceNames)) {
     return hasNameMatching(clues, /api.?server|(kube|k8s).?api(?!.?gateway)/)
@@ -37,7 +37,7 @@ const isCertainlyApi = (clues: Clues): boolean => {
   )
 }
 
-const isProbablyApi = (clues: Clues): boolean => {
+const isProbablyApi = (clues: BackendClues): boolean => {
   if (hasNameMatching(clues, otherServiceNames) || clues.serverPorts.length === 0) return false
   if (!clues.serverPorts.every((port) => port === undefined || [443, 7443, 8443].includes(port))) {
     return false
@@ -58,9 +58,9 @@ const isProbablyApi = (clues: Clues): boolean => {
  * The backends that serve the Kubernetes API: those that the user names or that have its usual
  * port, or else those whose name or frontend says so.
  */
-export const servingApi = <Backend>(
+export const selectApiBackends = <Backend>(
   backends: readonly Backend[],
-  getClues: (backend: Backend) => Clues,
+  getClues: (backend: Backend) => BackendClues,
   names: readonly string[] = [],
 ): Backend[] => {
   const certainBackends = backends.filter(
@@ -74,26 +74,26 @@ export const servingApi = <Backend>(
     : backends.filter((backend) => isProbablyApi(getClues(backend)))
 }
 
-export const noApi =
+export const noApiBackendReason =
   'no backend was recognised as the Kubernetes API, so only its syntax was checked. If it has one: --api-backend NAME'
 
 /**
  * Selects the backends that forward to the API server's legacy unauthenticated port, recognised by
  * name or by having the same hosts as the API backend.
  */
-export const servingInsecurePort = <Backend>(
+export const selectInsecurePortBackends = <Backend>(
   backends: readonly Backend[],
-  getClues: (backend: Backend) => Clues,
+  getClues: (backend: Backend) => BackendClues,
 ): Backend[] => {
-  const getHostsKey = ({ serverAddresses }: Clues): string =>
+  const getHostsKey = ({ serverAddresses }: BackendClues): string =>
     [...new Set(serverAddresses)].sort().join()
 
   const apiHosts = new Set(
-    servingApi(backends, getClues).map((backend) => getHostsKey(getClues(backend))),
+    selectApiBackends(backends, getClues).map((backend) => getHostsKey(getClues(backend))),
   )
 
   // Control planes that also run applications often serve those on port 8080, behind port 80.
-  const mayBeApplication = (clues: Clues): boolean =>
+  const mayBeApplication = (clues: BackendClues): boolean =>
     hasNameMatching(clues, /web|www|app|ui\b|nginx|tomcat|jenkins|rancher/) ||
     (clues.listenPorts.includes(80) && !hasNameMatching(clues, /api|master/))
 

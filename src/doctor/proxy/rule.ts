@@ -1,9 +1,9 @@
-import { editsOf, firstConfirm, joinAdditions } from '../correction.js'
+import type { Rule, Site, SourceFile } from '../analyzer.js'
+import { confirmFirst, createEdits, joinAdditions } from '../correction.js'
 import type { Mistake, Position } from '../finding.js'
-import type { Rule, Site, SourceFile } from '../program.js'
 
 /** Defines a proxy rule that checks each part of a file, such as a backend, separately. */
-export const ruleForEach = <Part extends { file: SourceFile }>(
+export const defineRuleForEach = <Part extends { file: SourceFile }>(
   proxyName: string,
   { id, title, explanation }: Omit<Rule, 'check'>,
   listParts: (site: Site) => readonly Part[],
@@ -22,7 +22,7 @@ export const ruleForEach = <Part extends { file: SourceFile }>(
 })
 
 /** Why a proxy does not load a file. */
-export interface Refusal {
+export interface ProxyConfigError {
   at: Position
   /** A sentence without its full stop. */
   message: string
@@ -32,10 +32,10 @@ export interface Refusal {
   since?: string | undefined
 }
 
-export const refusalMistake = (
+export const toConfigErrorMistake = (
   proxyName: string,
   { host }: SourceFile,
-  refusal: Refusal,
+  refusal: ProxyConfigError,
 ): Mistake => ({
   host,
   at: refusal.at,
@@ -46,11 +46,11 @@ export const refusalMistake = (
   harm: refusal.since ? undefined : 'cannot-start',
   correction: refusal.correction.startsWith('#')
     ? [refusal.correction]
-    : editsOf(refusal).replace(refusal, refusal.correction),
+    : createEdits(refusal).replace(refusal, refusal.correction),
 })
 
 /** Begins a correction after which clients see the certificate of the API servers. */
-export const confirmNames = firstConfirm(
+export const confirmCertificateNames = confirmFirst(
   'openssl x509 -noout -ext subjectAltName -in /etc/kubernetes/pki/apiserver.crt',
   'lists the name that clients use, and that they trust the CA of the cluster',
   'they refuse to connect',

@@ -1,10 +1,10 @@
 import { isIP } from 'node:net'
-import { editsOf, firstConfirm } from '../correction.js'
+import type { Rule, Site, SourceFile } from '../analyzer.js'
+import { confirmFirst, createEdits } from '../correction.js'
 import type { Mistake } from '../finding.js'
 import { isLoopback } from '../formats/url.js'
-import type { Rule, Site, SourceFile } from '../program.js'
 import { hasPlaceholder } from './placeholder.js'
-import { ruleForEach } from './rule.js'
+import { defineRuleForEach } from './rule.js'
 import type { ApiProxy, ProxiedServer } from './summary.js'
 
 /** What haproxy and nginx supply for the rules that they share. */
@@ -29,7 +29,9 @@ const defineProxyRule = (
   rule: Omit<Rule, 'check'>,
   check: (proxy: ApiProxy, file: SourceFile, site: Site) => Mistake | undefined,
 ): Rule =>
-  ruleForEach(kind.program, rule, kind.proxies, ({ file, proxy }, site) => check(proxy, file, site))
+  defineRuleForEach(kind.program, rule, kind.proxies, ({ file, proxy }, site) =>
+    check(proxy, file, site),
+  )
 
 const oneBackend = (kind: ProxyKind): Rule =>
   defineProxyRule(
@@ -69,7 +71,7 @@ const oneBackend = (kind: ProxyKind): Rule =>
                 ...[1, 2, 3].map((index) => `  server ADDRESS-${index}:${port};`),
                 '}',
               ]
-            : editsOf(server).addAfter(
+            : createEdits(server).addAfter(
                 server,
                 ...[2, 3].map((index) =>
                   kind.serverLine(`control-plane-${index}`, `ADDRESS-${index}:${port}`, server),
@@ -100,7 +102,7 @@ const twoBackends = (kind: ProxyKind): Rule =>
         message: `${proxy.backend} has two API servers.`,
         consequence:
           'If etcd runs only on these two machines, the loss of either one stops the API until it is repaired.',
-        correction: editsOf(lastServer).addAfter(
+        correction: createEdits(lastServer).addAfter(
           lastServer,
           kind.serverLine('control-plane-3', `ADDRESS-3:${lastServer.port ?? 6443}`, lastServer),
         ),
@@ -128,7 +130,7 @@ const duplicateBackend = (kind: ProxyKind): Rule =>
             message: `${proxy.backend} lists ${formatEndpoint(server)} twice.`,
             consequence:
               'The proxy has fewer API servers than it seems, and a failure of this one affects a larger share of the clients.',
-            correction: editsOf(server).replace(
+            correction: createEdits(server).replace(
               server,
               kind.serverLine(server.name, `ADDRESS:${server.port ?? 6443}`, server),
             ),
@@ -174,7 +176,7 @@ const loop = (kind: ProxyKind): Rule =>
         harm: 'cuts-normal-use',
         correction: [
           '# First look up with `kubectl get nodes -o wide` whether a control plane has this address. If so, let the proxy listen on port 8443. Otherwise:',
-          ...editsOf(server).remove(server),
+          ...createEdits(server).remove(server),
         ],
       }
     },
@@ -221,8 +223,8 @@ const portTaken = (kind: ProxyKind): Rule =>
         consequence: 'The process that starts second cannot start.',
         harm: 'cannot-start',
         correction: [
-          firstConfirm('ss -Hltn sport = :8443', 'prints nothing there', 'choose another port'),
-          ...editsOf(listener).replace(
+          confirmFirst('ss -Hltn sport = :8443', 'prints nothing there', 'choose another port'),
+          ...createEdits(listener).replace(
             listener,
             kind.program === 'haproxy'
               ? `bind :8443${listener.options ?? ''}`
@@ -291,12 +293,12 @@ const missingBackend = (kind: ProxyKind): Rule =>
         consequence:
           'If the listed servers fail, this proxy has no API server, although one still works.',
         correction: [
-          firstConfirm(
+          confirmFirst(
             'kubectl get nodes -o wide',
             `lists ${missingServer.address} as a control plane`,
             'clients reach another cluster',
           ),
-          ...editsOf(proxy).addAfter(
+          ...createEdits(proxy).addAfter(
             lastServer,
             kind.serverLine(
               `api-${missingServer.address}`,

@@ -28,7 +28,7 @@ export interface ProxiedServer {
 }
 
 /**
- * haproxy's active check. `path` is set for the kind `http`. `timeoutMs` is the limit of one check
+ * haproxy's active check. `path` is set for the kind `http`. `getSectionTimeoutMs` is the limit of one check
  * of a server that does not respond.
  */
 export interface ProxyCheck {
@@ -72,5 +72,5 @@ export interface ApiProxy {
 }
 
 /** Builds the `options` field of a listener or server. */
-export const optionsOf = (args: readonly string[]): { options?: string } =>
+export const toOptionsField = (args: readonly string[]): { options?: string } =>
   args.length > 0 ? { options: ` ${args.join(' ')}` } : {}

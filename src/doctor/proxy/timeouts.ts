@@ -1,7 +1,7 @@
+import type { Rule } from '../analyzer.js'
 import type { Mistake } from '../finding.js'
-import type { Rule } from '../program.js'
 
-export const seconds = (ms: number): string => {
+export const formatProxyTimeout = (ms: number): string => {
   if (ms < 1000) return `${ms} ms`
   return ms > 60_000 && ms % 60_000 === 0
     ? `${ms / 60_000} minutes`
@@ -39,7 +39,7 @@ export const idleRules: readonly (Omit<Rule, 'check'> & {
     evaluate: (idleMs) =>
       idleMs < clientPing.readIdleMs
         ? {
-            consequence: `Watches, kubectl logs -f and kubectl exec are cut after ${seconds(idleMs)} without data.`,
+            consequence: `Watches, kubectl logs -f and kubectl exec are cut after ${formatProxyTimeout(idleMs)} without data.`,
             harm: 'cuts-normal-use',
           }
         : undefined,
@@ -53,7 +53,7 @@ export const idleRules: readonly (Omit<Rule, 'check'> & {
     evaluate: (idleMs) =>
       idleMs >= clientPing.readIdleMs && idleMs < longestWatchMs
         ? {
-            consequence: `Watches and log streams of clients that send no pings are cut after ${seconds(idleMs)} without data.`,
+            consequence: `Watches and log streams of clients that send no pings are cut after ${formatProxyTimeout(idleMs)} without data.`,
           }
         : undefined,
   },

@@ -1,9 +1,19 @@
 import { posix } from 'node:path'
-import { commandOf, type Invocation, wordsOf } from '../formats/command-line.js'
-import { joined, readEnvironmentFile, type Variable } from '../formats/environment-file.js'
-import { isProse, isTemplate, linesOf, type Setting, templateReason } from '../formats/setting.js'
-import { BeyondLimit, limits } from '../limits.js'
-import type { Reader, Siblings, SourceFile } from '../program.js'
+import type { Reader, Siblings, SourceFile } from '../analyzer.js'
+import { type Invocation, parseInvocation, splitArguments } from '../formats/command-line.js'
+import {
+  joinContinuedLines,
+  readEnvironmentFile,
+  type Variable,
+} from '../formats/environment-file.js'
+import {
+  getSourceLines,
+  isScriptOrDocument,
+  isTemplate,
+  type Setting,
+  templateReason,
+} from '../formats/setting.js'
+import { InputLimitError, limits } from '../limits.js'
 
 interface Entry extends Setting {
   key: string
@@ -26,7 +36,7 @@ export interface Unit {
 }
 
 /** The binaries whose units the rules are about. */
-export const clusterPrograms = [
+export const clusterBinaries = [
   'etcd',
   'kube-apiserver',
   'kube-controller-manager',
@@ -36,16 +46,16 @@ export const clusterPrograms = [
   'haproxy',
 ]
 
-export const containerPrograms = /^(docker|podman|rkt|nerdctl|etcd-wrapper)$/
+export const containerLaunchers = /^(docker|podman|rkt|nerdctl|etcd-wrapper)$/
 
 /** A backslash or a comment at the end of a line that was meant to continue. */
-export const brokenEnd = /(\\[ \t]*(#.*)?|[ \t]#.*)$/
+export const brokenContinuation = /(\\[ \t]*(#.*)?|[ \t]#.*)$/
 
 /** systemd.syntax(7): a backslash at the very end continues a line, across comments. */
 const parseServiceSection = (file: SourceFile): Pick<Unit, 'service' | 'lost'> => {
   const service: Entry[] = []
   const lost: Setting[] = []
-  const lines = linesOf(file)
+  const lines = getSourceLines(file)
   const isComment = (text: string): boolean => /^\s*[#;]/.test(text)
   const continues = (text: string): boolean => text.endsWith('\\') && !text.endsWith('\\\\')
   let section = ''
@@ -75,7 +85,7 @@ const parseServiceSection = (file: SourceFile): Pick<Unit, 'service' | 'lost'> =
       lost.push({ value: text, file, line })
       const command = service.at(-1)
       if (command?.key === 'ExecStart' && lost.length <= limits.includes) {
-        command.value = `${command.value.replace(brokenEnd, '')}${' \n'.repeat(line - commandEnd)}${text}`
+        command.value = `${command.value.replace(brokenContinuation, '')}${' \n'.repeat(line - commandEnd)}${text}`
       }
     } else {
       continue
@@ -88,7 +98,7 @@ const parseServiceSection = (file: SourceFile): Pick<Unit, 'service' | 'lost'> =
 }
 
 /** An empty assignment resets the list. */
-export const listOf = ({ service }: Pick<Unit, 'service'>, key: string): Setting[] => {
+export const listUnitValues = ({ service }: Pick<Unit, 'service'>, key: string): Setting[] => {
   const entries = service.filter((entry) => entry.key === key)
   return entries.slice(entries.findLastIndex(({ value }) => value === '') + 1)
 }
@@ -107,7 +117,7 @@ const expandVariables = (
     const variable = environment.get(name ?? '')
     size += variable?.value.length ?? 0
     if (size > limits.fileBytes) {
-      throw new BeyondLimit('its variables make the command longer than a file may be')
+      throw new InputLimitError('its variables make the command longer than a file may be')
     }
 
     return variable
@@ -115,37 +125,37 @@ const expandVariables = (
 
   return args.flatMap((arg) => {
     const splitVariable = lookUp(/^\$(\w+)$/.exec(arg.value)?.[1])
-    if (splitVariable) return wordsOf(splitVariable)
+    if (splitVariable) return splitArguments(splitVariable)
 
     const soleVariable = environment.get(/^(?:--[\w-]+=)?\$\{(\w+)\}$/.exec(arg.value)?.[1] ?? '')
     return {
       ...(soleVariable ?? arg),
       value: arg.value.replace(/\$\{(\w+)\}/g, (reference, name: string) =>
-        joined(lookUp(name)?.value ?? reference),
+        joinContinuedLines(lookUp(name)?.value ?? reference),
       ),
     }
   })
 }
 
 const readInvocation = (unit: Unit, siblings: Siblings): Unit['start'] => {
-  const [command] = listOf(unit, 'ExecStart')
+  const [command] = listUnitValues(unit, 'ExecStart')
   if (!command) return undefined
 
-  const args = wordsOf({ ...command, value: command.value.replace(/^[-+!:]+/, '') })
-  const { program } = commandOf(args)
+  const args = splitArguments({ ...command, value: command.value.replace(/^[-+!:]+/, '') })
+  const { program } = parseInvocation(args)
   const needsEnvironmentFiles =
-    clusterPrograms.slice(0, -1).includes(program) ||
-    (containerPrograms.test(program) && /\betcd\b/.test(command.value))
+    clusterBinaries.slice(0, -1).includes(program) ||
+    (containerLaunchers.test(program) && /\betcd\b/.test(command.value))
   const environment = new Map<string, Variable>()
 
-  for (const arg of listOf(unit, 'Environment').flatMap(wordsOf)) {
+  for (const arg of listUnitValues(unit, 'Environment').flatMap(splitArguments)) {
     const [, name, value = ''] = /^(\w+)=(.*)$/s.exec(arg.value) ?? []
     if (name) environment.set(name, { ...arg, value })
   }
 
   let hasAllSettings = unit.lost.length === 0 && !unit.isDropIn
   for (const { value, file, line } of needsEnvironmentFiles
-    ? listOf(unit, 'EnvironmentFile')
+    ? listUnitValues(unit, 'EnvironmentFile')
     : []) {
     const path = value.replace(/^-/, '').replace(/%[pN]/g, posix.basename(file.path, '.service'))
     const environmentFiles = siblings.find(path, file).filter((candidate) => candidate !== file)
@@ -154,7 +164,7 @@ const readInvocation = (unit: Unit, siblings: Siblings): Unit['start'] => {
     }
     if (environmentFiles.length === 0 || environmentFiles.some(isTemplate)) hasAllSettings = false
     if (unit.parts.push(...environmentFiles) > limits.includes) {
-      throw new BeyondLimit(`it includes more than ${limits.includes} files`)
+      throw new InputLimitError(`it includes more than ${limits.includes} files`)
     }
 
     for (const environmentFile of environmentFiles) {
@@ -167,7 +177,7 @@ const readInvocation = (unit: Unit, siblings: Siblings): Unit['start'] => {
   }
 
   const expandedArgs = expandVariables(args, environment)
-  const invocation = commandOf(expandedArgs)
+  const invocation = parseInvocation(expandedArgs)
 
   // A backslash with a space after it is the cause of lost lines, not a further mistake.
   const strays = unit.lost.length > 0 ? [] : invocation.strays
@@ -190,9 +200,9 @@ export const systemdReader: Reader<Unit> = {
   name: 'systemd',
   recognises: (file) =>
     /^[ \t\uFEFF]*\[Service\]/m.test(file.text) &&
-    !isProse(file) &&
+    !isScriptOrDocument(file) &&
     (file.path.endsWith('.service') ||
-      /^\s*\[\w+\]/.test(linesOf(file).find((line) => !/^\s*([#;]|$)/.test(line)) ?? '')),
+      /^\s*\[\w+\]/.test(getSourceLines(file).find((line) => !/^\s*([#;]|$)/.test(line)) ?? '')),
   parse: (file, siblings) => {
     // Doubled backslashes are from a here-document of a script.
     if (isTemplate(file) || / \\\\\r?$/m.test(file.text)) {

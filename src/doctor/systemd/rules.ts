@@ -1,8 +1,8 @@
-import { nearestWord } from '../../base/nearest-word.js'
-import { editsOf } from '../correction.js'
-import { linesOf, placeOfSetting } from '../formats/setting.js'
-import { type Program, placeOf, type Rule } from '../program.js'
-import { brokenEnd, clusterPrograms, listOf, systemdReader } from './reader.js'
+import { findNearestWord } from '../../base/nearest-word.js'
+import { type Analyzer, locateLine, type Rule } from '../analyzer.js'
+import { createEdits } from '../correction.js'
+import { getSourceLines, locateSetting } from '../formats/setting.js'
+import { brokenContinuation, clusterBinaries, listUnitValues, systemdReader } from './reader.js'
 
 /** No real command has this many lines. */
 const maxLostLines = 100
@@ -15,9 +15,9 @@ it or an empty line, systemd ignores the remaining flags and only logs a warning
   *check(site) {
     for (const { config } of site.read(systemdReader)) {
       for (const lostLine of config.lost.slice(0, maxLostLines)) {
-        if (!config.start || !clusterPrograms.includes(config.start.program)) continue
+        if (!config.start || !clusterBinaries.includes(config.start.program)) continue
 
-        const lines = linesOf(lostLine.file)
+        const lines = getSourceLines(lostLine.file)
         const previousIndex = lines
           .slice(0, lostLine.line - 1)
           .findLastIndex((line) => !/^\s*([#;]|$)/.test(line))
@@ -25,14 +25,14 @@ it or an empty line, systemd ignores the remaining flags and only logs a warning
         const hasEmptyLine = text.endsWith('\\')
 
         yield {
-          ...placeOf(lostLine.file, previousIndex + 1),
+          ...locateLine(lostLine.file, previousIndex + 1),
           message: `${hasEmptyLine ? 'An empty line follows this one' : 'This line does not end with a backslash'}, so systemd ignores the flags from line ${lostLine.line} on.`,
           consequence: `${config.start.program} cannot start with the settings of this file.`,
           harm: 'cannot-start',
           correction: [
             hasEmptyLine
               ? '# Remove the empty line.'
-              : `${text.trim().replace(brokenEnd, '').trimEnd()} \\`,
+              : `${text.trim().replace(brokenContinuation, '').trimEnd()} \\`,
           ],
         }
       }
@@ -49,23 +49,26 @@ purpose when they lose their lease. Other machines hide the loss, until the last
     for (const { config } of site.read(systemdReader)) {
       const { start, isDropIn } = config
       // systemd refuses to restart a unit of this type after a success, and older versions at all.
-      if (listOf(config, 'Type').at(-1)?.value === 'oneshot' || start?.file.origin?.hiddenFrom) {
+      if (
+        listUnitValues(config, 'Type').at(-1)?.value === 'oneshot' ||
+        start?.file.origin?.hiddenFrom
+      ) {
         continue
       }
 
-      const restart = listOf(config, 'Restart').at(-1)
-      if (!start || isDropIn || !clusterPrograms.includes(start.program)) continue
+      const restart = listUnitValues(config, 'Restart').at(-1)
+      if (!start || isDropIn || !clusterBinaries.includes(start.program)) continue
       if (restart && !/^(no|on-success)$/.test(restart.value)) continue
 
-      const findingLine = placeOf((restart ?? start).file, (restart ?? start).line)
+      const findingLine = locateLine((restart ?? start).file, (restart ?? start).line)
       const policy = restart?.value === 'on-success' ? 'always' : 'on-failure'
-      const restartDelay = listOf(config, 'RestartSec').length > 0 ? [] : ['RestartSec=1']
+      const restartDelay = listUnitValues(config, 'RestartSec').length > 0 ? [] : ['RestartSec=1']
 
       yield {
         ...findingLine,
         message: `systemd does not restart ${start.program} after a failure.`,
         consequence: `If ${start.program} crashes, it stays down on this machine until somebody logs in.`,
-        correction: editsOf(findingLine)[restart ? 'replace' : 'addBefore'](
+        correction: createEdits(findingLine)[restart ? 'replace' : 'addBefore'](
           findingLine,
           `Restart=${policy}`,
           ...restartDelay,
@@ -84,7 +87,7 @@ warning, because the file on the machine can have the same name.`,
     for (const { config } of site.read(systemdReader)) {
       const binary = config.start?.program ?? ''
       const suggestion = /^kube[a-z-]{8,24}$/.test(binary)
-        ? nearestWord(binary, clusterPrograms)
+        ? findNearestWord(binary, clusterBinaries)
         : undefined
       if (
         !config.start ||
@@ -96,7 +99,7 @@ warning, because the file on the machine can have the same name.`,
       }
 
       yield {
-        ...placeOfSetting(config.start),
+        ...locateSetting(config.start),
         message: `The unit starts ${binary}, which is not a Kubernetes binary.`,
         consequence: 'Unless a file has this name, the unit fails at every start.',
         correction: [`# Replace ${binary} with ${suggestion}.`],
@@ -105,4 +108,7 @@ warning, because the file on the machine can have the same name.`,
   },
 }
 
-export const systemd: Program = { ...systemdReader, rules: [lostFlags, noRestart, misspeltBinary] }
+export const systemdAnalyzer: Analyzer = {
+  ...systemdReader,
+  rules: [lostFlags, noRestart, misspeltBinary],
+}

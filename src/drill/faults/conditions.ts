@@ -4,10 +4,10 @@ import {
   etcdMachines,
   getTopology,
   hasVirtualIp,
-  withRole,
+  listMachinesWithRole,
   workers,
 } from '../../model/cluster.js'
-import { type Condition, managed } from '../../model/condition.js'
+import { type Condition, requiresManagedCluster } from '../../model/condition.js'
 import type { ObservedManager } from '../../virtual-ip/faults.js'
 
 // Preconditions of faults. If a cluster does not meet one, the drill leaves the fault out and
@@ -21,11 +21,11 @@ export const withVirtualIp: Condition = {
 }
 
 export const withTwoBalancers: Condition = {
-  isMet: (cluster) => hasVirtualIp(cluster) && withRole(cluster, 'balancer').length > 1,
+  isMet: (cluster) => hasVirtualIp(cluster) && listMachinesWithRole(cluster, 'balancer').length > 1,
   unmetReason: 'the cluster does not have two load balancers with a virtual IP',
 }
 
-export const withOtherThanBalancers: Condition = {
+export const withNonBalancerMachine: Condition = {
   isMet: (cluster) =>
     hasVirtualIp(cluster) &&
     cluster.machines.some((machine) => !machine.roles.includes('balancer')),
@@ -38,13 +38,13 @@ export const withEtcdMajority: Condition = {
   unmetReason: 'the cluster does not have three etcd members that quorate manages',
 }
 
-export const withServers: Condition = {
+export const withMultipleApiServers: Condition = {
   isMet: (cluster) => apiServerCount(cluster) >= 2,
   unmetReason: 'the cluster has only one API server',
 }
 
 /** The control plane runs on several nodes of another cluster. */
-export const withHost: Condition = {
+export const withHostedControlPlane: Condition = {
   isMet: (cluster) => cluster.hosted !== undefined && apiServerCount(cluster) >= 2,
   unmetReason: 'the control plane does not run on several nodes of another cluster',
 }
@@ -83,20 +83,20 @@ export const withoutZones: Condition = {
 }
 
 /** Finds a DNS name that the cluster file uses instead of an IP address. */
-export const dnsNameOf = ({ endpoint, machines }: Cluster): string | undefined =>
+export const findDnsName = ({ endpoint, machines }: Cluster): string | undefined =>
   endpoint.name ?? machines.find(({ hostName }) => hostName !== undefined)?.hostName
 
-export const withName: Condition = {
-  isMet: (cluster) => dnsNameOf(cluster) !== undefined,
+export const withDnsName: Condition = {
+  isMet: (cluster) => findDnsName(cluster) !== undefined,
   unmetReason: 'neither the endpoint nor a host has a DNS name',
 }
 
-export const withEtcdTools = managed(
+export const withEtcdTools = requiresManagedCluster(
   'it needs etcdctl and the etcd files where quorate installs them',
 )
 
 /** Routers and other machines keep the last announcement of an address for minutes or hours. */
-export const withAnnouncements = managed(
+export const withAnnouncements = requiresManagedCluster(
   'only the balancers that quorate configures are known to announce their address again',
 )
 
@@ -104,7 +104,7 @@ export const withAnnouncements = managed(
  * The component is a systemd service on every machine that runs it. A static pod cannot be stopped
  * with systemctl.
  */
-export const withService = (component: 'proxy' | ObservedManager): Condition => ({
+export const withSystemdService = (component: 'proxy' | ObservedManager): Condition => ({
   isMet: ({ observed }) =>
     Object.values(observed?.machines ?? {}).every(
       (machine) => !machine[component] || machine[component].unit,
@@ -113,7 +113,7 @@ export const withService = (component: 'proxy' | ObservedManager): Condition => 
 })
 
 /** systemd or kubelet can restart the component on every machine that runs it. */
-export const withRestart = (component: 'proxy' | ObservedManager | 'etcd'): Condition => ({
+export const withAutomaticRestart = (component: 'proxy' | ObservedManager | 'etcd'): Condition => ({
   isMet: ({ observed }) =>
     Object.values(observed?.machines ?? {}).every((machine) => {
       const instance = machine[component]

@@ -1,7 +1,7 @@
 import type { KernelVersion } from '../../base/kernel.js'
 import type { Cluster, MachineSpec } from '../../model/cluster.js'
 import type { Condition } from '../../model/condition.js'
-import type { OwnLoss } from '../../virtual-ip/outages.js'
+import type { VipManagerFailure } from '../../virtual-ip/outages.js'
 import type { ProbeClass } from '../probes/samples.js'
 import type { Domain, FaultCategory } from '../report/drill-report.js'
 
@@ -90,7 +90,7 @@ export type PredictionKey =
   | 'proxy-killed'
   | 'proxy-frozen'
   | 'proxy-stopped'
-  | OwnLoss
+  | VipManagerFailure
   | 'etcd-leader-lost'
   | 'etcd-leader-stuck'
   | 'etcd-leader-stopped'

@@ -2,7 +2,7 @@
  * Random numbers from 0 to 1, always the same for the same seed (mulberry32), so that a drill can
  * be repeated with the same choices.
  */
-export const randomOf = (seed: number): (() => number) => {
+export const createSeededRandom = (seed: number): (() => number) => {
   let state = seed >>> 0
   return () => {
     state = (state + 0x6d2b79f5) >>> 0
@@ -13,7 +13,7 @@ export const randomOf = (seed: number): (() => number) => {
 }
 
 /** The same elements in random order. */
-export const shuffled = <T>(list: readonly T[], random: () => number): T[] => {
+export const toShuffled = <T>(list: readonly T[], random: () => number): T[] => {
   const entries = list.map((item) => ({ item, key: random() }))
   return entries.sort((a, b) => a.key - b.key).map(({ item }) => item)
 }

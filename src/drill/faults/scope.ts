@@ -23,7 +23,7 @@ export interface DrillScope extends ClusterAccess {
  * only the hosted components on them are observed. Throws ambiguous-machine-name if two machines
  * have the same name.
  */
-export const scopeOf = (target: ClusterAccess, host?: ClusterAccess): DrillScope => {
+export const buildDrillScope = (target: ClusterAccess, host?: ClusterAccess): DrillScope => {
   if (!host) return target
 
   const { cluster, fleet } = target
@@ -58,14 +58,16 @@ export const scopeOf = (target: ClusterAccess, host?: ClusterAccess): DrillScope
 }
 
 /** The clusters that own the machines of a scope. */
-export const clustersOf = (scope: DrillScope): readonly ClusterAccess[] => scope.clusters ?? [scope]
+export const listScopeClusters = (scope: DrillScope): readonly ClusterAccess[] =>
+  scope.clusters ?? [scope]
 
 /** The cluster that owns a machine. */
-export const clusterOf = (scope: DrillScope, machine: string): ClusterAccess =>
-  clustersOf(scope).find(({ cluster }) => cluster.machines.some(({ name }) => name === machine)) ??
-  scope
+export const findOwningCluster = (scope: DrillScope, machine: string): ClusterAccess =>
+  listScopeClusters(scope).find(({ cluster }) =>
+    cluster.machines.some(({ name }) => name === machine),
+  ) ?? scope
 
-export const labsOf = (scope: DrillScope): Lab[] =>
-  clustersOf(scope)
+export const listScopeLabs = (scope: DrillScope): Lab[] =>
+  listScopeClusters(scope)
     .map(({ lab }) => lab)
     .filter((lab) => lab !== undefined)

@@ -1,13 +1,12 @@
 import { isOlderKernel } from '../../base/kernel.js'
 import type { Cluster } from '../../model/cluster.js'
-import { lackOf } from '../../model/condition.js'
+import { findUnmetReason } from '../../model/condition.js'
 import { type Problem, problem } from '../../model/problem.js'
 import { managers } from '../../virtual-ip/managers.js'
-import { fitToManager, isOfOtherManager } from './by-manager.js'
 import type { FaultSpec } from './fault.js'
-import { type HostsNow, harmOf, obstacleOf } from './on-hosts.js'
+import { findHostBlocker, findHostRisk, type HostsState } from './host-safety.js'
 import { balancerFaults } from './table/balancer.js'
-import { controls } from './table/control.js'
+import { controlFaults } from './table/control.js'
 import { controlPlaneFaults } from './table/control-plane.js'
 import { etcdFaults } from './table/etcd.js'
 import { machineFaults } from './table/machine.js'
@@ -15,13 +14,14 @@ import { networkFaults } from './table/network.js'
 import { nodeFaults } from './table/node.js'
 import { overloadFaults } from './table/overload.js'
 import { storageFaults } from './table/storage.js'
+import { adaptToVipManager, targetsOtherVipManager } from './vip-manager.js'
 
 /**
  * All faults in drill order. The first and last entries are experimental controls: the first
  * verifies that nothing fails without a fault, the last ones that the drill detects an outage.
  */
 export const faultTable: readonly FaultSpec[] = [
-  ...controls.filter((control) => control.control === 'must-hold'),
+  ...controlFaults.filter((control) => control.control === 'must-hold'),
   ...etcdFaults,
   ...controlPlaneFaults,
   ...balancerFaults,
@@ -30,7 +30,7 @@ export const faultTable: readonly FaultSpec[] = [
   ...storageFaults,
   ...overloadFaults,
   ...machineFaults,
-  ...controls.filter((control) => control.control === 'must-fail'),
+  ...controlFaults.filter((control) => control.control === 'must-fail'),
 ]
 
 /** The quick profile: at least one fault of each category except overload, in a few minutes. */
@@ -46,7 +46,7 @@ export const quickFaults: readonly string[] = [
   'quorum-lost',
 ]
 
-export interface Selection {
+export interface FaultSelection {
   profile?: 'quick' | 'full'
   /**
    * Ids or categories. The controls are always included, because they verify that the drill detects
@@ -57,7 +57,7 @@ export interface Selection {
   loseQuorum?: boolean
 }
 
-export interface Chosen {
+export interface ChosenFaults {
   faults: FaultSpec[]
   /** Excluded faults and the reasons, so that a report cannot suggest that they were drilled. */
   leftOut: { fault: FaultSpec; because: string }[]
@@ -67,13 +67,13 @@ export interface Chosen {
 }
 
 /** The kernel release by machine name, where known. */
-export type Kernels = Readonly<Record<string, string>>
+export type KernelReleases = Readonly<Record<string, string>>
 
 /** The reason why the kernel of a machine cannot inject a fault. Undefined if all can. */
 const describeOutdatedKernel = (
   fault: FaultSpec,
   cluster: Cluster,
-  kernels: Kernels,
+  kernels: KernelReleases,
 ): string | undefined => {
   const minimum = fault.minKernel?.(cluster)
   if (!minimum) return undefined
@@ -94,21 +94,27 @@ const describeOutdatedKernel = (
 const riskyCategories: readonly string[] = ['storage', 'overload', 'machine']
 
 /** What limits the choice of faults on hosts, in addition to the cluster's configuration. */
-export interface OnHosts extends HostsNow {
+export interface HostConstraints extends HostsState {
   /** Why the predicted outage is too long for a cluster with users. Undefined if it is not. */
   describeLongOutage?: (fault: FaultSpec) => string | undefined
 }
 
-const findRisk = (fault: FaultSpec, cluster: Cluster, hosts: OnHosts): string | undefined =>
-  fault.control ? undefined : (harmOf(fault, cluster, hosts) ?? hosts.describeLongOutage?.(fault))
+const findRisk = (
+  fault: FaultSpec,
+  cluster: Cluster,
+  hosts: HostConstraints,
+): string | undefined =>
+  fault.control
+    ? undefined
+    : (findHostRisk(fault, cluster, hosts) ?? hosts.describeLongOutage?.(fault))
 
 const findExclusionOnHosts = (
   fault: FaultSpec,
   cluster: Cluster,
-  { only = [], loseQuorum }: Selection,
-  hosts: OnHosts,
+  { only = [], loseQuorum }: FaultSelection,
+  hosts: HostConstraints,
 ): string | undefined => {
-  const blocker = obstacleOf(fault, cluster, hosts)
+  const blocker = findHostBlocker(fault, cluster, hosts)
   if (blocker) return blocker
   if (only.includes(fault.id)) return undefined
 
@@ -125,7 +131,7 @@ const findExclusionOnHosts = (
 }
 
 const findUnmetRequirement = (fault: FaultSpec, cluster: Cluster): string | undefined =>
-  lackOf([fault.requires, ...(fault.alsoRequires ?? [])], cluster)
+  findUnmetReason([fault.requires, ...(fault.alsoRequires ?? [])], cluster)
 
 /**
  * Selects the faults of a drill. A lab allows more of them, because its machines can be controlled
@@ -134,10 +140,10 @@ const findUnmetRequirement = (fault: FaultSpec, cluster: Cluster): string | unde
 export const chooseFaults = (
   cluster: Cluster,
   isLab: boolean,
-  selection: Selection,
-  kernels: Kernels = {},
-  hosts: OnHosts = {},
-): Chosen => {
+  selection: FaultSelection,
+  kernels: KernelReleases = {},
+  hosts: HostConstraints = {},
+): ChosenFaults => {
   const { profile = 'full', only = [] } = selection
   const problems = only
     .filter((name) => !faultTable.some((fault) => fault.id === name || fault.category === name))
@@ -146,7 +152,7 @@ export const chooseFaults = (
   // A lab can afford a real outage as its control, if it has a quorum to lose.
   const losesQuorum =
     isLab &&
-    controls.some(
+    controlFaults.some(
       (control) => control.id === 'quorum-lost' && !findUnmetRequirement(control, cluster),
     )
 
@@ -158,10 +164,10 @@ export const chooseFaults = (
     return profile === 'full' || quickFaults.includes(id)
   }
 
-  const result: Chosen = { faults: [], leftOut: [], risks: [], problems }
+  const result: ChosenFaults = { faults: [], leftOut: [], risks: [], problems }
   for (const fault of faultTable.filter(isSelected)) {
     const isNamed = only.includes(fault.id)
-    if (!isNamed && isOfOtherManager(fault, cluster)) continue
+    if (!isNamed && targetsOtherVipManager(fault, cluster)) continue
 
     const exclusion =
       findUnmetRequirement(fault, cluster) ??
@@ -172,7 +178,7 @@ export const chooseFaults = (
       continue
     }
 
-    result.faults.push(fitToManager(fault, cluster))
+    result.faults.push(adaptToVipManager(fault, cluster))
 
     const risk = isLab ? undefined : findRisk(fault, cluster, hosts)
     if (risk) result.risks.push({ id: fault.id, because: risk })

@@ -129,5 +129,5 @@ export const findVictims = (
 }
 
 /** Each zone is a failure domain, so zone faults are drilled once for each zone. */
-export const zonesOf = (cluster: Cluster): string[] =>
+export const listSortedZones = (cluster: Cluster): string[] =>
   [...new Set(cluster.machines.flatMap((machine) => (machine.zone ? [machine.zone] : [])))].sort()

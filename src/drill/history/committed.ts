@@ -19,7 +19,7 @@ export interface Contradiction {
 }
 
 /** All committed changes that are known from acknowledgements, reads, watches and final states. */
-export interface Committed {
+export interface CommittedHistory {
   /** Versions of each key, ascending by revision. */
   keys: Map<string, Version[]>
   /** All versions, ascending by revision. */
@@ -53,7 +53,7 @@ const isFromWrite = ({ operation }: Version): boolean =>
  * change its own revision, so two records with different values or keys for one revision are a
  * contradiction; the first record is kept.
  */
-export const committedOf = (history: History): Committed => {
+export const buildCommittedHistory = (history: History): CommittedHistory => {
   const byRevision = new Map<number, Version>()
   const contradictions: Contradiction[] = []
   let observations = 0
@@ -132,7 +132,7 @@ export const committedOf = (history: History): Committed => {
 }
 
 /** Index of the first version with a revision above `revision`. */
-export const firstAbove = (versions: readonly Version[], revision: number): number => {
+export const findFirstIndexAbove = (versions: readonly Version[], revision: number): number => {
   let low = 0
   let high = versions.length
   while (low < high) {

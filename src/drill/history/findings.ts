@@ -1,6 +1,6 @@
 import type { Operation, PropertyId, PropertyVerdict, WatchEvent, Witness } from './types.js'
 
-export const titles: Record<PropertyId, string> = {
+export const propertyTitles: Record<PropertyId, string> = {
   'acknowledged-writes-present': 'Every acknowledged write exists at the end, at every source',
   'refused-writes-absent': 'No data exists that was rejected or never written',
   'writes-applied-once': 'Every write was applied at most once',
@@ -63,7 +63,7 @@ export class Findings {
    */
   close(summary: string, unknownReason?: string): PropertyVerdict {
     const { property, checked, violations } = this
-    const common = { property, title: titles[property], checked, violations }
+    const common = { property, title: propertyTitles[property], checked, violations }
     if (this.best) {
       const violationCount =
         violations === 1 ? 'one violation' : `${violations} violations; the shortest is shown`

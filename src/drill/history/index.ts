@@ -1,4 +1,8 @@
-export { type EvaluateOptions as JudgeOptions, evaluateHistory as judgeHistory } from './judge.js'
+export { eventInWords, operationInWords } from './describe.js'
+export {
+  type EvaluateOptions as JudgeOptions,
+  evaluateHistory as judgeHistory,
+} from './evaluate.js'
 export { NdjsonWriter, readNdjson } from './ndjson.js'
 export {
   createRun,
@@ -26,4 +30,3 @@ export type {
   Witness,
 } from './types.js'
 export { propertyIds } from './types.js'
-export { eventInWords, operationInWords } from './words.js'

@@ -1,5 +1,5 @@
 import { type FileHandle, open, readFile } from 'node:fs/promises'
-import { describeError } from '../../base/reason.js'
+import { describeError } from '../../base/describe-error.js'
 import { discardError } from '../../base/trace.js'
 import { problemError } from '../../model/problem.js'
 

@@ -1,7 +1,7 @@
 import { mkdir, readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { replaceFile } from '../../base/atomic-file.js'
-import { describeError } from '../../base/reason.js'
+import { describeError } from '../../base/describe-error.js'
 import { discardError, fallBackTo } from '../../base/trace.js'
 import { problemError } from '../../model/problem.js'
 import { NdjsonWriter, readNdjson } from './ndjson.js'

@@ -2,7 +2,7 @@ import { monotonicMs, pause } from '../../base/clock.js'
 import type { Emit, Load } from '../../model/event.js'
 import type { ApplicationFacts } from '../report/application-report.js'
 import type { ProbeResult } from '../report/drill-report.js'
-import { responseWithinMs } from './application/applications.js'
+import { applicationReadyTimeoutMs } from './application/applications.js'
 import { defaultDeadlines, defaultRates, type Rates } from './clients/protocol.js'
 import { measureClasses } from './measure.js'
 import type { MeasuredCluster } from './measured-cluster.js'
@@ -100,8 +100,11 @@ export const measureDuring = async <T>(
 
   try {
     const applications =
-      (await clients.applications?.requireReady('before the change', responseWithinMs, signal)) ??
-      []
+      (await clients.applications?.requireReady(
+        'before the change',
+        applicationReadyTimeoutMs,
+        signal,
+      )) ?? []
     await clients.beginSet('users')
 
     const fromMs = monotonicMs()

@@ -1,8 +1,8 @@
 import type { Percentiles, ProbeResult } from '../report/drill-report.js'
-import { nameOf, type Sample, type Series } from './samples.js'
+import { formatSeriesName, type Sample, type Series } from './samples.js'
 
 /** Times of one fault on the monotonic clock. */
-export interface Phases {
+export interface PhaseTimes {
   /** Start of the baseline. */
   fromMs: number
   /** Start of the injection. Earlier failures do not belong to the fault. */
@@ -13,7 +13,7 @@ export interface Phases {
 }
 
 /** A disturbance: from the first failure to the first of several successes in a row. */
-export interface Window {
+export interface OutageWindow {
   fromMs: number
   /** Due time of the first success after the last failure. Absent = there was none. */
   toMs?: number
@@ -26,7 +26,7 @@ export interface Window {
 }
 
 /** Number of successes in a row after which an outage is over. */
-export const cleanRun = 5
+export const successesToRecover = 5
 
 const withoutVoid = (samples: readonly Sample[]): Sample[] =>
   samples.filter((sample) => sample.void === undefined)
@@ -35,9 +35,9 @@ const withoutVoid = (samples: readonly Sample[]): Sample[] =>
  * Groups failures into disturbances. The samples must be sorted by due time. Failures with fewer
  * than `successesToRecover` successes between them belong to the same disturbance.
  */
-export const windowsOf = (samples: readonly Sample[]): Window[] => {
-  const windows: Window[] = []
-  let openWindow: (Window & { successes: number }) | undefined
+export const findOutageWindows = (samples: readonly Sample[]): OutageWindow[] => {
+  const windows: OutageWindow[] = []
+  let openWindow: (OutageWindow & { successes: number }) | undefined
 
   const closeWindow = (): void => {
     if (!openWindow) return
@@ -59,7 +59,7 @@ export const windowsOf = (samples: readonly Sample[]): Window[] => {
     } else if (openWindow) {
       openWindow.toMs ??= atMs
       openWindow.respondedMs ??= atMs + tookMs
-      if (++openWindow.successes >= cleanRun) closeWindow()
+      if (++openWindow.successes >= successesToRecover) closeWindow()
     }
   }
 
@@ -84,7 +84,7 @@ const getLongestFailureRunMs = (samples: readonly Sample[], endMs: number): numb
 }
 
 /** Latency of successful requests; nearest rank. null without a success. */
-export const percentilesOf = (samples: readonly Sample[]): Percentiles => {
+export const getLatencyPercentiles = (samples: readonly Sample[]): Percentiles => {
   const latencies = withoutVoid(samples)
     .filter((sample) => sample.ok)
     .map((sample) => sample.tookMs)
@@ -121,7 +121,7 @@ type OutageSummary = Pick<
 
 const summarizeOutages = (samples: readonly Sample[], endMs: number): OutageSummary => {
   const validSamples = withoutVoid(samples)
-  const windows = windowsOf(validSamples)
+  const windows = findOutageWindows(validSamples)
   const first = windows[0]
   const last = windows.at(-1)
   const { toMs: recoveredMs, respondedMs: returnedMs } = last ?? {}
@@ -153,12 +153,12 @@ const summarizeOutages = (samples: readonly Sample[], endMs: number): OutageSumm
  */
 const findFaultEndMs = (
   samples: readonly Sample[],
-  { brokenMs, healedMs, toMs }: Phases,
+  { brokenMs, healedMs, toMs }: PhaseTimes,
 ): number => {
   if (healedMs === undefined) return toMs
 
-  const responseMs = percentilesOf(selectBetween(samples, brokenMs, healedMs)).p95 ?? 0
-  const windowsAtRevert = windowsOf(selectBetween(samples, brokenMs, toMs)).filter(
+  const responseMs = getLatencyPercentiles(selectBetween(samples, brokenMs, healedMs)).p95 ?? 0
+  const windowsAtRevert = findOutageWindows(selectBetween(samples, brokenMs, toMs)).filter(
     (window) =>
       window.fromMs < healedMs &&
       (window.respondedMs === undefined || window.respondedMs >= healedMs),
@@ -176,17 +176,21 @@ const findFaultEndMs = (
  * injection to the revert, or to the recovery of a service that was down at that time. A second
  * result, named `... (undo)`, contains failures that the revert caused.
  */
-export const measure = (series: Series, phases: Phases, budgetMs?: number): ProbeResult[] => {
+export const measureSeries = (
+  series: Series,
+  phases: PhaseTimes,
+  budgetMs?: number,
+): ProbeResult[] => {
   const { intervalMs, ownDelayMs } = series
-  const probe = nameOf(series)
+  const probe = formatSeriesName(series)
   const samples = [...series.samples].sort((a, b) => a.atMs - b.atMs)
   const { fromMs, brokenMs, healedMs = phases.toMs, toMs } = phases
   const endMs = findFaultEndMs(samples, phases)
 
   const latency = {
-    before: percentilesOf(selectBetween(samples, fromMs, brokenMs)),
-    during: percentilesOf(selectBetween(samples, brokenMs, healedMs)),
-    after: percentilesOf(selectBetween(samples, healedMs, toMs)),
+    before: getLatencyPercentiles(selectBetween(samples, fromMs, brokenMs)),
+    during: getLatencyPercentiles(selectBetween(samples, brokenMs, healedMs)),
+    after: getLatencyPercentiles(selectBetween(samples, healedMs, toMs)),
   }
 
   const common = {
@@ -217,7 +221,7 @@ export const measure = (series: Series, phases: Phases, budgetMs?: number): Prob
 }
 
 /** The same class for clients with one retry: a request failed only if both attempts failed. */
-export const afterOneRetry = (series: Series): Series => ({
+export const withOneRetry = (series: Series): Series => ({
   ...series,
   probe: `${series.probe}, one retry`,
   samples: series.samples.map((sample) =>
@@ -254,27 +258,27 @@ const findWorstResult = (results: readonly ProbeResult[]): ProbeResult | undefin
  */
 export const measureClasses = (
   allSeries: readonly Series[],
-  phases: Phases,
+  phases: PhaseTimes,
   options: MeasureOptions,
 ): ProbeResult[] =>
   groupByClass(allSeries).flatMap(([probe, series]) => measureClass(probe, series, phases, options))
 
 /** Like `measureClasses`, with an additional row for each machine of a class, without a limit. */
-export const measureAll = (
+export const measureClassesAndMachines = (
   allSeries: readonly Series[],
-  phases: Phases,
+  phases: PhaseTimes,
   options: MeasureOptions,
 ): ProbeResult[] =>
   groupByClass(allSeries).flatMap(([probe, series]) => [
     ...measureClass(probe, series, phases, options),
     ...(isPerMachine(series)
-      ? series.flatMap((machineSeries) => measure(machineSeries, phases))
+      ? series.flatMap((machineSeries) => measureSeries(machineSeries, phases))
       : []),
   ])
 
 const groupByClass = (allSeries: readonly Series[]): [probe: string, series: Series[]][] => {
   const withRetries = allSeries.flatMap((series) =>
-    series.probe === 'new connection' ? [series, afterOneRetry(series)] : [series],
+    series.probe === 'new connection' ? [series, withOneRetry(series)] : [series],
   )
   const classes = [...new Set(withRetries.map((series) => series.probe))]
 
@@ -287,14 +291,14 @@ const isPerMachine = (series: readonly Series[]): boolean =>
 const measureClass = (
   probe: string,
   series: readonly Series[],
-  phases: Phases,
+  phases: PhaseTimes,
   { victims, budgets }: MeasureOptions,
 ): ProbeResult[] => {
   const budgetMs = budgets[probe.replace(/, IPv6$/, '')] ?? undefined
   if (!isPerMachine(series)) {
     return series
       .filter(({ server }) => server === undefined)
-      .flatMap((classSeries) => measure(classSeries, phases, budgetMs))
+      .flatMap((classSeries) => measureSeries(classSeries, phases, budgetMs))
   }
 
   const unaffectedSeries = series.filter(({ server }) => !victims.includes(server ?? ''))
@@ -305,7 +309,11 @@ const measureClass = (
   const faultResults: ProbeResult[] = []
   const revertResults: ProbeResult[] = []
   for (const machineSeries of relevantSeries) {
-    const [faultResult, revertResult] = measure(withoutServer(machineSeries), phases, budgetMs)
+    const [faultResult, revertResult] = measureSeries(
+      withoutServer(machineSeries),
+      phases,
+      budgetMs,
+    )
     if (faultResult) faultResults.push(faultResult)
     if (revertResult) revertResults.push(revertResult)
   }
@@ -319,15 +327,15 @@ const measureClass = (
  * Finds the series of a class with the longest outage. Machines that the fault affected
  * directly count only if no other sent requests.
  */
-export const worstSeries = (
+export const findWorstSeries = (
   series: readonly Series[],
-  phases: Phases,
+  phases: PhaseTimes,
   victims: readonly string[],
 ): Series | undefined => {
   const activeSeries = series.filter(({ samples }) => samples.length > 0)
   const unaffectedSeries = activeSeries.filter(({ server = '' }) => !victims.includes(server))
   const getOutageMs = (candidate: Series): number =>
-    measure(candidate, phases).reduce((sum, { spanMs }) => sum + spanMs, 0)
+    measureSeries(candidate, phases).reduce((sum, { spanMs }) => sum + spanMs, 0)
 
   return (unaffectedSeries.length > 0 ? unaffectedSeries : activeSeries)
     .map(withoutServer)

@@ -5,7 +5,7 @@ import type { Roles } from './roles.js'
 import type { Interval, Series } from './samples.js'
 
 /** Receives the history records and the non-fatal errors of a running measurement. */
-export interface Sink {
+export interface MeasurementSink {
   operation: (operation: Operation) => void
   watchEvent: (event: WatchEvent) => void
   problem: (text: string) => void

@@ -1,6 +1,6 @@
 import { hostname } from 'node:os'
+import { describeError } from '../../base/describe-error.js'
 import { isRunning } from '../../base/is-running.js'
-import { describeError } from '../../base/reason.js'
 import { fallBackTo } from '../../base/trace.js'
 import { until } from '../../base/until.js'
 import type { KubernetesClient } from '../../client/kubernetes.js'
@@ -26,7 +26,7 @@ const isOrphaned = (usedBy: string | undefined): boolean => {
 /**
  * Removes the namespaces of measurements that were killed on this computer. Returns their names.
  */
-export const removeLeftNamespaces = async (client: KubernetesClient): Promise<string[]> => {
+export const removeOrphanedNamespaces = async (client: KubernetesClient): Promise<string[]> => {
   const { items } = await client.list('/api/v1/namespaces', { labelSelector: drillLabel })
   const orphanNames = items
     .filter(
@@ -45,7 +45,7 @@ export const removeLeftNamespaces = async (client: KubernetesClient): Promise<st
  * Resolves with a function that removes the namespace and says whether it could; its objects are
  * deleted in the background. Throws api-unreachable if no API server responds.
  */
-export const makeNamespace = async (
+export const createDrillNamespace = async (
   { cluster, connections }: MeasuredCluster,
   name: string,
   withinMs = 10_000,
@@ -53,7 +53,7 @@ export const makeNamespace = async (
   const create = async (client: KubernetesClient): Promise<true> => {
     const labels = { [drillLabel]: 'true', [usedByLabel]: formatUsedBy(process.pid) }
     await client.apply({ apiVersion: 'v1', kind: 'Namespace', metadata: { name, labels } })
-    await removeLeftNamespaces(client)
+    await removeOrphanedNamespaces(client)
     return true
   }
 
@@ -79,7 +79,7 @@ export const makeNamespace = async (
  * Whether the namespace is gone within this time. Its controller begins to delete the objects only
  * after five seconds.
  */
-export const waitForRemoval = (
+export const waitForNamespaceRemoval = (
   { connections }: MeasuredCluster,
   name: string,
   withinMs: number,

@@ -2,7 +2,7 @@ import type { Load } from '../../model/event.js'
 import type { Rates } from './clients/protocol.js'
 
 /** What happened while the clients sent requests at one pace, without a fault. */
-export interface Trial {
+export interface PaceMeasurement {
   failed: number
   /** 95th percentile of the response times. */
   slowMs: number
@@ -17,7 +17,7 @@ export interface Pace extends Pick<Load, 'limitedBy'> {
   pace: number
 }
 
-export const gentlestPace = 0.1
+export const minPace = 0.1
 /** Out of a quarter of the CPU time, this leaves the rest for the drill's checks and faults. */
 const maxOwnCpuShare = 0.15
 /** Leaves CPU time for the components that restart after a fault. */
@@ -42,13 +42,13 @@ const minRates: Rates = {
 }
 
 /** Scales a rate by the pace. The result stays between `minHz` and the full rate. */
-export const rateAt = (fullHz: number, minHz: number, pace: number): number =>
+export const scaleRate = (fullHz: number, minHz: number, pace: number): number =>
   Math.min(fullHz, Math.max(minHz, fullHz * pace))
 
-export const ratesAt = (fullRates: Rates, pace: number): Rates => {
+export const scaleRates = (fullRates: Rates, pace: number): Rates => {
   const rates = { ...fullRates }
   for (const key of Object.keys(fullRates) as (keyof Rates)[]) {
-    rates[key] = rateAt(fullRates[key], minRates[key], pace)
+    rates[key] = scaleRate(fullRates[key], minRates[key], pace)
   }
   return rates
 }
@@ -59,9 +59,11 @@ export const ratesAt = (fullRates: Rates, pace: number): Rates => {
  * overestimates it, so no attempt exceeds the CPU limits. If requests fail or become slow, returns
  * the previous pace.
  */
-export const findPace = async (tryPace: (pace: number) => Promise<Trial>): Promise<Pace> => {
-  let sustainedPace = gentlestPace
-  let pace = gentlestPace
+export const findPace = async (
+  tryPace: (pace: number) => Promise<PaceMeasurement>,
+): Promise<Pace> => {
+  let sustainedPace = minPace
+  let pace = minPace
 
   for (;;) {
     const { failed, slowMs, ownShare, busyShare = 0 } = await tryPace(pace)

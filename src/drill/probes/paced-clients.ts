@@ -1,13 +1,13 @@
 import { monotonicMs, pause } from '../../base/clock.js'
-import { processorTimes, processTimeMs } from '../../base/processor-time.js'
+import { readCpuTimes, readProcessCpuMs } from '../../base/cpu-time.js'
 import type { Load } from '../../model/event.js'
 import { type Applications, startApplications } from './application/applications.js'
 import type { Rates } from './clients/protocol.js'
 import type { LoadClient } from './clients/start.js'
-import { percentilesOf } from './measure.js'
+import { getLatencyPercentiles } from './measure.js'
 import type { MeasuredCluster } from './measured-cluster.js'
-import { findPace, gentlestPace, ratesAt, type Trial } from './pace.js'
-import { reachOfNodes } from './samplers/from-nodes.js'
+import { findPace, minPace, type PaceMeasurement, scaleRates } from './pace.js'
+import { checkNodeReachability } from './samplers/from-nodes.js'
 import { startPodClients } from './samplers/pod-clients.js'
 import type { InClusterSampler } from './samplers/request-agents.js'
 import type { Series } from './samples.js'
@@ -39,17 +39,17 @@ const measurePace = async (
   client: LoadClient,
   isLab: boolean,
   signal: AbortSignal | undefined,
-): Promise<Trial> => {
-  const getOwnCpuMs = (): number => processTimeMs(process.pid) + processTimeMs(client.pid)
+): Promise<PaceMeasurement> => {
+  const getOwnCpuMs = (): number => readProcessCpuMs(process.pid) + readProcessCpuMs(client.pid)
   await pause(warmUpMs, signal)
 
   const fromMs = monotonicMs()
-  const cpuBefore = processorTimes()
+  const cpuBefore = readCpuTimes()
   const ownBeforeMs = getOwnCpuMs()
   await pause(paceTestMs, signal)
   signal?.throwIfAborted()
 
-  const cpuAfter = processorTimes()
+  const cpuAfter = readCpuTimes()
   const totalMs = Math.max(1, cpuAfter.totalMs - cpuBefore.totalMs)
 
   // A request that hangs has no sample yet, so samples that are missing from the first half of the
@@ -68,7 +68,7 @@ const measurePace = async (
 
   return {
     failed: failedCount + missingCount,
-    slowMs: percentilesOf(samples).p95 ?? 0,
+    slowMs: getLatencyPercentiles(samples).p95 ?? 0,
     ownShare: (getOwnCpuMs() - ownBeforeMs) / totalMs,
     ...(isLab ? { busyShare: (cpuAfter.busyMs - cpuBefore.busyMs) / totalMs } : {}),
   }
@@ -104,7 +104,7 @@ export const startPacedClients = async (
     ...options
   }: ClientsOptions & { rates: Rates; signal?: AbortSignal | undefined },
 ): Promise<PacedClients> => {
-  const idleRates = ratesAt(rates, gentlestPace)
+  const idleRates = scaleRates(rates, minPace)
   const applications = access.probes?.length
     ? await startApplications(access, access.probes)
     : undefined
@@ -116,13 +116,13 @@ export const startPacedClients = async (
     },
   )
 
-  const reach = await reachOfNodes(access)
+  const reach = await checkNodeReachability(access)
   for (const note of reach?.notes ?? []) options.onProblem?.(note)
 
-  let podClients = startPodClients(access, gentlestPace, reach)
+  let podClients = startPodClients(access, minPace, reach)
 
   const setPace = async (pace: number): Promise<void> => {
-    await client.setRates(ratesAt(rates, pace))
+    await client.setRates(scaleRates(rates, pace))
     if (podClients.pace === pace) return
 
     podClients.stop()

@@ -1,6 +1,6 @@
 import { monotonicMs } from '../../base/clock.js'
-import type { ClientFigures, Emit } from '../../model/event.js'
-import { afterOneRetry, percentilesOf } from './measure.js'
+import type { ClientStats, Emit } from '../../model/event.js'
+import { getLatencyPercentiles, withOneRetry } from './measure.js'
 import type { Measurement } from './measurement.js'
 import type { Sample, Series } from './samples.js'
 
@@ -14,7 +14,7 @@ const maxSampleDelayMs = 15_000
 const settleTimeMs = 8000
 
 interface Tally {
-  figures: ClientFigures
+  figures: ClientStats
   /** Due times of the samples that were counted in the last round. */
   counted: Set<number>
   /** The longest run of failures that cannot become shorter. */
@@ -28,7 +28,7 @@ interface Tally {
 
 const selectReportedSeries = (series: Series): Series[] => {
   if (series.server !== undefined) return []
-  if (series.probe === 'new connection') return [series, afterOneRetry(series)]
+  if (series.probe === 'new connection') return [series, withOneRetry(series)]
   return series.probe === 'writes' || series.application ? [series] : []
 }
 
@@ -97,7 +97,7 @@ export const reportSamples = (
       if (name === 'new connection') recentSamples = newSamples
     }
 
-    const { p95 } = percentilesOf(recentSamples)
+    const { p95 } = getLatencyPercentiles(recentSamples)
     emit({
       type: 'clients.sampled',
       clients: [...tallies.values()]

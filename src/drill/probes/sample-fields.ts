@@ -19,7 +19,7 @@ const encodeRetry = (retryOk: boolean | undefined): 1 | 0 | -1 => {
   return retryOk ? 1 : 0
 }
 
-export const fieldsOf = ({
+export const encodeSample = ({
   atMs,
   tookMs,
   ok,
@@ -34,7 +34,7 @@ export const fieldsOf = ({
   isVoid ? 1 : 0,
 ]
 
-export const sampleOf = ([atMs, tookMs, reason, retry, isVoid]: SampleFields): Sample => ({
+export const decodeSample = ([atMs, tookMs, reason, retry, isVoid]: SampleFields): Sample => ({
   atMs,
   tookMs,
   ok: reason === '',

@@ -59,7 +59,7 @@ export interface Interval {
 }
 
 /** Class and server, as in the names of lanes. */
-export const nameOf = (series: Series): string =>
+export const formatSeriesName = (series: Series): string =>
   series.server === undefined ? series.probe : `${series.probe}: ${series.server}`
 
 /** Half of the shortest deadline, which is that of a connection. */

@@ -1,19 +1,19 @@
-import { apiEndpoints, outsideEntries } from '../../render/endpoint.js'
+import { apiEndpoints, listExternalApiEndpoints } from '../../render/endpoint.js'
 import {
   defaultDeadlines,
   defaultRates,
   type LoadClientConfig,
+  type LoadTarget,
   type Rates,
-  type Target,
 } from './clients/protocol.js'
 import { type LoadClient, type LoadClientOptions, startLoadClient } from './clients/start.js'
 import type { MeasuredCluster } from './measured-cluster.js'
-import { makeNamespace } from './namespace.js'
+import { createDrillNamespace } from './namespace.js'
 import { type Relay, startRelay } from './ssh-relay.js'
 
 /** Creates an id for one measurement, unique in a cluster. */
-export const newRun = (): string => `q${Date.now().toString(36)}`
-export const namespaceOf = (run: string): string => `quorate-drill-${run}`
+export const generateRunId = (): string => `q${Date.now().toString(36)}`
+export const getDrillNamespace = (run: string): string => `quorate-drill-${run}`
 
 const buildLoadClientConfig = (
   { cluster, fleet, adminTls }: MeasuredCluster,
@@ -30,12 +30,15 @@ const buildLoadClientConfig = (
     v: 1,
     endpoint: {
       name: 'endpoint',
-      addresses: outsideEntries(cluster).map(({ address, port }) => ({ host: address, port })),
+      addresses: listExternalApiEndpoints(cluster).map(({ address, port }) => ({
+        host: address,
+        port,
+      })),
     },
     apiServers: servers,
     tls: { ca, cert, key },
     serverName: 'kubernetes',
-    namespace: namespaceOf(run),
+    namespace: getDrillNamespace(run),
     run,
     isRemote: !fleet.isLab,
     // With node-local proxies, the endpoint is a single machine for clients outside the nodes. New
@@ -53,7 +56,7 @@ const buildLoadClientConfig = (
 const loadClientCpuWeight = 20
 
 const withRelay = async (config: LoadClientConfig, relay: Relay): Promise<LoadClientConfig> => {
-  const toRelayedTarget = async ({ name, addresses }: Target): Promise<Target> => ({
+  const toRelayedTarget = async ({ name, addresses }: LoadTarget): Promise<LoadTarget> => ({
     name,
     addresses: await Promise.all(addresses.map(relay.to)),
   })
@@ -81,9 +84,9 @@ export interface ClientsOptions extends Omit<LoadClientOptions, 'namespace' | 'l
  */
 export const startClients = async (
   access: MeasuredCluster,
-  { run = newRun(), rates = defaultRates, ...options }: ClientsOptions = {},
+  { run = generateRunId(), rates = defaultRates, ...options }: ClientsOptions = {},
 ): Promise<Clients> => {
-  const removeNamespace = await makeNamespace(access, namespaceOf(run))
+  const removeNamespace = await createDrillNamespace(access, getDrillNamespace(run))
   const { cgroups, cluster, fleet } = access
   const relay =
     fleet.dialFrom && fleet.dialsThroughSsh?.() ? startRelay(cluster, fleet.dialFrom) : undefined
@@ -96,7 +99,7 @@ export const startClients = async (
     const [isRemoved] = await Promise.all([removeNamespace(), cgroups?.remove(cgroupName)])
     if (!isRemoved) {
       options.onProblem?.(
-        `the Kubernetes namespace ${namespaceOf(run)} was not removed; to remove it, run quorate heal`,
+        `the Kubernetes namespace ${getDrillNamespace(run)} was not removed; to remove it, run quorate heal`,
       )
     }
   }

@@ -1,6 +1,6 @@
 import { defaultRates } from './clients/protocol.js'
 import type { MeasuredCluster } from './measured-cluster.js'
-import type { Measurement, Sink } from './measurement.js'
+import type { Measurement, MeasurementSink } from './measurement.js'
 import { startPacedClients } from './paced-clients.js'
 import { startSamplers } from './samplers/start.js'
 
@@ -14,7 +14,7 @@ const samplersReadyTimeoutMs = 10_000
 export const startMeasurement = async (
   access: MeasuredCluster,
   run: string,
-  sink: Sink,
+  sink: MeasurementSink,
   signal: AbortSignal,
 ): Promise<Measurement> => {
   const controller = new AbortController()

@@ -1,5 +1,5 @@
 import type { Lane, LaneGroup, Segment, Timeline } from '../report/drill-report.js'
-import { type Interval, nameOf, type Sample, type Series } from './samples.js'
+import { formatSeriesName, type Interval, type Sample, type Series } from './samples.js'
 
 /**
  * A response slower than this is a disturbance (Kubernetes SLO: 1 s at p99 for single objects).
@@ -16,7 +16,7 @@ const classifySample = (sample: Sample): Segment['kind'] => {
  * Converts samples of one class to bars; neighbours of one kind share a bar. `watch` is drawn as
  * connected or missing.
  */
-export const probeLane = (series: Series, fromMs: number, toMs: number): Lane => {
+export const buildProbeLane = (series: Series, fromMs: number, toMs: number): Lane => {
   const isWatch = series.probe === 'watch'
   const segments: Segment[] = []
   const kindOverrides: Partial<Record<Segment['kind'], Segment['kind']>> = isWatch
@@ -52,17 +52,17 @@ export const probeLane = (series: Series, fromMs: number, toMs: number): Lane =>
           label: sample.why ?? 'unknown',
         }))
 
-  return { group: isWatch ? 'watch' : 'probe', name: nameOf(series), segments, points }
+  return { group: isWatch ? 'watch' : 'probe', name: formatSeriesName(series), segments, points }
 }
 
 /** The lane's name is the URL without its scheme and trailing slash, to save room. */
-export const applicationLane = (series: Series, fromMs: number, toMs: number): Lane => ({
-  ...probeLane(series, fromMs, toMs),
+export const buildApplicationLane = (series: Series, fromMs: number, toMs: number): Lane => ({
+  ...buildProbeLane(series, fromMs, toMs),
   group: 'application',
   name: series.probe.replace(/^\w+:\/\/|\/$/g, ''),
 })
 
-export const intervalLane = (
+export const buildIntervalLane = (
   group: LaneGroup,
   name: string,
   intervals: readonly Interval[],
@@ -87,7 +87,7 @@ export const intervalLane = (
  * Holders of the virtual IP. There is a lane for every machine that may hold it, and for every
  * other one that did.
  */
-export const ownerLanes = (
+export const buildOwnerLanes = (
   owners: readonly Interval[],
   expectedHolders: readonly string[],
   fromMs: number,
@@ -95,7 +95,7 @@ export const ownerLanes = (
 ): Lane[] => {
   const names = [...new Set([...expectedHolders, ...owners.map((owner) => owner.label)])]
   return names.map((name) =>
-    intervalLane(
+    buildIntervalLane(
       'virtual-ip',
       `VIP on ${name}`,
       owners.filter((owner) => owner.label === name),
@@ -106,7 +106,7 @@ export const ownerLanes = (
   )
 }
 
-export const timelineOf = (fromMs: number, toMs: number, lanes: readonly Lane[]): Timeline => ({
+export const createTimeline = (fromMs: number, toMs: number, lanes: readonly Lane[]): Timeline => ({
   fromMs,
   toMs,
   lanes: [...lanes],
@@ -115,7 +115,7 @@ export const timelineOf = (fromMs: number, toMs: number, lanes: readonly Lane[])
 /**
  * Time within [fromMs, toMs) in which no machine held the address, and in which two or more did.
  */
-export const ownership = (
+export const measureOwnership = (
   owners: readonly Interval[],
   fromMs: number,
   toMs: number,

@@ -1,5 +1,5 @@
 import type { ApplicationFacts, Cause, Replica } from './application-report.js'
-import { listed } from './format.js'
+import { joinWithAnd } from './format.js'
 
 const listDistinct = (values: readonly (string | undefined)[]): string[] => [
   ...new Set(values.filter((value) => value !== undefined)),
@@ -57,7 +57,7 @@ const findAddressCauses = (machine: string | undefined): Cause[] => {
  * Finds everything in an application's Kubernetes objects that can cause an outage when a machine
  * or zone is lost.
  */
-export const weaknessesOf = (facts: ApplicationFacts): Cause[] => {
+export const findWeaknesses = (facts: ApplicationFacts): Cause[] => {
   const replicas = listReadyReplicas(facts)
   return [
     ...findAddressCauses(facts.machine),
@@ -68,7 +68,10 @@ export const weaknessesOf = (facts: ApplicationFacts): Cause[] => {
 }
 
 /** Whether the application's address, or all of its ready replicas, are on these machines. */
-export const dependsOn = (facts: ApplicationFacts, machines: readonly string[]): boolean => {
+export const dependsOnMachines = (
+  facts: ApplicationFacts,
+  machines: readonly string[],
+): boolean => {
   const replicas = listReadyReplicas(facts)
   return (
     machines.includes(facts.machine ?? '') ||
@@ -79,7 +82,7 @@ export const dependsOn = (facts: ApplicationFacts, machines: readonly string[]):
 /**
  * Why requests failed during a fault on these machines, as far as the objects show it. Never empty.
  */
-export const causesOf = (facts: ApplicationFacts, victims: readonly string[]): Cause[] => {
+export const findOutageCauses = (facts: ApplicationFacts, victims: readonly string[]): Cause[] => {
   if (victims.includes(facts.machine ?? '')) return findAddressCauses(facts.machine)
   if (facts.replicas === undefined) {
     return [
@@ -98,7 +101,7 @@ export const causesOf = (facts: ApplicationFacts, victims: readonly string[]): C
     return [{ kind: 'unknown', says: message }, ...findReadinessCauses(replicas)]
   }
 
-  const lostMachines = listed(listDistinct(lostReplicas.map(({ machine }) => machine)))
+  const lostMachines = joinWithAnd(listDistinct(lostReplicas.map(({ machine }) => machine)))
   const replicaLoss: Cause = {
     kind: 'replica-lost',
     says: `${lostReplicas.length} of ${replicas.length} replicas ran on ${lostMachines}, and a Service uses the pods of an unreachable node until the node is not ready`,

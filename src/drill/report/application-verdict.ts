@@ -1,12 +1,12 @@
-import { causesOf, dependsOn, weaknessesOf } from './application-causes.js'
+import { dependsOnMachines, findOutageCauses, findWeaknesses } from './application-causes.js'
 import type {
   ApplicationFacts,
   ApplicationReport,
   ApplicationResult,
 } from './application-report.js'
 import type { FaultReport, ProbeResult } from './drill-report.js'
-import { count, listed, milliseconds, plural } from './format.js'
-import { returnedInTime, samplesOf } from './verdict.js'
+import { formatInteger, formatMs, joinWithAnd, plural } from './format.js'
+import { checkSampleCount, recoveredBeforeRevert } from './verdict.js'
 
 type Fault = Pick<FaultReport, 'control' | 'victim' | 'domains' | 'times' | 'effectProof'>
 type Evaluation = Pick<ApplicationResult, 'verdict' | 'says'>
@@ -17,8 +17,8 @@ const evaluateOutage = (
   result: ProbeResult,
   limitMs: number,
 ): Evaluation => {
-  const failures = `${count(result.failed)} of ${plural(result.total, 'request')} failed`
-  const outage = `${failures} during ${milliseconds(result.spanMs)}`
+  const failures = `${formatInteger(result.failed)} of ${plural(result.total, 'request')} failed`
+  const outage = `${failures} during ${formatMs(result.spanMs)}`
   const lostMachines = fault.domains
     .filter(({ kind }) => kind === 'machine')
     .map(({ name }) => name)
@@ -29,16 +29,16 @@ const evaluateOutage = (
   if (result.returnedMs === undefined) {
     return { verdict: 'fail', says: `${outage}, and it did not recover` }
   }
-  if (!returnedInTime(fault, result)) {
+  if (!recoveredBeforeRevert(fault, result)) {
     return { verdict: 'fail', says: `${outage}, until the fault was reverted` }
   }
-  if (dependsOn(facts, lostMachines)) {
-    return { verdict: 'fail', says: `${outage}, until ${listed(lostMachines)} returned` }
+  if (dependsOnMachines(facts, lostMachines)) {
+    return { verdict: 'fail', says: `${outage}, until ${joinWithAnd(lostMachines)} returned` }
   }
 
   return {
     verdict: result.spanMs > limitMs + result.uncertaintyMs ? 'fail' : 'pass',
-    says: `${outage}, limit ${milliseconds(limitMs)}`,
+    says: `${outage}, limit ${formatMs(limitMs)}`,
   }
 }
 
@@ -53,14 +53,14 @@ export const evaluateApplication = (
   limitMs: number,
 ): ApplicationResult => {
   const [result, revertResult] = measured
-  const [sampleShortage] = samplesOf(result)
+  const [sampleShortage] = checkSampleCount(result)
   const isDisturbed = fault.control !== 'must-hold' && measured.some(({ failed }) => failed > 0)
 
   const common = {
     url: facts.url,
     limitMs,
     measured,
-    causes: isDisturbed ? causesOf(facts, fault.victim.machines) : [],
+    causes: isDisturbed ? findOutageCauses(facts, fault.victim.machines) : [],
   }
 
   if (!result || sampleShortage) {
@@ -76,7 +76,7 @@ export const evaluateApplication = (
       : ({ verdict: 'pass', says: 'no request failed' } as const)
   if (!revertResult) return { ...common, verdict, says }
 
-  const message = `${says}; ${count(revertResult.failed)} failed after the revert`
+  const message = `${says}; ${formatInteger(revertResult.failed)} failed after the revert`
   if (revertResult.returnedMs !== undefined) return { ...common, verdict, says: message }
 
   return {
@@ -87,7 +87,7 @@ export const evaluateApplication = (
 }
 
 /** The results of one application, each with its fault. */
-export const resultsOf = (
+export const listApplicationResults = (
   url: string,
   faults: readonly FaultReport[],
 ): { fault: FaultReport; result: ApplicationResult }[] =>
@@ -101,8 +101,11 @@ export const resultsOf = (
  * The longest outage of an application in words: "43 % of its requests failed for 20.1 s
  * (worker-power)". Undefined if none failed.
  */
-export const worstLossOf = (url: string, faults: readonly FaultReport[]): string | undefined => {
-  const [worst] = resultsOf(url, faults)
+export const describeWorstOutage = (
+  url: string,
+  faults: readonly FaultReport[],
+): string | undefined => {
+  const [worst] = listApplicationResults(url, faults)
     .flatMap(({ fault, result }) => result.measured.map((probe) => ({ id: fault.id, ...probe })))
     .filter((probe) => probe.failed > 0)
     .sort((a, b) => b.spanMs - a.spanMs)
@@ -113,11 +116,11 @@ export const worstLossOf = (url: string, faults: readonly FaultReport[]): string
       ? 'some'
       : `${Math.max(1, Math.round(worst.failedShare * 100))} %`
 
-  return `${share} of its requests failed for ${milliseconds(worst.spanMs)} (${worst.id})`
+  return `${share} of its requests failed for ${formatMs(worst.spanMs)} (${worst.id})`
 }
 
 const evaluateAcrossFaults = (url: string, faults: readonly FaultReport[]): Evaluation => {
-  const results = resultsOf(url, faults)
+  const results = listApplicationResults(url, faults)
   const noFaultControl = results.find(({ fault }) => fault.control === 'must-hold')?.result
   if (noFaultControl && noFaultControl.verdict !== 'pass') {
     return { verdict: 'not-evaluated', says: `was not evaluated: ${noFaultControl.says}` }
@@ -129,7 +132,7 @@ const evaluateAcrossFaults = (url: string, faults: readonly FaultReport[]): Eval
     const ids = faultResults
       .filter(({ result }) => result.verdict === verdict)
       .map(({ fault }) => fault.id)
-    return listed([...new Set(ids)])
+    return joinWithAnd([...new Set(ids)])
   }
 
   const failedIds = formatFaultIds('fail')
@@ -146,7 +149,7 @@ const evaluateAcrossFaults = (url: string, faults: readonly FaultReport[]): Eval
   const faultCount = faultResults.filter(({ fault }) => fault.control === undefined).length
   const lostQuorum = faultResults.some(({ fault }) => fault.id === 'quorum-lost')
   const scope = `${plural(faultCount, 'fault')}${lostQuorum ? ' and without a quorum' : ''}`
-  const worst = worstLossOf(url, faults)
+  const worst = describeWorstOutage(url, faults)
 
   return {
     verdict: 'pass',
@@ -164,5 +167,5 @@ export const evaluateApplications = (
   applications.map((facts) => ({
     ...facts,
     ...evaluateAcrossFaults(facts.url, faults),
-    weaknesses: weaknessesOf(facts),
+    weaknesses: findWeaknesses(facts),
   }))

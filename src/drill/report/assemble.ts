@@ -1,11 +1,11 @@
 import type { CheckResult } from '../../model/check.js'
 import { compareReports } from './compare.js'
-import { domainsOf, evaluateDomains } from './domains.js'
+import { evaluateDomains, listFailureDomains } from './domains.js'
 import type { DrillReport } from './drill-report.js'
-import { findingsOf, scoreOf } from './score.js'
-import { controlsOf } from './verdict.js'
+import { calculateScore, listScoreFindings } from './score.js'
+import { evaluateControls } from './verdict.js'
 
-export interface Drilled extends Omit<DrillReport, 'v' | 'domains' | 'score' | 'comparison'> {
+export interface ReportInput extends Omit<DrillReport, 'v' | 'domains' | 'score' | 'comparison'> {
   /** Checks about the live cluster after the last fault. They are part of the score. */
   claims: readonly CheckResult[]
   /** Components whose loss is drilled separately from whole machines: `etcd member`, `haproxy`. */
@@ -18,7 +18,7 @@ export interface Drilled extends Omit<DrillReport, 'v' | 'domains' | 'score' | '
  * milliseconds since the epoch.
  */
 export const assembleReport = (
-  { claims: checks, components, ...results }: Drilled,
+  { claims: checks, components, ...results }: ReportInput,
   {
     now,
     against,
@@ -26,10 +26,10 @@ export const assembleReport = (
   }: { now: number; against?: { report: DrillReport; name: string }; maxAgeDays?: number },
 ): DrillReport => {
   const { faults, cluster, startedAt } = results
-  const domains = evaluateDomains(domainsOf(cluster, components), faults)
-  const score = scoreOf(domains, findingsOf(faults, checks, startedAt), {
+  const domains = evaluateDomains(listFailureDomains(cluster, components), faults)
+  const score = calculateScore(domains, listScoreFindings(faults, checks, startedAt), {
     now,
-    controls: controlsOf(faults),
+    controls: evaluateControls(faults),
     ...(maxAgeDays === undefined ? {} : { maxAgeDays }),
   })
 

@@ -1,7 +1,7 @@
 import type { Comparison, ComparisonRow } from './comparison.js'
 import type { DrillReport, FaultReport } from './drill-report.js'
-import { median, milliseconds, plural } from './format.js'
-import { headlineOf } from './verdict.js'
+import { formatMs, median, plural } from './format.js'
+import { getPrimaryProbe } from './verdict.js'
 
 interface Series {
   probe: string
@@ -13,7 +13,7 @@ interface Series {
 }
 
 const buildSeries = (fault: FaultReport): Series | undefined => {
-  const probe = headlineOf(fault)
+  const probe = getPrimaryProbe(fault)
   if (!probe || fault.verdict === 'not-evaluated') return undefined
 
   const spans =
@@ -62,9 +62,9 @@ const calculateRatio = (current: Series, previous: Series): number | undefined =
 
 const compareMedians = (current: Series, previous: Series, noiseMs: number): Change => {
   const differenceMs = Math.abs(current.medianMs - previous.medianMs)
-  const noiseAndRuns = `${milliseconds(noiseMs)}; ${plural(current.spans.length, 'run')} against ${previous.spans.length}`
+  const noiseAndRuns = `${formatMs(noiseMs)}; ${plural(current.spans.length, 'run')} against ${previous.spans.length}`
   if (differenceMs <= noiseMs) {
-    const distance = differenceMs < 0.5 ? 'equal' : `${milliseconds(differenceMs)} apart`
+    const distance = differenceMs < 0.5 ? 'equal' : `${formatMs(differenceMs)} apart`
     return { change: 'same', because: `${distance}, within the noise of ${noiseAndRuns}` }
   }
 
@@ -72,7 +72,7 @@ const compareMedians = (current: Series, previous: Series, noiseMs: number): Cha
   const direction = isShorter ? 'shorter' : 'longer'
   return {
     change: isShorter ? 'better' : 'worse',
-    because: `${milliseconds(differenceMs)} ${direction}, noise ${noiseAndRuns}`,
+    because: `${formatMs(differenceMs)} ${direction}, noise ${noiseAndRuns}`,
   }
 }
 

@@ -1,8 +1,8 @@
 import type { ClusterSummary, Domain, DomainReport, FaultReport, Reason } from './drill-report.js'
-import { controlsOf } from './verdict.js'
+import { evaluateControls } from './verdict.js'
 
 /** Every machine, and every zone if there are two or more. The caller adds the components. */
-export const domainsOf = (
+export const listFailureDomains = (
   cluster: ClusterSummary,
   components: readonly string[] = [],
 ): Domain[] => {
@@ -58,7 +58,7 @@ const evaluateDomain = (
   if (unpassedFaults.length > 0) {
     return { verdict: 'not proven', because: unpassedFaults.map(describeFailure) }
   }
-  if (controlsOf(allFaults) === 'failed') {
+  if (evaluateControls(allFaults) === 'failed') {
     return { verdict: 'not proven', because: ['a control failed'] }
   }
 

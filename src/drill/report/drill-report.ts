@@ -5,7 +5,7 @@ import type { PropertyVerdict } from '../history/types.js'
 import type { ApplicationReport, ApplicationResult } from './application-report.js'
 import type { Comparison } from './comparison.js'
 import type { Explanation } from './explanation.js'
-import type { FixedTiming } from './former-timing.js'
+import type { FixedTiming } from './fixed-timing.js'
 import type { Score } from './score.js'
 import type { VirtualIpResult } from './virtual-ip.js'
 

@@ -1,6 +1,6 @@
 import type { ObservedFinding } from '../../model/observation.js'
 import type { FaultReport } from './drill-report.js'
-import { listed } from './format.js'
+import { joinWithAnd } from './format.js'
 
 /** A finding of `quorate doctor` that explains an outage. */
 export type Explanation = Omit<ObservedFinding, 'faults' | 'outageMs'>
@@ -9,13 +9,15 @@ const formatLocation = ({ host, at }: Explanation): string =>
   [host, at && `${at.file}:${at.line}`].filter(Boolean).join(' ')
 
 /** Returns one line per rule, because balancers usually share the same misconfiguration. */
-export const explanationsOf = ({ explainedBy = [] }: Pick<FaultReport, 'explainedBy'>): string[] =>
+export const formatExplanations = ({
+  explainedBy = [],
+}: Pick<FaultReport, 'explainedBy'>): string[] =>
   explainedBy
     .filter(({ rule }, i) => explainedBy.findIndex((other) => other.rule === rule) === i)
     .map(({ rule, message }) => {
       const findings = explainedBy.filter((finding) => finding.rule === rule)
       const locations = [...new Set(findings.map(formatLocation).filter(Boolean))]
-      const suffix = locations.length > 0 ? ` (${listed(locations)})` : ''
+      const suffix = locations.length > 0 ? ` (${joinWithAnd(locations)})` : ''
 
       return `${rule}${suffix}: ${message} See: quorate explain ${rule}`
     })

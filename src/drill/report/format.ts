@@ -1,5 +1,5 @@
 /** Formats milliseconds with a suitable precision: 0, 48 ms, 0.41 s, 12.3 s, 4 min 10 s. */
-export const milliseconds = (ms: number): string => {
+export const formatMs = (ms: number): string => {
   if (ms < 0.5) return '0'
   if (ms < 99.5) return `${Math.round(ms)} ms`
   if (ms < 9995) return `${(ms / 1000).toFixed(2)} s`
@@ -16,26 +16,26 @@ export const milliseconds = (ms: number): string => {
 }
 
 /** Formats the length of an outage, or "none" if it rounds to zero. */
-export const formatOutageMs = (ms: number): string => (ms < 0.5 ? 'none' : milliseconds(ms))
+export const formatOutageMs = (ms: number): string => (ms < 0.5 ? 'none' : formatMs(ms))
 
 /** Rounds and adds thousands separators: 48,210. */
-export const count = (value: number): string =>
+export const formatInteger = (value: number): string =>
   String(Math.round(value)).replace(/\B(?=(\d{3})+$)/g, ',')
 
 export const plural = (value: number, singular: string, pluralForm = `${singular}s`): string =>
-  `${count(value)} ${value === 1 ? singular : pluralForm}`
+  `${formatInteger(value)} ${value === 1 ? singular : pluralForm}`
 
 /** Joins names as in a sentence: "a, b and c". */
-export const listed = (names: readonly string[]): string =>
+export const joinWithAnd = (names: readonly string[]): string =>
   names.length < 2
     ? (names[0] ?? '')
     : `${names.slice(0, -1).join(', ')} and ${names[names.length - 1]}`
 
-export const bytes = (value: number): string =>
+export const formatMemorySize = (value: number): string =>
   value >= 2 ** 30 ? `${(value / 2 ** 30).toFixed(1)} GiB` : `${Math.round(value / 2 ** 20)} MiB`
 
 /** Formats an RFC 3339 timestamp as "2026-11-21 04:10 UTC". Returns invalid input unchanged. */
-export const moment = (timestamp: string): string =>
+export const formatUtcMinute = (timestamp: string): string =>
   Number.isNaN(Date.parse(timestamp))
     ? timestamp
     : `${new Date(timestamp).toISOString().slice(0, 16).replace('T', ' ')} UTC`
@@ -50,5 +50,5 @@ export const median = (values: readonly number[]): number => {
 }
 
 /** Formats a title for use within a sentence: Power loss -> power loss, but API and DNS stay. */
-export const within = (title: string): string =>
+export const toMidSentence = (title: string): string =>
   /^[A-Z][a-z ]/.test(title) ? `${title.charAt(0).toLowerCase()}${title.slice(1)}` : title

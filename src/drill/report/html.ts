@@ -1,15 +1,20 @@
 import type { DrillReport } from './drill-report.js'
-import { moment } from './format.js'
-import { applicationTable } from './html/applications.js'
-import { faultSection } from './html/fault-section.js'
+import { formatUtcMinute } from './format.js'
+import { renderApplicationTable } from './html/applications.js'
+import { renderFaultSection } from './html/fault-section.js'
 import { faultTable } from './html/fault-table.js'
-import { hero } from './html/hero.js'
+import { renderHero } from './html/hero.js'
 import { html, Markup } from './html/markup.js'
 import { style } from './html/style.js'
-import { comparisonTable, domainTable, method, safetyTable } from './html/tables.js'
-import { topology } from './html/topology.js'
-import { summaryOf } from './summary.js'
-import { timingInWords } from './timing-words.js'
+import {
+  renderComparisonTable,
+  renderDomainTable,
+  renderMethodSection,
+  renderSafetyTable,
+} from './html/tables.js'
+import { drawReportTopology } from './html/topology.js'
+import { summarizeReport } from './summary.js'
+import { describeTimingSource } from './timing-source.js'
 
 const renderSection = (id: string, title: string, note: string, content: Markup): Markup =>
   html`<section aria-labelledby="${id}"><h2 id="${id}">${title}</h2>\
@@ -20,7 +25,7 @@ const renderApplications = (report: DrillReport): Markup =>
     'applications',
     'Your applications',
     'An application passes if it serves again within the limit, while the fault is still active. Each has a lane in the timelines below.',
-    applicationTable(report),
+    renderApplicationTable(report),
   )
 
 const renderFaults = (report: DrillReport): Markup => {
@@ -41,8 +46,8 @@ const renderDomains = (report: DrillReport): Markup =>
     'domains',
     'Which losses does the cluster survive?',
     'Proven: it was lost in this drill, and every fault with this loss passed. Disproved: the API was not available until it returned, or writes were lost. Not proven: everything else. The loss of one machine proves nothing about another.',
-    html`<div class="card pad">${topology(report)}</div>\
-<div style="height:14px"></div>${domainTable(report)}`,
+    html`<div class="card pad">${drawReportTopology(report)}</div>\
+<div style="height:14px"></div>${renderDomainTable(report)}`,
   )
 
 const renderSafety = (report: DrillReport): Markup =>
@@ -50,7 +55,7 @@ const renderSafety = (report: DrillReport): Markup =>
     'safety',
     'Write safety',
     'Checked with the recorded history of all requests.',
-    safetyTable(report),
+    renderSafetyTable(report),
   )
 
 const renderComparison = ({ comparison }: DrillReport): Markup | undefined =>
@@ -59,7 +64,7 @@ const renderComparison = ({ comparison }: DrillReport): Markup | undefined =>
     'comparison',
     `Compared with ${comparison.against}`,
     'Medians of the span from first to last failure. Differences within the normal variation are not counted.',
-    comparisonTable(comparison),
+    renderComparisonTable(comparison),
   )
 
 /** The machines that can be leaders. Each gets its own colour in the timelines. */
@@ -76,8 +81,8 @@ const listLeaderCandidates = ({ cluster: { machines } }: DrillReport): string[] 
  * method. Supports light and dark mode and prints on A4. Every colour also has a text or shape. All
  * names are escaped, and a content security policy prevents loading and running anything.
  */
-export const reportHtml = (report: DrillReport): string => {
-  const summary = summaryOf(report)
+export const renderHtmlReport = (report: DrillReport): string => {
+  const summary = summarizeReport(report)
   const { cluster, comparison } = report
   const leaderCandidates = listLeaderCandidates(report)
 
@@ -88,18 +93,18 @@ export const reportHtml = (report: DrillReport): string => {
 img-src data:; base-uri 'none'; form-action 'none'">
 <meta name="generator" content="quorate ${report.quorate}">\
 <meta name="color-scheme" content="light dark"><link rel="icon" href="data:,">
-<title>Failover drill of ${cluster.name}, ${moment(report.startedAt)}</title>\
+<title>Failover drill of ${cluster.name}, ${formatUtcMinute(report.startedAt)}</title>\
 <style>${new Markup(style)}</style></head>
 <body><svg width="0" height="0" style="position:absolute" aria-hidden="true"><defs>\
 <pattern id="hatch" width="6" \
 height="6" patternUnits="userSpaceOnUse" patternTransform="rotate(45)">\
 <path d="M0 0V6" stroke="#fff" stroke-width="2" opacity=".45"/></pattern></defs></svg>
-<header class="top"><div><b>Failover drill of ${cluster.name}</b> &nbsp;${moment(report.startedAt)}, Kubernetes ${cluster.kubernetesVersion}, ${timingInWords(report)}</div>
+<header class="top"><div><b>Failover drill of ${cluster.name}</b> &nbsp;${formatUtcMinute(report.startedAt)}, Kubernetes ${cluster.kubernetesVersion}, ${describeTimingSource(report)}</div>
 <nav aria-label="Sections"><a href="#faults">Faults</a><a href="#domains">Failure domains</a>\
 <a href="#safety">Write safety</a>${comparison && html`<a href="#comparison">Comparison</a>`}\
 <a href="#details">Each fault</a><a href="#method">Method</a></nav></header>
 <main>
-${hero(report, summary)}${report.applications && renderApplications(report)}
+${renderHero(report, summary)}${report.applications && renderApplications(report)}
 ${renderFaults(report)}
 ${renderDomains(report)}
 ${renderSafety(report)}
@@ -119,9 +124,9 @@ stroke-dasharray="4 2.5"/></svg>missing, degraded</li>\
 <rect width="22" height="12" rx="2" fill="var(--owner)"/></svg>holds the virtual IP</li>\
 <li><svg viewBox="0 0 22 12" aria-hidden="true"><rect width="11" height="12" fill="var(--h0)"/>\
 <rect x="11" width="11" height="12" fill="var(--h1)"/></svg>leads (named in the bar)</li></ul>
-${report.faults.map((fault, index) => faultSection(fault, index, leaderCandidates))}</section>
+${report.faults.map((fault, index) => renderFaultSection(fault, index, leaderCandidates))}</section>
 <section aria-labelledby="method">\
-<h2 id="method">How it was measured</h2>${method(report)}</section>
+<h2 id="method">How it was measured</h2>${renderMethodSection(report)}</section>
 </main>
 <footer>Written by quorate ${report.quorate}. To calculate the verdicts again: <span \
 class="mono">quorate judge DIRECTORY</span></footer>

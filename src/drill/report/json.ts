@@ -1,4 +1,4 @@
-import { describeError } from '../../base/reason.js'
+import { describeError } from '../../base/describe-error.js'
 import { problemError } from '../../model/problem.js'
 import type { DrillReport } from './drill-report.js'
 
@@ -6,7 +6,8 @@ import type { DrillReport } from './drill-report.js'
 export const reportVersion = 1
 
 /** The report as JSON with a version, indented by two spaces, with a newline at the end. */
-export const reportJson = (report: DrillReport): string => `${JSON.stringify(report, null, 2)}\n`
+export const renderJsonReport = (report: DrillReport): string =>
+  `${JSON.stringify(report, null, 2)}\n`
 
 /**
  * Parses a JSON report. Throws record-damaged if the text is not a report,

@@ -1,7 +1,7 @@
 import type { ApplicationResult } from './application-report.js'
 import type { DrillReport, FaultReport } from './drill-report.js'
-import { milliseconds } from './format.js'
-import { headlineOf } from './verdict.js'
+import { formatMs } from './format.js'
+import { getPrimaryProbe } from './verdict.js'
 
 /** Escapes text for XML 1.0 and replaces characters that XML forbids. */
 const escapeXml = (text: string): string =>
@@ -14,7 +14,7 @@ const escapeXml = (text: string): string =>
 const formatSeconds = (ms: number): string => (Math.max(0, ms) / 1000).toFixed(3)
 
 const listProperties = (fault: FaultReport): [string, string][] => {
-  const probe = headlineOf(fault)
+  const probe = getPrimaryProbe(fault)
   const { worstMs, formula } = fault.predicted
   const entries: [string, string | undefined][] = [
     ['probe', probe?.probe ?? fault.predicted.probe],
@@ -44,10 +44,10 @@ const formatReasons = (fault: FaultReport): string =>
 const describeFailure = (fault: FaultReport): string => {
   const lines = fault.reasons.map((reason) => `${reason.kind}: ${reason.says}`)
 
-  const probe = headlineOf(fault)
+  const probe = getPrimaryProbe(fault)
   if (probe) {
     lines.push(
-      `measured: ${milliseconds(probe.spanMs)} from first to last failure, longest run ${milliseconds(probe.longestMs)}, on ${probe.probe}`,
+      `measured: ${formatMs(probe.spanMs)} from first to last failure, longest run ${formatMs(probe.longestMs)}, on ${probe.probe}`,
     )
   }
   for (const { witness } of fault.safety.properties) {
@@ -120,7 +120,7 @@ const renderTotals = (
  * Each fault and victim is a test case, with the prediction and result as properties. Cases that
  * were not evaluated are marked as skipped.
  */
-export const reportJunit = (report: DrillReport): string => {
+export const renderJunitReport = (report: DrillReport): string => {
   const categories = [...new Set(report.faults.map((fault) => fault.category))]
 
   const results = report.faults.flatMap((fault) => fault.applications ?? [])

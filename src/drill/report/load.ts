@@ -1,5 +1,5 @@
 import type { Load } from '../../model/event.js'
-import { milliseconds } from './format.js'
+import { formatMs } from './format.js'
 
 const limitReasons: Record<NonNullable<Load['limitedBy']>, string> = {
   processor: 'more would take CPU time that this computer does not have',
@@ -7,8 +7,8 @@ const limitReasons: Record<NonNullable<Load['limitedBy']>, string> = {
 }
 
 /** Describes the load: "120 requests per second, so outages are accurate to 20 ms". */
-export const loadInWords = ({ requestsPerSecond, resolutionMs, limitedBy }: Load): string => {
-  const accuracy = `outages are accurate to ${milliseconds(resolutionMs)}`
+export const describeDrillLoad = ({ requestsPerSecond, resolutionMs, limitedBy }: Load): string => {
+  const accuracy = `outages are accurate to ${formatMs(resolutionMs)}`
   const limit = limitedBy ? `; ${limitReasons[limitedBy]}` : ''
   return `${requestsPerSecond} requests per second, so ${accuracy}${limit}`
 }

@@ -1,12 +1,12 @@
-import { resultsOf } from './application-verdict.js'
+import { listApplicationResults } from './application-verdict.js'
 import type { DrillReport, FaultReport } from './drill-report.js'
-import { explanationsOf } from './explanation.js'
-import { bytes, count, milliseconds, moment, plural } from './format.js'
-import { loadInWords } from './load.js'
-import { summaryOf } from './summary.js'
-import { timingInWords } from './timing-words.js'
-import { headlineOf } from './verdict.js'
-import { holderLines } from './virtual-ip.js'
+import { formatExplanations } from './explanation.js'
+import { formatInteger, formatMemorySize, formatMs, formatUtcMinute, plural } from './format.js'
+import { describeDrillLoad } from './load.js'
+import { summarizeReport } from './summary.js'
+import { describeTimingSource } from './timing-source.js'
+import { getPrimaryProbe } from './verdict.js'
+import { formatHolderOverlaps } from './virtual-ip.js'
 
 /** Escapes text for Markdown, including table cells. */
 const escapeText = (text: string): string =>
@@ -30,19 +30,19 @@ const renderTable = (head: readonly string[], rows: readonly (readonly string[])
 
 const formatRedundancy = ({ back, tookMs }: FaultReport['redundancy']): string => {
   if (!back) return '**not restored**'
-  return tookMs === undefined ? 'back' : milliseconds(tookMs)
+  return tookMs === undefined ? 'back' : formatMs(tookMs)
 }
 
 const renderFaultRow = (fault: FaultReport): string[] => {
-  const probe = headlineOf(fault)
+  const probe = getPrimaryProbe(fault)
   const { worstMs } = fault.predicted
   return [
     escapeText(fault.title) + (fault.control ? ' (control)' : ''),
     escapeText(fault.victim.machines.join(', ') || fault.victim.role),
-    worstMs === null ? 'no bound' : milliseconds(worstMs),
-    probe ? milliseconds(probe.spanMs) : '-',
-    probe ? milliseconds(probe.longestMs) : '-',
-    probe ? `${count(probe.failed)} of ${count(probe.total)}` : '-',
+    worstMs === null ? 'no bound' : formatMs(worstMs),
+    probe ? formatMs(probe.spanMs) : '-',
+    probe ? formatMs(probe.longestMs) : '-',
+    probe ? `${formatInteger(probe.failed)} of ${formatInteger(probe.total)}` : '-',
     fault.safety.verdict,
     formatRedundancy(fault.redundancy),
     String(Math.max(1, fault.repeats.length)),
@@ -62,7 +62,7 @@ const renderReasons = (fault: FaultReport): string[] => [
 
 const renderApplications = (report: DrillReport): string[] =>
   (report.applications ?? []).flatMap(({ url, says, weaknesses }) => {
-    const rows = resultsOf(url, report.faults).map(({ fault, result }) => [
+    const rows = listApplicationResults(url, report.faults).map(({ fault, result }) => [
       escapeText(fault.title),
       verdictLabels[result.verdict],
       escapeText(result.says),
@@ -81,7 +81,7 @@ const renderApplications = (report: DrillReport): string[] =>
   })
 
 const renderSummary = (report: DrillReport): string[] => {
-  const { sentence, basis, untried, controls } = summaryOf(report)
+  const { sentence, basis, untried, controls } = summarizeReport(report)
   const { cluster, score } = report
 
   const paragraphs = [
@@ -102,13 +102,13 @@ const renderSummary = (report: DrillReport): string[] => {
   paragraphs.push(`${scoreText}${deductions}. Controls: ${controls}.`)
 
   const facts = [
-    moment(report.startedAt),
+    formatUtcMinute(report.startedAt),
     `quorate ${escapeText(report.quorate)}`,
     `Kubernetes ${escapeText(cluster.kubernetesVersion)}`,
     escapeText(cluster.topology),
     escapeText(cluster.balancer),
-    escapeText(timingInWords(report)),
-    `took ${milliseconds(report.tookMs)}`,
+    escapeText(describeTimingSource(report)),
+    `took ${formatMs(report.tookMs)}`,
   ]
   paragraphs.push(`${facts.join(', ')}.`)
 
@@ -140,7 +140,7 @@ const renderFaults = (report: DrillReport): string[] => {
   ]
 
   lines.push(
-    ...holderLines(report.faults).flatMap((line) => [
+    ...formatHolderOverlaps(report.faults).flatMap((line) => [
       `The virtual IP was ${escapeText(line)}.`,
       '',
     ]),
@@ -152,7 +152,7 @@ const renderFaults = (report: DrillReport): string[] => {
   }
 
   const causeRows = report.faults.flatMap((fault) =>
-    explanationsOf(fault).map((text) => [escapeText(fault.title), escapeText(text)]),
+    formatExplanations(fault).map((text) => [escapeText(fault.title), escapeText(text)]),
   )
   if (causeRows.length > 0) {
     lines.push(
@@ -193,8 +193,8 @@ const renderComparison = ({ comparison }: DrillReport): string[] => {
       ['Fault', 'Now', 'Then', 'Change', 'Because'],
       comparison.rows.map((row) => [
         escapeText(row.title),
-        row.nowMs === undefined ? '-' : milliseconds(row.nowMs),
-        row.thenMs === undefined ? '-' : milliseconds(row.thenMs),
+        row.nowMs === undefined ? '-' : formatMs(row.nowMs),
+        row.thenMs === undefined ? '-' : formatMs(row.thenMs),
         row.ratio === undefined ? row.change : `${row.change} (${row.ratio.toFixed(1)} times)`,
         escapeText(row.because),
       ]),
@@ -207,12 +207,12 @@ const renderEnvironment = ({ computer, cluster, load }: DrillReport): string[] =
   const provider = computer.lab ? 'Lab on one computer' : 'Hosts over SSH'
   const system = [
     `${computer.cpus} x ${escapeText(computer.cpuModel)}`,
-    bytes(computer.memoryBytes),
+    formatMemorySize(computer.memoryBytes),
     escapeText(computer.os),
     `Linux ${escapeText(computer.kernel)}`,
   ].join(', ')
   const machines = plural(cluster.machines.length, 'machine')
-  const loadNote = load ? ` Load: ${loadInWords(load)}.` : ''
+  const loadNote = load ? ` Load: ${describeDrillLoad(load)}.` : ''
 
   return [
     '## Where it was measured',
@@ -226,7 +226,7 @@ const renderEnvironment = ({ computer, cluster, load }: DrillReport): string[] =
  * Renders the report as GitHub-flavoured Markdown, for pull requests and tickets. Only the HTML
  * report has timelines.
  */
-export const reportMarkdown = (report: DrillReport): string =>
+export const renderMarkdownReport = (report: DrillReport): string =>
   [
     ...renderSummary(report),
     ...renderApplications(report),

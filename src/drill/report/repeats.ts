@@ -1,8 +1,8 @@
 import type { ApplicationResult } from './application-report.js'
-import { resultsOf } from './application-verdict.js'
+import { listApplicationResults } from './application-verdict.js'
 import type { FaultReport } from './drill-report.js'
 import { plural } from './format.js'
-import { headlineOf } from './verdict.js'
+import { getPrimaryProbe } from './verdict.js'
 
 const severity: Record<ApplicationResult['verdict'], number> = {
   pass: 0,
@@ -18,12 +18,12 @@ const findWorstResult = (
   representative: ApplicationResult,
   runs: readonly FaultReport[],
 ): ApplicationResult =>
-  resultsOf(representative.url, runs).reduce(
+  listApplicationResults(representative.url, runs).reduce(
     (worst, { result }) => (severity[result.verdict] > severity[worst.verdict] ? result : worst),
     representative,
   )
 
-const getSpanMs = (run: FaultReport): number => headlineOf(run)?.spanMs ?? 0
+const getSpanMs = (run: FaultReport): number => getPrimaryProbe(run)?.spanMs ?? 0
 
 const chooseRepresentativeRun = (runs: readonly FaultReport[]): FaultReport | undefined => {
   const sortedRuns = runs.toSorted((a, b) => getSpanMs(a) - getSpanMs(b))
@@ -66,7 +66,7 @@ export const mergeRepeats = (runs: readonly FaultReport[]): FaultReport => {
       ? { applications: representative.applications.map((result) => findWorstResult(result, runs)) }
       : {}),
     repeats: runs.map((run) => {
-      const probe = headlineOf(run)
+      const probe = getPrimaryProbe(run)
       return {
         victim: run.victim.machines.join(', '),
         longestMs: probe?.longestMs ?? 0,

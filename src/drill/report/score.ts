@@ -1,6 +1,6 @@
 import type { CheckResult } from '../../model/check.js'
 import type { DomainReport, FaultReport } from './drill-report.js'
-import { listed } from './format.js'
+import { joinWithAnd } from './format.js'
 
 /**
  * Types of evidence, weakest first: written in the file, calculated from it, observed on the live
@@ -99,7 +99,7 @@ const formatDomains = (domains: readonly DomainReport[]): string => {
   const names = domains.map((domain) => `${domain.kind} ${domain.domain}`)
   return names.length > 4
     ? `${names.slice(0, 3).join(', ')} and ${names.length - 3} more`
-    : listed(names)
+    : joinWithAnd(names)
 }
 
 /**
@@ -108,7 +108,7 @@ const formatDomains = (domains: readonly DomainReport[]): string => {
  * void. 100 requires that every finding passes with the best possible evidence, from drills at most
  * `maxAgeDays` old. Unknown results count as failures.
  */
-export const scoreOf = (
+export const calculateScore = (
   domains: readonly DomainReport[],
   findings: readonly Finding[],
   options: ScoreOptions,
@@ -216,7 +216,7 @@ const toCheckFinding = (check: CheckResult): Finding => {
  * Findings of a drill: each fault (whole machines count double), and each check about the live
  * cluster that cannot be drilled.
  */
-export const findingsOf = (
+export const listScoreFindings = (
   faults: readonly FaultReport[],
   checks: readonly CheckResult[],
   drilledAt: string,

@@ -1,8 +1,8 @@
 import type { ApplicationReport } from './application-report.js'
-import { worstLossOf } from './application-verdict.js'
+import { describeWorstOutage } from './application-verdict.js'
 import type { DomainReport, DrillReport, FaultReport, ProbeResult } from './drill-report.js'
-import { count, listed, milliseconds, plural, within } from './format.js'
-import { controlsOf, headlineOf } from './verdict.js'
+import { formatInteger, formatMs, joinWithAnd, plural, toMidSentence } from './format.js'
+import { evaluateControls, getPrimaryProbe } from './verdict.js'
 
 export type Tone = 'good' | 'bad' | 'open'
 
@@ -25,7 +25,7 @@ export interface Summary {
   acknowledgedWrites: number
   /** Number of faults whose history has violations. */
   unsafe: number
-  controls: ReturnType<typeof controlsOf>
+  controls: ReturnType<typeof evaluateControls>
   /**
    * The longest outage of the primary probe, among the faults where a failover can help.
    */
@@ -43,7 +43,9 @@ const formatDomain = ({ kind, domain }: DomainReport): string =>
   kind === 'zone' ? `zone ${domain}` : domain
 
 const abbreviateList = (names: readonly string[]): string =>
-  names.length > 4 ? listed([...names.slice(0, 3), `${names.length - 3} more`]) : listed(names)
+  names.length > 4
+    ? joinWithAnd([...names.slice(0, 3), `${names.length - 3} more`])
+    : joinWithAnd(names)
 
 interface Conclusion {
   tone: Tone
@@ -199,7 +201,7 @@ const findWorstOutage = (faults: readonly FaultReport[]): Summary['worst'] => {
   for (const fault of faults) {
     if (fault.apiExpected === 'unreachable' || affectsAllServers(fault)) continue
 
-    const probe = headlineOf(fault)
+    const probe = getPrimaryProbe(fault)
     if (probe && (!worst || probe.spanMs > worst.probe.spanMs)) worst = { fault, probe }
   }
 
@@ -215,8 +217,8 @@ const describeLongestOutage = (
   const caveat = faults.some(affectsAllServers) ? 'where a failover can help, ' : ''
   if (probe.spanMs < 0.5) return `${caveat}no request ${clients} failed`
 
-  const duration = milliseconds(probe.spanMs)
-  return `${caveat}the longest outage ${clients} was ${duration} (${within(fault.title)})`
+  const duration = formatMs(probe.spanMs)
+  return `${caveat}the longest outage ${clients} was ${duration} (${toMidSentence(fault.title)})`
 }
 
 const describeWriteSafety = (
@@ -231,11 +233,11 @@ const describeWriteSafety = (
     return `no acknowledged write was seen to be lost, but in ${plural(unknownCount, 'fault')} this is not certain`
   }
 
-  return `none of ${count(acknowledgedWrites)} acknowledged writes was lost`
+  return `none of ${formatInteger(acknowledgedWrites)} acknowledged writes was lost`
 }
 
 /** Data for the summaries of all formats. Results that were not evaluated never count as passed. */
-export const summaryOf = (report: DrillReport): Summary => {
+export const summarizeReport = (report: DrillReport): Summary => {
   const drilledFaults = listNonControlFaults(report)
   const countFaults = (verdict: FaultReport['verdict']): number =>
     drilledFaults.filter((fault) => fault.verdict === verdict).length
@@ -256,12 +258,12 @@ export const summaryOf = (report: DrillReport): Summary => {
     0,
   )
   const worst = findWorstOutage(drilledFaults)
-  const controls = controlsOf(report.faults)
+  const controls = evaluateControls(report.faults)
 
   const longest = worst ? `; ${describeLongestOutage(worst, drilledFaults)}` : ''
   const safety = describeWriteSafety(report, unsafe, acknowledgedWrites)
   const applications = filterApplications(report, 'pass').map(({ url }) => {
-    const worst = worstLossOf(url, report.faults)
+    const worst = describeWorstOutage(url, report.faults)
     return worst ? ` ${url}: at worst, ${worst}.` : ` ${url} answered every request.`
   })
   const basis = `${faults.passed} of ${plural(faults.total, 'fault')} passed; ${safety}${longest}.${applications.join('')}`

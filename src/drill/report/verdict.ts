@@ -1,5 +1,5 @@
 import type { DrillReport, FaultReport, ProbeResult, Reason, ReasonKind } from './drill-report.js'
-import { milliseconds, plural } from './format.js'
+import { formatMs, plural } from './format.js'
 
 /**
  * A drill fails if two machines have the virtual IP for longer than this, because clients may reach
@@ -20,10 +20,10 @@ const inconclusiveKinds: readonly ReasonKind[] = [
   'virtual-ip-unknown',
 ]
 
-export type Unjudged = Omit<FaultReport, 'verdict' | 'reasons'>
+export type UnevaluatedFault = Omit<FaultReport, 'verdict' | 'reasons'>
 
 /** Returns the result of the client class that the prediction applies to, or else the first. */
-export const headlineOf = (
+export const getPrimaryProbe = (
   fault: Pick<FaultReport, 'predicted' | 'measured'>,
 ): ProbeResult | undefined =>
   fault.measured.find((result) => result.probe === fault.predicted.probe) ?? fault.measured[0]
@@ -32,7 +32,10 @@ export const headlineOf = (
  * Whether clients were served again while the fault was still active. If the service recovered only
  * after the revert, there was no redundancy.
  */
-export const returnedInTime = (fault: Pick<FaultReport, 'times'>, probe: ProbeResult): boolean => {
+export const recoveredBeforeRevert = (
+  fault: Pick<FaultReport, 'times'>,
+  probe: ProbeResult,
+): boolean => {
   if (probe.failed === 0) return true
   if (probe.returnedMs === undefined) return false
   return fault.times.healedMs === undefined || probe.returnedMs < fault.times.healedMs
@@ -43,7 +46,7 @@ export const returnedInTime = (fault: Pick<FaultReport, 'times'>, probe: ProbeRe
  * if a single outage is longer than that, or if the timeline shows none.
  */
 const countFailurePeriods = (
-  { timeline, victim }: Unjudged,
+  { timeline, victim }: UnevaluatedFault,
   { probe }: ProbeResult,
   lengthMs: number,
 ): number => {
@@ -68,7 +71,7 @@ const countFailurePeriods = (
 }
 
 /** Like every `check*` function here, returns the reasons why the fault does not pass. */
-const checkOutage = (fault: Unjudged, primary: ProbeResult): Reason[] => {
+const checkOutage = (fault: UnevaluatedFault, primary: ProbeResult): Reason[] => {
   const { worstMs, seriousMs, repeats, outages = 1 } = fault.predicted
   const periods =
     outages > 1 && worstMs !== null
@@ -79,7 +82,7 @@ const checkOutage = (fault: Unjudged, primary: ProbeResult): Reason[] => {
   // The last of several outages may coincide with the revert.
   const mayLastUntilRevert = fault.apiExpected === 'unreachable' || isIntermittent
   const neverRecovered = primary.failed > 0 && primary.returnedMs === undefined
-  const hasRecovered = mayLastUntilRevert ? !neverRecovered : returnedInTime(fault, primary)
+  const hasRecovered = mayLastUntilRevert ? !neverRecovered : recoveredBeforeRevert(fault, primary)
   if (!hasRecovered) {
     const outcome =
       primary.returnedMs === undefined
@@ -90,14 +93,14 @@ const checkOutage = (fault: Unjudged, primary: ProbeResult): Reason[] => {
 
   const outageMs = isIntermittent ? primary.longestMs : primary.spanMs
   const measure = isIntermittent ? 'without a success' : 'from first to last failure'
-  const outage = `${primary.probe}: ${milliseconds(outageMs)} ${measure}`
+  const outage = `${primary.probe}: ${formatMs(outageMs)} ${measure}`
 
   if (worstMs !== null && outageMs > worstMs + primary.uncertaintyMs) {
-    const message = `${outage}, predicted at most ${milliseconds(worstMs)}`
+    const message = `${outage}, predicted at most ${formatMs(worstMs)}`
     return [{ kind: 'outage-over-budget', says: message }]
   }
   if (seriousMs !== undefined && outageMs >= seriousMs) {
-    const message = `${outage}; one fault must cause less than ${milliseconds(seriousMs)}`
+    const message = `${outage}; one fault must cause less than ${formatMs(seriousMs)}`
     return [{ kind: 'outage-serious', says: message }]
   }
 
@@ -105,7 +108,10 @@ const checkOutage = (fault: Unjudged, primary: ProbeResult): Reason[] => {
 }
 
 /** Checks the other client classes against their own limits. */
-const checkBudgets = ({ measured }: Unjudged, primaries: readonly ProbeResult[]): Reason[] => {
+const checkBudgets = (
+  { measured }: UnevaluatedFault,
+  primaries: readonly ProbeResult[],
+): Reason[] => {
   const reasons: Reason[] = []
   for (const result of measured) {
     const { probe, budgetMs, spanMs, uncertaintyMs } = result
@@ -114,7 +120,7 @@ const checkBudgets = ({ measured }: Unjudged, primaries: readonly ProbeResult[])
 
     reasons.push({
       kind: 'outage-over-budget',
-      says: `${probe}: ${milliseconds(spanMs)} from first to last failure, limit ${milliseconds(budgetMs)}`,
+      says: `${probe}: ${formatMs(spanMs)} from first to last failure, limit ${formatMs(budgetMs)}`,
     })
   }
 
@@ -122,13 +128,13 @@ const checkBudgets = ({ measured }: Unjudged, primaries: readonly ProbeResult[])
 }
 
 /** Checks what clients experienced. With dual stack, the prediction applies to both IP families. */
-const checkService = (fault: Unjudged, primary: ProbeResult): Reason[] => {
+const checkService = (fault: UnevaluatedFault, primary: ProbeResult): Reason[] => {
   if (fault.apiExpected === 'slow') return checkOverload(fault, primary)
 
   const ipv6Results = fault.measured.filter(({ probe }) => probe === `${primary.probe}, IPv6`)
   const primaries = [primary, ...ipv6Results]
   return [
-    ...ipv6Results.flatMap(samplesOf),
+    ...ipv6Results.flatMap(checkSampleCount),
     ...primaries.flatMap((result) => checkOutage(fault, result)),
     ...checkBudgets(fault, primaries),
   ]
@@ -145,7 +151,7 @@ const isRejection = (error: string): boolean =>
  * Under overload, responses may be late or never arrive. But the balancers and health gates must
  * not take slow servers out of service, and the service must recover when the overload ends.
  */
-const checkOverload = ({ measured }: Unjudged, primary: ProbeResult): Reason[] => {
+const checkOverload = ({ measured }: UnevaluatedFault, primary: ProbeResult): Reason[] => {
   const reasons: Reason[] = []
   const errors = Object.entries(
     measured.find(({ probe }) => probe === 'new connection')?.errors ?? {},
@@ -168,7 +174,7 @@ const checkOverload = ({ measured }: Unjudged, primary: ProbeResult): Reason[] =
   return reasons
 }
 
-const checkVirtualIp = ({ virtualIp, apiExpected, effectProof }: Unjudged): Reason[] => {
+const checkVirtualIp = ({ virtualIp, apiExpected, effectProof }: UnevaluatedFault): Reason[] => {
   if (!virtualIp || virtualIp.splitExpected) return []
 
   const { gapMs, splitMs, possibleSplitMs, needlessMoves } = virtualIp
@@ -176,7 +182,7 @@ const checkVirtualIp = ({ virtualIp, apiExpected, effectProof }: Unjudged): Reas
     const outcome =
       needlessMoves > 0
         ? `moved ${plural(needlessMoves, 'time')}`
-        : `had no holder for ${milliseconds(gapMs)}`
+        : `had no holder for ${formatMs(gapMs)}`
 
     return [
       {
@@ -192,7 +198,7 @@ const checkVirtualIp = ({ virtualIp, apiExpected, effectProof }: Unjudged): Reas
     return [
       {
         kind: 'virtual-ip-split',
-        says: `two machines held the virtual IP for ${milliseconds(splitMs)}`,
+        says: `two machines held the virtual IP for ${formatMs(splitMs)}`,
       },
     ]
   }
@@ -201,7 +207,7 @@ const checkVirtualIp = ({ virtualIp, apiExpected, effectProof }: Unjudged): Reas
     return [
       {
         kind: 'virtual-ip-unknown',
-        says: `for ${milliseconds(possibleSplitMs)}, the samples of the balancers do not rule out two holders of the virtual IP`,
+        says: `for ${formatMs(possibleSplitMs)}, the samples of the balancers do not rule out two holders of the virtual IP`,
       },
     ]
   }
@@ -213,7 +219,7 @@ const checkVirtualIp = ({ virtualIp, apiExpected, effectProof }: Unjudged): Reas
   return []
 }
 
-const checkWriteSafety = ({ safety }: Unjudged): Reason[] => {
+const checkWriteSafety = ({ safety }: UnevaluatedFault): Reason[] => {
   if (safety.verdict === 'violated') {
     const message = safety.properties
       .filter(({ verdict }) => verdict === 'violated')
@@ -233,14 +239,14 @@ const checkWriteSafety = ({ safety }: Unjudged): Reason[] => {
   return []
 }
 
-const checkRevert = ({ undoProof }: Unjudged): Reason[] => {
+const checkRevert = ({ undoProof }: UnevaluatedFault): Reason[] => {
   if (undoProof.proven) return []
 
   const message = `the end of the fault was not confirmed: ${undoProof.says}`
   return [{ kind: 'fault-not-undone', says: message }]
 }
 
-const checkRedundancy = ({ redundancy }: Unjudged): Reason[] => {
+const checkRedundancy = ({ redundancy }: UnevaluatedFault): Reason[] => {
   if (!redundancy.back) {
     const failures = redundancy.claims
       .filter((check) => check.verdict !== 'True')
@@ -254,7 +260,7 @@ const checkRedundancy = ({ redundancy }: Unjudged): Reason[] => {
 
   const { tookMs, limitMs } = redundancy
   if (tookMs !== undefined && limitMs !== undefined && tookMs > limitMs) {
-    const message = `redundancy was restored after ${milliseconds(tookMs)}, limit ${milliseconds(limitMs)}`
+    const message = `redundancy was restored after ${formatMs(tookMs)}, limit ${formatMs(limitMs)}`
     return [{ kind: 'redundancy-not-back', says: message }]
   }
 
@@ -262,7 +268,7 @@ const checkRedundancy = ({ redundancy }: Unjudged): Reason[] => {
 }
 
 /** Returns a reason if the client class has too few usable samples for a verdict. */
-export const samplesOf = (result: ProbeResult | undefined): Reason[] => {
+export const checkSampleCount = (result: ProbeResult | undefined): Reason[] => {
   const kind = 'too-few-samples'
   if (!result) return [{ kind, says: 'no requests were measured' }]
 
@@ -330,8 +336,10 @@ const describeFailedRequests = (measured: readonly ProbeResult[]): string | unde
  * otherwise `pass`. A `must-fail` control passes if the outage was detected, a `must-hold` control
  * if nothing failed. Both also require that no write was lost.
  */
-export const evaluateFault = (fault: Unjudged): Pick<FaultReport, 'verdict' | 'reasons'> => {
-  const primary = headlineOf(fault)
+export const evaluateFault = (
+  fault: UnevaluatedFault,
+): Pick<FaultReport, 'verdict' | 'reasons'> => {
+  const primary = getPrimaryProbe(fault)
   const reasons: Reason[] = []
   if (fault.control === 'must-hold') {
     const failed = describeFailedRequests(fault.measured)
@@ -347,11 +355,11 @@ export const evaluateFault = (fault: Unjudged): Pick<FaultReport, 'verdict' | 'r
     })
   }
 
-  reasons.push(...samplesOf(primary), ...checkUnmeasuredProbes(fault.measured, primary))
+  reasons.push(...checkSampleCount(primary), ...checkUnmeasuredProbes(fault.measured, primary))
   if (primary && fault.control === undefined) reasons.push(...checkService(fault, primary))
 
   const mustDetectOutage = fault.control === 'must-fail' && reasons.length === 0
-  if (primary && mustDetectOutage && returnedInTime(fault, primary)) {
+  if (primary && mustDetectOutage && recoveredBeforeRevert(fault, primary)) {
     reasons.push({
       kind: 'control-missed',
       says: `${primary.probe} measured no lasting outage during a real one, so the measurements are not reliable`,
@@ -377,7 +385,9 @@ export const evaluateFault = (fault: Unjudged): Pick<FaultReport, 'verdict' | 'r
  * Whether the detection worked in this run: the real outage was detected, and nothing was reported
  * without a fault.
  */
-export const controlsOf = (faults: readonly FaultReport[]): 'passed' | 'failed' | 'not run' => {
+export const evaluateControls = (
+  faults: readonly FaultReport[],
+): 'passed' | 'failed' | 'not run' => {
   const controls = faults.filter((fault) => fault.control !== undefined)
   if (controls.some((control) => control.verdict === 'fail')) return 'failed'
 
@@ -391,7 +401,7 @@ export const controlsOf = (faults: readonly FaultReport[]): 'passed' | 'failed' 
  * Returns 0 if every fault and application passed, and 4 if a limit or invariant was violated or a
  * result is unknown.
  */
-export const exitStatusOf = ({
+export const getDrillExitStatus = ({
   faults,
   applications = [],
 }: Pick<DrillReport, 'faults' | 'applications'>): 0 | 4 =>

@@ -1,4 +1,4 @@
-import { milliseconds } from './format.js'
+import { formatMs } from './format.js'
 
 /** The holders of the virtual IP during one fault, from samples on the machines. */
 export interface VirtualIpResult {
@@ -21,18 +21,18 @@ export interface VirtualIpResult {
 }
 
 /** Describes whether, and for how long, two machines held the virtual IP. */
-export const holdersInWords = ({
+export const describeHolderOverlap = ({
   splitMs,
   possibleSplitMs = 0,
   afterThawMs,
 }: VirtualIpResult): string => {
   if (afterThawMs !== undefined && splitMs > 0) {
-    return `on two machines for ${milliseconds(afterThawMs)} after the thaw`
+    return `on two machines for ${formatMs(afterThawMs)} after the thaw`
   }
-  if (splitMs >= 0.5) return `on two machines for ${milliseconds(splitMs)}`
+  if (splitMs >= 0.5) return `on two machines for ${formatMs(splitMs)}`
 
   return possibleSplitMs > 0
-    ? `possibly on two machines for ${milliseconds(possibleSplitMs)}`
+    ? `possibly on two machines for ${formatMs(possibleSplitMs)}`
     : 'never on two machines'
 }
 
@@ -40,7 +40,7 @@ export const holdersInWords = ({
  * Returns one line per outcome, with the ids of its faults. Only covers faults that required a
  * single holder or thawed a frozen one.
  */
-export const holderLines = (
+export const formatHolderOverlaps = (
   faults: readonly { id: string; effectProof: { proven: boolean }; virtualIp?: VirtualIpResult }[],
 ): string[] => {
   const idsByOutcome = new Map<string, string[]>()
@@ -48,7 +48,7 @@ export const holderLines = (
     if (!effectProof.proven || !virtualIp) continue
     if ((virtualIp.possibleSplitMs ?? virtualIp.afterThawMs) === undefined) continue
 
-    const outcome = holdersInWords(virtualIp)
+    const outcome = describeHolderOverlap(virtualIp)
     idsByOutcome.set(outcome, [...(idsByOutcome.get(outcome) ?? []), id])
   }
 

@@ -1,9 +1,9 @@
 import { existsSync, readFileSync } from 'node:fs'
-import { describeError } from '../../base/reason.js'
-import { type FieldPath, type Finding, pathText, wrong } from '../../config/finding.js'
-import { looseDocuments } from '../../config/loose-yaml.js'
-import { addonObjects } from '../../config/manifest.js'
-import { manifestFile } from '../../config/rules/files.js'
+import { describeError } from '../../base/describe-error.js'
+import { errorAt, type FieldPath, type Finding, formatConfigPath } from '../../config/finding.js'
+import { parseLooseDocuments } from '../../config/loose-yaml.js'
+import { parseAddonObjects } from '../../config/manifest.js'
+import { validateManifestFile } from '../../config/rules/files.js'
 import type { Rule } from '../../config/rules/rule.js'
 import { isMapping } from '../../config/walk.js'
 import { addonDefaults, type Chart } from './settings.js'
@@ -22,8 +22,8 @@ const validateFile = (
     if ((error as NodeJS.ErrnoException).syscall) return []
 
     return [
-      wrong('unreadable-referenced-file', field, {
-        field: pathText(field),
+      errorAt('unreadable-referenced-file', field, {
+        field: formatConfigPath(field),
         path,
         reason: describeError(error),
       }),
@@ -35,15 +35,17 @@ const validateFile = (
 export const addonManifests: Rule = ({ cluster }) => {
   const objectKeys = new Set<string>()
   return (cluster.addons?.manifests ?? []).flatMap((path, i) => {
-    const fileFindings = manifestFile(addonsPath('manifests', i), path)
+    const fileFindings = validateManifestFile(addonsPath('manifests', i), path)
     if (fileFindings.length > 0) return fileFindings
 
     return validateFile(addonsPath('manifests', i), path, (text) =>
-      addonObjects(text).flatMap(
+      parseAddonObjects(text).flatMap(
         ({ apiVersion, kind, metadata: { name, namespace = addonDefaults.namespace } }) => {
           const key = `${apiVersion.replace(/[^/]*$/, '')}${kind} ${namespace}/${name}`
           if (objectKeys.has(key)) {
-            return [wrong('addon-repeated', addonsPath('manifests', i), { of: `${kind} ${name}` })]
+            return [
+              errorAt('addon-repeated', addonsPath('manifests', i), { of: `${kind} ${name}` }),
+            ]
           }
 
           objectKeys.add(key)
@@ -77,7 +79,7 @@ const findSourceError = ({ chart, path, repository, version }: Chart): string | 
 }
 
 const requireYaml = (text: string): Finding[] => {
-  looseDocuments(text)
+  parseLooseDocuments(text)
   return []
 }
 
@@ -93,8 +95,8 @@ const validateSecretKeys = (field: FieldPath, { values, secretValues = {} }: Cha
   Object.keys(secretValues)
     .filter((name) => /[[\]\\"'=,]/.test(name) || leadsIntoList(values, name.split('.')))
     .map((name) =>
-      wrong('wrong-type', [...field, name], {
-        field: `a key of ${pathText(field)}`,
+      errorAt('wrong-type', [...field, name], {
+        field: `a key of ${formatConfigPath(field)}`,
         expected: 'names joined by dots',
         found: name,
         about: 'for an item of a list or a name with a dot, use a file in valuesFiles',
@@ -113,14 +115,16 @@ export const addonCharts: Rule = ({ cluster }) => {
     const reason = findSourceError(chart)
     if (reason) {
       findings.push(
-        wrong('chart-source-unclear', addonsPath('charts', i), { name: chart.name, reason }),
+        errorAt('chart-source-unclear', addonsPath('charts', i), { name: chart.name, reason }),
       )
     }
 
     const isDuplicate = names.indexOf(names[i] ?? '') < i
     if (isDuplicate) {
       findings.push(
-        wrong('addon-repeated', addonsPath('charts', i, 'name'), { of: `the release ${names[i]}` }),
+        errorAt('addon-repeated', addonsPath('charts', i, 'name'), {
+          of: `the release ${names[i]}`,
+        }),
       )
     }
 
@@ -137,5 +141,5 @@ export const addonCharts: Rule = ({ cluster }) => {
 
 export const policiesNeedRouted: Rule = ({ cluster: { addons, network } }) =>
   addons?.networkPolicies && network.plugin.kind !== 'routed'
-    ? [wrong('policies-need-routed', addonsPath('networkPolicies'), {})]
+    ? [errorAt('policies-need-routed', addonsPath('networkPolicies'), {})]
     : []

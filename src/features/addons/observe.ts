@@ -1,10 +1,10 @@
 import type { CallOptions } from '../../client/http.js'
 import type { KubernetesClient, KubernetesObject } from '../../client/kubernetes.js'
-import { fullKindOf, isReady } from '../../client/kubernetes-object.js'
-import { type RecordPlace, readRecord } from '../../client/kubernetes-record.js'
-import { chartObjects } from '../../config/manifest.js'
+import { getQualifiedKind, isReady } from '../../client/kubernetes-object.js'
+import { type RecordLocation, readRecord } from '../../client/kubernetes-record.js'
+import { parseChartObjects } from '../../config/manifest.js'
 import type { Cluster } from '../../model/cluster.js'
-import { missingObjects } from '../../observe/api-work.js'
+import { findMissingObjects } from '../../observe/api-health.js'
 import { findRelease } from './client.js'
 import { addonLabel } from './render/built-in.js'
 import { addonDefaults } from './settings.js'
@@ -46,27 +46,27 @@ const readyConditionByKind: Readonly<Record<string, string>> = {
 
 const workloadKinds = ['Deployment', 'StatefulSet', 'DaemonSet']
 
-export const addonRecord = (name: 'built-in' | 'manifests' | 'charts'): RecordPlace => ({
+export const addonRecord = (name: 'built-in' | 'manifests' | 'charts'): RecordLocation => ({
   namespace: 'kube-system',
   name: `quorate-addons-${name}`,
 })
 
 /** Jobs and pods finish, and Kubernetes may then delete them. */
-export const endsByItself = (object: KubernetesObject): boolean =>
-  ['Job', 'Pod'].includes(fullKindOf(object))
+export const runsToCompletion = (object: KubernetesObject): boolean =>
+  ['Job', 'Pod'].includes(getQualifiedKind(object))
 
 /**
  * Names the declared objects that somebody has deleted. Skips quorate's own record entries, which
  * are not API objects.
  */
-export const deletedOf = (
+export const findDeletedAddonObjects = (
   client: KubernetesClient,
   objects: readonly KubernetesObject[],
   call?: CallOptions,
 ): Promise<string[]> =>
-  missingObjects(
+  findMissingObjects(
     client,
-    objects.filter((object) => !endsByItself(object) && object.apiVersion !== 'quorate.dev/v1'),
+    objects.filter((object) => !runsToCompletion(object) && object.apiVersion !== 'quorate.dev/v1'),
     call,
   )
 
@@ -79,7 +79,7 @@ export const hasCondition = ({ status }: KubernetesObject, type: string): boolea
  * The message of the last event of an object with this reason. By default, the API server keeps
  * events for an hour.
  */
-export const lastEvent = async (
+export const findLastEventMessage = async (
   client: Client,
   { metadata }: KubernetesObject,
   reason: string,
@@ -95,13 +95,13 @@ export const lastEvent = async (
  * Why an object is not ready, by the rules of `kubectl rollout status`. Undefined if it is ready,
  * or if its kind has no readiness.
  */
-export const unreadyReason = (object: KubernetesObject): string | undefined => {
+export const getUnreadyReason = (object: KubernetesObject): string | undefined => {
   const spec = (object.spec ?? {}) as Spec
   const status = (object.status ?? {}) as Status
   const findCondition = (type: string): Condition | undefined =>
     status.conditions?.find((condition) => condition.type === type)
 
-  const readyType = readyConditionByKind[fullKindOf(object)]
+  const readyType = readyConditionByKind[getQualifiedKind(object)]
   if (readyType && !spec.suspend && findCondition(readyType)?.status !== 'True') {
     return (findCondition('Failed') ?? findCondition(readyType))?.message ?? `not ${readyType}`
   }
@@ -167,7 +167,9 @@ const findPodFailure = async (
     status?.conditions?.find((condition) => condition.status === 'False')?.message
 
   // Only a Deployment has a condition for pods that cannot be created.
-  return cause ? `${metadata?.name}: ${cause}` : lastEvent(client, object, 'FailedCreate', call)
+  return cause
+    ? `${metadata?.name}: ${cause}`
+    : findLastEventMessage(client, object, 'FailedCreate', call)
 }
 
 /** One line for each of these objects that is not ready. */
@@ -178,7 +180,7 @@ export const describeUnready = async (
 ): Promise<string[]> => {
   const lines: string[] = []
   for (const object of objects) {
-    const reason = unreadyReason(object)
+    const reason = getUnreadyReason(object)
     if (!reason) continue
 
     const { name, namespace } = object.metadata
@@ -210,7 +212,7 @@ const listWorkloads = async (
 }
 
 /** Describes the unready workloads of a release. Only searches the release's namespace. */
-export const unreadyOfRelease = async (
+export const describeUnreadyRelease = async (
   client: Client,
   { name, namespace }: { name: string; namespace: string },
   call: CallOptions = {},
@@ -229,13 +231,13 @@ export const unreadyOfRelease = async (
 }
 
 /** One line for each missing object, unready workload and undeployed release of the add-ons. */
-export const unreadyAddons = async (
+export const describeUnreadyAddons = async (
   client: KubernetesClient,
   { addons }: Cluster,
   call: CallOptions,
 ): Promise<string[]> => {
   const describeMissing = async (objects: readonly KubernetesObject[]): Promise<string[]> =>
-    (await deletedOf(client, objects, call)).map((name) => `${name}: missing`)
+    (await findDeletedAddonObjects(client, objects, call)).map((name) => `${name}: missing`)
 
   const chartLines = (addons?.charts ?? []).map(
     async ({ name, namespace = addonDefaults.namespace }) => {
@@ -245,8 +247,8 @@ export const unreadyAddons = async (
       }
 
       return [
-        ...(await describeMissing(chartObjects(latest.manifest, namespace))),
-        ...(await unreadyOfRelease(client, { name, namespace }, call)),
+        ...(await describeMissing(parseChartObjects(latest.manifest, namespace))),
+        ...(await describeUnreadyRelease(client, { name, namespace }, call)),
       ]
     },
   )

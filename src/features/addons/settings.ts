@@ -5,8 +5,8 @@ import {
   secret,
   secretFile,
   text,
-  upstream,
-} from '../../model/settings/kinds.js'
+  upstreamConfig,
+} from '../../model/settings/field-types.js'
 
 export const addonDefaults = { namespace: 'default', timeoutSeconds: 300 } as const
 
@@ -57,7 +57,9 @@ const chart = z
       .array(secretFile('A file of values, relative to this file.'))
       .meta({ description: 'Files of values. Their content is neither recorded nor shown.' })
       .optional(),
-    values: upstream('Values that are not secret. They replace those of `valuesFiles`.').optional(),
+    values: upstreamConfig(
+      'Values that are not secret. They replace those of `valuesFiles`.',
+    ).optional(),
     secretValues: z
       .record(
         z.string().regex(/^[^.]+(\.[^.]+)*$/, 'names of values, joined by dots'),

@@ -1,18 +1,27 @@
-import { type Ipv6Subnet, parseIpv6, parseIpv6Subnet, shortIpv6Subnet } from '../../base/ipv6.js'
-import { type FieldPath, type Finding, pathText, wrong } from '../../config/finding.js'
+import {
+  type Ipv6Subnet,
+  normalizeIpv6Subnet,
+  parseIpv6,
+  parseIpv6Subnet,
+} from '../../base/ipv6.js'
+import { errorAt, type FieldPath, type Finding, formatConfigPath } from '../../config/finding.js'
 import { podSubnetNumber } from '../../config/pod-cidr.js'
 import { machinePath, type Rule } from '../../config/rules/rule.js'
-import { balancers, type Cluster, nodes, sameMachine } from '../../model/cluster.js'
+import { balancers, type Cluster, isSameMachine, nodes } from '../../model/cluster.js'
 import { type Problem, problem } from '../../model/problem.js'
 import { defaultIpv6Subnets } from '../../model/settings/ipv6.js'
 import { getVipManager } from '../../virtual-ip/managers.js'
-import { type Ipv6Subnets, ipv6Of, ipv6Subnets, isDualStack } from './model.js'
+import { getIpv6Address, type Ipv6Subnets, ipv6Subnets, isDualStack } from './model.js'
 
 const sectionPath: FieldPath = ['spec', 'network', 'ipv6']
 const virtualIpPath: FieldPath = ['spec', 'endpoint', 'ipv6Address']
 
 const invalidSetting = (path: FieldPath, reason: string, hint: string): Finding =>
-  wrong('invalid-ipv6-setting', path, { field: pathText(path), why: reason, remedy: hint })
+  errorAt('invalid-ipv6-setting', path, {
+    field: formatConfigPath(path),
+    why: reason,
+    remedy: hint,
+  })
 
 /**
  * Global and unique local addresses. Link-local ones are not valid for a node, and need the name of
@@ -47,7 +56,11 @@ const validateSubnet = (field: keyof Ipv6Subnets, text: string): Finding | undef
 
   const hasHostBits = parseIpv6(text.replace(/\/.*/, '')) !== subnet.first
   return hasHostBits
-    ? invalidSetting(path, `is ${text}, which has host bits set`, `write ${shortIpv6Subnet(text)}`)
+    ? invalidSetting(
+        path,
+        `is ${text}, which has host bits set`,
+        `write ${normalizeIpv6Subnet(text)}`,
+      )
     : undefined
 }
 
@@ -105,9 +118,9 @@ export const ipv6AddressesUsable: Rule = ({ cluster }) => {
   const fields = [
     ...cluster.machines.map((machine, i) => ({
       path: machinePath(i, 'ipv6Address'),
-      text: ipv6Of(machine),
+      text: getIpv6Address(machine),
     })),
-    { path: virtualIpPath, text: ipv6Of(cluster.endpoint) },
+    { path: virtualIpPath, text: getIpv6Address(cluster.endpoint) },
   ]
 
   const setFields = fields.flatMap(({ path, text }) => (text ? [{ path, text }] : []))
@@ -140,7 +153,7 @@ export const ipv6AddressesUsable: Rule = ({ cluster }) => {
       return [
         invalidSetting(
           path,
-          `is ${text}, as is ${pathText(duplicate.path)}`,
+          `is ${text}, as is ${formatConfigPath(duplicate.path)}`,
           'choose another address',
         ),
       ]
@@ -152,7 +165,7 @@ export const ipv6AddressesUsable: Rule = ({ cluster }) => {
     })
     if (!enclosingField) return []
 
-    const subnetPath = pathText([...sectionPath, enclosingField])
+    const subnetPath = formatConfigPath([...sectionPath, enclosingField])
     return [invalidSetting(path, `is ${text}, which is in ${subnetPath}`, 'change one of them')]
   })
 }
@@ -187,11 +200,17 @@ export const ipv6AddressesPresent: Rule = ({ cluster, wire }) => {
  * Rejects changes to the IPv6 subnets and node addresses. Kubernetes changes neither a node's pod
  * subnets nor the addresses of its pods, which include the node's addresses.
  */
-export const fixedIpv6 = (applied: Cluster, desired: Cluster): Problem[] => {
+export const validateIpv6Change = (applied: Cluster, desired: Cluster): Problem[] => {
   const rejectChange = (field: FieldPath, previous = 'absent', next = 'absent'): Problem[] =>
     previous === next
       ? []
-      : [problem('field-cannot-change', { field: pathText(field), was: previous, now: next })]
+      : [
+          problem('field-cannot-change', {
+            field: formatConfigPath(field),
+            was: previous,
+            now: next,
+          }),
+        ]
 
   const previous = ipv6Subnets(applied)
   const next = ipv6Subnets(desired)
@@ -204,12 +223,16 @@ export const fixedIpv6 = (applied: Cluster, desired: Cluster): Problem[] => {
       rejectChange([...sectionPath, field], previous[field], next[field]),
     ),
     ...desired.machines.flatMap((machine, i) => {
-      const appliedMachine = applied.machines.find((other) => sameMachine(other, machine))
+      const appliedMachine = applied.machines.find((other) => isSameMachine(other, machine))
       // A lab machine gets its addresses once.
       const isFixed =
         appliedMachine && (nodes(applied).includes(appliedMachine) || !appliedMachine.ssh)
       return isFixed
-        ? rejectChange(machinePath(i, 'ipv6Address'), ipv6Of(appliedMachine), ipv6Of(machine))
+        ? rejectChange(
+            machinePath(i, 'ipv6Address'),
+            getIpv6Address(appliedMachine),
+            getIpv6Address(machine),
+          )
         : []
     }),
   ]

@@ -1,5 +1,5 @@
-import { formatIpv6, parseIpv6, shortIpv6, shortIpv6Subnet } from '../../base/ipv6.js'
-import { type Cluster, entryAddresses, type MachineSpec } from '../../model/cluster.js'
+import { formatIpv6, normalizeIpv6, normalizeIpv6Subnet, parseIpv6 } from '../../base/ipv6.js'
+import { type Cluster, listApiEndpointAddresses, type MachineSpec } from '../../model/cluster.js'
 import { defaultIpv6Subnets } from '../../model/settings/ipv6.js'
 
 // An IPv6 address can be written in several ways. These functions return the short form that tools
@@ -15,8 +15,8 @@ export const ipv6Subnets = ({
   network: { ipv6 },
 }: Pick<Cluster, 'network'>): Ipv6Subnets | undefined =>
   ipv6 && {
-    podSubnet: shortIpv6Subnet(ipv6.podSubnet ?? defaultIpv6Subnets.podSubnet),
-    serviceSubnet: shortIpv6Subnet(ipv6.serviceSubnet ?? defaultIpv6Subnets.serviceSubnet),
+    podSubnet: normalizeIpv6Subnet(ipv6.podSubnet ?? defaultIpv6Subnets.podSubnet),
+    serviceSubnet: normalizeIpv6Subnet(ipv6.serviceSubnet ?? defaultIpv6Subnets.serviceSubnet),
   }
 
 const listSubnets = (cluster: Cluster, field: keyof Ipv6Subnets): string[] =>
@@ -27,16 +27,16 @@ export const podSubnets = (cluster: Cluster): string[] => listSubnets(cluster, '
 export const serviceSubnets = (cluster: Cluster): string[] => listSubnets(cluster, 'serviceSubnet')
 
 /** The IPv6 address of a machine or of the endpoint. */
-export const ipv6Of = ({ ipv6Address }: { ipv6Address?: string }): string | undefined =>
-  ipv6Address && shortIpv6(ipv6Address)
+export const getIpv6Address = ({ ipv6Address }: { ipv6Address?: string }): string | undefined =>
+  ipv6Address && normalizeIpv6(ipv6Address)
 
 /** The IPv6 addresses of these machines or endpoints, skipping any without one. */
 export const ipv6Addresses = (owners: readonly { ipv6Address?: string }[]): string[] =>
-  owners.flatMap((owner) => ipv6Of(owner) ?? [])
+  owners.flatMap((owner) => getIpv6Address(owner) ?? [])
 
 /** The addresses of the endpoint in both families. */
 export const endpointAddresses = (cluster: Cluster): string[] => [
-  ...entryAddresses(cluster),
+  ...listApiEndpointAddresses(cluster),
   ...ipv6Addresses([cluster.endpoint]),
 ]
 
@@ -47,14 +47,14 @@ export const nodeAddresses = (machine: MachineSpec): string[] => [
 
 /** The distinct /64 subnets that the machines are in. */
 export const ipv6MachineSubnets = ({ machines }: Cluster): string[] => [
-  ...new Set(ipv6Addresses(machines).map((address) => shortIpv6Subnet(`${address}/64`))),
+  ...new Set(ipv6Addresses(machines).map((address) => normalizeIpv6Subnet(`${address}/64`))),
 ]
 
 /**
  * Finds an address for a new lab machine: the first free one after the last machine's. Undefined
  * without dual stack.
  */
-export const freeIpv6Address = ({ machines, endpoint }: Cluster): string | undefined => {
+export const findFreeIpv6Address = ({ machines, endpoint }: Cluster): string | undefined => {
   const usedAddresses = ipv6Addresses([endpoint, ...machines]).map(parseIpv6)
   let next = usedAddresses.at(-1)
   if (next === undefined) return undefined

@@ -1,20 +1,22 @@
 import { guestScript } from '../../machine/guest-script.js'
 import { balancers } from '../../model/cluster.js'
 import { type Problem, problem } from '../../model/problem.js'
-import type { Context } from '../../operate/change/context.js'
-import { ipv6Of } from './model.js'
+import type { ChangeContext } from '../../operate/change/context.js'
+import { getIpv6Address } from './model.js'
 
 /**
  * Rejects an IPv6 virtual IP that another machine already uses, before the load balancers of a
  * running cluster take it. For a new cluster, preflight checks this.
  */
-export const validateSecondVirtualIp = async ({
+export const validateIpv6VirtualIp = async ({
   baseline,
   session,
-}: Context): Promise<Problem[]> => {
+}: ChangeContext): Promise<Problem[]> => {
   const { cluster, applied, served } = baseline
-  const address = ipv6Of(cluster.endpoint)
-  if (!address || !applied || !served || address === ipv6Of(applied.cluster.endpoint)) return []
+  const address = getIpv6Address(cluster.endpoint)
+  if (!address || !applied || !served || address === getIpv6Address(applied.cluster.endpoint)) {
+    return []
+  }
 
   const { ctx } = await session()
 
@@ -30,7 +32,7 @@ export const validateSecondVirtualIp = async ({
   }
 
   const responses = await Promise.all(
-    balancers(cluster).map((machine) => queryHolder(machine.name, ipv6Of(machine) ?? '')),
+    balancers(cluster).map((machine) => queryHolder(machine.name, getIpv6Address(machine) ?? '')),
   )
 
   // After an interrupted change, a load balancer may hold the address already.

@@ -1,8 +1,8 @@
-import { ipv6PodCidrOf } from '../../config/pod-cidr.js'
+import { getIpv6PodCidr } from '../../config/pod-cidr.js'
 import { type Cluster, type MachineSpec, nodes } from '../../model/cluster.js'
 import { libexec, type ManagedFile } from '../../model/managed-file.js'
 import { guestFile } from '../../package.js'
-import { ipv6Addresses, ipv6Of, ipv6Subnets } from './model.js'
+import { getIpv6Address, ipv6Addresses, ipv6Subnets } from './model.js'
 
 export const ipv6ScriptPath = `${libexec}/network-ipv6`
 
@@ -15,7 +15,7 @@ const isRouted = ({ network }: Cluster): boolean => network.plugin.kind === 'rou
 /** Variables of guest/services/network-ipv6.sh and firewall.sh. */
 export const ipv6Variables = (cluster: Cluster, machine: MachineSpec): Record<string, string> => {
   const subnets = ipv6Subnets(cluster)
-  const address = ipv6Of(machine)
+  const address = getIpv6Address(machine)
   if (!subnets || !address) return {}
 
   const nodeVariables = {
@@ -36,8 +36,8 @@ export const ipv6Files = (cluster: Cluster, machine: MachineSpec, unit: string):
 
   const renderRoute = (node: MachineSpec): string =>
     node.name === machine.name
-      ? `unreachable ${ipv6PodCidrOf(cluster, node)} metric 2000\n`
-      : `${ipv6PodCidrOf(cluster, node)} via ${ipv6Of(node)}\n`
+      ? `unreachable ${getIpv6PodCidr(cluster, node)} metric 2000\n`
+      : `${getIpv6PodCidr(cluster, node)} via ${getIpv6Address(node)}\n`
 
   return [
     { path: ipv6ScriptPath, content: guestFile('services/network-ipv6.sh'), mode: 0o755, unit },

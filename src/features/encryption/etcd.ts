@@ -13,9 +13,9 @@ export interface Cipher {
 type Provider = Record<string, { name?: string; keys?: { name: string; secret: string }[] } | null>
 
 /** The `resources` field of an EncryptionConfiguration. Empty without a configuration. */
-export type Encryption = readonly { resources: string[]; providers: Provider[] }[]
+export type EncryptionResources = readonly { resources: string[]; providers: Provider[] }[]
 
-export const parseEncryption = (text: string | undefined): Encryption =>
+export const parseEncryptionResources = (text: string | undefined): EncryptionResources =>
   parse(text ?? '', { logLevel: 'error', prettyErrors: false })?.resources ?? []
 
 const identity: Cipher = { name: 'identity' }
@@ -37,7 +37,7 @@ const listCiphers = (providers: readonly Provider[]): Cipher[] =>
  * The ciphers for `RESOURCE[.GROUP]` or a wildcard. The first one writes. The API server joins the
  * entries that name a resource.
  */
-const getResourceCiphers = (encryption: Encryption, resource: string): Cipher[] => {
+const getResourceCiphers = (encryption: EncryptionResources, resource: string): Cipher[] => {
   const group = resource.split('.').slice(1).join('.')
   const entries = [resource, `*.${group}`, '*.*']
     .map((name) => encryption.filter(({ resources }) => resources.includes(name)))
@@ -49,7 +49,7 @@ const getResourceCiphers = (encryption: Encryption, resource: string): Cipher[] 
 const includesCipher = (ciphers: readonly Cipher[], { name, secret }: Cipher): boolean =>
   ciphers.some((cipher) => cipher.name === name && cipher.secret === secret)
 
-export interface Gap {
+export interface MissingCipher {
   resource: string
   cipher: string
   /** Whether new values are written with this cipher. */
@@ -60,9 +60,12 @@ export interface Gap {
  * Finds the ciphers of `from` that are missing in `to`, for each resource. A key with a different
  * secret counts as a different cipher.
  */
-export const gapsBetween = (from: Encryption, to: Encryption): Gap[] => {
+export const findMissingCiphers = (
+  from: EncryptionResources,
+  to: EncryptionResources,
+): MissingCipher[] => {
   const allResources = new Set([...from, ...to].flatMap(({ resources }) => resources))
-  const missingCiphers: Gap[] = []
+  const missingCiphers: MissingCipher[] = []
 
   for (const resource of allResources) {
     for (const [i, cipher] of getResourceCiphers(from, resource).entries()) {
@@ -110,10 +113,10 @@ const isInternal = (key: string): boolean =>
  * Returns the etcd key of an object that is stored with the missing cipher. `prefix` is the API
  * servers' etcd prefix.
  */
-export const findDependent = async (
+export const findObjectUsingCipher = async (
   client: Pick<MemberClient, 'range'>,
   prefix: string,
-  { resource, cipher }: Gap,
+  { resource, cipher }: MissingCipher,
 ): Promise<string | undefined> => {
   for (const resourcePrefix of getKeyPrefixes(resource)) {
     const start = `${prefix}/${resourcePrefix}`

@@ -5,13 +5,13 @@ import type { ManagedFile } from '../../model/managed-file.js'
 import { replaceFile } from '../../pki/store.js'
 import { encryptsSecrets } from '../hardening/model.js'
 import {
-  type Encryption,
   type EncryptionKey,
-  encryptionName,
-  plain,
+  type EncryptionState,
+  encryptionKeysFileName,
+  identityProvider,
   readEncryption,
+  serializeSharedKeys,
   sharedKeysPath,
-  sharedText,
   unencrypted,
 } from './render.js'
 
@@ -28,7 +28,7 @@ import {
  * that all API servers have started with the current state; the other changes are always safe.
  */
 
-export const makeKey = (): EncryptionKey => ({
+export const generateEncryptionKey = (): EncryptionKey => ({
   name: `quorate-${randomBytes(6).toString('hex')}`,
   secret: randomBytes(32).toString('base64'),
 })
@@ -38,18 +38,18 @@ const uniqueByName = (keys: readonly EncryptionKey[]): EncryptionKey[] => [
 ]
 
 /** All keys that this computer knows. */
-export const knownKeys = ({ keys, retired = [] }: Encryption): EncryptionKey[] => [
+export const listKnownKeys = ({ keys, retired = [] }: EncryptionState): EncryptionKey[] => [
   ...keys,
   ...retired,
 ]
 
 const buildNextState = (
-  from: Encryption,
+  from: EncryptionState,
   forms: readonly string[],
   next?: string,
   addedKeys: readonly EncryptionKey[] = [],
-): Encryption => {
-  const allKeys = uniqueByName([...knownKeys(from), ...addedKeys])
+): EncryptionState => {
+  const allKeys = uniqueByName([...listKnownKeys(from), ...addedKeys])
   return {
     serial: from.serial + 1,
     forms: [...new Set(forms)],
@@ -61,26 +61,26 @@ const buildNextState = (
 }
 
 /** Writes with the key from the start. Only for a cluster without data. */
-export const beginningWith = (key: EncryptionKey, from = unencrypted): Encryption =>
+export const startWithKey = (key: EncryptionKey, from = unencrypted): EncryptionState =>
   buildNextState(from, [key.name], undefined, [key])
 
 /** The read phase: adds a key that the API servers do not write with yet. */
-export const reading = (from: Encryption, key: EncryptionKey): Encryption =>
+export const withReadKey = (from: EncryptionState, key: EncryptionKey): EncryptionState =>
   buildNextState(from, [...from.forms, key.name], key.name, [key])
 
 /** The write phase: the API servers write with `form`, which is a key name or `identity`. */
-export const writing = (from: Encryption, form: string): Encryption =>
+export const withWriteForm = (from: EncryptionState, form: string): EncryptionState =>
   buildNextState(from, [form, ...from.forms])
 
 /** The forget phase. Only safe after all Secrets were rewritten. */
-export const forgetting = (from: Encryption): Encryption =>
+export const withoutOldKeys = (from: EncryptionState): EncryptionState =>
   buildNextState(from, from.forms.slice(0, 1))
 
 /**
  * Adds the keys that are needed to read a backup. The result is valid for the running cluster too,
  * in case the restore is interrupted before the cluster stops.
  */
-export const alsoReading = (from: Encryption, other: Encryption): Encryption => {
+export const withBackupKeys = (from: EncryptionState, other: EncryptionState): EncryptionState => {
   const serial = Math.max(from.serial, other.serial)
 
   // `next` guarantees that no Secret is encrypted with that key.
@@ -96,20 +96,20 @@ export const alsoReading = (from: Encryption, other: Encryption): Encryption => 
     : buildNextState({ ...from, serial }, [...from.forms, ...other.forms], next, other.keys)
 }
 
-export const writesPlain = ({ forms }: Encryption): boolean => forms[0] === plain
+export const writesPlain = ({ forms }: EncryptionState): boolean => forms[0] === identityProvider
 
 /** Whether all Secrets have the same form. */
-export const isSettled = ({ forms }: Encryption): boolean => forms.length === 1
+export const isSettled = ({ forms }: EncryptionState): boolean => forms.length === 1
 
-export const keepEncryption = (dir: string, encryption: Encryption): Promise<void> =>
-  replaceFile(join(dir, encryptionName), JSON.stringify(encryption))
+export const saveEncryption = (dir: string, encryption: EncryptionState): Promise<void> =>
+  replaceFile(join(dir, encryptionKeysFileName), JSON.stringify(encryption))
 
 /** Adopts the key state of a control plane machine. Other local keys are kept as retired. */
-export const adoptEncryption = async (dir: string, remoteState: Encryption): Promise<void> => {
-  const retired = knownKeys((await readEncryption(dir)) ?? unencrypted).filter(
+export const adoptEncryption = async (dir: string, remoteState: EncryptionState): Promise<void> => {
+  const retired = listKnownKeys((await readEncryption(dir)) ?? unencrypted).filter(
     ({ name }) => !remoteState.forms.includes(name),
   )
-  await keepEncryption(dir, { ...remoteState, retired })
+  await saveEncryption(dir, { ...remoteState, retired })
 }
 
 /** The copy of the keys for a control plane machine. On the machine, only backups read it. */
@@ -120,7 +120,7 @@ export const sharedKeyFiles = async (
 ): Promise<ManagedFile[]> => {
   const content =
     encryptsSecrets(cluster) && roles.includes('control-plane')
-      ? sharedText(await readEncryption(dir))
+      ? serializeSharedKeys(await readEncryption(dir))
       : undefined
 
   return content ? [{ path: sharedKeysPath, content, mode: 0o600, isSecret: true }] : []

@@ -8,7 +8,7 @@ import { problemError } from '../../model/problem.js'
 import { type PartFile, partPath } from '../../render/part.js'
 
 /** The form of unencrypted Secrets, named after the Kubernetes provider that stores them. */
-export const plain = 'identity'
+export const identityProvider = 'identity'
 
 const keySchema = z.strictObject({ name: z.string(), secret: z.string() })
 export type EncryptionKey = z.infer<typeof keySchema>
@@ -34,16 +34,16 @@ const schema = z.strictObject({
 })
 
 /** The Secret encryption keys and the progress of a key change. See features/encryption/pki.ts. */
-export type Encryption = z.infer<typeof schema>
+export type EncryptionState = z.infer<typeof schema>
 
-export const unencrypted: Encryption = { serial: 0, forms: [plain], keys: [] }
+export const unencrypted: EncryptionState = { serial: 0, forms: [identityProvider], keys: [] }
 
 /** The same name in the state directory and in backups. */
-export const encryptionName = 'encryption-keys.json'
+export const encryptionKeysFileName = 'encryption-keys.json'
 /** On control planes, for other operators and for scheduled backups. */
-export const sharedKeysPath = `/etc/kubernetes/${encryptionName}`
+export const sharedKeysPath = `/etc/kubernetes/${encryptionKeysFileName}`
 
-export const parseEncryption = (text: string, file: string, machine?: string): Encryption => {
+export const parseEncryption = (text: string, file: string, machine?: string): EncryptionState => {
   try {
     JSON.parse(text)
   } catch (error) {
@@ -60,20 +60,20 @@ export const parseEncryption = (text: string, file: string, machine?: string): E
 }
 
 /** The content of the key file on control plane machines and in backups. Undefined without keys. */
-export const sharedText = ({
+export const serializeSharedKeys = ({
   serial,
   forms,
   next,
   keys,
-}: Encryption = unencrypted): string | undefined =>
+}: EncryptionState = unencrypted): string | undefined =>
   keys.length > 0 ? `${JSON.stringify({ serial, forms, next, keys })}\n` : undefined
 
 /**
  * Reads the key state from the local PKI directory. Undefined if the cluster never had encryption
  * keys.
  */
-export const readEncryption = async (dir: string): Promise<Encryption | undefined> => {
-  const path = join(dir, encryptionName)
+export const readEncryption = async (dir: string): Promise<EncryptionState | undefined> => {
+  const path = join(dir, encryptionKeysFileName)
   const text = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return discardError(error)
     throw error
@@ -86,9 +86,9 @@ export const readEncryption = async (dir: string): Promise<Encryption | undefine
  * Renders the API server's EncryptionConfiguration. It always includes the identity provider, so
  * writing unencrypted Secrets needs no read phase, and no restart is needed once none are left.
  */
-export const renderEncryptionConfig = ({ forms, keys }: Encryption): string => {
-  const providers = [...new Set([...forms, plain])].map((form) =>
-    form === plain
+export const renderEncryptionConfig = ({ forms, keys }: EncryptionState): string => {
+  const providers = [...new Set([...forms, identityProvider])].map((form) =>
+    form === identityProvider
       ? { identity: {} }
       : { secretbox: { keys: keys.filter(({ name }) => name === form) } },
   )
@@ -106,7 +106,7 @@ export const encryptionConfig: PartFile = {
     const encryption = await readEncryption(dir)
     // A plan creates no key, but must show what restarts.
     if (encryption || readOnly) return renderEncryptionConfig(encryption ?? unencrypted)
-    throw problemError('encryption-keys-missing', { path: join(dir, encryptionName) })
+    throw problemError('encryption-keys-missing', { path: join(dir, encryptionKeysFileName) })
   },
 }
 

@@ -4,30 +4,30 @@ export const isHardened = ({ security }: Pick<Cluster, 'security'>): boolean =>
   security?.profile === 'hardened'
 
 /** The names of the API server flags that the cluster file sets. They override the profile's. */
-export const ownApiFlags = ({ extraArgs, controlPlane }: Cluster): string[] =>
+export const listUserApiServerFlags = ({ extraArgs, controlPlane }: Cluster): string[] =>
   Object.keys({ ...extraArgs?.apiServer, ...controlPlane?.files?.apiServer })
 
 export const encryptionFlag = 'encryption-provider-config'
 
-export const hasOwnEncryption = (cluster: Cluster): boolean =>
-  ownApiFlags(cluster).includes(encryptionFlag)
+export const hasUserEncryption = (cluster: Cluster): boolean =>
+  listUserApiServerFlags(cluster).includes(encryptionFlag)
 
 /** Whether Secrets are encrypted with keys that quorate manages. */
 export const encryptsSecrets = (cluster: Cluster): boolean =>
-  isHardened(cluster) && !hasOwnEncryption(cluster)
+  isHardened(cluster) && !hasUserEncryption(cluster)
 
-export const hasOwnAdmission = (cluster: Cluster): boolean =>
-  ownApiFlags(cluster).includes('admission-control-config-file')
+export const hasUserAdmission = (cluster: Cluster): boolean =>
+  listUserApiServerFlags(cluster).includes('admission-control-config-file')
 
 /** Whether new pods must meet the Pod Security level baseline because of the profile. */
 export const enforcesBaseline = (cluster: Cluster): boolean =>
-  isHardened(cluster) && !hasOwnAdmission(cluster)
+  isHardened(cluster) && !hasUserAdmission(cluster)
 
 /**
  * Finds a flag in `extraArgs` that rules out quorate's restriction of anonymous requests. A
  * configuration in `controlPlane.files` does not count, because the restriction can be added to it.
  */
-export const ownAuthentication = (cluster: Cluster): string | undefined =>
+export const findUserAuthenticationFlag = (cluster: Cluster): string | undefined =>
   Object.keys(cluster.extraArgs?.apiServer ?? {}).find((flag) =>
     /^(authentication-config|anonymous-auth|oidc-.*)$/.test(flag),
   )

@@ -1,14 +1,14 @@
 import type { Session } from '../../operate/access/session.js'
 import type { Contribution } from '../../operate/change/contribution.js'
-import { possibleFiles } from '../../operate/state/applied.js'
+import { readPossibleSpecs } from '../../operate/state/applied.js'
 import { enforcesBaseline, isHardened } from './model.js'
 import { hardeningStage } from './plan.js'
 import { exemptWorkloads, removeExemptions } from './steps/pod-security.js'
 import { protectFiles } from './steps/private-files.js'
 
 /** The phases of the hardened profile, for a cluster that has it, or may have had it. */
-export const hardening = async ({ cluster, state }: Session): Promise<Contribution> => {
-  const files = await possibleFiles(state)
+export const contributeHardening = async ({ cluster, state }: Session): Promise<Contribution> => {
+  const files = await readPossibleSpecs(state)
   if (![cluster, ...files].some(isHardened)) return {}
 
   const [runningCluster] = files

@@ -2,25 +2,25 @@ import {
   type Check,
   checkUnknown,
   defineCheck,
-  evaluateAll,
+  evaluateFindings,
   type Finding,
-  fine,
-  listed,
-  notSeen,
-  wrong,
-} from '../../check/claim.js'
+  findingFailed,
+  findingOk,
+  findingUnknown,
+  formatNameList,
+} from '../../check/check.js'
 import { apiServerCount, type Cluster, hostedReplicas } from '../../model/cluster.js'
 import type { ApiServerFacts, Observed } from '../../model/observed.js'
-import { reasonNotReady } from '../../observe/api-facts.js'
+import { summarizeReadyzFailures } from '../../observe/api-facts.js'
 import { apiEndpoints } from '../../render/endpoint.js'
-import { type HostedFacts, podsOf } from './observe.js'
+import { type HostedFacts, listComponentPods } from './observe.js'
 import { hostedComponents } from './render/names.js'
 
 const isHosted = (cluster: Cluster): boolean => cluster.hosted !== undefined
 
 /** Endpoints with a ready API server, as the host cluster reports them. */
-export const servingEndpoints = (cluster: Cluster, facts: HostedFacts): string[] => {
-  const servingNodes = podsOf(facts, 'kube-apiserver').flatMap((pod) =>
+export const listServingEndpoints = (cluster: Cluster, facts: HostedFacts): string[] => {
+  const servingNodes = listComponentPods(facts, 'kube-apiserver').flatMap((pod) =>
     pod.ready && pod.node ? [pod.node] : [],
   )
   const endpoints = apiEndpoints(cluster).map((endpoint) => endpoint.name)
@@ -43,7 +43,7 @@ const replicas = defineCheck({
 
     const desired = hostedReplicas(hosted)
     const findings = hostedComponents.map((component): Finding => {
-      const pods = podsOf(facts, component)
+      const pods = listComponentPods(facts, component)
       const ready = pods.filter((pod) => pod.ready)
       const nodeNames = [...new Set(ready.flatMap((pod) => (pod.node ? [pod.node] : [])))].sort()
       const notReadyPod = pods.find((pod) => !pod.ready)
@@ -52,21 +52,21 @@ const replicas = defineCheck({
         const detail = notReadyPod
           ? `; ${notReadyPod.name}: ${notReadyPod.reason || notReadyPod.phase || 'not ready'}`
           : ''
-        return wrong(component, `${ready.length} of ${desired} Ready${detail}`, {
+        return findingFailed(component, `${ready.length} of ${desired} Ready${detail}`, {
           machine: notReadyPod?.node ?? hosted.host.name,
         })
       }
 
       if (nodeNames.length < desired) {
-        return wrong(component, `on ${listed(nodeNames)} only`, {
+        return findingFailed(component, `on ${formatNameList(nodeNames)} only`, {
           machine: nodeNames[0] ?? hosted.host.name,
         })
       }
 
-      return fine(component, listed(nodeNames))
+      return findingOk(component, formatNameList(nodeNames))
     })
 
-    return evaluateAll(findings, 'hosted-replicas-missing', (passed) =>
+    return evaluateFindings(findings, 'hosted-replicas-missing', (passed) =>
       passed.map(({ name, text }) => `${name} on ${text}`).join('; '),
     )
   },
@@ -82,12 +82,12 @@ const evaluateEndpoints = (
   facts: HostedFacts,
   evaluateServer: (apiServer: ApiServerFacts) => Finding,
 ): Finding[] => {
-  const endpoints = servingEndpoints(cluster, facts)
+  const endpoints = listServingEndpoints(cluster, facts)
   const desired = Math.min(apiServerCount(cluster), apiEndpoints(cluster).length)
   const shortfall =
     endpoints.length < desired
       ? [
-          notSeen(
+          findingUnknown(
             cluster.hosted?.host.name ?? '',
             `reports ${endpoints.length} API servers instead of ${desired}`,
           ),
@@ -96,7 +96,7 @@ const evaluateEndpoints = (
 
   const findings = endpoints.map((name) => {
     const apiServer = observed.apiServers.find((server) => server.machine === name)
-    return apiServer ? evaluateServer(apiServer) : notSeen(name)
+    return apiServer ? evaluateServer(apiServer) : findingUnknown(name)
   })
 
   return [...findings, ...shortfall]
@@ -116,13 +116,15 @@ const reached = defineCheck({
       observed,
       facts,
       ({ machine, endpoint, ready, failed }) =>
-        ready ? fine(machine) : wrong(machine, `${endpoint}: ${reasonNotReady(failed)}`),
+        ready
+          ? findingOk(machine)
+          : findingFailed(machine, `${endpoint}: ${summarizeReadyzFailures(failed)}`),
     )
 
-    return evaluateAll(
+    return evaluateFindings(
       findings,
       'hosted-api-server-unreachable',
-      (passed) => `${listed(passed.map(({ name }) => name))} ready`,
+      (passed) => `${formatNameList(passed.map(({ name }) => name))} ready`,
     )
   },
 })
@@ -138,13 +140,13 @@ const versions = defineCheck({
     if (!facts) return checkUnknown('the host cluster was not queried')
 
     const findings = evaluateEndpoints(cluster, observed, facts, ({ machine, version }) => {
-      if (!version) return notSeen(machine, 'version unknown')
+      if (!version) return findingUnknown(machine, 'version unknown')
       return version === cluster.kubernetesVersion
-        ? fine(machine)
-        : wrong(machine, `runs ${version} instead of ${cluster.kubernetesVersion}`)
+        ? findingOk(machine)
+        : findingFailed(machine, `runs ${version} instead of ${cluster.kubernetesVersion}`)
     })
 
-    return evaluateAll(findings, 'api-server-version-differs', cluster.kubernetesVersion)
+    return evaluateFindings(findings, 'api-server-version-differs', cluster.kubernetesVersion)
   },
 })
 
@@ -161,12 +163,12 @@ const budgets = defineCheck({
     const machine = cluster.hosted?.host.name ?? ''
     const findings = hostedComponents.map((name) =>
       facts.budgets.includes(name)
-        ? fine(name)
-        : wrong(name, 'has no PodDisruptionBudget', { machine }),
+        ? findingOk(name)
+        : findingFailed(name, 'has no PodDisruptionBudget', { machine }),
     )
 
-    return evaluateAll(findings, 'hosted-disruption-budget-missing', (passed) =>
-      listed(passed.map(({ name }) => name)),
+    return evaluateFindings(findings, 'hosted-disruption-budget-missing', (passed) =>
+      formatNameList(passed.map(({ name }) => name)),
     )
   },
 })
@@ -186,11 +188,11 @@ const address = defineCheck({
     const isAssigned = facts.addresses.includes(service.address)
     const findings = [
       isAssigned
-        ? fine(service.address)
-        : wrong(service.address, `has ${listed(facts.addresses)}`, { machine }),
+        ? findingOk(service.address)
+        : findingFailed(service.address, `has ${formatNameList(facts.addresses)}`, { machine }),
     ]
 
-    return evaluateAll(findings, 'hosted-address-not-assigned', service.address)
+    return evaluateFindings(findings, 'hosted-address-not-assigned', service.address)
   },
 })
 

@@ -1,14 +1,14 @@
-import { overlaps, parseAddress, parseCidr, parsePool, within } from '../../base/ipv4.js'
+import { isInRange, parseAddress, parseCidr, parsePool, rangesOverlap } from '../../base/ipv4.js'
 import { defaults } from '../../config/defaults.js'
-import { doubtful, type FieldPath, type Finding, wrong } from '../../config/finding.js'
+import { errorAt, type FieldPath, type Finding, warningAt } from '../../config/finding.js'
 import { validateTogether } from '../../config/neighbours.js'
 import { parsePortRange } from '../../config/port-range.js'
-import { listed, machinePath, type Rule } from '../../config/rules/rule.js'
+import { joinNames, machinePath, type Rule } from '../../config/rules/rule.js'
 import {
   type Cluster,
   controlPlanes,
   etcdMachines,
-  type Hosted,
+  type HostedControlPlane,
   hostedReplicas,
   nodes,
 } from '../../model/cluster.js'
@@ -39,15 +39,15 @@ export const nodePorts: Rule = ({ cluster }) => {
 
   const path: FieldPath = ['spec', 'network', 'nodePortRange']
   const range = parsePortRange(text)
-  if (!range) return [wrong('invalid-port-range', path, { found: text })]
+  if (!range) return [errorAt('invalid-port-range', path, { found: text })]
 
   const conflicts = nodeComponentPorts.filter(([port]) => port >= range.first && port <= range.last)
   if (conflicts.length === 0) return []
 
   return [
-    doubtful('node-port-range-holds-used-ports', path, {
+    warningAt('node-port-range-holds-used-ports', path, {
       range: text,
-      ports: listed(conflicts.map(([port, component]) => `${port} (${component})`)),
+      ports: joinNames(conflicts.map(([port, component]) => `${port} (${component})`)),
     }),
   ]
 }
@@ -60,7 +60,7 @@ export const hostedMembers: Rule = ({ cluster, wire }): Finding[] => {
     machine.roles.flatMap((role, j) =>
       role === 'control-plane' || role === 'balancer'
         ? [
-            wrong('role-unused-when-hosted', machinePath(i, 'roles', j), {
+            errorAt('role-unused-when-hosted', machinePath(i, 'roles', j), {
               name: machine.name,
               role,
             }),
@@ -73,13 +73,13 @@ export const hostedMembers: Rule = ({ cluster, wire }): Finding[] => {
     cluster.balancer === 'node-local'
       ? []
       : [
-          wrong('balancer-unsupported-when-hosted', ['spec', 'balancer'], {
+          errorAt('balancer-unsupported-when-hosted', ['spec', 'balancer'], {
             found: cluster.balancer,
           }),
         ]
 
   const extraEndpoints = cluster.endpoint.also
-    ? [wrong('endpoint-fixed-when-hosted', ['spec', 'endpoint', 'also'])]
+    ? [errorAt('endpoint-fixed-when-hosted', ['spec', 'endpoint', 'also'])]
     : []
   return [...balancer, ...extraEndpoints, ...roles]
 }
@@ -88,7 +88,7 @@ const isInAddressPool = (host: Cluster, address: string): boolean => {
   const parsedAddress = parseAddress(address)
   return (host.loadBalancer?.addressPool ?? []).some((text) => {
     const range = parsePool(text)
-    return parsedAddress !== undefined && range !== undefined && within(parsedAddress, range)
+    return parsedAddress !== undefined && range !== undefined && isInRange(parsedAddress, range)
   })
 }
 
@@ -104,7 +104,7 @@ export const hostedService: Rule = ({ cluster: { hosted }, wire }): Finding[] =>
   const kind = serviceSpec.type ?? 'NodePort'
   if (kind === 'NodePort' && serviceSpec.address !== undefined) {
     return [
-      wrong('field-of-other-service-type', hostedPath('service', 'address'), {
+      errorAt('field-of-other-service-type', hostedPath('service', 'address'), {
         field: 'address',
         kind,
         wanted: 'port',
@@ -114,7 +114,7 @@ export const hostedService: Rule = ({ cluster: { hosted }, wire }): Finding[] =>
 
   if (kind === 'LoadBalancer' && serviceSpec.port !== undefined) {
     return [
-      wrong('field-of-other-service-type', hostedPath('service', 'port'), {
+      errorAt('field-of-other-service-type', hostedPath('service', 'port'), {
         field: 'port',
         kind,
         wanted: 'address',
@@ -133,7 +133,7 @@ export const hostedService: Rule = ({ cluster: { hosted }, wire }): Finding[] =>
     const path =
       serviceSpec.port === undefined ? hostedPath('cluster') : hostedPath('service', 'port')
     return [
-      wrong('node-port-out-of-range', path, { port: service.port, range: text, host: host.name }),
+      errorAt('node-port-out-of-range', path, { port: service.port, range: text, host: host.name }),
     ]
   }
 
@@ -142,7 +142,7 @@ export const hostedService: Rule = ({ cluster: { hosted }, wire }): Finding[] =>
   const reason = explainAddressOutsidePool(host, service.address)
   return [
     {
-      ...wrong('service-address-outside-pool', hostedPath('service'), {
+      ...errorAt('service-address-outside-pool', hostedPath('service'), {
         host: host.name,
         why: reason,
       }),
@@ -168,7 +168,7 @@ export const endpointIsFree: Rule = ({ cluster: { hosted, machines, endpoint, ne
   return usedBy === undefined
     ? []
     : [
-        wrong('hosted-endpoint-taken', path, {
+        errorAt('hosted-endpoint-taken', path, {
           address: endpoint.address,
           whose: usedBy,
           subnet: network.machineSubnet,
@@ -178,7 +178,7 @@ export const endpointIsFree: Rule = ({ cluster: { hosted, machines, endpoint, ne
 
 const subnetsOverlap = (a: string, b: string): boolean => {
   const [first, second] = [parseCidr(a), parseCidr(b)]
-  return first !== undefined && second !== undefined && overlaps(first, second)
+  return first !== undefined && second !== undefined && rangesOverlap(first, second)
 }
 
 const runsInLab = (cluster: Cluster): boolean =>
@@ -187,7 +187,7 @@ const runsInLab = (cluster: Cluster): boolean =>
 /** Both clusters must use the same provider, and two labs must use the same machine subnet. */
 const validateColocation = (cluster: Cluster, host: Cluster): Finding[] => {
   const reject = (reason: string): Finding[] => [
-    wrong('host-cluster-unsuitable', hostedPath('cluster'), { host: host.name, why: reason }),
+    errorAt('host-cluster-unsuitable', hostedPath('cluster'), { host: host.name, why: reason }),
   ]
 
   if (runsInLab(cluster) !== runsInLab(host)) {
@@ -212,7 +212,7 @@ export const hostedNetwork: Rule = ({ cluster }): Finding[] => {
   const nameFindings = cluster.machines.flatMap((machine, i) =>
     host.machines.some((candidate) => candidate.name === machine.name)
       ? [
-          wrong('machine-name-used-by-host-cluster', machinePath(i, 'name'), {
+          errorAt('machine-name-used-by-host-cluster', machinePath(i, 'name'), {
             name: machine.name,
             host: host.name,
           }),
@@ -222,7 +222,7 @@ export const hostedNetwork: Rule = ({ cluster }): Finding[] => {
 
   const subnetFindings = subnetsOverlap(cluster.network.serviceSubnet, host.network.serviceSubnet)
     ? [
-        wrong('service-subnet-overlaps-host-cluster', ['spec', 'network', 'serviceSubnet'], {
+        errorAt('service-subnet-overlaps-host-cluster', ['spec', 'network', 'serviceSubnet'], {
           subnet: cluster.network.serviceSubnet,
           otherSubnet: host.network.serviceSubnet,
           host: host.name,
@@ -248,7 +248,7 @@ export const hostedNetwork: Rule = ({ cluster }): Finding[] => {
  * Weaknesses that the hosted cluster inherits from a host cluster that is not highly available
  * itself.
  */
-const listWeaknesses = (hosted: Hosted): string[] => {
+const listWeaknesses = (hosted: HostedControlPlane): string[] => {
   const { host } = hosted
   const count = nodes(host).length
   const zones = new Set(nodes(host).flatMap((node) => (node.zone ? [node.zone] : [])))
@@ -284,9 +284,9 @@ export const hostIsAvailable: Rule = ({ cluster: { hosted, machines } }) => {
   return hostWeaknesses.length === 0
     ? []
     : [
-        doubtful('host-cluster-not-highly-available', hostedPath('cluster'), {
+        warningAt('host-cluster-not-highly-available', hostedPath('cluster'), {
           host: hosted.host.name,
-          what: listed(hostWeaknesses),
+          what: joinNames(hostWeaknesses),
         }),
       ]
 }

@@ -1,7 +1,7 @@
 import type { Cluster } from '../../model/cluster.js'
 import type { PodFacts } from '../../model/observed.js'
-import type { FirstResponse } from '../../observe/first-answer.js'
-import { podFactsOf } from '../../observe/objects.js'
+import type { ApiServerPool } from '../../observe/api-server-pool.js'
+import { toPodFacts } from '../../observe/objects.js'
 import type { FeaturePart } from '../../observe/parts.js'
 import { type HostedComponent, hostedNamespace } from './render/names.js'
 
@@ -25,13 +25,13 @@ interface Service {
 }
 
 /** Pods of one component. */
-export const podsOf = (facts: HostedFacts, component: HostedComponent): PodFacts[] =>
+export const listComponentPods = (facts: HostedFacts, component: HostedComponent): PodFacts[] =>
   facts.pods.filter((pod) => pod.labels['app.kubernetes.io/name'] === component)
 
 /** Reads the pods, PodDisruptionBudgets and Services of a control plane from its host cluster. */
 export const observeHosted = async (
   cluster: Cluster,
-  host: FirstResponse,
+  host: ApiServerPool,
   options: { deadlineMs: number; signal?: AbortSignal },
 ): Promise<HostedFacts> => {
   const namespace = hostedNamespace(cluster.name)
@@ -44,7 +44,7 @@ export const observeHosted = async (
     ])
 
     return {
-      pods: pods.items.map(podFactsOf),
+      pods: pods.items.map(toPodFacts),
       budgets: budgets.items.map((item) => item.metadata.name),
       addresses: services.items.flatMap((item) =>
         (item.status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => (ip ? [ip] : [])),

@@ -1,5 +1,5 @@
 import type { Cluster } from '../../model/cluster.js'
-import { type CertificateAuthorities, signingFiles, trustedBy } from '../../pki/authorities.js'
+import { type CertificateAuthorities, getSigningFiles, getTrustBundle } from '../../pki/cas.js'
 import { renderKubeconfig } from '../../pki/kubeconfig.js'
 import type { Leaves } from '../../pki/leaves.js'
 import {
@@ -38,7 +38,7 @@ const getEtcdClientFiles = async (
     toLongLived(etcdClientSubject(cluster)),
   )
   return {
-    'etcd-ca.crt': trustedBy(cas.certificates['etcd/ca']),
+    'etcd-ca.crt': getTrustBundle(cas.certificates['etcd/ca']),
     'apiserver-etcd-client.crt': pair.cert,
     'apiserver-etcd-client.key': pair.key,
   }
@@ -70,7 +70,7 @@ export const hostedSecrets = async (
     if (!subject) throw new Error(`no subject for ${file}`)
 
     const credentials = await leaves.get(`hosted/${file}`, toLongLived(subject))
-    return renderKubeconfig(cluster.name, hostedApiUrl(cluster), trustedBy(ca), {
+    return renderKubeconfig(cluster.name, hostedApiUrl(cluster), getTrustBundle(ca), {
       name: subject.commonName,
       credentials,
     })
@@ -80,16 +80,16 @@ export const hostedSecrets = async (
     'kube-apiserver': {
       ...(Object.fromEntries(apiServerKeyPairs.flat()) as Record<string, string>),
       ...(await getEtcdClientFiles(cluster, cas, leaves)),
-      'ca.crt': trustedBy(ca),
-      'front-proxy-ca.crt': trustedBy(frontProxy),
+      'ca.crt': getTrustBundle(ca),
+      'front-proxy-ca.crt': getTrustBundle(frontProxy),
       'sa.pub': serviceAccount.pub,
       'sa.key': serviceAccount.key,
     },
     'kube-controller-manager': {
-      'ca.crt': trustedBy(ca),
+      'ca.crt': getTrustBundle(ca),
       'signing-ca.crt': ca.cert,
-      'ca.key': signingFiles(ca).key,
-      'front-proxy-ca.crt': trustedBy(frontProxy),
+      'ca.key': getSigningFiles(ca).key,
+      'front-proxy-ca.crt': getTrustBundle(frontProxy),
       'sa.key': serviceAccount.key,
       'controller-manager.conf': await issueKubeconfig('controller-manager.conf'),
     },

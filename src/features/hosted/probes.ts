@@ -1,8 +1,8 @@
 import { pause } from '../../base/clock.js'
 import { fallBackTo } from '../../base/trace.js'
 import type { Cluster } from '../../model/cluster.js'
-import type { FirstResponse } from '../../observe/first-answer.js'
-import { observeHosted, podsOf } from './observe.js'
+import type { ApiServerPool } from '../../observe/api-server-pool.js'
+import { listComponentPods, observeHosted } from './observe.js'
 
 /** Nodes on which the components of a hosted control plane run. */
 export interface HostedPods {
@@ -18,7 +18,7 @@ const everyMs = 2000
 /** Queries the host cluster repeatedly until the signal aborts. Never throws. */
 export const followHostedPods = (
   cluster: Cluster,
-  host: FirstResponse,
+  host: ApiServerPool,
   signal: AbortSignal,
 ): HostedPods => {
   const nodeByPod = new Map<string, string>()
@@ -33,7 +33,7 @@ export const followHostedPods = (
         if (node !== undefined) nodeByPod.set(name, node)
       }
       if (facts) {
-        apiServerNodes = podsOf(facts, 'kube-apiserver').flatMap(({ node, phase }) =>
+        apiServerNodes = listComponentPods(facts, 'kube-apiserver').flatMap(({ node, phase }) =>
           phase === 'Running' && node !== undefined ? [node] : [],
         )
       }

@@ -1,4 +1,4 @@
-import { entry } from '../../model/codes/check.js'
+import { defineCheckProblem } from '../../model/codes/check.js'
 import type { CodeEntries } from '../../model/problem.js'
 
 /** Problems with a control plane that runs as pods in another cluster, and with its node ports. */
@@ -255,7 +255,7 @@ network of this lab. Take the hosted clusters down first. Nothing was changed.`,
 operate them any more. Nothing was changed.`,
     exit: 1,
   },
-  'Q5211 hosted-replicas-missing': entry(
+  'Q5211 hosted-replicas-missing': defineCheckProblem(
     'Hosted control plane is missing replicas',
     'quorate kubectl --file HOST.yaml -- get pods -A -o wide -l app.kubernetes.io/managed-by=quorate',
     `The API servers, controller managers and schedulers of this cluster run as pods in its host
@@ -269,20 +269,20 @@ To investigate, run in the host cluster:
   kubectl -n quorate-NAME describe pods
   kubectl -n quorate-NAME logs deploy/kube-apiserver`,
   ),
-  'Q5212 hosted-api-server-unreachable': entry(
+  'Q5212 hosted-api-server-unreachable': defineCheckProblem(
     'Hosted API server unreachable',
     'quorate check HOST.yaml',
     `The pod of the API server is Ready in the host cluster, but it does not respond at its node
 port or load balancer address. Check kube-proxy on that node, firewalls that block the node port,
 and other machines with the same address.`,
   ),
-  'Q5213 hosted-disruption-budget-missing': entry(
+  'Q5213 hosted-disruption-budget-missing': defineCheckProblem(
     'No PodDisruptionBudget for the hosted control plane',
     '{apply}',
     `The PodDisruptionBudget lets the host cluster evict only one pod of each component at a time.
 Without it, draining two nodes can stop two API servers. quorate apply and up create it again.`,
   ),
-  'Q5214 hosted-address-not-assigned': entry(
+  'Q5214 hosted-address-not-assigned': defineCheckProblem(
     'No address for the hosted control plane',
     'quorate kubectl --file HOST.yaml -- get services -A',
     `The Service of the API servers requests a fixed address from MetalLB in the host cluster.

@@ -1,9 +1,9 @@
-import { type Finding, pathText, wrong } from '../../config/finding.js'
+import { errorAt, type Finding, formatConfigPath } from '../../config/finding.js'
 import type { Rule } from '../../config/rules/rule.js'
 import { hasMetrics, scrapeTargets } from './model.js'
 
 const rejectField = (path: string[], reason: string, hint: string): Finding => ({
-  ...wrong('metrics-not-possible', path, { field: pathText(path), reason, remedy: hint }),
+  ...errorAt('metrics-not-possible', path, { field: formatConfigPath(path), reason, remedy: hint }),
   atKey: true,
 })
 

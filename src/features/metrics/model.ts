@@ -4,7 +4,7 @@
  */
 
 import { type Cluster, hasVirtualIp, type MachineSpec, type Role } from '../../model/cluster.js'
-import { proxyIn } from '../../model/proxy.js'
+import { getProxyKind } from '../../model/proxy.js'
 
 export const scrapeJobs = ['apiserver', 'etcd', 'haproxy', 'machine'] as const
 export type ScrapeJob = (typeof scrapeJobs)[number]
@@ -68,7 +68,10 @@ export const hasMetrics = ({ metrics }: Pick<Cluster, 'metrics'>): boolean =>
   metrics?.enabled === true
 
 /** The jobs that scrape a machine. Empty without `spec.metrics`. */
-export const jobsOn = (cluster: Cluster, { roles }: Pick<MachineSpec, 'roles'>): ScrapeJob[] => {
+export const listScrapeJobs = (
+  cluster: Cluster,
+  { roles }: Pick<MachineSpec, 'roles'>,
+): ScrapeJob[] => {
   const hasRole = (...candidates: Role[]): boolean =>
     candidates.some((role) => roles.includes(role))
   const isBalancer = hasVirtualIp(cluster) && hasRole('balancer')
@@ -78,7 +81,7 @@ export const jobsOn = (cluster: Cluster, { roles }: Pick<MachineSpec, 'roles'>):
     haproxy:
       cluster.balancer === 'node-local'
         ? hasRole('control-plane', 'worker')
-        : isBalancer && proxyIn(cluster) === 'haproxy',
+        : isBalancer && getProxyKind(cluster) === 'haproxy',
     machine: isBalancer || hasRole('control-plane', 'etcd'),
   }
 
@@ -89,7 +92,7 @@ export const jobsOn = (cluster: Cluster, { roles }: Pick<MachineSpec, 'roles'>):
 export const scrapeTargets = (cluster: Cluster): ScrapeTarget[] =>
   scrapeJobs.flatMap((job) =>
     cluster.machines
-      .filter((machine) => jobsOn(cluster, machine).includes(job))
+      .filter((machine) => listScrapeJobs(cluster, machine).includes(job))
       .map(({ name, zone, address }) => ({
         job,
         machine: name,

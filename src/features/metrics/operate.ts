@@ -3,18 +3,18 @@ import { mkdir, readFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { replaceFile } from '../../base/atomic-file.js'
-import { describeError } from '../../base/reason.js'
+import { describeError } from '../../base/describe-error.js'
 import { problemError } from '../../model/problem.js'
+import { findRunningTarget, withSession } from '../../operate/access/find-target.js'
 import type { Session } from '../../operate/access/session.js'
-import { findRunning, withSession } from '../../operate/access/target.js'
 import type { CommandOptions } from '../../operate/options.js'
 import { packageFile } from '../../package.js'
 import { hasMetrics, metricsAccount, metricsNamespace } from './model.js'
 import {
+  generatedFileHeader,
   type MonitoringFile,
   type MonitoringOptions,
   monitoringFiles,
-  writtenBy,
 } from './monitoring/files.js'
 
 export interface MetricsConfigRequest {
@@ -72,7 +72,7 @@ const readScrapeCredentials = async ({
  * targets. The other files have "quorate" in their names.
  */
 const refuseUnmanagedFile = async (file: string): Promise<void> => {
-  if (existsSync(file) && !(await readFile(file, 'utf8')).startsWith(writtenBy)) {
+  if (existsSync(file) && !(await readFile(file, 'utf8')).startsWith(generatedFileHeader)) {
     throw problemError('prometheus-config-exists', { file })
   }
 }
@@ -110,7 +110,7 @@ export const metricsConfig = async (
     )
   }
 
-  const target = await findRunning(file, options.emit)
+  const target = await findRunningTarget(file, options.emit)
   const { cluster } = target
   if (!hasMetrics(cluster) && exporter === undefined) {
     throw problemError('metrics-not-enabled', { cluster: cluster.name })

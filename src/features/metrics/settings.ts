@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { password, text } from '../../model/settings/kinds.js'
+import { password, text } from '../../model/settings/field-types.js'
 
 export const defaultStatsUser = 'stats'
 

@@ -1,5 +1,5 @@
 import { guestScript } from '../../machine/guest-script.js'
-import { pick } from '../../machine/ssh-fleet.js'
+import { getMachineByName } from '../../machine/ssh-fleet.js'
 import type { MachineFacts } from '../../model/observed.js'
 import type { Difference } from '../../model/plan.js'
 import { problem } from '../../model/problem.js'
@@ -20,7 +20,7 @@ const inspectMetricsServices = (
   { cluster }: StepContext,
   { machine, files, units }: MachineFacts,
 ): MetricsServiceState => {
-  const paths = metricsFiles(cluster, pick(cluster.machines, machine)).flatMap(
+  const paths = metricsFiles(cluster, getMachineByName(cluster.machines, machine)).flatMap(
     ({ path, filled }) => [path, filled?.path],
   )
   const desired = metricsUnits.filter((unit) => paths.includes(metricsUnitPath(unit)))

@@ -11,7 +11,7 @@ const runRulesScript = (
   command: 'find' | 'remove',
 ): Promise<{ stdout: string }> =>
   ctx.fleet.machine(machine).sh(
-    guestScript('steps/former-proxy-rules.sh', {
+    guestScript('steps/old-proxy-rules.sh', {
       verb: command,
       patience: getTimeoutSeconds(ctx),
     }),

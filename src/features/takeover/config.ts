@@ -71,7 +71,7 @@ const withProxyVersion = (text: string, version: string): string => {
  * kubelets and the kube-proxy mode. With `proxyVersion`, kube-proxy keeps its mode and gets that
  * version.
  */
-export const withoutKeptPrograms = (text: string, proxyVersion?: string): string => {
+export const withoutKeptComponents = (text: string, proxyVersion?: string): string => {
   const rest = withoutField(withoutMachineKeep(text), 'keep', 'unverifiedKubelets')
   return proxyVersion
     ? withProxyVersion(rest, proxyVersion)

@@ -1,5 +1,5 @@
-import { overlaps, parseCidr } from '../../base/ipv4.js'
-import { type Cluster, type MachineSpec, sameMachine } from '../../model/cluster.js'
+import { parseCidr, rangesOverlap } from '../../base/ipv4.js'
+import { type Cluster, isSameMachine, type MachineSpec } from '../../model/cluster.js'
 import { hasKubeProxy } from '../../model/node.js'
 
 /** The machines that still run the containerd and the kubelet that they had before the takeover. */
@@ -25,17 +25,17 @@ export const needsKeptProxy = (cluster: Cluster): boolean => {
     hasKubeProxy(cluster) &&
     services !== undefined &&
     machines !== undefined &&
-    overlaps(services, machines)
+    rangesOverlap(services, machines)
   )
 }
 
 /** Whether the cluster has `keep` settings that `quorate upgrade` clears. */
-export const keepsPrograms = (cluster: Cluster): boolean =>
+export const keepsComponents = (cluster: Cluster): boolean =>
   !verifiesKubelets(cluster) || (cluster.keep?.kubeProxy !== undefined && !needsKeptProxy(cluster))
 
 /** The machines that get quorate's containerd and kubelet in a change. */
 export const releasedMachines = (running: Cluster, desired: Cluster): MachineSpec[] =>
   desired.machines.filter(
     (machine) =>
-      !machine.keep && keptMachines(running).some((candidate) => sameMachine(candidate, machine)),
+      !machine.keep && keptMachines(running).some((candidate) => isSameMachine(candidate, machine)),
   )

@@ -1,7 +1,7 @@
-import { imageOfProgram, versionOfProgram } from '../../bundle/pins.js'
-import { etcdMinorOf, etcdPartOf } from '../../config/etcd-versions.js'
+import { getComponentImage, getComponentVersion } from '../../bundle/pins.js'
+import { getEtcdBundlePart, getEtcdMinor } from '../../config/etcd-versions.js'
 import { limitsBackOff } from '../../config/kubelet-versions.js'
-import { type Cluster, entriesOf, type MachineSpec } from '../../model/cluster.js'
+import { type Cluster, listApiEndpoints, type MachineSpec } from '../../model/cluster.js'
 import { apiServerPort, isColocated } from '../../render/endpoint.js'
 import type { KubeletPart } from '../../render/kubelet-parts.js'
 
@@ -44,7 +44,10 @@ export const withKeptRetries = (script: string, { keep, roles }: MachineSpec): s
  */
 export const listensEverywhere = (cluster: Cluster, machine: MachineSpec): boolean =>
   [cluster, machine].some(({ keep }) => keep?.apiOnAllAddresses) &&
-  !(isColocated(cluster, machine) && entriesOf(cluster).some(({ port }) => port === apiServerPort))
+  !(
+    isColocated(cluster, machine) &&
+    listApiEndpoints(cluster).some(({ port }) => port === apiServerPort)
+  )
 
 const { compare } = new Intl.Collator('en', { numeric: true })
 
@@ -52,14 +55,14 @@ const { compare } = new Intl.Collator('en', { numeric: true })
  * The image of etcd's static pods. A member is never downgraded, so a kept image
  * is used until quorate has a newer one.
  */
-export const etcdImageOf = ({
+export const selectEtcdImage = ({
   keep,
   etcd,
 }: Pick<Cluster, 'keep' | 'etcd'>): { reference: string; tag: string; version: string } => {
-  const part = etcdPartOf(etcdMinorOf({ etcd }))
+  const part = getEtcdBundlePart(getEtcdMinor({ etcd }))
   const bundledImage = {
-    ...imageOfProgram('etcd', part),
-    version: versionOfProgram('etcd', part) ?? '',
+    ...getComponentImage('etcd', part),
+    version: getComponentVersion('etcd', part) ?? '',
   }
   const reference = keep?.etcdImage ?? ''
   const [, tag = '', version = ''] = /:(v?(\d+\.\d+\.\d+)[\w.-]*)$/.exec(reference) ?? []

@@ -1,9 +1,9 @@
 import type { CodeEntries } from '../problem.js'
-import { entry } from './check.js'
+import { defineCheckProblem } from './check.js'
 
 /** Checks that a cluster can do its work, and would survive a restart. */
 export const functionCheckCodes = {
-  'Q5605 node-cannot-reach-services': entry(
+  'Q5605 node-cannot-reach-services': defineCheckProblem(
     'Services fail on a node',
     'quorate kubectl -n kube-system get pods -o wide',
     `kube-proxy writes the rules that route traffic from the ClusterIP of a Service to its pods. The
@@ -19,7 +19,7 @@ To investigate:
   quorate kubectl -n kube-system logs -l k8s-app=kube-proxy
   quorate ssh NAME -- nft list table ip kube-proxy`,
   ),
-  'Q5606 node-under-pressure': entry(
+  'Q5606 node-under-pressure': defineCheckProblem(
     'Node under resource pressure',
     'quorate kubectl describe node {machine}',
     `The node is Ready, but gets no new pods, and its kubelet evicts pods until the condition
@@ -29,7 +29,7 @@ plugin.
 To investigate:
   quorate ssh NAME -- 'df -h /var/lib; df -i /var/lib; free -m'`,
   ),
-  'Q5221 writes-blocked': entry(
+  'Q5221 writes-blocked': defineCheckProblem(
     'Objects cannot be created',
     'quorate kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations',
     `quorate creates a Namespace, a ConfigMap and a Pod in a server-side dry run, which stores
@@ -39,14 +39,14 @@ you have uninstalled.
 
 A webhook, quota or policy that works and refuses the objects does not count as a failure.`,
   ),
-  'Q5222 aggregated-api-down': entry(
+  'Q5222 aggregated-api-down': defineCheckProblem(
     'Aggregated API not available',
     'quorate kubectl get apiservices',
     `An APIService passes a part of the API to a server of yours, such as metrics-server. While that
 server is down, no namespace can be deleted, and clients that discover all APIs report errors. Start
 the server, or delete the APIService if you have uninstalled it.`,
   ),
-  'Q5223 objects-deleted': entry(
+  'Q5223 objects-deleted': defineCheckProblem(
     'Managed objects are missing',
     '{apply}',
     `Running pods keep working for a while without their ConfigMap or ServiceAccount, but cannot
@@ -55,7 +55,7 @@ restart without it.
 To create the objects again:
   {apply}`,
   ),
-  'Q5502 controller-not-permitted': entry(
+  'Q5502 controller-not-permitted': defineCheckProblem(
     'Scheduler or controller is missing an RBAC permission',
     'quorate kubectl get clusterrolebindings -l kubernetes.io/bootstrapping=rbac-defaults',
     `The component still renews its lease, but cannot do its work: pods stay Pending, or are not
@@ -63,7 +63,7 @@ created. Somebody has changed or deleted one of the default RBAC roles or bindin
 restores them when it starts, unless they have the annotation
 rbac.authorization.kubernetes.io/autoupdate: "false".`,
   ),
-  'Q5954 machine-would-not-start': entry(
+  'Q5954 machine-would-not-start': defineCheckProblem(
     'Machine would not work after a reboot',
     'quorate plan',
     `The machine may work now, but is missing something that its components need at their next
@@ -81,7 +81,7 @@ CPU manager policy, drain the node and delete /var/lib/kubelet/cpu_manager_state
 To install everything on the machine again:
   quorate machine replace NAME`,
   ),
-  'Q5955 program-differs-from-files': entry(
+  'Q5955 program-differs-from-files': defineCheckProblem(
     'Running component differs from its files',
     'quorate plan',
     `A component reads its files when it starts, so this change takes effect at an unplanned time,

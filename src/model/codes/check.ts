@@ -1,7 +1,7 @@
 import type { CodeEntries, CodeEntry } from '../problem.js'
 
 /** Builds the texts of the problem that a failed check reports. */
-export const entry = (
+export const defineCheckProblem = (
   title: string,
   remedy: string,
   explain: string,
@@ -29,7 +29,7 @@ To investigate:
   quorate ssh NAME -- true             does the machine accept SSH connections?`,
     exit: 4,
   },
-  'Q5110 etcd-member-not-running': entry(
+  'Q5110 etcd-member-not-running': defineCheckProblem(
     'etcd member not running',
     '{apply}',
     `etcd needs a majority of its members: two of three, or three of five. With one of three members
@@ -47,7 +47,7 @@ If the member does not keep running, read its log:
   quorate ssh NAME -- journalctl -u etcd -n 20                                  if etcd has its own machines`,
     '{evidence}. {effect}.',
   ),
-  'Q5101 etcd-members-differ': entry(
+  'Q5101 etcd-members-differ': defineCheckProblem(
     'etcd members differ from the file',
     'quorate etcd members',
     `Every machine with the role etcd must be a member of the same etcd cluster. Other members must
@@ -63,7 +63,7 @@ member remove.
 To add a member again that lost its disk:
   quorate machine replace NAME`,
   ),
-  'Q5102 etcd-without-agreed-leader': entry(
+  'Q5102 etcd-without-agreed-leader': defineCheckProblem(
     'etcd members disagree about the leader',
     'quorate status -o wide',
     `An election is running, or the members cannot reach each other. This is normal for a moment
@@ -76,7 +76,7 @@ To investigate:
 Typical causes: fewer members than the quorum are running, the network between machines is
 interrupted, or a disk or machine is too slow for the heartbeats.`,
   ),
-  'Q5103 etcd-member-is-learner': entry(
+  'Q5103 etcd-member-is-learner': defineCheckProblem(
     'etcd member is still a learner',
     '{apply}',
     `New members join as learners: they copy the data and do not vote. quorate promotes them when
@@ -85,7 +85,7 @@ they have caught up. A remaining learner adds no redundancy and blocks the next 
 To promote learners that have caught up:
   {apply}`,
   ),
-  'Q5104 etcd-alarm': entry(
+  'Q5104 etcd-alarm': defineCheckProblem(
     'etcd database full',
     'quorate etcd defrag',
     `The NOSPACE alarm: a database has reached its quota, so etcd rejects writes on all members.
@@ -97,7 +97,7 @@ out what wrote so much data:
 
 The /readyz endpoint of etcd does not report NOSPACE.`,
   ),
-  'Q5107 etcd-data-corrupt': entry(
+  'Q5107 etcd-data-corrupt': defineCheckProblem(
     'etcd member with corrupt data',
     'quorate machine replace {machine}',
     `The CORRUPT alarm: etcd compared the members and found that this one holds different data from
@@ -107,7 +107,7 @@ quorate machine replace removes the member, disarms the alarm and adds the membe
 of the data of the others. Then look for errors of its disk and memory:
   quorate ssh NAME -- dmesg --level=err`,
   ),
-  'Q5105 etcd-data-differs': entry(
+  'Q5105 etcd-data-differs': defineCheckProblem(
     'etcd members hold different data',
     'quorate ssh {machine} -- journalctl -u kubelet -u etcd -n 50',
     `At the same revision, all members must hold the same data. A different hash means that a
@@ -117,7 +117,7 @@ different members.
 To fix it: the member named here differs from the majority. Save its data directory, remove the
 member, and add it again with an empty disk. If there is no majority, stop and restore a snapshot.`,
   ),
-  'Q5106 etcd-nearly-full': entry(
+  'Q5106 etcd-nearly-full': defineCheckProblem(
     'etcd database nearly full',
     'quorate etcd defrag',
     `When a database reaches its quota, etcd raises the NOSPACE alarm and the whole cluster rejects
@@ -128,7 +128,7 @@ that are not needed.
 To see which objects use the space:
   quorate kubectl get --raw /metrics | grep apiserver_resource_objects | sort -k2 -g | tail`,
   ),
-  'Q5109 etcd-disk-nearly-full': entry(
+  'Q5109 etcd-disk-nearly-full': defineCheckProblem(
     'Disk of an etcd member nearly full',
     'quorate ssh {machine} -- du -xsh /var/lib/etcd/*',
     `A member whose disk is full stops. If this happens to a majority, the cluster accepts no
@@ -138,7 +138,7 @@ After a restore or a recovery, the previous data is still in /var/lib/etcd/befor
 directories when you no longer need them. Otherwise move the machine to a host with a larger disk:
   quorate machine replace NAME --address ADDRESS`,
   ),
-  'Q5108 etcd-disk-slow': entry(
+  'Q5108 etcd-disk-slow': defineCheckProblem(
     'Slow disk of an etcd member',
     'quorate etcd move-leader {machine}',
     `etcd acknowledges a change when a majority of its members has stored it on disk. On a healthy
@@ -152,7 +152,7 @@ etcd:
 
 To move the machine to a host with a better disk: quorate machine replace NAME --address ADDRESS`,
   ),
-  'Q5201 api-server-not-ready': entry(
+  'Q5201 api-server-not-ready': defineCheckProblem(
     'API server not ready',
     '{apply}',
     `Every API server must respond to /readyz at its own address. The names in the message are its
@@ -167,7 +167,7 @@ If it does not become ready, find out why:
   quorate ssh NAME -- 'tail -n 30 /var/log/pods/kube-system_kube-apiserver-*/*/*.log'`,
     '{evidence}',
   ),
-  'Q5202 kubernetes-service-differs': entry(
+  'Q5202 kubernetes-service-differs': defineCheckProblem(
     'Wrong endpoints of the kubernetes Service',
     'quorate kubectl get endpointslices -l kubernetes.io/service-name=kubernetes',
     `Pods reach the API through the kubernetes Service. With a virtual IP or a hosted control plane,
@@ -178,7 +178,7 @@ address gets no requests from pods; with a wrong one, some requests fail.
 Typical causes: a user edited or deleted the object, an API server has just started or stopped, or
 an API server runs with a wrong --advertise-address or another --endpoint-reconciler-type.`,
   ),
-  'Q5203 api-server-version-differs': entry(
+  'Q5203 api-server-version-differs': defineCheckProblem(
     'Wrong API server version',
     'quorate plan',
     `All API servers must run the version in the file. Different versions are supported only during
@@ -187,7 +187,7 @@ upgraded the cluster.
 
 To see what would change, run quorate plan. To upgrade, run quorate upgrade.`,
   ),
-  'Q5301 balancer-not-running': entry(
+  'Q5301 balancer-not-running': defineCheckProblem(
     'Load balancer not running',
     '{apply}',
     `The load balancer on this machine is not running. The other balancer handles all traffic. If
@@ -200,7 +200,7 @@ If it stops again, find out why:
   quorate ssh NAME -- journalctl -u haproxy -n 50
   quorate ssh NAME -- haproxy -c -f /etc/haproxy/haproxy.cfg`,
   ),
-  'Q5302 balancer-backend-down': entry(
+  'Q5302 balancer-backend-down': defineCheckProblem(
     'Load balancer reports an API server as down',
     'quorate ssh {name} -- "echo show stat | socat - /run/haproxy/admin.sock | cut -d, -f1,2,18,37"',
     `Each load balancer checks /readyz on every API server. L4CON and L4TOUT: no connection. L6RSP:
@@ -210,14 +210,14 @@ L7STS: the API server responded, but is not ready. MAINT and DRAIN: an operator 
 If only one load balancer reports this and the API server is ready, check the network between these
 two machines.`,
   ),
-  'Q5303 balancer-configurations-differ': entry(
+  'Q5303 balancer-configurations-differ': defineCheckProblem(
     'Load balancers have different configurations',
     'see the difference: quorate plan. Make the same edit on all load balancers, or add --overwrite to {apply}',
     `All load balancers must have the same configuration, because any of them can take over. A
 difference means that a file was edited by hand, or that an apply stopped halfway. The message names
 the machine that differs.`,
   ),
-  'Q5401 virtual-ip-unassigned': entry(
+  'Q5401 virtual-ip-unassigned': defineCheckProblem(
     'Virtual IP not assigned',
     'quorate ssh {machine} -- journalctl {units} -n 50',
     `No balancer holds the virtual IP, so clients cannot reach the API. A balancer releases the
@@ -228,7 +228,7 @@ To investigate:
   quorate check -o wide
   quorate ssh NAME -- ip addr`,
   ),
-  'Q5407 balancer-cannot-take-over': entry(
+  'Q5407 balancer-cannot-take-over': defineCheckProblem(
     'Balancer cannot take over the virtual IP',
     'quorate ssh {machine} -- {repair}',
     `If the holder of the virtual IP fails, this balancer does not take over, and clients cannot
@@ -248,7 +248,7 @@ maintenance or ban.
   quorate ssh NAME -- crm_mon -1 --include=bans,failcounts
   quorate ssh NAME -- journalctl -u corosync -u pacemaker -n 50`,
   ),
-  'Q5402 virtual-ip-duplicated': entry(
+  'Q5402 virtual-ip-duplicated': defineCheckProblem(
     'Virtual IP on several machines',
     'quorate ssh {machine} -- journalctl {units} -n 50',
     `More than one machine has the virtual IP. Clients reach one of them at random, and connections
@@ -263,7 +263,7 @@ To investigate:
   quorate ssh NAME -- ip addr
   quorate check -o wide`,
   ),
-  'Q5403 virtual-ip-on-wrong-machine': entry(
+  'Q5403 virtual-ip-on-wrong-machine': defineCheckProblem(
     'Virtual IP on a machine that is not a balancer',
     'quorate ssh {machine} -- ip addr',
     `A machine without the role balancer has the virtual IP, and takes traffic away from the
@@ -272,7 +272,7 @@ balancers. The address was added by hand, or remains from an earlier configurati
 To fix it:
   quorate ssh NAME -- ip addr del ADDRESS/PREFIX dev INTERFACE`,
   ),
-  'Q5404 endpoint-unreachable': entry(
+  'Q5404 endpoint-unreachable': defineCheckProblem(
     'Endpoint unreachable',
     'repair the other failures first. If there are none, find the machine that has the address: quorate status',
     `The API does not respond at the endpoint, the address that all clients use. If the API servers
@@ -281,7 +281,7 @@ balancer is not running, or it sees no API server as ready. Other failed checks 
 
 quorate connects to each machine at its own address and works without the endpoint.`,
   ),
-  'Q5405 node-cannot-reach-api': entry(
+  'Q5405 node-cannot-reach-api': defineCheckProblem(
     'Node cannot always reach the API',
     'quorate ssh {machine} -- curl -sv --cacert /etc/kubernetes/pki/ca.crt https://ENDPOINT/readyz',
     `Each node opens several connections to the API as its own clients do: through its local proxy
@@ -294,7 +294,7 @@ balancer. Enable source NAT, or proxy connections instead of forwarding packets.
 To investigate, with node-local:
   quorate ssh NAME -- journalctl -u haproxy -n 50`,
   ),
-  'Q5406 balancer-omits-api-server': entry(
+  'Q5406 balancer-omits-api-server': defineCheckProblem(
     'Load balancer does not use an API server',
     'make your load balancer use exactly the control planes in the file, with the health check GET /readyz over TLS on port 6443',
     `Connections through the load balancer must reach every API server. One that is ready received
@@ -302,7 +302,7 @@ none: it is missing in the load balancer's configuration, or its health check fa
 /readyz over TLS on port 6443). Load balancers that always send a client to the same server also
 cause this if there are fewer clients than servers.`,
   ),
-  'Q5501 lease-expired': entry(
+  'Q5501 lease-expired': defineCheckProblem(
     'Leader lease not renewed',
     'quorate kubectl -n kube-system get leases',
     `One controller manager and one scheduler are active; each renews its Lease every few seconds.
@@ -315,7 +315,7 @@ To investigate:
 
 A wrong clock also makes a Lease look old: see the check machines/clocks.`,
   ),
-  'Q5601 node-not-ready': entry(
+  'Q5601 node-not-ready': defineCheckProblem(
     'Node not Ready',
     '{apply}',
     `Every machine that runs pods must be a Ready node. "has not reported yet": the kubelet has not
@@ -330,13 +330,13 @@ If the node does not become Ready, find out why:
   quorate ssh NAME -- journalctl -u kubelet -n 50`,
     '{evidence}',
   ),
-  'Q5602 node-zone-differs': entry(
+  'Q5602 node-zone-differs': defineCheckProblem(
     'Wrong zone label on a node',
     '{apply}',
     `quorate sets the node label topology.kubernetes.io/zone from the zone in the file, and
 Kubernetes spreads pods by it. With a wrong label, replicas can end up in the same failure domain.`,
   ),
-  'Q5603 node-pod-subnet-differs': entry(
+  'Q5603 node-pod-subnet-differs': defineCheckProblem(
     'Wrong pod subnet on a node',
     '{apply}',
     `With the routed network plugin, every machine has a route to the pod subnet of every other
@@ -351,7 +351,7 @@ To investigate:
 To fix it: Kubernetes cannot change a podCIDR. Drain the node, delete it, and run:
   {apply}`,
   ),
-  'Q5604 node-version-differs': entry(
+  'Q5604 node-version-differs': defineCheckProblem(
     'Wrong version on a node',
     'quorate plan',
     `kubelet and kube-proxy of every node must run the version in the file. Older versions are
@@ -362,7 +362,7 @@ To investigate:
   quorate kubectl get nodes
   quorate kubectl -n kube-system get pods -l k8s-app=kube-proxy -o wide`,
   ),
-  'Q5701 coredns-replicas-missing': entry(
+  'Q5701 coredns-replicas-missing': defineCheckProblem(
     'CoreDNS is missing replicas',
     'quorate kubectl -n kube-system describe pods -l k8s-app=kube-dns',
     `CoreDNS must have as many ready replicas as the file sets, on at least two machines. Fewer are
@@ -373,13 +373,13 @@ To investigate:
   quorate kubectl -n kube-system get pods -l k8s-app=kube-dns -o wide
   quorate kubectl -n kube-system logs -l k8s-app=kube-dns`,
   ),
-  'Q5702 coredns-disruption-budget-missing': entry(
+  'Q5702 coredns-disruption-budget-missing': defineCheckProblem(
     'No PodDisruptionBudget for CoreDNS',
     '{apply}',
     `Without a PodDisruptionBudget, draining nodes can evict all CoreDNS replicas at once, and DNS
 fails until they are replaced.`,
   ),
-  'Q5801 probe-pod-not-ready': entry(
+  'Q5801 probe-pod-not-ready': defineCheckProblem(
     'Test pod not ready',
     'quorate kubectl -n quorate-system describe pods -l app.kubernetes.io/name=probe',
     `quorate runs a small pod on every worker to test the cluster as a workload sees it. If it does
@@ -390,7 +390,7 @@ To investigate:
   quorate kubectl -n quorate-system get pods -o wide
   quorate ssh NAME -- journalctl -u kubelet -u containerd -n 50`,
   ),
-  'Q5802 pod-cannot-reach-api': entry(
+  'Q5802 pod-cannot-reach-api': defineCheckProblem(
     'Pod cannot reach kubernetes.default',
     'quorate kubectl -n kube-system get pods -o wide',
     `A pod on this machine cannot resolve kubernetes.default, or cannot reach the API there. "no
@@ -401,7 +401,7 @@ To investigate:
   quorate kubectl -n kube-system logs -l k8s-app=kube-dns
   quorate ssh NAME -- nft list table ip kube-proxy`,
   ),
-  'Q5803 pod-cannot-reach-pod': entry(
+  'Q5803 pod-cannot-reach-pod': defineCheckProblem(
     'Pods on different machines cannot reach each other',
     'quorate ssh {machine} -- ip route',
     `A pod on this machine cannot reach a pod on another machine. With the routed network plugin,
@@ -412,7 +412,7 @@ To investigate:
   quorate ssh NAME -- sysctl net.ipv4.ip_forward
   quorate kubectl get nodes -o custom-columns=NAME:.metadata.name,CIDR:.spec.podCIDR`,
   ),
-  'Q5804 pod-cannot-reach-service': entry(
+  'Q5804 pod-cannot-reach-service': defineCheckProblem(
     'Pod cannot reach a Service',
     'quorate kubectl -n kube-system logs -l k8s-app=kube-proxy',
     `A pod on this machine cannot reach the Service probe in the quorate-system namespace. If it can
@@ -422,7 +422,7 @@ To investigate:
   quorate kubectl -n quorate-system get service,endpointslices
   quorate ssh NAME -- nft list table ip kube-proxy`,
   ),
-  'Q5811 metallb-not-ready': entry(
+  'Q5811 metallb-not-ready': defineCheckProblem(
     'MetalLB or its test server not ready',
     'quorate kubectl -n metallb-system get pods -o wide',
     `MetalLB has one controller, which assigns addresses, and a speaker on every worker, which
@@ -434,7 +434,7 @@ To investigate:
   quorate kubectl -n metallb-system logs -l component=speaker
   quorate kubectl -n quorate-system describe pods -l app.kubernetes.io/name=web`,
   ),
-  'Q5812 load-balancer-address-unreachable': entry(
+  'Q5812 load-balancer-address-unreachable': defineCheckProblem(
     'Load balancer address unreachable',
     'quorate kubectl -n quorate-system describe service web',
     `The Service web in the quorate-system namespace does not respond from outside the cluster, at
@@ -451,7 +451,7 @@ To investigate:
   quorate kubectl -n metallb-system logs -l component=speaker
   ip neigh show ADDRESS`,
   ),
-  'Q5901 certificate-expiring': entry(
+  'Q5901 certificate-expiring': defineCheckProblem(
     'Certificate expires soon',
     '{apply}',
     `When a certificate expires, clients can no longer connect. The certificates that quorate issues
@@ -463,7 +463,7 @@ To investigate:
   quorate certs list
   quorate ssh NAME -- journalctl -u quorate-certificates`,
   ),
-  'Q5902 certificate-name-missing': entry(
+  'Q5902 certificate-name-missing': defineCheckProblem(
     'Certificate is missing a subject alternative name',
     '{apply}',
     `Clients compare the address that they connect to with the subject alternative names (SANs) in
@@ -473,7 +473,7 @@ address of its machine.
 To investigate:
   quorate ssh NAME -- openssl x509 -in /etc/kubernetes/pki/apiserver.crt -noout -ext subjectAltName`,
   ),
-  'Q5903 authority-expiring': entry(
+  'Q5903 authority-expiring': defineCheckProblem(
     'Certificate authority expires soon',
     'quorate certs renew',
     `All certificates expire with the CA that signed them, and then no component of the cluster
@@ -487,7 +487,7 @@ explain Q7003 lists them.
 To investigate:
   quorate certs list`,
   ),
-  'Q5951 machine-not-answering': entry(
+  'Q5951 machine-not-answering': defineCheckProblem(
     'Machine unreachable',
     '{start}',
     `The machine does not respond over SSH at its own address. It is off, it hangs, the network is
@@ -497,7 +497,7 @@ To see why SSH fails:
   quorate ssh NAME -- true`,
     '{evidence}',
   ),
-  'Q5952 clocks-differ': entry(
+  'Q5952 clocks-differ': defineCheckProblem(
     'Clocks differ',
     'quorate ssh {machine} -- date',
     `Leases, certificates and logs use the clock of each machine. With a wrong clock, valid leases
@@ -506,7 +506,7 @@ systemd-timesyncd) on every machine.
 
 quorate measures over SSH, with an error of about half a round trip.`,
   ),
-  'Q5953 disk-nearly-full': entry(
+  'Q5953 disk-nearly-full': defineCheckProblem(
     'Disk nearly full',
     'quorate ssh {machine} -- df -h /var/lib',
     `etcd stops when its disk is full, and the kubelet evicts pods before that. Unless you mounted
@@ -515,7 +515,7 @@ other disks, images, logs and etcd share this file system.
 To investigate:
   quorate ssh NAME -- du -xsh /var/lib/containerd /var/lib/etcd /var/lib/kubelet /var/log`,
   ),
-  'Q5961 backup-overdue': entry(
+  'Q5961 backup-overdue': defineCheckProblem(
     'Backups fail or are overdue',
     'quorate ssh {machine} -- systemctl start quorate-backup; then run quorate check again',
     `With spec.backup, the control planes back up the cluster to a directory. This check fails if

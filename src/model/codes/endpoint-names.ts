@@ -1,5 +1,5 @@
 import type { CodeEntries } from '../problem.js'
-import { entry } from './check.js'
+import { defineCheckProblem } from './check.js'
 
 /** Problems with the DNS names of the endpoint in a running cluster. */
 export const endpointNameCodes = {
@@ -23,7 +23,7 @@ distribute the output of quorate kubeconfig. Then remove the name.`,
 see which names clients use. Nodes and pods use none of them.`,
     exit: 1,
   },
-  'Q5408 endpoint-name-leads-elsewhere': entry(
+  'Q5408 endpoint-name-leads-elsewhere': defineCheckProblem(
     'Endpoint name does not resolve to the API',
     'correct the DNS records of {name}. Until then, quorate kubectl works without them',
     `Kubeconfigs of users contain spec.endpoint.name. quorate resolves it on this computer. Each

@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { localFile, secretFile } from './kinds.js'
+import { localFile, secretFile } from './field-types.js'
 
 const others = z
   .array(secretFile('A file, relative to this file. Secret.'))

@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { localFile, password, port, text } from './kinds.js'
+import { localFile, password, port, text } from './field-types.js'
 
 /** The key of `registries` whose mirrors and CAs apply to all others. */
 export const anyRegistry = '*'

@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { flags } from './kinds.js'
+import { flags } from './field-types.js'
 
 export const etcdMinors = ['3.5', '3.6', '3.7'] as const
 export type EtcdMinor = (typeof etcdMinors)[number]

@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { text } from './kinds.js'
+import { text } from './field-types.js'
 
 const optionalBoolean = (description: string): z.ZodOptional<z.ZodBoolean> =>
   z.boolean().meta({ description, default: false }).optional()

@@ -1,4 +1,4 @@
-import { text } from './kinds.js'
+import { text } from './field-types.js'
 
 export const machineSettings = {
   zone: text(

@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { text } from './kinds.js'
+import { text } from './field-types.js'
 
 export const endpointNameSettings = {
   name: text(

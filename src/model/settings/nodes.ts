@@ -1,8 +1,8 @@
 import { z } from 'zod'
-import { flags, scalar, text, upstream } from './kinds.js'
+import { flags, scalar, text, upstreamConfig } from './field-types.js'
 
 const kubelet = z.strictObject({
-  config: upstream(
+  config: upstreamConfig(
     'Fields of KubeletConfiguration. They are merged with those that quorate sets.',
   ).optional(),
   extraArgs: flags('the kubelet').optional(),
@@ -18,7 +18,7 @@ export const nodeSettings = {
       enabled: enabled(
         'false = kube-proxy is not installed, because your network plugin provides Services.',
       ),
-      config: upstream(
+      config: upstreamConfig(
         'Fields of KubeProxyConfiguration. They are merged with those that quorate sets. mode is nftables, iptables or ipvs.',
       ).optional(),
     })

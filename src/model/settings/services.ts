@@ -1,6 +1,6 @@
 import { z } from 'zod'
 import { defaultNodePortRange } from '../node-ports.js'
-import { text } from './kinds.js'
+import { text } from './field-types.js'
 
 export const networkSettings = {
   nodePortRange: text('Ports that Services of type NodePort can use on every node, FIRST-LAST.', {

@@ -1,7 +1,7 @@
-import { describeError } from '../../base/reason.js'
+import { describeError } from '../../base/describe-error.js'
 import type { Cluster } from '../../model/cluster.js'
 
-export type ProgramName =
+export type CisComponentName =
   | 'kube-apiserver'
   | 'kube-controller-manager'
   | 'kube-scheduler'
@@ -13,10 +13,10 @@ export type ProgramName =
  * The value read from one source, or the error. A source is a machine, a pod of a hosted control
  * plane, `etcd` or `API`.
  */
-export type Response<T> = { source: string; value: T } | { source: string; error: string }
+export type SourceResult<T> = { source: string; value: T } | { source: string; error: string }
 
 /** The configuration of a running component. */
-export interface Program {
+export interface ComponentConfig {
   /**
    * By name, without leading dashes. The settings in an etcd configuration file appear under the
    * names of the equivalent flags.
@@ -38,7 +38,7 @@ export interface FileMode {
   isEtcdData: boolean
 }
 
-export interface Binding {
+export interface AdminBinding {
   name: string
   /** Such as `Group system:masters`. */
   subjects: string[]
@@ -50,21 +50,21 @@ export interface CisFacts {
   /** The Kubernetes CA certificates, PEM. */
   ca: string
   /** One result for each machine or pod where the component should run. */
-  components: Record<ProgramName, Response<Program>[]>
-  files: Response<FileMode[]>[]
+  components: Record<CisComponentName, SourceResult<ComponentConfig>[]>
+  files: SourceResult<FileMode[]>[]
   /** The configuration that each kubelet has in its memory, with defaults and flags. */
-  kubelets: Response<Record<string, unknown>>[]
+  kubelets: SourceResult<Record<string, unknown>>[]
   /** The number of Secrets in etcd for each provider. `identity` means plain text. */
-  secrets: Response<Record<string, number>>
+  secrets: SourceResult<Record<string, number>>
   /** `enforce` is the value of the Pod Security label. */
-  namespaces: Response<{ name: string; enforce: string | undefined }[]>
+  namespaces: SourceResult<{ name: string; enforce: string | undefined }[]>
   /** The bindings of cluster-admin. */
-  administrators: Response<Binding[]>
+  administrators: SourceResult<AdminBinding[]>
   /** The names of all DaemonSets. */
-  daemonSets: Response<string[]>
+  daemonSets: SourceResult<string[]>
 }
 
-export const answerOf = <T>(source: string, request: Promise<T>): Promise<Response<T>> =>
+export const toSourceResult = <T>(source: string, request: Promise<T>): Promise<SourceResult<T>> =>
   request.then(
     (value) => ({ source, value }),
     (error: unknown) => ({ source, error: describeError(error) }),

@@ -17,7 +17,7 @@ const directoryTrees = [
  * Reads the modes and owners of the Kubernetes files on a machine, following symbolic links. `root`
  * is a path prefix for tests.
  */
-export const fileModesOn = async (
+export const readFileModes = async (
   machine: Pick<Machine, 'sh'>,
   etcdDataDirectory: string | undefined,
   options: RunOptions,

@@ -1,4 +1,4 @@
-import { mapFewAtOnce } from '../../base/few-at-once.js'
+import { mapWithConcurrency } from '../../base/concurrency.js'
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
 import { type HostedComponent, hostedNamespace } from '../../features/hosted/render/names.js'
 import type { Machine } from '../../machine/machine.js'
@@ -9,12 +9,18 @@ import {
   type MachineSpec,
   nodes,
 } from '../../model/cluster.js'
+import type { ApiServerPool } from '../api-server-pool.js'
 import type { Connections } from '../connections.js'
-import type { FirstResponse } from '../first-answer.js'
-import { answerOf, type CisFacts, type Program, type ProgramName, type Response } from './facts.js'
-import { fileModesOn } from './file-modes.js'
-import { flagsOf, programsOn } from './programs.js'
-import { storedSecrets } from './stored-secrets.js'
+import { parseComponentFlags, readComponentConfigs } from './components.js'
+import {
+  type CisComponentName,
+  type CisFacts,
+  type ComponentConfig,
+  type SourceResult,
+  toSourceResult,
+} from './facts.js'
+import { readFileModes } from './file-modes.js'
+import { countSecretsByProvider } from './stored-secrets.js'
 
 export interface CisSources {
   cluster: Cluster
@@ -38,7 +44,7 @@ const deadlineMs = 10_000
 const concurrency = 16
 
 const listObjects = async <T>(
-  api: FirstResponse,
+  api: ApiServerPool,
   path: string,
   abortSignal: AbortSignal,
 ): Promise<T[]> =>
@@ -46,9 +52,9 @@ const listObjects = async <T>(
     .items
 
 const listHostedInstances = (
-  pods: Response<Pod[]>,
+  pods: SourceResult<Pod[]>,
   component: HostedComponent,
-): Response<Program>[] => {
+): SourceResult<ComponentConfig>[] => {
   if ('error' in pods) return [pods]
 
   const instances = pods.value
@@ -58,7 +64,10 @@ const listHostedInstances = (
     )
     .map(({ metadata, spec: { containers } }) => {
       const { command = [], args = [] } = containers[0] ?? {}
-      return { source: metadata.name, value: { flags: flagsOf([...command, ...args]), files: {} } }
+      return {
+        source: metadata.name,
+        value: { flags: parseComponentFlags([...command, ...args]), files: {} },
+      }
     })
 
   return instances.length > 0
@@ -74,28 +83,34 @@ const observeMachines = async ({
 }: CisSources): Promise<Pick<CisFacts, 'components' | 'files'>> => {
   const options = { timeoutMs: deadlineMs, signal }
   const members = etcdMachines(cluster)
-  const machineResults = await mapFewAtOnce(
+  const machineResults = await mapWithConcurrency(
     [...new Set([...nodes(cluster), ...members])],
     concurrency,
     async (spec) => {
-      const components = await answerOf(spec.name, programsOn(machine(spec.name), options))
+      const components = await toSourceResult(
+        spec.name,
+        readComponentConfigs(machine(spec.name), options),
+      )
       if ('error' in components) return { spec, components, files: components }
 
       const etcdData = members.includes(spec) ? components.value.etcd?.flags['data-dir'] : undefined
       return {
         spec,
         components,
-        files: await answerOf(spec.name, fileModesOn(machine(spec.name), etcdData, options)),
+        files: await toSourceResult(
+          spec.name,
+          readFileModes(machine(spec.name), etcdData, options),
+        ),
       }
     },
   )
 
   const listInstances = (
     machines: readonly MachineSpec[],
-    name: ProgramName,
+    name: CisComponentName,
     { isOptional = false } = {},
-  ): Response<Program>[] =>
-    machineResults.flatMap(({ spec, components }): Response<Program>[] => {
+  ): SourceResult<ComponentConfig>[] =>
+    machineResults.flatMap(({ spec, components }): SourceResult<ComponentConfig>[] => {
       if (!machines.includes(spec)) return []
       if ('error' in components) return [components]
 
@@ -107,12 +122,12 @@ const observeMachines = async ({
 
   const pods =
     host &&
-    (await answerOf(
+    (await toSourceResult(
       'host cluster',
       listObjects<Pod>(host, `/api/v1/namespaces/${hostedNamespace(cluster.name)}/pods`, signal),
     ))
 
-  const listControlPlaneInstances = (name: HostedComponent): Response<Program>[] =>
+  const listControlPlaneInstances = (name: HostedComponent): SourceResult<ComponentConfig>[] =>
     pods ? listHostedInstances(pods, name) : listInstances(controlPlanes(cluster), name)
 
   return {
@@ -129,7 +144,7 @@ const observeMachines = async ({
 }
 
 const readKubeletConfig = async (
-  api: FirstResponse,
+  api: ApiServerPool,
   node: string,
   abortSignal: AbortSignal,
 ): Promise<Record<string, unknown>> => {
@@ -143,7 +158,7 @@ const readKubeletConfig = async (
   return kubeletconfig
 }
 
-const listNamespaces = async (api: FirstResponse, signal: AbortSignal) => {
+const listNamespaces = async (api: ApiServerPool, signal: AbortSignal) => {
   const namespaces = await listObjects<KubernetesObject>(api, '/api/v1/namespaces', signal)
   return namespaces.map(({ metadata: { name, labels } }) => ({
     name,
@@ -151,7 +166,7 @@ const listNamespaces = async (api: FirstResponse, signal: AbortSignal) => {
   }))
 }
 
-const listAdminBindings = async (api: FirstResponse, signal: AbortSignal) => {
+const listAdminBindings = async (api: ApiServerPool, signal: AbortSignal) => {
   const path = '/apis/rbac.authorization.k8s.io/v1/clusterrolebindings'
   const bindings = await listObjects<RoleBinding>(api, path, signal)
 
@@ -165,7 +180,7 @@ const listAdminBindings = async (api: FirstResponse, signal: AbortSignal) => {
     }))
 }
 
-const listDaemonSetNames = async (api: FirstResponse, signal: AbortSignal): Promise<string[]> => {
+const listDaemonSetNames = async (api: ApiServerPool, signal: AbortSignal): Promise<string[]> => {
   const daemonSets = await listObjects<KubernetesObject>(api, '/apis/apps/v1/daemonsets', signal)
   return daemonSets.map(({ metadata }) => metadata.name)
 }
@@ -177,11 +192,11 @@ const observeApi = async (
   const api = connections.anyServer
 
   const [namespaces, administrators, daemonSets, kubelets] = await Promise.all([
-    answerOf('API', listNamespaces(api, signal)),
-    answerOf('API', listAdminBindings(api, signal)),
-    answerOf('API', listDaemonSetNames(api, signal)),
-    mapFewAtOnce(nodes(cluster), concurrency, ({ name }) =>
-      answerOf(name, readKubeletConfig(api, name, signal)),
+    toSourceResult('API', listNamespaces(api, signal)),
+    toSourceResult('API', listAdminBindings(api, signal)),
+    toSourceResult('API', listDaemonSetNames(api, signal)),
+    mapWithConcurrency(nodes(cluster), concurrency, ({ name }) =>
+      toSourceResult(name, readKubeletConfig(api, name, signal)),
     ),
   ])
 
@@ -201,7 +216,10 @@ export const observeCis = async (sources: CisSources): Promise<CisFacts> => {
   )
   const prefix = apiServerFlags?.['etcd-prefix'] ?? cluster.etcd.external?.prefix ?? '/registry'
   const members = connections.etcd.map(({ client }) => client)
-  const secrets = await answerOf('etcd', storedSecrets(members, prefix, { deadlineMs, signal }))
+  const secrets = await toSourceResult(
+    'etcd',
+    countSecretsByProvider(members, prefix, { deadlineMs, signal }),
+  )
 
   signal.throwIfAborted()
   return { cluster, ca, ...machines, ...api, secrets }

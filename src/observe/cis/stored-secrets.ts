@@ -34,7 +34,7 @@ const countOnMember = async (
  * Counts the Secrets in etcd by encryption provider, on the first member that responds. Keeps none
  * of their content.
  */
-export const storedSecrets = async (
+export const countSecretsByProvider = async (
   members: readonly EtcdClient[],
   prefix: string,
   options: CallOptions,

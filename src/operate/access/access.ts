@@ -1,16 +1,16 @@
 import type { Fleet } from '../../machine/fleet.js'
 import type { Cluster } from '../../model/cluster.js'
 import { type Connections, openConnections } from '../../observe/connections.js'
-import type { KeptPki, Pki } from '../../pki/pki.js'
+import type { Pki, ReadOnlyPki } from '../../pki/pki.js'
 import { type Credentials, readObserved } from '../state/observed.js'
 import type { StateDir } from '../state/state.js'
-import type { Target } from './place.js'
+import type { Target } from './cluster-target.js'
 
 /**
  * The clients needed to read a cluster, whoever built it: SSH to its machines, and connections to
  * its API servers and etcd members. The caller must close them.
  */
-export interface Access {
+export interface ClusterClients {
   cluster: Cluster
   state: StateDir
   fleet: Fleet
@@ -22,7 +22,7 @@ export interface Access {
 }
 
 export const issueCredentials = async (
-  pki: Pki | KeptPki,
+  pki: Pki | ReadOnlyPki,
   cluster: Cluster,
 ): Promise<Credentials> => ({
   api: await pki.adminTls(),
@@ -34,11 +34,11 @@ export const issueCredentials = async (
  * record of an observed cluster. For a hosted control plane, `host` has the connections to its host
  * cluster.
  */
-export const openAccess = async (
+export const openClusterClients = async (
   { cluster, fleet, state }: Omit<Target, 'provider'>,
-  pki: Pki | KeptPki | undefined,
+  pki: Pki | ReadOnlyPki | undefined,
   host?: Connections,
-): Promise<Access> => {
+): Promise<ClusterClients> => {
   const issuedCredentials = pki && (await issueCredentials(pki, cluster))
   const credentials = cluster.observed
     ? (await readObserved(state))?.credentials

@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path'
 import { pipeline } from 'node:stream'
 import { discardError, fallBackTo } from '../../base/trace.js'
 import { dialEndpoint } from '../../observe/connections.js'
-import type { Target } from './place.js'
+import type { Target } from './cluster-target.js'
 
 /**
  * Runs `work` with a copy of a kubeconfig that points at a local port. The port forwards to the API

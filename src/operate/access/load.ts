@@ -5,13 +5,13 @@ import type { Emit } from '../../model/event.js'
 import { ProblemError } from '../../model/problem.js'
 import { requireNotObserved } from '../state/observed.js'
 import { findRecordedHost } from '../state/recorded-hosts.js'
-import { type Place, stateOf } from '../state/state.js'
-import { loadBuiltIn } from './built-in.js'
+import { getStateDir, type Place } from '../state/state.js'
+import { resolveBuiltInCluster } from './built-in-cluster.js'
 
 /** Throws cluster-only-observed if the argument names an observed cluster instead of a file. */
 export const refuseObservedName = async (file: string): Promise<void> => {
   if (/^[a-z0-9-]+$/.test(file) && !existsSync(file)) {
-    await requireNotObserved(stateOf(file, 'hosts'))
+    await requireNotObserved(getStateDir(file, 'hosts'))
   }
 }
 
@@ -19,12 +19,12 @@ export const refuseObservedName = async (file: string): Promise<void> => {
  * Loads a cluster file, or the built-in cluster if there is none. Emits the warnings, and throws
  * all errors together, before anything is changed.
  */
-export const loadOrDefault = async (
+export const loadClusterOrDefault = async (
   file: string | undefined,
   emit: Emit,
   onlyProvider?: Place,
 ): Promise<Cluster> => {
-  if (file === undefined) return loadBuiltIn()
+  if (file === undefined) return resolveBuiltInCluster()
 
   await refuseObservedName(file)
 

@@ -1,5 +1,5 @@
 import { withLogins } from '../../model/condition.js'
-import type { Target } from './place.js'
+import type { Target } from './cluster-target.js'
 
 /**
  * Opens the SSH connections to all hosts in advance. A login can take seconds, for example through

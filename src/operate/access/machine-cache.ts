@@ -5,18 +5,18 @@ import type { Emit } from '../../model/event.js'
 import type { MachineFacts } from '../../model/observed.js'
 import { problem, problemError } from '../../model/problem.js'
 import { observeMachine, unreachableFacts } from '../../observe/machine-facts.js'
-import type { KeptPki, Pki } from '../../pki/pki.js'
+import type { Pki, ReadOnlyPki } from '../../pki/pki.js'
 import {
   type MachineFilesOptions,
   type ManagedFile,
   machineFiles,
 } from '../../render/machine-files.js'
 import type { StepContext } from '../../steps/context.js'
-import { questionsAbout } from '../../steps/questions.js'
-import { interfaceOf } from './interface.js'
+import { buildStepFactsQuery } from '../../steps/facts-query.js'
+import { findNetworkInterface } from './network-interface.js'
 
 interface CacheSources extends Pick<StepContext, 'cluster' | 'fleet' | 'timing'> {
-  pki: Pki | KeptPki | undefined
+  pki: Pki | ReadOnlyPki | undefined
 }
 
 /** See `SessionOptions`. */
@@ -50,7 +50,7 @@ const getHostRenderOptions = (
   lab: facts.container !== undefined,
   isHost: true,
   family: facts.family,
-  iface: interfaceOf(facts, cluster, spec),
+  iface: findNetworkInterface(facts, cluster, spec),
   ...(facts.cpus > 0 ? { processors: facts.cpus } : {}),
   ...(facts.resolvConf ? { resolvConf: facts.resolvConf } : {}),
 })
@@ -93,7 +93,7 @@ export const createMachineCache = (
 
     const machine = fleet.machine(name)
     const timeoutMs = options.readOnly ? 10_000 : 30_000
-    const facts = await observeMachine(machine, questionsAbout(paths), { timeoutMs })
+    const facts = await observeMachine(machine, buildStepFactsQuery(paths), { timeoutMs })
     if (facts.reachable || options.readOnly) return facts
 
     // Nothing may be changed without facts. The error is not cached, so the next step tries again.

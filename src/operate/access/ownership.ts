@@ -3,26 +3,26 @@ import type { Fleet } from '../../machine/fleet.js'
 import { guestScript } from '../../machine/guest-script.js'
 import type { Machine } from '../../machine/machine.js'
 import type { Cluster } from '../../model/cluster.js'
-import { type Problem, problem, requireNone } from '../../model/problem.js'
-import { readCertificate } from '../../pki/authorities.js'
+import { type Problem, problem, throwIfProblems } from '../../model/problem.js'
+import { readCertificate } from '../../pki/cas.js'
 import { appliedPath, caDigests, intendedPath } from '../../render/identity.js'
-import { openChange, readApplied, readIntended } from '../state/applied.js'
-import { type Applied, parseChange } from '../state/change-record.js'
+import { readApplied, readIntended, selectUnfinishedChange } from '../state/applied.js'
+import { type ChangeRecord, parseChange } from '../state/change-record.js'
 import { readObserved } from '../state/observed.js'
-import type { Target } from './place.js'
+import type { Target } from './cluster-target.js'
 
 /**
  * The cluster to which a machine belongs, according to the machine. Fields are absent if it belongs
  * to none, or to one that quorate did not create.
  */
-export interface Owner {
+export interface MachineOwner {
   /** Digest of the cluster's CA. */
   caDigest?: string
   /** The cluster name. */
   name?: string
-  applied?: Applied
+  applied?: ChangeRecord
   /** A change that was started after `applied` and not completed. */
-  intended?: Applied
+  intended?: ChangeRecord
   /** The name under which the machine's kubelet registers. */
   node?: string
   kubeletRuns?: boolean
@@ -31,18 +31,18 @@ export interface Owner {
 const queryOwner = async (machine: Machine): Promise<string> =>
   (await machine.sh(guestScript('observe/owner.sh'), { timeoutMs: 20_000 })).stdout
 
-const parseOwnerOutput = (output: string, machine: string): Owner => {
+const parseOwnerOutput = (output: string, machine: string): MachineOwner => {
   const getField = (key: string): string | undefined =>
     new RegExp(`^${key} (.*)$`, 'm').exec(output)?.[1]
 
-  const getRecord = (key: string, path: string): Applied | undefined => {
+  const getRecord = (key: string, path: string): ChangeRecord | undefined => {
     const text = getField(key)
     return text === undefined ? undefined : parseChange(text, path, machine)
   }
 
   const [caDigest, name, node, kubelet] = ['authority', 'name', 'node', 'kubelet'].map(getField)
   const applied = getRecord('applied', appliedPath)
-  const intended = openChange(applied, getRecord('intended', intendedPath))
+  const intended = selectUnfinishedChange(applied, getRecord('intended', intendedPath))
 
   return {
     ...(caDigest ? { caDigest } : {}),
@@ -54,13 +54,13 @@ const parseOwnerOutput = (output: string, machine: string): Owner => {
   }
 }
 
-export const ownerOf = async (machine: Machine): Promise<Owner> =>
+export const readMachineOwner = async (machine: Machine): Promise<MachineOwner> =>
   parseOwnerOutput(await queryOwner(machine), machine.name)
 
 /**
  * Undefined if the machine does not respond. Throws if it responds and its record cannot be read.
  */
-export const ownerIfReached = async (machine: Machine): Promise<Owner | undefined> => {
+export const readOwnerIfReachable = async (machine: Machine): Promise<MachineOwner | undefined> => {
   const output = await queryOwner(machine).catch(fallBackTo(undefined))
   return output === undefined ? undefined : parseOwnerOutput(output, machine.name)
 }
@@ -68,23 +68,26 @@ export const ownerIfReached = async (machine: Machine): Promise<Owner | undefine
 /**
  * Digests of the cluster's CA, which identify its machines. Empty without keys on this computer.
  */
-export const ownCAs = async ({ state }: Pick<Target, 'state'>): Promise<string[]> => {
+export const readClusterCADigests = async ({ state }: Pick<Target, 'state'>): Promise<string[]> => {
   const observed = await readObserved(state)
   const certificate = observed?.credentials.api.ca ?? (await readCertificate(state.pki))
   return caDigests(certificate ?? '')
 }
 
-export interface Owners {
+export interface MachineOwners {
   /** The owner of each machine that responded. */
-  owners: ReadonlyMap<string, Owner>
+  owners: ReadonlyMap<string, MachineOwner>
   /** The error of each machine that did not respond. */
   connectionErrors: ReadonlyMap<string, unknown>
 }
 
 /** Throws if a machine responds and its record cannot be read. */
-export const queryOwners = async (fleet: Fleet, names: readonly string[]): Promise<Owners> => {
+export const queryOwners = async (
+  fleet: Fleet,
+  names: readonly string[],
+): Promise<MachineOwners> => {
   const responses = await Promise.allSettled(names.map((name) => queryOwner(fleet.machine(name))))
-  const owners = new Map<string, Owner>()
+  const owners = new Map<string, MachineOwner>()
   const connectionErrors = new Map<string, unknown>()
 
   for (const [i, response] of responses.entries()) {
@@ -97,16 +100,16 @@ export const queryOwners = async (fleet: Fleet, names: readonly string[]): Promi
 }
 
 /** The hosts that belong to any cluster. */
-export const membersOf = ({ owners }: Pick<Owners, 'owners'>): Set<string> => {
+export const getOwnedHosts = ({ owners }: Pick<MachineOwners, 'owners'>): Set<string> => {
   const ownedHosts = [...owners].filter(([, owner]) => owner.caDigest !== undefined)
   return new Set(ownedHosts.map(([name]) => name))
 }
 
-interface OwnershipFacts extends Pick<Owners, 'owners'> {
+interface OwnershipFacts extends Pick<MachineOwners, 'owners'> {
   cluster: Cluster
   caDigests: readonly string[]
-  applied: Applied | undefined
-  intended: Applied | undefined
+  applied: ChangeRecord | undefined
+  intended: ChangeRecord | undefined
 }
 
 const getAddress = ({ machines }: Cluster, name: string): string =>
@@ -116,7 +119,7 @@ const getAddress = ({ machines }: Cluster, name: string): string =>
  * Every host must belong to this cluster or to none. Hosts that do not respond are checked later
  * (steps/machines.ts).
  */
-export const foreignMachines = ({
+export const refuseForeignMachines = ({
   cluster,
   owners,
   caDigests: clusterCADigests,
@@ -152,7 +155,12 @@ export const foreignMachines = ({
 }
 
 /** Refuses if the hosts record a newer change than this computer does, made by another operator. */
-export const newerChange = ({ cluster, owners, applied, intended }: OwnershipFacts): Problem[] => {
+export const refuseNewerChange = ({
+  cluster,
+  owners,
+  applied,
+  intended,
+}: OwnershipFacts): Problem[] => {
   const hostRecords = [...owners].flatMap(([name, owner]) => {
     // A host without a CA has no other part of the cluster yet.
     if (!owner.caDigest) return []
@@ -190,15 +198,15 @@ export const requireOwnership = async ({
 }: Omit<Target, 'provider'>): Promise<ReadonlySet<string>> => {
   const names = cluster.machines.map(({ name }) => name)
   const [clusterCADigests, applied, intended, { owners }] = await Promise.all([
-    ownCAs({ state }),
+    readClusterCADigests({ state }),
     readApplied(state),
     readIntended(state),
     queryOwners(fleet, names),
   ])
 
   const facts = { cluster, caDigests: clusterCADigests, applied, intended, owners }
-  requireNone(foreignMachines(facts))
-  requireNone(newerChange(facts))
+  throwIfProblems(refuseForeignMachines(facts))
+  throwIfProblems(refuseNewerChange(facts))
 
-  return membersOf(facts)
+  return getOwnedHosts(facts)
 }

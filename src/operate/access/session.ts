@@ -1,26 +1,26 @@
 import { existsSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
-import { pemBlocks } from '../../base/pem.js'
+import { splitPemBlocks } from '../../base/pem.js'
 import { sha256 } from '../../base/sha256.js'
 import type { KubernetesClient } from '../../client/kubernetes.js'
 import { getTiming } from '../../config/timing.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { Emit } from '../../model/event.js'
-import type { Excused } from '../../model/excused.js'
 import { problemError } from '../../model/problem.js'
+import type { ToleratedFailures } from '../../model/tolerated-failures.js'
 import type { Connections } from '../../observe/connections.js'
-import { findPki, type KeptPki, openPki, type Pki } from '../../pki/pki.js'
+import { findPki, openPki, type Pki, type ReadOnlyPki } from '../../pki/pki.js'
 import { identityFile, reissuedCaCertificates } from '../../render/identity.js'
 import type { StepContext } from '../../steps/context.js'
 import type { Permissions } from '../options.js'
-import { begunMachines, possibleFiles, readIntended } from '../state/applied.js'
+import { listUnfinishedMachines, readIntended, readPossibleSpecs } from '../state/applied.js'
 import type { Credentials } from '../state/observed.js'
 import type { StateDir } from '../state/state.js'
-import { type Access, issueCredentials, openAccess } from './access.js'
-import { previousBalancers } from './former-balancers.js'
-import { openHost } from './host.js'
+import { type ClusterClients, issueCredentials, openClusterClients } from './access.js'
+import { findPreviousBalancers } from './balancer-changes.js'
+import type { Target } from './cluster-target.js'
+import { openHostCluster } from './host-cluster.js'
 import { createMachineCache } from './machine-cache.js'
-import type { Target } from './place.js'
 
 export interface SessionOptions extends Permissions {
   emit: Emit
@@ -44,7 +44,7 @@ export interface SessionOptions extends Permissions {
   renewsInMemory?: boolean
   /** Machines that just failed to respond. They are queried again only after `ctx.forget`. */
   unreachable?: readonly string[]
-  excused?: Excused | undefined
+  excused?: ToleratedFailures | undefined
 }
 
 const formatEtcdEndpoints = ({ etcd }: Cluster): string =>
@@ -54,12 +54,12 @@ const formatEtcdEndpoints = ({ etcd }: Cluster): string =>
  * The clients of a cluster, plus what is needed to install it: its PKI and the context in which
  * steps run.
  */
-export interface Session extends Access {
+export interface Session extends ClusterClients {
   ctx: StepContext
   /** Undefined for an observed cluster, and in a read-only session of a cluster without keys. */
-  pki: Pki | KeptPki | undefined
+  pki: Pki | ReadOnlyPki | undefined
   /** Failures that the gates and the final checks tolerate. Default: none. */
-  excused?: Excused | undefined
+  excused?: ToleratedFailures | undefined
 }
 
 const openSessionPki = async (
@@ -105,7 +105,7 @@ const getIdentities = (
   cluster: Cluster,
   caBundle: string,
 ): Pick<StepContext, 'identities' | 'reissuedCaCertificates'> => ({
-  identities: pemBlocks(caBundle).map((block) => sha256(identityFile(cluster, block).content)),
+  identities: splitPemBlocks(caBundle).map((block) => sha256(identityFile(cluster, block).content)),
   reissuedCaCertificates: reissuedCaCertificates(caBundle),
 })
 
@@ -121,8 +121,9 @@ export const openSession = async (
   const pki = await openSessionPki(cluster, state, options)
 
   const host =
-    cluster.hosted && (await openHost(cluster.hosted.host, state.providerName, options.signal))
-  const access = await openAccess({ cluster, fleet, state }, pki, host?.connections)
+    cluster.hosted &&
+    (await openHostCluster(cluster.hosted.host, state.providerName, options.signal))
+  const access = await openClusterClients({ cluster, fleet, state }, pki, host?.connections)
   const { connections, credentials } = access
 
   const timing = getTiming(cluster)
@@ -132,12 +133,12 @@ export const openSession = async (
   // treated as joining a cluster in service.
   const inService = !options.beginsAgain && existsSync(state.served)
 
-  const recordedSpecs = await possibleFiles(state)
+  const recordedSpecs = await readPossibleSpecs(state)
   const [running] = recordedSpecs
   const knownMachines = [
     ...cluster.machines,
     ...recordedSpecs.flatMap(({ machines }) => machines),
-    ...begunMachines(await readIntended(state)),
+    ...listUnfinishedMachines(await readIntended(state)),
   ]
 
   const ctx: StepContext = {
@@ -154,7 +155,7 @@ export const openSession = async (
       running !== undefined && formatEtcdEndpoints(running) === formatEtcdEndpoints(cluster),
     endpoint: connections?.endpoint,
     inService: async () => inService,
-    previousBalancers: previousBalancers(recordedSpecs, cluster).map(({ name }) => name),
+    previousBalancers: findPreviousBalancers(recordedSpecs, cluster).map(({ name }) => name),
     knownAddresses: new Set(knownMachines.map(({ address }) => address)),
     overwrite: options.overwrite === true,
     acceptLoss: options.acceptLoss === true,
@@ -183,7 +184,7 @@ export const openSession = async (
  * Returns the session's connections with fresh credentials, because the CAs may have changed since
  * it was opened. Throws cluster-not-built if this computer has no keys for the cluster.
  */
-export const currentAccess = async ({
+export const getCurrentAccess = async ({
   cluster,
   pki,
   credentials,

@@ -1,6 +1,6 @@
 import { gunzipSync } from 'node:zlib'
 import { machinesDir } from '../../backup/manifest.js'
-import { describeError } from '../../base/reason.js'
+import { describeError } from '../../base/describe-error.js'
 import { guestScript } from '../../machine/guest-script.js'
 import { lastLine } from '../../machine/process.js'
 import type { MachineSpec } from '../../model/cluster.js'

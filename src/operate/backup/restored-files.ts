@@ -1,12 +1,12 @@
 import { readFile } from 'node:fs/promises'
 import { flagsDir } from '../../backup/manifest.js'
 import { fallBackTo } from '../../base/trace.js'
-import { encryptionFlag, userFilesOf } from '../../config/flag-files.js'
-import { gapsBetween, parseEncryption } from '../../features/encryption/etcd.js'
+import { encryptionFlag, listControlPlaneUserFiles } from '../../config/flag-files.js'
+import { findMissingCiphers, parseEncryptionResources } from '../../features/encryption/etcd.js'
 import { type Problem, problem } from '../../model/problem.js'
 import { flagFiles } from '../../render/backup.js'
-import { copyPath, keepSecretFile } from '../../render/user-files.js'
-import type { Target } from '../access/place.js'
+import { keepSecretFile, secretCopyPath } from '../../render/user-files.js'
+import type { Target } from '../access/cluster-target.js'
 
 const backupConfigName = `${encryptionFlag}.of-backup`
 
@@ -18,7 +18,7 @@ const readIfPresent = (path: string): Promise<string | undefined> =>
  * a refusal if the encryption configuration that the cluster will use cannot decrypt all data in
  * the backup.
  */
-export const takeSecretFiles = async (
+export const restoreSecretFiles = async (
   { cluster, state }: Target,
   texts: Readonly<Record<string, string>>,
 ): Promise<Problem[]> => {
@@ -28,14 +28,17 @@ export const takeSecretFiles = async (
     path: string,
     localText: string | undefined,
   ): Promise<Problem[]> => {
-    const gaps = gapsBetween(parseEncryption(backupConfig), parseEncryption(localText))
+    const gaps = findMissingCiphers(
+      parseEncryptionResources(backupConfig),
+      parseEncryptionResources(localText),
+    )
     if (gaps.length === 0) return []
 
     if (backupConfig !== undefined) await keepSecretFile(state.pki, backupConfigName, backupConfig)
     const backupConfigHint =
       backupConfig === undefined
         ? 'The backup has no configuration'
-        : `That of the backup is now in ${copyPath(state.pki, backupConfigName)}`
+        : `That of the backup is now in ${secretCopyPath(state.pki, backupConfigName)}`
 
     return [
       problem('backup-needs-keys', {
@@ -53,10 +56,10 @@ export const takeSecretFiles = async (
     ? []
     : await validateEncryption('the cluster file', undefined)
 
-  for (const { flag, name, path } of userFilesOf(cluster)) {
+  for (const { flag, name, path } of listControlPlaneUserFiles(cluster)) {
     const backupText = texts[flagsDir + name]
     const localText =
-      (await readIfPresent(path)) ?? (await readIfPresent(copyPath(state.pki, name)))
+      (await readIfPresent(path)) ?? (await readIfPresent(secretCopyPath(state.pki, name)))
 
     if (localText === undefined && backupText !== undefined) {
       await keepSecretFile(state.pki, name, backupText)

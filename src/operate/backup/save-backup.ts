@@ -1,43 +1,52 @@
 import { rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { type BackupKeys, encrypterFor, ownKey } from '../../backup/keys.js'
+import { type BackupKeys, createEncrypter, ensureLocalBackupKey } from '../../backup/keys.js'
+import { openBackupLocation, withAbortSignal } from '../../backup/location.js'
 import {
   appliedName,
-  backupEnding,
+  backupExtension,
   backupName,
   casDir,
   clusterFileName,
   flagsDir,
   intendedName,
-  leavesName,
+  leafCertificatesName,
   type Manifest,
   snapshotName,
 } from '../../backup/manifest.js'
-import { type Contents, pack } from '../../backup/pack.js'
-import { openPlace, stoppable } from '../../backup/place.js'
-import { besideOf, removeAbandoned } from '../../base/atomic-file.js'
+import { type BackupFileContents, packBackup } from '../../backup/pack.js'
+import { generateTempPath, removeAbandonedTempFiles } from '../../base/atomic-file.js'
 import { sha256 } from '../../base/sha256.js'
 import { fallBackTo } from '../../base/trace.js'
 import type { EtcdClient, EtcdStatus } from '../../client/etcd.js'
 import type { CallOptions } from '../../client/http.js'
 import { toYaml } from '../../config/to-yaml.js'
-import { saveAndDescribe } from '../../etcd/snapshot.js'
+import { saveAndDescribeSnapshot } from '../../etcd/snapshot.js'
 import { isTooLargeToHash, readWholeStore } from '../../etcd/whole-store.js'
-import { encryptionName, readEncryption, sharedText } from '../../features/encryption/render.js'
+import {
+  encryptionKeysFileName,
+  readEncryption,
+  serializeSharedKeys,
+} from '../../features/encryption/render.js'
 import type { Fleet } from '../../machine/fleet.js'
 import { type Cluster, controlPlanes } from '../../model/cluster.js'
 import { problemError } from '../../model/problem.js'
 import { packageVersion } from '../../package.js'
-import { exportCAs } from '../../pki/authorities.js'
+import { exportCAs } from '../../pki/cas.js'
 import { exportLeaves } from '../../pki/share-leaves.js'
 import { flagFiles } from '../../render/backup.js'
 import { caDigest } from '../../render/identity.js'
 import type { Session } from '../access/session.js'
-import { describeChange, newestVersion, readApplied, readIntended } from '../state/applied.js'
-import { type StateDir, stateRoot } from '../state/state.js'
+import {
+  describeChange,
+  getNewestDataVersion,
+  readApplied,
+  readIntended,
+} from '../state/applied.js'
+import { getStateRoot, type StateDir } from '../state/state.js'
 import { readObservedFiles } from './observed-files.js'
 
-export interface BackupMade {
+export interface SavedBackup {
   name: string
   place: string
   bytes: number
@@ -56,22 +65,22 @@ export const saveBackup = async (
   directory: string,
   keys: BackupKeys,
   name?: string,
-): Promise<BackupMade> => {
+): Promise<SavedBackup> => {
   const startedMs = performance.now()
-  const { encrypter, keyFile } = await encrypterFor(keys, stateRoot())
-  const destination = openPlace(directory)
+  const { encrypter, keyFile } = await createEncrypter(keys, getStateRoot())
+  const destination = openBackupLocation(directory)
   await destination.prepare()
 
-  const snapshotPath = besideOf(join(session.state.dir, 'backup'))
-  await removeAbandoned(join(session.state.dir, 'backup'))
+  const snapshotPath = generateTempPath(join(session.state.dir, 'backup'))
+  await removeAbandonedTempFiles(join(session.state.dir, 'backup'))
 
   try {
     const collectContents = session.cluster.observed ? collectObserved : collectManaged
     const { manifest, texts } = await collectContents(session, snapshotPath)
 
     const file = name ?? backupName(manifest)
-    const archive = await pack(manifest, texts, snapshotPath, encrypter)
-    const bytes = await destination.write(file, stoppable(archive, session.ctx.signal))
+    const archive = await packBackup(manifest, texts, snapshotPath, encrypter)
+    const bytes = await destination.write(file, withAbortSignal(archive, session.ctx.signal))
 
     return {
       name: file,
@@ -87,8 +96,8 @@ export const saveBackup = async (
 }
 
 /** Where `backupBeforeChange` saves the backup with this name. */
-export const backupPathBefore = ({ dir }: StateDir, name: string): string =>
-  join(dir, 'snapshots', `${name}${backupEnding}`)
+export const getPreChangeBackupPath = ({ dir }: StateDir, name: string): string =>
+  join(dir, 'snapshots', `${name}${backupExtension}`)
 
 /**
  * Saves a backup in the state directory, under a name such as `before-v1.37.3`, and returns its
@@ -96,8 +105,8 @@ export const backupPathBefore = ({ dir }: StateDir, name: string): string =>
  * of scheduled backups.
  */
 export const backupBeforeChange = async (session: Session, name: string): Promise<string> => {
-  const path = backupPathBefore(session.state, name)
-  const localKey = await ownKey(stateRoot())
+  const path = getPreChangeBackupPath(session.state, name)
+  const localKey = await ensureLocalBackupKey(getStateRoot())
   const recipients = [localKey.recipient, ...(session.cluster.backup?.recipients ?? [])]
 
   await saveBackup(session, dirname(path), { recipients }, basename(path))
@@ -126,20 +135,20 @@ const describeStore = async (client: EtcdClient, status: EtcdStatus, signal: Abo
 
 interface BackupContents {
   manifest: Manifest
-  texts: Contents
+  texts: BackupFileContents
 }
 
 const takeSnapshot = (ctx: Session['ctx'], path: string) => {
   const onProgress = (done: number, total: number): void =>
     ctx.emit({ type: 'step.progress', step: 'backup', done, total, unit: 'bytes' })
-  return saveAndDescribe(ctx, path, { onProgress, durable: false }, describeStore)
+  return saveAndDescribeSnapshot(ctx, path, { onProgress, durable: false }, describeStore)
 }
 
 const buildManifest = (
   header: Pick<Manifest, 'cluster' | 'authority' | 'at' | 'place' | 'observed'>,
   kubernetes: string,
   { saved, description }: Awaited<ReturnType<typeof takeSnapshot>>,
-  texts: Contents,
+  texts: BackupFileContents,
 ): Manifest => {
   const digests = Object.entries(texts).map(([name, text]) => [
     name,
@@ -210,9 +219,9 @@ const collectManaged = async (
   }
 
   const at = new Date().toISOString()
-  const encryptionKeys = sharedText(await readEncryption(state.pki))
+  const encryptionKeys = serializeSharedKeys(await readEncryption(state.pki))
   const snapshot = await takeSnapshot(ctx, snapshotPath)
-  if (encryptionKeys !== sharedText(await readEncryption(state.pki))) {
+  if (encryptionKeys !== serializeSharedKeys(await readEncryption(state.pki))) {
     throw problemError('keys-changed-during-backup')
   }
 
@@ -226,9 +235,9 @@ const collectManaged = async (
     [clusterFileName]: toYaml(applied.cluster),
     [appliedName]: JSON.stringify(applied),
     ...(intended ? { [intendedName]: JSON.stringify(intended) } : {}),
-    [leavesName]: leaves,
+    [leafCertificatesName]: leaves,
     ...Object.fromEntries(Object.entries(cas).map(([name, text]) => [casDir + name, text])),
-    ...(encryptionKeys ? { [encryptionName]: encryptionKeys } : {}),
+    ...(encryptionKeys ? { [encryptionKeysFileName]: encryptionKeys } : {}),
     ...flags,
   }
 
@@ -239,7 +248,7 @@ const collectManaged = async (
     place: state.providerName,
   }
 
-  const manifest = buildManifest(header, newestVersion(applied, intended), snapshot, texts)
+  const manifest = buildManifest(header, getNewestDataVersion(applied, intended), snapshot, texts)
   return { manifest, texts }
 }
 

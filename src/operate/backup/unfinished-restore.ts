@@ -1,14 +1,14 @@
 import { replaceFile } from '../../base/atomic-file.js'
-import { agreedWithin } from '../../etcd/members.js'
+import { readMemberListWithin } from '../../etcd/members.js'
 import type { CheckResult } from '../../model/check.js'
 import { problem } from '../../model/problem.js'
-import { followStages } from '../../plan/restore-phases.js'
-import { followWork, type OnRestoreStage } from '../../steps/restore.js'
-import type { Target } from '../access/place.js'
-import { withSession } from '../access/target.js'
+import { postRestoreStages } from '../../plan/restore-phases.js'
+import { buildAfterRestoreWork, type OnRestoreStage } from '../../steps/restore.js'
+import type { Target } from '../access/cluster-target.js'
+import { withSession } from '../access/find-target.js'
 import type { CommandOptions } from '../options.js'
 import type { BuildOptions } from '../reconcile/plan/round.js'
-import { type Recorded, readIntended, recordRestoreStage } from '../state/applied.js'
+import { type RecordingContext, readIntended, recordRestoreStage } from '../state/applied.js'
 import type { UnfinishedRestore } from '../state/change-record.js'
 import type { StateDir } from '../state/state.js'
 
@@ -17,7 +17,7 @@ import type { StateDir } from '../state/state.js'
  * operator does not bootstrap a second cluster meanwhile.
  */
 export const recordRestore = async (
-  target: Recorded,
+  target: RecordingContext,
   backup: string,
   stage: UnfinishedRestore['stage'] | 'done',
 ): Promise<void> => {
@@ -57,11 +57,15 @@ export const checkRestore = async (state: StateDir): Promise<CheckResult[]> => {
 
 /** Whether etcd has a quorum. An interrupted command may have just started its members. */
 export const hasQuorum = (target: Target, options: CommandOptions): Promise<boolean> =>
-  withSession(target, options, async ({ ctx }) => (await agreedWithin(ctx, 10_000)) !== undefined)
+  withSession(
+    target,
+    options,
+    async ({ ctx }) => (await readMemberListWithin(ctx, 10_000)) !== undefined,
+  )
 
 /** Adds the remaining stages of an interrupted restore to another change. */
 export const withUnfinishedRestore = async <Options extends BuildOptions>(
-  target: Recorded,
+  target: RecordingContext,
   intent: Options,
   etcdHasQuorum: () => Promise<boolean>,
   { isPlan = false } = {},
@@ -83,7 +87,7 @@ export const withUnfinishedRestore = async <Options extends BuildOptions>(
 
   return {
     ...intent,
-    restore: { stages: followStages, work: followWork(recordStage) },
+    restore: { stages: postRestoreStages, work: buildAfterRestoreWork(recordStage) },
     beginsAgain: stage === 'begin',
   }
 }

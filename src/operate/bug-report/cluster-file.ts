@@ -4,7 +4,7 @@ import { discardError } from '../../base/trace.js'
 import { fieldTable } from '../../config/fields.js'
 import type { FieldPath } from '../../config/finding.js'
 import { wireSchema } from '../../config/v1alpha1.js'
-import { isMapping, schemaAt } from '../../config/walk.js'
+import { getSchemaAt, isMapping } from '../../config/walk.js'
 import { filterUrl, hidden, isQuantity } from '../../log-filter/tokens.js'
 
 /**
@@ -49,7 +49,7 @@ const filterMapping = (
   mapping: Record<string, unknown>,
   path: FieldPath,
 ): unknown => {
-  const schema = schemaAt(wireSchema, file, path)
+  const schema = getSchemaAt(wireSchema, file, path)
   const field = formatPath(path)
   const hasPublicKeys =
     schema instanceof z.ZodRecord && (componentSettings.test(field) || publicMappings.test(field))
@@ -71,7 +71,7 @@ const filterMapping = (
 const filterField = (file: unknown, value: unknown, path: FieldPath): unknown => {
   if (isMapping(value)) return filterMapping(file, value, path)
 
-  const schema = schemaAt(wireSchema, file, path)
+  const schema = getSchemaAt(wireSchema, file, path)
   if (Array.isArray(value) && schema instanceof z.ZodArray) {
     return value.map((item, index) => filterField(file, item, [...path, index]))
   }

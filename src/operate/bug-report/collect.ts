@@ -6,18 +6,18 @@ import { text as readText } from 'node:stream/consumers'
 import { gzipSync } from 'node:zlib'
 import { replaceFile } from '../../base/atomic-file.js'
 import { discardError } from '../../base/trace.js'
-import { tarEnd, tarText } from '../../bundle/tar-write.js'
+import { tarEnd, writeTarText } from '../../bundle/tar-write.js'
 import { toYaml } from '../../config/to-yaml.js'
 import type { PublicNames } from '../../log-filter/tokens.js'
 import { guestScript } from '../../machine/guest-script.js'
 import type { Cluster } from '../../model/cluster.js'
 import { withLogins } from '../../model/condition.js'
 import { packageVersion } from '../../package.js'
-import type { Target } from '../access/place.js'
-import { findRunning, isPath } from '../access/target.js'
+import type { Target } from '../access/cluster-target.js'
+import { findRunningTarget, isPath } from '../access/find-target.js'
 import { check } from '../commands/status.js'
 import type { CommandOptions } from '../options.js'
-import { journalOf, stateRoot } from '../state/state.js'
+import { getJournalPath, getStateRoot } from '../state/state.js'
 import { filterClusterFile } from './cluster-file.js'
 import { hideKnownSecrets, readKnownSecrets } from './known-secrets.js'
 import { filterMachineLogs } from './machine-logs.js'
@@ -55,7 +55,7 @@ const readLastEvents = async (path: string): Promise<unknown[]> => {
 const buildArchive = async (files: ReadonlyMap<string, string>): Promise<Buffer> => {
   const chunks: Buffer[] = []
   for (const [name, content] of files) {
-    await tarText(async (chunk) => void chunks.push(chunk), `quorate-report/${name}`, content)
+    await writeTarText(async (chunk) => void chunks.push(chunk), `quorate-report/${name}`, content)
   }
   return gzipSync(Buffer.concat([...chunks, tarEnd()]))
 }
@@ -97,7 +97,7 @@ const readClusterFile = async (
 /** The trace of --debug has no parameters, bodies or output, so it needs no filter. */
 const readTrace = async (): Promise<string | undefined> => {
   try {
-    return await readFile(join(stateRoot(), 'debug.log'), 'utf8')
+    return await readFile(join(getStateRoot(), 'debug.log'), 'utf8')
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return discardError(error)
     throw error
@@ -115,7 +115,7 @@ const listClusterParts = (
     formatJson(filterRecord(await check(file, options), names), 2)
 
   const readJournal = async (): Promise<string> => {
-    const events = await readLastEvents(journalOf(cluster.name, state.providerName))
+    const events = await readLastEvents(getJournalPath(cluster.name, state.providerName))
     return events.map((event) => formatJson(filterRecord(event, names))).join('')
   }
 
@@ -154,7 +154,7 @@ export const bugReport = async (
   const tryCollect = <T>(description: string, work: Promise<T>): Promise<T | undefined> =>
     work.catch((error: unknown) => void failures.push({ description, error }))
 
-  const target = await tryCollect('the cluster', findRunning(file, options.emit))
+  const target = await tryCollect('the cluster', findRunningTarget(file, options.emit))
   const cluster = target?.cluster
 
   const parts: ReportPart[] = [

@@ -1,7 +1,7 @@
 import { discardError } from '../../base/trace.js'
 import { readSecret } from '../../config/secret.js'
 import { hidden } from '../../log-filter/tokens.js'
-import type { SecretSource } from '../../model/settings/kinds.js'
+import type { SecretSource } from '../../model/settings/field-types.js'
 
 /** A shorter string would also match unrelated text by chance. */
 const minSecretLength = 6

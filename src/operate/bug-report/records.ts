@@ -2,8 +2,8 @@ import { isMapping } from '../../config/walk.js'
 import { filterLog } from '../../log-filter/log.js'
 import { hideData } from '../../log-filter/text.js'
 import { filterValue, hidden, type PublicNames } from '../../log-filter/tokens.js'
-import { codes, describe } from '../../model/codes.js'
-import { errorText } from '../../model/error-text.js'
+import { codes, getProblemTexts } from '../../model/codes.js'
+import { describeErrorInFull } from '../../model/error-text.js'
 import { ProblemError } from '../../model/problem.js'
 
 /** Fields of events and check results that quorate fills with its own identifiers. */
@@ -47,13 +47,13 @@ export const filterError = (error: unknown, names: PublicNames): string => {
   if (error instanceof AggregateError && error.errors.length > 0) {
     return error.errors.map((inner) => filterError(inner, names)).join('; ')
   }
-  if (!(error instanceof ProblemError)) return filterLog(errorText(error), names)
+  if (!(error instanceof ProblemError)) return filterLog(describeErrorInFull(error), names)
 
   // The message of a problem in the cluster file quotes the file.
   const { code, at } = error.problem
   const detail = at
     ? `line ${at.line}, column ${at.column}`
-    : filterLog(describe(error.problem).message, names)
+    : filterLog(getProblemTexts(error.problem).message, names)
 
   return `${codes[code]?.title} (${code}): ${detail}`
 }

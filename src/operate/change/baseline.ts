@@ -1,25 +1,25 @@
 import { isDeepStrictEqual } from 'node:util'
-import { confirmCluster } from '../../check/run-checks.js'
+import { checkUntilStable } from '../../check/run-checks.js'
 import { queryApiServer } from '../../drain/access.js'
 import type { Node } from '../../drain/cordon.js'
-import { keepsDaemonPodsAway } from '../../drain/daemon-pods.js'
-import { isUnfinished } from '../../features/takeover/operate/record.js'
-import { isSilence } from '../../machine/ssh-errors.js'
+import { hasAwayTaint } from '../../drain/daemon-pods.js'
+import { isTakeoverUnfinished } from '../../features/takeover/operate/record.js'
+import { isUnreachableError } from '../../machine/ssh-errors.js'
 import type { CheckResult } from '../../model/check.js'
 import {
   type Cluster,
   controlPlanes,
+  isSameMachine,
   type MachineSpec,
-  sameMachine,
   withoutMachines,
 } from '../../model/cluster.js'
 import type { Session } from '../access/session.js'
-import { observing } from './claims-work.js'
-import { failingFast } from './fail-fast.js'
-import { type Identified, unreachableOf } from './identify.js'
+import { getObserveOptions } from './check-steps.js'
+import { createFailFastFleet } from './fail-fast.js'
+import { type IdentifiedCluster, listUnreachableMachines } from './identify.js'
 
 /** The state of a cluster before a change. The change must not leave it worse. */
-export interface Baseline extends Identified {
+export interface Baseline extends IdentifiedCluster {
   /** Workers of the running cluster that do not respond. The change skips them. */
   absent: readonly string[]
   /**
@@ -33,7 +33,7 @@ export interface Baseline extends Identified {
   drainedNodes?: readonly string[]
 }
 
-export const isOnlyWorker = ({ roles }: MachineSpec): boolean =>
+export const isWorkerOnly = ({ roles }: MachineSpec): boolean =>
   roles.every((role) => role === 'worker')
 
 /**
@@ -46,22 +46,22 @@ const findAbsentWorkers = ({
   connectionErrors,
   off,
   intent,
-}: Identified): string[] => {
+}: IdentifiedCluster): string[] => {
   const startsMachines = intent.kind === 'apply' || intent.kind === 'restore'
   const isDown = (name: string): boolean =>
-    isSilence(connectionErrors.get(name)) || (off.includes(name) && !startsMachines)
+    isUnreachableError(connectionErrors.get(name)) || (off.includes(name) && !startsMachines)
 
   const isMember = (machine: MachineSpec): boolean =>
-    running?.machines.some((other) => sameMachine(other, machine)) === true
+    running?.machines.some((other) => isSameMachine(other, machine)) === true
 
   return cluster.machines
-    .filter((machine) => isOnlyWorker(machine) && isMember(machine))
+    .filter((machine) => isWorkerOnly(machine) && isMember(machine))
     .map(({ name }) => name)
     .filter((name) => isDown(name) && !intent.machines?.includes(name))
 }
 
 /** A drill has its own baseline. After a restore or a removal, nothing is left to compare with. */
-const needsBaselineChecks = ({ intent: { kind } }: Identified): boolean =>
+const needsBaselineChecks = ({ intent: { kind } }: IdentifiedCluster): boolean =>
   kind === 'apply' || kind === 'maintenance' || kind === 'operation'
 
 const mayServe = (running: Cluster, unreachable: readonly string[]): boolean =>
@@ -72,15 +72,15 @@ const mayServe = (running: Cluster, unreachable: readonly string[]): boolean =>
  * Runs the required checks as if the `absent` machines were not in the cluster. Returns no results
  * if this computer has no keys for it.
  */
-export const checksWithout = async (
+export const runChecksWithout = async (
   session: Session,
   absent: readonly string[],
   only?: readonly string[],
 ): Promise<CheckResult[]> => {
   if (!session.connections) return []
 
-  return confirmCluster({
-    ...(await observing(session)),
+  return checkUntilStable({
+    ...(await getObserveOptions(session)),
     cluster: withoutMachines(session.cluster, absent),
     withAdvice: false,
     ...(only ? { only } : {}),
@@ -101,7 +101,7 @@ const listDrainedNodes = async ({ ctx }: Session): Promise<string[]> => {
   if (!(await ctx.api(1500))) return []
 
   const { items } = await queryApiServer(ctx, (client) => client.list<Node>('/api/v1/nodes'))
-  return items.filter(keepsDaemonPodsAway).map(({ metadata }) => metadata.name)
+  return items.filter(hasAwayTaint).map(({ metadata }) => metadata.name)
 }
 
 /**
@@ -109,7 +109,7 @@ const listDrainedNodes = async ({ ctx }: Session): Promise<string[]> => {
  * called only if there is something to check.
  */
 export const observeBaseline = async (
-  identified: Identified,
+  identified: IdentifiedCluster,
   getSession: () => Promise<Session>,
 ): Promise<Baseline> => {
   const [running] = identified.files
@@ -117,39 +117,45 @@ export const observeBaseline = async (
   const shouldCheck =
     running !== undefined &&
     needsBaselineChecks(identified) &&
-    mayServe(running, unreachableOf(identified))
+    mayServe(running, listUnreachableMachines(identified))
   if (!shouldCheck) return { ...identified, absent, checks: [] }
 
   const session = await getSession()
-  const checkIds = isUnfinished(identified.takeover) ? installerIndependentChecks : undefined
-  const fleet = failingFast(session.fleet, identified)
-  const checks = await checksWithout({ ...session, fleet }, absent, checkIds)
+  const checkIds = isTakeoverUnfinished(identified.takeover)
+    ? installerIndependentChecks
+    : undefined
+  const fleet = createFailFastFleet(session.fleet, identified)
+  const checks = await runChecksWithout({ ...session, fleet }, absent, checkIds)
   const baseline = { ...identified, absent, checks }
 
-  const mayBeResuming = identified.intent.stops !== undefined && failuresOf(baseline).length > 0
+  const mayBeResuming =
+    identified.intent.stops !== undefined && listFailedChecks(baseline).length > 0
   if (!mayBeResuming) return baseline
 
   return { ...baseline, drainedNodes: await listDrainedNodes(session) }
 }
 
-export const failuresOf = ({ checks }: Pick<Baseline, 'checks'>): CheckResult[] =>
+export const listFailedChecks = ({ checks }: Pick<Baseline, 'checks'>): CheckResult[] =>
   checks.filter(({ verdict }) => verdict !== 'True')
 
 /** Whether all checks have just passed for exactly this cluster, with all of its machines. */
-export const hasPassed = (baseline: Baseline, cluster: Cluster): boolean =>
+export const hasPassedAllChecks = (baseline: Baseline, cluster: Cluster): boolean =>
   baseline.checks.length > 0 &&
-  failuresOf(baseline).length === 0 &&
+  listFailedChecks(baseline).length === 0 &&
   baseline.absent.length === 0 &&
-  !isUnfinished(baseline.takeover) &&
+  !isTakeoverUnfinished(baseline.takeover) &&
   isDeepStrictEqual(baseline.files, [cluster])
 
 /**
  * Lists the machines that are unreachable, or fail one of the given checks (default: any check).
  */
-export const impairedOf = (baseline: Baseline, checkIds?: readonly string[]): string[] => {
-  const failingMachines = failuresOf(baseline)
+export const listImpairedMachines = (
+  baseline: Baseline,
+  checkIds?: readonly string[],
+): string[] => {
+  const failingMachines = listFailedChecks(baseline)
     .filter(({ id }) => !checkIds || checkIds.includes(id))
     .flatMap(({ machines = [] }) => machines)
 
-  return [...new Set([...unreachableOf(baseline), ...failingMachines])]
+  return [...new Set([...listUnreachableMachines(baseline), ...failingMachines])]
 }

@@ -3,7 +3,7 @@ import type { Plan } from '../../model/plan.js'
 import type { Problem } from '../../model/problem.js'
 import type { CommandOptions } from '../options.js'
 import type { StateDir } from '../state/state.js'
-import type { Context } from './context.js'
+import type { ChangeContext } from './context.js'
 
 /** What the operator asks for. It decides which guards apply. */
 export interface Intent {
@@ -51,18 +51,18 @@ export interface Proposal<Options extends CommandOptions = CommandOptions> {
    */
   takeKeys?: (state: StateDir) => Promise<void>
   /** Plans the steps, with their differences and losses. */
-  plan?: (context: Context<Options>) => Promise<Plan>
+  plan?: (context: ChangeContext<Options>) => Promise<Plan>
   /** Finds reasons to refuse that are specific to this command. */
-  validate?: (context: Context<Options>) => Promise<Problem[]>
+  validate?: (context: ChangeContext<Options>) => Promise<Problem[]>
   /**
    * Runs after the work, and warns of differences between the files and the cluster that the
    * command did not apply.
    */
-  warnOfUnapplied?: ((context: Context<Options>) => Promise<void>) | undefined
+  warnOfUnapplied?: ((context: ChangeContext<Options>) => Promise<void>) | undefined
 }
 
 /** Result of a change, for its last event. */
-export interface Outcome {
+export interface ChangeOutcome {
   changed: number
   /** Default: true. */
   ok?: boolean
@@ -78,6 +78,6 @@ export interface Command<Result, Options extends CommandOptions> extends Proposa
    * Does the work. `plan` is the plan that the guards accepted. A cluster that never served has
    * none, because nobody depends on it.
    */
-  run: (context: Context<Options>, plan: Plan | undefined) => Promise<Result>
-  getOutcome: (result: Result) => Outcome
+  run: (context: ChangeContext<Options>, plan: Plan | undefined) => Promise<Result>
+  getOutcome: (result: Result) => ChangeOutcome
 }

@@ -1,14 +1,14 @@
 import { fallBackTo } from '../../base/trace.js'
 import type { Emit } from '../../model/event.js'
-import type { Excused } from '../../model/excused.js'
+import type { ToleratedFailures } from '../../model/tolerated-failures.js'
 import type { HostLock } from '../../run/host-lock.js'
-import { reachedAs, type Target, targetOf } from '../access/place.js'
+import { createTarget, type Target, withCurrentAccess } from '../access/cluster-target.js'
+import { openReadOnlySession } from '../access/find-target.js'
 import type { Session } from '../access/session.js'
-import { openReader } from '../access/target.js'
 import type { CommandOptions } from '../options.js'
 import { type Baseline, observeBaseline } from './baseline.js'
-import { excusesOf } from './excuses.js'
-import { type Identified, unreachableOf } from './identify.js'
+import { type IdentifiedCluster, listUnreachableMachines } from './identify.js'
+import { findToleratedFailures } from './tolerated-failures.js'
 
 /** Options that work receives only while the lock on the hosts is held. */
 export interface HostsLocked {
@@ -19,11 +19,11 @@ export interface HostsLocked {
 }
 
 /** What `runChange` passes to a command. */
-export interface Context<Options extends CommandOptions = CommandOptions> {
+export interface ChangeContext<Options extends CommandOptions = CommandOptions> {
   /** The target's connections stay open until the command ends. */
   target: Target
   /** The signal in these options also aborts if the lock on the hosts is lost. */
-  options: Options & HostsLocked & { excused: Excused }
+  options: Options & HostsLocked & { excused: ToleratedFailures }
   baseline: Baseline
   /** Returns a read-only session of the running cluster. All calls share one session. */
   session: () => Promise<Session>
@@ -51,36 +51,42 @@ const formatAddresses = ({ cluster }: Pick<Target, 'cluster'>): string =>
  * A command that applies the file targets the desired cluster, so the running one is taken from the
  * records. All other commands already target the running cluster.
  */
-const getRunningTarget = ({ intent, files: [running] }: Identified, target: Target): Target => {
+const getRunningTarget = (
+  { intent, files: [running] }: IdentifiedCluster,
+  target: Target,
+): Target => {
   if (intent.kind !== 'apply' || !running) return target
 
-  const cluster = reachedAs(target.cluster, running)
+  const cluster = withCurrentAccess(target.cluster, running)
   const canReuseFleet = formatAddresses({ cluster }) === formatAddresses(target)
-  return canReuseFleet ? { ...target, cluster } : targetOf(cluster, target.state.providerName)
+  return canReuseFleet ? { ...target, cluster } : createTarget(cluster, target.state.providerName)
 }
 
 /** Observes the baseline, runs `work` with the resulting context, and closes the session. */
 export const withBaseline = async <Result, Options extends CommandOptions>(
-  identified: Identified,
+  identified: IdentifiedCluster,
   commandTarget: Target,
   lockedOptions: Options & HostsLocked,
-  work: (context: Context<Options>) => Promise<Result>,
+  work: (context: ChangeContext<Options>) => Promise<Result>,
 ): Promise<Result> => {
   const target = { ...commandTarget, fleet: { ...commandTarget.fleet, close: async () => {} } }
   const options = { ...lockedOptions, emit: deduplicateWarnings(lockedOptions.emit) }
 
   // When the file is applied, a name may refer to a different machine in the running cluster.
-  const unreachable = identified.intent.kind === 'apply' ? [] : unreachableOf(identified)
+  const unreachable = identified.intent.kind === 'apply' ? [] : listUnreachableMachines(identified)
   let sessionPromise: Promise<Session> | undefined
 
   const getSession = (): Promise<Session> => {
-    sessionPromise ??= openReader(getRunningTarget(identified, target), { ...options, unreachable })
+    sessionPromise ??= openReadOnlySession(getRunningTarget(identified, target), {
+      ...options,
+      unreachable,
+    })
     return sessionPromise
   }
 
   try {
     const baseline = await observeBaseline(identified, getSession)
-    const excused = excusesOf(baseline)
+    const excused = findToleratedFailures(baseline)
     return await work({
       target,
       options: { ...options, excused },

@@ -2,11 +2,11 @@ import type { PhaseId } from '../../plan/phase-ids.js'
 import type { Stage } from '../../plan/phases.js'
 import type { StepWork } from '../../steps/step.js'
 import { stepWork } from '../../steps/work.js'
-import type { Tree } from './engine.js'
+import type { StepTree } from './engine.js'
 
 /** What one feature adds to a change, independently of the other features. */
 export interface Contribution
-  extends Partial<Pick<Tree, 'stages' | 'work' | 'isRunning' | 'mayFail'>> {
+  extends Partial<Pick<StepTree, 'stages' | 'work' | 'isRunning' | 'mayFail'>> {
   /** Wraps the work of another phase, to do something before or after it within the same step. */
   around?: Partial<Record<PhaseId, (work: StepWork) => StepWork>>
 }
@@ -15,7 +15,7 @@ export interface Contribution
  * Merges stages and contributions into one tree. If several have work for a phase, the last one
  * wins.
  */
-export const treeOf = (entries: readonly (Stage | Contribution)[]): Tree => {
+export const buildStepTree = (entries: readonly (Stage | Contribution)[]): StepTree => {
   const contributions = entries.map(
     (entry): Contribution => ('phases' in entry ? { stages: [entry] } : entry),
   )

@@ -1,10 +1,10 @@
 import { queryApiServer } from '../../drain/access.js'
-import { queryApi } from '../../steps/ask-api.js'
+import { observeThroughApi } from '../../steps/api-access.js'
 import {
-  findDeployment,
+  findCorednsDeployment,
   hasOutdatedPods,
   isRollingOut,
-  waitForDeployment,
+  waitForCorednsDeployment,
 } from '../../steps/coredns/deployment.js'
 import { findReplicaToMove, rebalanceCoredns } from '../../steps/coredns/rebalance.js'
 import type { StepWork } from '../../steps/step.js'
@@ -24,9 +24,9 @@ const createDnsPlacementWork = ({ excused }: Session, checks: StepWork): StepWor
     const isDegraded = hasAbsentWorkers || failedCheckIds.some((id) => requiredChecks.test(id))
     if (isDegraded) return { state: 'done' }
 
-    return queryApi(ctx, async (client) => {
+    return observeThroughApi(ctx, async (client) => {
       const [deployment, replica] = await Promise.all([
-        findDeployment(client),
+        findCorednsDeployment(client),
         findReplicaToMove(ctx),
       ])
       if (deployment && isRollingOut(deployment)) {
@@ -43,10 +43,10 @@ const createDnsPlacementWork = ({ excused }: Session, checks: StepWork): StepWor
   },
 
   run: async (ctx, machine) => {
-    const deployment = await queryApiServer(ctx, findDeployment)
+    const deployment = await queryApiServer(ctx, findCorednsDeployment)
     if (deployment && isRollingOut(deployment)) {
       // Only the checks know how many replicas can be ready while nodes are cordoned.
-      await waitForDeployment(ctx, (current) => !hasOutdatedPods(current))
+      await waitForCorednsDeployment(ctx, (current) => !hasOutdatedPods(current))
       await checks.run(ctx, machine)
     }
 
@@ -56,7 +56,10 @@ const createDnsPlacementWork = ({ excused }: Session, checks: StepWork): StepWor
 })
 
 /** The work of the last stage of a change, by phase. */
-export const finalChecks = (session: Session, checks: StepWork): Record<string, StepWork> => ({
+export const createFinalChecks = (
+  session: Session,
+  checks: StepWork,
+): Record<string, StepWork> => ({
   'claims/hold': checks,
   'dns/placement': createDnsPlacementWork(session, checks),
 })

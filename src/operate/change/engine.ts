@@ -1,28 +1,33 @@
 import { fallBackTo } from '../../base/trace.js'
-import { plannedOutage } from '../../config/outage/planned.js'
+import { predictPlannedOutage } from '../../config/outage/planned.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { Batch, Plan, PlannedStep } from '../../model/plan.js'
 import { ProblemError, problem, problemError } from '../../model/problem.js'
 import { withConsequences } from '../../plan/consequences.js'
-import { type Circumstances, expand, type Slot } from '../../plan/expand.js'
+import { type ExpandOptions, expandStages, type Slot } from '../../plan/expand.js'
 import type { Stage } from '../../plan/phases.js'
-import { type RolloutBatch, rollOut, sparingQuorum, withRunningNodes } from '../../plan/rollout.js'
+import {
+  planRollout,
+  type RolloutBatch,
+  withEtcdDiskLane,
+  withRunningNodes,
+} from '../../plan/rollout.js'
 import { planSteps, type RunOutcome, runSteps } from '../../run/runner.js'
 import type { Step, StepWork } from '../../steps/step.js'
-import { providedBy } from '../../steps/units.js'
+import { listProvidedServices } from '../../steps/units.js'
 import { bindSteps } from '../../steps/work.js'
 import type { Session } from '../access/session.js'
-import { gateWork } from './claims-work.js'
-import { onlyPlanned } from './only-planned.js'
-import { servingOf } from './serving.js'
-import { withStages } from './stages.js'
+import { createGateWork } from './check-steps.js'
+import { observeServingState } from './serving.js'
+import { withStageEvents } from './stages.js'
+import { blockUnplannedSteps } from './unplanned-steps.js'
 import { withoutGuesses } from './without-guesses.js'
 
 /**
  * The stages and phases of a change, with the work that each phase does. Building a cluster is one
  * tree; replacing a machine and restoring data are others.
  */
-export interface Tree extends Circumstances {
+export interface StepTree extends ExpandOptions {
   stages: readonly Stage[]
   /** Work by phase id. Phases that are not listed use steps/work.ts. */
   work: Readonly<Record<string, StepWork>>
@@ -52,7 +57,7 @@ interface PreparedTree {
 /** A pending step, and the components that it would take out of service. */
 interface Interruption {
   step: Step
-  components: Readonly<ReturnType<typeof providedBy>>
+  components: Readonly<ReturnType<typeof listProvidedServices>>
 }
 
 /** What a change would do to a cluster in service. */
@@ -67,12 +72,12 @@ const rolloutStage = { id: 'rollout', title: 'Order of the change' }
 /** Gives each slot its work. The gates wait for the checks of `gateCluster`. */
 const createSteps = (
   session: Session,
-  { work }: Tree,
+  { work }: StepTree,
   slots: readonly Slot[],
   gateCluster = session.cluster,
 ): Step[] =>
   bindSteps(slots, session.ctx, (slot) =>
-    slot.gate ? gateWork(session, slot.gate, gateCluster) : work[slot.phase],
+    slot.gate ? createGateWork(session, slot.gate, gateCluster) : work[slot.phase],
   )
 
 const markAsDone = (step: Step): Step => ({ ...step, observe: async () => ({ state: 'done' }) })
@@ -85,7 +90,7 @@ const withoutEtcdRole = (cluster: Cluster, machines: readonly string[]): Cluster
   }),
 })
 
-const findStoppedMachines = async (cluster: Cluster, tree: Tree): Promise<Set<string>> => {
+const findStoppedMachines = async (cluster: Cluster, tree: StepTree): Promise<Set<string>> => {
   const stoppedMachines = new Set<string>()
   if (!tree.isRunning) return stoppedMachines
 
@@ -130,7 +135,7 @@ const observeImpact = async (
     if (!ctx.dataLost?.has(machineName)) unobservedMachines.add(machineName)
 
     const machine = cluster.machines.find(({ name }) => name === step.machine)
-    return { step, components: machine ? providedBy(machine) : [] }
+    return { step, components: machine ? listProvidedServices(machine) : [] }
   }
 
   const findInterruption = async (step: Step): Promise<Interruption | undefined> => {
@@ -159,7 +164,7 @@ const describeBatch = (
   const components = interruptions
     .filter(({ step }) => machines.includes(step.machine ?? ''))
     .flatMap((interruption) => interruption.components)
-  const { lowMs, highMs, because } = plannedOutage(cluster, new Set(components))
+  const { lowMs, highMs, because } = predictPlannedOutage(cluster, new Set(components))
 
   return {
     machines,
@@ -171,7 +176,7 @@ const describeBatch = (
 /** Orders the interrupted machines into batches, with health gates between them. */
 const prepareRollout = async (
   session: Session,
-  tree: Tree,
+  tree: StepTree,
   slots: readonly Slot[],
   { interruptions, unobservedMachines }: Impact,
 ): Promise<Omit<PreparedTree, 'slots'>> => {
@@ -180,8 +185,8 @@ const prepareRollout = async (
     .flatMap(({ step }) => step.machine ?? [])
     .filter((name) => !unobservedMachines.has(name))
 
-  const servingState = await servingOf(session, new Set(interruptedMachines))
-  const rollout = rollOut(cluster, slots, {
+  const servingState = await observeServingState(session, new Set(interruptedMachines))
+  const rollout = planRollout(cluster, slots, {
     ...servingState,
     interrupts: new Set(interruptions.map(({ step }) => step.id)),
     unobserved: [...unobservedMachines],
@@ -201,9 +206,9 @@ const prepareRollout = async (
  * Expands a tree into steps. All machines change at once, unless that would interrupt a cluster in
  * service: then the change is rolled out in batches.
  */
-const prepareTree = async (session: Session, tree: Tree): Promise<PreparedTree> => {
+const prepareTree = async (session: Session, tree: StepTree): Promise<PreparedTree> => {
   const { cluster, ctx } = session
-  const slots = expand(cluster, tree.stages, tree)
+  const slots = expandStages(cluster, tree.stages, tree)
   const steps = createSteps(session, tree, slots)
   const allAtOnce: PreparedTree = { stages: tree.stages, slots, steps, batches: [] }
 
@@ -217,7 +222,7 @@ const prepareTree = async (session: Session, tree: Tree): Promise<PreparedTree> 
     .filter((name) => !stoppedMachines.has(name) && !impact.unobservedMachines.has(name))
 
   // In a cluster in service, steps have extra dependencies even if nothing is interrupted.
-  const quorumSafeSlots = sparingQuorum(cluster, slots)
+  const quorumSafeSlots = withEtcdDiskLane(cluster, slots)
   const runningNodes = await findRunningNodes(session, slots, reachableMachines)
   const inServiceSlots = withRunningNodes(quorumSafeSlots, runningNodes)
 
@@ -235,7 +240,7 @@ const prepareTree = async (session: Session, tree: Tree): Promise<PreparedTree> 
  */
 export const planTree = async (
   session: Session,
-  tree: Tree,
+  tree: StepTree,
   earlierSteps: readonly PlannedStep[] = [],
 ): Promise<Plan> => {
   const { stages, slots, steps, batches } = await prepareTree(session, tree)
@@ -291,7 +296,7 @@ const buildRunError = (preparedTree: PreparedTree, outcome: RunOutcome): Aggrega
   return new AggregateError(errors)
 }
 
-const hasOnlyAllowedFailures = ({ mayFail = [] }: Tree, { results }: RunOutcome): boolean =>
+const hasOnlyAllowedFailures = ({ mayFail = [] }: StepTree, { results }: RunOutcome): boolean =>
   results
     .filter(({ outcome }) => outcome !== 'done' && outcome !== 'changed')
     .every(({ step }) => mayFail.includes(step))
@@ -306,16 +311,16 @@ const hasOnlyAllowedFailures = ({ mayFail = [] }: Tree, { results }: RunOutcome)
  */
 export const runTree = async (
   session: Session,
-  tree: Tree,
+  tree: StepTree,
   plan: Pick<Plan, 'steps'> | undefined,
 ): Promise<RunOutcome> => {
   const { emit, signal } = session.ctx
   const preparedTree = await prepareTree(session, tree)
-  const steps = plan ? onlyPlanned(preparedTree.steps, plan) : preparedTree.steps
+  const steps = plan ? blockUnplannedSteps(preparedTree.steps, plan) : preparedTree.steps
   emit({ type: 'steps.planned', steps: steps.length })
 
   const outcome = await runSteps(steps, {
-    emit: withStages(preparedTree, emit),
+    emit: withStageEvents(preparedTree, emit),
     nowMs: () => performance.now(),
     ...(signal ? { signal } : {}),
   })

@@ -1,25 +1,25 @@
 import { sshPort } from '../../lab/await-ssh.js'
 import type { Fleet } from '../../machine/fleet.js'
 import type { Machine } from '../../machine/machine.js'
-import { isSilence } from '../../machine/ssh-errors.js'
-import { sameMachine } from '../../model/cluster.js'
+import { isUnreachableError } from '../../machine/ssh-errors.js'
+import { isSameMachine } from '../../model/cluster.js'
 import { problemError } from '../../model/problem.js'
-import type { Identified } from './identify.js'
+import type { IdentifiedCluster } from './identify.js'
 
 /** Undefined if the machine responded in any way, or is a different machine with the same name. */
 const findConnectionError = (
-  { cluster, files: recordedSpecs, off, connectionErrors }: Identified,
+  { cluster, files: recordedSpecs, off, connectionErrors }: IdentifiedCluster,
   machine: Machine,
 ): unknown => {
   const { name, address } = machine
-  if (!cluster.machines.some((other) => sameMachine(other, machine))) return undefined
+  if (!cluster.machines.some((other) => isSameMachine(other, machine))) return undefined
 
   const error = connectionErrors.get(name)
-  if (isSilence(error)) return error
+  if (isUnreachableError(error)) return error
   if (!off.includes(name)) return undefined
 
   const recordedMachines = recordedSpecs.flatMap(({ machines }) => machines)
-  if (!recordedMachines.some((other) => sameMachine(other, machine))) return undefined
+  if (!recordedMachines.some((other) => isSameMachine(other, machine))) return undefined
 
   return problemError(
     'ssh-connection-failed',
@@ -34,7 +34,7 @@ const findConnectionError = (
  * timeout. Other ports are still dialed: etcd can serve while SSH does not. Do not use this fleet
  * to decide that a machine is gone.
  */
-export const failingFast = (fleet: Fleet, identified: Identified): Fleet => ({
+export const createFailFastFleet = (fleet: Fleet, identified: IdentifiedCluster): Fleet => ({
   ...fleet,
   machine: (name) => {
     const machine = fleet.machine(name)

@@ -1,25 +1,33 @@
-import { keptByOwner, unfinishedTakeover } from '../../features/takeover/operate/guards.js'
+import {
+  refuseLeavingAdoptedCluster,
+  unfinishedTakeover,
+} from '../../features/takeover/operate/guards.js'
 import type { Plan } from '../../model/plan.js'
 import type { Problem } from '../../model/problem.js'
-import { foreignMachines, newerChange } from '../access/ownership.js'
+import { refuseForeignMachines, refuseNewerChange } from '../access/ownership.js'
 import type { Permissions } from '../options.js'
 import type { Baseline } from './baseline.js'
 import type { Intent } from './command.js'
 import {
-  blockedSteps,
-  lostFunctions,
-  overwrittenEdits,
-  unacceptedLosses,
-  unhealthy,
+  refuseBlockedSteps,
+  refuseLostFunctions,
+  refuseOverwrittenEdits,
+  refuseUnacceptedLosses,
+  refuseUnhealthyCluster,
 } from './guards/effects.js'
-import { missingMachines, renamedHosts, silentNewHosts, wrongAddresses } from './guards/machines.js'
 import {
-  keysDuringChange,
-  otherVersion,
-  unfinishedChange,
-  unfinishedRestore,
+  refuseMissingMachines,
+  refuseRenamedHosts,
+  refuseUnreachableNewHosts,
+  refuseWrongAddresses,
+} from './guards/machines.js'
+import {
+  refuseKeysDuringChange,
+  refuseUnfinishedChange,
+  refuseUnfinishedRestore,
+  refuseUnrequestedVersion,
 } from './guards/records.js'
-import type { Identified } from './identify.js'
+import type { IdentifiedCluster } from './identify.js'
 
 /**
  * A guard is a pure function that returns reasons to refuse a change. Each row pairs one with the
@@ -31,32 +39,33 @@ type GuardTable<Guard> = readonly (readonly [guard: Guard, kinds: readonly Inten
  * These run before the baseline. If one of them refuses, a plan would describe the wrong machines
  * or the wrong cluster.
  */
-const identityGuards: GuardTable<(identified: Identified) => Problem[]> = [
-  [foreignMachines, ['apply', 'restore', 'maintenance', 'operation', 'drill']],
+const identityGuards: GuardTable<(identified: IdentifiedCluster) => Problem[]> = [
+  [refuseForeignMachines, ['apply', 'restore', 'maintenance', 'operation', 'drill']],
   [
-    ({ providerName, ...ownership }) => (providerName === 'hosts' ? newerChange(ownership) : []),
+    ({ providerName, ...ownership }) =>
+      providerName === 'hosts' ? refuseNewerChange(ownership) : [],
     ['apply', 'restore', 'maintenance', 'drill'],
   ],
-  [keptByOwner, ['removal']],
+  [refuseLeavingAdoptedCluster, ['removal']],
   [unfinishedTakeover, ['apply', 'maintenance', 'drill']],
-  [renamedHosts, ['apply']],
-  [wrongAddresses, ['apply', 'maintenance', 'operation', 'drill']],
-  [unfinishedRestore, ['apply', 'maintenance']],
-  [unfinishedChange, ['drill']],
-  [otherVersion, ['apply']],
-  [silentNewHosts, ['apply']],
+  [refuseRenamedHosts, ['apply']],
+  [refuseWrongAddresses, ['apply', 'maintenance', 'operation', 'drill']],
+  [refuseUnfinishedRestore, ['apply', 'maintenance']],
+  [refuseUnfinishedChange, ['drill']],
+  [refuseUnrequestedVersion, ['apply']],
+  [refuseUnreachableNewHosts, ['apply']],
 ]
 
 const planGuards: GuardTable<
   (baseline: Baseline, plan: Plan, permissions: Permissions) => Problem[]
 > = [
-  [missingMachines, ['apply']],
-  [keysDuringChange, ['apply']],
-  [unhealthy, ['apply', 'maintenance']],
-  [lostFunctions, ['maintenance']],
-  [blockedSteps, ['apply', 'maintenance']],
-  [overwrittenEdits, ['apply', 'maintenance']],
-  [unacceptedLosses, ['apply', 'maintenance']],
+  [refuseMissingMachines, ['apply']],
+  [refuseKeysDuringChange, ['apply']],
+  [refuseUnhealthyCluster, ['apply', 'maintenance']],
+  [refuseLostFunctions, ['maintenance']],
+  [refuseBlockedSteps, ['apply', 'maintenance']],
+  [refuseOverwrittenEdits, ['apply', 'maintenance']],
+  [refuseUnacceptedLosses, ['apply', 'maintenance']],
 ]
 
 const selectGuards = <Guard>(table: GuardTable<Guard>, { kind }: Intent): Guard[] =>
@@ -65,14 +74,18 @@ const selectGuards = <Guard>(table: GuardTable<Guard>, { kind }: Intent): Guard[
 /**
  * Returns only the problems of the first guard that refuses, because they explain the later ones.
  */
-export const firstRefusals = (identified: Identified): Problem[] => {
+export const runIdentityGuards = (identified: IdentifiedCluster): Problem[] => {
   const guards = selectGuards(identityGuards, identified.intent)
   const results = guards.map((guard) => guard(identified))
   return results.find((problems) => problems.length > 0) ?? []
 }
 
 /** Returns the problems of all guards and of the command's own validation, without duplicates. */
-export const refusalsOf = (baseline: Baseline, plan: Plan, permissions: Permissions): Problem[] => {
+export const runPlanGuards = (
+  baseline: Baseline,
+  plan: Plan,
+  permissions: Permissions,
+): Problem[] => {
   const guards = selectGuards(planGuards, baseline.intent)
   const guardProblems = guards.flatMap((guard) => guard(baseline, plan, permissions))
   const problems = [...guardProblems, ...(plan.refusals ?? [])]

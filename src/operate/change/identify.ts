@@ -1,24 +1,24 @@
 import { existsSync } from 'node:fs'
 import { readTakeover, type Takeover } from '../../features/takeover/operate/record.js'
-import { pick } from '../../machine/ssh-fleet.js'
-import { type Cluster, type MachineSpec, sameMachine } from '../../model/cluster.js'
-import { type Owners, ownCAs, queryOwners } from '../access/ownership.js'
-import type { Target } from '../access/place.js'
-import { possibleFiles, readApplied, readIntended } from '../state/applied.js'
-import type { Applied } from '../state/change-record.js'
+import { getMachineByName } from '../../machine/ssh-fleet.js'
+import { type Cluster, isSameMachine, type MachineSpec } from '../../model/cluster.js'
+import type { Target } from '../access/cluster-target.js'
+import { type MachineOwners, queryOwners, readClusterCADigests } from '../access/ownership.js'
+import { readApplied, readIntended, readPossibleSpecs } from '../state/applied.js'
+import type { ChangeRecord } from '../state/change-record.js'
 import type { Place } from '../state/state.js'
 import type { Intent } from './command.js'
 
 /** The local records of a cluster, and what its machines report about themselves. */
-export interface Identified extends Owners {
+export interface IdentifiedCluster extends MachineOwners {
   intent: Intent
   /** The cluster spec that the command was given. */
   cluster: Cluster
   providerName: Place
   /** Digests of the cluster's CA. Empty without keys on this computer. */
   caDigests: readonly string[]
-  applied: Applied | undefined
-  intended: Applied | undefined
+  applied: ChangeRecord | undefined
+  intended: ChangeRecord | undefined
   /**
    * The spec of the running cluster, followed by the specs of unfinished changes. Empty if the
    * cluster never served.
@@ -38,12 +38,12 @@ export interface Identified extends Owners {
 export const identifyMachines = async (
   { cluster, provider, fleet, state }: Target,
   intent: Intent,
-): Promise<Identified> => {
+): Promise<IdentifiedCluster> => {
   const [caDigests, applied, intended, recordedSpecs, takeover] = await Promise.all([
-    ownCAs({ state }),
+    readClusterCADigests({ state }),
     readApplied(state),
     readIntended(state),
-    possibleFiles(state),
+    readPossibleSpecs(state),
     readTakeover(state),
   ])
 
@@ -54,7 +54,7 @@ export const identifyMachines = async (
 
   // A lab machine with another address is a new machine with the same name.
   const mayRun = async (machine: MachineSpec): Promise<boolean> => {
-    const isRecorded = recordedMachines.some((other) => sameMachine(other, machine))
+    const isRecorded = recordedMachines.some((other) => isSameMachine(other, machine))
     if (provider.provisioner && !isRecorded) return false
 
     return !(await provider.isPoweredOff(machine.name))
@@ -67,8 +67,9 @@ export const identifyMachines = async (
   const responses = await queryOwners(fleet, poweredOn)
 
   const isAdopted = (name: string): boolean =>
-    takeover?.machines.some((machine) => sameMachine(machine, pick(cluster.machines, name))) ===
-    true
+    takeover?.machines.some((machine) =>
+      isSameMachine(machine, getMachineByName(cluster.machines, name)),
+    ) === true
 
   // The load balancers of an adopted cluster have no certificate that shows which cluster they
   // belong to.
@@ -95,7 +96,7 @@ export const identifyMachines = async (
 }
 
 /** Lists the machines that are off or did not respond. */
-export const unreachableOf = ({ off, connectionErrors }: Identified): string[] => [
+export const listUnreachableMachines = ({ off, connectionErrors }: IdentifiedCluster): string[] => [
   ...off,
   ...connectionErrors.keys(),
 ]

@@ -1,9 +1,9 @@
 import type { Plan, Risk } from '../../model/plan.js'
-import { plannedStep } from '../../run/runner.js'
+import { toPlannedStep } from '../../run/runner.js'
 import type { StepStatus } from '../../steps/step.js'
 import type { CommandOptions } from '../options.js'
 import type { Command } from './command.js'
-import type { Context } from './context.js'
+import type { ChangeContext } from './context.js'
 
 /** A step of a command without phases. Its ID begins with the name of its stage. */
 export interface ListedStep {
@@ -13,18 +13,18 @@ export interface ListedStep {
   risk?: Risk
 }
 
-export const requested: StepStatus = { state: 'todo', reason: 'requested' }
+export const requestedStatus: StepStatus = { state: 'todo', reason: 'requested' }
 
 /** Builds a plan from independent steps. All of their stages get the same `title`. */
-export const planOfSteps = (
+export const planListedSteps = (
   cluster: string,
   title: string,
   steps: readonly ListedStep[],
-  status: StepStatus = requested,
+  status: StepStatus = requestedStatus,
 ): Plan => {
   const plannedSteps = steps.map((step) => {
     const [stage = ''] = step.id.split('/')
-    return plannedStep({ stage, needs: [], lane: 'any', risk: 'none', ...step }, status)
+    return toPlannedStep({ stage, needs: [], lane: 'any', risk: 'none', ...step }, status)
   })
 
   const stageIds = new Set(plannedSteps.map(({ stage }) => stage))
@@ -36,15 +36,15 @@ export const planOfSteps = (
  * Adds a plan and step events to a command whose whole work is one step. The command reports its
  * own failures.
  */
-export const inOneStep = <Result, Options extends CommandOptions>(
-  step: ListedStep & { observe?: (context: Context<Options>) => Promise<StepStatus> },
+export const createSingleStepCommand = <Result, Options extends CommandOptions>(
+  step: ListedStep & { observe?: (context: ChangeContext<Options>) => Promise<StepStatus> },
   command: Omit<Command<Result, Options>, 'plan'>,
 ): Command<Result, Options> => ({
   ...command,
 
   plan: async (context) => {
     const status = await step.observe?.(context)
-    return planOfSteps(context.target.cluster.name, `quorate ${command.verb}`, [step], status)
+    return planListedSteps(context.target.cluster.name, `quorate ${command.verb}`, [step], status)
   },
 
   run: async (context, plan) => {

@@ -3,17 +3,17 @@ import { processLockId } from '../../machine/process-lock.js'
 import { takeHostLock } from '../../run/host-lock.js'
 import { openJournal } from '../../run/journal.js'
 import { takeLock } from '../../run/lock.js'
+import { createTarget, type Target } from '../access/cluster-target.js'
 import { logIn } from '../access/log-in.js'
-import { type Target, targetOf } from '../access/place.js'
 import type { ChangeOptions, CommandOptions } from '../options.js'
-import { meetingHosts } from '../state/applied.js'
+import { listCoordinationHosts } from '../state/applied.js'
 import { requireNotObserved } from '../state/observed.js'
-import { journalOf, lockOf, type Place, stateOf } from '../state/state.js'
-import type { Command, Outcome } from './command.js'
+import { getJournalPath, getLockPath, getStateDir, type Place } from '../state/state.js'
+import type { ChangeOutcome, Command } from './command.js'
 import type { HostsLocked } from './context.js'
 
 /** Identifies a cluster for its lock and its journal. */
-export interface Changed {
+export interface ClusterToLock {
   cluster: { name: string; machines?: readonly { name: string }[] }
   state: { providerName: Place }
 }
@@ -29,12 +29,12 @@ const commandsAllowedOnObserved = /^(adopt|backup|drill|heal)\b/
  * cluster-locked if another quorate process is changing one of the clusters, and
  * cluster-only-observed.
  */
-export const changing = async <T>(
+export const withLocalLocks = async <T>(
   commandName: string,
-  clusters: readonly [Changed, ...Changed[]],
+  clusters: readonly [ClusterToLock, ...ClusterToLock[]],
   { emit, listen, dryRun }: Pick<ChangeOptions, 'emit' | 'listen' | 'dryRun'>,
   work: () => Promise<T>,
-  getOutcome: (result: T) => Outcome,
+  getOutcome: (result: T) => ChangeOutcome,
 ): Promise<T> => {
   if (dryRun) throw new Error(`${commandName} has no dry run`)
 
@@ -45,7 +45,7 @@ export const changing = async <T>(
   try {
     for (const { cluster, state } of clusters) {
       const lock = await takeLock(
-        lockOf(cluster.name, state.providerName),
+        getLockPath(cluster.name, state.providerName),
         commandName,
         () => new Date(),
       )
@@ -54,10 +54,13 @@ export const changing = async <T>(
 
     const [{ cluster, state }] = clusters
     if (!commandsAllowedOnObserved.test(commandName)) {
-      await requireNotObserved(stateOf(cluster.name, state.providerName))
+      await requireNotObserved(getStateDir(cluster.name, state.providerName))
     }
 
-    const journal = await openJournal(journalOf(cluster.name, state.providerName), { listen, emit })
+    const journal = await openJournal(getJournalPath(cluster.name, state.providerName), {
+      listen,
+      emit,
+    })
     resources.unshift({ release: journal.close })
 
     const machines = cluster.machines?.map((machine) => machine.name) ?? []
@@ -88,7 +91,7 @@ export const changing = async <T>(
  * target's fleet sends no more commands. With `mustUndo` the fleet stays usable, so that the work
  * can revert its own changes.
  */
-export const onHosts = async <T, O extends CommandOptions>(
+export const withHostsLock = async <T, O extends CommandOptions>(
   commandName: string,
   { cluster, provider, fleet, state }: Target,
   options: O,
@@ -101,11 +104,11 @@ export const onHosts = async <T, O extends CommandOptions>(
 
   // The lock has its own connections, because it is released after the work has closed its
   // connections.
-  const lockFleet = targetOf(cluster, state.providerName).fleet
+  const lockFleet = createTarget(cluster, state.providerName).fleet
 
   try {
-    const hosts = meetingHosts(cluster).map((host) => lockFleet.machine(host.name))
-    const computer = await processLockId(resolve(lockOf(cluster.name, state.providerName)))
+    const hosts = listCoordinationHosts(cluster).map((host) => lockFleet.machine(host.name))
+    const computer = await processLockId(resolve(getLockPath(cluster.name, state.providerName)))
     const lock = await takeHostLock(hosts, {
       verb: commandName,
       computer,
@@ -131,7 +134,10 @@ export const onHosts = async <T, O extends CommandOptions>(
 }
 
 /** A drill also injects faults into the host cluster of a hosted control plane. */
-export const withHostCluster = ({ cluster, state }: Target): [Changed, ...Changed[]] => {
+export const includeHostCluster = ({
+  cluster,
+  state,
+}: Target): [ClusterToLock, ...ClusterToLock[]] => {
   const host = cluster.hosted?.host
   return [{ cluster, state }, ...(host ? [{ cluster: host, state }] : [])]
 }
@@ -164,7 +170,7 @@ export const withLocks = <Result, Options extends ChangeOptions>(
     )
 
     try {
-      return await onHosts(commandName, target, options, runAndClose, { mustUndo: isDrill })
+      return await withHostsLock(commandName, target, options, runAndClose, { mustUndo: isDrill })
     } finally {
       loginController.abort(new Error('the command has ended'))
       await logins
@@ -173,9 +179,9 @@ export const withLocks = <Result, Options extends ChangeOptions>(
     }
   }
 
-  return changing(
+  return withLocalLocks(
     commandName,
-    isDrill ? withHostCluster(target) : [target],
+    isDrill ? includeHostCluster(target) : [target],
     options,
     lockHostsAndRun,
     getOutcome,

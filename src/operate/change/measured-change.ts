@@ -1,23 +1,23 @@
-import { describeError } from '../../base/reason.js'
+import { describeError } from '../../base/describe-error.js'
 import { type MeasureDuringOptions, measureDuring } from '../../drill/probes/measure-during.js'
-import { weaknessesOf } from '../../drill/report/application-causes.js'
+import { findWeaknesses } from '../../drill/report/application-causes.js'
 import type { ApplicationFacts } from '../../drill/report/application-report.js'
 import type { ProbeResult } from '../../drill/report/drill-report.js'
-import { loadInWords } from '../../drill/report/load.js'
-import type { ClientFigures } from '../../model/event.js'
+import { describeDrillLoad } from '../../drill/report/load.js'
+import type { ClientStats } from '../../model/event.js'
 import type { Session } from '../access/session.js'
 import type { ProbeOptions } from '../options.js'
 import type { Provider } from '../provider/provider.js'
-import { measuredCluster } from './measured-cluster.js'
+import { toMeasuredCluster } from './measured-cluster.js'
 
 type MeasureOptions = Pick<MeasureDuringOptions, 'away'> & ProbeOptions
 
 const toClientFigures = (
   { probe, total, failed, longestMs }: ProbeResult,
   applications: readonly ApplicationFacts[],
-): ClientFigures => {
+): ClientStats => {
   const facts = failed > 0 ? applications.find(({ url }) => url === probe) : undefined
-  const causes = facts ? { causes: weaknessesOf(facts).map((weakness) => weakness.says) } : {}
+  const causes = facts ? { causes: findWeaknesses(facts).map((weakness) => weakness.says) } : {}
   return { name: probe, requests: total, failed, longestMs: Math.round(longestMs), ...causes }
 }
 
@@ -26,17 +26,17 @@ const toClientFigures = (
  * event, and so reaches the journal, even if the change fails. Throws the errors of `work`, or
  * those of `measureDuring` before the work starts.
  */
-export const whileMeasuring = async <T>(
+export const runMeasured = async <T>(
   session: Session,
   provider: Provider,
   work: () => Promise<T>,
   { probes, ...options }: MeasureOptions = {},
-): Promise<{ result: T; clients: ClientFigures[] }> => {
+): Promise<{ result: T; clients: ClientStats[] }> => {
   provider.prioritiseMeasurement()
   const { emit, signal } = session.ctx
   const settleWork = (): Promise<PromiseSettledResult<T>[]> => Promise.allSettled([work()])
 
-  const cluster = await measuredCluster(session, provider, probes)
+  const cluster = await toMeasuredCluster(session, provider, probes)
   const measurement = await measureDuring(cluster, settleWork, {
     ...options,
     emit,
@@ -46,7 +46,11 @@ export const whileMeasuring = async <T>(
   const clients = measurement.felt.map((result) =>
     toClientFigures(result, measurement.applications),
   )
-  emit({ type: 'note', level: 'info', text: `measured with ${loadInWords(measurement.load)}` })
+  emit({
+    type: 'note',
+    level: 'info',
+    text: `measured with ${describeDrillLoad(measurement.load)}`,
+  })
   emit({
     type: 'clients.measured',
     clients,
@@ -65,12 +69,12 @@ export const whileMeasuring = async <T>(
  * unmeasured, because it may be the repair. The measurement is never skipped if the user named an
  * application to probe.
  */
-export const whileMeasuringIfServing = async <T>(
+export const runMeasuredIfServing = async <T>(
   session: Session,
   provider: Provider,
   work: () => Promise<T>,
   options: MeasureOptions = {},
-): Promise<{ result: T; clients: ClientFigures[] }> => {
+): Promise<{ result: T; clients: ClientStats[] }> => {
   let hasStarted = false
 
   const startWork = (): Promise<T> => {
@@ -79,7 +83,7 @@ export const whileMeasuringIfServing = async <T>(
   }
 
   try {
-    return await whileMeasuring(session, provider, startWork, options)
+    return await runMeasured(session, provider, startWork, options)
   } catch (error) {
     if (hasStarted || options.probes?.length) throw error
 
@@ -92,7 +96,7 @@ export const whileMeasuringIfServing = async <T>(
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0)
 
 /** Adds up the figures of several changes, into one row for each kind of client. */
-export const sumOfClients = (figures: readonly ClientFigures[]): ClientFigures[] => {
+export const sumClientFigures = (figures: readonly ClientStats[]): ClientStats[] => {
   const clientNames = new Set(figures.map(({ name }) => name))
 
   return [...clientNames].map((name) => {

@@ -1,20 +1,20 @@
 import { parseProbes } from '../../drill/probes/application/probe.js'
 import type { MeasuredCluster } from '../../drill/probes/measured-cluster.js'
 import { withoutMachines } from '../../model/cluster.js'
-import { currentAccess, type Session } from '../access/session.js'
+import { getCurrentAccess, type Session } from '../access/session.js'
 import type { Provider } from '../provider/provider.js'
 
 /**
  * Converts the cluster of a session for `measureDuring`. Throws cluster-not-built if this computer
  * has no keys for it, and probe-invalid.
  */
-export const measuredCluster = async (
+export const toMeasuredCluster = async (
   session: Pick<Session, 'cluster' | 'fleet' | 'pki' | 'credentials' | 'connections' | 'excused'>,
   provider: Provider,
   probes?: readonly string[],
 ): Promise<MeasuredCluster> => {
   const { cluster, fleet, excused } = session
-  const { api, connections } = await currentAccess(session)
+  const { api, connections } = await getCurrentAccess(session)
 
   return {
     cluster: withoutMachines(cluster, excused?.workers ?? []),

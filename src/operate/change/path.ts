@@ -1,19 +1,19 @@
 import type { Plan } from '../../model/plan.js'
-import { requireNone } from '../../model/problem.js'
-import type { Target } from '../access/place.js'
+import { throwIfProblems } from '../../model/problem.js'
+import type { Target } from '../access/cluster-target.js'
 import type { ChangeOptions, CommandOptions, Permissions } from '../options.js'
 import { withDraft } from '../state/draft.js'
 import { requireNotObserved } from '../state/observed.js'
+import { compareWithBaseline, warnOfBaseline } from './baseline-warnings.js'
 import type { Command, Proposal } from './command.js'
-import { compareWithBaseline, warnOfBaseline } from './compare.js'
-import { requireName } from './confirm.js'
+import { requireConfirmedName } from './confirm.js'
 import { withBaseline } from './context.js'
 import { DryRun } from './dry-run.js'
-import { firstRefusals, refusalsOf } from './guards.js'
+import { runIdentityGuards, runPlanGuards } from './guards.js'
 import { identifyMachines } from './identify.js'
-import { revertLeftFaults } from './left-faults.js'
+import { recoverFromLeftoverFaults } from './leftover-faults.js'
 import { withLocks } from './locks.js'
-import { planOf } from './propose.js'
+import { planProposal } from './propose.js'
 
 /**
  * Runs a command that changes a cluster. Every such command takes the same path, and cannot skip a
@@ -23,25 +23,25 @@ import { planOf } from './propose.js'
  * Throws all refusals together, before any machine has changed. `withLocks` records the events and
  * the outcome in the journal. With `dryRun`, throws the preview as DryRun.
  */
-export const change = async <Result, Options extends ChangeOptions>(
+export const runChange = async <Result, Options extends ChangeOptions>(
   command: Command<Result, Options>,
   target: Target,
   options: Options,
 ): Promise<Result> => {
   const { intent } = command
-  if (options.dryRun) throw new DryRun(await preview(command, target, options))
+  if (options.dryRun) throw new DryRun(await previewChange(command, target, options))
 
-  if (intent.confirmation) requireName(target.cluster.name, intent.confirmation.typed)
+  if (intent.confirmation) requireConfirmedName(target.cluster.name, intent.confirmation.typed)
 
   return withLocks(command, target, options, async (lockedOptions) => {
     await command.takeKeys?.(target.state)
     const identified = await identifyMachines(target, intent)
-    requireNone(firstRefusals(identified))
-    await revertLeftFaults(identified, target, lockedOptions)
+    throwIfProblems(runIdentityGuards(identified))
+    await recoverFromLeftoverFaults(identified, target, lockedOptions)
 
     return withBaseline(identified, target, lockedOptions, async (context) => {
-      const plan = await planOf(command, context, { isPreview: false })
-      requireNone(refusalsOf(context.baseline, plan, options))
+      const plan = await planProposal(command, context, { isPreview: false })
+      throwIfProblems(runPlanGuards(context.baseline, plan, options))
       warnOfBaseline(context, plan)
 
       const result = await command.run(context, context.baseline.served ? plan : undefined)
@@ -56,19 +56,19 @@ export const change = async <Result, Options extends ChangeOptions>(
  * Follows the same path as far as the guards, for `plan` and --dry-run. Takes no lock and changes
  * nothing. The plan lists what `runChange` would refuse.
  */
-export const preview = async <Options extends CommandOptions & Permissions>(
+export const previewChange = async <Options extends CommandOptions & Permissions>(
   command: Proposal<Options>,
   target: Target,
   options: Options,
 ): Promise<Plan> => {
   const previewTarget = async (draftTarget: Target): Promise<Plan> => {
     const identified = await identifyMachines(draftTarget, command.intent)
-    requireNone(firstRefusals(identified))
+    throwIfProblems(runIdentityGuards(identified))
 
     const unlockedOptions = { ...options, requireLock: () => {} }
     return withBaseline(identified, draftTarget, unlockedOptions, async (context) => {
-      const plan = await planOf(command, context, { isPreview: true })
-      return { ...plan, refusals: refusalsOf(context.baseline, plan, options) }
+      const plan = await planProposal(command, context, { isPreview: true })
+      return { ...plan, refusals: runPlanGuards(context.baseline, plan, options) }
     })
   }
 

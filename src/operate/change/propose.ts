@@ -1,15 +1,15 @@
 import type { Plan } from '../../model/plan.js'
 import type { CommandOptions } from '../options.js'
 import type { Proposal } from './command.js'
-import type { Context } from './context.js'
+import type { ChangeContext } from './context.js'
 
 /**
  * Validates and plans a command. Validation problems become the plan's refusals. Nobody depends on
  * a cluster that never served, so its steps are planned only for a preview.
  */
-export const planOf = async <Options extends CommandOptions>(
+export const planProposal = async <Options extends CommandOptions>(
   { plan, validate }: Proposal<Options>,
-  context: Context<Options>,
+  context: ChangeContext<Options>,
   { isPreview }: { isPreview: boolean },
 ): Promise<Plan> => {
   const { cluster, served } = context.baseline

@@ -1,26 +1,26 @@
 import type { Clock } from '../../base/clock.js'
 import { fallBackTo } from '../../base/trace.js'
 import { until } from '../../base/until.js'
-import { confirmCluster } from '../../check/run-checks.js'
+import { checkUntilStable } from '../../check/run-checks.js'
 import { parseVersion } from '../../config/versions.js'
 import {
   balancers,
   type Cluster,
-  entriesOf,
+  isSameApiEndpoint,
+  isSameMachine,
+  listApiEndpoints,
   type MachineSpec,
-  sameEntry,
-  sameMachine,
   withoutMachines,
 } from '../../model/cluster.js'
 import type { Connections } from '../../observe/connections.js'
-import { holdsEntry } from '../../observe/machine-facts.js'
-import { nodeFactsOf } from '../../observe/objects.js'
+import { hasAnyVirtualIp } from '../../observe/machine-facts.js'
+import { toNodeFacts } from '../../observe/objects.js'
 import { oneByOne } from '../../plan/phases.js'
-import type { Serving } from '../../plan/rollout.js'
+import type { ServingState } from '../../plan/rollout.js'
 import type { Session } from '../access/session.js'
-import { begunClusters, readApplied, readIntended } from '../state/applied.js'
-import { observing } from './claims-work.js'
-import { versionsIn } from './versions.js'
+import { listUnfinishedSpecs, readApplied, readIntended } from '../state/applied.js'
+import { getObserveOptions } from './check-steps.js'
+import { detectVersionChange } from './versions.js'
 
 const queryTimeoutMs = 3000
 
@@ -32,8 +32,8 @@ const listPassingPodChecks = async (session: Session): Promise<string[]> => {
   if (!session.connections) return []
 
   const cluster = withoutMachines(session.cluster, session.excused?.workers ?? [])
-  const results = await confirmCluster({
-    ...(await observing(session)),
+  const results = await checkUntilStable({
+    ...(await getObserveOptions(session)),
     cluster,
     only: oneByOne.podGate,
   })
@@ -51,14 +51,14 @@ const isEndpointUnchanged = (applied: Cluster, desired: Cluster): boolean => {
 
   return (
     serialiseBalancers(applied) === serialiseBalancers(desired) &&
-    entriesOf(applied).some((entry) => sameEntry(entry, desired.endpoint))
+    listApiEndpoints(applied).some((entry) => isSameApiEndpoint(entry, desired.endpoint))
   )
 }
 
 /** Finds the machines of the running cluster that gain or lose an etcd member. */
 const findMovedMembers = (applied: Cluster | undefined, desired: Cluster): string[] => {
   const changesEtcdRole = (machine: MachineSpec): boolean => {
-    const previous = applied?.machines.find((candidate) => sameMachine(candidate, machine))
+    const previous = applied?.machines.find((candidate) => isSameMachine(candidate, machine))
     if (!previous) return false
 
     return previous.roles.includes('etcd') !== machine.roles.includes('etcd')
@@ -69,7 +69,9 @@ const findMovedMembers = (applied: Cluster | undefined, desired: Cluster): strin
 
 const removesEndpoint = (applied: Cluster | undefined, desired: Cluster): boolean =>
   applied !== undefined &&
-  entriesOf(applied).some((entry) => !entriesOf(desired).some((other) => sameEntry(entry, other)))
+  listApiEndpoints(applied).some(
+    (entry) => !listApiEndpoints(desired).some((other) => isSameApiEndpoint(entry, other)),
+  )
 
 /** Number of minor versions by which a change raises a kubelet. */
 const countMinorSteps = (kubeletVersion: string, desired: string): number =>
@@ -80,7 +82,7 @@ const countMinorSteps = (kubeletVersion: string, desired: string): number =>
  * an API server. If that does not decide, nodes stop using an address before the balancers remove
  * it.
  */
-export const nodesFirst = (
+export const shouldChangeNodesFirst = (
   kubeletVersions: readonly string[],
   desired: string,
   removesAddress: boolean,
@@ -97,7 +99,7 @@ export const nodesFirst = (
  * Whether a machine whose node is down may be changed first, as a possible repair. If it gets a
  * newer kubelet and runs no API server, it must wait for the API servers like all other nodes.
  */
-export const mayRepair = (
+export const mayRepairNode = (
   { roles }: MachineSpec,
   kubeletVersion: string,
   desired: string,
@@ -159,7 +161,7 @@ const findVirtualIpHolders = async (
   await Promise.all(
     candidates.map(async ({ name }) => {
       const facts = await ctx.facts(name).catch(fallBackTo(undefined))
-      if (facts && holdsEntry(cluster, facts)) holders.push(name)
+      if (facts && hasAnyVirtualIp(cluster, facts)) holders.push(name)
     }),
   )
 
@@ -173,7 +175,7 @@ const listNotReadyNodes = async ({ connections }: Session): Promise<string[]> =>
     .request((client) => client.list('/api/v1/nodes', { deadlineMs: queryTimeoutMs }))
     .then(({ items }) =>
       items
-        .map(nodeFactsOf)
+        .map(toNodeFacts)
         .filter((node) => !node.ready)
         .map((node) => node.name),
     )
@@ -203,7 +205,7 @@ const observeNodes = async (session: Session, names: readonly string[]): Promise
 
 const movesMachineToNewHost = (applied: Cluster | undefined, desired: Cluster): boolean =>
   desired.machines.some((machine) =>
-    applied?.machines.some((old) => old.name === machine.name && !sameMachine(old, machine)),
+    applied?.machines.some((old) => old.name === machine.name && !isSameMachine(old, machine)),
   )
 
 /** Whether the API endpoint of the desired cluster may not be serving yet. */
@@ -225,10 +227,10 @@ const isEndpointNew = (
  * Collects what decides the order of a rollout: which of the interrupted machines serve, which have
  * the etcd leader or the virtual IP, and how the version and the endpoint change.
  */
-export const servingOf = async (
+export const observeServingState = async (
   session: Session,
   interrupted: ReadonlySet<string>,
-): Promise<Omit<Serving, 'interrupts'>> => {
+): Promise<Omit<ServingState, 'interrupts'>> => {
   const { cluster, connections } = session
   const api = await observeApi(connections ?? { apiServers: new Map(), etcd: [] }, interrupted)
   const virtualIpHolders = await findVirtualIpHolders(session, interrupted)
@@ -240,7 +242,7 @@ export const servingOf = async (
     const node = nodes.find(({ name }) => name === machine.name)
     if (!node?.isDown) return false
 
-    return mayRepair(machine, node.kubeletVersion, cluster.kubernetesVersion)
+    return mayRepairNode(machine, node.kubeletVersion, cluster.kubernetesVersion)
   }
 
   const [applied, intended, passingPodChecks] = await Promise.all([
@@ -251,7 +253,7 @@ export const servingOf = async (
 
   // The node of a machine that moves to a new host serves now, but comes back only after the API
   // servers have their new version.
-  const versionChange = versionsIn({ cluster, applied, intended })
+  const versionChange = detectVersionChange({ cluster, applied, intended })
   const skipsPodChecks = versionChange && movesMachineToNewHost(applied?.cluster, cluster)
   const direction = versionChange?.back ? 'downgrade' : 'upgrade'
 
@@ -259,13 +261,13 @@ export const servingOf = async (
     passingChecks: skipsPodChecks ? [] : passingPodChecks,
     impaired: cluster.machines.filter(shouldRepairFirst).map((machine) => machine.name),
     leaders: [...new Set([...api.leads, ...virtualIpHolders])],
-    nodesFirst: nodesFirst(
+    nodesFirst: shouldChangeNodesFirst(
       nodes.map((node) => node.kubeletVersion),
       cluster.kubernetesVersion,
       removesEndpoint(applied?.cluster, cluster),
     ),
     ...(versionChange ? { versionChange: direction } : {}),
-    replacesEndpoint: isEndpointNew(session, applied?.cluster, begunClusters(intended)),
+    replacesEndpoint: isEndpointNew(session, applied?.cluster, listUnfinishedSpecs(intended)),
     movedMembers: findMovedMembers(applied?.cluster, cluster),
   }
 }

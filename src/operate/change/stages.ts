@@ -31,7 +31,7 @@ interface StagedSteps {
  * with its last. Stages overlap, which makes a build fast, so a stage's duration excludes the time
  * in which it only waits for others.
  */
-export const withStages = (
+export const withStageEvents = (
   { stages, steps }: StagedSteps,
   emit: Emit,
   nowMs = (): number => performance.now(),
@@ -89,7 +89,7 @@ export const collectStages = (emit: Emit): { emit: Emit; stages: StageTime[] } =
 }
 
 /** Adds up the stage durations of two consecutive parts of a change. */
-export const sumOfStages = (
+export const sumStageTimes = (
   first: readonly StageTime[],
   second: readonly StageTime[],
 ): StageTime[] => {
@@ -103,7 +103,7 @@ export const sumOfStages = (
 }
 
 /** Shows work outside of the step graph as a separate stage. */
-export const asStage = async <T>(
+export const runAsStage = async <T>(
   emit: Emit,
   stage: string,
   title: string,

@@ -1,44 +1,49 @@
 import type { Cluster } from '../../model/cluster.js'
-import type { Applied } from '../state/change-record.js'
+import type { ChangeRecord } from '../state/change-record.js'
 import {
   chooseVersion,
-  isContinued,
-  isOlder,
+  getVersionBefore,
+  isOlderVersion,
+  resumesVersionChange,
   type VersionChange,
-  versionBefore,
 } from '../state/version-record.js'
 
 interface ClusterWithRecords {
   cluster: Cluster
-  applied: Applied | undefined
-  intended: Applied | undefined
+  applied: ChangeRecord | undefined
+  intended: ChangeRecord | undefined
 }
 
 /**
  * Compares the Kubernetes version in the file with the previous one. Undefined if they are the
  * same. `back` marks a downgrade.
  */
-export const versionsIn = ({
+export const detectVersionChange = ({
   cluster,
   applied,
   intended,
 }: ClusterWithRecords): (VersionChange & { back: boolean }) | undefined => {
   const lastChange = (intended ?? applied)?.versionChange
   const to = cluster.kubernetesVersion
-  const from = applied && versionBefore(applied.cluster.kubernetesVersion, lastChange, to)
+  const from = applied && getVersionBefore(applied.cluster.kubernetesVersion, lastChange, to)
   if (!from || from === to) return undefined
 
-  const isDowngrade = isOlder(to, from)
-  return { from, to, back: isDowngrade, continues: isContinued(lastChange, to, isDowngrade) }
+  const isDowngrade = isOlderVersion(to, from)
+  return {
+    from,
+    to,
+    back: isDowngrade,
+    continues: resumesVersionChange(lastChange, to, isDowngrade),
+  }
 }
 
 /**
  * Returns the version change that applying the file would make, if any. Throws if the cluster
  * cannot change to that version.
  */
-export const versionChangeIn = (records: ClusterWithRecords): VersionChange | undefined => {
+export const resolveVersionChange = (records: ClusterWithRecords): VersionChange | undefined => {
   const { applied, intended } = records
-  const request = versionsIn(records)
+  const request = detectVersionChange(records)
   if (!request || !applied) return undefined
 
   const lastChange = (intended ?? applied).versionChange

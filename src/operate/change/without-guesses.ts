@@ -1,8 +1,8 @@
 import { fallBackTo } from '../../base/trace.js'
-import { sameMachine } from '../../model/cluster.js'
+import { isSameMachine } from '../../model/cluster.js'
 import type { PlannedStep } from '../../model/plan.js'
 import type { Session } from '../access/session.js'
-import { runningFile } from '../state/applied.js'
+import { readRunningSpec } from '../state/applied.js'
 
 const reason = 'not known until the machine responds'
 
@@ -14,9 +14,9 @@ export const withoutGuesses = async (
   { cluster, state, ctx }: Session,
   steps: readonly PlannedStep[],
 ): Promise<PlannedStep[]> => {
-  const runningMachines = (await runningFile(state))?.machines ?? []
+  const runningMachines = (await readRunningSpec(state))?.machines ?? []
   const members = cluster.machines.filter((machine) =>
-    runningMachines.some((other) => sameMachine(machine, other)),
+    runningMachines.some((other) => isSameMachine(machine, other)),
   )
 
   const isReachable = await Promise.all(

@@ -2,9 +2,9 @@ import { existsSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { replaceFile } from '../../base/atomic-file.js'
-import { describeError } from '../../base/reason.js'
+import { describeError } from '../../base/describe-error.js'
 import { toYaml } from '../../config/to-yaml.js'
-import { wayToNamed } from '../../discover/logins.js'
+import { parseSshRoute } from '../../discover/logins.js'
 import { adoptEncryption } from '../../features/encryption/pki.js'
 import {
   parseEncryption,
@@ -14,9 +14,9 @@ import {
 } from '../../features/encryption/render.js'
 import { encryptsSecrets } from '../../features/hardening/model.js'
 import { type TakeoverRequest, takeOver } from '../../features/takeover/operate/take-over.js'
-import { controlDirOf } from '../../machine/control-dir.js'
+import { getControlDir } from '../../machine/control-dir.js'
 import type { Machine } from '../../machine/machine.js'
-import { sshMachineOf } from '../../machine/ssh-fleet.js'
+import { createSshMachine } from '../../machine/ssh-fleet.js'
 import type { Cluster, MachineSpec, SshAccess } from '../../model/cluster.js'
 import { pkiDir } from '../../model/managed-file.js'
 import { problemError } from '../../model/problem.js'
@@ -24,26 +24,26 @@ import {
   adoptCAs,
   caFileNames,
   crossSignedName,
-  makeCaFiles,
+  generateCaFiles,
   readCertificate,
   replaceCAs,
-} from '../../pki/authorities.js'
+} from '../../pki/cas.js'
 import { openPki } from '../../pki/pki.js'
-import { endOutdatedRotation, isSuccessor, namesInRotation } from '../../pki/rotation.js'
+import { endOutdatedRotation, isSuccessor, listNamesInRotation } from '../../pki/rotation.js'
 import { importLeaves } from '../../pki/share-leaves.js'
 import { userEndpointUrl } from '../../render/endpoint.js'
 import { sharedLeavesPath } from '../../render/identity.js'
-import { type Owner, ownerOf } from '../access/ownership.js'
-import { targetOf } from '../access/place.js'
-import { withSession } from '../access/target.js'
-import { changing } from '../change/locks.js'
+import { createTarget } from '../access/cluster-target.js'
+import { withSession } from '../access/find-target.js'
+import { type MachineOwner, readMachineOwner } from '../access/ownership.js'
+import { withLocalLocks } from '../change/locks.js'
 import type { ChangeOptions } from '../options.js'
-import { keepApplied, keepIntended } from '../state/applied.js'
-import { type StateDir, stateOf } from '../state/state.js'
+import { writeApplied, writeIntended } from '../state/applied.js'
+import { getStateDir, type StateDir } from '../state/state.js'
 
 export type AdoptRequest = TakeoverRequest
 
-export interface Adopted {
+export interface AdoptResult {
   cluster: Cluster
   /** Path of the last applied file, which was written to the current directory. */
   file: string
@@ -86,16 +86,16 @@ const findUnusedPath = (name: string): string => {
  * and machine-of-another-cluster if this computer knows another cluster with this name. A cluster
  * that quorate has never managed is passed to `takeOver`.
  */
-export const adopt = async (request: AdoptRequest): Promise<Adopted> => {
+export const adopt = async (request: AdoptRequest): Promise<AdoptResult> => {
   const { host, name } = request
-  const { address, ssh = {} } = wayToNamed(host, request, 'adopt')
-  const machine = sshMachineOf(
+  const { address, ssh = {} } = parseSshRoute(host, request, 'adopt')
+  const machine = createSshMachine(
     { name: address, address, roles: [], ssh },
-    { controlDir: controlDirOf(`adopt ${host}`) },
+    { controlDir: getControlDir(`adopt ${host}`) },
   )
 
   try {
-    const owner = await ownerOf(machine)
+    const owner = await readMachineOwner(machine)
     const managedName = (owner.intended ?? owner.applied)?.cluster.name ?? owner.name
     if (managedName === undefined) return await takeOver(request)
     if ((name ?? managedName) !== managedName) {
@@ -117,10 +117,10 @@ export const adoptFrom = async (
   machine: Machine,
   ssh: SshAccess,
   options: ChangeOptions,
-  owner?: Owner,
-): Promise<Adopted> => {
+  owner?: MachineOwner,
+): Promise<AdoptResult> => {
   const { address } = machine
-  const { applied, intended } = owner ?? (await ownerOf(machine))
+  const { applied, intended } = owner ?? (await readMachineOwner(machine))
   const latest = intended ?? applied
   if (!latest) {
     throw problemError('adopt-not-possible', {
@@ -134,7 +134,7 @@ export const adoptFrom = async (
     throw problemError('adopt-not-possible', { address, reason })
   }
 
-  const state = stateOf(latest.cluster.name, 'hosts')
+  const state = getStateDir(latest.cluster.name, 'hosts')
   const withLocalAccess = (cluster: Cluster): Cluster =>
     withEtcdFiles({ ...cluster, machines: withSshAccess(cluster.machines, ssh) }, state)
 
@@ -142,16 +142,18 @@ export const adoptFrom = async (
   // If a change has several parts, its file describes the last one.
   const desired = withLocalAccess(latest.goal ?? latest.cluster)
 
-  const importState = async (): Promise<Adopted> => {
+  const importState = async (): Promise<AdoptResult> => {
     await copyCAs(machine, state, cluster)
     await copyEncryptionKeys(machine, state, applied ? [cluster, applied.cluster] : [cluster])
     if (cluster.etcd.external) await copyEtcdFiles(machine, state)
     await importLeaves(state.pki, (await machine.read(sharedLeavesPath)) ?? '{}')
     await createOperatorCredentials(state, cluster)
 
-    if (applied) await keepApplied(state, { ...applied, cluster: withLocalAccess(applied.cluster) })
+    if (applied) {
+      await writeApplied(state, { ...applied, cluster: withLocalAccess(applied.cluster) })
+    }
     if (intended) {
-      await keepIntended(state, {
+      await writeIntended(state, {
         ...intended,
         cluster,
         ...(intended.earlier ? { earlier: withSshAccess(intended.earlier, ssh) } : {}),
@@ -162,7 +164,7 @@ export const adoptFrom = async (
     // have to bootstrap together.
     const hasServed =
       applied ||
-      (await withSession(targetOf(cluster, 'hosts'), options, ({ ctx }) => ctx.api(5000)))
+      (await withSession(createTarget(cluster, 'hosts'), options, ({ ctx }) => ctx.api(5000)))
     if (hasServed) await replaceFile(state.served, `${latest.at}\n`)
 
     const file = findUnusedPath(cluster.name)
@@ -174,7 +176,7 @@ export const adoptFrom = async (
     return { cluster: adoptedCluster, file, by, at, generation }
   }
 
-  return changing('adopt', [{ cluster, state }], options, importState, () => ({
+  return withLocalLocks('adopt', [{ cluster, state }], options, importState, () => ({
     ok: true,
     changed: 0,
   }))
@@ -186,7 +188,7 @@ export const adoptFrom = async (
  */
 const copyCAs = async (machine: Machine, state: StateDir, cluster: Cluster): Promise<void> => {
   const caFiles = await readCaFiles(machine, cluster)
-  const generatedEtcdCa = cluster.etcd.external ? await makeCaFiles('etcd/ca') : {}
+  const generatedEtcdCa = cluster.etcd.external ? await generateCaFiles('etcd/ca') : {}
   const isAdopted = await adoptCAs(state.pki, { ...caFiles, ...generatedEtcdCa })
   if (isAdopted) return
 
@@ -218,7 +220,7 @@ const warnOfUnfinishedRotation = async (
   file: string,
   options: ChangeOptions,
 ): Promise<void> => {
-  const rotatingKeys = await namesInRotation(state.pki)
+  const rotatingKeys = await listNamesInRotation(state.pki)
   if (rotatingKeys.length === 0) return
 
   const flags = rotatingKeys.includes('sa') ? ' --only service-accounts' : ''

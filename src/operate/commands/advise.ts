@@ -1,24 +1,28 @@
 import { existsSync } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type Advice, adviceFor, type KnownOutage } from '../../advise/advice.js'
-import type { Machines } from '../../advise/availability.js'
-import { drilledOutage, lossOfMachine, rebootOfMachine } from '../../advise/drilled-outage.js'
+import { type Advice, buildAdvice, type KnownOutage } from '../../advise/advice.js'
+import type { MachineReliability } from '../../advise/availability.js'
+import {
+  findWorstMeasuredOutage,
+  machineLossFaultIds,
+  machineRebootFaultIds,
+} from '../../advise/measured-outage.js'
 import { smallCluster } from '../../config/init.js'
 import type { PredictionKey } from '../../drill/faults/fault.js'
 import { predict } from '../../drill/predict.js'
 import { parseReport } from '../../drill/report/json.js'
 import type { Cluster } from '../../model/cluster.js'
-import type { Target } from '../access/place.js'
-import { findRunning } from '../access/target.js'
-import { drillsOf } from '../state/state.js'
+import type { Target } from '../access/cluster-target.js'
+import { findRunningTarget } from '../access/find-target.js'
+import { getDrillsDir } from '../state/state.js'
 
 /** The outage in the last drill that had such a fault. A drill that was killed has no report. */
 const findLastDrilledOutage = async (
   { cluster, state }: Target,
   faults: RegExp,
 ): Promise<KnownOutage | undefined> => {
-  const directory = drillsOf(cluster.name, state.providerName)
+  const directory = getDrillsDir(cluster.name, state.providerName)
   const runs = existsSync(directory) ? await readdir(directory) : []
   const reportFiles = runs.map((run) => join(directory, run, 'report.json'))
   const newestFirst = reportFiles.sort().reverse()
@@ -27,7 +31,7 @@ const findLastDrilledOutage = async (
     if (!existsSync(file)) continue
 
     const report = parseReport(await readFile(file, 'utf8'), file)
-    const outage = drilledOutage(report, faults)
+    const outage = findWorstMeasuredOutage(report, faults)
     if (outage) return outage
   }
 
@@ -41,9 +45,10 @@ const findLastDrilledOutage = async (
  */
 export const advise = async (
   fileOrName: string | undefined,
-  assumptions: Machines & { allowedMs?: number },
+  assumptions: MachineReliability & { allowedMs?: number },
 ): Promise<Advice> => {
-  const target = fileOrName === undefined ? undefined : await findRunning(fileOrName, () => {})
+  const target =
+    fileOrName === undefined ? undefined : await findRunningTarget(fileOrName, () => {})
   const model: Cluster = { ...smallCluster(), timing: target?.cluster.timing ?? 'standard' }
 
   const estimateOutage = async (faults: RegExp, key: PredictionKey): Promise<KnownOutage> => {
@@ -51,11 +56,11 @@ export const advise = async (
     return measuredOutage ?? { ms: predict(key, model).worstMs, source: 'prediction' }
   }
 
-  return adviceFor({
+  return buildAdvice({
     ...assumptions,
     ...(target && { cluster: target.cluster.name }),
     timing: model.timing,
-    failure: await estimateOutage(lossOfMachine, 'control-plane-lost'),
-    reboot: await estimateOutage(rebootOfMachine, 'control-plane-stopped'),
+    failure: await estimateOutage(machineLossFaultIds, 'control-plane-lost'),
+    reboot: await estimateOutage(machineRebootFaultIds, 'control-plane-stopped'),
   })
 }

@@ -1,9 +1,9 @@
-import { fitBuiltIn } from '../access/built-in.js'
-import { loadOrDefault } from '../access/load.js'
-import { targetOf } from '../access/place.js'
-import { change } from '../change/path.js'
+import { fitBuiltInCluster } from '../access/built-in-cluster.js'
+import { createTarget } from '../access/cluster-target.js'
+import { loadClusterOrDefault } from '../access/load.js'
+import { runChange } from '../change/path.js'
 import type { ApplyOptions } from '../options.js'
-import { applying } from '../reconcile/apply.js'
+import { buildApplyCommand } from '../reconcile/apply.js'
 import type { ApplyResult } from '../reconcile/run/run-round.js'
 
 export type { ApplyResult }
@@ -14,19 +14,23 @@ export type { ApplyResult }
  */
 export const up = async (file: string | undefined, options: ApplyOptions): Promise<ApplyResult> => {
   const cluster = await (file === undefined
-    ? fitBuiltIn(options.emit)
-    : loadOrDefault(file, options.emit, 'lab'))
+    ? fitBuiltInCluster(options.emit)
+    : loadClusterOrDefault(file, options.emit, 'lab'))
 
-  const command = applying('up', { file, version: 'newer', leaving: 'any' }, { addons: 'all' })
-  return change(command, targetOf(cluster, 'lab'), options)
+  const command = buildApplyCommand(
+    'up',
+    { file, version: 'newer', leaving: 'any' },
+    { addons: 'all' },
+  )
+  return runChange(command, createTarget(cluster, 'lab'), options)
 }
 
 /** Builds or changes the cluster on existing hosts, so that it matches the cluster file. */
 export const apply = async (file: string, options: ApplyOptions): Promise<ApplyResult> => {
-  const cluster = await loadOrDefault(file, options.emit, 'hosts')
-  const target = targetOf(cluster, 'hosts')
+  const cluster = await loadClusterOrDefault(file, options.emit, 'hosts')
+  const target = createTarget(cluster, 'hosts')
 
   const leaving = options.removeMachines ? 'any' : []
-  const command = applying('apply', { file, version: 'newer', leaving }, { addons: 'all' })
-  return change(command, target, options)
+  const command = buildApplyCommand('apply', { file, version: 'newer', leaving }, { addons: 'all' })
+  return runChange(command, target, options)
 }

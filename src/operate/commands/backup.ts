@@ -1,23 +1,27 @@
-import { type BackupKeys, decrypterFor } from '../../backup/keys.js'
-import { type Manifest, parseBackupName, parseProofName } from '../../backup/manifest.js'
-import { openPlace, splitBackup } from '../../backup/place.js'
-import { recognise } from '../../backup/raw-snapshot.js'
-import { unpack } from '../../backup/unpack.js'
+import { type BackupKeys, createDecrypter } from '../../backup/keys.js'
+import { openBackupLocation, splitBackupPath } from '../../backup/location.js'
+import {
+  type Manifest,
+  parseBackupName,
+  parseVerificationMarkerName,
+} from '../../backup/manifest.js'
+import { detectRawSnapshot } from '../../backup/raw-snapshot.js'
+import { unpackBackup } from '../../backup/unpack.js'
 import { problemError } from '../../model/problem.js'
-import { ownerOf, requireOwnership } from '../access/ownership.js'
-import type { Target } from '../access/place.js'
-import { findBackedUp, withSession } from '../access/target.js'
-import { type BackupMade, saveBackup } from '../backup/save-backup.js'
+import type { Target } from '../access/cluster-target.js'
+import { findTargetToBackUp, withSession } from '../access/find-target.js'
+import { readMachineOwner, requireOwnership } from '../access/ownership.js'
+import { type SavedBackup, saveBackup } from '../backup/save-backup.js'
 import type { CommandOptions } from '../options.js'
-import { meetingHosts } from '../state/applied.js'
-import { stateRoot } from '../state/state.js'
+import { listCoordinationHosts } from '../state/applied.js'
+import { getStateRoot } from '../state/state.js'
 
 export interface BackupRequest extends CommandOptions, BackupKeys {
   /** Directory, or `user@host:directory`. */
   to: string
 }
 
-export type { BackupMade }
+export type { SavedBackup as BackupMade }
 
 /**
  * Saves everything that is needed to create the cluster again in one encrypted file: the etcd data,
@@ -27,8 +31,8 @@ export type { BackupMade }
 export const createBackup = async (
   file: string | undefined,
   request: BackupRequest,
-): Promise<BackupMade> => {
-  const target = await findBackedUp(file, request.emit)
+): Promise<SavedBackup> => {
+  const target = await findTargetToBackUp(file, request.emit)
   if (target.cluster.etcd.external && !target.cluster.observed) {
     throw problemError('etcd-is-external', { cluster: target.cluster.name })
   }
@@ -46,7 +50,9 @@ export const createBackup = async (
  */
 const requireCurrentState = async (target: Target): Promise<void> => {
   await Promise.any(
-    meetingHosts(target.cluster).map(({ name }) => ownerOf(target.fleet.machine(name))),
+    listCoordinationHosts(target.cluster).map(({ name }) =>
+      readMachineOwner(target.fleet.machine(name)),
+    ),
   )
   await requireOwnership(target)
 }
@@ -64,8 +70,8 @@ export interface BackupRow {
  * Lists the backups in a directory, newest first. Needs no key, because it reads only their names.
  */
 export const listBackups = async (from: string): Promise<BackupRow[]> => {
-  const files = await openPlace(from).list()
-  const restoreTests = files.flatMap(({ name }) => parseProofName(name) ?? [])
+  const files = await openBackupLocation(from).list()
+  const restoreTests = files.flatMap(({ name }) => parseVerificationMarkerName(name) ?? [])
   const testTimes = new Map(restoreTests.map(({ backup, at }) => [backup, at]))
 
   const rows: BackupRow[] = []
@@ -82,13 +88,13 @@ export const listBackups = async (from: string): Promise<BackupRow[]> => {
 
 /** Reads a complete backup and verifies the digest of every file. */
 export const verifyBackup = async (backup: string, keys: BackupKeys): Promise<Manifest> => {
-  const { place, name } = splitBackup(backup)
-  const { isRaw, content } = await recognise(place.read(name))
+  const { place, name } = splitBackupPath(backup)
+  const { isRaw, content } = await detectRawSnapshot(place.read(name))
   try {
     if (isRaw) throw problemError('snapshot-is-no-backup', { name: backup })
 
-    const decrypter = await decrypterFor(keys, stateRoot())
-    const { manifest } = await unpack(content, decrypter, { name })
+    const decrypter = await createDecrypter(keys, getStateRoot())
+    const { manifest } = await unpackBackup(content, decrypter, { name })
     return manifest
   } finally {
     await content.return(undefined)

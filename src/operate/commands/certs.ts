@@ -1,16 +1,16 @@
 import { X509Certificate } from 'node:crypto'
-import { describeError } from '../../base/reason.js'
+import { describeError } from '../../base/describe-error.js'
 import { lifetimes } from '../../config/lifetimes.js'
 import type { Machine } from '../../machine/machine.js'
 import { problem, problemError } from '../../model/problem.js'
-import { type CertificateFile, certificateFilesOn } from '../../observe/certificate-files.js'
+import { type CertificateFile, readCertificateFiles } from '../../observe/certificate-files.js'
 import { renewLeaves } from '../../pki/leaves.js'
-import { findTarget, withReader } from '../access/target.js'
-import { change } from '../change/path.js'
+import { findTarget, withReadOnlySession } from '../access/find-target.js'
+import { runChange } from '../change/path.js'
 import type { ApplyOptions, CommandOptions } from '../options.js'
-import { applying } from '../reconcile/apply.js'
+import { buildApplyCommand } from '../reconcile/apply.js'
 import type { KeyEdit } from '../reconcile/plan/round.js'
-import { renewOldCAs } from '../reconcile/renew-expiring-cas.js'
+import { renewExpiringCAs } from '../reconcile/renew-expiring-cas.js'
 import type { ApplyResult } from '../reconcile/run/run-round.js'
 import { isHalfApplied, withoutOtherEdits } from '../reconcile/validation/other-edits.js'
 
@@ -43,7 +43,7 @@ const toCertificateRow = (machine: string, { path, pem }: CertificateFile): Cert
 }
 
 const listMachineCertificates = async (machine: Machine): Promise<CertificateRow[]> =>
-  (await certificateFilesOn(machine)).map((file) => toCertificateRow(machine.name, file))
+  (await readCertificateFiles(machine)).map((file) => toCertificateRow(machine.name, file))
 
 /**
  * Lists the certificates on all machines and on this computer, ordered by expiry. Emits a warning
@@ -53,7 +53,7 @@ export const listCertificates = (
   file: string | undefined,
   options: CommandOptions,
 ): Promise<CertificateRow[]> =>
-  withReader(file, options, async ({ cluster, fleet, pki, credentials }) => {
+  withReadOnlySession(file, options, async ({ cluster, fleet, pki, credentials }) => {
     if (!credentials) throw problemError('cluster-not-built', { cluster: cluster.name })
 
     const queries = cluster.machines.map(async ({ name, address }) =>
@@ -91,10 +91,10 @@ export const renewCertificates = async (
     : await withoutOtherEdits(fileTarget, options.emit)
 
   const edit: KeyEdit = async (pki, emit) => {
-    await renewOldCAs(lifetimes.warnCAMs)(pki, emit)
+    await renewExpiringCAs(lifetimes.warnCAMs)(pki, emit)
     await renewLeaves(pki, Date.now())
   }
 
-  const command = applying('certs renew', { file }, { inFile: target.cluster, edit })
-  return change(command, target, options)
+  const command = buildApplyCommand('certs renew', { file }, { inFile: target.cluster, edit })
+  return runChange(command, target, options)
 }

@@ -1,10 +1,10 @@
 import { resolve } from 'node:path'
 import type { CommonLogin } from '../../discover/logins.js'
-import { type Diagnosis, examination } from '../../doctor/examine.js'
+import { findRules } from '../../doctor/analyzers.js'
+import { analyzeDiscovery, type Diagnosis } from '../../doctor/diagnose.js'
 import type { Patch } from '../../doctor/patch/patch.js'
-import { rulesNamed } from '../../doctor/programs.js'
 import { readPaths } from '../../doctor/read-paths.js'
-import type { Discovery } from '../../model/survey.js'
+import type { Discovery } from '../../model/discovery.js'
 
 export interface DoctorRequest extends CommonLogin {
   /** Files and directories. */
@@ -38,7 +38,7 @@ const discoverThroughApi = async (
   context: string | undefined,
   signal: AbortSignal | undefined,
 ): Promise<Discovery> => {
-  const { discoverKubeconfig } = await import('../../discover/survey-kubeconfig.js')
+  const { discoverKubeconfig } = await import('../../discover/kubeconfig.js')
   return discoverKubeconfig(kubeconfigPath, { context, ...(signal ? { signal } : {}) })
 }
 
@@ -58,7 +58,7 @@ const discover = async ({
       : await discoverThroughApi(resolve(cwd, kubeconfig), context, signal)
 
   if (hosts.length > 0) {
-    const { discoverCluster } = await import('../../discover/survey-cluster.js')
+    const { discoverCluster } = await import('../../discover/cluster.js')
     return discoverCluster({ ...options, hosts, ...(apiDiscovery ? { apiDiscovery } : {}) })
   }
 
@@ -74,12 +74,12 @@ const discover = async ({
 /** Reads configuration and applies the rules. Needs no cluster file, state directory or bundle. */
 export const doctor = async (request: DoctorRequest): Promise<Diagnosis & { patch?: Patch }> => {
   // Throws for an unknown rule before anything is read.
-  for (const pattern of request.ignore ?? []) rulesNamed(pattern.split('@')[0] ?? '')
+  for (const pattern of request.ignore ?? []) findRules(pattern.split('@')[0] ?? '')
 
   const discovery = await discover(request)
-  const result = examination(discovery, request.ignore, request.apiBackends)
+  const result = analyzeDiscovery(discovery, request.ignore, request.apiBackends)
   if (!request.diff || request.hosts?.length) return result.diagnosis
 
-  const { patchOf } = await import('../../doctor/patch/patch.js')
-  return { ...result.diagnosis, patch: patchOf(result, request.cwd ?? process.cwd()) }
+  const { buildCorrectionPatch } = await import('../../doctor/patch/patch.js')
+  return { ...result.diagnosis, patch: buildCorrectionPatch(result, request.cwd ?? process.cwd()) }
 }

@@ -1,15 +1,15 @@
 import { existsSync } from 'node:fs'
 import { removeHosted } from '../../features/hosted/operate/remove.js'
 import { labPaths } from '../../lab/paths.js'
-import { machinesOfLab, removeLab } from '../../lab/remove.js'
+import { listLabMachines, removeLab } from '../../lab/remove.js'
 import type { Emit } from '../../model/event.js'
-import { loadOrDefault } from '../access/load.js'
-import { isPath } from '../access/target.js'
+import { isPath } from '../access/find-target.js'
+import { loadClusterOrDefault } from '../access/load.js'
 import { DryRun } from '../change/dry-run.js'
-import { type ListedStep, planOfSteps } from '../change/listed-steps.js'
-import { changing } from '../change/locks.js'
+import { type ListedStep, planListedSteps } from '../change/listed-steps.js'
+import { withLocalLocks } from '../change/locks.js'
 import type { ChangeOptions } from '../options.js'
-import { stateRoot } from '../state/state.js'
+import { getStateRoot } from '../state/state.js'
 
 /**
  * Removes the lab of a cluster with everything that belongs to it, including keys. Accepts a file
@@ -23,18 +23,20 @@ export const down = async (
   const startedMs = performance.now()
   const name = await resolveLabName(fileOrName, options.emit)
   if (options.dryRun) {
-    throw new DryRun(planOfSteps(name, 'Machines on this computer', await listRemovalSteps(name)))
+    throw new DryRun(
+      planListedSteps(name, 'Machines on this computer', await listRemovalSteps(name)),
+    )
   }
 
   const remove = async (): Promise<string[]> => {
     // The host cluster may contain objects of this cluster. They can be removed only while the lab
     // exists, which is removed last, so this also works after a kill.
     if (labExists(name)) await removeHosted(name, options.emit)
-    return removeLab(name, stateRoot())
+    return removeLab(name, getStateRoot())
   }
 
   const lab = { cluster: { name }, state: { providerName: 'lab' as const } }
-  const removed = await changing('down', [lab], options, remove, (machines) => ({
+  const removed = await withLocalLocks('down', [lab], options, remove, (machines) => ({
     ok: true,
     changed: machines.length,
   }))
@@ -42,10 +44,10 @@ export const down = async (
   return { removed, ms: performance.now() - startedMs }
 }
 
-const labExists = (name: string): boolean => existsSync(labPaths(stateRoot(), name).dir)
+const labExists = (name: string): boolean => existsSync(labPaths(getStateRoot(), name).dir)
 
 const listRemovalSteps = async (labName: string): Promise<ListedStep[]> => {
-  const machines = await machinesOfLab(labPaths(stateRoot(), labName))
+  const machines = await listLabMachines(labPaths(getStateRoot(), labName))
 
   return machines.map((machine) => ({
     id: `lab/remove/${machine}`,
@@ -60,6 +62,6 @@ const resolveLabName = async (fileOrName: string | undefined, emit: Emit): Promi
   const isName = name !== undefined && !isPath(fileOrName ?? '')
   if (isName && labExists(name)) return name
 
-  const cluster = await loadOrDefault(fileOrName, emit)
+  const cluster = await loadClusterOrDefault(fileOrName, emit)
   return cluster.name
 }

@@ -1,14 +1,14 @@
 import { uncordon } from '../../drain/cordon.js'
-import type { Drained, DrainOptions } from '../../drain/drain.js'
-import { pick } from '../../machine/ssh-fleet.js'
+import type { DrainOptions, DrainResult } from '../../drain/drain.js'
+import { getMachineByName } from '../../machine/ssh-fleet.js'
 import { rebalanceAfterUncordon } from '../../steps/coredns/rebalance.js'
 import { drainOnRequest } from '../../steps/drain.js'
 import { unfence } from '../../steps/fence.js'
 import type { StepStatus } from '../../steps/step.js'
-import { findOperated } from '../access/target.js'
-import type { Context } from '../change/context.js'
-import { inOneStep } from '../change/listed-steps.js'
-import { change } from '../change/path.js'
+import { findMaintenanceTarget } from '../access/find-target.js'
+import type { ChangeContext } from '../change/context.js'
+import { createSingleStepCommand } from '../change/listed-steps.js'
+import { runChange } from '../change/path.js'
 import type { ChangeOptions } from '../options.js'
 
 export interface DrainRequest
@@ -23,15 +23,15 @@ export const drainMachine = async (
   file: string | undefined,
   name: string,
   options: DrainRequest,
-): Promise<Drained> => {
-  const target = await findOperated(file, options.emit, [name])
-  pick(target.cluster.machines, name)
+): Promise<DrainResult> => {
+  const target = await findMaintenanceTarget(file, options.emit, [name])
+  getMachineByName(target.cluster.machines, name)
 
-  let drainResult: Drained | undefined
+  let drainResult: DrainResult | undefined
   const work = drainOnRequest(options, (result) => {
     drainResult = result
   })
-  const observe = async ({ session }: Context): Promise<StepStatus> =>
+  const observe = async ({ session }: ChangeContext): Promise<StepStatus> =>
     work.observe((await session()).ctx, name)
 
   const step = {
@@ -42,19 +42,19 @@ export const drainMachine = async (
     observe,
   } as const
 
-  const run = async ({ session }: Context): Promise<Drained> => {
+  const run = async ({ session }: ChangeContext): Promise<DrainResult> => {
     await work.run((await session()).ctx, name)
-    return drainResult as Drained
+    return drainResult as DrainResult
   }
 
-  const command = inOneStep(step, {
+  const command = createSingleStepCommand(step, {
     verb: 'machine drain',
     intent: { kind: 'maintenance', machines: [name] },
     run,
     getOutcome: ({ evicted }) => ({ changed: evicted.length }),
   })
 
-  return change(command, target, options)
+  return runChange(command, target, options)
 }
 
 /**
@@ -66,10 +66,10 @@ export const uncordonMachine = async (
   name: string,
   options: ChangeOptions,
 ): Promise<boolean> => {
-  const target = await findOperated(file, options.emit, [name])
-  pick(target.cluster.machines, name)
+  const target = await findMaintenanceTarget(file, options.emit, [name])
+  getMachineByName(target.cluster.machines, name)
 
-  const run = async ({ session }: Context): Promise<boolean> => {
+  const run = async ({ session }: ChangeContext): Promise<boolean> => {
     const { ctx } = await session()
     const wasFenced = await unfence(ctx, name)
     const wasCordoned = await uncordon(ctx, name)
@@ -80,12 +80,12 @@ export const uncordonMachine = async (
   }
 
   const step = { id: `nodes/uncordon/${name}`, title: 'node accepts new pods', machine: name }
-  const command = inOneStep(step, {
+  const command = createSingleStepCommand(step, {
     verb: 'machine uncordon',
     intent: { kind: 'operation', machines: [name] },
     run,
     getOutcome: (changed) => ({ changed: Number(changed) }),
   })
 
-  return change(command, target, options)
+  return runChange(command, target, options)
 }

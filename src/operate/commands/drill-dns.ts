@@ -1,12 +1,12 @@
-import { describeError } from '../../base/reason.js'
+import { describeError } from '../../base/describe-error.js'
 import { fallBackTo } from '../../base/trace.js'
-import { isLeaving } from '../../drain/pods.js'
+import { isPodTerminating } from '../../drain/pods.js'
 import { controlPlanes } from '../../model/cluster.js'
 import { prefersDnsOnWorkers } from '../../render/coredns-scheduling.js'
 import {
   type RebalanceContext,
   rebalanceCoredns,
-  waitForPods,
+  waitForCorednsPods,
 } from '../../steps/coredns/rebalance.js'
 
 export interface DnsPlacement {
@@ -33,7 +33,9 @@ export const trackDnsPlacement = async (
 
     try {
       const movedCount = await rebalanceCoredns({ ...ctx, signal })
-      if (movedCount > 0) await waitForPods({ ...ctx, signal }, (pods) => !pods.some(isLeaving))
+      if (movedCount > 0) {
+        await waitForCorednsPods({ ...ctx, signal }, (pods) => !pods.some(isPodTerminating))
+      }
     } catch (error) {
       if (signal.aborted) return
 

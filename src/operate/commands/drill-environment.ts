@@ -2,20 +2,20 @@ import { readFile } from 'node:fs/promises'
 import { cpus, release, totalmem } from 'node:os'
 import { suspendedMs } from '../../base/clock.js'
 import { fallBackTo } from '../../base/trace.js'
-import { checkCluster, checkWhenCalm } from '../../check/run-checks.js'
+import { checkAfterRestart, checkCluster } from '../../check/run-checks.js'
 import { waitForChecks } from '../../check/wait.js'
 import type { DrillEnvironment } from '../../drill/environment.js'
+import type { HostsState } from '../../drill/faults/host-safety.js'
 import { openFault } from '../../drill/faults/inject/open-fault.js'
-import type { HostsNow } from '../../drill/faults/on-hosts.js'
 import type { DrillScope } from '../../drill/faults/scope.js'
-import { faultTable, type Kernels } from '../../drill/faults/table.js'
-import { undoOpenFaults } from '../../drill/faults/undo-open.js'
-import { apiServerSource, memberSource } from '../../drill/final-state.js'
+import { faultTable, type KernelReleases } from '../../drill/faults/table.js'
+import { undoOpenFaults } from '../../drill/faults/undo-open-faults.js'
+import { createApiServerSource, createEtcdMemberSource } from '../../drill/final-state.js'
 import { predictFault } from '../../drill/predict.js'
-import { waitForRemoval } from '../../drill/probes/namespace.js'
+import { waitForNamespaceRemoval } from '../../drill/probes/namespace.js'
 import { watchFromOutside } from '../../drill/probes/samplers/from-outside.js'
-import { dnsNodes } from '../../drill/probes/samplers/roles.js'
-import { namespaceOf, newRun } from '../../drill/probes/start-clients.js'
+import { listDnsNodes } from '../../drill/probes/samplers/roles.js'
+import { generateRunId, getDrillNamespace } from '../../drill/probes/start-clients.js'
 import { startMeasurement } from '../../drill/probes/start-measurement.js'
 import type { ComputerFacts } from '../../drill/report/drill-report.js'
 import { compareStores } from '../../etcd/hashes.js'
@@ -24,8 +24,8 @@ import type { CheckResult } from '../../model/check.js'
 import { balancers, type Cluster, hasVirtualIp } from '../../model/cluster.js'
 import { withLogins } from '../../model/condition.js'
 import type { Session } from '../access/session.js'
-import { observing } from '../change/claims-work.js'
-import { measuredCluster } from '../change/measured-cluster.js'
+import { getObserveOptions } from '../change/check-steps.js'
+import { toMeasuredCluster } from '../change/measured-cluster.js'
 import type { Provider } from '../provider/provider.js'
 import { trackDnsPlacement } from './drill-dns.js'
 
@@ -55,7 +55,7 @@ const inspectMachines = async ({
   cluster,
   fleet,
   lab,
-}: DrillScope): Promise<{ kernels: Kernels } & Pick<HostsNow, 'missingTools'>> => {
+}: DrillScope): Promise<{ kernels: KernelReleases } & Pick<HostsState, 'missingTools'>> => {
   if (lab) return { kernels: { 'this computer': release() } }
 
   const requiredTools = new Set(faultTable.flatMap(({ tools = [] }) => tools))
@@ -105,25 +105,29 @@ const revertOpenFaults = async (
  * Connects the drill runner to a running cluster: its checks, fault injection, measurement and
  * final consistency checks. Throws cluster-not-built if this computer has no keys for it.
  */
-export const drillEnvironment = async (
+export const buildDrillEnvironment = async (
   session: Session,
   provider: Provider,
   scope: DrillScope,
   probes?: readonly string[],
 ): Promise<DrillEnvironment> => {
   const { cluster, fleet, lab } = scope
-  const checkOptions = await observing(session)
-  const measurementTarget = await measuredCluster({ ...session, cluster, fleet }, provider, probes)
+  const checkOptions = await getObserveOptions(session)
+  const measurementTarget = await toMeasuredCluster(
+    { ...session, cluster, fleet },
+    provider,
+    probes,
+  )
   const { connections } = measurementTarget
 
-  const run = newRun()
-  const namespace = namespaceOf(run)
+  const run = generateRunId()
+  const namespace = getDrillNamespace(run)
   const { kernels, ...missingTools } = await inspectMachines(scope)
-  const dns = await trackDnsPlacement(session.ctx, () => dnsNodes(connections.anyServer))
+  const dns = await trackDnsPlacement(session.ctx, () => listDnsNodes(connections.anyServer))
 
-  const readHostState = async (): Promise<HostsNow> => ({
+  const readHostState = async (): Promise<HostsState> => ({
     ...missingTools,
-    dns: await dnsNodes(connections.anyServer).catch(fallBackTo([])),
+    dns: await listDnsNodes(connections.anyServer).catch(fallBackTo([])),
   })
 
   const measure: DrillEnvironment['measure'] = async (sink, signal) => {
@@ -133,7 +137,7 @@ export const drillEnvironment = async (
       await measurement.stop()
       if (lab) return
 
-      const isRemoved = await waitForRemoval(
+      const isRemoved = await waitForNamespaceRemoval(
         measurementTarget,
         namespace,
         namespaceRemovalTimeoutMs,
@@ -149,10 +153,10 @@ export const drillEnvironment = async (
 
   const listFinalSources: DrillEnvironment['finalSources'] = (prefix) => {
     const apiServers = [...connections.apiServers].map(([machine, client]) =>
-      apiServerSource(machine, client, namespace, prefix),
+      createApiServerSource(machine, client, namespace, prefix),
     )
     const etcdMembers = connections.etcd.map(({ machine, client }) =>
-      memberSource(machine, client, getEtcdPrefix(cluster), namespace, prefix),
+      createEtcdMemberSource(machine, client, getEtcdPrefix(cluster), namespace, prefix),
     )
 
     return [...apiServers, ...etcdMembers]
@@ -168,7 +172,8 @@ export const drillEnvironment = async (
     mayHold: hasVirtualIp(cluster) ? balancers(cluster).map((balancer) => balancer.name) : [],
     predict: (spec) => predictFault(spec, cluster, { dnsOnControlPlane: dns.isOnControlPlane }),
     restoreDns: dns.restore,
-    check: (only) => (only ? checkCluster({ ...checkOptions, only }) : checkWhenCalm(checkOptions)),
+    check: (only) =>
+      only ? checkCluster({ ...checkOptions, only }) : checkAfterRestart(checkOptions),
     waitForChecks: (deadlineMs, signal, toleratedChecks) => {
       const accepts = ({ id, verdict }: CheckResult): boolean =>
         verdict === 'True' || toleratedChecks?.has(id) === true

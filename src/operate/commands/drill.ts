@@ -1,17 +1,21 @@
 import { existsSync } from 'node:fs'
 import { mkdir, readFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
-import { describeError } from '../../base/reason.js'
+import { describeError } from '../../base/describe-error.js'
 import { fallBackTo } from '../../base/trace.js'
 import { type DrillResult, runDrill } from '../../drill/drill.js'
-import { type ClusterAccess, type DrillScope, scopeOf } from '../../drill/faults/scope.js'
-import { type UndoneFault, undoOpenFaults } from '../../drill/faults/undo-open.js'
+import { type EvaluatedRun, evaluateRun } from '../../drill/evaluate-run.js'
+import {
+  type ClusterAccess,
+  type DrillScope,
+  buildDrillScope as scopeOf,
+} from '../../drill/faults/scope.js'
+import { type UndoneFault, undoOpenFaults } from '../../drill/faults/undo-open-faults.js'
 import { requireConfirmation } from '../../drill/guard.js'
-import { type EvaluatedRun, evaluateRun } from '../../drill/judge-run.js'
 import { type DrillPlan, type DrillSelection, planDrill } from '../../drill/plan-drill.js'
 import { predictFault } from '../../drill/predict.js'
 import { parseProbes } from '../../drill/probes/application/probe.js'
-import { removeLeftNamespaces } from '../../drill/probes/namespace.js'
+import { removeOrphanedNamespaces } from '../../drill/probes/namespace.js'
 import type { DrillReport } from '../../drill/report/drill-report.js'
 import { parseReport } from '../../drill/report/json.js'
 import { type ReportFiles, writeReports } from '../../drill/write-reports.js'
@@ -19,19 +23,19 @@ import { shellQuote } from '../../machine/process.js'
 import type { Cluster } from '../../model/cluster.js'
 import { problemError } from '../../model/problem.js'
 import { packageVersion } from '../../package.js'
-import { type Target, targetOf } from '../access/place.js'
+import { createTarget, type Target } from '../access/cluster-target.js'
+import { findRunningTarget, withSession } from '../access/find-target.js'
 import { openSession } from '../access/session.js'
-import { findRunning, withSession } from '../access/target.js'
-import type { Outcome } from '../change/command.js'
-import type { Context } from '../change/context.js'
+import type { ChangeOutcome } from '../change/command.js'
+import type { ChangeContext } from '../change/context.js'
 import { DryRun } from '../change/dry-run.js'
-import { planOfSteps } from '../change/listed-steps.js'
-import { changing, onHosts, withHostCluster } from '../change/locks.js'
-import { change } from '../change/path.js'
+import { planListedSteps } from '../change/listed-steps.js'
+import { includeHostCluster, withHostsLock, withLocalLocks } from '../change/locks.js'
+import { runChange } from '../change/path.js'
 import type { ChangeOptions, CommandOptions, ProbeOptions } from '../options.js'
-import { drillsOf, stateOf } from '../state/state.js'
-import { drillEnvironment } from './drill-environment.js'
-import { discoverForDrill } from './drill-survey.js'
+import { getDrillsDir, getStateDir } from '../state/state.js'
+import { discoverForDrill } from './drill-discovery.js'
+import { buildDrillEnvironment } from './drill-environment.js'
 
 export interface DrillRequest extends ChangeOptions, ProbeOptions {
   select: DrillSelection
@@ -68,7 +72,7 @@ const readComparisonRun = async (
 
 const getNewRunDirectory = ({ cluster, state }: Target): string => {
   const timestamp = new Date().toISOString().slice(0, 19).replace(/:/g, '-')
-  return join(drillsOf(cluster.name, state.providerName), timestamp)
+  return join(getDrillsDir(cluster.name, state.providerName), timestamp)
 }
 
 /**
@@ -79,7 +83,7 @@ const formatDrillCommand = (
   { cluster: { name }, provider }: Target,
   { probes }: ProbeOptions,
 ): string => {
-  const isAmbiguous = provider.isLocal && existsSync(stateOf(name, 'hosts').dir)
+  const isAmbiguous = provider.isLocal && existsSync(getStateDir(name, 'hosts').dir)
   const clusterArgument = isAmbiguous ? `lab/${name}` : name
   const probeFlags = parseProbes(probes).flatMap(({ url }) => ['--probe', shellQuote(url)])
 
@@ -96,7 +100,7 @@ const formatDrillCommand = (
 export const drill = async (file: string | undefined, options: DrillRequest): Promise<Drilled> => {
   const { emit } = options
   const now = Date.now()
-  const target = await findRunning(file, emit)
+  const target = await findRunningTarget(file, emit)
   const { cluster, provider } = target
   const scope = buildDrillScope(target)
 
@@ -106,7 +110,7 @@ export const drill = async (file: string | undefined, options: DrillRequest): Pr
   const directory = resolve(options.out ?? getNewRunDirectory(target))
   provider.prioritiseMeasurement()
 
-  const run = async ({ options: { signal } }: Context): Promise<Drilled> => {
+  const run = async ({ options: { signal } }: ChangeContext): Promise<Drilled> => {
     // The session has its own signal, because faults must be reverted even after an interrupt.
     const session = await openSession(target, {
       emit,
@@ -118,7 +122,7 @@ export const drill = async (file: string | undefined, options: DrillRequest): Pr
     try {
       await requireUnusedDirectory(directory)
 
-      const environment = await drillEnvironment(session, provider, scope, options.probes)
+      const environment = await buildDrillEnvironment(session, provider, scope, options.probes)
       const result = await runDrill(environment, {
         directory,
         quorate: packageVersion,
@@ -138,13 +142,13 @@ export const drill = async (file: string | undefined, options: DrillRequest): Pr
     }
   }
 
-  const getOutcome = ({ complete, problem }: Drilled): Outcome => ({
+  const getOutcome = ({ complete, problem }: Drilled): ChangeOutcome => ({
     ok: complete && !problem,
     changed: 0,
   })
 
   const intent = { kind: 'drill', force: options.force === true } as const
-  return change({ verb: 'drill', intent, run, getOutcome }, target, options)
+  return runChange({ verb: 'drill', intent, run, getOutcome }, target, options)
 }
 
 const toFaultAccess = ({ cluster, fleet, provider }: Target): ClusterAccess => ({
@@ -158,7 +162,7 @@ const buildDrillScope = (target: Target): DrillScope => {
   const host = target.cluster.hosted?.host
   return scopeOf(
     toFaultAccess(target),
-    host && toFaultAccess(targetOf(host, target.state.providerName)),
+    host && toFaultAccess(createTarget(host, target.state.providerName)),
   )
 }
 
@@ -183,7 +187,7 @@ export const planFaults = async (
     signal = new AbortController().signal,
   }: Pick<CommandOptions, 'emit'> & Partial<CommandOptions>,
 ): Promise<{ cluster: Cluster; lab: boolean; plan: DrillPlan }> => {
-  const { target, now: hostState } = await discoverForDrill(await findRunning(file, emit), {
+  const { target, now: hostState } = await discoverForDrill(await findRunningTarget(file, emit), {
     emit,
     signal,
   })
@@ -207,11 +211,11 @@ const removeNamespaces = async (
 ): Promise<void> => {
   const { signal, emit } = options
   const names = await withSession(
-    targetOf(cluster, state.providerName),
+    createTarget(cluster, state.providerName),
     options,
     async ({ connections }) => {
       const client = await connections?.anyServer.ready(10_000, { signal })
-      return client ? removeLeftNamespaces(client) : []
+      return client ? removeOrphanedNamespaces(client) : []
     },
   ).catch(fallBackTo<string[]>([]))
 
@@ -230,7 +234,7 @@ const removeNamespaces = async (
  */
 const removeHostLock = async (target: Target, options: CommandOptions): Promise<void> => {
   try {
-    await onHosts('heal', target, options, async () => undefined, { mustUndo: true })
+    await withHostsLock('heal', target, options, async () => undefined, { mustUndo: true })
   } catch (error) {
     const text = `the lock in /run/quorate stays on the hosts: ${describeError(error)}`
     options.emit({ type: 'note', level: 'warning', text })
@@ -245,13 +249,13 @@ export const heal = async (
   file: string | undefined,
   options: ChangeOptions,
 ): Promise<{ cluster: Cluster; healed: UndoneFault[] }> => {
-  const target = await findRunning(file, options.emit)
+  const target = await findRunningTarget(file, options.emit)
   const step = {
     id: 'heal/faults',
     title: 'faults and namespaces that a drill has left are removed, if there are any',
   }
 
-  if (options.dryRun) throw new DryRun(planOfSteps(target.cluster.name, 'quorate heal', [step]))
+  if (options.dryRun) throw new DryRun(planListedSteps(target.cluster.name, 'quorate heal', [step]))
 
   const scope = buildDrillScope(target)
 
@@ -262,10 +266,16 @@ export const heal = async (
     return revertedFaults
   }
 
-  const healed = await changing('heal', withHostCluster(target), options, cleanUp, (faults) => ({
-    ok: true,
-    changed: faults.length,
-  }))
+  const healed = await withLocalLocks(
+    'heal',
+    includeHostCluster(target),
+    options,
+    cleanUp,
+    (faults) => ({
+      ok: true,
+      changed: faults.length,
+    }),
+  )
 
   return { cluster: target.cluster, healed }
 }

@@ -1,4 +1,4 @@
-import { formatAddress, parseAddress, prefixLength } from '../../base/ipv4.js'
+import { formatAddress, getPrefixLength, parseAddress } from '../../base/ipv4.js'
 import { fallBackTo } from '../../base/trace.js'
 import {
   addMachines,
@@ -6,9 +6,9 @@ import {
   moveMachine,
   removeMachines,
 } from '../../config/edit-machines.js'
-import { freeIpv6Address } from '../../features/dual-stack/model.js'
+import { findFreeIpv6Address } from '../../features/dual-stack/model.js'
 import { withoutMachineKeep } from '../../features/takeover/config.js'
-import { pick } from '../../machine/ssh-fleet.js'
+import { getMachineByName } from '../../machine/ssh-fleet.js'
 import {
   type Cluster,
   etcdMachines,
@@ -18,14 +18,14 @@ import {
 } from '../../model/cluster.js'
 import { type Problem, type ProblemError, problemError } from '../../model/problem.js'
 import { type ProblemName, problemCodes } from '../../model/problem-codes.js'
-import { loadOrDefault } from '../access/load.js'
-import { placeOf, type Target, targetOf } from '../access/place.js'
-import { findTarget } from '../access/target.js'
+import { chooseProviderName, createTarget, type Target } from '../access/cluster-target.js'
+import { findTarget } from '../access/find-target.js'
+import { loadClusterOrDefault } from '../access/load.js'
 import type { Intent } from '../change/command.js'
-import { change } from '../change/path.js'
+import { runChange } from '../change/path.js'
 import type { ApplyOptions } from '../options.js'
-import { applying } from '../reconcile/apply.js'
-import { previousMachines } from '../reconcile/machines/previous-machines.js'
+import { buildApplyCommand } from '../reconcile/apply.js'
+import { findPreviousMachines } from '../reconcile/machines/previous-machines.js'
 import type { ApplyResult } from '../reconcile/run/run-round.js'
 import { type EditedFile, editClusterFile } from './edit-cluster-file.js'
 
@@ -97,7 +97,7 @@ const findFreeAddress = (
   roles: readonly Role[],
 ): string => {
   const usedAddresses = new Set([endpoint.address, ...machines.map((machine) => machine.address)])
-  const subnetSize = 2 ** (32 - prefixLength(network.machineSubnet))
+  const subnetSize = 2 ** (32 - getPrefixLength(network.machineSubnet))
   const lastMachine =
     machines.findLast((machine) => hasSameRoles(machine, roles)) ?? machines.at(-1)
   const lastAddress = parseAddress(lastMachine?.address ?? '') ?? 0
@@ -122,7 +122,7 @@ const buildMachineRow = (
   const roles = [...(request.roles ?? inferRoles(cluster, name))]
   const zone = request.zone ?? findEmptiestZone(cluster, roles)
 
-  if (address === undefined && placeOf(cluster) === 'hosts') {
+  if (address === undefined && chooseProviderName(cluster) === 'hosts') {
     throw problemError('invalid-usage', {
       command: 'machine add',
       what: `${name} has no address`,
@@ -131,7 +131,8 @@ const buildMachineRow = (
   }
 
   const ipv6Address =
-    machine.ipv6Address ?? (placeOf(cluster) === 'lab' ? freeIpv6Address(cluster) : undefined)
+    machine.ipv6Address ??
+    (chooseProviderName(cluster) === 'lab' ? findFreeIpv6Address(cluster) : undefined)
 
   return {
     name,
@@ -179,11 +180,15 @@ export const prepareRemove = async (
   names: readonly string[],
 ): Promise<MachineChange> => {
   const nameList = names.join(' ')
-  const currentCluster = await loadOrDefault(file, () => {})
+  const currentCluster = await loadClusterOrDefault(file, () => {})
 
   // A previous command may have removed the machine from the file, but not yet from the cluster.
-  const previous = await previousMachines(targetOf(currentCluster, placeOf(currentCluster)))
-  for (const name of names) pick([...currentCluster.machines, ...(previous?.machines ?? [])], name)
+  const previous = await findPreviousMachines(
+    createTarget(currentCluster, chooseProviderName(currentCluster)),
+  )
+  for (const name of names) {
+    getMachineByName([...currentCluster.machines, ...(previous?.machines ?? [])], name)
+  }
 
   let remainingMembers = 0
 
@@ -231,7 +236,7 @@ export const prepareMove = async (
     const existing = cluster.machines.find((machine) => machine.name === name)
     const isMoved = existing !== undefined && !hasAddress(existing, address)
 
-    if (isMoved && existing.ssh?.address !== undefined && placeOf(cluster) === 'hosts') {
+    if (isMoved && existing.ssh?.address !== undefined && chooseProviderName(cluster) === 'hosts') {
       throw problemError('invalid-usage', {
         command: 'machine replace',
         what: `the ssh.address of ${name} would still lead to the previous host`,
@@ -248,7 +253,12 @@ export const prepareMove = async (
       })
     }
 
-    if (isMoved && existing.ipv6Address && !ipv6Address && placeOf(cluster) === 'hosts') {
+    if (
+      isMoved &&
+      existing.ipv6Address &&
+      !ipv6Address &&
+      chooseProviderName(cluster) === 'hosts'
+    ) {
       throw problemError('invalid-usage', {
         command: 'machine replace',
         what: `the new host of ${name} needs an IPv6 address, too`,
@@ -287,7 +297,7 @@ export const prepareReplace = async (
   name: string,
 ): Promise<MachineChange> => {
   const target = await findTarget(file, () => {})
-  const { keep } = pick(target.cluster.machines, name)
+  const { keep } = getMachineByName(target.cluster.machines, name)
   if (keep && file !== undefined && (await isFileMissing(target, name, keep.kubelet))) {
     const editedFile = await editClusterFile(file, (text) => withoutMachineKeep(text, [name]))
     return {
@@ -314,7 +324,7 @@ const toMachineChange = (
 ): MachineChange => ({
   verb,
   intent: { file, leaving },
-  target: targetOf(cluster, placeOf(cluster)),
+  target: createTarget(cluster, chooseProviderName(cluster)),
   inFile,
   save,
 })
@@ -324,8 +334,8 @@ export const applyMachineChange = (
   { verb, intent, target, inFile, save, dataLost = [] }: MachineChange,
   options: ApplyOptions,
 ): Promise<ApplyResult> =>
-  change(
-    applying(verb, intent, { inFile, dataLost, measure: true, onAccepted: save }),
+  runChange(
+    buildApplyCommand(verb, intent, { inFile, dataLost, measure: true, onAccepted: save }),
     target,
     options,
   )

@@ -2,26 +2,26 @@ import { resolve } from 'node:path'
 import { fallBackTo } from '../../base/trace.js'
 import type { EtcdStatus } from '../../client/etcd.js'
 import type { EtcdAccess } from '../../etcd/access.js'
-import { type AlarmState, examineAlarms } from '../../etcd/alarms.js'
-import type { Defragmented } from '../../etcd/defragment.js'
-import { handOverLeader } from '../../etcd/leader.js'
+import { type AlarmState, inspectAlarms } from '../../etcd/alarms.js'
+import type { DefragmentResult } from '../../etcd/defragment.js'
+import { transferEtcdLeadership } from '../../etcd/leader.js'
 import {
-  agreedMembers,
+  findMachineMember,
+  findStaleMembers,
   type MemberList,
-  memberAt,
   queryMember,
-  staleMembers,
+  readMemberList,
 } from '../../etcd/members.js'
 import { reclaimSpace } from '../../etcd/reclaim.js'
 import { type SavedSnapshot, saveSnapshot } from '../../etcd/snapshot.js'
-import { pick } from '../../machine/ssh-fleet.js'
+import { getMachineByName } from '../../machine/ssh-fleet.js'
 import type { EtcdMemberFacts } from '../../model/observed.js'
 import { problemError } from '../../model/problem.js'
+import { findMaintenanceTarget, withReadOnlySession } from '../access/find-target.js'
 import type { Session } from '../access/session.js'
-import { findOperated, withReader } from '../access/target.js'
-import type { Outcome } from '../change/command.js'
-import { inOneStep, type ListedStep } from '../change/listed-steps.js'
-import { change } from '../change/path.js'
+import type { ChangeOutcome } from '../change/command.js'
+import { createSingleStepCommand, type ListedStep } from '../change/listed-steps.js'
+import { runChange } from '../change/path.js'
 import type { ChangeOptions, CommandOptions } from '../options.js'
 
 export interface MemberRow {
@@ -53,7 +53,7 @@ export interface MemberEntry {
 }
 
 const requireMemberList = async (access: EtcdAccess): Promise<MemberList> => {
-  const list = await agreedMembers(access)
+  const list = await readMemberList(access)
   if (!list) throw problemError('etcd-quorum-missing', {})
   return list
 }
@@ -66,10 +66,10 @@ export const etcdMembers = (
   file: string | undefined,
   options: CommandOptions,
 ): Promise<MemberEntry[]> =>
-  withReader(file, options, async (session) => {
+  withReadOnlySession(file, options, async (session) => {
     const access = requireEtcdAccess(session)
     const { members } = await requireMemberList(access)
-    const stale = staleMembers(access, members)
+    const stale = findStaleMembers(access, members)
 
     return members.map((member) => {
       const { id, isLearner, peerUrls, clientUrls } = member
@@ -89,7 +89,7 @@ export const etcdAlarms = (
   file: string | undefined,
   options: CommandOptions,
 ): Promise<AlarmState[]> =>
-  withReader(file, options, (session) => examineAlarms(requireEtcdAccess(session)))
+  withReadOnlySession(file, options, (session) => inspectAlarms(requireEtcdAccess(session)))
 
 const toMemberRow = (member: string, role: MemberRow['role'], status?: EtcdStatus): MemberRow => {
   if (!status) return { member, role: 'unreachable', alarms: [] }
@@ -121,10 +121,10 @@ export const etcdStatus = (
   file: string | undefined,
   options: CommandOptions,
 ): Promise<MemberRow[]> =>
-  withReader(file, options, async (session) => {
+  withReadOnlySession(file, options, async (session) => {
     const access = requireEtcdAccess(session)
     const callOptions = { deadlineMs: 3000 }
-    const list = await agreedMembers(access)
+    const list = await readMemberList(access)
     if (!list) {
       return Promise.all(
         access.etcd.map(async ({ machine, client }) =>
@@ -155,15 +155,15 @@ const changeMembers = async <T>(
   work: (access: EtcdAccess) => Promise<T>,
   countChanges: (result: T) => number,
 ): Promise<T> => {
-  const target = await findOperated(file, options.emit)
-  const command = inOneStep(step, {
+  const target = await findMaintenanceTarget(file, options.emit)
+  const command = createSingleStepCommand(step, {
     verb,
     intent: { kind: 'operation' },
     run: async ({ session }) => work(requireEtcdAccess(await session())),
-    getOutcome: (result: T): Outcome => ({ changed: countChanges(result) }),
+    getOutcome: (result: T): ChangeOutcome => ({ changed: countChanges(result) }),
   })
 
-  return change(command, target, options)
+  return runChange(command, target, options)
 }
 
 /** Disarms the alarms whose cause is gone. Returns all alarms, disarmed or not. */
@@ -175,7 +175,7 @@ export const etcdDisarm = (
     { verb: 'etcd alarms', id: 'etcd/disarm', title: 'alarms whose cause is gone are disarmed' },
     file,
     options,
-    (access) => examineAlarms(access, { disarm: true }),
+    (access) => inspectAlarms(access, { disarm: true }),
     (alarms) => alarms.filter(({ ended }) => ended).length,
   )
 
@@ -185,7 +185,7 @@ export const etcdDisarm = (
 export const etcdDefrag = (
   file: string | undefined,
   options: ChangeOptions & { always?: boolean },
-): Promise<Defragmented[]> =>
+): Promise<DefragmentResult[]> =>
   changeMembers(
     {
       verb: 'etcd defrag',
@@ -216,12 +216,12 @@ export const etcdMoveLeader = (
     file,
     options,
     async (access) => {
-      const spec = pick(access.cluster.machines, machine)
-      const list = await agreedMembers(access)
-      const member = memberAt(list?.members ?? [], spec)
+      const spec = getMachineByName(access.cluster.machines, machine)
+      const list = await readMemberList(access)
+      const member = findMachineMember(list?.members ?? [], spec)
       if (!member) throw problemError('etcd-quorum-missing', {})
 
-      await handOverLeader(access, member)
+      await transferEtcdLeadership(access, member)
     },
     () => 1,
   )
@@ -232,7 +232,7 @@ export const etcdSnapshot = (
   path: string,
   options: CommandOptions,
 ): Promise<SavedSnapshot> =>
-  withReader(file, options, async (session) => {
+  withReadOnlySession(file, options, async (session) => {
     const step = 'etcd/snapshot'
     const onProgress = (done: number, total: number): void =>
       options.emit({ type: 'step.progress', step, done, total, unit: 'bytes' })

@@ -1,10 +1,10 @@
-import type { Released } from '../../drain/fence.js'
-import { pick } from '../../machine/ssh-fleet.js'
+import type { ReleasedWorkloads } from '../../drain/fence.js'
+import { getMachineByName } from '../../machine/ssh-fleet.js'
 import { fence } from '../../steps/fence.js'
-import { findOperated } from '../access/target.js'
-import type { Context } from '../change/context.js'
-import { inOneStep } from '../change/listed-steps.js'
-import { change } from '../change/path.js'
+import { findMaintenanceTarget } from '../access/find-target.js'
+import type { ChangeContext } from '../change/context.js'
+import { createSingleStepCommand } from '../change/listed-steps.js'
+import { runChange } from '../change/path.js'
 import type { ChangeOptions } from '../options.js'
 
 /**
@@ -12,9 +12,9 @@ import type { ChangeOptions } from '../options.js'
  * off. Throws unknown-machine.
  */
 export const canPowerOff = async (file: string | undefined, name: string): Promise<boolean> => {
-  const { cluster, provider, fleet } = await findOperated(file, () => {}, [name])
+  const { cluster, provider, fleet } = await findMaintenanceTarget(file, () => {}, [name])
   await fleet.close()
-  pick(cluster.machines, name)
+  getMachineByName(cluster.machines, name)
   return provider.power !== undefined
 }
 
@@ -27,10 +27,10 @@ export const fenceMachine = async (
   name: string,
   typedName: string | undefined,
   options: ChangeOptions,
-): Promise<Released> => {
-  const target = await findOperated(file, options.emit, [name])
+): Promise<ReleasedWorkloads> => {
+  const target = await findMaintenanceTarget(file, options.emit, [name])
   const { cluster, provider } = target
-  pick(cluster.machines, name)
+  getMachineByName(cluster.machines, name)
 
   const checksTypedName = !provider.power || typedName !== undefined
   const intent = {
@@ -39,19 +39,19 @@ export const fenceMachine = async (
     ...(checksTypedName ? { confirmation: { typed: typedName } } : {}),
   } as const
 
-  const run = async ({ session }: Context): Promise<Released> =>
+  const run = async ({ session }: ChangeContext): Promise<ReleasedWorkloads> =>
     fence((await session()).ctx, name, provider.power)
 
   const title = `${provider.power ? 'is powered off, and ' : ''}its pods and volumes are released`
   const step = { id: `fence/machine/${name}`, title, machine: name, risk: 'destructive' } as const
 
   // The machine is meant to be off afterwards, so the checks are not compared with the baseline.
-  const command = inOneStep(step, {
+  const command = createSingleStepCommand(step, {
     verb: 'machine fence',
     intent,
     run,
     getOutcome: () => ({ changed: 1, checks: [] }),
   })
 
-  return change(command, target, options)
+  return runChange(command, target, options)
 }

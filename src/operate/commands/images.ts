@@ -1,13 +1,13 @@
 import { fallBackTo } from '../../base/trace.js'
-import { imageCache, pruneImageCache } from '../../image/cache.js'
-import { type LoadedImage, readLoaded } from '../../image/loaded.js'
-import { compareNode } from '../../image/on-node.js'
+import { imageCacheDirectory, pruneImageCache } from '../../image/cache.js'
+import { type LoadedImage, readLoadedImages } from '../../image/loaded.js'
+import { compareNodeImages } from '../../image/on-node.js'
 import { nodes } from '../../model/cluster.js'
-import { nodeAccess } from '../../steps/loaded-images.js'
-import { reachedAs, type Target, targetOf } from '../access/place.js'
-import { findRunning } from '../access/target.js'
+import { buildImageStoreAccess } from '../../steps/loaded-images.js'
+import { createTarget, type Target, withCurrentAccess } from '../access/cluster-target.js'
+import { findRunningTarget } from '../access/find-target.js'
 import type { CommandOptions } from '../options.js'
-import { runningFile } from '../state/applied.js'
+import { readRunningSpec } from '../state/applied.js'
 
 export interface ImageRow extends Omit<LoadedImage, 'parts'> {
   /** The nodes that have the image, that are missing it, and that did not respond. */
@@ -23,9 +23,9 @@ export const withoutParts = ({ parts: _, ...image }: LoadedImage): Omit<LoadedIm
  * The cluster as it is running, without machines that exist only in the cluster file. Undefined
  * before the first build.
  */
-export const builtTarget = async ({ cluster, state }: Target): Promise<Target | undefined> => {
-  const running = await runningFile(state)
-  return running && targetOf(reachedAs(cluster, running), state.providerName)
+export const findBuiltTarget = async ({ cluster, state }: Target): Promise<Target | undefined> => {
+  const running = await readRunningSpec(state)
+  return running && createTarget(withCurrentAccess(cluster, running), state.providerName)
 }
 
 interface NodeImages {
@@ -51,17 +51,17 @@ export const listImages = async (
   file: string | undefined,
   { emit }: CommandOptions,
 ): Promise<ImageRow[]> => {
-  const target = await findRunning(file, emit)
-  const imageList = await readLoaded(target.state.images)
-  const runningTarget = imageList.images.length > 0 ? await builtTarget(target) : undefined
+  const target = await findRunningTarget(file, emit)
+  const imageList = await readLoadedImages(target.state.images)
+  const runningTarget = imageList.images.length > 0 ? await findBuiltTarget(target) : undefined
   if (!runningTarget) return imageList.images.map((image) => toImageRow(image, []))
 
   const { cluster, provider, fleet } = runningTarget
   const queryNode = async (name: string): Promise<NodeImages> => {
     if (await provider.isPoweredOff(name)) return { name, missingImages: undefined }
 
-    const access = nodeAccess({ cluster, fleet }, name)
-    const difference = await compareNode(access, imageList).catch(fallBackTo(undefined))
+    const access = buildImageStoreAccess({ cluster, fleet }, name)
+    const difference = await compareNodeImages(access, imageList).catch(fallBackTo(undefined))
     return { name, missingImages: difference?.missing.map((image) => image.name) }
   }
 
@@ -76,4 +76,4 @@ export const listImages = async (
  * not affected.
  */
 export const pruneImages = (options: { dryRun?: boolean } = {}): Promise<{ bytes: number }> =>
-  pruneImageCache(imageCache(), 0, options)
+  pruneImageCache(imageCacheDirectory(), 0, options)

@@ -2,16 +2,16 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
 import { constants } from 'node:os'
-import { describeError } from '../../base/reason.js'
-import { pasteable } from '../../machine/process.js'
+import { describeError } from '../../base/describe-error.js'
+import { formatShellCommand } from '../../machine/process.js'
 import { SshMachine } from '../../machine/ssh.js'
 import { traceChild } from '../../machine/trace-child.js'
 import { problemError } from '../../model/problem.js'
 import { withApiRelay } from '../access/api-relay.js'
-import { requireRunning } from '../access/running.js'
-import { findRunning, withReader } from '../access/target.js'
+import { findRunningTarget, withReadOnlySession } from '../access/find-target.js'
+import { requireRunning } from '../access/require-running.js'
 import type { CommandOptions } from '../options.js'
-import { kubectlFor } from '../reconcile/install/prepare-bundle.js'
+import { resolveKubectl } from '../reconcile/install/prepare-bundle.js'
 import { writeKubeconfig } from '../reconcile/plan/build.js'
 
 /**
@@ -22,7 +22,7 @@ export const kubeconfig = (
   file: string | undefined,
   options: CommandOptions,
 ): Promise<{ path: string; text: string }> =>
-  withReader(file, options, async (session, target) => {
+  withReadOnlySession(file, options, async (session, target) => {
     await requireRunning(target, 'kubectl --file NAME get nodes')
     if (!session.credentials) {
       throw problemError('cluster-not-built', { cluster: session.cluster.name })
@@ -42,15 +42,15 @@ export const ssh = async (
   command: readonly string[],
   { emit, signal }: CommandOptions,
 ): Promise<number> => {
-  const target = await findRunning(file, emit)
-  await requireRunning(target, `ssh --file NAME ${pasteable([name, ...command])}`)
+  const target = await findRunningTarget(file, emit)
+  await requireRunning(target, `ssh --file NAME ${formatShellCommand([name, ...command])}`)
 
   const machine = target.fleet.machine(name)
   if (!(machine instanceof SshMachine)) throw new Error('only machines over SSH have a shell')
 
   const hasTerminal = process.stdin.isTTY && process.stdout.isTTY
   const argv = machine.argv(hasTerminal ? ['-t'] : [])
-  const remoteCommand = command.length > 1 ? [pasteable(command)] : command
+  const remoteCommand = command.length > 1 ? [formatShellCommand(command)] : command
   const status = await runInteractive(
     `ssh ${machine.name} session`,
     [...argv, ...remoteCommand],
@@ -83,8 +83,8 @@ export const kubectl = async (
   options: CommandOptions,
 ): Promise<number> => {
   const { path } = await kubeconfig(file, options)
-  const { cluster, fleet } = await findRunning(file, () => {})
-  const binary = await kubectlFor(cluster, options)
+  const { cluster, fleet } = await findRunningTarget(file, () => {})
+  const binary = await resolveKubectl(cluster, options)
 
   const runKubectl = (kubeconfigPath: string): Promise<number> =>
     runInteractive('local kubectl', [binary, ...args], options.signal, {

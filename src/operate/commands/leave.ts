@@ -1,25 +1,29 @@
 import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { discardError } from '../../base/trace.js'
-import { guestsOf, removeHosted } from '../../features/hosted/operate/remove.js'
-import { pick } from '../../machine/ssh-fleet.js'
+import { listHostedClusters, removeHosted } from '../../features/hosted/operate/remove.js'
+import { getMachineByName } from '../../machine/ssh-fleet.js'
 import type { Cluster } from '../../model/cluster.js'
-import { distinctHosts } from '../../model/host-names.js'
+import { withUniqueHostNames } from '../../model/host-names.js'
 import type { Plan } from '../../model/plan.js'
 import { type ProblemError, problem, problemError } from '../../model/problem.js'
 import { problemCodes } from '../../model/problem-codes.js'
 import { removalStages } from '../../plan/cluster-removal-phases.js'
 import type { StepStatus } from '../../steps/step.js'
-import { ownCAs, ownerIfReached, ownerOf } from '../access/ownership.js'
-import { type Target, targetOf } from '../access/place.js'
+import { createTarget, type Target } from '../access/cluster-target.js'
+import { findTarget } from '../access/find-target.js'
+import {
+  readClusterCADigests,
+  readMachineOwner,
+  readOwnerIfReachable,
+} from '../access/ownership.js'
 import type { Session } from '../access/session.js'
-import { findTarget } from '../access/target.js'
-import type { Context } from '../change/context.js'
-import { planTree, runTree, type Tree } from '../change/engine.js'
-import { change } from '../change/path.js'
+import type { ChangeContext } from '../change/context.js'
+import { planTree, runTree, type StepTree } from '../change/engine.js'
+import { runChange } from '../change/path.js'
 import type { ChangeOptions, CommandOptions } from '../options.js'
-import { previousMachines } from '../reconcile/machines/previous-machines.js'
-import { containersToRestart, removeCluster } from '../reconcile/machines/remove-cluster.js'
+import { findPreviousMachines } from '../reconcile/machines/previous-machines.js'
+import { countContainersToRestart, removeCluster } from '../reconcile/machines/remove-cluster.js'
 
 export interface LeavePlan {
   cluster: Cluster
@@ -50,7 +54,7 @@ const findRemovalTarget = async (
 ): Promise<Target> => {
   const target = await findTarget(file, emit, 'hosts')
   const { cluster } = target
-  const previous = await previousMachines(target)
+  const previous = await findPreviousMachines(target)
   await previous?.target.fleet.close()
 
   const addressesInFile = new Set(cluster.machines.map(({ address }) => address))
@@ -58,8 +62,8 @@ const findRemovalTarget = async (
     previous?.machines.filter(({ address }) => !addressesInFile.has(address)) ?? []
   if (unlistedHosts.length === 0) return target
 
-  const machines = distinctHosts([...cluster.machines, ...unlistedHosts])
-  return targetOf({ ...cluster, machines }, 'hosts')
+  const machines = withUniqueHostNames([...cluster.machines, ...unlistedHosts])
+  return createTarget({ ...cluster, machines }, 'hosts')
 }
 
 /** Returns the hosts that `leave` would change. Changes nothing. */
@@ -67,10 +71,10 @@ export const planLeave = async (file: string, options: CommandOptions): Promise<
   const target = await findRemovalTarget(file, options)
   const { cluster, fleet } = target
   try {
-    const caDigests = await ownCAs(target)
+    const caDigests = await readClusterCADigests(target)
 
     const getHostStatus = async (name: string): Promise<LeavePlan['hosts'][number]['status']> => {
-      const owner = await ownerIfReached(fleet.machine(name))
+      const owner = await readOwnerIfReachable(fleet.machine(name))
       if (!owner) return 'unreachable'
       if (!owner.caDigest) return 'not a member'
       return caDigests.length === 0 || caDigests.includes(owner.caDigest)
@@ -84,7 +88,7 @@ export const planLeave = async (file: string, options: CommandOptions): Promise<
         machine: name,
         address,
         status,
-        restarts: status === 'member' ? await containersToRestart(fleet.machine(name)) : 0,
+        restarts: status === 'member' ? await countContainersToRestart(fleet.machine(name)) : 0,
       }
     })
 
@@ -100,7 +104,7 @@ export const planLeave = async (file: string, options: CommandOptions): Promise<
  */
 const requireNoHostedClusters = async ({ cluster, ctx }: Session): Promise<void> => {
   const client = await ctx.api(3000)
-  const guests = client ? await guestsOf(client) : []
+  const guests = client ? await listHostedClusters(client) : []
   if (guests.length > 0) {
     throw problemError('hosts-have-hosted-clusters', {
       cluster: cluster.name,
@@ -115,11 +119,11 @@ const requireNoHostedClusters = async ({ cluster, ctx }: Session): Promise<void>
  */
 const requireCAs = async (target: Target): Promise<string[]> => {
   const { cluster, fleet } = target
-  const caDigests = await ownCAs(target)
+  const caDigests = await readClusterCADigests(target)
   if (caDigests.length > 0) return caDigests
 
   const owners = await Promise.all(
-    cluster.machines.map(({ name }) => ownerIfReached(fleet.machine(name))),
+    cluster.machines.map(({ name }) => readOwnerIfReachable(fleet.machine(name))),
   )
   const index = owners.findIndex((owner) => owner?.caDigest)
   if (index < 0) return []
@@ -144,7 +148,7 @@ const observeHost = async (
   goneHosts: readonly string[],
 ): Promise<StepStatus> => {
   const machine = fleet.machine(name)
-  const owner = await ownerOf(machine).catch((error: unknown) => {
+  const owner = await readMachineOwner(machine).catch((error: unknown) => {
     if (!goneHosts.includes(name)) throw error
     discardError(error)
   })
@@ -170,7 +174,7 @@ const buildRemovalTree = (
   { cluster, fleet, state }: Target,
   caDigests: readonly string[],
   goneHosts: readonly string[],
-): Tree => ({
+): StepTree => ({
   stages: removalStages,
   work: {
     'removal/hosted': {
@@ -231,25 +235,25 @@ export const leave = async (
   const startedMs = performance.now()
   const target = await findRemovalTarget(file, options)
   const { cluster } = target
-  for (const name of goneHosts) pick(cluster.machines, name)
+  for (const name of goneHosts) getMachineByName(cluster.machines, name)
 
-  const validateAndBuildTree = async (context: Context): Promise<Tree> => {
+  const validateAndBuildTree = async (context: ChangeContext): Promise<StepTree> => {
     const caDigests = await requireCAs(target)
     await requireNoHostedClusters(await context.session())
     return buildRemovalTree(target, caDigests, goneHosts)
   }
 
-  let tree: Promise<Tree> | undefined
+  let tree: Promise<StepTree> | undefined
 
-  const getTree = (context: Context): Promise<Tree> => {
+  const getTree = (context: ChangeContext): Promise<StepTree> => {
     tree ??= validateAndBuildTree(context)
     return tree
   }
 
-  const plan = async (context: Context): Promise<Plan> =>
+  const plan = async (context: ChangeContext): Promise<Plan> =>
     planTree(await context.session(), await getTree(context))
 
-  const run = async (context: Context, acceptedPlan: Plan | undefined): Promise<string[]> => {
+  const run = async (context: ChangeContext, acceptedPlan: Plan | undefined): Promise<string[]> => {
     const session = await context.session()
     const removalTree = await getTree(context)
     const { results } = await runTree(session, removalTree, acceptedPlan).catch(
@@ -265,7 +269,7 @@ export const leave = async (
   }
 
   const intent = { kind: 'removal', confirmation: { typed: confirm } } as const
-  const removed = await change(
+  const removed = await runChange(
     { verb: 'leave', intent, plan, run, getOutcome: (hosts) => ({ changed: hosts.length }) },
     target,
     options,

@@ -3,36 +3,36 @@ import { groupBy } from '../../base/group-by.js'
 import { fallBackTo } from '../../base/trace.js'
 import { readPins } from '../../bundle/pins.js'
 import { isSupported, knownVersions } from '../../config/versions.js'
-import { isLeaving, type Pod, podName } from '../../drain/pods.js'
-import { withScratch } from '../../image/blobs.js'
+import { isPodTerminating, type Pod, podName } from '../../drain/pods.js'
+import { withScratchDirectory } from '../../image/blobs.js'
 import {
-  addLoaded,
+  addLoadedImages,
   type LoadedImage,
   type NamedImage,
-  readLoaded,
-  removeLoaded,
+  readLoadedImages,
+  removeLoadedImages,
 } from '../../image/loaded.js'
-import { ownPlatform } from '../../image/manifest.js'
-import { reconcileNode } from '../../image/on-node.js'
-import { nameByDigest, normalName } from '../../image/reference.js'
-import { readForPlatforms } from '../../image/sources.js'
-import { queryProcessor } from '../../machine/processor.js'
+import { defaultPlatform } from '../../image/manifest.js'
+import { reconcileNodeImages } from '../../image/on-node.js'
+import { nameByDigest, normalizeImageName } from '../../image/reference.js'
+import { readImagesForPlatforms } from '../../image/sources.js'
+import { queryArchitecture } from '../../machine/architecture.js'
 import { type MachineSpec, nodes } from '../../model/cluster.js'
 import type { Emit } from '../../model/event.js'
 import { type Problem, ProblemError, problem, problemError } from '../../model/problem.js'
 import { asProblem } from '../../run/runner.js'
-import { nodeAccess } from '../../steps/loaded-images.js'
-import { type Target, targetOf } from '../access/place.js'
-import { requireRunning } from '../access/running.js'
-import { findRunning, withSession } from '../access/target.js'
-import type { Outcome } from '../change/command.js'
+import { buildImageStoreAccess } from '../../steps/loaded-images.js'
+import { createTarget, type Target } from '../access/cluster-target.js'
+import { findRunningTarget, withSession } from '../access/find-target.js'
+import { requireRunning } from '../access/require-running.js'
+import type { ChangeOutcome } from '../change/command.js'
 import { DryRun } from '../change/dry-run.js'
-import { planOfSteps } from '../change/listed-steps.js'
-import { changing } from '../change/locks.js'
-import { change } from '../change/path.js'
+import { planListedSteps } from '../change/listed-steps.js'
+import { withLocalLocks } from '../change/locks.js'
+import { runChange } from '../change/path.js'
 import type { ChangeOptions } from '../options.js'
-import { stateRoot } from '../state/state.js'
-import { builtTarget, withoutParts } from './images.js'
+import { getStateRoot } from '../state/state.js'
+import { findBuiltTarget, withoutParts } from './images.js'
 
 export interface ImageChange {
   images: Omit<LoadedImage, 'parts'>[]
@@ -83,7 +83,7 @@ type NodeResult = ImageChange['machines'][number]
 const syncNode = async (
   target: Target,
   { name: machine, address }: MachineSpec,
-  imageList: Awaited<ReturnType<typeof readLoaded>>,
+  imageList: Awaited<ReturnType<typeof readLoadedImages>>,
   namesToRemove: readonly string[],
   { emit, signal }: ChangeOptions,
 ): Promise<NodeResult> => {
@@ -95,8 +95,8 @@ const syncNode = async (
       throw problemError('machine-unreachable', { address, reason: 'it does not run' }, { machine })
     }
 
-    const access = nodeAccess(target, machine)
-    const { missing, stale } = await reconcileNode(access, target.state.images, imageList, {
+    const access = buildImageStoreAccess(target, machine)
+    const { missing, stale } = await reconcileNodeImages(access, target.state.images, imageList, {
       signal,
       removing: namesToRemove,
       onProgress: ({ name, sizeBytes: total }, bytes) => {
@@ -126,7 +126,7 @@ const reconcileNodes = async (
   namesToRemove: readonly string[],
 ): Promise<NodeResult[]> => {
   const { signal } = options
-  const imageList = await readLoaded(target.state.images)
+  const imageList = await readLoadedImages(target.state.images)
 
   let previousEtcdNode: Promise<unknown> = Promise.resolve()
   const syncs = nodes(target.cluster).map((node) => {
@@ -157,7 +157,7 @@ const changeImages = async (
   options: ChangeOptions,
   changeList: (runningTarget: Target | undefined, options: ChangeOptions) => Promise<LoadedImage[]>,
 ): Promise<ImageChange> => {
-  const runningTarget = await builtTarget(target)
+  const runningTarget = await findBuiltTarget(target)
   const isRemoval = verb === 'image remove'
 
   const work = async (lockedOptions: ChangeOptions): Promise<ImageChange> => {
@@ -171,7 +171,7 @@ const changeImages = async (
     }
   }
 
-  const getOutcome = ({ machines }: ImageChange): Outcome => ({
+  const getOutcome = ({ machines }: ImageChange): ChangeOutcome => ({
     ok: machines.every((machine) => !machine.problem),
     changed: machines.filter((machine) => machine.changed).length,
   })
@@ -183,13 +183,13 @@ const changeImages = async (
     machine: name,
   }))
 
-  const plan = planOfSteps(target.cluster.name, 'Loaded images', [
+  const plan = planListedSteps(target.cluster.name, 'Loaded images', [
     { id: 'images/list', title: 'the list on this computer changes' },
     ...nodeSteps,
   ])
 
   if (runningTarget) {
-    return change(
+    return runChange(
       {
         verb,
         intent: { kind: 'operation' },
@@ -205,7 +205,7 @@ const changeImages = async (
   // Without a cluster, only the list on this computer changes.
   if (options.dryRun) throw new DryRun(plan)
 
-  return changing(verb, [target], options, () => work(options), getOutcome)
+  return withLocalLocks(verb, [target], options, () => work(options), getOutcome)
 }
 
 /** The names of the cluster's own images, in every pinned version. */
@@ -240,22 +240,22 @@ const withoutSystemImages = async (
 
 /** The platforms of the reachable nodes. Falls back to the local platform. */
 const listNodePlatforms = async ({ cluster, provider, state }: Target): Promise<string[]> => {
-  if (provider.isLocal) return [ownPlatform()]
+  if (provider.isLocal) return [defaultPlatform()]
 
-  const { fleet } = targetOf(cluster, state.providerName)
+  const { fleet } = createTarget(cluster, state.providerName)
   const queries = nodes(cluster).map(({ name }) =>
-    queryProcessor(fleet.machine(name)).then(
+    queryArchitecture(fleet.machine(name)).then(
       (architecture) => [`linux/${architecture}`],
       fallBackTo([]),
     ),
   )
   const platforms = (await Promise.all(queries).finally(() => fleet.close())).flat()
 
-  return platforms.length > 0 ? [...new Set(platforms)].sort() : [ownPlatform()]
+  return platforms.length > 0 ? [...new Set(platforms)].sort() : [defaultPlatform()]
 }
 
 const parseImageName = (reference: string, command: string): string => {
-  const name = normalName(reference)
+  const name = normalizeImageName(reference)
   if (name) return name
 
   throw problemError('invalid-usage', {
@@ -289,7 +289,7 @@ const readSources = async (
     emit({ type: 'step.started', step, title })
 
     const readOptions = { name, emit, signal, onProgress, onLacking }
-    const images = await readForPlatforms(source, scratch, platforms, readOptions)
+    const images = await readImagesForPlatforms(source, scratch, platforms, readOptions)
     for (const [imageName, variants] of groupBy(images, (image) => image.name)) {
       variantsByName.set(imageName, variants)
     }
@@ -303,7 +303,7 @@ const readSources = async (
 /**
  * Stores images for a cluster and imports them on its nodes. A source is an archive, or the name of
  * an image in a local Docker, in podman or in a registry. Nothing changes unless all sources can be
- * read. Throws the problems of `readSource` and image-of-system.
+ * read. Throws the problems of `readImageSource` and image-of-system.
  */
 export const loadImages = async (
   file: string | undefined,
@@ -319,9 +319,9 @@ export const loadImages = async (
     })
   }
 
-  const target = await findRunning(file, options.emit)
+  const target = await findRunningTarget(file, options.emit)
   // A cluster that the user names can get its images before it is built.
-  if (file === undefined || (await builtTarget(target))) {
+  if (file === undefined || (await findBuiltTarget(target))) {
     await requireRunning(target, 'image load --file NAME ARCHIVE')
   }
 
@@ -329,11 +329,11 @@ export const loadImages = async (
   return changeImages('image load', target, options, (_, { emit, signal }) =>
     // The scratch directory is outside the cluster's state directory, so that an unreadable source
     // does not create the latter.
-    withScratch(join(stateRoot(), 'loading'), async (scratch) => {
+    withScratchDirectory(join(getStateRoot(), 'loading'), async (scratch) => {
       const platforms = await listNodePlatforms(target)
       const images = await readSources(sources, scratch, platforms, { name, emit, signal })
 
-      return addLoaded(directory, scratch, await withoutSystemImages(images, emit))
+      return addLoadedImages(directory, scratch, await withoutSystemImages(images, emit))
     }),
   )
 }
@@ -346,7 +346,7 @@ const usesImage = (pod: PodWithImages, { name, digest }: LoadedImage): boolean =
   const references = [name, nameByDigest(name, digest)]
   const containers = [...(pod.spec?.initContainers ?? []), ...(pod.spec?.containers ?? [])]
 
-  return containers.some(({ image }) => references.includes(normalName(image) ?? ''))
+  return containers.some(({ image }) => references.includes(normalizeImageName(image) ?? ''))
 }
 
 /** Throws image-in-use if pods use an image: without a registry, they could not restart. */
@@ -356,7 +356,7 @@ const requireUnused = (
   options: ChangeOptions,
 ): Promise<void> =>
   withSession(
-    targetOf(runningTarget.cluster, runningTarget.state.providerName),
+    createTarget(runningTarget.cluster, runningTarget.state.providerName),
     options,
     async ({ ctx }) => {
       const api = await ctx.api(5000)
@@ -372,7 +372,7 @@ const requireUnused = (
       })
 
       for (const image of images) {
-        const pods = items.filter((pod) => !isLeaving(pod) && usesImage(pod, image))
+        const pods = items.filter((pod) => !isPodTerminating(pod) && usesImage(pod, image))
         if (pods.length === 0) continue
 
         const firstPods = pods.slice(0, 3).map(podName).join(', ')
@@ -392,14 +392,14 @@ export const removeImages = async (
   options: RemoveOptions,
 ): Promise<ImageChange> => {
   const names = references.map((reference) => parseImageName(reference, 'image remove'))
-  const target = await findRunning(file, options.emit)
-  if (file === undefined || (await builtTarget(target))) {
+  const target = await findRunningTarget(file, options.emit)
+  if (file === undefined || (await findBuiltTarget(target))) {
     await requireRunning(target, 'image remove --file NAME IMAGE')
   }
 
   const directory = target.state.images
   return changeImages('image remove', target, options, async (runningTarget, lockedOptions) => {
-    const { images, removed } = await readLoaded(directory)
+    const { images, removed } = await readLoadedImages(directory)
     const unknownName = names.find(
       (name) => !removed.includes(name) && !images.some((image) => image.name === name),
     )
@@ -411,7 +411,7 @@ export const removeImages = async (
     if (runningTarget && imagesToRemove.length > 0 && !options.force) {
       await requireUnused(runningTarget, imagesToRemove, lockedOptions)
     }
-    await removeLoaded(directory, names)
+    await removeLoadedImages(directory, names)
     return imagesToRemove
   })
 }

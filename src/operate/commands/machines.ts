@@ -1,5 +1,5 @@
 import type { MachineSpec } from '../../model/cluster.js'
-import { findRunning } from '../access/target.js'
+import { findRunningTarget } from '../access/find-target.js'
 import type { CommandOptions } from '../options.js'
 import type { MachineState } from '../provider/provider.js'
 
@@ -18,7 +18,7 @@ export const machines = async (
   file: string | undefined,
   { emit }: CommandOptions,
 ): Promise<MachineRow[]> => {
-  const target = await findRunning(file, emit)
+  const target = await findRunningTarget(file, emit)
 
   const readMachineRow = async (machine: MachineSpec): Promise<MachineRow> => ({
     name: machine.name,

@@ -2,36 +2,40 @@ import { existsSync } from 'node:fs'
 import { readdir, rm, rmdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { replaceFile } from '../../base/atomic-file.js'
-import { pemBlocks } from '../../base/pem.js'
+import { splitPemBlocks } from '../../base/pem.js'
 import { fallBackTo } from '../../base/trace.js'
 import { compareVersions } from '../../config/version-change.js'
-import { adminKubeconfig, readApiLogin, readEtcdLogin } from '../../discover/credentials.js'
+import { type DiscoveryRequest, withDiscovery } from '../../discover/cluster.js'
+import {
+  adminKubeconfig,
+  readHostApiCredentials,
+  readHostEtcdCredentials,
+} from '../../discover/credentials.js'
 import type { CommonLogin } from '../../discover/logins.js'
-import { nameOf } from '../../discover/machines.js'
-import { observedCluster } from '../../discover/observed-cluster.js'
-import { type DiscoveryRequest, withDiscovery } from '../../discover/survey-cluster.js'
-import type { Reach } from '../../discover/survey-servers.js'
+import { getDiscoveredClusterName } from '../../discover/machines.js'
+import { buildObservedCluster } from '../../discover/observed-cluster.js'
+import type { DiscoveryAccess } from '../../discover/servers.js'
 import type { Cluster } from '../../model/cluster.js'
+import { type Discovery, findConfiguredProcess, findHostFileText } from '../../model/discovery.js'
 import type { Observation } from '../../model/observation.js'
 import { problem, problemError } from '../../model/problem.js'
-import { type Discovery, programOf, textOf } from '../../model/survey.js'
 import { renderKubeconfig } from '../../pki/kubeconfig.js'
 import { sameKey } from '../../pki/same-key.js'
 import { userEndpointUrl } from '../../render/endpoint.js'
-import { ownerOf } from '../access/ownership.js'
-import { type Target, targetOf } from '../access/place.js'
-import { changing } from '../change/locks.js'
+import { createTarget, type Target } from '../access/cluster-target.js'
+import { readMachineOwner } from '../access/ownership.js'
+import { withLocalLocks } from '../change/locks.js'
 import type { ChangeOptions, CommandOptions } from '../options.js'
 import {
   type Credentials,
   forgetObserved,
   isManaged,
   isObserved,
-  keepObserved,
   type ObservedRecord,
   readObserved,
+  writeObserved,
 } from '../state/observed.js'
-import { type StateDir, stateOf, stateRoot } from '../state/state.js'
+import { getStateDir, getStateRoot, type StateDir } from '../state/state.js'
 
 export interface ObserveRequest extends ChangeOptions, CommonLogin {
   /** Any machines of the cluster: USER@HOST, HOST, or either with :PORT. */
@@ -50,7 +54,7 @@ const minKubernetesVersion = 'v1.27.0'
 
 const otherDistributions = ['k3s', 'rke2', 'k0s'] as const
 
-const getAdminCertExpiry = ({ live }: Reach['hosts'][number]): number =>
+const getAdminCertExpiry = ({ live }: DiscoveryAccess['hosts'][number]): number =>
   live.certificates.find(({ path }) => path === adminKubeconfig)?.notAfterMs ?? 0
 
 /**
@@ -59,7 +63,7 @@ const getAdminCertExpiry = ({ live }: Reach['hosts'][number]): number =>
  */
 const readAdminCredentials = async (
   discovery: Discovery,
-  { hosts, getMachine }: Reach,
+  { hosts, getMachine }: DiscoveryAccess,
   host: string,
 ): Promise<Credentials> => {
   const refusal = (reason: string) => problemError('cluster-not-observable', { host, reason })
@@ -70,16 +74,18 @@ const readAdminCredentials = async (
   if (managedHost) {
     throw problemError('cluster-built-by-quorate', {
       host,
-      cluster: (await ownerOf(getMachine(managedHost))).name ?? 'a cluster',
+      cluster: (await readMachineOwner(getMachine(managedHost))).name ?? 'a cluster',
     })
   }
 
   for (const candidate of hosts) {
-    const distribution = otherDistributions.find((name) => programOf(candidate, name))
+    const distribution = otherDistributions.find((name) => findConfiguredProcess(candidate, name))
     if (distribution) throw refusal(`it runs ${distribution}, not kubeadm`)
   }
 
-  const controlPlanes = hosts.filter((candidate) => programOf(candidate, 'kube-apiserver'))
+  const controlPlanes = hosts.filter((candidate) =>
+    findConfiguredProcess(candidate, 'kube-apiserver'),
+  )
   if (controlPlanes.length === 0) {
     const [unreachableHost] = discovery.unreached ?? []
     const detail = unreachableHost ? ` (${unreachableHost.name}: ${unreachableHost.reason})` : ''
@@ -87,13 +93,13 @@ const readAdminCredentials = async (
   }
 
   const [controlPlane] = controlPlanes
-    .filter((machine) => textOf(machine, adminKubeconfig))
+    .filter((machine) => findHostFileText(machine, adminKubeconfig))
     .sort((a, b) => getAdminCertExpiry(b) - getAdminCertExpiry(a))
   if (!controlPlane) {
     throw refusal(`no control plane has ${adminKubeconfig}, so kubeadm has not built it`)
   }
 
-  const { tls } = await readApiLogin(getMachine(controlPlane), adminKubeconfig)
+  const { tls } = await readHostApiCredentials(getMachine(controlPlane), adminKubeconfig)
   if (!tls.key || getAdminCertExpiry(controlPlane) < Date.now()) {
     throw refusal(
       `${adminKubeconfig} has no valid client certificate; kubeadm certs renew admin.conf`,
@@ -112,21 +118,21 @@ const readAdminCredentials = async (
     throw refusal(`it runs Kubernetes ${version}, and quorate needs 1.27 or later`)
   }
 
-  const etcd = await readEtcdLogin(getMachine(controlPlane), controlPlane)
+  const etcd = await readHostEtcdCredentials(getMachine(controlPlane), controlPlane)
   return { api: tls, ...(etcd ? { etcd } : {}) }
 }
 
 /** A CA that was issued again, or is being replaced, still identifies its cluster. */
 const isSameCluster = (...pair: [Credentials, Credentials]): boolean => {
-  const [a = [], b = []] = pair.map(({ api }) => pemBlocks(api.ca, 'CERTIFICATE'))
+  const [a = [], b = []] = pair.map(({ api }) => splitPemBlocks(api.ca, 'CERTIFICATE'))
   return a.some((key) => b.some((other) => sameKey(key, other)))
 }
 
-export const observedHere = async (): Promise<ObservedRecord[]> => {
-  const names = await readdir(join(stateRoot(), 'clusters')).catch(fallBackTo([]))
+export const listObservedClusters = async (): Promise<ObservedRecord[]> => {
+  const names = await readdir(join(getStateRoot(), 'clusters')).catch(fallBackTo([]))
   // An unreadable record is skipped. The next discovery under its name replaces it.
   const records = await Promise.all(
-    names.map((name) => readObserved(stateOf(name, 'hosts')).catch(fallBackTo(undefined))),
+    names.map((name) => readObserved(getStateDir(name, 'hosts')).catch(fallBackTo(undefined))),
   )
 
   return records.flatMap((record) => record ?? [])
@@ -135,7 +141,7 @@ export const observedHere = async (): Promise<ObservedRecord[]> => {
 const saveObservedCluster = async (state: StateDir, record: ObservedRecord): Promise<void> => {
   const { cluster, credentials } = record
   const { ca, cert = '', key = '' } = credentials.api
-  await keepObserved(state, record)
+  await writeObserved(state, record)
 
   // With this name, the certificate of an API server is also valid through a tunnel.
   const server = `${userEndpointUrl(cluster)}\n    tls-server-name: kubernetes`
@@ -181,7 +187,7 @@ const requireValidName = (name: string): void => {
 }
 
 /** Discovery can miss only load balancers. All other machines are listed in the API or in etcd. */
-export const balancersIn = (record: ObservedRecord | undefined): Cluster['machines'] =>
+export const listRecordedBalancers = (record: ObservedRecord | undefined): Cluster['machines'] =>
   record?.cluster.machines.filter(({ roles }) => roles.includes('balancer')) ?? []
 
 const findMissedBalancers = (
@@ -189,7 +195,7 @@ const findMissedBalancers = (
   discovery: Discovery,
 ): Cluster['machines'] => {
   const discoveredHosts = [...discovery.hosts, ...(discovery.unreached ?? [])]
-  return balancersIn(record).filter(
+  return listRecordedBalancers(record).filter(
     ({ name }) => !discoveredHosts.some((host) => host.name === name),
   )
 }
@@ -207,7 +213,7 @@ export const observe = async (request: ObserveRequest): Promise<ObservedCluster>
   request.emit({ type: 'note', level: 'info', text: `reading the cluster of ${host}` })
 
   const firstPass = await discoverWithCredentials(request, request, host)
-  const records = await observedHere()
+  const records = await listObservedClusters()
   const previous = records.find((record) => {
     const matchesName = requestedName === undefined || requestedName === record.cluster.name
     return isSameCluster(record.credentials, firstPass.credentials) && matchesName
@@ -219,13 +225,13 @@ export const observe = async (request: ObserveRequest): Promise<ObservedCluster>
       ? await discoverWithCredentials({ ...request, known: missedBalancers }, request, host)
       : firstPass
 
-  const name = requestedName ?? previous?.cluster.name ?? nameOf(discovery)
-  const state = stateOf(name, 'hosts')
-  const cluster = observedCluster(discovery, name, hosts)
+  const name = requestedName ?? previous?.cluster.name ?? getDiscoveredClusterName(discovery)
+  const state = getStateDir(name, 'hosts')
+  const cluster = buildObservedCluster(discovery, name, hosts)
 
   const store = async (): Promise<ObservedCluster> => {
     const isManagedName =
-      isManaged(state) || existsSync(state.pki) || existsSync(stateOf(name, 'lab').dir)
+      isManaged(state) || existsSync(state.pki) || existsSync(getStateDir(name, 'lab').dir)
     const isOtherObservedName = !previous && records.some((record) => record.cluster.name === name)
     if (isManagedName || isOtherObservedName) {
       throw problemError('observed-name-taken', {
@@ -244,7 +250,7 @@ export const observe = async (request: ObserveRequest): Promise<ObservedCluster>
     return { cluster, kubeconfig: state.kubeconfig, unexamined }
   }
 
-  return changing('adopt', [{ cluster, state }], request, store, () => ({ changed: 0 }))
+  return withLocalLocks('adopt', [{ cluster, state }], request, store, () => ({ changed: 0 }))
 }
 
 /**
@@ -268,11 +274,11 @@ export const rediscover = async (target: Target, options: CommandOptions): Promi
   }
 
   warnOfUnreachableHosts(discovery, options)
-  const cluster = observedCluster(discovery, name, observed.named)
+  const cluster = buildObservedCluster(discovery, name, observed.named)
   await saveObservedCluster(state, { cluster, credentials })
   await target.fleet.close()
 
-  return targetOf(cluster, state.providerName)
+  return createTarget(cluster, state.providerName)
 }
 
 /**
@@ -284,9 +290,9 @@ export const forget = async (
   options: ChangeOptions,
 ): Promise<{ forgotten: string }> => {
   requireValidName(name)
-  const state = stateOf(name, 'hosts')
+  const state = getStateDir(name, 'hosts')
   if (!isObserved(state)) {
-    const names = (await observedHere()).map(({ cluster }) => cluster.name)
+    const names = (await listObservedClusters()).map(({ cluster }) => cluster.name)
     const remedy = isManaged(state)
       ? 'quorate manages it, and keeps its keys'
       : `it observes ${names.join(', ') || 'none'}`
@@ -303,5 +309,7 @@ export const forget = async (
     return { forgotten: name }
   }
 
-  return changing('adopt', [{ cluster: { name }, state }], options, remove, () => ({ changed: 0 }))
+  return withLocalLocks('adopt', [{ cluster: { name }, state }], options, remove, () => ({
+    changed: 0,
+  }))
 }

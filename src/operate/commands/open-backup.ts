@@ -1,32 +1,36 @@
 import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type BackupKeys, decrypterFor } from '../../backup/keys.js'
+import { type BackupKeys, createDecrypter } from '../../backup/keys.js'
+import { splitBackupPath, withAbortSignal } from '../../backup/location.js'
 import { casDir, type Manifest, snapshotName } from '../../backup/manifest.js'
-import { splitBackup, stoppable } from '../../backup/place.js'
-import { recognise } from '../../backup/raw-snapshot.js'
+import { detectRawSnapshot } from '../../backup/raw-snapshot.js'
 import { shrinkSnapshot } from '../../backup/shrink.js'
-import { type Unpacked, unpack } from '../../backup/unpack.js'
-import { besideOf, removeAbandoned } from '../../base/atomic-file.js'
+import { type UnpackedBackup, unpackBackup } from '../../backup/unpack.js'
+import { generateTempPath, removeAbandonedTempFiles } from '../../base/atomic-file.js'
 import { fallBackTo } from '../../base/trace.js'
-import { versionOfProgram } from '../../bundle/pins.js'
-import { etcdMinorOf, etcdPartOf, minorNumberOf } from '../../config/etcd-versions.js'
-import { fullShare } from '../../etcd/reclaim.js'
+import { getComponentVersion } from '../../bundle/pins.js'
+import { getEtcdBundlePart, getEtcdMinor, parseMinorNumber } from '../../config/etcd-versions.js'
+import { nearlyFullRatio } from '../../etcd/reclaim.js'
 import type { Cluster } from '../../model/cluster.js'
 import { problem, problemError } from '../../model/problem.js'
-import { casExist, crossSignedName, exportCAs } from '../../pki/authorities.js'
+import { casExist, crossSignedName, exportCAs } from '../../pki/cas.js'
 import { isSuccessor } from '../../pki/rotation.js'
-import { quotaBytesOf } from '../../render/etcd.js'
-import { type Target, targetOf } from '../access/place.js'
-import { findBackedUp, withSession } from '../access/target.js'
+import { getEtcdQuotaBytes } from '../../render/etcd.js'
+import { createTarget, type Target } from '../access/cluster-target.js'
+import { findTargetToBackUp, withSession } from '../access/find-target.js'
 import type { ApplyOptions, CommandOptions } from '../options.js'
-import { requireOthersGone } from '../reconcile/machines/previous-machines.js'
+import { requirePreviousMachinesGone } from '../reconcile/machines/previous-machines.js'
 import { describeChange, readApplied, readIntended } from '../state/applied.js'
-import { begunIn, clusterIn, versionIn } from '../state/saved-cluster.js'
-import { placeOfName, type StateDir, stateOf, stateRoot } from '../state/state.js'
 import {
-  localSnapshot,
+  getBackupCluster,
+  getBackupKubernetesVersion,
+  getBackupUnfinishedChange,
+} from '../state/saved-cluster.js'
+import { findProviderName, getStateDir, getStateRoot, type StateDir } from '../state/state.js'
+import {
+  findSnapshotTarget,
   type SnapshotOptions,
-  targetOfSnapshot,
+  toLocalSnapshot,
   unpackSnapshot,
 } from './open-snapshot.js'
 
@@ -43,7 +47,7 @@ export interface OpenBackup {
   /** Current data of the cluster, which a restore deletes. Undefined if no member responds. */
   present?: { revision: number; objects: number; machine: string }
   target: Target
-  contents: Unpacked
+  contents: UnpackedBackup
   snapshotPath: string
   discard(): Promise<void>
 }
@@ -61,17 +65,17 @@ export const openBackup = async (
   { gone, ...options }: SnapshotOptions & BackupKeys & Pick<ApplyOptions, 'gone'>,
 ): Promise<OpenBackup> => {
   const validateTarget = async (target: Target): Promise<Target> => {
-    await requireOthersGone(target, gone)
+    await requirePreviousMachinesGone(target, gone)
     return target
   }
 
-  const openedBackup = await openFor(backup, options, {
+  const openedBackup = await openBackupWith(backup, options, {
     forBackup: async (contents) =>
       validateTarget(await findBackupTarget(contents, file, options.emit)),
-    forSnapshot: async () => validateTarget(await targetOfSnapshot(backup, file, options.emit)),
+    forSnapshot: async () => validateTarget(await findSnapshotTarget(backup, file, options.emit)),
   })
 
-  return withinQuota(openedBackup, options).catch(async (error: unknown) => {
+  return shrinkToQuota(openedBackup, options).catch(async (error: unknown) => {
     await openedBackup.discard()
     throw error
   })
@@ -79,31 +83,34 @@ export const openBackup = async (
 
 /** Functions that return the cluster to restore. */
 interface TargetResolver {
-  forBackup(contents: Unpacked): Promise<Target>
+  forBackup(contents: UnpackedBackup): Promise<Target>
   forSnapshot(): Promise<Target>
 }
 
 /** Like `openBackup`, but the caller chooses the target, and the snapshot is not shrunk. */
-export const openFor = async (
+export const openBackupWith = async (
   backup: string,
   options: SnapshotOptions & BackupKeys,
   resolver: TargetResolver,
 ): Promise<OpenBackup> => {
   const { emit, signal } = options
-  const { place, name } = splitBackup(backup)
+  const { place, name } = splitBackupPath(backup)
 
-  const snapshotPath = besideOf(join(stateRoot(), 'restore'))
-  await mkdir(stateRoot(), { recursive: true, mode: 0o700 })
-  await removeAbandoned(join(stateRoot(), 'restore'))
+  const snapshotPath = generateTempPath(join(getStateRoot(), 'restore'))
+  await mkdir(getStateRoot(), { recursive: true, mode: 0o700 })
+  await removeAbandonedTempFiles(join(getStateRoot(), 'restore'))
 
   const discard = (): Promise<void> => rm(snapshotPath, { force: true })
-  const { isRaw, content } = await recognise(stoppable(place.read(name), signal))
+  const { isRaw, content } = await detectRawSnapshot(withAbortSignal(place.read(name), signal))
 
   try {
     const snapshotTarget = isRaw ? await resolver.forSnapshot() : undefined
     const contents = snapshotTarget
       ? await unpackSnapshot(content, { from: backup, name, snapshotPath }, snapshotTarget, options)
-      : await unpack(content, await decrypterFor(options, stateRoot()), { name, snapshotPath })
+      : await unpackBackup(content, await createDecrypter(options, getStateRoot()), {
+          name,
+          snapshotPath,
+        })
     const { manifest } = contents
     if (manifest.observed) throw problemError('backup-of-observed-cluster', { name })
 
@@ -111,9 +118,13 @@ export const openFor = async (
     const { cluster, state } = target
     if (cluster.etcd.external) throw problemError('etcd-is-external', { cluster: cluster.name })
 
-    const localCAs = await casHere(state)
-    const backupCAs = casIn(contents)
-    if (localCAs && !succeeds(localCAs, backupCAs) && !succeeds(backupCAs, localCAs)) {
+    const localCAs = await readLocalCaFiles(state)
+    const backupCAs = getBackupCaFiles(contents)
+    if (
+      localCAs &&
+      !isSameOrSuccessorCa(localCAs, backupCAs) &&
+      !isSameOrSuccessorCa(backupCAs, localCAs)
+    ) {
       throw problemError('backup-of-another-cluster', {
         name,
         backup: manifest.cluster,
@@ -121,7 +132,7 @@ export const openFor = async (
       })
     }
 
-    const kubernetes = isRaw ? manifest.versions.kubernetes : versionIn(contents)
+    const kubernetes = isRaw ? manifest.versions.kubernetes : getBackupKubernetesVersion(contents)
     requireCompatibleVersions(name, { ...manifest.versions, kubernetes }, cluster)
 
     const currentData = localCAs && (await readCurrentData(target, { emit, signal }))
@@ -148,16 +159,16 @@ export const openFor = async (
  * Shrinks the snapshot of a full or nearly full database on this computer, while the cluster still
  * serves.
  */
-export const withinQuota = async (
+export const shrinkToQuota = async (
   backup: OpenBackup,
   options: SnapshotOptions,
 ): Promise<OpenBackup> => {
   const { manifest, name } = backup
-  const quotaBytes = quotaBytesOf(backup.target.cluster)
-  const isNearlyFull = (bytes = 0): boolean => bytes > fullShare * quotaBytes
+  const quotaBytes = getEtcdQuotaBytes(backup.target.cluster)
+  const isNearlyFull = (bytes = 0): boolean => bytes > nearlyFullRatio * quotaBytes
   if (!isNearlyFull(manifest.files[snapshotName]?.bytes)) return backup
 
-  const snapshot = localSnapshot(backup, backup.target, options)
+  const snapshot = toLocalSnapshot(backup, backup.target, options)
   options.emit({
     type: 'note',
     level: 'info',
@@ -181,26 +192,26 @@ export const withinQuota = async (
 
 type CaFiles = Record<string, string>
 
-export const casHere = async ({ pki }: StateDir): Promise<CaFiles | undefined> =>
+export const readLocalCaFiles = async ({ pki }: StateDir): Promise<CaFiles | undefined> =>
   (await casExist(pki)) ? exportCAs(pki) : undefined
 
-export const casIn = ({ texts }: Unpacked): CaFiles => {
+export const getBackupCaFiles = ({ texts }: UnpackedBackup): CaFiles => {
   const caEntries = Object.entries(texts).filter(([path]) => path.startsWith(casDir))
   return Object.fromEntries(caEntries.map(([path, text]) => [path.slice(casDir.length), text]))
 }
 
 /** Whether the CA in `files` is the one in `previous`, or has replaced it in a rotation. */
-export const succeeds = (files: CaFiles, previous: CaFiles): boolean =>
+export const isSameOrSuccessorCa = (files: CaFiles, previous: CaFiles): boolean =>
   isSuccessor(files['ca.crt'] ?? '', files[crossSignedName] ?? '', previous['ca.crt'] ?? '')
 
 const findBackupTarget = async (
-  contents: Unpacked,
+  contents: UnpackedBackup,
   file: string | undefined,
   emit: CommandOptions['emit'],
 ): Promise<Target> => {
   const { cluster, place } = contents.manifest
   if (file !== undefined) {
-    const target = await findBackedUp(file, emit)
+    const target = await findTargetToBackUp(file, emit)
     if (target.cluster.name === cluster) return target
 
     throw problemError('backup-of-another-cluster', {
@@ -210,21 +221,21 @@ const findBackupTarget = async (
     })
   }
 
-  const localPlace = placeOfName(cluster)
-  const state = localPlace && stateOf(cluster, localPlace)
+  const localPlace = findProviderName(cluster)
+  const state = localPlace && getStateDir(cluster, localPlace)
 
   // An interrupted restore may have begun on other machines than those of the last completed
   // change.
   const lastChange = state && ((await readIntended(state)) ?? (await readApplied(state)))
-  if (lastChange) return targetOf(lastChange.cluster, localPlace)
+  if (lastChange) return createTarget(lastChange.cluster, localPlace)
 
-  const unfinishedChange = begunIn(contents)
+  const unfinishedChange = getBackupUnfinishedChange(contents)
   if (unfinishedChange) {
     const text = `when this backup was made, ${describeChange(unfinishedChange)} was not completed. The cluster will be as before that change. To restore it with the change, add the cluster file`
     emit({ type: 'note', level: 'warning', text })
   }
 
-  return targetOf(clusterIn(contents), localPlace ?? place)
+  return createTarget(getBackupCluster(contents), localPlace ?? place)
 }
 
 /** etcd and Kubernetes can read data of their own minor version and the previous one. */
@@ -234,12 +245,16 @@ const requireCompatibleVersions = (
   cluster: Cluster,
 ): void => {
   const pairs = [
-    ['etcd', versions.etcd, versionOfProgram('etcd', etcdPartOf(etcdMinorOf(cluster))) ?? ''],
+    [
+      'etcd',
+      versions.etcd,
+      getComponentVersion('etcd', getEtcdBundlePart(getEtcdMinor(cluster))) ?? '',
+    ],
     ['Kubernetes', versions.kubernetes, cluster.kubernetesVersion],
   ] as const
 
   for (const [component, backupVersion, clusterVersion] of pairs) {
-    const minorsAhead = minorNumberOf(clusterVersion) - minorNumberOf(backupVersion)
+    const minorsAhead = parseMinorNumber(clusterVersion) - parseMinorNumber(backupVersion)
     if (minorsAhead !== 0 && minorsAhead !== 1) {
       throw problemError('backup-version-unsupported', {
         name,

@@ -1,46 +1,50 @@
 import { stat } from 'node:fs/promises'
 import { basename, dirname, resolve } from 'node:path'
 import { appliedName, casDir, snapshotName } from '../../backup/manifest.js'
-import { copyRawSnapshot, examineSnapshot } from '../../backup/raw-snapshot.js'
+import { copyRawSnapshot, inspectSnapshot } from '../../backup/raw-snapshot.js'
 import type { LocalSnapshot } from '../../backup/scratch-etcd.js'
-import type { Unpacked } from '../../backup/unpack.js'
+import type { UnpackedBackup } from '../../backup/unpack.js'
 import { discardError } from '../../base/trace.js'
-import { knownKeys } from '../../features/encryption/pki.js'
+import { listKnownKeys } from '../../features/encryption/pki.js'
 import {
-  encryptionName,
-  plain,
+  encryptionKeysFileName,
+  identityProvider,
   readEncryption,
-  sharedText,
+  serializeSharedKeys,
   unencrypted,
 } from '../../features/encryption/render.js'
-import type { WithWorkplace } from '../../machine/workplace.js'
+import type { WithScratchRunner } from '../../machine/scratch-runner.js'
 import { problem, problemError } from '../../model/problem.js'
 import { packageVersion } from '../../package.js'
-import { casExist, crossSignedName, exportCAs } from '../../pki/authorities.js'
+import { casExist, crossSignedName, exportCAs } from '../../pki/cas.js'
 import { isSuccessor } from '../../pki/rotation.js'
 import { caDigest } from '../../render/identity.js'
-import { type Target, targetOf } from '../access/place.js'
-import { findTarget } from '../access/target.js'
+import { createTarget, type Target } from '../access/cluster-target.js'
+import { findTarget } from '../access/find-target.js'
 import type { ApplyOptions, CommandOptions } from '../options.js'
-import { bundlesOf } from '../reconcile/install/bundles-by-architecture.js'
+import { createBundles } from '../reconcile/install/bundles-by-architecture.js'
 import { readApplied, readIntended } from '../state/applied.js'
-import { stateOf } from '../state/state.js'
+import { getStateDir } from '../state/state.js'
 
 export type SnapshotOptions = CommandOptions & Partial<Pick<ApplyOptions, 'source'>>
 
 /** Pairs a local snapshot with a way to open it in the etcd version that the cluster will run. */
-export const localSnapshot = (
+export const toLocalSnapshot = (
   { name, snapshotPath }: { name: string; snapshotPath: string },
   target: Target,
   { emit, signal, source = 'auto' }: SnapshotOptions,
 ): LocalSnapshot => {
-  const withWorkplace: WithWorkplace = async (work) => {
+  const withWorkplace: WithScratchRunner = async (work) => {
     // Uses separate connections, because the command may not have opened its session yet.
     const scratchTarget = target.provider.isLocal
       ? target
-      : targetOf(target.cluster, target.state.providerName)
+      : createTarget(target.cluster, target.state.providerName)
     try {
-      const runInScratchDir = await bundlesOf(scratchTarget, { emit, signal, source }).getRunner()
+      const runInScratchDir = await createBundles(scratchTarget, {
+        emit,
+        signal,
+        source,
+      }).getRunner()
       return await runInScratchDir(work)
     } finally {
       if (scratchTarget !== target) await scratchTarget.fleet.close()
@@ -54,7 +58,7 @@ export const localSnapshot = (
  * Finds the cluster for a raw snapshot: from the cluster file, or else from the state directory
  * that contains the snapshot. Throws snapshot-needs-cluster.
  */
-export const targetOfSnapshot = async (
+export const findSnapshotTarget = async (
   from: string,
   file: string | undefined,
   emit: CommandOptions['emit'],
@@ -69,7 +73,7 @@ export const targetOfSnapshot = async (
 
   for (const [name, place] of candidates) {
     const isValidName = /^[a-z0-9-]+$/.test(name)
-    if (isValidName && resolve(stateOf(name, place).dir) === stateDir) {
+    if (isValidName && resolve(getStateDir(name, place).dir) === stateDir) {
       return findTarget(name, emit, place)
     }
   }
@@ -87,13 +91,15 @@ const exportEncryptionKeys = async (
   name: string,
 ): Promise<Record<string, string>> => {
   const encryption = (await readEncryption(pkiDir)) ?? unencrypted
-  const keys = knownKeys(encryption).filter((key) => forms.includes(key.name))
+  const keys = listKnownKeys(encryption).filter((key) => forms.includes(key.name))
 
-  const unknownKey = forms.find((form) => form !== plain && !keys.some((key) => key.name === form))
+  const unknownKey = forms.find(
+    (form) => form !== identityProvider && !keys.some((key) => key.name === form),
+  )
   if (unknownKey) throw problemError('snapshot-key-unknown', { name, key: unknownKey })
 
-  const text = sharedText({ serial: 0, forms, keys })
-  return text ? { [encryptionName]: text } : {}
+  const text = serializeSharedKeys({ serial: 0, forms, keys })
+  return text ? { [encryptionKeysFileName]: text } : {}
 }
 
 /** ISO 8601. Falls back to the Unix epoch. */
@@ -111,7 +117,7 @@ export const unpackSnapshot = async (
   file: { from: string; name: string; snapshotPath: string },
   target: Target,
   options: SnapshotOptions,
-): Promise<Unpacked> => {
+): Promise<UnpackedBackup> => {
   const { name } = file
   const { cluster, state } = target
   const applied = (await readApplied(state)) ?? (await readIntended(state))
@@ -130,7 +136,7 @@ export const unpackSnapshot = async (
     kubernetes,
     authority: snapshotCa,
     forms,
-  } = await examineSnapshot(localSnapshot(file, target, options))
+  } = await inspectSnapshot(toLocalSnapshot(file, target, options))
   const problemData = { name, cluster: cluster.name }
 
   if (snapshotCa === undefined) {

@@ -1,9 +1,9 @@
 import type { Cluster } from '../../model/cluster.js'
 import type { Plan } from '../../model/plan.js'
-import { findTarget } from '../access/target.js'
-import { preview } from '../change/path.js'
+import { findTarget } from '../access/find-target.js'
+import { previewChange } from '../change/path.js'
 import type { PlanOptions } from '../options.js'
-import { proposalToApply } from '../reconcile/apply.js'
+import { buildApplyProposal } from '../reconcile/apply.js'
 
 /**
  * Returns the steps of `up` or `apply` in order, and what they would refuse, without running them.
@@ -14,7 +14,7 @@ export const plan = async (
 ): Promise<{ cluster: Cluster; plan: Plan }> => {
   const target = await findTarget(file, options.emit)
   const leaving = target.provider.provisioner ? 'any' : []
-  const proposal = proposalToApply({ file, version: 'newer', leaving }, { addons: 'all' })
+  const proposal = buildApplyProposal({ file, version: 'newer', leaving }, { addons: 'all' })
 
-  return { cluster: target.cluster, plan: await preview(proposal, target, options) }
+  return { cluster: target.cluster, plan: await previewChange(proposal, target, options) }
 }

@@ -1,10 +1,10 @@
 import type { Cluster } from '../../model/cluster.js'
 import { type Problem, ProblemError } from '../../model/problem.js'
 import { inspectQueues } from '../../preflight/queue.js'
-import { loadOrDefault } from '../access/load.js'
+import { createTarget } from '../access/cluster-target.js'
+import { loadClusterOrDefault } from '../access/load.js'
 import { requireOwnership } from '../access/ownership.js'
-import { targetOf } from '../access/place.js'
-import { asStage } from '../change/stages.js'
+import { runAsStage } from '../change/stages.js'
 import type { PlanOptions } from '../options.js'
 import { type HostResult, inspectHosts } from '../reconcile/validation/inspect-hosts.js'
 
@@ -24,7 +24,7 @@ const extractProblems = (error: unknown): Problem[] => {
 /** Checks whether the hosts in a file can form a cluster. Changes nothing. */
 export const preflight = async (file: string, options: PlanOptions): Promise<PreflightResult> => {
   const startedMs = performance.now()
-  const target = targetOf(await loadOrDefault(file, options.emit, 'hosts'), 'hosts')
+  const target = createTarget(await loadClusterOrDefault(file, options.emit, 'hosts'), 'hosts')
   const { cluster, fleet } = target
 
   try {
@@ -35,7 +35,7 @@ export const preflight = async (file: string, options: PlanOptions): Promise<Pre
     })
     const foreignHosts = new Set(ownershipProblems.flatMap((problem) => problem.machine ?? []))
 
-    const inspection = await asStage(options.emit, 'preflight', 'Hosts', () =>
+    const inspection = await runAsStage(options.emit, 'preflight', 'Hosts', () =>
       inspectHosts(target, new Set([...members, ...foreignHosts]), options),
     )
 

@@ -4,7 +4,7 @@ import { z } from 'zod'
 import { replaceFile } from '../../base/atomic-file.js'
 import { fallBackTo } from '../../base/trace.js'
 import { parseRecord, record } from '../../config/record.js'
-import { bootIdOf } from '../../machine/boot-id.js'
+import { readBootId } from '../../machine/boot-id.js'
 import { problemError } from '../../model/problem.js'
 import type { Session } from '../access/session.js'
 import type { Provider } from '../provider/provider.js'
@@ -42,7 +42,7 @@ export const readReboots = async (state: StateDir): Promise<RequestedReboots> =>
  * Returns the boot ID of each machine before its reboot. Keeps the recorded IDs of an interrupted
  * command. Throws machine-unreachable.
  */
-export const bootIdsBefore = async (
+export const collectBootIds = async (
   { fleet, state }: Session,
   provider: Provider,
   names: readonly string[],
@@ -54,7 +54,7 @@ export const bootIdsBefore = async (
     if (recordedReboot) return [name, recordedReboot]
 
     const machine = fleet.machine(name)
-    const bootId = await bootIdOf(machine, 10_000)
+    const bootId = await readBootId(machine, 10_000)
 
     // A machine that is powered off only has to be started.
     if (bootId === undefined && !(await provider.isPoweredOff(name))) {
@@ -71,7 +71,7 @@ export const bootIdsBefore = async (
   return Object.fromEntries(await Promise.all(entries))
 }
 
-export const idsOf = (reboots: RequestedReboots): Record<string, string> =>
+export const toBootIds = (reboots: RequestedReboots): Record<string, string> =>
   Object.fromEntries(Object.entries(reboots).map(([name, { bootId }]) => [name, bootId]))
 
 export const recordReboots = async (state: StateDir, reboots: RequestedReboots): Promise<void> => {

@@ -2,36 +2,36 @@ import { monotonicMs } from '../../base/clock.js'
 import { checkCluster } from '../../check/run-checks.js'
 import { parseProbes } from '../../drill/probes/application/probe.js'
 import type { Interval } from '../../drill/probes/samples.js'
-import { bootIdOf } from '../../machine/boot-id.js'
-import { pick } from '../../machine/ssh-fleet.js'
+import { readBootId } from '../../machine/boot-id.js'
+import { getMachineByName } from '../../machine/ssh-fleet.js'
 import type { CheckResult } from '../../model/check.js'
 import { nodes, withoutMachines } from '../../model/cluster.js'
-import type { ClientFigures } from '../../model/event.js'
+import type { ClientStats } from '../../model/event.js'
 import type { Plan } from '../../model/plan.js'
 import { type Problem, problem } from '../../model/problem.js'
 import { rebootStages } from '../../plan/reboot-phases.js'
-import { type Reboots, rebootWork } from '../../steps/reboot.js'
+import { buildRebootWork, type RebootTargets } from '../../steps/reboot.js'
 import type { StepWork } from '../../steps/step.js'
-import type { Target } from '../access/place.js'
-import { requireRunning } from '../access/running.js'
+import type { Target } from '../access/cluster-target.js'
+import { findMaintenanceTarget } from '../access/find-target.js'
+import { requireRunning } from '../access/require-running.js'
 import type { Session } from '../access/session.js'
-import { findOperated } from '../access/target.js'
-import { isOnlyWorker } from '../change/baseline.js'
-import { checksAfterMaintenance, observing } from '../change/claims-work.js'
-import type { Outcome, Proposal } from '../change/command.js'
-import type { Context, HostsLocked } from '../change/context.js'
-import { planTree, runTree, type Tree } from '../change/engine.js'
-import { failingFast } from '../change/fail-fast.js'
-import { whileMeasuring } from '../change/measured-change.js'
-import { change } from '../change/path.js'
+import { isWorkerOnly } from '../change/baseline.js'
+import { createMaintenanceChecks, getObserveOptions } from '../change/check-steps.js'
+import type { ChangeOutcome, Proposal } from '../change/command.js'
+import type { ChangeContext, HostsLocked } from '../change/context.js'
+import { planTree, runTree, type StepTree } from '../change/engine.js'
+import { createFailFastFleet } from '../change/fail-fast.js'
+import { runMeasured } from '../change/measured-change.js'
+import { runChange } from '../change/path.js'
 import type { ChangeOptions, CommandOptions, Permissions, ProbeOptions } from '../options.js'
 import {
-  bootIdsBefore,
+  collectBootIds,
   forgetReboots,
-  idsOf,
   type RequestedReboots,
   readReboots,
   recordReboots,
+  toBootIds,
 } from './reboot-record.js'
 
 export interface RebootRequest extends ProbeOptions {
@@ -41,23 +41,23 @@ export interface RebootRequest extends ProbeOptions {
   force?: boolean
 }
 
-export interface Rebooted {
+export interface RebootResult {
   cluster: string
   machines: string[]
   ms: number
-  clients: ClientFigures[]
+  clients: ClientStats[]
   checks: CheckResult[]
 }
 
 /** `downtimes` receives the interval in which each machine is out of service. */
 const buildRebootTree = (
   names: readonly string[],
-  reboots: Reboots,
-  checks: Tree['work'],
+  reboots: RebootTargets,
+  checks: StepTree['work'],
   downtimes: Interval[] = [],
   hostLock?: HostsLocked,
-): Tree => {
-  const work = rebootWork(reboots)
+): StepTree => {
+  const work = buildRebootWork(reboots)
 
   const run: StepWork['run'] = async (ctx, machine) => {
     const downtime = { label: machine, fromMs: monotonicMs(), toMs: Number.POSITIVE_INFINITY }
@@ -75,7 +75,7 @@ const buildRebootTree = (
 
 /** Finds components that are running now, but would not start again after a reboot. */
 const validateStartup = async (
-  { session: getSession, baseline }: Context,
+  { session: getSession, baseline }: ChangeContext,
   names: readonly string[],
 ): Promise<Problem[]> => {
   const session = await getSession()
@@ -84,9 +84,9 @@ const validateStartup = async (
   const cluster = withoutMachines(session.cluster, session.excused?.workers ?? [])
 
   const results = await checkCluster({
-    ...(await observing(session)),
+    ...(await getObserveOptions(session)),
     cluster,
-    fleet: failingFast(session.fleet, baseline),
+    fleet: createFailFastFleet(session.fleet, baseline),
     only: checkIds,
   })
 
@@ -101,7 +101,7 @@ const validateStartup = async (
 interface RebootProposal extends Proposal {
   target: Target
   /** The machines, and their boot IDs before the reboot. */
-  getReboots: (context: Context) => Promise<RequestedReboots>
+  getReboots: (context: ChangeContext) => Promise<RequestedReboots>
 }
 
 const buildRebootProposal = async (
@@ -109,12 +109,12 @@ const buildRebootProposal = async (
   { machines, force = false }: RebootRequest,
   { emit }: CommandOptions,
 ): Promise<RebootProposal> => {
-  const target = await findOperated(file, emit, machines)
+  const target = await findMaintenanceTarget(file, emit, machines)
   const { cluster, provider, state } = target
   const selectedMachines =
     machines.length === 0
       ? cluster.machines.map(({ name }) => name)
-      : machines.map((name) => pick(cluster.machines, name).name)
+      : machines.map((name) => getMachineByName(cluster.machines, name).name)
 
   await requireRunning(target, `machine reboot ${selectedMachines.join(' ')}`)
 
@@ -124,7 +124,7 @@ const buildRebootProposal = async (
   const isRequired = (name: string): boolean =>
     interruptedReboots.includes(name) ||
     provider.power !== undefined ||
-    !isOnlyWorker(pick(cluster.machines, name))
+    !isWorkerOnly(getMachineByName(cluster.machines, name))
   const requiredMachines =
     machines.length > 0 ? selectedMachines : selectedMachines.filter(isRequired)
 
@@ -132,7 +132,7 @@ const buildRebootProposal = async (
 
   const getReboots: RebootProposal['getReboots'] = ({ session, baseline }) => {
     const names = selectedMachines.filter((name) => !baseline.absent.includes(name))
-    cachedReboots ??= session().then((openSession) => bootIdsBefore(openSession, provider, names))
+    cachedReboots ??= session().then((openSession) => collectBootIds(openSession, provider, names))
     return cachedReboots
   }
 
@@ -153,13 +153,13 @@ const buildRebootProposal = async (
     plan: async (context) => {
       const [session, oldBootIds] = await Promise.all([
         context.session(),
-        getReboots(context).then(idsOf),
+        getReboots(context).then(toBootIds),
       ])
 
       const tree = buildRebootTree(
         Object.keys(oldBootIds),
         { before: oldBootIds },
-        checksAfterMaintenance(session),
+        createMaintenanceChecks(session),
       )
       return planTree(session, tree)
     },
@@ -179,7 +179,7 @@ const reportEarlierProgress = async (
   options: CommandOptions,
 ): Promise<void> => {
   const hasRebooted = async (name: string): Promise<boolean> => {
-    const bootId = await bootIdOf(fleet.machine(name), 3000)
+    const bootId = await readBootId(fleet.machine(name), 3000)
     return bootId !== undefined && bootId !== oldBootIds[name]
   }
 
@@ -201,21 +201,24 @@ export const rebootMachines = async (
   file: string | undefined,
   request: RebootRequest,
   options: ChangeOptions,
-): Promise<Rebooted> => {
+): Promise<RebootResult> => {
   const startedMs = performance.now()
   parseProbes(request.probes)
 
   const proposal = await buildRebootProposal(file, request, options)
   const { cluster, provider, state } = proposal.target
 
-  const run = async (context: Context, plan: Plan | undefined): Promise<Omit<Rebooted, 'ms'>> => {
+  const run = async (
+    context: ChangeContext,
+    plan: Plan | undefined,
+  ): Promise<Omit<RebootResult, 'ms'>> => {
     const [session, reboots] = await Promise.all([context.session(), proposal.getReboots(context)])
-    const oldBootIds = idsOf(reboots)
+    const oldBootIds = toBootIds(reboots)
     const names = Object.keys(oldBootIds)
     await reportEarlierProgress(session, oldBootIds, options)
 
     let checks: CheckResult[] = []
-    const checkWork = checksAfterMaintenance(session, (results) => {
+    const checkWork = createMaintenanceChecks(session, (results) => {
       checks = results
     })
 
@@ -238,7 +241,7 @@ export const rebootMachines = async (
       await runTree(session, tree, plan)
     }
 
-    const { clients } = await whileMeasuring(session, provider, reboot, {
+    const { clients } = await runMeasured(session, provider, reboot, {
       away: downtimes,
       probes: request.probes,
     })
@@ -246,12 +249,12 @@ export const rebootMachines = async (
     return { cluster: cluster.name, machines: names, clients, checks }
   }
 
-  const getOutcome = ({ machines, checks }: Omit<Rebooted, 'ms'>): Outcome => ({
+  const getOutcome = ({ machines, checks }: Omit<RebootResult, 'ms'>): ChangeOutcome => ({
     changed: machines.length,
     checks,
   })
 
-  const result = await change(
+  const result = await runChange(
     { ...proposal, verb: 'machine reboot', run, getOutcome },
     proposal.target,
     withForcePermissions(options, request),

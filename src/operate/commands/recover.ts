@@ -1,18 +1,18 @@
-import { describeError } from '../../base/reason.js'
+import { describeError } from '../../base/describe-error.js'
 import { discardError, fallBackTo } from '../../base/trace.js'
-import { retry } from '../../etcd/access.js'
+import { retryEtcdOperation } from '../../etcd/access.js'
 import {
   type DamagedCopy,
   type DataCopy,
-  isUsable,
-  parseCopy,
+  isUsableCopy,
+  parseDataCopy,
   rankCopies,
-} from '../../etcd/copies.js'
-import { agreedMembers, agreedWithin } from '../../etcd/members.js'
-import { fullShare } from '../../etcd/reclaim.js'
+} from '../../etcd/data-copies.js'
+import { readMemberList, readMemberListWithin } from '../../etcd/members.js'
+import { nearlyFullRatio } from '../../etcd/reclaim.js'
 import { guestScript } from '../../machine/guest-script.js'
 import type { Machine } from '../../machine/machine.js'
-import { isSilence } from '../../machine/ssh-errors.js'
+import { isUnreachableError } from '../../machine/ssh-errors.js'
 import { etcdMachines, quorumSize } from '../../model/cluster.js'
 import { ProblemError, problemError } from '../../model/problem.js'
 import { guestFile } from '../../package.js'
@@ -20,22 +20,22 @@ import { recoveryStages } from '../../plan/recovery-phases.js'
 import { etcdDataDir } from '../../render/etcd.js'
 import type { StepContext } from '../../steps/context.js'
 import type { StepWork } from '../../steps/step.js'
-import { requireRunning } from '../access/running.js'
-import { findTarget, withSession } from '../access/target.js'
+import { findTarget, withSession } from '../access/find-target.js'
+import { requireRunning } from '../access/require-running.js'
 import { recordRestore } from '../backup/unfinished-restore.js'
-import type { Context } from '../change/context.js'
+import type { ChangeContext } from '../change/context.js'
 import type { Contribution } from '../change/contribution.js'
-import { change } from '../change/path.js'
+import { runChange } from '../change/path.js'
 import type { ApplyOptions, ChangeOptions } from '../options.js'
-import { applying } from '../reconcile/apply.js'
-import type { Preparation, Scope } from '../reconcile/plan/round.js'
+import { buildApplyCommand } from '../reconcile/apply.js'
+import type { ApplyScope, Preparation } from '../reconcile/plan/round.js'
 import type { ApplyResult } from '../reconcile/run/run-round.js'
-import { requirePossible } from '../reconcile/validation/supported-changes.js'
+import { requireSupportedChange } from '../reconcile/validation/supported-changes.js'
 import type { StateDir } from '../state/state.js'
 import { startLabMembers } from './start-lab-members.js'
 
 /** The remaining data of an etcd cluster without a quorum. */
-export interface Remains {
+export interface SurvivingEtcdData {
   cluster: string
   members: number
   /** Data with which etcd can start, the best copy first. Recovery uses the first one. */
@@ -53,7 +53,7 @@ export interface Remains {
 type MemberInspection = DataCopy | DamagedCopy | undefined | 'unreachable'
 
 /** Subdirectory of each member's data directory, where its previous data is set aside. */
-export const asideDirectory = 'before-recovery'
+export const recoveryAsideDirectory = 'before-recovery'
 
 /** Loopback port of the temporary etcd that opens a copy of the data. */
 const scratchEtcdPort = 23790
@@ -68,7 +68,7 @@ const getRecoveryTimeoutMs = (sizeMiB: number): number => 180_000 + 8 * sizeMiB 
  * guest/etcd/recover.sh with the functions that it requires, followed by `command`. `revision` is
  * the revision to inspect, 0 for the latest.
  */
-export const recoverScript = (
+export const buildRecoverScript = (
   command: string,
   dataDir = etcdDataDir,
   port = scratchEtcdPort,
@@ -78,7 +78,13 @@ export const recoverScript = (
     commit_log: guestFile('etcd/commit-log.pl'),
     raise_revision: guestFile('etcd/raise-revision.pl'),
   }
-  const parameters = { data_dir: dataDir, port, revision, aside: asideDirectory, ...perlScripts }
+  const parameters = {
+    data_dir: dataDir,
+    port,
+    revision,
+    aside: recoveryAsideDirectory,
+    ...perlScripts,
+  }
   const functions = [guestScript('faults/functions.sh'), guestScript('steps/stop-control-plane.sh')]
 
   return [...functions, guestScript('etcd/recover.sh', parameters), command, ''].join('\n')
@@ -99,7 +105,7 @@ const bootTimeoutMs = 30_000
 export const validateRemains = async (
   file: string | undefined,
   { dryRun, ...options }: ChangeOptions,
-): Promise<Remains> => {
+): Promise<SurvivingEtcdData> => {
   const target = await findTarget(file, options.emit)
   if (target.cluster.etcd.external) {
     throw problemError('etcd-is-external', { cluster: target.cluster.name })
@@ -107,13 +113,16 @@ export const validateRemains = async (
 
   await requireRunning(target, 'recover NAME')
 
-  const run = async ({ target, options }: Context<ChangeOptions>): Promise<Remains> => {
-    await requirePossible(target, undefined)
+  const run = async ({
+    target,
+    options,
+  }: ChangeContext<ChangeOptions>): Promise<SurvivingEtcdData> => {
+    await requireSupportedChange(target, undefined)
     const hasStartedMachines = !dryRun && (await startLabMembers(target, options))
     return withSession(target, options, async ({ ctx, cluster }) => {
       if (ctx.etcd.length === 0) throw problemError('cluster-not-built', { cluster: cluster.name })
 
-      const memberList = await agreedWithin(
+      const memberList = await readMemberListWithin(
         ctx,
         hasStartedMachines ? bootTimeoutMs : electionTimeoutMs,
       )
@@ -121,12 +130,12 @@ export const validateRemains = async (
       if (memberList) throw problemError('etcd-has-quorum', { cluster: cluster.name })
 
       const survivingData = await inspectMembers(ctx)
-      requireLoss(survivingData)
+      requireRecoveryNeeded(survivingData)
       return survivingData
     })
   }
 
-  return change(
+  return runChange(
     {
       verb: 'recover',
       intent: { kind: 'apply', file },
@@ -138,7 +147,11 @@ export const validateRemains = async (
   )
 }
 
-const inspectMembers = async ({ cluster, fleet, emit }: StepContext): Promise<Remains> => {
+const inspectMembers = async ({
+  cluster,
+  fleet,
+  emit,
+}: StepContext): Promise<SurvivingEtcdData> => {
   const machines = etcdMachines(cluster)
   const unreachable: string[] = []
   const empty: string[] = []
@@ -155,7 +168,7 @@ const inspectMembers = async ({ cluster, fleet, emit }: StepContext): Promise<Re
     }),
   )
 
-  const unusableCopies = copies.filter((copy): copy is DamagedCopy => !isUsable(copy))
+  const unusableCopies = copies.filter((copy): copy is DamagedCopy => !isUsableCopy(copy))
   return {
     cluster: cluster.name,
     members: machines.length,
@@ -170,7 +183,7 @@ const inspectMembers = async ({ cluster, fleet, emit }: StepContext): Promise<Re
 const describeInspection = (inspection: MemberInspection): string => {
   if (inspection === 'unreachable') return 'does not respond'
   if (inspection === undefined) return 'has no etcd data'
-  if (isUsable(inspection)) return `has etcd data up to revision ${inspection.revision}`
+  if (isUsableCopy(inspection)) return `has etcd data up to revision ${inspection.revision}`
 
   return `has etcd data that cannot be used: ${inspection.reason}`
 }
@@ -179,11 +192,11 @@ const describeInspection = (inspection: MemberInspection): string => {
  * The size of a machine's etcd data in MiB, or undefined if it is unreachable. Throws if it refuses
  * the login, because it may have the newest data, and may still run etcd.
  */
-export const dataSize = async (machine: Machine): Promise<number | undefined> => {
+export const readEtcdDataSize = async (machine: Machine): Promise<number | undefined> => {
   const result = await machine
-    .sh(recoverScript('data_size'), { timeoutMs: 30_000 })
+    .sh(buildRecoverScript('data_size'), { timeoutMs: 30_000 })
     .catch((error: unknown) => {
-      if (isSilence(error)) return discardError(error)
+      if (isUnreachableError(error)) return discardError(error)
       throw error
     })
 
@@ -192,13 +205,13 @@ export const dataSize = async (machine: Machine): Promise<number | undefined> =>
 
 const inspectMember = async (machine: Machine): Promise<MemberInspection> => {
   try {
-    const sizeMiB = await dataSize(machine)
+    const sizeMiB = await readEtcdDataSize(machine)
     if (sizeMiB === undefined) return 'unreachable'
 
-    const { stdout } = await machine.sh(recoverScript('examine'), {
+    const { stdout } = await machine.sh(buildRecoverScript('examine'), {
       timeoutMs: getRecoveryTimeoutMs(sizeMiB),
     })
-    return parseCopy(machine.name, stdout)
+    return parseDataCopy(machine.name, stdout)
   } catch (error) {
     if (!(error instanceof ProblemError)) throw error
     return { machine: machine.name, reason: describeError(error), unexamined: true }
@@ -215,7 +228,13 @@ const staleRevisionGap = 500_000_000
  * Throws if starting the members is enough, or if there is no data. A recovery can lose data, so it
  * must be necessary.
  */
-export const requireLoss = ({ cluster, members, copies, damaged, unexamined }: Remains): void => {
+export const requireRecoveryNeeded = ({
+  cluster,
+  members,
+  copies,
+  damaged,
+  unexamined,
+}: SurvivingEtcdData): void => {
   const newestRevision = copies[0]?.revision ?? 0
   const currentMembers = copies
     .filter(({ revision }) => newestRevision - revision < staleRevisionGap)
@@ -258,7 +277,7 @@ export const requireLoss = ({ cluster, members, copies, damaged, unexamined }: R
  */
 export const recover = async (
   file: string | undefined,
-  survivingData: Remains,
+  survivingData: SurvivingEtcdData,
   typedName: string | undefined,
   options: ApplyOptions,
 ): Promise<ApplyResult> => {
@@ -282,7 +301,7 @@ export const recover = async (
     return buildRecovery(target.state, bestCopy.machine, survivingData.silent)
   }
 
-  const scope: Scope = {
+  const scope: ApplyScope = {
     repair: [recovery],
     dataLost,
     absent,
@@ -290,7 +309,7 @@ export const recover = async (
     inFile: target.cluster,
   }
 
-  const command = applying('recover', { file, confirmation: { typed: typedName } }, scope)
+  const command = buildApplyCommand('recover', { file, confirmation: { typed: typedName } }, scope)
 
   const run: typeof command.run = async (context, plan) => {
     const result = await command.run(context, plan)
@@ -302,7 +321,7 @@ export const recover = async (
     return result
   }
 
-  return change({ ...command, run }, target, options)
+  return runChange({ ...command, run }, target, options)
 }
 
 const buildRecovery = (
@@ -311,7 +330,7 @@ const buildRecovery = (
   absent: readonly string[],
 ): Contribution => ({
   stages: recoveryStages(seedMachine, absent),
-  work: { 'recovery/begin': beginWork(state), 'recovery/leave': leaveOldCluster },
+  work: { 'recovery/begin': buildNewEtcdClusterWork(state), 'recovery/leave': leaveOldCluster },
 })
 
 /**
@@ -329,7 +348,7 @@ const requireNoLeader = async (ctx: StepContext): Promise<void> => {
 }
 
 /** The step that starts a new single-member etcd cluster from a machine's data. */
-export const beginWork = (state: StateDir): StepWork => ({
+export const buildNewEtcdClusterWork = (state: StateDir): StepWork => ({
   observe: async () => ({ state: 'todo', reason: 'etcd has no quorum' }),
   run: async (ctx, machine) => {
     await requireNoLeader(ctx)
@@ -339,20 +358,20 @@ export const beginWork = (state: StateDir): StepWork => ({
     await recordRestore({ cluster: ctx.cluster, fleet: ctx.fleet, state }, '', 'done')
 
     const host = ctx.fleet.machine(machine)
-    const timeoutMs = getRecoveryTimeoutMs((await dataSize(host)) ?? 0)
-    await host.sh(recoverScript('begin_again'), { timeoutMs })
+    const timeoutMs = getRecoveryTimeoutMs((await readEtcdDataSize(host)) ?? 0)
+    await host.sh(buildRecoverScript('begin_again'), { timeoutMs })
 
-    const { client } = await retry(
+    const { client } = await retryEtcdOperation(
       ctx,
       machine,
       'starting the new etcd cluster',
-      () => agreedMembers(ctx),
+      () => readMemberList(ctx),
       timeoutMs,
     )
 
     const status = await client.status().catch(fallBackTo(undefined))
     const quotaUsage = status ? status.dbSizeBytes / status.dbQuotaBytes : 0
-    if (quotaUsage < fullShare) return
+    if (quotaUsage < nearlyFullRatio) return
 
     const text = `the etcd database uses ${Math.round(100 * quotaUsage)} % of its quota. If etcd rejects writes, run quorate etcd defrag`
     ctx.emit({ type: 'note', level: 'warning', text, machine })
@@ -364,6 +383,6 @@ const leaveOldCluster: StepWork = {
   run: async (ctx, machine) => {
     await ctx.fleet
       .machine(machine)
-      .sh(recoverScript('leave_former_cluster'), { timeoutMs: 60_000 })
+      .sh(buildRecoverScript('leave_former_cluster'), { timeoutMs: 60_000 })
   },
 }

@@ -1,40 +1,49 @@
-import { flagsDir, leavesName, snapshotName } from '../../backup/manifest.js'
-import type { Unpacked } from '../../backup/unpack.js'
-import { warnOfOtherAddons } from '../../features/addons/operate/differences.js'
+import { flagsDir, leafCertificatesName, snapshotName } from '../../backup/manifest.js'
+import type { UnpackedBackup } from '../../backup/unpack.js'
+import { warnOfAddonDifferences } from '../../features/addons/operate/differences.js'
 import {
-  takeSavedKeys,
+  importBackupEncryptionKeys,
   validateSavedEncryption,
 } from '../../features/encryption/operate/restore.js'
-import { adoptCAs, replaceCAs } from '../../pki/authorities.js'
+import { adoptCAs, replaceCAs } from '../../pki/cas.js'
 import { endOutdatedRotation } from '../../pki/rotation.js'
 import { importLeaves } from '../../pki/share-leaves.js'
-import { followStages, restoreStages } from '../../plan/restore-phases.js'
-import { ownersFlagFiles } from '../../render/backup.js'
-import { followWork, type OnRestoreStage, restoreWork } from '../../steps/restore.js'
-import { takeSecretFiles } from '../backup/restored-files.js'
+import { postRestoreStages, restoreStages } from '../../plan/restore-phases.js'
+import { listUserFlagFiles } from '../../render/backup.js'
+import {
+  buildAfterRestoreWork,
+  buildRestoreWork,
+  type OnRestoreStage,
+} from '../../steps/restore.js'
+import { restoreSecretFiles } from '../backup/restored-files.js'
 import { recordRestore } from '../backup/unfinished-restore.js'
-import { silentHosts } from '../backup/unreachable-hosts.js'
+import { findUnreachableOptionalHosts } from '../backup/unreachable-hosts.js'
 import type { Command } from '../change/command.js'
-import type { Context } from '../change/context.js'
-import { change } from '../change/path.js'
+import type { ChangeContext } from '../change/context.js'
+import { runChange } from '../change/path.js'
 import type { ApplyOptions } from '../options.js'
-import { outcomeOfApply } from '../reconcile/apply.js'
+import { getApplyOutcome } from '../reconcile/apply.js'
 import { planRounds } from '../reconcile/plan/plan-rounds.js'
-import type { Scope } from '../reconcile/plan/round.js'
+import type { ApplyScope } from '../reconcile/plan/round.js'
 import type { ApplyResult } from '../reconcile/run/run-round.js'
 import { runRounds } from '../reconcile/run/run-rounds.js'
 import { runValidations } from '../reconcile/validation/validations.js'
-import { keepApplied } from '../state/applied.js'
-import { appliedIn } from '../state/saved-cluster.js'
+import { writeApplied } from '../state/applied.js'
+import { getBackupAppliedChange } from '../state/saved-cluster.js'
 import type { StateDir } from '../state/state.js'
-import { casHere, casIn, type OpenBackup, succeeds } from './open-backup.js'
+import {
+  getBackupCaFiles,
+  isSameOrSuccessorCa,
+  type OpenBackup,
+  readLocalCaFiles,
+} from './open-backup.js'
 
 /**
  * How far to bump the restored revision so that it exceeds every revision that clients have seen.
  * The time in microseconds is an upper bound even if no member responds, because no cluster writes
  * once per microsecond. Recovery uses the same numbers (guest/etcd/recover.sh).
  */
-export const raiseFor = (
+export const getRevisionBump = (
   { manifest: { etcd }, present }: Pick<OpenBackup, 'manifest' | 'present'>,
   nowMs = Date.now(),
 ): number => {
@@ -52,7 +61,7 @@ interface FlagFile {
 const listFlagFiles = ({ target, contents }: OpenBackup): FlagFile[] => {
   const files: FlagFile[] = []
 
-  for (const [flag, path] of Object.entries(ownersFlagFiles(target.cluster))) {
+  for (const [flag, path] of Object.entries(listUserFlagFiles(target.cluster))) {
     const content = contents.texts[flagsDir + flag]
     if (content === undefined) continue
 
@@ -80,28 +89,31 @@ export const restore = async (
   const id = new Date().toISOString().slice(0, 19).replace(/[-:]/g, '')
   let unreachableHosts: Promise<string[]> | undefined
 
-  const buildScope = async (context: Context): Promise<Scope & { absent: string[] }> => {
+  const buildScope = async (context: ChangeContext): Promise<ApplyScope & { absent: string[] }> => {
     const snapshot = {
       path: backup.snapshotPath,
       sha256: manifest.files[snapshotName]?.sha256 ?? '',
       id,
-      raise: raiseFor(backup),
+      raise: getRevisionBump(backup),
       files: listFlagFiles(backup),
     }
 
     const recordStage: OnRestoreStage = (stage) => recordRestore(target, backup.from, stage)
-    unreachableHosts ??= silentHosts(target)
+    unreachableHosts ??= findUnreachableOptionalHosts(target)
 
     const absent = await unreachableHosts
     return {
       repair: [],
-      edit: (pki) => takeSavedKeys(context, contents, pki),
+      edit: (pki) => importBackupEncryptionKeys(context, contents, pki),
       beginsAgain: true,
       addons: 'none',
       absent,
       restore: {
-        stages: [...restoreStages, ...followStages],
-        work: { ...restoreWork(snapshot, recordStage), ...followWork(recordStage, absent) },
+        stages: [...restoreStages, ...postRestoreStages],
+        work: {
+          ...buildRestoreWork(snapshot, recordStage),
+          ...buildAfterRestoreWork(recordStage, absent),
+        },
       },
     }
   }
@@ -125,17 +137,17 @@ export const restore = async (
     validate: async (context) => [
       ...(await runValidations(['etcdVersion', 'newHosts', 'queues', 'addresses'], context)),
       ...(await validateSavedEncryption(context, contents)),
-      ...(await takeSecretFiles(context.target, contents.texts)),
+      ...(await restoreSecretFiles(context.target, contents.texts)),
     ],
     plan: async (context) => planRounds(context, await buildScope(context)),
     run,
-    warnOfUnapplied: isTestRestore ? undefined : warnOfOtherAddons,
-    getOutcome: outcomeOfApply,
+    warnOfUnapplied: isTestRestore ? undefined : warnOfAddonDifferences,
+    getOutcome: getApplyOutcome,
   }
 
   try {
     // The operator has confirmed the loss of everything that is not in the backup.
-    return await change(command, target, { ...options, acceptLoss: true })
+    return await runChange(command, target, { ...options, acceptLoss: true })
   } finally {
     await backup.discard()
   }
@@ -146,17 +158,17 @@ export const restore = async (
  * CA rotation, as `adopt` does from a control plane. An older backup is restored with the current
  * CAs.
  */
-const importBackupKeys = async (state: StateDir, contents: Unpacked): Promise<void> => {
-  const backupCAs = casIn(contents)
+const importBackupKeys = async (state: StateDir, contents: UnpackedBackup): Promise<void> => {
+  const backupCAs = getBackupCaFiles(contents)
   const isAdopted = await adoptCAs(state.pki, backupCAs)
   if (!isAdopted) {
-    const localCAs = (await casHere(state)) ?? {}
-    if (succeeds(localCAs, backupCAs)) return
+    const localCAs = (await readLocalCaFiles(state)) ?? {}
+    if (isSameOrSuccessorCa(localCAs, backupCAs)) return
 
     await replaceCAs(state.pki, backupCAs)
     await endOutdatedRotation(state.pki)
   }
 
-  await importLeaves(state.pki, contents.texts[leavesName] ?? '{}')
-  await keepApplied(state, appliedIn(contents))
+  await importLeaves(state.pki, contents.texts[leafCertificatesName] ?? '{}')
+  await writeApplied(state, getBackupAppliedChange(contents))
 }

@@ -3,41 +3,41 @@ import { pause } from '../../base/clock.js'
 import { guestScript } from '../../machine/guest-script.js'
 import type { CheckResult } from '../../model/check.js'
 import { controlPlanes } from '../../model/cluster.js'
-import type { ClientFigures } from '../../model/event.js'
+import type { ClientStats } from '../../model/event.js'
 import { type Problem, problem, problemError } from '../../model/problem.js'
-import { type CertificateFile, certificateFilesOn } from '../../observe/certificate-files.js'
-import { readCertificate } from '../../pki/authorities.js'
-import { limitsOf } from '../../pki/issue.js'
+import { type CertificateFile, readCertificateFiles } from '../../observe/certificate-files.js'
+import { readCertificate } from '../../pki/cas.js'
+import { getCaConstraints } from '../../pki/issue.js'
 import {
   beginRotation,
   endRotation,
   enterPhase,
-  phasesLeft,
+  listRemainingPhases,
   type Rotation,
   type RotationName,
   type RotationPhase,
+  readUnfinishedRotation,
   rotationPhases,
-  unfinishedRotation,
 } from '../../pki/rotation.js'
-import { serving } from '../../plan/restore-phases.js'
+import { listApiAndEtcdMachines } from '../../plan/restore-phases.js'
 import { asProblem } from '../../run/runner.js'
-import { type Target, targetOf } from '../access/place.js'
-import { requireRunning } from '../access/running.js'
+import { createTarget, type Target } from '../access/cluster-target.js'
+import { findTarget, withSession } from '../access/find-target.js'
+import { requireRunning } from '../access/require-running.js'
 import type { Session } from '../access/session.js'
-import { findTarget, withSession } from '../access/target.js'
-import { failuresOf } from '../change/baseline.js'
+import { listFailedChecks } from '../change/baseline.js'
 import type { Command } from '../change/command.js'
-import type { Context } from '../change/context.js'
-import { change } from '../change/path.js'
+import type { ChangeContext } from '../change/context.js'
+import { runChange } from '../change/path.js'
 import type { ApplyOptions, CommandOptions } from '../options.js'
-import { applying } from '../reconcile/apply.js'
+import { buildApplyCommand } from '../reconcile/apply.js'
 import { planRounds } from '../reconcile/plan/plan-rounds.js'
-import type { KeyEdit, Round, Scope } from '../reconcile/plan/round.js'
+import type { ApplyScope, KeyEdit, Round } from '../reconcile/plan/round.js'
 import type { ApplyResult } from '../reconcile/run/run-round.js'
 import { runRounds } from '../reconcile/run/run-rounds.js'
 import { withoutOtherEdits } from '../reconcile/validation/other-edits.js'
 import { runValidations } from '../reconcile/validation/validations.js'
-import { type TokensInUse, tokensSignedBy } from './service-account-tokens.js'
+import { findTokensSignedBy, type TokensInUse } from './service-account-tokens.js'
 
 /** Maps the CA names that users type to their names in the PKI directory. */
 const pkiNames = {
@@ -47,20 +47,20 @@ const pkiNames = {
   'service-accounts': 'sa',
 } as const satisfies Record<string, RotationName>
 
-export type Replaceable = keyof typeof pkiNames
+export type RotatableCa = keyof typeof pkiNames
 
 export interface RotationPlan {
   cluster: string
-  authorities: Replaceable[]
+  authorities: RotatableCa[]
   /** Whether it continues an interrupted rotation. */
   continues: boolean
 }
 
-export interface Rotated {
+export interface RotationResult {
   cluster: string
-  authorities: Replaceable[]
+  authorities: RotatableCa[]
   ms: number
-  clients: ClientFigures[]
+  clients: ClientStats[]
   checks: CheckResult[]
   /**
    * Tokens that the previous key signed. As long as there are any, the cluster accepts that key,
@@ -75,7 +75,7 @@ export interface Rotated {
  */
 export const planRotation = async (
   file: string | undefined,
-  only: Replaceable | undefined,
+  only: RotatableCa | undefined,
   options: CommandOptions,
 ): Promise<RotationPlan> => {
   const { cluster, state } = await withoutOtherEdits(await findTarget(file, options.emit), () => {})
@@ -90,9 +90,9 @@ export const planRotation = async (
     throw problemError('etcd-is-external', { cluster: cluster.name })
   }
 
-  const rotation = await unfinishedRotation(state.pki)
+  const rotation = await readUnfinishedRotation(state.pki)
   if (rotation) {
-    const cas = (Object.keys(pkiNames) as Replaceable[]).filter((name) => rotation[pkiNames[name]])
+    const cas = (Object.keys(pkiNames) as RotatableCa[]).filter((name) => rotation[pkiNames[name]])
     if (only && cas.join() !== only) {
       throw problemError('rotation-unfinished', { names: cas.join(', ') })
     }
@@ -101,14 +101,14 @@ export const planRotation = async (
 
   const includesKubernetesCa = only === undefined || only === 'kubernetes'
   const currentCa = includesKubernetesCa ? await readCertificate(state.pki) : undefined
-  if (currentCa && (await limitsOf(currentCa)).authorities) {
+  if (currentCa && (await getCaConstraints(currentCa)).authorities) {
     const reason =
       'its CA may not sign a successor (pathlen:0), so running pods would no longer accept the API servers'
     throw problemError('authorities-not-replaceable', { cluster: cluster.name, reason })
   }
 
   // The service account key is rotated separately, because pods need time to get new tokens.
-  const defaultCAs: Replaceable[] = cluster.etcd.external
+  const defaultCAs: RotatableCa[] = cluster.etcd.external
     ? ['kubernetes', 'front-proxy']
     : ['kubernetes', 'etcd', 'front-proxy']
   return { cluster: cluster.name, authorities: only ? [only] : defaultCAs, continues: false }
@@ -149,7 +149,7 @@ const validateSuperAdminUnused = async ({ cluster, fleet }: Session): Promise<Pr
  * Paths of the leaf certificates that an old CA has signed. CA certificates are ignored, because
  * the old CA may still come first in a machine's trust bundle.
  */
-export const signedByPrevious = (
+export const findSignedByOldCAs = (
   files: readonly CertificateFile[],
   rotation: Rotation,
 ): string[] => {
@@ -174,8 +174,8 @@ const requireNewCertificates = async (
   rotation: Rotation,
 ): Promise<void> => {
   const queries = cluster.machines.map(async ({ name }) => {
-    const certificates = await certificateFilesOn(fleet.machine(name))
-    const oldPaths = signedByPrevious(certificates, rotation)
+    const certificates = await readCertificateFiles(fleet.machine(name))
+    const oldPaths = findSignedByOldCAs(certificates, rotation)
     if (oldPaths.length === 0) return []
 
     return [
@@ -202,7 +202,7 @@ const checkOldKeyUsage = async (
   await requireNewCertificates(session, rotation)
   if (!rotation.sa) return undefined
 
-  const tokens = await tokensSignedBy(session, rotation.sa)
+  const tokens = await findTokensSignedBy(session, rotation.sa)
   if (tokens.pods.length + tokens.secrets.length > 0) return tokens
 
   session.ctx.emit({
@@ -230,21 +230,21 @@ const phaseTitles: Record<RotationPhase, string> = {
  */
 export const rotateCAs = async (
   file: string | undefined,
-  only: Replaceable | undefined,
+  only: RotatableCa | undefined,
   typedName: string | undefined,
   options: ApplyOptions,
-): Promise<Rotated> => {
+): Promise<RotationResult> => {
   const startedMs = performance.now()
   const { authorities: cas, continues: isResuming } = await planRotation(file, only, options)
   const target = await withoutOtherEdits(await findTarget(file, options.emit), options.emit)
   const { cluster, state } = target
   await requireRunning(target, 'certs rotate-ca NAME')
 
-  const validate = async ({ baseline, session: getSession }: Context): Promise<Problem[]> => {
+  const validate = async ({ baseline, session: getSession }: ChangeContext): Promise<Problem[]> => {
     if (isResuming) {
       return baseline.absent.map((name) => asProblem(baseline.connectionErrors.get(name), name))
     }
-    if (baseline.checks.length === 0 || failuresOf(baseline).length > 0) return []
+    if (baseline.checks.length === 0 || listFailedChecks(baseline).length > 0) return []
 
     const session = await getSession()
     const nodeProblems = await validateNoUnmanagedNodes(session)
@@ -255,10 +255,10 @@ export const rotateCAs = async (
 
   let tokensInUse: TokensInUse | undefined
 
-  const areOldKeysUnused = async ({ options: lockedOptions }: Context): Promise<boolean> => {
-    const rotation = (await unfinishedRotation(state.pki)) ?? {}
+  const areOldKeysUnused = async ({ options: lockedOptions }: ChangeContext): Promise<boolean> => {
+    const rotation = (await readUnfinishedRotation(state.pki)) ?? {}
     tokensInUse = await withSession(
-      targetOf(cluster, state.providerName),
+      createTarget(cluster, state.providerName),
       lockedOptions,
       (session) => checkOldKeyUsage(session, rotation),
     )
@@ -266,7 +266,7 @@ export const rotateCAs = async (
     return tokensInUse === undefined
   }
 
-  const buildScope = (context: Context): Promise<Scope> =>
+  const buildScope = (context: ChangeContext): Promise<ApplyScope> =>
     buildRotationScope(target, cas, () => areOldKeysUnused(context))
 
   const intent = {
@@ -277,7 +277,7 @@ export const rotateCAs = async (
   }
 
   const command: Command<ApplyResult, ApplyOptions> = {
-    ...applying('certs rotate-ca', intent),
+    ...buildApplyCommand('certs rotate-ca', intent),
     validate: async (context) => [
       ...(await validate(context)),
       ...(await runValidations(['encryption'], context)),
@@ -290,7 +290,7 @@ export const rotateCAs = async (
     },
   }
 
-  const { clients = [], checks } = await change(command, target, options)
+  const { clients = [], checks } = await runChange(command, target, options)
   const ms = performance.now() - startedMs
   return {
     cluster: cluster.name,
@@ -308,12 +308,12 @@ export const rotateCAs = async (
  */
 const buildRotationScope = async (
   { cluster, state }: Target,
-  cas: readonly Replaceable[],
+  cas: readonly RotatableCa[],
   areOldKeysUnused: () => Promise<boolean>,
-): Promise<Scope> => {
-  const interruptedRotation = await unfinishedRotation(state.pki)
+): Promise<ApplyScope> => {
+  const interruptedRotation = await readUnfinishedRotation(state.pki)
   const remainingPhases = interruptedRotation
-    ? await phasesLeft(state.pki, interruptedRotation)
+    ? await listRemainingPhases(state.pki, interruptedRotation)
     : rotationPhases
   const laterPhases = remainingPhases.filter((phase) => phase !== 'trust')
   const describePhase = (phase: RotationPhase): string =>
@@ -323,12 +323,14 @@ const buildRotationScope = async (
     (phases: readonly RotationPhase[]): KeyEdit =>
     async (pki) => {
       const keyNames = cas.map((name) => pkiNames[name])
-      const rotation = (await unfinishedRotation(pki)) ?? (await beginRotation(pki, keyNames))
+      const rotation = (await readUnfinishedRotation(pki)) ?? (await beginRotation(pki, keyNames))
 
       for (const phase of phases) await enterPhase(pki, rotation, phase, Date.now())
     }
 
-  const keyRecipients = cas.includes('kubernetes') ? cluster.machines : serving(cluster)
+  const keyRecipients = cas.includes('kubernetes')
+    ? cluster.machines
+    : listApiAndEtcdMachines(cluster)
   const laterRounds = laterPhases.map((phase): Round => {
     const round = {
       cluster,

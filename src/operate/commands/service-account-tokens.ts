@@ -55,7 +55,7 @@ const findPodUids = async (node: Machine, keys: readonly string[]): Promise<stri
  * Finds the tokens that one of these public keys verifies. Cannot find tokens that users requested
  * and stored elsewhere.
  */
-export const tokensSignedBy = async (
+export const findTokensSignedBy = async (
   { cluster, fleet, connections }: Session,
   keys: readonly string[],
 ): Promise<TokensInUse> => {

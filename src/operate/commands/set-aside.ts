@@ -1,11 +1,11 @@
-import { describeError } from '../../base/reason.js'
+import { describeError } from '../../base/describe-error.js'
 import type { Machine } from '../../machine/machine.js'
-import { type SetAside, setAsideOn } from '../../observe/set-aside.js'
+import { listSetAsideFiles, type SetAside } from '../../observe/set-aside.js'
 import type { StepStatus } from '../../steps/step.js'
-import { findOperated, findRunning } from '../access/target.js'
-import type { Context } from '../change/context.js'
-import { inOneStep, requested } from '../change/listed-steps.js'
-import { change } from '../change/path.js'
+import { findMaintenanceTarget, findRunningTarget } from '../access/find-target.js'
+import type { ChangeContext } from '../change/context.js'
+import { createSingleStepCommand, requestedStatus } from '../change/listed-steps.js'
+import { runChange } from '../change/path.js'
 import type { ChangeOptions, CommandOptions } from '../options.js'
 
 export interface SetAsideList {
@@ -20,10 +20,10 @@ export const listSetAside = async (
   file: string | undefined,
   { emit }: CommandOptions,
 ): Promise<SetAsideList> => {
-  const { cluster, fleet } = await findRunning(file, emit)
+  const { cluster, fleet } = await findRunningTarget(file, emit)
   const failures: SetAsideList['unknown'] = []
   const queries = cluster.machines.map(({ name }) =>
-    setAsideOn(fleet.machine(name)).catch((error: unknown) => {
+    listSetAsideFiles(fleet.machine(name)).catch((error: unknown) => {
       failures.push({ machine: name, reason: describeError(error) })
       return []
     }),
@@ -38,7 +38,7 @@ const pruneMachine = async (
   machine: Machine,
   requestedPaths: readonly string[],
 ): Promise<SetAside[]> => {
-  const currentItems = await setAsideOn(machine)
+  const currentItems = await listSetAsideFiles(machine)
   const items = currentItems.filter(
     ({ kind, path }) => kind !== 'original' && requestedPaths.includes(path),
   )
@@ -60,9 +60,9 @@ export const pruneSetAside = async (
   typedName: string | undefined,
   options: ChangeOptions,
 ): Promise<SetAside[]> => {
-  const target = await findOperated(file, options.emit)
+  const target = await findMaintenanceTarget(file, options.emit)
 
-  const run = async ({ target: { fleet } }: Context): Promise<SetAside[]> => {
+  const run = async ({ target: { fleet } }: ChangeContext): Promise<SetAside[]> => {
     const deletedItems: SetAside[] = []
     for (const name of new Set(items.map(({ machine }) => machine))) {
       const paths = items.filter(({ machine }) => machine === name).map(({ path }) => path)
@@ -79,7 +79,7 @@ export const pruneSetAside = async (
     lines: [],
   }))
 
-  const observe = async (): Promise<StepStatus> => ({ ...requested, differences })
+  const observe = async (): Promise<StepStatus> => ({ ...requestedStatus, differences })
   const step = {
     id: 'set-aside/prune',
     title: 'what is set aside is deleted',
@@ -87,12 +87,12 @@ export const pruneSetAside = async (
     observe,
   } as const
 
-  const command = inOneStep(step, {
+  const command = createSingleStepCommand(step, {
     verb: 'set-aside prune',
     intent,
     run,
     getOutcome: (deletedItems) => ({ changed: deletedItems.length }),
   })
 
-  return change(command, target, options)
+  return runChange(command, target, options)
 }

@@ -1,5 +1,5 @@
 import { etcdMachines } from '../../model/cluster.js'
-import type { Target } from '../access/place.js'
+import type { Target } from '../access/cluster-target.js'
 import type { CommandOptions } from '../options.js'
 
 /**

@@ -1,15 +1,15 @@
-import { describeError } from '../../base/reason.js'
-import { notApplicableTo } from '../../check/claims.js'
-import { confirmCluster, examineCluster } from '../../check/run-checks.js'
+import { describeError } from '../../base/describe-error.js'
+import { listNotApplicableChecks } from '../../check/registry.js'
+import { checkUntilStable, observeAndCheck } from '../../check/run-checks.js'
 import type { Machine } from '../../machine/machine.js'
 import type { CheckResult, NotApplicable } from '../../model/check.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { Observed } from '../../model/observed.js'
-import { setAsideOn } from '../../observe/set-aside.js'
+import { listSetAsideFiles } from '../../observe/set-aside.js'
+import { withReadOnlySession } from '../access/find-target.js'
 import { logIn } from '../access/log-in.js'
-import { withReader } from '../access/target.js'
 import { checkRestore } from '../backup/unfinished-restore.js'
-import { observing } from '../change/claims-work.js'
+import { getObserveOptions } from '../change/check-steps.js'
 import type { CommandOptions } from '../options.js'
 import type { SetAsideList } from './set-aside.js'
 
@@ -19,7 +19,7 @@ const setAsideTimeoutMs = 3000
  * Lists what is set aside. Queries only the machines that have just responded, with a short
  * timeout, because `status` is needed most when machines or disks fail.
  */
-export const lookForSetAside = async (
+export const querySetAside = async (
   getMachine: (name: string) => Pick<Machine, 'sh'>,
   observed: Observed,
   signal: AbortSignal,
@@ -27,7 +27,7 @@ export const lookForSetAside = async (
   const failures: SetAsideList['unknown'] = []
 
   const query = (name: string) =>
-    setAsideOn({
+    listSetAsideFiles({
       name,
       sh: (script) => getMachine(name).sh(script, { timeoutMs: setAsideTimeoutMs, signal }),
     }).catch((error: unknown) => {
@@ -65,9 +65,9 @@ export const status = (
   notApplicable?: NotApplicable[]
   setAside?: Omit<SetAsideList, 'cluster'>
 }> =>
-  withReader(file, options, async (session) => {
+  withReadOnlySession(file, options, async (session) => {
     await logIn(session, options.signal)
-    const { observed, results } = await examineCluster(await observing(session))
+    const { observed, results } = await observeAndCheck(await getObserveOptions(session))
     const { cluster } = session
     const restoreChecks = await checkRestore(session.state)
 
@@ -77,7 +77,7 @@ export const status = (
         cluster,
         observed,
         checks: withObservedClusterHint(results),
-        notApplicable: notApplicableTo(cluster),
+        notApplicable: listNotApplicableChecks(cluster),
       }
     }
 
@@ -85,7 +85,7 @@ export const status = (
     if (withoutSetAside) return { cluster, observed, checks }
 
     const getMachine = (name: string): Machine => session.fleet.machine(name)
-    const setAside = await lookForSetAside(getMachine, observed, options.signal)
+    const setAside = await querySetAside(getMachine, observed, options.signal)
     return { cluster, observed, checks, setAside }
   })
 
@@ -94,11 +94,13 @@ export const check = (
   file: string | undefined,
   options: CommandOptions,
 ): Promise<(CheckResult | NotApplicable)[]> =>
-  withReader(file, options, async (session) => {
+  withReadOnlySession(file, options, async (session) => {
     await logIn(session, options.signal)
     const { cluster, state } = session
-    const results = await confirmCluster(await observing(session))
-    if (cluster.observed) return [...withObservedClusterHint(results), ...notApplicableTo(cluster)]
+    const results = await checkUntilStable(await getObserveOptions(session))
+    if (cluster.observed) {
+      return [...withObservedClusterHint(results), ...listNotApplicableChecks(cluster)]
+    }
 
     const restoreChecks = await checkRestore(state)
     return [...restoreChecks, ...results]

@@ -2,21 +2,21 @@ import { withKubernetesVersion } from '../../config/edit-version.js'
 import { nextVersion } from '../../config/version-change.js'
 import { firstCurrentMinor, parseVersion } from '../../config/versions.js'
 import { parseProbes } from '../../drill/probes/application/probe.js'
-import { withoutEtcdVersion, withoutKeptPrograms } from '../../features/takeover/config.js'
-import { keepsPrograms } from '../../features/takeover/model.js'
+import { withoutEtcdVersion, withoutKeptComponents } from '../../features/takeover/config.js'
+import { keepsComponents } from '../../features/takeover/model.js'
 import { keepsProxyMode } from '../../features/takeover/operate/proxy-mode.js'
 import type { Cluster } from '../../model/cluster.js'
-import type { ClientFigures } from '../../model/event.js'
+import type { ClientStats } from '../../model/event.js'
 import type { Plan } from '../../model/plan.js'
 import { problemError } from '../../model/problem.js'
-import { loadOrDefault } from '../access/load.js'
-import { placeOf, type Target, targetOf } from '../access/place.js'
-import { requireRunning } from '../access/running.js'
-import { change, preview } from '../change/path.js'
+import { chooseProviderName, createTarget, type Target } from '../access/cluster-target.js'
+import { loadClusterOrDefault } from '../access/load.js'
+import { requireRunning } from '../access/require-running.js'
+import { previewChange, runChange } from '../change/path.js'
 import type { ApplyOptions } from '../options.js'
-import { applying, proposalToApply } from '../reconcile/apply.js'
+import { buildApplyCommand, buildApplyProposal } from '../reconcile/apply.js'
 import type { ApplyResult } from '../reconcile/run/run-round.js'
-import { backupBefore } from '../reconcile/versions/kubernetes.js'
+import { findPreUpgradeBackup } from '../reconcile/versions/kubernetes.js'
 import { readApplied, readVersionRecord } from '../state/applied.js'
 import { chooseVersion, type VersionChange } from '../state/version-record.js'
 import { editClusterFile } from './edit-cluster-file.js'
@@ -38,7 +38,7 @@ export interface UpgradeResult extends ApplyResult {
   to: string
   /** Path of the backup from before the upgrade. */
   snapshot: string
-  clients: ClientFigures[]
+  clients: ClientStats[]
 }
 
 /** A request with all defaults filled in. Nothing was changed yet. */
@@ -55,8 +55,8 @@ const prepareUpgrade = async (file: string, request: UpgradeRequest): Promise<Pr
   const { to, back: isRollback = false, probes, emit } = request
   parseProbes(probes)
 
-  const cluster = await loadOrDefault(file, emit)
-  const target = targetOf(cluster, placeOf(cluster))
+  const cluster = await loadClusterOrDefault(file, emit)
+  const target = createTarget(cluster, chooseProviderName(cluster))
   await requireRunning(target, 'upgrade NAME')
 
   const [lastUpgrade, applied] = await Promise.all([
@@ -70,9 +70,9 @@ const prepareUpgrade = async (file: string, request: UpgradeRequest): Promise<Pr
 
   // An adopted cluster switches to quorate's binaries at the version in its file if no newer
   // version is pinned, or if an interrupted upgrade has already edited the file.
-  const replacesKeptBinaries = keepsPrograms(applied.cluster) && !isRollback && !isResuming
+  const replacesKeptBinaries = keepsComponents(applied.cluster) && !isRollback && !isResuming
   const usesFileVersion =
-    replacesKeptBinaries && (!nextVersion(runningVersion) || !keepsPrograms(cluster))
+    replacesKeptBinaries && (!nextVersion(runningVersion) || !keepsComponents(cluster))
   const defaultVersion = usesFileVersion ? cluster.kubernetesVersion : undefined
   const versions = chooseVersion(runningVersion, lastUpgrade, {
     to: to ?? defaultVersion,
@@ -92,12 +92,12 @@ const prepareUpgrade = async (file: string, request: UpgradeRequest): Promise<Pr
   const editedFile = await editClusterFile(file, (text) => {
     const baseText = dropsOldEtcd ? withoutEtcdVersion(text) : text
     const upgradedText = withKubernetesVersion(baseText, versions.to)
-    return withoutKeptPrograms(upgradedText, proxyVersion)
+    return withoutKeptComponents(upgradedText, proxyVersion)
   })
 
   return {
     versions,
-    target: targetOf(editedFile.cluster, target.state.providerName),
+    target: createTarget(editedFile.cluster, target.state.providerName),
     inFile: cluster,
     save: editedFile.save,
   }
@@ -106,9 +106,9 @@ const prepareUpgrade = async (file: string, request: UpgradeRequest): Promise<Pr
 /** Runs the checks of an upgrade and returns its plan. */
 export const planUpgrade = async (file: string, request: UpgradeRequest): Promise<UpgradePlan> => {
   const { versions, target, inFile } = await prepareUpgrade(file, request)
-  const proposal = proposalToApply({ file, version: 'any' }, { inFile })
+  const proposal = buildApplyProposal({ file, version: 'any' }, { inFile })
 
-  return { ...versions, plan: await preview(proposal, target, request) }
+  return { ...versions, plan: await previewChange(proposal, target, request) }
 }
 
 /**
@@ -121,14 +121,14 @@ export const upgrade = async (file: string, request: UpgradeRequest): Promise<Up
   const { from, to } = versions
 
   const scope = { inFile, measure: true, onAccepted: save }
-  const command = applying('upgrade', { file, version: 'any' }, scope)
-  const result = await change(command, target, request)
+  const command = buildApplyCommand('upgrade', { file, version: 'any' }, scope)
+  const result = await runChange(command, target, request)
 
   return {
     ...result,
     from,
     to,
-    snapshot: backupBefore(target.state, to),
+    snapshot: findPreUpgradeBackup(target.state, to),
     clients: result.clients ?? [],
   }
 }

@@ -1,14 +1,14 @@
-import { pasteable } from '../../machine/process.js'
+import { formatShellCommand } from '../../machine/process.js'
 import { problemError } from '../../model/problem.js'
-import { commonNames, readCAs } from '../../pki/authorities.js'
+import { commonNames, readCAs } from '../../pki/cas.js'
 import { adminGroup } from '../../pki/subjects.js'
 import {
   issueKubeconfig,
+  parseUserRequest,
   type UserKubeconfig,
   type UserRequest,
-  userOf,
 } from '../../pki/user-kubeconfig.js'
-import { findRunning } from '../access/target.js'
+import { findRunningTarget } from '../access/find-target.js'
 import type { CommandOptions } from '../options.js'
 import { requireNotObserved } from '../state/observed.js'
 import { kubeconfig } from './kubectl.js'
@@ -27,9 +27,9 @@ export const userKubeconfig = async (
   request: UserRequest,
   options: CommandOptions,
 ): Promise<IssuedKubeconfig> => {
-  const user = userOf(request)
+  const user = parseUserRequest(request)
   const adminConfig = await kubeconfig(file, options)
-  const { state } = await findRunning(file, () => {})
+  const { state } = await findRunningTarget(file, () => {})
   await requireNotObserved(state)
 
   const { certificates } = await readCAs(state.pki)
@@ -44,5 +44,5 @@ export const userKubeconfig = async (
   const name = `${group ?? user.name}-view`.replace(/[/%]/g, '-')
 
   const args = ['create', 'rolebinding', name, '--clusterrole=view', subject, '--namespace=default']
-  return { ...userConfig, binding: pasteable(args) }
+  return { ...userConfig, binding: formatShellCommand(args) }
 }

@@ -1,12 +1,12 @@
 import { monotonicMs, pause } from '../../base/clock.js'
 import { startSamplers } from '../../drill/probes/samplers/start.js'
-import { ownership } from '../../drill/probes/timeline.js'
+import { measureOwnership } from '../../drill/probes/timeline.js'
 import { problemError } from '../../model/problem.js'
-import { withReader } from '../access/target.js'
+import { withReadOnlySession } from '../access/find-target.js'
 import type { CommandOptions } from '../options.js'
 
 /** Changes of leaders and addresses while no fault is active. */
-export interface Moves {
+export interface FailoverCounts {
   watchedMs: number
   /** Number of changes of the virtual IP's holder, and the time with no holder or with two. */
   virtualIp: number
@@ -21,7 +21,9 @@ export interface Moves {
 /**
  * Counts successive intervals with different holders. The same holder after a gap does not count.
  */
-export const movesOf = (intervals: readonly { fromMs: number; label: string }[]): number => {
+export const countHolderChanges = (
+  intervals: readonly { fromMs: number; label: string }[],
+): number => {
   const holders = [...intervals].sort((a, b) => a.fromMs - b.fromMs).map(({ label }) => label)
   return holders.filter((holder, i) => i > 0 && holder !== holders[i - 1]).length
 }
@@ -31,8 +33,8 @@ export const watchMoves = (
   file: string | undefined,
   durationMs: number,
   options: CommandOptions,
-): Promise<Moves> =>
-  withReader(file, options, async ({ cluster, fleet, connections }) => {
+): Promise<FailoverCounts> =>
+  withReadOnlySession(file, options, async ({ cluster, fleet, connections }) => {
     if (!connections) throw problemError('cluster-not-built', { cluster: cluster.name })
 
     const sampling = new AbortController()
@@ -48,10 +50,10 @@ export const watchMoves = (
 
     return {
       watchedMs: toMs - fromMs,
-      virtualIp: movesOf(owners),
-      ...ownership(owners, fromMs, toMs - 500),
-      etcdLeader: movesOf(etcdLeader),
-      controllerManager: movesOf(controllerManager),
-      scheduler: movesOf(scheduler),
+      virtualIp: countHolderChanges(owners),
+      ...measureOwnership(owners, fromMs, toMs - 500),
+      etcdLeader: countHolderChanges(etcdLeader),
+      controllerManager: countHolderChanges(controllerManager),
+      scheduler: countHolderChanges(scheduler),
     }
   })

@@ -1,17 +1,17 @@
 import { validateTogether } from '../../config/neighbours.js'
-import { guestsOf } from '../../lab/lab.js'
+import { listHostedLabs } from '../../lab/lab.js'
 import type { Cluster } from '../../model/cluster.js'
 import { ProblemError } from '../../model/problem.js'
 import { readApplied } from '../state/applied.js'
-import { stateOf, stateRoot } from '../state/state.js'
+import { getStateDir, getStateRoot } from '../state/state.js'
 
 /** Lists the other clusters on the same lab network: the host cluster and its hosted clusters. */
 const listOtherLabs = async (cluster: Cluster): Promise<Cluster[]> => {
   const hostName = cluster.hosted?.host.name ?? cluster.name
-  const names = await guestsOf(hostName, stateRoot())
+  const names = await listHostedLabs(hostName, getStateRoot())
   const otherNames = names.filter((name) => name !== cluster.name)
 
-  const records = await Promise.all(otherNames.map((name) => readApplied(stateOf(name, 'lab'))))
+  const records = await Promise.all(otherNames.map((name) => readApplied(getStateDir(name, 'lab'))))
   return records.filter((record) => record !== undefined).map((record) => record.cluster)
 }
 

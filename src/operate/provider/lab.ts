@@ -2,8 +2,8 @@ import { existsSync } from 'node:fs'
 import { readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fallBackTo } from '../../base/trace.js'
+import { detectCgroups } from '../../lab/detect-cgroups.js'
 import type { Lab } from '../../lab/lab.js'
-import { mountedCgroups } from '../../lab/mounted-cgroups.js'
 import { powerOn } from '../../lab/power-on.js'
 import type { Cluster } from '../../model/cluster.js'
 import { requireCompatibleLabs } from './compatible-labs.js'
@@ -59,7 +59,7 @@ export const createLabProvider = (cluster: Cluster, lab: Lab): Provider => ({
   getRelayPort: lab.relayPort,
   getProbeAccess: () => ({
     network: lab.paths.namespace,
-    cgroups: mountedCgroups(lab.paths.cgroup),
+    cgroups: detectCgroups(lab.paths.cgroup),
   }),
   prioritiseMeasurement: raisePriority,
 })

@@ -1,9 +1,9 @@
-import { warnOfOtherAddons } from '../../features/addons/operate/differences.js'
+import { warnOfAddonDifferences } from '../../features/addons/operate/differences.js'
 import type { Command, Intent, Proposal } from '../change/command.js'
 import type { ApplyOptions, PlanOptions } from '../options.js'
-import { notePinnedClients } from './machines/pinned-clients.js'
+import { warnOfPinnedClients } from './machines/pinned-clients.js'
 import { planRounds } from './plan/plan-rounds.js'
-import type { Scope } from './plan/round.js'
+import type { ApplyScope } from './plan/round.js'
 import type { ApplyResult } from './run/run-round.js'
 import { runRounds } from './run/run-rounds.js'
 import { warnOfOtherEdits } from './validation/other-edits.js'
@@ -11,9 +11,9 @@ import { allValidations, runValidations } from './validation/validations.js'
 import { noteVersionChange } from './versions/kubernetes.js'
 
 /** The read-only part of an apply: it validates the cluster file and plans the change. */
-export const proposalToApply = (
+export const buildApplyProposal = (
   intent: Omit<Intent, 'kind'>,
-  scope: Scope = {},
+  scope: ApplyScope = {},
 ): Proposal<PlanOptions> => ({
   intent: { kind: 'apply', ...intent },
   validate: (context) => {
@@ -21,10 +21,10 @@ export const proposalToApply = (
     return runValidations(allValidations, context, scope.dataLost)
   },
   plan: (context) => planRounds(context, scope),
-  warnOfUnapplied: scope.addons === 'all' ? undefined : warnOfOtherAddons,
+  warnOfUnapplied: scope.addons === 'all' ? undefined : warnOfAddonDifferences,
 })
 
-export const outcomeOfApply = ({
+export const getApplyOutcome = ({
   changed,
   checks,
 }: ApplyResult): Pick<ApplyResult, 'changed' | 'checks'> => ({ changed, checks })
@@ -34,18 +34,18 @@ export const outcomeOfApply = ({
  * (validation/), plans one or more rounds (plan/) and runs them (run/). With `onAccepted`, the
  * command saves its edit of the file, so that `apply` can continue after an interruption.
  */
-export const applying = (
+export const buildApplyCommand = (
   commandName: string,
   intent: Omit<Intent, 'kind'>,
-  scope: Scope = {},
+  scope: ApplyScope = {},
 ): Command<ApplyResult, ApplyOptions> => ({
-  ...proposalToApply(intent, scope),
+  ...buildApplyProposal(intent, scope),
   verb: commandName,
   run: async (context, plan) => {
     noteVersionChange(context)
     const result = await runRounds(context, scope, plan)
-    await notePinnedClients(context)
+    await warnOfPinnedClients(context)
     return result
   },
-  getOutcome: outcomeOfApply,
+  getOutcome: getApplyOutcome,
 })

@@ -1,9 +1,9 @@
 import { problemCodes } from '../../model/problem-codes.js'
-import { hasOldCAs, renewCAs } from '../../pki/renew-authorities.js'
+import { hasExpiringCAs, renewCAs } from '../../pki/renew-cas.js'
 import type { KeyEdit } from './plan/round.js'
 
 /** Reissues CAs that expire within `withinMs`, and tells the operator what to do afterwards. */
-export const renewOldCAs =
+export const renewExpiringCAs =
   (withinMs: number): KeyEdit =>
   async (pki, emit) => {
     const names = await renewCAs(pki, withinMs, Date.now())
@@ -14,5 +14,5 @@ export const renewOldCAs =
   }
 
 /** Returns the key edit that renews the CAs in `pki`, or no edit if none expires soon. */
-export const renewalIfDue = async (pki: string, withinMs: number): Promise<KeyEdit[]> =>
-  (await hasOldCAs(pki, withinMs, Date.now())) ? [renewOldCAs(withinMs)] : []
+export const planCARenewal = async (pki: string, withinMs: number): Promise<KeyEdit[]> =>
+  (await hasExpiringCAs(pki, withinMs, Date.now())) ? [renewExpiringCAs(withinMs)] : []

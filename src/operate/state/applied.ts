@@ -11,20 +11,20 @@ import {
   balancers,
   type Cluster,
   controlPlanes,
-  entriesOf,
   getTopology,
+  listApiEndpoints,
   type MachineSpec,
 } from '../../model/cluster.js'
 import type { FileSpec } from '../../model/managed-file.js'
-import { casDigest } from '../../pki/authorities.js'
-import { unfinishedRotation } from '../../pki/rotation.js'
+import { casDigest } from '../../pki/cas.js'
+import { readUnfinishedRotation } from '../../pki/rotation.js'
 import { exportLeaves } from '../../pki/share-leaves.js'
 import { appliedPath, intendedPath, sharedLeavesPath } from '../../render/identity.js'
-import { type Applied, parseChange, type UnfinishedRestore } from './change-record.js'
+import { type ChangeRecord, parseChange, type UnfinishedRestore } from './change-record.js'
 import type { StateDir } from './state.js'
-import { isOlder, type VersionRecord, versionBefore } from './version-record.js'
+import { getVersionBefore, isOlderVersion, type VersionRecord } from './version-record.js'
 
-const readChangeRecord = async (path: string): Promise<Applied | undefined> => {
+const readChangeRecord = async (path: string): Promise<ChangeRecord | undefined> => {
   const text = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return discardError(error)
     throw error
@@ -34,14 +34,15 @@ const readChangeRecord = async (path: string): Promise<Applied | undefined> => {
 }
 
 /** Reads the record of the last completed change. Undefined if this computer has none. */
-export const readApplied = ({ cluster }: Pick<StateDir, 'cluster'>): Promise<Applied | undefined> =>
-  readChangeRecord(cluster)
+export const readApplied = ({
+  cluster,
+}: Pick<StateDir, 'cluster'>): Promise<ChangeRecord | undefined> => readChangeRecord(cluster)
 
 /** Returns `intended` if that change was not completed. */
-export const openChange = (
-  applied: Applied | undefined,
-  intended: Applied | undefined,
-): Applied | undefined =>
+export const selectUnfinishedChange = (
+  applied: ChangeRecord | undefined,
+  intended: ChangeRecord | undefined,
+): ChangeRecord | undefined =>
   intended && intended.generation > (applied?.generation ?? 0) ? intended : undefined
 
 /**
@@ -50,22 +51,25 @@ export const openChange = (
  */
 export const readIntended = async (
   state: Pick<StateDir, 'cluster' | 'intended'>,
-): Promise<Applied | undefined> =>
-  openChange(await readApplied(state), await readChangeRecord(state.intended))
+): Promise<ChangeRecord | undefined> =>
+  selectUnfinishedChange(await readApplied(state), await readChangeRecord(state.intended))
 
 /** Identifies a change in messages, by its author and time. */
-export const describeChange = ({ by, at }: Applied): string =>
+export const describeChange = ({ by, at }: ChangeRecord): string =>
   `the change by ${by} from ${at.slice(0, 16).replace('T', ' ')} UTC`
 
 /** The newest Kubernetes version that may have written the cluster's data. */
-export const newestVersion = (applied: Applied, unfinished: Applied = applied): string => {
+export const getNewestDataVersion = (
+  applied: ChangeRecord,
+  unfinished: ChangeRecord = applied,
+): string => {
   const appliedVersion = applied.cluster.kubernetesVersion
   const unfinishedVersion = unfinished.cluster.kubernetesVersion
   return compareVersions(appliedVersion, unfinishedVersion) < 0 ? unfinishedVersion : appliedVersion
 }
 
 /** The machines of all unfinished changes. */
-export const begunMachines = (unfinished: Applied | undefined): MachineSpec[] => [
+export const listUnfinishedMachines = (unfinished: ChangeRecord | undefined): MachineSpec[] => [
   ...(unfinished?.earlier ?? []),
   ...(unfinished?.cluster.machines ?? []),
 ]
@@ -74,7 +78,7 @@ export const begunMachines = (unfinished: Applied | undefined): MachineSpec[] =>
  * The cluster specs of all unfinished changes. Machines may already use their etcd members, load
  * balancers and endpoints.
  */
-export const begunClusters = (unfinished: Applied | undefined): Cluster[] => [
+export const listUnfinishedSpecs = (unfinished: ChangeRecord | undefined): Cluster[] => [
   ...(unfinished?.abandoned ?? []),
   ...(unfinished ? [unfinished.cluster] : []),
 ]
@@ -88,11 +92,11 @@ const getTopologyKey = (cluster: Cluster): string =>
     getTopology(cluster),
     cluster.balancer,
     balancers(cluster).map((balancer) => balancer.address),
-    entriesOf(cluster),
+    listApiEndpoints(cluster),
   ])
 
 /** Reads the spec of the cluster as it runs. */
-export const runningFile = async (
+export const readRunningSpec = async (
   state: Pick<StateDir, 'cluster' | 'intended' | 'served'>,
 ): Promise<Cluster | undefined> => {
   const applied = await readApplied(state)
@@ -107,16 +111,16 @@ export const runningFile = async (
  * Reads the running spec, followed by the specs of unfinished changes. Each machine may match any
  * of them. Empty if the cluster never served.
  */
-export const possibleFiles = async (
+export const readPossibleSpecs = async (
   state: Pick<StateDir, 'cluster' | 'intended' | 'served'>,
 ): Promise<Cluster[]> => {
-  const running = await runningFile(state)
-  return running ? [running, ...begunClusters(await readIntended(state))] : []
+  const running = await readRunningSpec(state)
+  return running ? [running, ...listUnfinishedSpecs(await readIntended(state))] : []
 }
 
 const readLatestChange = async (
   state: Pick<StateDir, 'cluster' | 'intended'>,
-): Promise<Applied | undefined> => (await readIntended(state)) ?? (await readApplied(state))
+): Promise<ChangeRecord | undefined> => (await readIntended(state)) ?? (await readApplied(state))
 
 /** The last change of the Kubernetes version, completed or not. Undefined if there was none. */
 export const readVersionRecord = async (
@@ -127,19 +131,19 @@ export const readVersionRecord = async (
  * The digest of the binaries of a Kubernetes version that the machines run, or ran before the last
  * upgrade.
  */
-export const recordedDigest = async (
+export const readRecordedDigest = async (
   state: Pick<StateDir, 'cluster' | 'intended'>,
   version: string,
 ): Promise<string | undefined> => (await readLatestChange(state))?.kubernetesDigests?.[version]
 
-export const keepApplied = (
+export const writeApplied = (
   { cluster }: Pick<StateDir, 'cluster'>,
-  applied: Applied,
+  applied: ChangeRecord,
 ): Promise<void> => replaceFile(cluster, JSON.stringify(applied, undefined, 2))
 
-export const keepIntended = (
+export const writeIntended = (
   { intended }: Pick<StateDir, 'intended'>,
-  change: Applied,
+  change: ChangeRecord,
 ): Promise<void> => replaceFile(intended, JSON.stringify(change, undefined, 2))
 
 /** Removes paths that are valid only on this computer. */
@@ -154,7 +158,7 @@ const toShareableSpec = (cluster: Cluster): Cluster => ({
 })
 
 /** What is needed to record a change, locally and on the hosts. */
-export interface Recorded extends Pick<Applied, 'cluster' | 'goal'> {
+export interface RecordingContext extends Pick<ChangeRecord, 'cluster' | 'goal'> {
   fleet: Fleet
   state: StateDir
   /** Digest of the Kubernetes binaries that the change installs, if their version is not pinned. */
@@ -162,20 +166,20 @@ export interface Recorded extends Pick<Applied, 'cluster' | 'goal'> {
 }
 
 /** Hosts that store the records shared by operators on different computers. */
-export const meetingHosts = (cluster: Cluster): MachineSpec[] => {
+export const listCoordinationHosts = (cluster: Cluster): MachineSpec[] => {
   const controlPlaneMachines = controlPlanes(cluster)
   return controlPlaneMachines.length > 0 ? controlPlaneMachines : cluster.machines
 }
 
 /** What distinguishes one change from another. */
-type ChangeContent = Pick<Applied, 'cluster' | 'goal' | 'authorities' | 'kubernetesDigests'>
+type ChangeContent = Pick<ChangeRecord, 'cluster' | 'goal' | 'authorities' | 'kubernetesDigests'>
 
 const readChangeContent = async ({
   cluster,
   goal,
   state,
   kubernetesDigest,
-}: Recorded): Promise<ChangeContent> => ({
+}: RecordingContext): Promise<ChangeContent> => ({
   cluster,
   ...(goal ? { goal } : {}),
   authorities: await casDigest(state.pki, cluster.etcd),
@@ -184,7 +188,10 @@ const readChangeContent = async ({
     : {}),
 })
 
-const matchesContent = (change: Applied | undefined, content: ChangeContent): change is Applied => {
+const matchesContent = (
+  change: ChangeRecord | undefined,
+  content: ChangeContent,
+): change is ChangeRecord => {
   if (!change) return false
 
   const hasSameBinaries = Object.entries(content.kubernetesDigests ?? {}).every(
@@ -198,8 +205,8 @@ const matchesContent = (change: Applied | undefined, content: ChangeContent): ch
 
 const pickDigests = (
   versions: readonly (string | undefined)[],
-  digests: Applied['kubernetesDigests'] = {},
-): Pick<Applied, 'kubernetesDigests'> => {
+  digests: ChangeRecord['kubernetesDigests'] = {},
+): Pick<ChangeRecord, 'kubernetesDigests'> => {
   const entries = Object.entries(digests).filter(([version]) => versions.includes(version))
   return entries.length > 0 ? { kubernetesDigests: Object.fromEntries(entries) } : {}
 }
@@ -207,19 +214,19 @@ const pickDigests = (
 /** Starts a new version record if the version changes, and otherwise keeps the previous one. */
 const getNextVersionRecord = (
   to: string,
-  lastApplied: Applied | undefined,
-  unfinished: Applied | undefined,
+  lastApplied: ChangeRecord | undefined,
+  unfinished: ChangeRecord | undefined,
 ): VersionRecord | undefined => {
   const previousRecord = (unfinished ?? lastApplied)?.versionChange
   const appliedVersion = (lastApplied ?? unfinished)?.cluster.kubernetesVersion ?? to
-  const from = versionBefore(appliedVersion, previousRecord, to)
+  const from = getVersionBefore(appliedVersion, previousRecord, to)
 
   return from === to ? previousRecord : { from, to, ended: false }
 }
 
 /** The specs of unfinished changes whose topology differs from `cluster`, one for each topology. */
-const listAbandonedSpecs = (cluster: Cluster, unfinished: Applied | undefined): Cluster[] => {
-  const specs = begunClusters(unfinished).filter(
+const listAbandonedSpecs = (cluster: Cluster, unfinished: ChangeRecord | undefined): Cluster[] => {
+  const specs = listUnfinishedSpecs(unfinished).filter(
     (spec) => getTopologyKey(spec) !== getTopologyKey(cluster),
   )
   const specByTopology = new Map(specs.map((spec) => [getTopologyKey(spec), spec]))
@@ -232,9 +239,9 @@ const listAbandonedSpecs = (cluster: Cluster, unfinished: Applied | undefined): 
  */
 const buildNextChange = (
   content: ChangeContent,
-  lastApplied: Applied | undefined,
-  unfinished: Applied | undefined,
-): Applied => {
+  lastApplied: ChangeRecord | undefined,
+  unfinished: ChangeRecord | undefined,
+): ChangeRecord => {
   const { cluster, goal, authorities: caDigest } = content
   const versionChange = getNextVersionRecord(cluster.kubernetesVersion, lastApplied, unfinished)
   const digests = {
@@ -242,7 +249,7 @@ const buildNextChange = (
     ...content.kubernetesDigests,
   }
 
-  const earlier = begunMachines(unfinished).filter(
+  const earlier = listUnfinishedMachines(unfinished).filter(
     (machine) => !cluster.machines.some(({ address }) => address === machine.address),
   )
   const abandoned = listAbandonedSpecs(cluster, unfinished)
@@ -270,20 +277,20 @@ const buildNextChange = (
  * records with the next change.
  */
 const writeToHosts = async (
-  { cluster, fleet, state: { providerName } }: Recorded,
+  { cluster, fleet, state: { providerName } }: RecordingContext,
   files: readonly FileSpec[],
   { waitForAll = false }: { waitForAll?: boolean } = {},
 ): Promise<void> => {
   if (providerName === 'lab' && !cluster.backup) return
 
-  const writes = meetingHosts(cluster).map(({ name }) => fleet.machine(name).write(files))
+  const writes = listCoordinationHosts(cluster).map(({ name }) => fleet.machine(name).write(files))
   if (waitForAll) await Promise.allSettled(writes)
   await Promise.any(writes).catch((error: AggregateError) => {
     throw error.errors[0] ?? error
   })
 }
 
-const renderRecordFile = (path: string, change: Applied): FileSpec => ({
+const renderRecordFile = (path: string, change: ChangeRecord): FileSpec => ({
   path,
   content: JSON.stringify({
     ...change,
@@ -299,7 +306,7 @@ const renderRecordFile = (path: string, change: Applied): FileSpec => ({
  * Records a change before its first step. If it fails or this computer is lost, the machines that
  * it has added are still known. Applying the same file again is not a change.
  */
-export const recordIntended = async (session: Recorded): Promise<void> => {
+export const recordIntended = async (session: RecordingContext): Promise<void> => {
   const { state } = session
   const [lastApplied, unfinished, content] = await Promise.all([
     readApplied(state),
@@ -309,13 +316,14 @@ export const recordIntended = async (session: Recorded): Promise<void> => {
 
   // An earlier version of quorate did not record the keys from before the rotation.
   const hasUnrecordedRotation =
-    lastApplied?.authorities === undefined && (await unfinishedRotation(state.pki)) !== undefined
+    lastApplied?.authorities === undefined &&
+    (await readUnfinishedRotation(state.pki)) !== undefined
   if (!unfinished && !hasUnrecordedRotation && matchesContent(lastApplied, content)) return
 
   const change = matchesContent(unfinished, content)
     ? unfinished
     : buildNextChange(content, lastApplied, unfinished)
-  if (change !== unfinished) await keepIntended(state, change)
+  if (change !== unfinished) await writeIntended(state, change)
 
   // Only this computer changes a lab, and its machines may not run yet.
   if (state.providerName === 'hosts') {
@@ -328,7 +336,7 @@ export const recordIntended = async (session: Recorded): Promise<void> => {
  * counts as a change, so that other operators notice it.
  */
 export const recordRestoreStage = async (
-  session: Recorded,
+  session: RecordingContext,
   restore: UnfinishedRestore | undefined,
 ): Promise<void> => {
   const { state } = session
@@ -339,14 +347,14 @@ export const recordRestoreStage = async (
   const { restore: _, ...change } = buildNextChange(content, lastApplied, unfinished)
   const record = { ...change, ...(restore ? { restore } : {}) }
 
-  await keepIntended(state, record)
+  await writeIntended(state, record)
   if (state.providerName === 'hosts') {
     await writeToHosts(session, [renderRecordFile(intendedPath, record)], { waitForAll: true })
   }
 }
 
 /** Marks a change as completed, and drops the fields that only an unfinished change has. */
-const toCompletedChange = (change: Applied, certificates: string): Applied => {
+const toCompletedChange = (change: ChangeRecord, certificates: string): ChangeRecord => {
   const { versionChange, restore: _, earlier: _machines, abandoned: _clusters, ...rest } = change
 
   return {
@@ -360,8 +368,8 @@ const toCompletedChange = (change: Applied, certificates: string): Applied => {
  * The versions whose digests stay on record. The previous version is forgotten after a downgrade,
  * so that another build of it can be tried.
  */
-const listRetainedVersions = (version: string, { versionChange }: Applied): string[] => {
-  const wasUpgrade = versionChange !== undefined && isOlder(versionChange.from, version)
+const listRetainedVersions = (version: string, { versionChange }: ChangeRecord): string[] => {
+  const wasUpgrade = versionChange !== undefined && isOlderVersion(versionChange.from, version)
   return wasUpgrade ? [version, versionChange.from] : [version]
 }
 
@@ -369,7 +377,7 @@ const listRetainedVersions = (version: string, { versionChange }: Applied): stri
  * Records a completed change. Applying the same file again is not a change, unless certificates
  * were renewed.
  */
-export const recordApplied = async (session: Recorded): Promise<void> => {
+export const recordApplied = async (session: RecordingContext): Promise<void> => {
   const { state } = session
   const [lastApplied, unfinished, leaves, content] = await Promise.all([
     readApplied(state),
@@ -391,7 +399,7 @@ export const recordApplied = async (session: Recorded): Promise<void> => {
   const { kubernetesDigests: _, ...fields } = { ...completedChange, ...content }
   const versions = listRetainedVersions(content.cluster.kubernetesVersion, change)
   const applied = { ...fields, ...pickDigests(versions, completedChange.kubernetesDigests) }
-  await keepApplied(state, applied)
+  await writeApplied(state, applied)
 
   const leavesFile = { path: sharedLeavesPath, content: leaves, mode: 0o600 }
   await writeToHosts(session, [leavesFile, renderRecordFile(appliedPath, applied)], {

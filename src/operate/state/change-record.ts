@@ -21,7 +21,7 @@ export interface UnfinishedRestore {
  * and the last one that was started (`intended.json`). They are stored on this computer, and on the
  * hosts for other operators.
  */
-export interface Applied {
+export interface ChangeRecord {
   v: 1
   /** Counts the changes. An operator with a lower generation has an outdated file. */
   generation: number
@@ -56,7 +56,7 @@ export interface Applied {
   abandoned?: Cluster[]
 }
 
-const schema = record<Applied>({
+const schema = record<ChangeRecord>({
   v: z.literal(1),
   generation: z.number(),
   at: z.string(),
@@ -82,5 +82,5 @@ const schema = record<Applied>({
 /**
  * Parses a change record from this computer, a host or a backup. See `parseRecord` for the errors.
  */
-export const parseChange = (text: string, file: string, machine?: string): Applied =>
+export const parseChange = (text: string, file: string, machine?: string): ChangeRecord =>
   parseRecord(schema, text, file, machine, migrateRecord)

@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs'
 import { cp, mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { besideOf, removeAbandoned } from '../../base/atomic-file.js'
-import { type StateDir, stateRoot } from './state.js'
+import { generateTempPath, removeAbandonedTempFiles } from '../../base/atomic-file.js'
+import { getStateRoot, type StateDir } from './state.js'
 
 /** A copy-on-write view of a cluster's local state, for plans. */
 export interface Draft {
@@ -20,11 +20,11 @@ export const withDraft = async <T>(
   realState: StateDir,
   work: (draft: Draft) => Promise<T>,
 ): Promise<T> => {
-  const basePath = join(stateRoot(), 'draft')
-  const directory = besideOf(basePath)
+  const basePath = join(getStateRoot(), 'draft')
+  const directory = generateTempPath(basePath)
 
   const copyState = async (): Promise<StateDir> => {
-    await removeAbandoned(basePath)
+    await removeAbandonedTempFiles(basePath)
     await mkdir(directory, { recursive: true, mode: 0o700 })
 
     const paths = { pki: join(directory, 'pki'), cluster: join(directory, 'cluster.json') }

@@ -2,11 +2,11 @@ import { join } from 'node:path'
 import { labPaths } from '../../lab/paths.js'
 
 /** Lab machines or existing hosts. The same file can be used for both, but they share no state. */
-export type Place = 'lab' | 'hosts'
+export type ProviderName = 'lab' | 'hosts'
 
 /** The paths of one cluster's local state. */
 export interface StateDir {
-  providerName: Place
+  providerName: ProviderName
   dir: string
   pki: string
   kubeconfig: string
@@ -28,7 +28,11 @@ export interface StateDir {
  * Lays out one cluster's state under `root`. A lab's state is inside the lab directory, and is
  * removed with it.
  */
-export const stateIn = (root: string, cluster: string, providerName: Place): StateDir => {
+export const buildStatePaths = (
+  root: string,
+  cluster: string,
+  providerName: ProviderName,
+): StateDir => {
   const dir =
     providerName === 'lab'
       ? join(labPaths(root, cluster).dir, 'cluster')
@@ -48,8 +52,14 @@ export const stateIn = (root: string, cluster: string, providerName: Place): Sta
   }
 }
 
-export const journalIn = (root: string, cluster: string, providerName: Place): string =>
-  join(root, 'journal', `${providerName}-${cluster}.ndjson`)
+export const buildJournalPath = (
+  root: string,
+  cluster: string,
+  providerName: ProviderName,
+): string => join(root, 'journal', `${providerName}-${cluster}.ndjson`)
 
-export const drillsIn = (root: string, cluster: string, providerName: Place): string =>
-  join(root, 'drills', `${providerName}-${cluster}`)
+export const buildDrillsPath = (
+  root: string,
+  cluster: string,
+  providerName: ProviderName,
+): string => join(root, 'drills', `${providerName}-${cluster}`)

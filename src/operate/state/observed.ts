@@ -67,7 +67,7 @@ export const readObserved = async (state: StateDir): Promise<ObservedRecord | un
 /**
  * Writes a single file, so that the spec and the credentials always come from the same discovery.
  */
-export const keepObserved = async (
+export const writeObserved = async (
   state: StateDir,
   { cluster: { observed, ...cluster }, credentials }: ObservedRecord,
 ): Promise<void> => {

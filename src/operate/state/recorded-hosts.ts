@@ -1,7 +1,7 @@
 import type { Resolve } from '../../base/resolve.js'
 import { type FindHost, findInDns } from '../../config/host-addresses.js'
-import { begunMachines, readApplied, readIntended } from './applied.js'
-import { type Place, stateOf } from './state.js'
+import { listUnfinishedMachines, readApplied, readIntended } from './applied.js'
+import { getStateDir, type Place } from './state.js'
 
 /**
  * Resolves a host name from the cluster's records, and uses DNS only for a new host. If DNS
@@ -15,9 +15,9 @@ export const findRecordedHost =
     const providerNames: Place[] = onlyProvider ? [onlyProvider] : ['hosts', 'lab']
 
     for (const providerName of providerNames) {
-      const state = stateOf(cluster, providerName)
+      const state = getStateDir(cluster, providerName)
       const [applied, intended] = await Promise.all([readApplied(state), readIntended(state)])
-      const machines = [...(applied?.cluster.machines ?? []), ...begunMachines(intended)]
+      const machines = [...(applied?.cluster.machines ?? []), ...listUnfinishedMachines(intended)]
 
       const machine = machines.find(
         ({ hostName }) => hostName?.toLowerCase() === host.toLowerCase(),

@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs'
 import { appliedName, intendedName } from '../../backup/manifest.js'
-import type { Unpacked } from '../../backup/unpack.js'
+import type { UnpackedBackup } from '../../backup/unpack.js'
 import { compareVersions } from '../../config/version-change.js'
 import { isSupported, knownVersions } from '../../config/versions.js'
 import type { Cluster, MachineSpec } from '../../model/cluster.js'
-import { newestVersion, openChange } from './applied.js'
-import { type Applied, parseChange } from './change-record.js'
+import { getNewestDataVersion, selectUnfinishedChange } from './applied.js'
+import { type ChangeRecord, parseChange } from './change-record.js'
 
 /**
  * A backup names the SSH key files of the computer that created it. If one is missing here, ssh
@@ -21,7 +21,7 @@ const withoutMissingSshFiles = (machine: MachineSpec): MachineSpec => {
 }
 
 /** The last change that was completed before the backup. */
-export const appliedIn = ({ texts }: Unpacked): Applied => {
+export const getBackupAppliedChange = ({ texts }: UnpackedBackup): ChangeRecord => {
   const applied = parseChange(texts[appliedName] ?? '', `${appliedName} in the backup`)
   return {
     ...applied,
@@ -30,20 +30,23 @@ export const appliedIn = ({ texts }: Unpacked): Applied => {
 }
 
 /** The change that was unfinished when the backup was created, if any. */
-export const begunIn = (backup: Unpacked): Applied | undefined => {
-  const applied = appliedIn(backup)
+export const getBackupUnfinishedChange = (backup: UnpackedBackup): ChangeRecord | undefined => {
+  const applied = getBackupAppliedChange(backup)
   const text = backup.texts[intendedName]
   if (text === undefined) return undefined
 
-  return openChange(applied, parseChange(text, `${intendedName} in the backup`))
+  return selectUnfinishedChange(applied, parseChange(text, `${intendedName} in the backup`))
 }
 
 /**
  * The Kubernetes version that wrote the data. Parts of the cluster may have had a newer one than
  * the last completed change.
  */
-export const versionIn = (backup: Unpacked): string => {
-  const recordedVersion = newestVersion(appliedIn(backup), begunIn(backup))
+export const getBackupKubernetesVersion = (backup: UnpackedBackup): string => {
+  const recordedVersion = getNewestDataVersion(
+    getBackupAppliedChange(backup),
+    getBackupUnfinishedChange(backup),
+  )
   const manifestVersion = backup.manifest.versions.kubernetes
 
   return compareVersions(recordedVersion, manifestVersion) < 0 ? manifestVersion : recordedVersion
@@ -66,7 +69,7 @@ const chooseRestoreVersion = (dataVersion: string): string => {
  * The cluster to build from a backup when there is no cluster file. It has the spec of the last
  * completed change, which is known to have worked.
  */
-export const clusterIn = (backup: Unpacked): Cluster => {
-  const kubernetesVersion = chooseRestoreVersion(versionIn(backup))
-  return { ...appliedIn(backup).cluster, kubernetesVersion }
+export const getBackupCluster = (backup: UnpackedBackup): Cluster => {
+  const kubernetesVersion = chooseRestoreVersion(getBackupKubernetesVersion(backup))
+  return { ...getBackupAppliedChange(backup).cluster, kubernetesVersion }
 }

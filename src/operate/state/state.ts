@@ -3,10 +3,16 @@ import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { labPaths } from '../../lab/paths.js'
 import { problemError } from '../../model/problem.js'
-import { drillsIn, journalIn, type Place, type StateDir, stateIn } from './layout.js'
+import {
+  buildDrillsPath,
+  buildJournalPath,
+  buildStatePaths,
+  type ProviderName,
+  type StateDir,
+} from './layout.js'
 import { migrateState } from './migrations/directory.js'
 
-export type { Place, StateDir }
+export type { ProviderName as Place, StateDir }
 
 const systemRoot = '/var/lib/quorate'
 const migratedRoots = new Set<string>()
@@ -17,7 +23,7 @@ const migratedRoots = new Set<string>()
  * Specification). The first call converts what earlier versions wrote, so no other code sees their
  * layout. Throws the problems of `migrateState`.
  */
-export const stateRoot = (): string => {
+export const getStateRoot = (): string => {
   const isPrivate = !process.env.QUORATE_STATE && process.getuid?.() !== 0
   const root = isPrivate
     ? join(process.env.XDG_STATE_HOME || join(homedir(), '.local', 'state'), 'quorate')
@@ -30,45 +36,48 @@ export const stateRoot = (): string => {
 }
 
 /** The state of one cluster on this computer. */
-export const stateOf = (
+export const getStateDir = (
   cluster: string,
-  providerName: Place,
-  root: string = stateRoot(),
-): StateDir => stateIn(root, cluster, providerName)
+  providerName: ProviderName,
+  root: string = getStateRoot(),
+): StateDir => buildStatePaths(root, cluster, providerName)
 
 /**
  * The lock is outside the cluster directory, because a lab's directory is removed while its lock is
  * held.
  */
-export const lockOf = (cluster: string, providerName: Place, root: string = stateRoot()): string =>
-  join(root, 'locks', `${providerName}-${cluster}`)
+export const getLockPath = (
+  cluster: string,
+  providerName: ProviderName,
+  root: string = getStateRoot(),
+): string => join(root, 'locks', `${providerName}-${cluster}`)
 
 /** The journal of all runs for a cluster. It also contains the removal of a lab. */
-export const journalOf = (
+export const getJournalPath = (
   cluster: string,
-  providerName: Place,
-  root: string = stateRoot(),
-): string => journalIn(root, cluster, providerName)
+  providerName: ProviderName,
+  root: string = getStateRoot(),
+): string => buildJournalPath(root, cluster, providerName)
 
 /** Results of drills. They are kept when the lab is removed. */
-export const drillsOf = (
+export const getDrillsDir = (
   cluster: string,
-  providerName: Place,
-  root: string = stateRoot(),
-): string => drillsIn(root, cluster, providerName)
+  providerName: ProviderName,
+  root: string = getStateRoot(),
+): string => buildDrillsPath(root, cluster, providerName)
 
-const clusterExists = (cluster: string, providerName: Place): boolean =>
+const clusterExists = (cluster: string, providerName: ProviderName): boolean =>
   existsSync(
     providerName === 'lab'
-      ? labPaths(stateRoot(), cluster).dir
-      : stateOf(cluster, providerName).dir,
+      ? labPaths(getStateRoot(), cluster).dir
+      : getStateDir(cluster, providerName).dir,
   )
 
 /**
  * After a rehearsal in a lab, the same file or name can mean the lab or the hosts. $QUORATE_PLACE
  * selects one for all commands.
  */
-const getProviderFromEnv = (): Place | undefined => {
+const getProviderFromEnv = (): ProviderName | undefined => {
   const choice = process.env.QUORATE_PLACE
   if (!choice) return undefined
   if (choice === 'lab' || choice === 'hosts') return choice
@@ -85,7 +94,7 @@ const getProviderFromEnv = (): Place | undefined => {
  * computer. Throws cluster-in-two-places if it exists in a lab and on hosts, and the user did not
  * choose one with $QUORATE_PLACE.
  */
-export const placeOfName = (cluster: string): Place | undefined => {
+export const findProviderName = (cluster: string): ProviderName | undefined => {
   const choice = getProviderFromEnv()
   if (choice) return choice
 

@@ -1,4 +1,8 @@
-import { compareVersions, nextVersion, versionChangeProblem } from '../../config/version-change.js'
+import {
+  compareVersions,
+  findVersionChangeProblem,
+  nextVersion,
+} from '../../config/version-change.js'
 import { parseVersion, supportedMinors } from '../../config/versions.js'
 import { ProblemError, problemError } from '../../model/problem.js'
 
@@ -9,7 +13,7 @@ export interface VersionRecord {
   ended: boolean
 }
 
-export const isOlder = (version: string, other: string): boolean =>
+export const isOlderVersion = (version: string, other: string): boolean =>
   compareVersions(version, other) < 0
 
 /**
@@ -17,7 +21,7 @@ export const isOlder = (version: string, other: string): boolean =>
  * last completed change. After an interrupted change it is the other of that change's two versions,
  * so that a rollback counts as a downgrade.
  */
-export const versionBefore = (
+export const getVersionBefore = (
   appliedVersion: string,
   lastChange: VersionRecord | undefined,
   to: string,
@@ -30,14 +34,14 @@ export const versionBefore = (
  * Whether a change to `to` resumes an interrupted change, or rolls it back. In both cases, the
  * checks before the change have already passed.
  */
-export const isContinued = (
+export const resumesVersionChange = (
   lastChange: VersionRecord | undefined,
   to: string,
   isDowngrade: boolean,
 ): boolean => {
   if (!lastChange || lastChange.ended) return false
 
-  const isRollback = isDowngrade && !isOlder(lastChange.to, lastChange.from)
+  const isRollback = isDowngrade && !isOlderVersion(lastChange.to, lastChange.from)
   return lastChange.to === to || (isRollback && lastChange.from === to)
 }
 
@@ -62,7 +66,9 @@ const findDefaultVersion = (
   isDowngrade: boolean,
 ): string | undefined => {
   const isInterrupted = lastChange !== undefined && !lastChange.ended
-  if (isInterrupted && isOlder(lastChange.to, lastChange.from) === isDowngrade) return lastChange.to
+  if (isInterrupted && isOlderVersion(lastChange.to, lastChange.from) === isDowngrade) {
+    return lastChange.to
+  }
 
   return isDowngrade ? lastChange?.from : nextVersion(currentVersion)
 }
@@ -86,15 +92,15 @@ export const chooseVersion = (
     })
   }
 
-  const continues = isContinued(lastChange, targetVersion, isDowngrade)
+  const continues = resumesVersionChange(lastChange, targetVersion, isDowngrade)
   const runningVersions = unfinished ? [unfinished.to, unfinished.from] : [appliedVersion]
   const problem = runningVersions
-    .map((from) => versionChangeProblem(from, targetVersion, isDowngrade))
+    .map((from) => findVersionChangeProblem(from, targetVersion, isDowngrade))
     .find((result) => result !== undefined)
   if (problem && !continues) throw new ProblemError(problem)
 
   return {
-    from: versionBefore(appliedVersion, lastChange, targetVersion),
+    from: getVersionBefore(appliedVersion, lastChange, targetVersion),
     to: targetVersion,
     continues,
   }

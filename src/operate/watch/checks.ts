@@ -1,22 +1,22 @@
-import { listChecks, notApplicableTo } from '../../check/claims.js'
+import { listChecks, listNotApplicableChecks } from '../../check/registry.js'
 import type { CheckResult } from '../../model/check.js'
 import { balancers, type Cluster, hasVirtualIp } from '../../model/cluster.js'
-import { describe } from '../../model/codes.js'
+import { getProblemTexts } from '../../model/codes.js'
 import { isCurrent, type WatchedCheck } from '../../model/snapshot.js'
-import { join } from '../../observe/cluster-facts.js'
-import { carries } from '../../observe/machine-facts.js'
-import type { Part, Sight } from '../../observe/parts.js'
+import { mergeObservations } from '../../observe/cluster-facts.js'
+import { hasInterfaceAddress } from '../../observe/machine-facts.js'
+import type { Part, PartObservation } from '../../observe/parts.js'
 import type { Facts, WatchedPart } from './facts.js'
 
 const isWatched = (part: Part): part is WatchedPart => part !== 'etcd-hash'
 
 /** Lists the parts of the cluster that the watcher has to poll to evaluate the checks. */
-export const watchedParts = (cluster: Cluster): WatchedPart[] => {
+export const listWatchedParts = (cluster: Cluster): WatchedPart[] => {
   const checkedParts = listChecks(cluster).flatMap(({ needs, uses }) => [...needs, ...uses])
   return [...new Set<Part>(['machines', ...checkedParts])].filter(isWatched)
 }
 
-const getCurrentObservation = (facts: Facts, part: Part, nowMs: number): Sight => {
+const getCurrentObservation = (facts: Facts, part: Part, nowMs: number): PartObservation => {
   const { last, failure } = facts[part] ?? {}
   if (last && isCurrent(last.seen, nowMs)) return last.sight
 
@@ -29,14 +29,16 @@ const getCurrentObservation = (facts: Facts, part: Part, nowMs: number): Sight =
 /** Replaces a problem's usual hint, which names commands that an observed cluster refuses. */
 const observedClusterHint = 'quorate only observes this cluster, so repair it with your own tools'
 
-export const asText = (
+export const toWatchedCheck = (
   { problem, machine: _, ...result }: CheckResult,
   cluster: Cluster,
 ): WatchedCheck => {
   if (!problem) return result
 
   const hint =
-    cluster.observed && result.verdict === 'False' ? observedClusterHint : describe(problem).remedy
+    cluster.observed && result.verdict === 'False'
+      ? observedClusterHint
+      : getProblemTexts(problem).remedy
   return { ...result, code: problem.code, severity: problem.severity, remedy: hint }
 }
 
@@ -44,15 +46,15 @@ export const asText = (
  * Evaluates every check against the facts that are not stale. Also returns the suspect parts: those
  * needed by a check that does not pass.
  */
-export const evaluate = (
+export const evaluateWatchedChecks = (
   cluster: Cluster,
   facts: Facts,
   nowMs: number,
 ): { checks: WatchedCheck[]; doubted: ReadonlySet<Part> } => {
-  const observations = watchedParts(cluster).map((part) =>
+  const observations = listWatchedParts(cluster).map((part) =>
     getCurrentObservation(facts, part, nowMs),
   )
-  const { observed, live } = join(cluster, observations)
+  const { observed, live } = mergeObservations(cluster, observations)
   observed.at = new Date(nowMs).toISOString()
 
   if (hasVirtualIp(cluster)) {
@@ -62,7 +64,7 @@ export const evaluate = (
       ({ machine }) => !balancers(cluster).some(({ name }) => name === machine),
     )
     const strayHolders = nonBalancers
-      .filter(({ addresses }) => carries(addresses, cluster.endpoint.address))
+      .filter(({ addresses }) => hasInterfaceAddress(addresses, cluster.endpoint.address))
       .map(({ machine }) => machine)
 
     observed.virtualIpHolders = [...observed.virtualIpHolders, ...strayHolders]
@@ -86,8 +88,8 @@ export const evaluate = (
     }
 
     const atMs = Math.min(...needs.map((part) => facts[part]?.last?.seen.atMs ?? 0))
-    return { ...asText(result, cluster), ...(atMs > 0 ? { atMs } : {}) }
+    return { ...toWatchedCheck(result, cluster), ...(atMs > 0 ? { atMs } : {}) }
   })
 
-  return { checks: [...checks, ...notApplicableTo(cluster)], doubted: suspectParts }
+  return { checks: [...checks, ...listNotApplicableChecks(cluster)], doubted: suspectParts }
 }

@@ -1,17 +1,20 @@
 import { readFile } from 'node:fs/promises'
 import { discardError, fallBackTo } from '../../base/trace.js'
-import { allSteps, type Plan } from '../../model/plan.js'
+import { listPlannedSteps, type Plan } from '../../model/plan.js'
 import type { Drift } from '../../model/snapshot.js'
-import { parseOwner } from '../../run/lock-owner.js'
-import { findTarget } from '../access/target.js'
-import { preview } from '../change/path.js'
-import { proposalToApply } from '../reconcile/apply.js'
-import { lockOf, type StateDir } from '../state/state.js'
+import { parseLockOwner } from '../../run/lock-owner.js'
+import { findTarget } from '../access/find-target.js'
+import { previewChange } from '../change/path.js'
+import { buildApplyProposal } from '../reconcile/apply.js'
+import { getLockPath, type StateDir } from '../state/state.js'
 
 /** Whether a local process is changing or drilling the cluster. Only reads the lock. */
-export const isChanging = async (cluster: string, { providerName }: StateDir): Promise<boolean> => {
-  const owner = await readFile(lockOf(cluster, providerName), 'utf8').then(
-    parseOwner,
+export const isLockedLocally = async (
+  cluster: string,
+  { providerName }: StateDir,
+): Promise<boolean> => {
+  const owner = await readFile(getLockPath(cluster, providerName), 'utf8').then(
+    parseLockOwner,
     fallBackTo(undefined),
   )
 
@@ -27,8 +30,10 @@ export const isChanging = async (cluster: string, { providerName }: StateDir): P
  * Summarises the pending steps of a plan as drift. A failed check is not drift. Returns undefined
  * if part of the cluster could not be compared and the rest has no differences.
  */
-export const driftIn = (plan: Plan): Pick<Drift, 'steps' | 'edits' | 'first'> | undefined => {
-  const steps = allSteps(plan)
+export const summariseDrift = (
+  plan: Plan,
+): Pick<Drift, 'steps' | 'edits' | 'first'> | undefined => {
+  const steps = listPlannedSteps(plan)
   const pendingSteps = steps.filter(
     ({ id, state, unobserved }) => state !== 'done' && !unobserved && id !== 'claims/hold',
   )
@@ -58,13 +63,13 @@ export const findDrift = async (
   file: string | undefined,
   { providerName }: StateDir,
   signal: AbortSignal,
-): Promise<ReturnType<typeof driftIn>> => {
+): Promise<ReturnType<typeof summariseDrift>> => {
   const emit = (): void => {}
   const target = await findTarget(file, emit, providerName)
-  const { validate: _, ...proposal } = proposalToApply(
+  const { validate: _, ...proposal } = buildApplyProposal(
     { file, version: 'newer', leaving: 'any' },
     { addons: 'all' },
   )
 
-  return driftIn(await preview(proposal, target, { emit, signal }))
+  return summariseDrift(await previewChange(proposal, target, { emit, signal }))
 }

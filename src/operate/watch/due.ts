@@ -1,6 +1,6 @@
 import { lifetimes } from '../../config/lifetimes.js'
 import type { Cluster } from '../../model/cluster.js'
-import type { Due } from '../../model/snapshot.js'
+import type { DueItem } from '../../model/snapshot.js'
 import type { BackupFacts, CertificateFileFacts } from '../../observe/live.js'
 import type { SetAside } from '../../observe/set-aside.js'
 import type { Facts } from './facts.js'
@@ -10,7 +10,7 @@ const dayMs = 24 * hourMs
 /** How far a control plane's clock may be ahead. The check backup/recent allows the same. */
 const clockSkewToleranceMs = 600_000
 
-export interface Records {
+export interface MaintenanceRecords {
   /** Undefined until the drill reports have been read. */
   drill?: { lastMs: number | undefined }
   setAside?: readonly SetAside[]
@@ -22,13 +22,13 @@ const listExpiries = (
   certificates: readonly CertificateFileFacts[],
   fileArgument: string,
   nowMs: number,
-): Due[] => {
+): DueItem[] => {
   // With kubeadm's defaults, nobody verifies or renews the kubelet's serving certificate.
   const byExpiry = certificates
     .filter(({ path }) => !(cluster.observed && path.endsWith('/kubelet.crt')))
     .sort((a, b) => a.notAfterMs - b.notAfterMs)
 
-  const expiries: Due[] = []
+  const expiries: DueItem[] = []
   for (const kind of ['certificate', 'authority'] as const) {
     const isCA = kind === 'authority'
     const earliest = byExpiry.find((certificate) => certificate.isAuthority === isCA)
@@ -52,7 +52,7 @@ const listBackupTasks = (
   backupFacts: readonly BackupFacts[],
   fileArgument: string,
   nowMs: number,
-): Due[] => {
+): DueItem[] => {
   const schedules = backupFacts.filter(({ sinceMs }) => sinceMs !== undefined)
   if (!backup || schedules.length === 0) return []
 
@@ -92,13 +92,13 @@ const listBackupTasks = (
  * Lists upcoming maintenance: certificate expiries, backups, drills and data that was set aside.
  * `fileArgument` is appended to the suggested commands, and is empty or starts with a space.
  */
-export const dueOf = (
+export const listDueMaintenance = (
   cluster: Cluster,
   facts: Facts,
-  { drill, setAside = [] }: Records,
+  { drill, setAside = [] }: MaintenanceRecords,
   fileArgument: string,
   nowMs: number,
-): Due[] => {
+): DueItem[] => {
   const certificates = facts['certificate-files']?.last?.sight.certificateFiles ?? []
   const backups = facts.backups?.last?.sight.backups ?? []
   const due = [

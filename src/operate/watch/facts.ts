@@ -1,5 +1,5 @@
-import type { Seen } from '../../model/snapshot.js'
-import { ofFeatureParts, type Part, type Sight } from '../../observe/parts.js'
+import type { Freshness } from '../../model/snapshot.js'
+import { type Part, type PartObservation, pickFromFeatureParts } from '../../observe/parts.js'
 
 const second = 1000
 const minute = 60 * second
@@ -12,7 +12,7 @@ export type WatchedPart = Exclude<Part, 'etcd-hash'>
  * scripts on all machines are not. `writes` and `permissions` send POST requests that store
  * nothing.
  */
-export const intervalsMs: Readonly<Record<WatchedPart, number>> = {
+export const pollIntervalsMs: Readonly<Record<WatchedPart, number>> = {
   etcd: 5 * second,
   'api-servers': 5 * second,
   endpoint: 10 * second,
@@ -39,33 +39,33 @@ export const intervalsMs: Readonly<Record<WatchedPart, number>> = {
   permissions: 10 * minute,
   writes: 10 * minute,
   startup: 30 * minute,
-  ...ofFeatureParts('watchEveryMs'),
+  ...pickFromFeatureParts('watchEveryMs'),
 }
 
 /** An observation is stale after two missed polls, plus some seconds for the poll itself. */
-export const seenAt = (atMs: number, everyMs: number): Seen => ({
+export const getFreshness = (atMs: number, everyMs: number): Freshness => ({
   atMs,
   staleAtMs: atMs + 2 * everyMs + 10 * second,
 })
 
 /** The last successful observation of a part, and the reason if the latest poll failed. */
 export interface Fact {
-  last?: { sight: Sight; seen: Seen }
+  last?: { sight: PartObservation; seen: Freshness }
   failure?: string
 }
 
 export type Facts = Partial<Record<Part, Fact>>
 
 /** Records the result of a poll. A failed poll keeps the last observation, but marks it stale. */
-export const learn = (
+export const updateFact = (
   previous: Fact | undefined,
   part: WatchedPart,
-  observation: Sight,
+  observation: PartObservation,
   nowMs: number,
 ): Fact => {
   const failure = observation.unseen?.[part]
   if (failure === undefined) {
-    return { last: { sight: observation, seen: seenAt(nowMs, intervalsMs[part]) } }
+    return { last: { sight: observation, seen: getFreshness(nowMs, pollIntervalsMs[part]) } }
   }
   if (!previous?.last) return { failure }
 

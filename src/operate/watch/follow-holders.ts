@@ -1,11 +1,11 @@
 import { setMaxListeners } from 'node:events'
 import { type Clock, pause } from '../../base/clock.js'
 import { fallBackTo } from '../../base/trace.js'
-import { ownerScript } from '../../drill/probes/samplers/owner-script.js'
+import { renderAddressWatchScript } from '../../drill/probes/samplers/owner-script.js'
 import type { Machine } from '../../machine/machine.js'
 import { hasLogin } from '../../model/condition.js'
-import type { Target } from '../access/place.js'
-import { beatMs, type Holders, silentAfterMs } from './holders.js'
+import type { Target } from '../access/cluster-target.js'
+import { getReportTimeoutMs, type HolderTracker, holderHeartbeatMs } from './holders.js'
 
 const loginTimeoutMs = 20_000
 /**
@@ -22,7 +22,7 @@ const retryMs = { initial: 1000, max: 15_000 }
  */
 export const followBalancer = async (
   machine: Pick<Machine, 'name' | 'sh'>,
-  holders: Holders,
+  holders: HolderTracker,
   onUpdate: () => void,
   signal: AbortSignal,
   sleep: Clock['sleep'] = pause,
@@ -65,7 +65,7 @@ export const followBalancer = async (
       const [, transition, heartbeatState] = report
       const holdsVirtualIp = transition === '+' || heartbeatState === '1'
       backoffMs = retryMs.initial
-      expectReportWithin(silentAfterMs(holdsVirtualIp))
+      expectReportWithin(getReportTimeoutMs(holdsVirtualIp))
 
       holders.report(machine.name, holdsVirtualIp, Date.now())
       onUpdate()
@@ -73,11 +73,18 @@ export const followBalancer = async (
 
     // The error is dropped, because the checks report why a load balancer does not respond.
     await machine
-      .sh(ownerScript(holders.address, beatMs.idle, beatMs.holding), {
-        onLine,
-        timeoutMs: maxSessionMs,
-        signal: sessionSignal,
-      })
+      .sh(
+        renderAddressWatchScript(
+          holders.address,
+          holderHeartbeatMs.idle,
+          holderHeartbeatMs.holding,
+        ),
+        {
+          onLine,
+          timeoutMs: maxSessionMs,
+          signal: sessionSignal,
+        },
+      )
       .catch(fallBackTo(undefined))
 
     // A session that has reached its time limit is replaced without a pause.
@@ -92,7 +99,7 @@ export const followBalancer = async (
 /** Follows all load balancers. Returns a function that stops following and closes the fleet. */
 export const followHolders = (
   { cluster, fleet }: Target,
-  holders: Holders,
+  holders: HolderTracker,
   onUpdate: () => void,
 ): (() => Promise<void>) => {
   const controller = new AbortController()

@@ -1,15 +1,15 @@
 import type { WatchedVirtualIp } from '../../model/snapshot.js'
 
 /** A load balancer reports a change immediately, and repeats its state at these intervals. */
-export const beatMs = { holding: 1000, idle: 2000 }
+export const holderHeartbeatMs = { holding: 1000, idle: 2000 }
 /** A load balancer counts as unresponsive if its report is this late. */
 const gracePeriodMs = 2000
 
-export const silentAfterMs = (holds: boolean): number =>
-  (holds ? beatMs.holding : beatMs.idle) + gracePeriodMs
+export const getReportTimeoutMs = (holds: boolean): number =>
+  (holds ? holderHeartbeatMs.holding : holderHeartbeatMs.idle) + gracePeriodMs
 
 /** Tracks which load balancers hold the virtual IP. Times are milliseconds since the epoch. */
-export class Holders {
+export class HolderTracker {
   /**
    * `order` counts the reports of all balancers, because two of them can arrive in the same
    * millisecond.
@@ -56,7 +56,11 @@ export class Holders {
     const unresponsive: string[] = []
     for (const name of this.balancers) {
       const report = this.#reports.get(name)
-      if (!report || this.#lost.has(name) || nowMs - report.atMs >= silentAfterMs(report.holds)) {
+      if (
+        !report ||
+        this.#lost.has(name) ||
+        nowMs - report.atMs >= getReportTimeoutMs(report.holds)
+      ) {
         unresponsive.push(name)
         continue
       }

@@ -3,19 +3,19 @@ import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fallBackTo } from '../../base/trace.js'
 import { Slots } from '../../machine/slots.js'
-import { errorText } from '../../model/error-text.js'
-import { contextOf, emptyObserved } from '../../observe/cluster-facts.js'
-import { lookAt, type Part, type Sight } from '../../observe/parts.js'
+import { describeErrorInFull } from '../../model/error-text.js'
+import { buildPartContext, emptyObserved } from '../../observe/cluster-facts.js'
+import { observePart, type Part, type PartObservation } from '../../observe/parts.js'
 import { logIn } from '../access/log-in.js'
-import { currentAccess, type Session } from '../access/session.js'
+import { getCurrentAccess, type Session } from '../access/session.js'
 import { checkRestore } from '../backup/unfinished-restore.js'
-import { observing } from '../change/claims-work.js'
-import { lookForSetAside } from '../commands/status.js'
-import { drillsOf } from '../state/state.js'
-import { watchedParts } from './checks.js'
-import { findDrift, isChanging } from './drift.js'
-import { intervalsMs, learn, seenAt, type WatchedPart } from './facts.js'
-import type { Knowledge } from './knowledge.js'
+import { getObserveOptions } from '../change/check-steps.js'
+import { querySetAside } from '../commands/status.js'
+import { getDrillsDir } from '../state/state.js'
+import type { WatchCache } from './cache.js'
+import { listWatchedParts } from './checks.js'
+import { findDrift, isLockedLocally } from './drift.js'
+import { getFreshness, pollIntervalsMs, updateFact, type WatchedPart } from './facts.js'
 import type { Job } from './schedule.js'
 
 const minuteMs = 60_000
@@ -25,7 +25,7 @@ const maxConcurrentRarePolls = 3
 
 export interface JobContext {
   session: Session
-  cache: Knowledge
+  cache: WatchCache
   signal: AbortSignal
   /** Whether a check that needs this part does not pass. */
   isSuspect(part: Part): boolean
@@ -42,7 +42,7 @@ const createReportingJob = (
 ): Job => ({
   everyMs,
   run: async () => {
-    const errorMessage = await work().then(() => undefined, errorText)
+    const errorMessage = await work().then(() => undefined, describeErrorInFull)
     if (signal.aborted) return
 
     if (errorMessage === undefined) cache.troubles.delete(action)
@@ -55,15 +55,18 @@ const createReportingJob = (
  * Creates a polling job for each part that a check needs. Throws cluster-not-built if this computer
  * has no keys.
  */
-export const partJobs = async ({
+export const createPollJobs = async ({
   session,
   cache,
   signal,
   isSuspect,
   onPolled,
 }: JobContext): Promise<Job[]> => {
-  const { connections } = await currentAccess(session)
-  const normalContext = contextOf({ ...(await observing(session)), signal }, connections)
+  const { connections } = await getCurrentAccess(session)
+  const normalContext = buildPartContext(
+    { ...(await getObserveOptions(session)), signal },
+    connections,
+  )
 
   // First and rare polls get more time. A first poll also opens connections, and one timeout would
   // leave a rarely polled check wrong for a long time.
@@ -71,20 +74,20 @@ export const partJobs = async ({
   const login = logIn(session, session.ctx.signal)
   const rarePollSlots = new Slots(maxConcurrentRarePolls)
 
-  const poll = async (part: WatchedPart, isFirst: boolean): Promise<Sight> => {
+  const poll = async (part: WatchedPart, isFirst: boolean): Promise<PartObservation> => {
     // After a failure, polling the machines must not queue behind other polls.
-    const isRare = intervalsMs[part] > minuteMs && part !== 'machines'
+    const isRare = pollIntervalsMs[part] > minuteMs && part !== 'machines'
     if (isRare || part === 'machines' || part === 'balancers') await login
 
-    if (isRare) return rarePollSlots.use(() => lookAt(part, longTimeoutContext), signal)
-    return lookAt(part, isFirst ? longTimeoutContext : normalContext)
+    if (isRare) return rarePollSlots.use(() => observePart(part, longTimeoutContext), signal)
+    return observePart(part, isFirst ? longTimeoutContext : normalContext)
   }
 
-  return watchedParts(session.cluster).map((part) => {
+  return listWatchedParts(session.cluster).map((part) => {
     let pollCount = 0
     return {
       everyMs: () => {
-        const intervalMs = intervalsMs[part]
+        const intervalMs = pollIntervalsMs[part]
         const shouldPollFaster = isSuspect(part) && intervalMs > 2 * minuteMs
         return shouldPollFaster ? intervalMs / 5 : intervalMs
       },
@@ -94,7 +97,7 @@ export const partJobs = async ({
         if (!observation || signal.aborted) return
 
         const previousFact = cache.facts[part]
-        cache.facts[part] = learn(previousFact, part, observation, Date.now())
+        cache.facts[part] = updateFact(previousFact, part, observation, Date.now())
         onPolled(previousFact === undefined)
       },
     }
@@ -103,7 +106,7 @@ export const partJobs = async ({
 
 /** Finds when the last drill that has a report finished. */
 const findLastDrillMs = async ({ cluster, state }: Session): Promise<number | undefined> => {
-  const directory = drillsOf(cluster.name, state.providerName)
+  const directory = getDrillsDir(cluster.name, state.providerName)
   const runs = existsSync(directory) ? await readdir(directory) : []
   const reports = runs.map((run) => join(directory, run, 'report.json'))
   const lastReport = reports.sort().findLast((path) => existsSync(path))
@@ -114,7 +117,7 @@ const findLastDrillMs = async ({ cluster, state }: Session): Promise<number | un
 }
 
 /** Creates the job that reads restore and drill records from the state directory. */
-export const recordsJob = (context: JobContext): Job => {
+export const createRecordsJob = (context: JobContext): Job => {
   const readRecords = async (): Promise<void> => {
     const { session, cache } = context
     cache.restore = await checkRestore(session.state)
@@ -130,7 +133,7 @@ export const recordsJob = (context: JobContext): Job => {
  * while there is drift, and only while machines, etcd and API servers are healthy and no change is
  * running.
  */
-export const driftJob = (
+export const createDriftJob = (
   context: JobContext,
   file: string | undefined,
   withDrift: boolean,
@@ -147,24 +150,24 @@ export const driftJob = (
     const allReachable = machines.length > 0 && machines.every(({ reachable }) => reachable)
     const isDegraded = context.isSuspect('etcd') || context.isSuspect('api-servers')
     if (!allReachable || isDegraded) return
-    if (await isChanging(session.cluster.name, session.state)) return
+    if (await isLockedLocally(session.cluster.name, session.state)) return
 
     nextRunMs = performance.now() + 10 * minuteMs
     suspectParts = []
 
     const observed = { ...emptyObserved(session.cluster.name), machines }
-    const setAside = await lookForSetAside((name) => session.fleet.machine(name), observed, signal)
+    const setAside = await querySetAside((name) => session.fleet.machine(name), observed, signal)
     cache.setAside = setAside.items
 
     const shouldPlan = withDrift && !cache.troubles.has('file')
     const drift = shouldPlan ? await findDrift(file, session.state, signal) : undefined
 
     // If a change has started meanwhile, the plan saw it half done.
-    if (signal.aborted || (await isChanging(session.cluster.name, session.state))) return
+    if (signal.aborted || (await isLockedLocally(session.cluster.name, session.state))) return
 
-    cache.drift = drift && { ...drift, ...seenAt(Date.now(), hourMs) }
+    cache.drift = drift && { ...drift, ...getFreshness(Date.now(), hourMs) }
     if (!withDrift || drift?.steps === 0) nextRunMs = performance.now() + hourMs
-    else suspectParts = watchedParts(session.cluster).filter(context.isSuspect)
+    else suspectParts = listWatchedParts(session.cluster).filter(context.isSuspect)
   }
 
   const job = createReportingJob(

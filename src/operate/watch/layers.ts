@@ -1,19 +1,19 @@
-import { podsOf } from '../../features/hosted/observe.js'
+import { listComponentPods } from '../../features/hosted/observe.js'
 import { apiServerCount, type Cluster, quorumSize } from '../../model/cluster.js'
 import {
+  type Freshness,
   isCurrent,
   type LayerName,
-  type Seen,
   type WatchedCheck,
   type WatchedLayer,
 } from '../../model/snapshot.js'
-import { functions } from '../change/functions.js'
+import { clusterFunctions } from '../change/cluster-functions.js'
 import type { Facts } from './facts.js'
-import { memberState } from './machines.js'
+import { getEtcdMemberState } from './machines.js'
 
 const buildLayer = (
   layer: LayerName,
-  freshness: Seen,
+  freshness: Freshness,
   total: number,
   serving: number,
   needed: number,
@@ -34,9 +34,9 @@ const buildEtcdLayer = ({ etcd }: Facts): WatchedLayer[] => {
   if (!etcd?.last || members.length === 0) return []
 
   const activeMembers = members.filter((member) =>
-    ['leader', 'follower'].includes(memberState(member)),
+    ['leader', 'follower'].includes(getEtcdMemberState(member)),
   )
-  const leader = activeMembers.find((member) => memberState(member) === 'leader')
+  const leader = activeMembers.find((member) => getEtcdMemberState(member) === 'leader')
   const memberListSource = leader ?? members.find((member) => member.members)
   const voters = memberListSource?.members?.filter(({ isLearner }) => !isLearner)
 
@@ -63,7 +63,9 @@ const buildApiServerLayer = (cluster: Cluster, facts: Facts): WatchedLayer[] => 
   const hostedPoll = facts.hosted?.last
   if (!hostedPoll?.sight.hosted) return []
 
-  const readyPods = podsOf(hostedPoll.sight.hosted, 'kube-apiserver').filter((pod) => pod.ready)
+  const readyPods = listComponentPods(hostedPoll.sight.hosted, 'kube-apiserver').filter(
+    (pod) => pod.ready,
+  )
   return [buildLayer('api-server', hostedPoll.seen, total, Math.min(readyPods.length, total), 1)]
 }
 
@@ -75,7 +77,7 @@ const buildBalancerLayer = (
   unresponsiveBalancers: readonly string[],
   nowMs: number,
 ) => {
-  const balancerFunction = functions.find(({ name }) => name === 'balancer')
+  const balancerFunction = clusterFunctions.find(({ name }) => name === 'balancer')
   const names = balancerFunction?.listMachines(cluster).map(({ name }) => name) ?? []
   const lastPoll = facts.balancers?.last
   const isEvaluated = checks.some(
@@ -114,7 +116,7 @@ const buildBalancerLayer = (
  * Computes how many more failures etcd, the API servers and the load balancers can each survive.
  * Only instances that were observed serving count.
  */
-export const layersOf = (
+export const buildWatchedLayers = (
   cluster: Cluster,
   facts: Facts,
   checks: readonly WatchedCheck[],

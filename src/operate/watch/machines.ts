@@ -1,16 +1,16 @@
 import type { Cluster, MachineSpec } from '../../model/cluster.js'
 import type { BalancerFacts, EtcdFacts } from '../../model/observed.js'
 import type {
-  Seen,
+  Freshness,
   Snapshot,
   WatchedMachine,
   WatchedMember,
   WatchedProxy,
 } from '../../model/snapshot.js'
-import { reasonNotReady } from '../../observe/api-facts.js'
+import { summarizeReadyzFailures } from '../../observe/api-facts.js'
 import type { Facts } from './facts.js'
 
-export const memberState = ({
+export const getEtcdMemberState = ({
   reachable,
   leaderId,
   memberId,
@@ -29,7 +29,7 @@ const omitUndefined = <T extends object>(
 
 const toWatchedProxy = (
   { running, backends, standby }: BalancerFacts,
-  freshness: Seen,
+  freshness: Freshness,
 ): WatchedProxy => {
   // A server can be in several backends. Rows without a health check say nothing about its state.
   const rows = backends.filter(({ status }) => status !== 'no check')
@@ -58,7 +58,7 @@ const getApiServerStatus = (name: string, facts: Facts): WatchedMachine['apiServ
   const server = poll?.sight.apiServers?.find(({ machine }) => machine === name)
   if (!poll || !server) return undefined
 
-  const reason = server.ready ? undefined : reasonNotReady(server.failed)
+  const reason = server.ready ? undefined : summarizeReadyzFailures(server.failed)
   return {
     ...poll.seen,
     ready: server.ready,
@@ -73,7 +73,7 @@ const getEtcdStatus = (name: string, facts: Facts): WatchedMachine['etcd'] => {
 
   return {
     ...poll.seen,
-    state: memberState(member),
+    state: getEtcdMemberState(member),
     ...omitUndefined({
       version: member.version,
       sizeBytes: member.dbSizeBytes,
@@ -153,7 +153,7 @@ const getEndpointStatus = (facts: Facts): Snapshot['endpoint'] => {
 }
 
 /** Describes the machines, the API endpoint and the leaders as last observed, even if stale. */
-export const getTopology = (
+export const buildWatchedTopology = (
   cluster: Cluster,
   facts: Facts,
 ): Pick<Snapshot, 'machines' | 'endpoint' | 'leases'> => ({

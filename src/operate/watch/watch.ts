@@ -1,15 +1,20 @@
 import { setMaxListeners } from 'node:events'
-import { pasteable } from '../../machine/process.js'
+import { formatShellCommand } from '../../machine/process.js'
 import type { Cluster } from '../../model/cluster.js'
-import { errorText } from '../../model/error-text.js'
+import { describeErrorInFull } from '../../model/error-text.js'
 import type { Snapshot } from '../../model/snapshot.js'
-import { type Target, targetOf } from '../access/place.js'
-import { findRunning, openReader } from '../access/target.js'
+import { createTarget, type Target } from '../access/cluster-target.js'
+import { findRunningTarget, openReadOnlySession } from '../access/find-target.js'
 import type { StateDir } from '../state/state.js'
+import {
+  buildWatchSnapshot,
+  createWatchCache,
+  fingerprintSnapshot,
+  type WatchCache,
+} from './cache.js'
 import { followHolders } from './follow-holders.js'
-import { driftJob, type JobContext, partJobs, recordsJob } from './jobs.js'
-import { type Knowledge, knowNothing, reduce, stateOf } from './knowledge.js'
-import { runningTarget, stampOf } from './running.js'
+import { createDriftJob, createPollJobs, createRecordsJob, type JobContext } from './jobs.js'
+import { getModificationStamp, readRunningTarget } from './running-cluster.js'
 import { type Schedule, startSchedule } from './schedule.js'
 
 export interface WatchOptions {
@@ -52,8 +57,8 @@ class ClusterWatcher implements Watcher {
   readonly state: StateDir
   readonly #listeners = new Set<(snapshot: Snapshot) => void>()
   #desired: Cluster
-  #cache: Knowledge
-  #last: ReturnType<typeof reduce> & { fingerprint: string }
+  #cache: WatchCache
+  #last: ReturnType<typeof buildWatchSnapshot> & { fingerprint: string }
   #connection: { schedule: Schedule; sinceMs: number; close(): Promise<void> } | undefined
   /** Following the virtual IP uses separate connections, so a reconnect misses no report. */
   #stopFollowing: (() => Promise<void>) | undefined
@@ -69,12 +74,15 @@ class ClusterWatcher implements Watcher {
   ) {
     this.state = state
     this.#desired = cluster
-    this.#stamp = stampOf(file, state)
-    this.#cache = knowNothing(cluster, file === undefined ? '' : ` ${pasteable([file])}`)
-    this.#last = { ...reduce(this.#cache, Date.now()), fingerprint: '' }
+    this.#stamp = getModificationStamp(file, state)
+    this.#cache = createWatchCache(
+      cluster,
+      file === undefined ? '' : ` ${formatShellCommand([file])}`,
+    )
+    this.#last = { ...buildWatchSnapshot(this.#cache, Date.now()), fingerprint: '' }
   }
 
-  current = (): Snapshot => reduce(this.#cache, Date.now()).snapshot
+  current = (): Snapshot => buildWatchSnapshot(this.#cache, Date.now()).snapshot
 
   listen = (listener: (snapshot: Snapshot) => void): (() => void) => {
     this.#listeners.add(listener)
@@ -105,8 +113,8 @@ class ClusterWatcher implements Watcher {
    * `speedUpPolls`, makes the jobs run sooner.
    */
   #update({ speedUpPolls, alwaysNotify }: { speedUpPolls: boolean; alwaysNotify?: boolean }): void {
-    const result = reduce(this.#cache, Date.now())
-    const fingerprint = stateOf(result.snapshot)
+    const result = buildWatchSnapshot(this.#cache, Date.now())
+    const fingerprint = fingerprintSnapshot(result.snapshot)
     const hasChanged = fingerprint !== this.#last.fingerprint
     this.#last = { ...result, fingerprint }
 
@@ -120,7 +128,7 @@ class ClusterWatcher implements Watcher {
     this.#update({ speedUpPolls: true, alwaysNotify: true })
     if (this.#reconnecting) return
 
-    const stamp = stampOf(this.file, this.state)
+    const stamp = getModificationStamp(this.file, this.state)
     const filesUnchanged = stamp === this.#stamp
     const isSessionFresh =
       this.#connection && performance.now() - this.#connection.sinceMs < maxSessionMs
@@ -140,7 +148,7 @@ class ClusterWatcher implements Watcher {
   async #reconnect(): Promise<void> {
     const { troubles } = this.#cache
     try {
-      const { cluster } = await findRunning(this.file, emit)
+      const { cluster } = await findRunningTarget(this.file, emit)
       if (cluster.name !== this.#desired.name) {
         throw new Error(`it now describes the cluster ${cluster.name}`)
       }
@@ -148,7 +156,7 @@ class ClusterWatcher implements Watcher {
       this.#desired = cluster
       troubles.delete('file')
     } catch (error) {
-      troubles.set('file', `cannot use the cluster file: ${errorText(error)}`)
+      troubles.set('file', `cannot use the cluster file: ${describeErrorInFull(error)}`)
     }
 
     try {
@@ -158,22 +166,22 @@ class ClusterWatcher implements Watcher {
       await this.#connect()
       troubles.delete('connect')
     } catch (error) {
-      troubles.set('connect', `cannot watch the cluster: ${errorText(error)}`)
+      troubles.set('connect', `cannot watch the cluster: ${describeErrorInFull(error)}`)
     }
   }
 
   async #connect(): Promise<void> {
-    const target = await runningTarget(this.#desired, this.state)
+    const target = await readRunningTarget(this.#desired, this.state)
     const { cluster } = target
     const controller = new AbortController()
     const { signal } = controller
     setMaxListeners(0, signal)
 
-    const session = await openReader(target, { emit, signal })
+    const session = await openReadOnlySession(target, { emit, signal })
 
     const oldCache = this.#cache
     const isSameTopology = fingerprintTopology(oldCache.cluster) === fingerprintTopology(cluster)
-    const baseCache = isSameTopology ? oldCache : knowNothing(cluster, oldCache.file)
+    const baseCache = isSameTopology ? oldCache : createWatchCache(cluster, oldCache.file)
     const cache = { ...baseCache, cluster, troubles: oldCache.troubles }
 
     const context: JobContext = {
@@ -184,12 +192,14 @@ class ClusterWatcher implements Watcher {
       onPolled: (isFirst) => this.#update({ speedUpPolls: !isFirst }),
     }
 
-    const jobs = await partJobs(context).catch(async (error: unknown) => {
+    const jobs = await createPollJobs(context).catch(async (error: unknown) => {
       await session.close()
       throw error
     })
-    jobs.push(recordsJob(context))
-    if (!cluster.observed) jobs.push(driftJob(context, this.file, this.options.drift !== false))
+    jobs.push(createRecordsJob(context))
+    if (!cluster.observed) {
+      jobs.push(createDriftJob(context, this.file, this.options.drift !== false))
+    }
     this.#cache = cache
 
     const close = async (): Promise<void> => {
@@ -203,7 +213,7 @@ class ClusterWatcher implements Watcher {
     const stopPrevious = this.#stopFollowing
     this.#stopFollowing =
       cache.holders &&
-      followHolders(targetOf(cluster, this.state.providerName), cache.holders, () =>
+      followHolders(createTarget(cluster, this.state.providerName), cache.holders, () =>
         this.#onHolderReport(),
       )
     await stopPrevious?.()
@@ -228,7 +238,7 @@ export const watchCluster = async (
   file: string | undefined,
   options: WatchOptions,
 ): Promise<Watcher> => {
-  const watcher = new ClusterWatcher(file, options, await findRunning(file, emit))
+  const watcher = new ClusterWatcher(file, options, await findRunningTarget(file, emit))
   await watcher.start()
   return watcher
 }

@@ -1,4 +1,4 @@
-import { ipv6MachineSubnets, ipv6Of, podSubnets } from '../../features/dual-stack/model.js'
+import { getIpv6Address, ipv6MachineSubnets, podSubnets } from '../../features/dual-stack/model.js'
 import {
   balancers,
   type Cluster,
@@ -6,12 +6,12 @@ import {
   machineSubnets,
   nodes,
 } from '../../model/cluster.js'
-import { carries } from '../../observe/machine-facts.js'
-import { firewallPortsOn } from '../../render/firewall-ports.js'
-import { managerOn } from '../../steps/packaged-programs.js'
-import { entryUnitsOf } from '../../steps/units.js'
+import { hasInterfaceAddress } from '../../observe/machine-facts.js'
+import { listUserFirewallPorts } from '../../render/firewall-ports.js'
+import { findMachineVipManager } from '../../steps/packaged-binaries.js'
+import { listBalancerUnits } from '../../steps/units.js'
 import type { HostFacts } from '../facts.js'
-import { type NeededPort, portsOn } from '../ports.js'
+import { listRequiredPorts, type NeededPort } from '../ports.js'
 import { error, type Rule, warning } from '../rule.js'
 
 const wildcardAddresses = ['0.0.0.0', '*', '[::]']
@@ -25,11 +25,11 @@ const collides = (requiredPort: NeededPort, address: string): boolean =>
 export const ports: Rule = (subject) => {
   const { cluster, machine, facts } = subject
   // The services of a load balancer are covered by other rules.
-  const balancerProcesses = entryUnitsOf(cluster, machine)
+  const balancerProcesses = listBalancerUnits(cluster, machine)
     .concat('haproxy', 'nginx')
     .map((unit) => unit.replace('.service', ''))
 
-  const conflicts = portsOn(cluster, machine).flatMap((requiredPort) => {
+  const conflicts = listRequiredPorts(cluster, machine).flatMap((requiredPort) => {
     const listener = (requiredPort.udp ? facts.udpListeners : facts.listeners)?.find(
       (candidate) =>
         candidate.port === requiredPort.port && collides(requiredPort, candidate.address),
@@ -47,10 +47,14 @@ export const ports: Rule = (subject) => {
 export const address: Rule = (subject) => {
   const { cluster, machine, facts } = subject
   const isNeeded = hasVirtualIp(cluster) && balancers(cluster).includes(machine)
-  const ipv6Address = ipv6Of(machine)
+  const ipv6Address = getIpv6Address(machine)
   const missingAddresses = [
-    ...(isNeeded && !carries(facts.addresses, machine.address) ? [machine.address] : []),
-    ...(ipv6Address && !carries(facts.ipv6Addresses ?? {}, ipv6Address) ? [ipv6Address] : []),
+    ...(isNeeded && !hasInterfaceAddress(facts.addresses, machine.address)
+      ? [machine.address]
+      : []),
+    ...(ipv6Address && !hasInterfaceAddress(facts.ipv6Addresses ?? {}, ipv6Address)
+      ? [ipv6Address]
+      : []),
   ]
 
   return missingAddresses.map((address) => error(subject, 'address-on-no-interface', { address }))
@@ -83,7 +87,7 @@ export const nameServers: Rule = (subject) => {
 }
 
 /** Subnets of the cluster that firewalld on a host may block. */
-export const blockedSubnets = (cluster: Cluster, { trusted }: HostFacts): string[] =>
+export const findBlockedSubnets = (cluster: Cluster, { trusted }: HostFacts): string[] =>
   trusted
     ? [...podSubnets(cluster), ...machineSubnets(cluster), ...ipv6MachineSubnets(cluster)].filter(
         (subnet) => !trusted.includes(subnet),
@@ -92,7 +96,7 @@ export const blockedSubnets = (cluster: Cluster, { trusted }: HostFacts): string
 
 /** firewalld does not allow other tools to change its rules. */
 export const firewalld: Rule = (subject) => {
-  const blocked = blockedSubnets(subject.cluster, subject.facts)
+  const blocked = findBlockedSubnets(subject.cluster, subject.facts)
   if (blocked.length === 0) return []
 
   return [
@@ -108,7 +112,7 @@ export const firewalld: Rule = (subject) => {
  */
 export const firewalldPorts: Rule = (subject) => {
   const closedPorts = subject.facts.trusted
-    ? firewallPortsOn(subject.cluster, subject.machine).filter(({ from }) => from)
+    ? listUserFirewallPorts(subject.cluster, subject.machine).filter(({ from }) => from)
     : []
   const ports = closedPorts.map(({ port, protocol = 'tcp' }) => `${port}/${protocol}`).join(', ')
 
@@ -133,7 +137,7 @@ export const virtualIp: Rule = (subject) => {
   const { cluster, facts } = subject
   const virtualIps = [
     { address: cluster.endpoint.address, holder: facts.virtualIpHolder },
-    { address: ipv6Of(cluster.endpoint), holder: facts.ipv6VirtualIpHolder },
+    { address: getIpv6Address(cluster.endpoint), holder: facts.ipv6VirtualIpHolder },
   ]
 
   return virtualIps.flatMap(({ address, holder }) =>
@@ -144,7 +148,7 @@ export const virtualIp: Rule = (subject) => {
 export const coveringRoutes: Rule = (subject) => {
   const { cluster, machine, facts } = subject
   const isAmbiguous =
-    facts.coveringRoutes > 1 && managerOn(cluster, machine)?.packages.findsInterface
+    facts.coveringRoutes > 1 && findMachineVipManager(cluster, machine)?.packages.findsInterface
   return isAmbiguous
     ? [warning(subject, 'virtual-ip-in-several-subnets', { address: cluster.endpoint.address })]
     : []

@@ -1,8 +1,8 @@
 import { isOlderKernel } from '../../base/kernel.js'
-import { missingSpace, type Need } from '../../machine/free-space.js'
+import { findSpaceShortages, type SpaceRequirement } from '../../machine/free-space.js'
 import { controlPlanes, etcdMachines } from '../../model/cluster.js'
 import { etcdDataDir } from '../../render/etcd.js'
-import { error, type Rule, type Subject, warning } from '../rule.js'
+import { error, type PreflightInput, type Rule, warning } from '../rule.js'
 
 const mib = 1024 ** 2
 
@@ -14,7 +14,7 @@ const minMemoryMiB = { controlPlane: 1700, other: 500 }
 /** The kernel and the firmware reserve a part of the memory. */
 const usableMemoryShare = 0.94
 
-const isControlPlane = ({ cluster, machine }: Subject): boolean =>
+const isControlPlane = ({ cluster, machine }: PreflightInput): boolean =>
   controlPlanes(cluster).includes(machine)
 
 export const memory: Rule = (subject) => {
@@ -25,10 +25,10 @@ export const memory: Rule = (subject) => {
     : [warning(subject, 'host-memory-small', { hasMiB, needMiB })]
 }
 
-export const processors: Rule = (subject) =>
+export const cpuCount: Rule = (subject) =>
   isControlPlane(subject) && subject.facts.cpus === 1 ? [warning(subject, 'one-processor')] : []
 
-const requireSpace = (sizeMiB: number, reserveMiB = 1024): Need => ({
+const requireSpace = (sizeMiB: number, reserveMiB = 1024): SpaceRequirement => ({
   bytes: sizeMiB * mib,
   reserveBytes: reserveMiB * mib,
 })
@@ -37,7 +37,7 @@ const requireSpace = (sizeMiB: number, reserveMiB = 1024): Need => ({
  * The directories in which quorate and Kubernetes write on a new host. Each can be a disk of its
  * own. On one disk, they need 4 GiB together.
  */
-export const diskNeeds: Readonly<Record<string, Need>> = {
+export const diskNeeds: Readonly<Record<string, SpaceRequirement>> = {
   // Binaries and images until they are installed.
   '/var/lib/quorate': requireSpace(960),
   '/var/lib/containerd': requireSpace(1200),
@@ -49,7 +49,7 @@ export const diskNeeds: Readonly<Record<string, Need>> = {
 }
 
 export const disk: Rule = (subject) =>
-  missingSpace(subject.facts.spaces, diskNeeds).map((data) =>
+  findSpaceShortages(subject.facts.spaces, diskNeeds).map((data) =>
     error(subject, 'machine-disk-too-small', data),
   )
 

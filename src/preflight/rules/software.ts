@@ -1,18 +1,20 @@
 import { nodes } from '../../model/cluster.js'
 import { cniConfigPath } from '../../render/cni.js'
-import { inOtherUse } from '../../steps/other-use.js'
-import { managerOn } from '../../steps/packaged-programs.js'
-import { occupiedUnits } from '../../steps/units.js'
+import { findMachineVipManager } from '../../steps/packaged-binaries.js'
+import { listOccupiedUnits } from '../../steps/units.js'
+import { buildManagerInUseProblem } from '../../steps/vip-manager-in-use.js'
 import { error, type Rule, warning } from '../rule.js'
 
 /** The load balancer of the cluster cannot share its service with another configuration. */
 export const services: Rule = (subject) => {
   const { cluster, machine, facts } = subject
-  const manager = managerOn(cluster, machine)
+  const manager = findMachineVipManager(cluster, machine)
   const managerProblems =
-    manager && facts.otherUse ? [inOtherUse(manager, facts.otherUse, machine.name)] : []
+    manager && facts.otherUse
+      ? [buildManagerInUseProblem(manager, facts.otherUse, machine.name)]
+      : []
 
-  const units = occupiedUnits(cluster, machine, {
+  const units = listOccupiedUnits(cluster, machine, {
     units: Object.fromEntries(facts.activeUnits.map((unit) => [unit, 'active'])),
     files: Object.fromEntries(facts.foreignConfigs.map((path) => [path, 'present'])),
     written: [],

@@ -1,5 +1,5 @@
+import { supportedArchitectures } from '../../base/architecture.js'
 import { isOlderKernel, type KernelVersion } from '../../base/kernel.js'
-import { supportedProcessors } from '../../base/processor.js'
 import { nodes } from '../../model/cluster.js'
 import type { HostFacts } from '../facts.js'
 import { error, type Rule, warning } from '../rule.js'
@@ -63,7 +63,7 @@ const packagesByTool: Readonly<Record<'apt' | 'dnf', Readonly<Record<string, str
   },
 }
 
-export const firstPrograms: Rule = (subject) => {
+export const prerequisiteTools: Rule = (subject) => {
   const { missingTools, packageManager } = subject.facts
   if (missingTools.length === 0 || packageManager === 'none') return []
 
@@ -75,14 +75,14 @@ export const firstPrograms: Rule = (subject) => {
   return [error(subject, 'host-lacks-programs', { programs: missingTools.join(', '), command })]
 }
 
-export const processorType: Rule = (subject) => {
+export const cpuArchitecture: Rule = (subject) => {
   const { processor: architecture } = subject.facts
-  return supportedProcessors.includes(architecture)
+  return supportedArchitectures.includes(architecture)
     ? []
     : [
         error(subject, 'processor-type-differs', {
           has: architecture,
-          needs: supportedProcessors.join(' or '),
+          needs: supportedArchitectures.join(' or '),
         }),
       ]
 }

@@ -1,7 +1,7 @@
 import { until } from '../../base/until.js'
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
 import { type ApiAccess, type NodeClient, queryApiServer } from '../../drain/access.js'
-import { applicationOf, isFinished, type Pod } from '../../drain/pods.js'
+import { getApplicationName, isFinished, type Pod } from '../../drain/pods.js'
 import { problemError } from '../../model/problem.js'
 
 export const corednsName = 'Deployment kube-system/coredns'
@@ -27,11 +27,11 @@ export interface Deployment extends KubernetesObject {
   }
 }
 
-export const findDeployment = (client: NodeClient): Promise<Deployment | undefined> =>
+export const findCorednsDeployment = (client: NodeClient): Promise<Deployment | undefined> =>
   client.find<Deployment>('/apis/apps/v1/namespaces/kube-system/deployments/coredns')
 
 export const isCorednsPod = (pod: Pod): boolean =>
-  applicationOf(pod) === corednsName && !isFinished(pod)
+  getApplicationName(pod) === corednsName && !isFinished(pod)
 
 /** Lists the CoreDNS pods, including those that are terminating. */
 export const listCorednsPods = async (client: NodeClient): Promise<Pod[]> => {
@@ -66,7 +66,7 @@ export const isRollingOut = (deployment: Deployment): boolean => {
  * Waits until the CoreDNS Deployment satisfies `isReached`. The timeout starts again with every
  * updated replica. Throws coredns-not-updated.
  */
-export const waitForDeployment = async (
+export const waitForCorednsDeployment = async (
   access: ApiAccess,
   isReached: (deployment: Deployment) => boolean,
 ): Promise<void> => {
@@ -80,7 +80,7 @@ export const waitForDeployment = async (
   let maxUpdatedReplicas = 0
 
   const poll = async (): Promise<'reached' | 'progress' | undefined> => {
-    const deployment = await queryApiServer(access, findDeployment)
+    const deployment = await queryApiServer(access, findCorednsDeployment)
     if (!deployment) return undefined
     if (deployment.status.observedGeneration !== deployment.metadata.generation) return undefined
     if (isReached(deployment)) return 'reached'

@@ -1,14 +1,14 @@
 import type { ApiAccess } from '../../drain/access.js'
 import { Placement } from '../../drain/placement.js'
-import { applicationOf, isLeaving, isMovable, type Pod } from '../../drain/pods.js'
-import { recentWorkloads, type Workloads } from '../../drain/workloads.js'
+import { getApplicationName, isMovable, isPodTerminating, type Pod } from '../../drain/pods.js'
+import { readCachedWorkloads, type Workloads } from '../../drain/workloads.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { Loss } from '../../model/plan.js'
 import { problem } from '../../model/problem.js'
 import { maxDnsReplicasPerNode } from '../../render/coredns-scheduling.js'
 import type { ObjectReview } from '../edits/managed-objects.js'
-import { nameOf } from '../edits/object-record.js'
-import { replacesServingPods } from '../kube-proxy-first.js'
+import { formatObjectName } from '../edits/object-record.js'
+import { replacesServingPods } from '../kube-proxy-rollout.js'
 import { corednsName, type Deployment, isCorednsPod } from './deployment.js'
 
 /** The value of the PriorityClass system-cluster-critical. */
@@ -33,7 +33,7 @@ export const findPreemptedNode = (
 ): string | undefined => {
   const otherPods = workloads.pods.filter((candidate) => !isCorednsPod(candidate))
   const currentPods = workloads.pods.filter(
-    (candidate) => isCorednsPod(candidate) && !isLeaving(candidate),
+    (candidate) => isCorednsPod(candidate) && !isPodTerminating(candidate),
   )
   const outdatedPods = replacesPods ? currentPods : []
   const updatedPods = replacesPods ? [] : currentPods
@@ -67,7 +67,7 @@ export const findPreemptionLosses = async (
   ctx: ApiAccess & { cluster: Cluster },
   reviews: readonly ObjectReview[],
 ): Promise<Loss[]> => {
-  const review = reviews.find(({ desired }) => nameOf(desired) === corednsName)
+  const review = reviews.find(({ desired }) => formatObjectName(desired) === corednsName)
   const live = review?.live as Deployment | undefined
   if (!review || !live?.status?.readyReplicas) return []
 
@@ -84,7 +84,7 @@ export const findPreemptionLosses = async (
     spec,
   }
 
-  const workloads = await recentWorkloads(ctx)
+  const workloads = await readCachedWorkloads(ctx)
   const node = findPreemptedNode(workloads, {
     pod,
     replicas,
@@ -99,7 +99,7 @@ export const findPreemptionLosses = async (
         candidate.spec?.nodeName === node && isMovable(candidate) && !isCorednsPod(candidate),
     )
     .sort((a, b) => (a.spec?.priority ?? 0) - (b.spec?.priority ?? 0))
-  const application = victim ? applicationOf(victim) : 'a DaemonSet'
+  const application = victim ? getApplicationName(victim) : 'a DaemonSet'
 
   return [
     {

@@ -7,8 +7,8 @@ import { type ApiAccess, queryApiServer } from '../../drain/access.js'
 import { cordonTaint, type Node, readNode } from '../../drain/cordon.js'
 import { evict } from '../../drain/evict.js'
 import { Placement } from '../../drain/placement.js'
-import { isLeaving, type Pod, tolerates } from '../../drain/pods.js'
-import { whyNotRecreated } from '../../drain/recreation.js'
+import { isPodTerminating, type Pod, tolerates } from '../../drain/pods.js'
+import { findRecreationBlocker } from '../../drain/recreation.js'
 import { readWorkloads, type Workloads } from '../../drain/workloads.js'
 import { type Cluster, controlPlanes } from '../../model/cluster.js'
 import type { Emit } from '../../model/event.js'
@@ -36,7 +36,7 @@ const getNodeName = (pod: Pod): string | undefined => pod.spec?.nodeName
  * node. Returns none unless every replica is ready.
  */
 const findMisplacedReplicas = (cluster: Cluster, pods: readonly Pod[]): Pod[] => {
-  const replicas = pods.filter((pod) => isCorednsPod(pod) && !isLeaving(pod))
+  const replicas = pods.filter((pod) => isCorednsPod(pod) && !isPodTerminating(pod))
   if (!prefersDnsOnWorkers(cluster)) return []
   if (replicas.length < 2 || !replicas.every(isReady)) return []
 
@@ -58,7 +58,7 @@ export const chooseReplicaToMove = (cluster: Cluster, workloads: Workloads): Pod
 
   const workers = dnsWorkers(cluster).map(({ name }) => name)
   const replicaNodes = workloads.pods
-    .filter((pod) => isCorednsPod(pod) && !isLeaving(pod))
+    .filter((pod) => isCorednsPod(pod) && !isPodTerminating(pod))
     .map(getNodeName)
   const maxPerNode = maxDnsReplicasPerNode(cluster) ?? 1
 
@@ -84,7 +84,7 @@ export const findReplicaToMove = async (ctx: RebalanceContext): Promise<Pod | un
   const replica = chooseReplicaToMove(ctx.cluster, await readWorkloads(ctx))
   if (!replica) return undefined
 
-  const refusal = await queryApiServer(ctx, (client) => whyNotRecreated(client, replica))
+  const refusal = await queryApiServer(ctx, (client) => findRecreationBlocker(client, replica))
   return refusal === undefined ? replica : undefined
 }
 
@@ -95,7 +95,7 @@ export const findReplicaToMove = async (ctx: RebalanceContext): Promise<Pod | un
 const withTerminatingAsRunning = (workloads: Workloads): Workloads => ({
   ...workloads,
   pods: workloads.pods.map((pod) =>
-    isLeaving(pod) ? { ...pod, metadata: { name: pod.metadata.name } } : pod,
+    isPodTerminating(pod) ? { ...pod, metadata: { name: pod.metadata.name } } : pod,
   ),
 })
 
@@ -125,7 +125,7 @@ const evictReplica = async (ctx: RebalanceContext): Promise<string | undefined> 
 }
 
 /** Waits until the CoreDNS pods satisfy `isReached`. Throws coredns-not-updated. */
-export const waitForPods = async (
+export const waitForCorednsPods = async (
   ctx: ApiAccess,
   isReached: (pods: readonly Pod[]) => boolean,
 ): Promise<void> => {
@@ -139,7 +139,7 @@ export const waitForPods = async (
 }
 
 const countServing = (pods: readonly Pod[]): number =>
-  pods.filter((pod) => isReady(pod) && !isLeaving(pod)).length
+  pods.filter((pod) => isReady(pod) && !isPodTerminating(pod)).length
 
 /**
  * Moves CoreDNS replicas to the workers, one at a time, and returns how many moved. Warns if a
@@ -169,7 +169,7 @@ export const rebalanceCoredns = async (ctx: RebalanceContext): Promise<number> =
       return moveCount
     }
 
-    await waitForPods(ctx, (pods) => countServing(pods) >= countServing(initialPods))
+    await waitForCorednsPods(ctx, (pods) => countServing(pods) >= countServing(initialPods))
   }
 }
 

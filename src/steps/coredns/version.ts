@@ -2,11 +2,15 @@ import type { KubernetesClient } from '../../client/kubernetes.js'
 import { queryApiServer } from '../../drain/access.js'
 import type { Effects } from '../../model/plan.js'
 import { corednsObjects } from '../../render/coredns.js'
-import { clusterSet, declareClusterObjects } from '../cluster.js'
+import { buildClusterObjectSet, declareClusterObjects } from '../cluster-objects.js'
 import type { StepContext } from '../context.js'
-import { type ObjectReview, reviewObjects, seenOf } from '../edits/managed-objects.js'
-import { nameOf } from '../edits/object-record.js'
-import { type Deployment, findDeployment, waitForDeployment } from './deployment.js'
+import {
+  type ObjectReview,
+  observeReviewedObjects,
+  reviewObjects,
+} from '../edits/managed-objects.js'
+import { formatObjectName } from '../edits/object-record.js'
+import { type Deployment, findCorednsDeployment, waitForCorednsDeployment } from './deployment.js'
 import { findPreemptionLosses } from './preemption.js'
 
 const isRolloutComplete = ({ metadata, spec, status }: Deployment): boolean => {
@@ -20,7 +24,7 @@ const isRolloutComplete = ({ metadata, spec, status }: Deployment): boolean => {
 export const observeCoredns = async (
   ctx: StepContext,
 ): Promise<{ version: string; complete: boolean }> => {
-  const deployment = await queryApiServer(ctx, findDeployment)
+  const deployment = await queryApiServer(ctx, findCorednsDeployment)
   return {
     version: deployment?.spec.template.metadata.annotations?.['quorate.dev/version'] ?? '',
     complete: deployment !== undefined && isRolloutComplete(deployment),
@@ -28,20 +32,20 @@ export const observeCoredns = async (
 }
 
 const reviewCoredns = (ctx: StepContext, client: KubernetesClient): Promise<ObjectReview[]> => {
-  const objectSet = clusterSet(ctx)
-  const names = corednsObjects(ctx.cluster).map(nameOf)
+  const objectSet = buildClusterObjectSet(ctx)
+  const names = corednsObjects(ctx.cluster).map(formatObjectName)
 
   return reviewObjects(ctx, client, {
     ...objectSet,
-    objects: objectSet.objects.filter((object) => names.includes(nameOf(object))),
+    objects: objectSet.objects.filter((object) => names.includes(formatObjectName(object))),
   })
 }
 
 /** Previews the differences, edits and losses of updating only CoreDNS. */
-export const corednsEffects = (ctx: StepContext): Promise<Effects> =>
+export const previewCorednsUpdate = (ctx: StepContext): Promise<Effects> =>
   queryApiServer(ctx, async (client) => {
     const reviews = await reviewCoredns(ctx, client)
-    const { differences = [], edits = [] } = await seenOf(client, reviews)
+    const { differences = [], edits = [] } = await observeReviewedObjects(client, reviews)
     return { differences, edits, losses: await findPreemptionLosses(ctx, reviews) }
   })
 
@@ -52,5 +56,5 @@ export const corednsEffects = (ctx: StepContext): Promise<Effects> =>
 export const replaceCoredns = async (ctx: StepContext): Promise<void> => {
   const reviews = await queryApiServer(ctx, (client) => reviewCoredns(ctx, client))
   await declareClusterObjects(ctx, reviews)
-  await waitForDeployment(ctx, isRolloutComplete)
+  await waitForCorednsDeployment(ctx, isRolloutComplete)
 }

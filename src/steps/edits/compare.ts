@@ -1,6 +1,6 @@
 import { structuredPatch } from 'diff'
 import type { Difference, Edit, Effects } from '../../model/plan.js'
-import { hidden, hideSecrets } from './hide-secrets.js'
+import { hideSecrets, secretPlaceholder } from './hide-secrets.js'
 
 /**
  * Texts that differ in more lines than this have little in common, and diffing them takes quadratic
@@ -38,20 +38,20 @@ export const diffLines = (from: string, to: string): string[] => {
       // above it.
       const oldLine = oldRedacted[oldIndex++] ?? ''
       const newLine = newRedacted[newIndex++] ?? ''
-      return ` ${oldLine.includes(hidden) ? oldLine : newLine}`
+      return ` ${oldLine.includes(secretPlaceholder) ? oldLine : newLine}`
     })
 
     return [`@@ -${hunk.oldStart},${hunk.oldLines} +${hunk.newStart},${hunk.newLines} @@`, ...body]
   })
 
   const repeatsHiddenLine = (line: string, i: number): boolean =>
-    line.endsWith(hidden) && line === lines[i - 1]
+    line.endsWith(secretPlaceholder) && line === lines[i - 1]
 
   return lines.filter((line, i) => !repeatsHiddenLine(line, i)).map(toPrintable)
 }
 
 /** The versions of a managed file or object as text. */
-export interface Versions {
+export interface ContentVersions {
   /** As quorate last wrote it. Undefined if there is no record. */
   written?: string | undefined
   /** As it is now. Undefined if the file or object does not exist. */
@@ -82,9 +82,9 @@ export interface Comparison {
  * edit cannot be told from the output of an older quorate, so the live version is set aside and
  * replaced. `field` is the cluster file field with which the user could make the same edit.
  */
-export const compare = (
+export const compareThreeWay = (
   subject: string,
-  { written, live, desired }: Versions,
+  { written, live, desired }: ContentVersions,
   { overwrite, field }: { overwrite?: boolean | undefined; field?: string | undefined } = {},
 ): Comparison => {
   if (live === desired) return { action: 'none', setAside: false }
@@ -111,7 +111,7 @@ export const compare = (
 }
 
 /** Collects the differences and edits that a step reports for its files or objects. */
-export const effectsOf = (
+export const collectEffects = (
   comparisons: readonly Pick<Comparison, 'difference' | 'edit'>[],
 ): Effects => {
   const differences = comparisons.flatMap(({ difference }) => difference ?? [])

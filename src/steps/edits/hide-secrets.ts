@@ -1,4 +1,4 @@
-export const hidden = '(hidden)'
+export const secretPlaceholder = '(hidden)'
 
 /** Matches the suffix of a field, flag or variable name whose value is secret. */
 const secretName = `(?:pass(?:word|wd|phrase)?|pwd|secret|tokens?|credentials?|authorization|auth|(?:api|access|secret|private|secret_access|client|certificate|encryption|account)[-_]?key|[-_]key|key-data|-data|dockerconfigjson)`
@@ -39,20 +39,23 @@ export const hideSecrets = (text: string): string[] => {
     inPem ||= line.includes('-----BEGIN ')
     if (inPem) {
       inPem = !line.includes('-----END ')
-      return indent + hidden
+      return indent + secretPlaceholder
     }
 
     if (line.trim() === '') return line
-    if (indent.length > blockIndent) return indent + hidden
+    if (indent.length > blockIndent) return indent + secretPlaceholder
 
     blockIndent = secretBlockStart.test(line) ? indent.length : Number.POSITIVE_INFINITY
 
     const isSecretEnvValue = /^\s*value:/.test(line) && secretEnvName.test(lines[i - 1] ?? '')
     if (isSecretEnvValue) {
       blockIndent = indent.length
-      return `${indent}value: ${hidden}`
+      return `${indent}value: ${secretPlaceholder}`
     }
 
-    return secretPatterns.reduce((result, pattern) => result.replace(pattern, `$1${hidden}`), line)
+    return secretPatterns.reduce(
+      (result, pattern) => result.replace(pattern, `$1${secretPlaceholder}`),
+      line,
+    )
   })
 }

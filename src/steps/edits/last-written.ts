@@ -2,7 +2,7 @@ import { sha256 } from '../../base/sha256.js'
 import type { Machine } from '../../machine/machine.js'
 import type { FileSpec } from '../../model/managed-file.js'
 import { stampPath } from '../stamp.js'
-import type { Versions } from './compare.js'
+import type { ContentVersions } from './compare.js'
 
 /**
  * Returns the path of a file's record: a copy of the file as quorate last wrote it, kept on the
@@ -19,7 +19,7 @@ const journalPath = stampPath('writing')
 const formatJournalLine = (path: string, content: FileSpec['content']): string =>
   `${sha256(content)} ${path}\n`
 
-export const recordOf = ({ path, content }: FileSpec): FileSpec => ({
+export const toRecordFile = ({ path, content }: FileSpec): FileSpec => ({
   path: recordPath(path),
   content,
   mode: 0o600,
@@ -36,14 +36,14 @@ export const withRecords = (files: readonly FileSpec[]): FileSpec[] => [
     mode: 0o600,
   },
   ...files,
-  ...files.map(recordOf),
+  ...files.map(toRecordFile),
 ]
 
 /** Reads a file and its record. */
-export const readVersions = async (
+export const readFileVersions = async (
   machine: Pick<Machine, 'read'>,
   path: string,
-): Promise<Omit<Versions, 'desired'>> => {
+): Promise<Omit<ContentVersions, 'desired'>> => {
   const [live, written] = await Promise.all([machine.read(path), machine.read(recordPath(path))])
   if (live === undefined || live === written) return { live, written }
 

@@ -4,10 +4,10 @@ import type { MachineFacts } from '../../model/observed.js'
 import { identityPath } from '../../render/identity.js'
 import { kubeletConfigPath, kubeletFields } from '../../render/worker-kubelet.js'
 import type { StepContext } from '../context.js'
-import { ownersFiles } from '../replaced-files.js'
-import { lostSettings } from '../static-pods/manifest.js'
-import { type Comparison, compare, type Versions } from './compare.js'
-import { readVersions, recordPath } from './last-written.js'
+import { listLostSettings } from '../static-pods/manifest.js'
+import { listReplacedUserFiles } from '../user-files.js'
+import { type Comparison, type ContentVersions, compareThreeWay } from './compare.js'
+import { readFileVersions, recordPath } from './last-written.js'
 
 /**
  * Whether a file is a credential. Credentials have no record: machines renew their certificates
@@ -19,7 +19,7 @@ export const isCredential = ({ path, content, isSecret = false }: ManagedFile): 
 /**
  * A file that differs from its desired content. `live` and `written` are absent for credentials.
  */
-export type DifferentFile = Comparison & Omit<Versions, 'desired'> & { file: ManagedFile }
+export type DifferentFile = Comparison & Omit<ContentVersions, 'desired'> & { file: ManagedFile }
 
 const compareFile = async (
   ctx: StepContext,
@@ -38,9 +38,9 @@ const compareFile = async (
     }
   }
 
-  const versions = await readVersions(ctx.fleet.machine(facts.machine), path)
+  const versions = await readFileVersions(ctx.fleet.machine(facts.machine), path)
   const desired = String(file.content)
-  const { edit, ...comparison } = compare(
+  const { edit, ...comparison } = compareThreeWay(
     path,
     { ...versions, desired },
     { overwrite: ctx.overwrite, field: kubeletFields[path] },
@@ -50,7 +50,7 @@ const compareFile = async (
   const isEditInClusterFile =
     path === kubeletConfigPath &&
     edit?.kept === false &&
-    lostSettings(versions.written ?? '', versions.live ?? '', desired).length === 0
+    listLostSettings(versions.written ?? '', versions.live ?? '', desired).length === 0
 
   // A file that predates quorate need not be set aside. It is preserved next to the new file, or in
   // the host record (guest/install/remember-host.sh).
@@ -73,13 +73,13 @@ const compareFile = async (
  * Finds the files on a machine whose digest is not the desired one, and decides whether to write or
  * keep each. Only these files are read.
  */
-export const differentFiles = (
+export const findDifferentFiles = (
   ctx: StepContext,
   facts: MachineFacts,
   files: readonly ManagedFile[],
 ): Promise<DifferentFile[]> => {
   const changedFiles = files.filter(({ path, content }) => facts.files[path] !== sha256(content))
-  const userPaths = ownersFiles(changedFiles, facts)
+  const userPaths = listReplacedUserFiles(changedFiles, facts)
 
   return Promise.all(
     changedFiles.map((file) => compareFile(ctx, facts, file, userPaths.includes(file.path))),
@@ -87,7 +87,7 @@ export const differentFiles = (
 }
 
 /** Whether an earlier quorate version or an interrupted run has left a file without its record. */
-export const lacksRecords = (
+export const hasMissingRecords = (
   { files: digests }: MachineFacts,
   files: readonly ManagedFile[],
 ): boolean =>

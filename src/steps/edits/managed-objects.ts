@@ -3,21 +3,26 @@ import { discardError } from '../../base/trace.js'
 import { ApiError, type KubernetesClient } from '../../client/kubernetes.js'
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
 import type { Difference, Edit } from '../../model/plan.js'
-import { firstMissing } from '../as-declared.js'
 import type { StepContext } from '../context.js'
-import { declare, declareAll } from '../declare.js'
+import { findMismatchedField } from '../mismatched-field.js'
+import { applyInWaves, applyWithRetry } from '../server-side-apply.js'
 import type { StepStatus } from '../step.js'
-import { type FieldPath, foreignFields, valueAt, withValues } from './object-fields.js'
 import {
-  asRecorded,
-  asStored,
-  keyOf,
-  nameOf,
-  objectLines,
-  objectText,
-  type RecordPlace,
+  type FieldPath,
+  getFieldValue,
+  listForeignFields,
+  withFieldValues,
+} from './object-fields.js'
+import {
+  buildRecordSecret,
+  diffObjects,
+  formatObjectName,
+  formatObjectYaml,
+  getObjectKey,
+  type RecordLocation,
   readRecord,
-  recordObject,
+  toRecordedObject,
+  toStoredObject,
 } from './object-record.js'
 import { setAsideObjects } from './set-aside.js'
 
@@ -26,7 +31,7 @@ type Client = Pick<KubernetesClient, 'find' | 'getObjectPath' | 'apply'>
 /** The Kubernetes objects that one step manages. */
 export interface ObjectSet {
   /** Where quorate records the versions that it last applied. */
-  record: RecordPlace
+  record: RecordLocation
   objects: readonly KubernetesObject[]
   /** What earlier versions of quorate, which kept no record, are known to have declared. */
   assumed?: readonly KubernetesObject[]
@@ -68,7 +73,7 @@ const systemManagers = [
  * change is repaired rather than kept as an edit.
  */
 const isDamage = (path: FieldPath, live: unknown, desired: unknown): boolean => {
-  if (typeof live === 'object') return firstMissing(desired, live) === undefined
+  if (typeof live === 'object') return findMismatchedField(desired, live) === undefined
 
   const isEmpty = live === undefined || String(live).trim() === ''
   const isScaledToZero = path.at(-1) === 'f:replicas' && live === 0
@@ -82,24 +87,24 @@ interface ObjectVersions {
 }
 
 const isFieldEqual = (path: FieldPath, first: unknown, second: unknown): boolean =>
-  isDeepStrictEqual(valueAt(first, path), valueAt(second, path))
+  isDeepStrictEqual(getFieldValue(first, path), getFieldValue(second, path))
 
 /** Turns `['f:spec', 'f:replicas']` into `spec.replicas`. */
 const formatFieldPath = (path: FieldPath): string =>
   path.map((segment) => segment.slice(2)).join('.')
 
 const findEditedFields = ({ desired, live, written }: ObjectVersions): FieldPath[] => {
-  const liveRecord = asRecorded(live)
-  const desiredRecord = asRecorded(desired)
+  const liveRecord = toRecordedObject(live)
+  const desiredRecord = toRecordedObject(desired)
 
-  return foreignFields(live, systemManagers).filter((path) => {
-    const desiredValue = valueAt(desired, path)
+  return listForeignFields(live, systemManagers).filter((path) => {
+    const desiredValue = getFieldValue(desired, path)
     if (desiredValue === undefined) return false
     if (path.at(-1)?.startsWith('f:quorate.dev/')) return false
     if (isFieldEqual(path, liveRecord, desiredRecord)) return false
     if (isFieldEqual(path, liveRecord, written)) return false
 
-    return !isDamage(path, valueAt(live, path), desiredValue)
+    return !isDamage(path, getFieldValue(live, path), desiredValue)
   })
 }
 
@@ -109,7 +114,7 @@ const reviewObject = (
   overwrite: boolean,
 ): Pick<ObjectReview, 'applied' | 'edits'> => {
   const { desired, live, written } = versions
-  const desiredRecord = asRecorded(desired)
+  const desiredRecord = toRecordedObject(desired)
 
   // An edit is kept as long as quorate has no new value for that field.
   const editedPaths = findEditedFields(versions)
@@ -119,24 +124,24 @@ const reviewObject = (
   const lostPaths = editedPaths.filter((path) => !keptPaths.includes(path))
 
   const describeEdit = (paths: readonly FieldPath[]): Omit<Edit, 'kept'> => {
-    const name = nameOf(desired)
-    const original = withValues(live, paths, (path) => valueAt(written ?? desired, path))
+    const name = formatObjectName(desired)
+    const original = withFieldValues(live, paths, (path) => getFieldValue(written ?? desired, path))
     const [field] = paths.flatMap(
       (path) => findClusterFileField?.(name, formatFieldPath(path)) ?? [],
     )
 
-    return { of: name, lines: objectLines(original, live), ...(field ? { field } : {}) }
+    return { of: name, lines: diffObjects(original, live), ...(field ? { field } : {}) }
   }
 
   const edits: Edit[] = []
   if (keptPaths.length > 0) edits.push({ ...describeEdit(keptPaths), kept: true })
   if (lostPaths.length > 0) edits.push({ ...describeEdit(lostPaths), kept: false })
 
-  return { applied: withValues(desired, keptPaths, () => undefined), edits }
+  return { applied: withFieldValues(desired, keptPaths, () => undefined), edits }
 }
 
 /** Reads the live version of an object. Undefined if it does not exist. */
-export const findObject = async (
+export const findLiveObject = async (
   client: Client,
   object: KubernetesObject,
 ): Promise<KubernetesObject | undefined> => {
@@ -162,21 +167,22 @@ export const reviewObjects = async (
   const record = await readRecord(client, set.record)
 
   const review = async (desired: KubernetesObject): Promise<ObjectReview> => {
-    const storedObject = await findObject(client, desired)
+    const storedObject = await findLiveObject(client, desired)
     const live =
       storedObject && set.asTakenOver ? await set.asTakenOver(storedObject) : storedObject
 
-    const recordedObject = record.get(keyOf(desired))
+    const recordedObject = record.get(getObjectKey(desired))
     const written =
-      recordedObject ?? set.assumed?.find((object) => nameOf(object) === nameOf(desired))
-    const isRecorded = isDeepStrictEqual(recordedObject, asRecorded(desired))
+      recordedObject ??
+      set.assumed?.find((object) => formatObjectName(object) === formatObjectName(desired))
+    const isRecorded = isDeepStrictEqual(recordedObject, toRecordedObject(desired))
     if (!live) return { desired, live, written, isRecorded, applied: desired, edits: [] }
 
     const { applied, edits } = reviewObject({ desired, live, written }, set, ctx.overwrite === true)
     return { desired, live, written, isRecorded, applied, edits }
   }
 
-  return Promise.all(set.objects.map(asStored).map(review))
+  return Promise.all(set.objects.map(toStoredObject).map(review))
 }
 
 /**
@@ -187,18 +193,20 @@ const findDifference = async (
   client: Client,
   { live, applied, isRecorded, edits }: ObjectReview,
 ): Promise<Difference | undefined> => {
-  const name = nameOf(applied)
+  const name = formatObjectName(applied)
   if (!live) return { of: name, action: 'create', lines: [] }
 
   const isUpToDate =
-    isRecorded && edits.every(({ kept }) => kept) && firstMissing(live, applied) === undefined
+    isRecorded &&
+    edits.every(({ kept }) => kept) &&
+    findMismatchedField(live, applied) === undefined
   if (isUpToDate) return undefined
 
   try {
     const preview = await client.apply(applied, { dryRun: true })
-    if (objectText(live) === objectText(preview)) return undefined
+    if (formatObjectYaml(live) === formatObjectYaml(preview)) return undefined
 
-    return { of: name, action: 'update', lines: objectLines(live, preview) }
+    return { of: name, action: 'update', lines: diffObjects(live, preview) }
   } catch (error) {
     if (!(error instanceof ApiError)) throw error
 
@@ -210,7 +218,7 @@ const findDifference = async (
 }
 
 /** Determines the status of a step that applies the reviewed objects. */
-export const seenOf = async (
+export const observeReviewedObjects = async (
   client: Client,
   reviews: readonly ObjectReview[],
 ): Promise<StepStatus> => {
@@ -235,20 +243,20 @@ export const seenOf = async (
  * Sets aside the edits that will be overwritten, then applies the objects and records them. If it
  * throws edit-in-the-way, nothing has been changed.
  */
-export const declareReviewed = async (
+export const applyReviewedObjects = async (
   ctx: StepContext,
   client: Client,
-  recordLocation: RecordPlace,
+  recordLocation: RecordLocation,
   reviews: readonly ObjectReview[],
   beforeDeployments?: () => Promise<void>,
 ): Promise<void> => {
   await setAsideObjects(ctx, reviews)
 
   const objects = reviews.map(({ applied }) => applied)
-  await declareAll(client, objects, ctx.signal, beforeDeployments)
+  await applyInWaves(client, objects, ctx.signal, beforeDeployments)
 
   // Merge into the existing record, because the step may apply only some of its objects.
   const record = await readRecord(client, recordLocation)
-  for (const { desired } of reviews) record.set(keyOf(desired), asRecorded(desired))
-  await declare(client, recordObject(recordLocation, [...record.values()]), ctx.signal)
+  for (const { desired } of reviews) record.set(getObjectKey(desired), toRecordedObject(desired))
+  await applyWithRetry(client, buildRecordSecret(recordLocation, [...record.values()]), ctx.signal)
 }

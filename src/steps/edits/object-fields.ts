@@ -37,7 +37,7 @@ const resolveSegment = (parent: Fields, segment: string): string | number => {
   return Array.isArray(parent) ? parent.findIndex(matches) : -1
 }
 
-export const valueAt = (object: unknown, path: FieldPath): unknown => {
+export const getFieldValue = (object: unknown, path: FieldPath): unknown => {
   let value = object
   for (const segment of path) {
     if (!isFields(value)) return undefined
@@ -50,7 +50,7 @@ export const valueAt = (object: unknown, path: FieldPath): unknown => {
 /**
  * Returns a copy of the object with new values at `paths`. An undefined value removes the field.
  */
-export const withValues = (
+export const withFieldValues = (
   object: KubernetesObject,
   paths: readonly FieldPath[],
   getValue: (path: FieldPath) => unknown,
@@ -59,7 +59,7 @@ export const withValues = (
   const copy = JSON.parse(JSON.stringify(object))
 
   for (const path of paths) {
-    const parent = valueAt(copy, path.slice(0, -1))
+    const parent = getFieldValue(copy, path.slice(0, -1))
     if (!isFields(parent)) continue
 
     const key = resolveSegment(parent, path.at(-1) ?? '')
@@ -93,12 +93,12 @@ interface ManagedFields {
   fieldsV1?: FieldSet
 }
 
-export const managedFieldsOf = ({ metadata }: KubernetesObject): ManagedFields[] =>
+export const getManagedFields = ({ metadata }: KubernetesObject): ManagedFields[] =>
   (metadata.managedFields ?? []) as ManagedFields[]
 
 /** Finds the `managedFields` entry for what a field manager has set with server-side apply. */
-export const appliedBy = (object: KubernetesObject, name: string): ManagedFields | undefined =>
-  managedFieldsOf(object).find(
+export const findApplyEntry = (object: KubernetesObject, name: string): ManagedFields | undefined =>
+  getManagedFields(object).find(
     ({ manager, operation, subresource }) =>
       manager === name && operation === 'Apply' && !subresource,
   )
@@ -107,14 +107,14 @@ export const appliedBy = (object: KubernetesObject, name: string): ManagedFields
  * Lists the fields that belong only to field managers other than `ownManagers`. The API server
  * takes a field away from its manager when another manager changes it.
  */
-export const foreignFields = (
+export const listForeignFields = (
   object: KubernetesObject,
   ownManagers: readonly string[],
 ): FieldPath[] => {
   const ownSets: FieldSet[] = []
   const foreignSets: FieldSet[] = []
 
-  for (const { manager = '', subresource, fieldsV1 } of managedFieldsOf(object)) {
+  for (const { manager = '', subresource, fieldsV1 } of getManagedFields(object)) {
     if (subresource === 'status') continue
 
     if (ownManagers.includes(manager)) ownSets.push(fieldsV1 ?? {})

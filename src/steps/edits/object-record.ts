@@ -3,8 +3,12 @@ import { sha256 } from '../../base/sha256.js'
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
 import { diffLines } from './compare.js'
 
-export { keyOf, nameOf } from '../../client/kubernetes-object.js'
-export { type RecordPlace, readRecord, recordObject } from '../../client/kubernetes-record.js'
+export { formatObjectName, getObjectKey } from '../../client/kubernetes-object.js'
+export {
+  buildRecordSecret,
+  type RecordLocation,
+  readRecord,
+} from '../../client/kubernetes-record.js'
 
 const mapValues = (values: unknown, transform: (value: string) => string): Record<string, string> =>
   Object.fromEntries(
@@ -15,7 +19,7 @@ const mapValues = (values: unknown, transform: (value: string) => string): Recor
  * Converts an object to the form that the API server stores: undefined values are dropped, and the
  * `stringData` of a Secret moves to `data`.
  */
-export const asStored = (object: KubernetesObject): KubernetesObject => {
+export const toStoredObject = (object: KubernetesObject): KubernetesObject => {
   const { stringData, ...rest } = object
   const data = {
     ...(rest.data as object),
@@ -27,7 +31,7 @@ export const asStored = (object: KubernetesObject): KubernetesObject => {
 }
 
 /** Converts an object to the form that quorate records, in which Secret values are only digests. */
-export const asRecorded = (object: KubernetesObject): KubernetesObject =>
+export const toRecordedObject = (object: KubernetesObject): KubernetesObject =>
   object.kind === 'Secret' ? { ...object, data: mapValues(object.data, sha256) } : object
 
 const serverMetadataFields = [
@@ -39,7 +43,7 @@ const serverMetadataFields = [
 ]
 
 /** Formats an object as YAML, without the fields that the API server and kubectl maintain. */
-export const objectText = ({ status: _, ...object }: KubernetesObject): string => {
+export const formatObjectYaml = ({ status: _, ...object }: KubernetesObject): string => {
   const { 'kubectl.kubernetes.io/last-applied-configuration': _lastApplied, ...annotations } =
     object.metadata.annotations ?? {}
   const metadata = Object.fromEntries(
@@ -59,5 +63,5 @@ export const objectText = ({ status: _, ...object }: KubernetesObject): string =
 }
 
 /** Returns the diff between two versions of an object. It is always empty for a Secret. */
-export const objectLines = (from: KubernetesObject, to: KubernetesObject): string[] =>
-  from.kind === 'Secret' ? [] : diffLines(objectText(from), objectText(to))
+export const diffObjects = (from: KubernetesObject, to: KubernetesObject): string[] =>
+  from.kind === 'Secret' ? [] : diffLines(formatObjectYaml(from), formatObjectYaml(to))

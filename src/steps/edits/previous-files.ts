@@ -3,14 +3,14 @@ import { shellQuote } from '../../machine/process.js'
 import type { FileSpec } from '../../model/managed-file.js'
 import { kubeletKubeconfig, type ManagedFile } from '../../model/managed-file.js'
 import { stampPath } from '../stamp.js'
-import { recordOf, recordPath, withRecords } from './last-written.js'
+import { recordPath, toRecordFile, withRecords } from './last-written.js'
 import { type DifferentFile, isCredential } from './managed-files.js'
 
 /**
  * The rollback file. It holds a machine's files as they were before a change, until its units are
  * healthy with the new ones. This lets a later run roll back what a killed run wrote.
  */
-export const previousPath = stampPath('previous-files')
+export const rollbackFilePath = stampPath('previous-files')
 
 export interface PreviousFile extends Omit<ManagedFile, 'content'> {
   /** The content before the change. Undefined if the file did not exist. */
@@ -27,7 +27,7 @@ const isDropIn = ({ path }: ManagedFile): boolean => path.includes('.service.d/'
  * other machines may already depend on the new ones. `savedFiles` come from an interrupted run and
  * take precedence.
  */
-export const previousOf = (
+export const collectPreviousFiles = (
   changedFiles: readonly DifferentFile[],
   savedFiles: readonly PreviousFile[],
 ): PreviousFile[] => {
@@ -45,20 +45,20 @@ export const previousOf = (
   return files
 }
 
-export const previousFile = (files: readonly PreviousFile[]): FileSpec => ({
-  path: previousPath,
+export const buildRollbackFile = (files: readonly PreviousFile[]): FileSpec => ({
+  path: rollbackFilePath,
   content: JSON.stringify(files),
   mode: 0o600,
 })
 
-export const readPrevious = async (machine: Machine): Promise<PreviousFile[]> =>
-  JSON.parse((await machine.read(previousPath)) || '[]')
+export const readPreviousFiles = async (machine: Machine): Promise<PreviousFile[]> =>
+  JSON.parse((await machine.read(rollbackFilePath)) || '[]')
 
 /**
  * Restores the previous files together with their records, so that a manual edit is still detected
  * as one. Removes the files that did not exist before.
  */
-export const restorePrevious = async (
+export const restorePreviousFiles = async (
   machine: Machine,
   files: readonly PreviousFile[],
 ): Promise<void> => {
@@ -70,7 +70,7 @@ export const restorePrevious = async (
 
     const file = { ...attributes, content: live, written }
     if (live === written) uneditedFiles.push(file)
-    else editedFilesAndRecords.push(file, recordOf({ path: file.path, content: written ?? '' }))
+    else editedFilesAndRecords.push(file, toRecordFile({ path: file.path, content: written ?? '' }))
   }
 
   await machine.write([...withRecords(uneditedFiles), ...editedFilesAndRecords])

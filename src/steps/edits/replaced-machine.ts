@@ -3,8 +3,8 @@ import type { Machine } from '../../machine/machine.js'
 import type { FileSpec } from '../../model/managed-file.js'
 import type { Edit } from '../../model/plan.js'
 import type { StepWork } from '../step.js'
-import { compare } from './compare.js'
-import { readVersions, recordPath } from './last-written.js'
+import { compareThreeWay } from './compare.js'
+import { readFileVersions, recordPath } from './last-written.js'
 import { requireOverwrite, setAsideInCluster } from './set-aside.js'
 
 interface EditedFile {
@@ -14,8 +14,8 @@ interface EditedFile {
 }
 
 const readEditedFile = async (machine: Machine, path: string): Promise<EditedFile | undefined> => {
-  const { live = '', written = '' } = await readVersions(machine, path)
-  const { edit } = compare(path, { live, written, desired: written }, { overwrite: true })
+  const { live = '', written = '' } = await readFileVersions(machine, path)
+  const { edit } = compareThreeWay(path, { live, written, desired: written }, { overwrite: true })
   if (!edit) return undefined
 
   return { edit, file: { path: `/machines/${machine.name}${path}`, content: live } }
@@ -35,7 +35,7 @@ const listEditedFiles = async (machine: Machine): Promise<EditedFile[]> => {
  * so the step reports them and first sets them aside on a remaining machine. `findReplacedMachine`
  * returns the machine if it is being replaced and is reachable.
  */
-export const guardingEdits = (
+export const withEditGuard = (
   work: StepWork,
   findReplacedMachine: (name: string) => Promise<Machine | undefined>,
 ): StepWork => {

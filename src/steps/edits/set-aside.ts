@@ -1,14 +1,14 @@
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
 import { guestScript } from '../../machine/guest-script.js'
 import { controlPlanes } from '../../model/cluster.js'
-import { machineOfHost } from '../../model/host-names.js'
+import { toMachineName } from '../../model/host-names.js'
 import type { FileSpec } from '../../model/managed-file.js'
 import type { Edit } from '../../model/plan.js'
 import { problem, problemError } from '../../model/problem.js'
 import type { ProblemName } from '../../model/problem-codes.js'
 import type { StepContext } from '../context.js'
 import type { Comparison } from './compare.js'
-import { keyOf, nameOf, objectText } from './object-record.js'
+import { formatObjectName, formatObjectYaml, getObjectKey } from './object-record.js'
 
 /** How many machines are tried when any machine can store the copies. */
 const maxMachinesToTry = 5
@@ -16,7 +16,7 @@ const maxMachinesToTry = 5
 const isOverwritten = ({ kept }: Edit): boolean => !kept
 
 /** Returns a new, timestamped directory path for the copies that are set aside on a machine. */
-export const setAsideDirectory = (): string =>
+export const buildSetAsidePath = (): string =>
   `/var/lib/quorate/set-aside/${new Date().toISOString().replace(/[-:]|\.\d+/g, '')}`
 
 /**
@@ -71,7 +71,7 @@ export const setAsideFiles = async (
   const edits = replacedFiles.flatMap(({ edit }) => edit ?? [])
   requireOverwrite(ctx, edits, machine)
 
-  const directory = setAsideDirectory()
+  const directory = buildSetAsidePath()
   const script = guestScript('edits/set-aside.sh', {
     folder: directory,
     paths: listPaths(replacedFiles).join('\n'),
@@ -99,11 +99,11 @@ export const setAsideObjects = async (
     .filter((review) => review.edits.some(isOverwritten))
     .flatMap(({ live }) => live ?? [])
   const files = objects.map((object) => ({
-    path: `/objects/${keyOf(object).replace(' ', '/')}.yaml`,
-    content: objectText(object),
+    path: `/objects/${getObjectKey(object).replace(' ', '/')}.yaml`,
+    content: formatObjectYaml(object),
   }))
 
-  await setAsideInCluster(ctx, objects.map(nameOf), files)
+  await setAsideInCluster(ctx, objects.map(formatObjectName), files)
 }
 
 /**
@@ -118,11 +118,11 @@ export const setAsideInCluster = async (
 ): Promise<void> => {
   if (files.length === 0) return
 
-  const directory = setAsideDirectory()
+  const directory = buildSetAsidePath()
   const candidates = new Set(
     [...controlPlanes(ctx.cluster), ...ctx.cluster.machines].map(({ name }) => name),
   )
-  candidates.delete(machineOfHost(leavingMachine))
+  candidates.delete(toMachineName(leavingMachine))
 
   let lastError: unknown = problemError('unexpected-step-error', {
     reason: 'no machine can take the edited files',

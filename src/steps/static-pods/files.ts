@@ -11,7 +11,7 @@ import { stampPath } from '../stamp.js'
  * Phases of `kubeadm init` that are skipped: quorate creates the certificates, and the others run
  * once for the cluster.
  */
-export const skippedPhases = [
+export const skippedKubeadmPhases = [
   'preflight',
   'certs',
   'kubeconfig',
@@ -35,11 +35,11 @@ export const staticPods = [
 
 export type StaticPod = (typeof staticPods)[number]
 
-export const manifestOf = (component: StaticPod): string =>
+export const getStaticPodPath = (component: StaticPod): string =>
   `/etc/kubernetes/manifests/${component}.yaml`
 
-export const programOf = (path: string): StaticPod | undefined =>
-  staticPods.find((component) => manifestOf(component) === path)
+export const findStaticPodByPath = (path: string): StaticPod | undefined =>
+  staticPods.find((component) => getStaticPodPath(component) === path)
 
 export const kubeletFiles = [
   kubeletConfigPath,
@@ -47,15 +47,17 @@ export const kubeletFiles = [
   '/var/lib/kubelet/instance-config.yaml',
 ]
 
-export const hasMember = ({ cluster }: StepContext, machine: string): boolean =>
+export const runsEtcdStaticPod = ({ cluster }: StepContext, machine: string): boolean =>
   controlPlanes(cluster).some((candidate) => candidate.name === machine && hasEtcdPod(candidate))
 
-export const manifestsOf = (ctx: StepContext, machine: string): string[] =>
-  staticPods.filter((component) => component !== 'etcd' || hasMember(ctx, machine)).map(manifestOf)
+export const listStaticPodPaths = (ctx: StepContext, machine: string): string[] =>
+  staticPods
+    .filter((component) => component !== 'etcd' || runsEtcdStaticPod(ctx, machine))
+    .map(getStaticPodPath)
 
 /** The files that kubeadm writes on a control plane. */
-export const kubeadmOutputs = (ctx: StepContext, machine: string): string[] => [
-  ...manifestsOf(ctx, machine),
+export const listKubeadmOutputPaths = (ctx: StepContext, machine: string): string[] => [
+  ...listStaticPodPaths(ctx, machine),
   ...kubeletFiles,
 ]
 
@@ -65,7 +67,7 @@ export const isKubeadmInput = (path: string): boolean =>
 /**
  * Output of sha256sum for the manifests. Earlier versions of quorate wrote it in place of records.
  */
-export const digestsPath = stampPath('manifests')
+export const manifestDigestsPath = stampPath('manifests')
 
 /** Whether the digests alone show that nobody has edited these files. */
 export const looksUnedited = (
@@ -78,13 +80,16 @@ export const looksUnedited = (
     return recordedPaths.every((path) => files[path] === files[recordPath(path)])
   }
 
-  const lines = existingPaths.filter(programOf).map((path) => `${files[path]}  ${path}\n`)
-  return files[digestsPath] === undefined || files[digestsPath] === sha256(lines.join(''))
+  const lines = existingPaths.filter(findStaticPodByPath).map((path) => `${files[path]}  ${path}\n`)
+  return (
+    files[manifestDigestsPath] === undefined ||
+    files[manifestDigestsPath] === sha256(lines.join(''))
+  )
 }
 
 /** The content of the `control-plane` stamp while the static pods restart. */
-export const unfinished = 'unfinished\n'
+export const unfinishedRestartStamp = 'unfinished\n'
 
 /** Whether a restart of the static pods of a machine was interrupted, or has failed. */
 export const isRestartUnfinished = ({ files }: Pick<MachineFacts, 'files'>): boolean =>
-  files[stampPath('control-plane')] === sha256(unfinished)
+  files[stampPath('control-plane')] === sha256(unfinishedRestartStamp)

@@ -2,27 +2,33 @@ import { guestScript } from '../../machine/guest-script.js'
 import type { Machine } from '../../machine/machine.js'
 import { type Problem, problem } from '../../model/problem.js'
 import { hideSecrets } from '../edits/hide-secrets.js'
-import { programOf } from './files.js'
-import { fieldFor, type Output } from './inspect.js'
-import { commandOf, imageOf } from './manifest.js'
+import { findStaticPodByPath } from './files.js'
+import { findFieldForEdit, type KubeadmOutput } from './inspect.js'
+import { getManifestCommand, getManifestImage } from './manifest.js'
 
 /**
  * Has each component whose flags change parse them, and returns the first rejection. Only the
  * running version is available for that, so a component with a new image is skipped.
  */
-export const rejectedFlag = async (
+export const findRejectedFlag = async (
   machine: Machine,
-  outputs: readonly Output[],
+  outputs: readonly KubeadmOutput[],
 ): Promise<Problem | undefined> => {
   for (const { path, action, live, desired } of outputs) {
-    if (action !== 'write' || live === undefined || imageOf(live) !== imageOf(desired)) continue
+    if (
+      action !== 'write' ||
+      live === undefined ||
+      getManifestImage(live) !== getManifestImage(desired)
+    ) {
+      continue
+    }
 
-    const component = programOf(path)
-    const { field } = fieldFor(path, live, desired)
+    const component = findStaticPodByPath(path)
+    const { field } = findFieldForEdit(path, live, desired)
     if (!component || component === 'etcd' || !field) continue
 
     // The kubelet expands $(NAME), and the script takes one flag on each line.
-    const flags = commandOf(desired).slice(1)
+    const flags = getManifestCommand(desired).slice(1)
     if (flags.some((flag) => /\n|\$\(/.test(flag))) continue
 
     const parameters = { program: component, flags: flags.join('\n') }

@@ -7,27 +7,32 @@ import { kubeadmConfigPath, kubeadmPatchesDir } from '../../render/kubeadm.js'
 import { optionalPatchMark } from '../../render/part-files.js'
 import { kubeletFields } from '../../render/worker-kubelet.js'
 import type { StepContext } from '../context.js'
-import { type Comparison, compare, diffLines, type Versions } from '../edits/compare.js'
+import {
+  type Comparison,
+  type ContentVersions,
+  compareThreeWay,
+  diffLines,
+} from '../edits/compare.js'
 import { recordPath } from '../edits/last-written.js'
 import {
-  digestsPath,
+  findStaticPodByPath,
   isKubeadmInput,
   isRestartUnfinished,
-  kubeadmOutputs,
-  programOf,
+  listKubeadmOutputPaths,
+  manifestDigestsPath,
   type StaticPod,
-  skippedPhases,
+  skippedKubeadmPhases,
 } from './files.js'
-import { changedSettings, isFlag, lostSettings } from './manifest.js'
+import { isFlagSetting, listChangedSettings, listLostSettings } from './manifest.js'
 
 /** A file that kubeadm writes: its three versions, and what happens to it. */
-export interface Output extends Versions, Comparison {
+export interface KubeadmOutput extends ContentVersions, Comparison {
   path: string
   /** The file was edited by hand, and the desired version contains the same change. */
   isExpressed?: true
 }
 
-type ContentLookup = (version: keyof Versions, path: string) => string | undefined
+type ContentLookup = (version: keyof ContentVersions, path: string) => string | undefined
 
 /**
  * Returns the live, last written and desired content of `paths`. Without `inputs`, the dry run uses
@@ -45,10 +50,10 @@ const dryRunKubeadm = async (
     replaced: (inputs ?? [])
       .map(({ path, content }) => `${path} ${Buffer.from(content).toString('base64')}`)
       .join('\n'),
-    skip: skippedPhases,
+    skip: skippedKubeadmPhases,
     paths: paths.join(' '),
     records: recordPath(''),
-    digests: digestsPath,
+    digests: manifestDigestsPath,
   }
 
   const { exit, stdout, stderr } = await machine.sh(
@@ -78,12 +83,12 @@ const extraArgsFields: Partial<Record<StaticPod, string>> = {
 }
 
 /** The cluster file field that can express a manual edit of flags or kubelet settings. */
-export const fieldFor = (path: string, from: string, to: string): { field?: string } => {
+export const findFieldForEdit = (path: string, from: string, to: string): { field?: string } => {
   if (kubeletFields[path]) return { field: kubeletFields[path] }
 
-  const component = programOf(path)
+  const component = findStaticPodByPath(path)
   const field = component && extraArgsFields[component]
-  return field && changedSettings(from, to).some(isFlag) ? { field } : {}
+  return field && listChangedSettings(from, to).some(isFlagSetting) ? { field } : {}
 }
 
 /**
@@ -91,19 +96,19 @@ export const fieldFor = (path: string, from: string, to: string): { field?: stri
  */
 const compareOutput = (
   path: string,
-  versions: Versions,
+  versions: ContentVersions,
   overwrite: boolean | undefined,
-): Output => {
+): KubeadmOutput => {
   const { written, live = '', desired } = versions
-  const { edit, ...comparison } = compare(path, versions, {
+  const { edit, ...comparison } = compareThreeWay(path, versions, {
     overwrite,
-    ...fieldFor(path, written ?? desired, live),
+    ...findFieldForEdit(path, written ?? desired, live),
   })
   const output = { path, ...versions, ...comparison }
   if (!edit) return output
 
   const isExpressed =
-    !edit.kept && written !== undefined && lostSettings(written, live, desired).length === 0
+    !edit.kept && written !== undefined && listLostSettings(written, live, desired).length === 0
   return isExpressed ? { ...output, isExpressed } : { ...output, edit }
 }
 
@@ -116,14 +121,14 @@ const compareUnrecordedEdit = (
   live: string,
   desired: string,
   previous: string | undefined,
-): Output => {
-  const output = { path, live, desired, ...compare(path, { live, desired }) }
-  if (changedSettings(live, desired).length === 0) return { ...output, isExpressed: true }
+): KubeadmOutput => {
+  const output = { path, live, desired, ...compareThreeWay(path, { live, desired }) }
+  if (listChangedSettings(live, desired).length === 0) return { ...output, isExpressed: true }
 
   const lines = previous === undefined ? [] : diffLines(previous, live)
   return {
     ...output,
-    edit: { of: path, lines, ...fieldFor(path, previous ?? desired, live), kept: false },
+    edit: { of: path, lines, ...findFieldForEdit(path, previous ?? desired, live), kept: false },
   }
 }
 
@@ -147,12 +152,12 @@ const inspectOutput = (
   path: string,
   { getContent, getPreviousContent, isCurrent, areDigestsReliable }: Evidence,
   overwrite: boolean | undefined,
-): Output | undefined => {
+): KubeadmOutput | undefined => {
   const live = getContent('live', path)
   const desired = getContent('desired', path)
   if (desired === undefined) return undefined
 
-  const compareWith = (written: string | undefined): Output =>
+  const compareWith = (written: string | undefined): KubeadmOutput =>
     compareOutput(path, { written, live, desired }, overwrite)
 
   if (live === undefined || live === desired || !isUnrecorded(getContent, path)) {
@@ -160,7 +165,7 @@ const inspectOutput = (
   }
 
   // There is no record, so infer what was last written.
-  const digests = getContent('live', digestsPath) ?? ''
+  const digests = getContent('live', manifestDigestsPath) ?? ''
   const digest = new RegExp(`^(\\w+)  ${path}$`, 'm').exec(digests)?.[1]
   const matchingContent = [live, desired].find((text) => sha256(text) === digest)
   if (matchingContent !== undefined) return compareWith(matchingContent)
@@ -169,7 +174,7 @@ const inspectOutput = (
   const previous = getPreviousContent?.('desired', path)
   const isEdited =
     digest === undefined
-      ? previous !== undefined && changedSettings(previous, live).length > 0
+      ? previous !== undefined && listChangedSettings(previous, live).length > 0
       : areDigestsReliable
   if (isEdited) return compareUnrecordedEdit(path, live, desired, previous)
 
@@ -185,14 +190,14 @@ const inspectOutput = (
  * configuration on the machine is replaced, a dry run with it shows what they wrote. After that, a
  * file without a digest is set aside before it is replaced.
  */
-export const inspectOutputs = async (
+export const inspectKubeadmOutputs = async (
   ctx: StepContext,
   machine: string,
   isCurrent: boolean,
-): Promise<Output[]> => {
+): Promise<KubeadmOutput[]> => {
   const [facts, desired = []] = await Promise.all([ctx.facts(machine), ctx.desired(machine)])
   const target = ctx.fleet.machine(machine)
-  const paths = kubeadmOutputs(ctx, machine)
+  const paths = listKubeadmOutputPaths(ctx, machine)
 
   const isNew = ({ path, content }: FileSpec): boolean => {
     const digest = sha256(content)

@@ -33,16 +33,17 @@ const parsePod = (text: string): Pod => (parseLeniently(text) ?? {}) as Pod
 const parseContainer = (text: string): Container => parsePod(text).spec?.containers?.[0] ?? {}
 const toArray = <T>(value: T[] | undefined): T[] => (Array.isArray(value) ? value : [])
 
-export const imageOf = (manifest: string): string | undefined => parseContainer(manifest).image
+export const getManifestImage = (manifest: string): string | undefined =>
+  parseContainer(manifest).image
 
-export const annotationOf = (manifest: string, name: string): string | undefined =>
+export const getManifestAnnotation = (manifest: string, name: string): string | undefined =>
   parsePod(manifest).metadata?.annotations?.[name]
 
-export const hostPathOf = (manifest: string, volume: string): string | undefined =>
+export const getManifestHostPath = (manifest: string, volume: string): string | undefined =>
   toArray(parsePod(manifest).spec?.volumes).find(({ name }) => name === volume)?.hostPath?.path
 
 /** The binary of a static pod, followed by its flags. */
-export const commandOf = (manifest: string): string[] => {
+export const getManifestCommand = (manifest: string): string[] => {
   const { command, args } = parseContainer(manifest)
   return [...toArray(command), ...toArray(args)].map(String)
 }
@@ -51,14 +52,15 @@ export const commandOf = (manifest: string): string[] => {
  * The component's minor version, such as `1.37`. Earlier versions of quorate put the etcd version
  * in an annotation, and not in the image tag.
  */
-export const minorOf = (manifest: string): string | undefined => {
+export const getManifestMinorVersion = (manifest: string): string | undefined => {
   const version =
-    annotationOf(manifest, 'quorate.dev/version') ?? String(imageOf(manifest)).split(':').at(-1)
+    getManifestAnnotation(manifest, 'quorate.dev/version') ??
+    String(getManifestImage(manifest)).split(':').at(-1)
   return /\d+\.\d+/.exec(String(version))?.[0]
 }
 
 /** The URL that the kubelet requests for this probe. */
-export const probeUrl = (
+export const getManifestProbeUrl = (
   manifest: string,
   probe: 'livenessProbe' | 'readinessProbe',
 ): string | undefined => {
@@ -98,7 +100,7 @@ const flattenSettings = (text: string): Map<string, string> => {
 }
 
 /** Paths of the settings that differ between two documents. */
-export const changedSettings = (from: string, to: string): string[] => {
+export const listChangedSettings = (from: string, to: string): string[] => {
   const before = flattenSettings(from)
   const after = flattenSettings(to)
   const paths = new Set([...before.keys(), ...after.keys()])
@@ -107,9 +109,10 @@ export const changedSettings = (from: string, to: string): string[] => {
 }
 
 /** Paths of the manually edited settings that the desired version would overwrite. */
-export const lostSettings = (written: string, live: string, desired: string): string[] => {
-  const differingPaths = new Set(changedSettings(live, desired))
-  return changedSettings(written, live).filter((path) => differingPaths.has(path))
+export const listLostSettings = (written: string, live: string, desired: string): string[] => {
+  const differingPaths = new Set(listChangedSettings(live, desired))
+  return listChangedSettings(written, live).filter((path) => differingPaths.has(path))
 }
 
-export const isFlag = (setting: string): boolean => /\/(command|args)\/--[^/]+$/.test(setting)
+export const isFlagSetting = (setting: string): boolean =>
+  /\/(command|args)\/--[^/]+$/.test(setting)

@@ -3,15 +3,20 @@ import { guestScript } from '../../machine/guest-script.js'
 import type { Machine } from '../../machine/machine.js'
 import type { FileSpec } from '../../model/managed-file.js'
 import { type Problem, problem, problemError } from '../../model/problem.js'
-import { drainSeconds } from '../../render/api-server-end.js'
+import { drainSeconds } from '../../render/api-server-shutdown.js'
 import { etcdDataDir } from '../../render/etcd.js'
 import { encryptionAnnotation } from '../../render/part-files.js'
 import { kubeletConfigPath } from '../../render/worker-kubelet.js'
 import { hideSecrets } from '../edits/hide-secrets.js'
-import { recordOf, recordPath } from '../edits/last-written.js'
-import { programOf, type StaticPod } from './files.js'
-import type { Output } from './inspect.js'
-import { annotationOf, commandOf, minorOf, probeUrl } from './manifest.js'
+import { recordPath, toRecordFile } from '../edits/last-written.js'
+import { findStaticPodByPath, type StaticPod } from './files.js'
+import type { KubeadmOutput } from './inspect.js'
+import {
+  getManifestAnnotation,
+  getManifestCommand,
+  getManifestMinorVersion,
+  getManifestProbeUrl,
+} from './manifest.js'
 
 /** guest/steps/stop-control-plane.sh and guest/leave/ use these names too. */
 const restartDir = '/var/lib/quorate/restart'
@@ -21,14 +26,14 @@ const restartUnit = 'quorate-restart.service'
 const restartTimeoutMs = 3_600_000
 
 const getEncryptionSettings = (manifest: string): string =>
-  (commandOf(manifest).find((flag) => flag.startsWith('--encryption-provider-config=')) ?? '') +
-  (annotationOf(manifest, encryptionAnnotation) ?? '')
+  (getManifestCommand(manifest).find((flag) => flag.startsWith('--encryption-provider-config=')) ??
+    '') + (getManifestAnnotation(manifest, encryptionAnnotation) ?? '')
 
 /**
  * The point after which a component's new manifest is no longer rolled back, because it may have
  * stored data that the previous one cannot read. Undefined if a rollback is always safe.
  */
-export const staysOnce = (
+export const findPointOfNoReturn = (
   component: StaticPod,
   live: string,
   desired: string,
@@ -39,7 +44,9 @@ export const staysOnce = (
   }
 
   const storesData = component === 'etcd' || component === 'kube-apiserver'
-  return storesData && minorOf(live) !== minorOf(desired) ? 'ready' : undefined
+  return storesData && getManifestMinorVersion(live) !== getManifestMinorVersion(desired)
+    ? 'ready'
+    : undefined
 }
 
 /**
@@ -47,11 +54,11 @@ export const staysOnce = (
  * readiness may depend on the API server or on other etcd members.
  */
 const getHealthUrl = (component: StaticPod, manifest: string): string | undefined =>
-  probeUrl(manifest, component === 'kube-apiserver' ? 'readinessProbe' : 'livenessProbe')
+  getManifestProbeUrl(manifest, component === 'kube-apiserver' ? 'readinessProbe' : 'livenessProbe')
 
 /** The expected digest of /proc/PID/cmdline. Undefined if the kubelet expands variables in it. */
 const hashCommandLine = (manifest: string): string | undefined => {
-  const line = commandOf(manifest)
+  const line = getManifestCommand(manifest)
     .map((argument) => `${argument}\0`)
     .join('')
   return line === '' || line.includes('$') ? undefined : sha256(line)
@@ -61,18 +68,18 @@ const hashCommandLine = (manifest: string): string | undefined => {
  * The `programs` parameter of guest/steps/restart-static-pods.sh: one row for each component, with
  * `-` for an empty column.
  */
-const formatComponentTable = (outputs: readonly Output[], awaitsApi: boolean): string => {
+const formatComponentTable = (outputs: readonly KubeadmOutput[], awaitsApi: boolean): string => {
   const rows = [`kubelet ${kubeletConfigPath} - - - - -`]
 
   for (const { path, action, live = '', desired } of outputs) {
-    const component = programOf(path)
+    const component = findStaticPodByPath(path)
     if (!component) continue
 
     const manifest = action === 'write' ? desired : live
     const awaitsHealth = awaitsApi || component !== 'kube-apiserver'
     const url = awaitsHealth ? getHealthUrl(component, manifest) : undefined
     const rollbackUrl = getHealthUrl(component, live || manifest)
-    const pointOfNoReturn = live === '' ? undefined : staysOnce(component, live, manifest)
+    const pointOfNoReturn = live === '' ? undefined : findPointOfNoReturn(component, live, manifest)
 
     const columns = [
       component,
@@ -94,9 +101,9 @@ const formatComponentTable = (outputs: readonly Output[], awaitsApi: boolean): s
  * once, and then waits a minute for watches that never end. A single control plane would serve
  * nobody meanwhile.
  */
-const getRequestGraceSeconds = (outputs: readonly Output[]): number => {
-  const apiServer = outputs.find(({ path }) => programOf(path) === 'kube-apiserver')
-  const flags = commandOf(apiServer?.live ?? '')
+const getRequestGraceSeconds = (outputs: readonly KubeadmOutput[]): number => {
+  const apiServer = outputs.find(({ path }) => findStaticPodByPath(path) === 'kube-apiserver')
+  const flags = getManifestCommand(apiServer?.live ?? '')
   const closesPortAtOnce = flags.length > 0 && !flags.some((flag) => flag.startsWith('--shutdown-'))
 
   return closesPortAtOnce ? 3 : drainSeconds
@@ -163,7 +170,7 @@ const waitForRestart = async (machine: Machine, startsRestart: boolean): Promise
  * Waits for the restart of an earlier command, and continues it after a reboot. Undefined if there
  * is none.
  */
-export const completeRestart = async (
+export const resumeStaticPodRestart = async (
   machine: Machine,
 ): Promise<{ failure?: Problem | undefined } | undefined> => {
   const output = await waitForRestart(machine, false)
@@ -186,7 +193,7 @@ interface RestartOptions {
  */
 export const restartStaticPods = async (
   machine: Machine,
-  outputs: readonly Output[],
+  outputs: readonly KubeadmOutput[],
   { units, awaitsApi, restartsApiWithEtcd }: RestartOptions,
 ): Promise<Problem | undefined> => {
   const changedOutputs = outputs.filter(({ action }) => action === 'write')
@@ -204,7 +211,7 @@ export const restartStaticPods = async (
 
   const records = outputs.flatMap(({ path, action, written, desired }) => {
     const content = action === 'write' ? written : desired
-    return content === undefined ? [] : [recordOf({ path, content })]
+    return content === undefined ? [] : [toRecordFile({ path, content })]
   })
 
   const stagedFiles = changedOutputs.flatMap(({ path, desired }) =>
@@ -221,7 +228,7 @@ export const restartStaticPods = async (
     'steps/restart-static-pods.sh',
     parameters,
     'faults/functions.sh',
-    'steps/patience.sh',
+    'steps/startup-timeout.sh',
   )
 
   await machine.write([

@@ -1,18 +1,18 @@
 import { guestScript } from '../../machine/guest-script.js'
 import type { Machine } from '../../machine/machine.js'
 import { problemError } from '../../model/problem.js'
-import { programOf } from './files.js'
-import type { Output } from './inspect.js'
-import { commandOf } from './manifest.js'
+import { findStaticPodByPath } from './files.js'
+import type { KubeadmOutput } from './inspect.js'
+import { getManifestCommand } from './manifest.js'
 
 const listPkiPaths = (manifest: string): string[] =>
-  commandOf(manifest).flatMap(
+  getManifestCommand(manifest).flatMap(
     (flag) => flag.match(/\/etc\/kubernetes\/pki\/[\w./-]+\.(?:crt|key|pub)\b/g) ?? [],
   )
 
 /** The certificates and keys that both the live and the desired manifest refer to. */
-const listSharedPkiPaths = ({ path, live, desired }: Output): string[] => {
-  if (!programOf(path) || live === undefined) return []
+const listSharedPkiPaths = ({ path, live, desired }: KubeadmOutput): string[] => {
+  if (!findStaticPodByPath(path) || live === undefined) return []
 
   return listPkiPaths(live).filter((pkiPath) => listPkiPaths(desired).includes(pkiPath))
 }
@@ -24,13 +24,13 @@ const listSharedPkiPaths = ({ path, live, desired }: Output): string[] => {
  */
 export const requireStartable = async (
   machine: Machine,
-  outputs: readonly Output[],
+  outputs: readonly KubeadmOutput[],
 ): Promise<void> => {
   const changedOutputs = outputs.filter(({ action }) => action === 'write')
   const pkiPaths = changedOutputs.flatMap(listSharedPkiPaths)
 
   // The kubelet is not inspected if its files change, because the new ones may repair it.
-  const changesOnlyManifests = changedOutputs.every(({ path }) => programOf(path))
+  const changesOnlyManifests = changedOutputs.every(({ path }) => findStaticPodByPath(path))
   const kubeletScripts = changesOnlyManifests
     ? ['observe/kubelet-flags.sh', 'observe/startup-kubelet.sh']
     : []

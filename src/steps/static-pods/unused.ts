@@ -7,7 +7,7 @@ import { kubeadmPatchesDir } from '../../render/kubeadm.js'
 import { partsDir } from '../../render/part.js'
 import { mountedDir, optionalPatchMark } from '../../render/part-files.js'
 import { recordPath } from '../edits/last-written.js'
-import { manifestOf } from './files.js'
+import { getStaticPodPath } from './files.js'
 
 /**
  * Removes the kubeadm patches and files of settings that are no longer in the cluster file.
@@ -23,7 +23,7 @@ export const removeUnusedParts = async (
     mark: optionalPatchMark,
     files: partsDir,
     mounted: mountedDir,
-    manifests: dirname(manifestOf('etcd')),
+    manifests: dirname(getStaticPodPath('etcd')),
     records: recordPath(''),
     marker: etcdDiskMarker,
   }
@@ -32,7 +32,7 @@ export const removeUnusedParts = async (
 }
 
 /** Reads the patches for optional settings that are on a machine, but not among `knownFiles`. */
-export const previousPatches = async (
+export const readLeftoverPatches = async (
   machine: Machine,
   knownFiles: readonly FileSpec[],
 ): Promise<FileSpec[]> => {

@@ -1,7 +1,14 @@
 import { until } from '../../base/until.js'
-import { balancers, entryAddresses } from '../../model/cluster.js'
+import { balancers, listApiEndpointAddresses } from '../../model/cluster.js'
 import { problemError } from '../../model/problem.js'
-import { type Balancer, type Changes, type Host, heldBy, namesOf, type Site } from '../changes.js'
+import {
+  type Balancer,
+  type Host,
+  joinHostNames,
+  listHeldAddresses,
+  type VipChanges,
+  type VipContext,
+} from '../changes.js'
 import { keepalivedConfigPath as config, withPeers } from './config.js'
 
 const unit = 'keepalived.service'
@@ -9,8 +16,8 @@ const unit = 'keepalived.service'
 const isRunning = ({ facts }: Balancer): boolean =>
   facts.units[unit] === 'active' && facts.written.includes(config)
 
-const holdsAddress = ({ cluster }: Site, balancer: Balancer): boolean =>
-  heldBy(balancer, entryAddresses(cluster)).length > 0
+const holdsAddress = ({ cluster }: VipContext, balancer: Balancer): boolean =>
+  listHeldAddresses(balancer, listApiEndpointAddresses(cluster)).length > 0
 
 const start = (host: Host): Promise<void> => host.sh(`systemctl enable --now --quiet ${unit}`)
 
@@ -22,10 +29,10 @@ const electionTimeoutMs = 60_000
  * holds any.
  */
 const waitForHolders = (
-  { cluster, signal }: Site,
+  { cluster, signal }: VipContext,
   running: readonly Balancer[],
 ): Promise<Balancer[]> => {
-  const addresses = entryAddresses(cluster)
+  const addresses = listApiEndpointAddresses(cluster)
 
   const pollHolders = async (): Promise<Balancer[] | undefined> => {
     const heldAddresses = await Promise.all(
@@ -53,7 +60,7 @@ const waitForHolders = (
 }
 
 /** Stops keepalived. Holders of an address stop last, so that it moves only once. */
-const retire: Changes['retire'] = async (site, retiring, keeping) => {
+const retire: VipChanges['retire'] = async (site, retiring, keeping) => {
   const getStopOrder = (balancer: Balancer): number =>
     keeping.includes(balancer.name) ? 2 : Number(holdsAddress(site, balancer))
 
@@ -69,7 +76,7 @@ const retire: Changes['retire'] = async (site, retiring, keeping) => {
  * A balancer that receives no messages from the others also takes the virtual IP. So all must know
  * each other while they run.
  */
-export const changes: Changes = {
+export const changes: VipChanges = {
   config,
   ownFiles: [],
   isOn: ({ units, written, disabled = [] }) =>
@@ -92,7 +99,7 @@ export const changes: Changes = {
     }
 
     return {
-      reason: `${namesOf(notRunning)} not running; ${namesOf(running)} must know the address before the start`,
+      reason: `${joinHostNames(notRunning)} not running; ${joinHostNames(running)} must know the address before the start`,
       run: async () => void (await Promise.all(running.map(updatePeers))),
     }
   },
@@ -103,7 +110,7 @@ export const changes: Changes = {
     if (running.length === 0 || !(await site.balancers()).some(isRunning)) return undefined
 
     return {
-      reason: `${namesOf(running)} no longer a load balancer`,
+      reason: `${joinHostNames(running)} no longer a load balancer`,
       run: () => retire(site, running, []),
     }
   },
@@ -113,7 +120,7 @@ export const changes: Changes = {
     if (idle.length === 0) return undefined
 
     return {
-      reason: `keepalived does not run on ${namesOf(idle)}`,
+      reason: `keepalived does not run on ${joinHostNames(idle)}`,
       run: async () => void (await Promise.all(idle.map((balancer) => start(balancer)))),
     }
   },

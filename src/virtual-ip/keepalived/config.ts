@@ -1,11 +1,11 @@
-import { wholeSeconds } from '../../base/duration.js'
-import { ipv6Of } from '../../features/dual-stack/model.js'
+import { toWholeSeconds } from '../../base/duration.js'
+import { getIpv6Address } from '../../features/dual-stack/model.js'
 import {
+  type BalancedApiAddress,
   balancers,
   type Cluster,
-  entriesOf,
+  listApiEndpoints,
   type MachineSpec,
-  type RoutedEntry,
 } from '../../model/cluster.js'
 import { libexec } from '../../model/managed-file.js'
 import type { Timing } from '../../model/timing.js'
@@ -20,7 +20,7 @@ export const vrrpStateScript = `${libexec}/vrrp-state`
  * the owner of the address, and the distance prevents two standbys from taking over at the same
  * time.
  */
-export const priorityOf = (cluster: Cluster, machine: MachineSpec): number => {
+export const getVrrpPriority = (cluster: Cluster, machine: MachineSpec): number => {
   const index = balancers(cluster).findIndex((balancer) => balancer.name === machine.name)
   return Math.max(1, 250 - 20 * index)
 }
@@ -74,7 +74,7 @@ export const withPeers = (config: string, cluster: Cluster, machine: MachineSpec
  * connection. etcd peers would reject that source, and the connection would break when the address
  * moves.
  */
-const virtualAddress = ({ address }: RoutedEntry): string => `${address}/32`
+const virtualAddress = ({ address }: BalancedApiAddress): string => `${address}/32`
 
 /**
  * keepalived runs a check at most once a second. For shorter intervals, the check makes several
@@ -87,10 +87,10 @@ const checkBlock = (cluster: Cluster, timing: Timing): string[] => {
     '# Checks only the proxy on this machine, not the API servers: a slow API must not move the address.',
     'vrrp_script proxy {',
     `  script "${proxyHealthCheck} ${proxyHealthParameters(cluster, timing).join(' ')}"`,
-    `  interval ${wholeSeconds(check.intervalMs)}`,
+    `  interval ${toWholeSeconds(check.intervalMs)}`,
     // A run that waits for the proxy's restart may take longer than the interval; the next run is
     // skipped then.
-    `  timeout ${wholeSeconds(Math.max(1000, check.intervalMs) + check.restartMs)}`,
+    `  timeout ${toWholeSeconds(Math.max(1000, check.intervalMs) + check.restartMs)}`,
     '  # With weight 0, a failure leads to the state FAULT. With nopreempt, a lower priority would not move the address.',
     '  weight 0',
     `  fall ${isSubSecond ? 1 : check.fall}`,
@@ -103,9 +103,9 @@ const checkBlock = (cluster: Cluster, timing: Timing): string[] => {
  * Adverts for IPv4 cannot list an IPv6 address. keepalived still moves and announces it with the
  * instance of the endpoint.
  */
-const ipv6Lines = ({ endpoint }: Cluster, iface: string, vip: RoutedEntry): string[] =>
+const ipv6Lines = ({ endpoint }: Cluster, iface: string, vip: BalancedApiAddress): string[] =>
   endpoint.ipv6Address && vip.address === endpoint.address
-    ? ['  virtual_ipaddress_excluded {', `    ${ipv6Of(endpoint)}/128 dev ${iface}`, '  }']
+    ? ['  virtual_ipaddress_excluded {', `    ${getIpv6Address(endpoint)}/128 dev ${iface}`, '  }']
     : []
 
 /**
@@ -119,7 +119,7 @@ const instanceBlock = (
   machine: MachineSpec,
   timing: Timing,
   iface: string,
-  vip: RoutedEntry,
+  vip: BalancedApiAddress,
 ): string[] => {
   return [
     `vrrp_instance api-${vip.address} {`,
@@ -128,7 +128,7 @@ const instanceBlock = (
     '  nopreempt',
     `  interface ${iface}`,
     `  virtual_router_id ${vip.virtualRouterId}`,
-    `  priority ${priorityOf(cluster, machine)}`,
+    `  priority ${getVrrpPriority(cluster, machine)}`,
     '  version 3',
     `  advert_int ${formatSeconds(timing.vrrpAdvertMs)}`,
     ...peerLines(machine.address, listPeers(cluster, machine)),
@@ -146,7 +146,7 @@ const instanceBlock = (
 }
 
 /** The interface of the virtual IP in a keepalived.conf that quorate has rendered. */
-export const interfaceIn = (config: string): string =>
+export const parseVrrpInterface = (config: string): string =>
   /^ {2}interface (\S+)$/m.exec(config)?.[1] ?? ''
 
 /**
@@ -164,7 +164,7 @@ export const renderKeepalived = (
     '  enable_script_security',
     '  script_user root',
     '  # Announce the address every second, for neighbours that missed an announcement or received one from another machine with the same address.',
-    `  vrrp_garp_master_refresh ${wholeSeconds(announceAgainMs)}`,
+    `  vrrp_garp_master_refresh ${toWholeSeconds(announceAgainMs)}`,
     '  vrrp_garp_lower_prio_repeat 1',
     '  vrrp_higher_prio_send_advert true',
     '  # A late advertisement looks like a failure. keepalived uses real-time priority only if it detects delays, and starts without it.',
@@ -174,7 +174,7 @@ export const renderKeepalived = (
     '}',
   ]
 
-  const endpoints = entriesOf(cluster)
+  const endpoints = listApiEndpoints(cluster)
   const distinctEndpoints = endpoints.filter(
     ({ address }, i) => endpoints.findIndex((other) => other.address === address) === i,
   )

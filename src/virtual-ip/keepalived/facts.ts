@@ -1,9 +1,9 @@
-import type { Facts } from '../facts.js'
+import type { VipFactsCollector } from '../facts.js'
 
 /** keepalived starts its health check of the proxy every one or two seconds. */
 const hungAfterSeconds = 15
 
-export const facts: Facts = {
+export const facts: VipFactsCollector = {
   script: 'virtual-ip/keepalived/facts.sh',
   parameters: ({ observed }, machine) => ({
     keepalived: observed

@@ -1,8 +1,8 @@
-import type { Faults } from '../faults.js'
+import type { VipFaults } from '../faults.js'
 
 const target = { component: 'keepalived', program: 'keepalived', unit: 'keepalived.service' }
 
-export const faults: Faults = {
+export const faults: VipFaults = {
   processes: [
     {
       id: 'keepalived-kill',

@@ -1,5 +1,5 @@
 import type { ManagedFile } from '../../model/managed-file.js'
-import { proxyIn } from '../../model/proxy.js'
+import { getProxyKind } from '../../model/proxy.js'
 import type { Timing } from '../../model/timing.js'
 import { guestFile } from '../../package.js'
 import type { BalancerOptions, ManagerFiles } from '../files.js'
@@ -53,7 +53,7 @@ export const files: ManagerFiles = {
       content: guestFile('virtual-ip/keepalived/vrrp-state.sh'),
       mode: 0o755,
     },
-    renderKeepalivedDropIn(proxyIn(cluster), timing, options),
+    renderKeepalivedDropIn(getProxyKind(cluster), timing, options),
   ],
   configs: { 'keepalived.service': keepalivedConfigPath },
   binaries: { 'keepalived.service': '/usr/sbin/keepalived' },

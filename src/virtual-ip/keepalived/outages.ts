@@ -1,7 +1,13 @@
-import { inTurn, nothing, type Span, span, unbounded } from '../../model/span.js'
+import {
+  combineSequential,
+  noOutage,
+  type OutageSpan,
+  span,
+  unboundedOutage,
+} from '../../model/outage-span.js'
 import type { Timing } from '../../model/timing.js'
 import type { Outages } from '../outages.js'
-import { proxyFrozenSeenMs, proxyGoneSeenMs } from '../proxy-seen.js'
+import { proxyFreezeDetectionMs, proxyStopDetectionMs } from '../proxy-seen.js'
 
 /**
  * Other machines learn the new hardware address from the gratuitous ARP; measured 0 to 0.04 s after
@@ -43,7 +49,7 @@ const skewMs = ({ advertMs, version }: VrrpTimes, priority: number): number =>
  * The standby waits 3 adverts and the skew time, minus the time since the last advert (RFC 9568,
  * 6.1). It also does if the holder only lowers its priority, because it discards such adverts.
  */
-export const missedAdvertsMs = (times: VrrpTimes): Span =>
+export const missedAdvertsMs = (times: VrrpTimes): OutageSpan =>
   span(
     2 * times.advertMs + skewMs(times, times.priorities.highest),
     inFlightMs + 3 * times.advertMs + skewMs(times, times.priorities.lowest) + announceMs,
@@ -54,7 +60,7 @@ export const missedAdvertsMs = (times: VrrpTimes): Span =>
  * The holder sends an advert with priority 0, so the standby waits only for the skew time (RFC
  * 9568, 6.4.3).
  */
-export const releasedMs = (times: VrrpTimes): Span =>
+export const releasedMs = (times: VrrpTimes): OutageSpan =>
   span(
     0,
     inFlightMs + skewMs(times, times.priorities.lowest) + announceMs,
@@ -62,11 +68,11 @@ export const releasedMs = (times: VrrpTimes): Span =>
   )
 
 /** The holder stops responding (power, network). */
-export const virtualIpMoveMs = (timing: Timing, balancerCount = 2): Span =>
+export const virtualIpMoveMs = (timing: Timing, balancerCount = 2): OutageSpan =>
   missedAdvertsMs(getVrrpTimes(timing, balancerCount))
 
 /** The holder stops cleanly. */
-export const virtualIpHandOverMs = (timing: Timing, balancerCount = 2): Span =>
+export const virtualIpHandOverMs = (timing: Timing, balancerCount = 2): OutageSpan =>
   releasedMs(getVrrpTimes(timing, balancerCount))
 
 /**
@@ -77,7 +83,7 @@ export const failedChecksMs = (
   { intervalMs, fall }: { intervalMs: number; fall: number },
   runMs: number,
   reason: string,
-): Span => {
+): OutageSpan => {
   const periodMs = intervalMs * (Math.floor(runMs / intervalMs) + 1)
   return span((fall - 1) * intervalMs + runMs, intervalMs + (fall - 1) * periodMs + runMs, reason)
 }
@@ -91,31 +97,32 @@ export const announceAgainMs = 1000
  * holder announces itself again. Without these repeated announcements, it would last until their
  * ARP tables expire.
  */
-const addressConflictMs = (): Span =>
+const addressConflictMs = (): OutageSpan =>
   span(0, 3000 + announceAgainMs, `the holder announces itself every ${announceAgainMs} ms`)
 
 /**
  * keepalived was killed: the address stays on its machine and works until a standby announces it.
  * It is removed from the old machine afterwards (measured 0 to 0.08 s).
  */
-const vrrpKilledMs = (): Span => span(0, 100, 'the address stays until the other balancer has it')
+const vrrpKilledMs = (): OutageSpan =>
+  span(0, 100, 'the address stays until the other balancer has it')
 
 /**
  * The proxy of the holder is stopped permanently: the check detects it, then keepalived gives up
  * the address.
  */
-export const proxyStoppedMs = (timing: Timing, balancerCount = 2): Span =>
-  inTurn(proxyGoneSeenMs(timing), virtualIpHandOverMs(timing, balancerCount))
+export const proxyStoppedMs = (timing: Timing, balancerCount = 2): OutageSpan =>
+  combineSequential(proxyStopDetectionMs(timing), virtualIpHandOverMs(timing, balancerCount))
 
-export const proxyFrozenMs = (timing: Timing, balancerCount = 2): Span =>
-  inTurn(proxyFrozenSeenMs(timing), virtualIpHandOverMs(timing, balancerCount))
+export const proxyFrozenMs = (timing: Timing, balancerCount = 2): OutageSpan =>
+  combineSequential(proxyFreezeDetectionMs(timing), virtualIpHandOverMs(timing, balancerCount))
 
 /**
  * Several balancers have the address, and each forwards. Clients follow the latest announcement,
  * and the new holder resets the connections that it does not know. That repeats until the repair,
  * so this limits each run of failures (measured up to 0.2 s under CPU contention).
  */
-const splitMs = (): Span =>
+const splitMs = (): OutageSpan =>
   span(0, 500, 'each change between the holders resets the open connections')
 
 export const outages: Outages = {
@@ -129,13 +136,14 @@ export const outages: Outages = {
     'vrrp-split': splitMs,
     'vrrp-stopped': (timing, count) =>
       count < 2
-        ? unbounded('no other balancer takes the address')
+        ? unboundedOutage('no other balancer takes the address')
         : virtualIpHandOverMs(timing, count),
   },
   rows: [
     {
       failure: 'keepalived killed',
-      outage: (_, count) => (count < 2 ? nothing('the address stays where it is') : vrrpKilledMs()),
+      outage: (_, count) =>
+        count < 2 ? noOutage('the address stays where it is') : vrrpKilledMs(),
     },
   ],
   detection: (timing) => ({ name: 'VRRP advertisement', ms: timing.vrrpAdvertMs }),

@@ -1,21 +1,29 @@
-import { balancers, entryAddresses } from '../../model/cluster.js'
+import { balancers, listApiEndpointAddresses } from '../../model/cluster.js'
 import {
   type Balancer,
-  type Changes,
   type Host,
-  heldBy,
-  namesOf,
-  type Site,
+  joinHostNames,
+  listHeldAddresses,
   type Task,
+  type VipChanges,
+  type VipContext,
 } from '../changes.js'
 import { renderCib } from './cib.js'
-import { type MemberState, referenceOf } from './member-state.js'
-import { join, keyOf, nextChange, reconfigure, runUntilNone, statesOf, tell } from './members.js'
-import { isSame } from './membership.js'
+import { findReferenceMember, type MemberState } from './member-state.js'
+import {
+  findNextMembershipTask,
+  getOrCreateAuthKey,
+  joinCorosync,
+  readMemberStates,
+  reconfigure,
+  runMemberCommand,
+  runTasksUntilDone,
+} from './members.js'
+import { isSameCorosyncMember } from './membership.js'
 import { corosyncConfigPath as config, proxyAttribute, turnAgentPath } from './names.js'
 
 const retireHost = async (
-  site: Site,
+  site: VipContext,
   host: Host,
   command: 'aside' | 'end',
   keep = false,
@@ -23,11 +31,11 @@ const retireHost = async (
   void (await host.run('virtual-ip/pacemaker/retire.sh', {
     verb: command,
     keep: keep ? 'yes' : '',
-    addresses: entryAddresses(site.cluster).join(' '),
+    addresses: listApiEndpointAddresses(site.cluster).join(' '),
   }))
 
 const runCibScript = (
-  site: Site,
+  site: VipContext,
   host: Host,
   command: 'await' | 'compare' | 'apply' | 'holders',
   parameters = {},
@@ -40,45 +48,45 @@ const runCibScript = (
 
 /** The states of these machines, and of the other members that they know. */
 const withOtherMembers = async (
-  site: Site,
+  site: VipContext,
   states: readonly MemberState[],
 ): Promise<MemberState[]> => {
-  const otherAddresses = (referenceOf(states)?.present ?? []).filter(
+  const otherAddresses = (findReferenceMember(states)?.present ?? []).filter(
     (address) => !states.some(({ host }) => host.address === address),
   )
   const hosts = await Promise.all(otherAddresses.map((address) => site.hostAt(address)))
   const reachableHosts = hosts.filter((host) => host !== undefined)
 
-  return [...states, ...(await statesOf(site, reachableHosts))]
+  return [...states, ...(await readMemberStates(site, reachableHosts))]
 }
 
 const filterJoined = <S extends MemberState>(states: readonly S[]): S[] =>
-  states.filter(({ host }) => referenceOf(states)?.present.includes(host.address))
+  states.filter(({ host }) => findReferenceMember(states)?.present.includes(host.address))
 
 /**
  * Finds the next task towards the desired state, in which the balancers of the cluster file are the
  * Corosync members, are running, and have their configuration.
  */
-const findNextMemberTask = async (site: Site): Promise<Task | undefined> => {
+const findNextMemberTask = async (site: VipContext): Promise<Task | undefined> => {
   const reachable = await site.balancers()
   if (reachable.length === 0) return undefined
 
-  const states = await statesOf(site, reachable)
+  const states = await readMemberStates(site, reachable)
   const joined = filterJoined(states)
 
   // Start all members afresh: there is no address holder that a new member list could disrupt, and
   // no running member has a key to share.
   if (joined.every(({ key }) => key === undefined)) {
     const run = async (): Promise<void> => {
-      const key = await keyOf(site, states)
-      await Promise.all(reachable.map((member) => join(site, member, key)))
+      const key = await getOrCreateAuthKey(site, states)
+      await Promise.all(reachable.map((member) => joinCorosync(site, member, key)))
     }
 
-    return { reason: `Corosync does not run on ${namesOf(reachable)}`, run }
+    return { reason: `Corosync does not run on ${joinHostNames(reachable)}`, run }
   }
 
   const desired = balancers(site.cluster)
-  const change = nextChange(site, await withOtherMembers(site, states), {
+  const change = findNextMembershipTask(site, await withOtherMembers(site, states), {
     desired,
     startable: reachable,
     retire: (host) => retireHost(site, host, 'end'),
@@ -88,14 +96,15 @@ const findNextMemberTask = async (site: Site): Promise<Task | undefined> => {
   const stopped = joined.filter(({ idle }) => idle.length > 0).map(({ host }) => host)
   if (stopped.length > 0) {
     return {
-      reason: `Pacemaker does not run on ${namesOf(stopped)}`,
-      run: async () => void (await Promise.all(stopped.map((host) => tell(site, host, 'start')))),
+      reason: `Pacemaker does not run on ${joinHostNames(stopped)}`,
+      run: async () =>
+        void (await Promise.all(stopped.map((host) => runMemberCommand(site, host, 'start')))),
     }
   }
 
   // The desired corosync.conf would also give a vote to a new balancer that is unreachable, so it
   // is written only once all balancers vote.
-  const voters = referenceOf(states)?.listed.filter(({ votes }) => votes > 0)
+  const voters = findReferenceMember(states)?.listed.filter(({ votes }) => votes > 0)
   if (voters?.length !== desired.length) return undefined
 
   const hosts = joined.map(({ host }) => host)
@@ -104,14 +113,14 @@ const findNextMemberTask = async (site: Site): Promise<Task | undefined> => {
   if (outdated.length === 0) return undefined
 
   return {
-    reason: `${config} differs on ${namesOf(outdated)}`,
+    reason: `${config} differs on ${joinHostNames(outdated)}`,
     run: () => reconfigure(site, hosts, (host) => host.configure()),
   }
 }
 
 /** Starts all reachable balancers, waits until they have joined, and returns them. */
-const startMembers = async (site: Site, readyAttribute = ''): Promise<Balancer[]> => {
-  await runUntilNone(site, () => findNextMemberTask(site))
+const startMembers = async (site: VipContext, readyAttribute = ''): Promise<Balancer[]> => {
+  await runTasksUntilDone(site, () => findNextMemberTask(site))
   const reachable = await site.balancers()
   const [first] = reachable
   if (first) {
@@ -125,21 +134,21 @@ const startMembers = async (site: Site, readyAttribute = ''): Promise<Balancer[]
 }
 
 /** Removes a member from the node list, after any members that have stopped and will not return. */
-const leave = (site: Site, leaving: Host): Promise<void> => {
+const leave = (site: VipContext, leaving: Host): Promise<void> => {
   let knownHosts: readonly Host[] = [leaving]
-  return runUntilNone(site, async () => {
-    const states = await withOtherMembers(site, await statesOf(site, knownHosts))
+  return runTasksUntilDone(site, async () => {
+    const states = await withOtherMembers(site, await readMemberStates(site, knownHosts))
     knownHosts = states.map(({ host }) => host)
 
-    const { listed = [], present = [] } = referenceOf(states) ?? {}
+    const { listed = [], present = [] } = findReferenceMember(states) ?? {}
     const staying = listed.filter(
       (member) =>
         present.includes(member.address) ||
-        balancers(site.cluster).some((other) => isSame(member, other)),
+        balancers(site.cluster).some((other) => isSameCorosyncMember(member, other)),
     )
 
     const desired = staying.filter(({ address }) => address !== leaving.address)
-    return nextChange(site, states, {
+    return findNextMembershipTask(site, states, {
       desired,
       startable: [],
       retire: (host) => retireHost(site, host, 'end'),
@@ -147,10 +156,10 @@ const leave = (site: Site, leaving: Host): Promise<void> => {
   })
 }
 
-const isOn: Changes['isOn'] = ({ written }) => written.includes(config)
+const isOn: VipChanges['isOn'] = ({ written }) => written.includes(config)
 
 /** Every change of the members keeps the quorum (membership.ts). */
-export const changes: Changes = {
+export const changes: VipChanges = {
   config,
   ownFiles: [config],
   isOn,
@@ -166,7 +175,7 @@ export const changes: Changes = {
     // If it cannot start with its present files, `settle` repairs them or reports why.
     const start = `systemctl start ${site.units.join(' ')} || true`
     return {
-      reason: `${namesOf(stopped)} stopped`,
+      reason: `${joinHostNames(stopped)} stopped`,
       run: async () => void (await Promise.all(stopped.map((member) => member.sh(start)))),
     }
   },
@@ -176,7 +185,7 @@ export const changes: Changes = {
     if (members.length === 0) return undefined
 
     const countHeldAddresses = (member: Balancer): number =>
-      heldBy(member, entryAddresses(site.cluster)).length
+      listHeldAddresses(member, listApiEndpointAddresses(site.cluster)).length
 
     const run = async (): Promise<void> => {
       for (const member of members.sort((a, b) => countHeldAddresses(a) - countHeldAddresses(b))) {
@@ -185,20 +194,23 @@ export const changes: Changes = {
       }
     }
 
-    return { reason: `${namesOf(members)} no longer a load balancer`, run }
+    return { reason: `${joinHostNames(members)} no longer a load balancer`, run }
   },
 
   leave,
 
   // Starts a member that has lost its files. The next gate waits for it.
   start: async (site, balancer) => {
-    const states = await statesOf(site, await site.balancers())
-    const { listed = [], present = [] } = referenceOf(states) ?? {}
+    const states = await readMemberStates(site, await site.balancers())
+    const { listed = [], present = [] } = findReferenceMember(states) ?? {}
     const membersWithKey = filterJoined(states).filter(({ key }) => key !== undefined)
     if (present.includes(balancer.address)) {
-      await tell(site, balancer, 'start')
-    } else if (membersWithKey.length > 0 && listed.some((member) => isSame(member, balancer))) {
-      await join(site, balancer, await keyOf(site, membersWithKey), listed)
+      await runMemberCommand(site, balancer, 'start')
+    } else if (
+      membersWithKey.length > 0 &&
+      listed.some((member) => isSameCorosyncMember(member, balancer))
+    ) {
+      await joinCorosync(site, balancer, await getOrCreateAuthKey(site, membersWithKey), listed)
     }
   },
 
@@ -225,8 +237,9 @@ export const changes: Changes = {
   claim: async (site) => {
     const reachable = await startMembers(site, proxyAttribute)
     const holder =
-      reachable.find((member) => heldBy(member, [site.cluster.endpoint.address]).length > 0) ??
-      reachable[0]
+      reachable.find(
+        (member) => listHeldAddresses(member, [site.cluster.endpoint.address]).length > 0,
+      ) ?? reachable[0]
     if (!holder) return []
 
     for (const member of reachable) {
@@ -248,7 +261,9 @@ export const changes: Changes = {
   retire: async (site, reachable, keeping) => {
     const keepsAddress = ({ name }: Balancer): boolean => keeping.includes(name)
     const holders = reachable.filter(
-      (member) => !keepsAddress(member) && heldBy(member, entryAddresses(site.cluster)).length > 0,
+      (member) =>
+        !keepsAddress(member) &&
+        listHeldAddresses(member, listApiEndpointAddresses(site.cluster)).length > 0,
     )
     const standbys = reachable.filter(
       (member) => !keepsAddress(member) && !holders.includes(member),

@@ -1,5 +1,5 @@
-import { wholeSeconds } from '../../base/duration.js'
-import { type Cluster, entryAddresses } from '../../model/cluster.js'
+import { toWholeSeconds } from '../../base/duration.js'
+import { type Cluster, listApiEndpointAddresses } from '../../model/cluster.js'
 import type { Timing } from '../../model/timing.js'
 import { addressId, idPrefix, proxyAttribute, turnId } from './names.js'
 import { type PacemakerTimes, pacemakerTimes } from './times.js'
@@ -13,7 +13,7 @@ export interface CibObject {
 
 type Values = Readonly<Record<string, string | number>>
 
-const duration = (ms: number): string => `${wholeSeconds(ms)}s`
+const duration = (ms: number): string => `${toWholeSeconds(ms)}s`
 
 /** The values are addresses, numbers and fixed words, so none needs escaping. */
 const renderElement = (
@@ -161,7 +161,7 @@ export const cibObjects = (cluster: Cluster, timing: Timing): CibObject[] => {
     clusterOptions(times),
     primitive(turnId, { provider: 'quorate', type: 'turn' }, times),
     proxyConstraint(),
-    ...entryAddresses(cluster).flatMap((address) => addressObjects(address, times)),
+    ...listApiEndpointAddresses(cluster).flatMap((address) => addressObjects(address, times)),
   ]
 }
 

@@ -14,7 +14,7 @@ export interface Member {
  * The node ID is the low 16 bits of the address, so it does not depend on the other members.
  * Corosync rejects 0.
  */
-export const nodeIdOf = (address: string): number =>
+export const getCorosyncNodeId = (address: string): number =>
   address
     .split('.')
     .slice(2)
@@ -24,7 +24,7 @@ export const corosyncClusterName = ({ name }: Pick<Cluster, 'name'>): string => 
 
 const nodeBlock = ({ name, address, votes = 1 }: Member): string => `  node {
     name: ${name}
-    nodeid: ${nodeIdOf(address)}
+    nodeid: ${getCorosyncNodeId(address)}
     ring0_addr: ${address}
     quorum_votes: ${votes}
   }
@@ -37,7 +37,9 @@ export const renderCorosync = (
   members: readonly Member[] = balancers(cluster),
 ): string => {
   const { tokenMs, consensusMs } = pacemakerTimes(timing)
-  const sortedMembers = [...members].sort((a, b) => nodeIdOf(a.address) - nodeIdOf(b.address))
+  const sortedMembers = [...members].sort(
+    (a, b) => getCorosyncNodeId(a.address) - getCorosyncNodeId(b.address),
+  )
   return `# Written by quorate; changes here are overwritten.
 totem {
   version: 2

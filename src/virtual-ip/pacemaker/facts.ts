@@ -1,8 +1,8 @@
 import type { VoteFacts } from '../../model/observed.js'
-import type { Facts, Lines } from '../facts.js'
+import type { GetTaggedLines, VipFactsCollector } from '../facts.js'
 import { files } from './files.js'
 import * as names from './names.js'
-import { obstacleIn, restrictionsIn } from './status.js'
+import { findPacemakerObstacle, listPacemakerRestrictions } from './status.js'
 
 const waitsMs = 2000
 
@@ -15,7 +15,7 @@ const daemons = [
   ),
 ]
 
-const getExitCode = (lines: Lines, query: string): string | undefined =>
+const getExitCode = (lines: GetTaggedLines, query: string): string | undefined =>
   lines('asked')
     .find((line) => line.startsWith(`${query} `))
     ?.split(' ')[1]
@@ -24,7 +24,7 @@ const getExitCode = (lines: Lines, query: string): string | undefined =>
  * Parses the quorum state from `corosync-quorumtool -s`, which exits with 2 without a quorum, and
  * from `corosync-cmapctl`.
  */
-const parseVote = (lines: Lines): VoteFacts => {
+const parseVote = (lines: GetTaggedLines): VoteFacts => {
   const text = lines('quorum').join('\n')
   const quorate = /^Quorate: +(Yes|No)/m.exec(text)?.[1]
   if (!quorate || !['0', '2'].includes(getExitCode(lines, 'quorum') ?? '')) {
@@ -48,14 +48,14 @@ const parseVote = (lines: Lines): VoteFacts => {
 }
 
 /** Without these keys, Corosync uses `none`. */
-const isEncrypted = (lines: Lines): boolean =>
+const isEncrypted = (lines: GetTaggedLines): boolean =>
   ['cipher', 'hash'].every((key) =>
     lines('cmap').some(
       (line) => line.startsWith(`totem.crypto_${key} `) && !line.endsWith('= none'),
     ),
   )
 
-const describeStoppedDaemon = (lines: Lines): string | undefined => {
+const describeStoppedDaemon = (lines: GetTaggedLines): string | undefined => {
   const [unit, state] =
     lines('service')
       .map((line) => line.split(' '))
@@ -76,7 +76,7 @@ const describeStoppedDaemon = (lines: Lines): string | undefined => {
   return undefined
 }
 
-export const facts: Facts = {
+export const facts: VipFactsCollector = {
   script: 'virtual-ip/pacemaker/facts.sh',
   parameters: ({ observed }) => ({
     units: [names.corosyncUnit, names.pacemakerUnit, ...(observed ? [] : files.helpers)].join(' '),
@@ -97,14 +97,14 @@ export const facts: Facts = {
       machine,
     }
 
-    const restrictions = isResponsive ? restrictionsIn(status) : undefined
+    const restrictions = isResponsive ? listPacemakerRestrictions(status) : undefined
     const standby =
       describeStoppedDaemon(lines) ??
       vote.error ??
       (vote.quorate ? undefined : 'Corosync has no quorum') ??
       (isResponsive ? undefined : 'Pacemaker does not respond') ??
       restrictions?.find(({ blocks }) => blocks)?.what ??
-      obstacleIn(status) ??
+      findPacemakerObstacle(status) ??
       'ready'
 
     return {

@@ -1,4 +1,4 @@
-import type { Faults } from '../faults.js'
+import type { VipFaults } from '../faults.js'
 import { corosyncPort, corosyncUnit, pacemakerUnit } from './names.js'
 
 const corosync = { component: 'Corosync', program: 'corosync', unit: corosyncUnit }
@@ -6,7 +6,7 @@ const corosync = { component: 'Corosync', program: 'corosync', unit: corosyncUni
 const pacemaker = { component: 'Pacemaker', program: 'pacemaker*', unit: pacemakerUnit }
 const packets = `udp dport ${corosyncPort}`
 
-export const faults: Faults = {
+export const faults: VipFaults = {
   processes: [
     {
       id: 'corosync-kill',

@@ -1,5 +1,5 @@
-import { wholeSeconds } from '../../base/duration.js'
-import { type Cluster, entryAddresses } from '../../model/cluster.js'
+import { toWholeSeconds } from '../../base/duration.js'
+import { type Cluster, listApiEndpointAddresses } from '../../model/cluster.js'
 import type { ManagedFile } from '../../model/managed-file.js'
 import type { Timing } from '../../model/timing.js'
 import { guestFile } from '../../package.js'
@@ -72,7 +72,7 @@ const renderSettings = (cluster: Cluster, timing: Timing): string => {
   const { pollIntervalMs, leaseMs, marginMs, consensusMs, outsiderConsensusMs } =
     pacemakerTimes(timing)
   return `# Written by quorate.
-addresses='${entryAddresses(cluster).join(' ')}'
+addresses='${listApiEndpointAddresses(cluster).join(' ')}'
 look_ms=${pollIntervalMs}
 lease_ms=${leaseMs}
 margin_ms=${marginMs}
@@ -89,7 +89,7 @@ const proxyWatchCommand = (cluster: Cluster, timing: Timing): string => {
   const { intervalMs, restartMs, fall, rise } = timing.vrrpCheck
   const periodMs = Math.max(1000, intervalMs)
   const thresholds = intervalMs < 1000 ? [1, 1] : [fall, rise]
-  const timeoutSeconds = wholeSeconds(periodMs + restartMs + 2 * timing.vrrpCheck.timeoutMs)
+  const timeoutSeconds = toWholeSeconds(periodMs + restartMs + 2 * timing.vrrpCheck.timeoutMs)
 
   return [
     proxyWatchScript,

@@ -48,7 +48,7 @@ export const parseMemberState = <H extends Host>(host: H, text: string): MemberS
   }
 }
 
-export const listText = (members: readonly Member[]): string =>
+export const formatMemberList = (members: readonly Member[]): string =>
   members
     .map(({ name, address, votes }) => `${name} ${address} ${votes}`)
     .sort()
@@ -58,10 +58,11 @@ export const listText = (members: readonly Member[]): string =>
  * Picks the member whose view is authoritative: by quorum first, then by how many members it sees,
  * then by how many share its node list.
  */
-export const referenceOf = <S extends MemberState>(states: readonly S[]): S | undefined => {
+export const findReferenceMember = <S extends MemberState>(states: readonly S[]): S | undefined => {
   const running = states.filter(({ present }) => present.length > 0)
   const countAgreeing = (state: S): number =>
-    running.filter(({ listed }) => listText(listed) === listText(state.listed)).length
+    running.filter(({ listed }) => formatMemberList(listed) === formatMemberList(state.listed))
+      .length
 
   return running.sort(
     (a, b) =>

@@ -1,17 +1,22 @@
 import { randomBytes } from 'node:crypto'
 import { until } from '../../base/until.js'
 import { problemError } from '../../model/problem.js'
-import type { Balancer, Host, Site, Task } from '../changes.js'
+import type { Balancer, Host, Task, VipContext } from '../changes.js'
 import { renderCib } from './cib.js'
-import { nodeIdOf, renderCorosync } from './corosync.js'
-import { listText, type MemberState, parseMemberState, referenceOf } from './member-state.js'
-import { type Member, type Named, nextMove } from './membership.js'
+import { getCorosyncNodeId, renderCorosync } from './corosync.js'
+import {
+  findReferenceMember,
+  formatMemberList,
+  type MemberState,
+  parseMemberState,
+} from './member-state.js'
+import { findNextMembershipMove, type Member, type MemberIdentity } from './membership.js'
 import { corosyncConfigPath } from './names.js'
 
 type MemberCommand = 'state' | 'key' | 'mark' | 'unmark' | 'reload' | 'stop' | 'start' | 'forget'
 
-export const tell = (
-  site: Site,
+export const runMemberCommand = (
+  site: VipContext,
   host: Host,
   command: MemberCommand,
   parameters: Readonly<Record<string, string>> = {},
@@ -22,15 +27,17 @@ export const tell = (
     ...parameters,
   })
 
-export const statesOf = <H extends Host>(
-  site: Site,
+export const readMemberStates = <H extends Host>(
+  site: VipContext,
   hosts: readonly H[],
 ): Promise<MemberState<H>[]> =>
-  Promise.all(hosts.map(async (host) => parseMemberState(host, await tell(site, host, 'state'))))
+  Promise.all(
+    hosts.map(async (host) => parseMemberState(host, await runMemberCommand(site, host, 'state'))),
+  )
 
 const nodelistPattern = /^nodelist \{$[\s\S]*?^\}$/m
 
-const writeNodeList = (site: Site, host: Host, members: readonly Member[]): Promise<void> => {
+const writeNodeList = (site: VipContext, host: Host, members: readonly Member[]): Promise<void> => {
   const fullConfig = renderCorosync(site.cluster, site.timing, members)
   return host.amend(corosyncConfigPath, (text) =>
     nodelistPattern.test(text)
@@ -41,45 +48,55 @@ const writeNodeList = (site: Site, host: Host, members: readonly Member[]): Prom
 
 /** Changes the files of the members, then lets all of them read theirs at once. */
 export const reconfigure = async <H extends Host>(
-  site: Site,
+  site: VipContext,
   hosts: readonly H[],
   write: (host: H) => Promise<void>,
 ): Promise<void> => {
-  await Promise.all(hosts.map((host) => tell(site, host, 'mark').then(() => write(host))))
+  await Promise.all(
+    hosts.map((host) => runMemberCommand(site, host, 'mark').then(() => write(host))),
+  )
 
   const [first] = hosts
-  if (first) await tell(site, first, 'reload')
+  if (first) await runMemberCommand(site, first, 'reload')
 
-  await Promise.all(hosts.map((host) => tell(site, host, 'unmark')))
+  await Promise.all(hosts.map((host) => runMemberCommand(site, host, 'unmark')))
 }
 
 /**
  * The key that one of these machines has, or a new one with the length that corosync-keygen uses.
  * In base64.
  */
-export const keyOf = async (site: Site, states: readonly MemberState[]): Promise<string> => {
+export const getOrCreateAuthKey = async (
+  site: VipContext,
+  states: readonly MemberState[],
+): Promise<string> => {
   const keyHolder = states.find(({ key }) => key !== undefined)
-  return keyHolder ? tell(site, keyHolder.host, 'key') : randomBytes(256).toString('base64')
+  return keyHolder
+    ? runMemberCommand(site, keyHolder.host, 'key')
+    : randomBytes(256).toString('base64')
 }
 
 /**
  * Starts a balancer that is not among the running members, with their key and list. Without
  * `members`, with the list of the cluster file.
  */
-export const join = async (
-  site: Site,
+export const joinCorosync = async (
+  site: VipContext,
   balancer: Balancer,
   key: string,
   members?: readonly Member[],
 ): Promise<void> => {
-  await tell(site, balancer, 'stop')
+  await runMemberCommand(site, balancer, 'stop')
   await balancer.configure()
   if (members) await writeNodeList(site, balancer, members)
-  await tell(site, balancer, 'start', { key, cib: renderCib(site.cluster, site.timing) })
+  await runMemberCommand(site, balancer, 'start', {
+    key,
+    cib: renderCib(site.cluster, site.timing),
+  })
 }
 
-export interface Goal {
-  desired: readonly Named[]
+export interface MembershipGoal {
+  desired: readonly MemberIdentity[]
   /** The desired members that may be started. */
   startable: readonly Balancer[]
   /** Stops a member for good. */
@@ -91,11 +108,11 @@ const buildStuckTask = (reason: string): Task => ({
   run: () => Promise.reject(problemError('balancer-members-stuck', { reason })),
 })
 
-const buildUnreachableTask = ({ name, address }: Named): Task =>
+const buildUnreachableTask = ({ name, address }: MemberIdentity): Task =>
   buildStuckTask(`${name} takes part, but quorate cannot log in to ${address}`)
 
 /** Returns a task that copies the auth key to a running member that has lost it. */
-const findKeyRepair = (site: Site, joined: readonly MemberState[]): Task | undefined => {
+const findKeyRepair = (site: VipContext, joined: readonly MemberState[]): Task | undefined => {
   const keyless = joined.find(({ key }) => key === undefined)
   const isKeyAvailable = joined.some(({ key }) => key !== undefined)
   if (!keyless || !isKeyAvailable) return undefined
@@ -103,20 +120,22 @@ const findKeyRepair = (site: Site, joined: readonly MemberState[]): Task | undef
   return {
     reason: `${keyless.host.name} has lost its key`,
     run: async () => {
-      await tell(site, keyless.host, 'start', { key: await keyOf(site, joined) })
+      await runMemberCommand(site, keyless.host, 'start', {
+        key: await getOrCreateAuthKey(site, joined),
+      })
     },
   }
 }
 
 /** Returns a task that removes a node from Pacemaker that Corosync no longer lists. */
 const findStaleNodeRemoval = (
-  site: Site,
+  site: VipContext,
   joined: readonly MemberState[],
   listed: readonly Member[],
 ): Task | undefined => {
   for (const { host, remembered } of joined) {
     const stale = remembered.find(
-      ({ id }) => !listed.some(({ address }) => nodeIdOf(address) === id),
+      ({ id }) => !listed.some(({ address }) => getCorosyncNodeId(address) === id),
     )
     if (!stale) continue
 
@@ -125,7 +144,7 @@ const findStaleNodeRemoval = (
     return {
       reason: `Pacemaker remembers the node ${node}`,
       run: async () => {
-        await tell(site, host, 'forget', { node })
+        await runMemberCommand(site, host, 'forget', { node })
       },
     }
   }
@@ -137,19 +156,19 @@ const findStaleNodeRemoval = (
  * Finds the next change to the running members: repairs first, then a move towards the goal.
  * `states` covers all reachable machines. Undefined if nothing is left to do, or if no member runs.
  */
-export const nextChange = (
-  site: Site,
+export const findNextMembershipTask = (
+  site: VipContext,
   states: readonly MemberState[],
-  { desired, startable, retire }: Goal,
+  { desired, startable, retire }: MembershipGoal,
 ): Task | undefined => {
-  const reference = referenceOf(states)
+  const reference = findReferenceMember(states)
   if (!reference) return undefined
 
   const { listed, present } = reference
   const joined = states.filter(({ host }) => present.includes(host.address))
 
   const hosts = joined.map(({ host }) => host)
-  const findHost = ({ address }: Named): Host | undefined =>
+  const findHost = ({ address }: MemberIdentity): Host | undefined =>
     hosts.find((host) => host.address === address)
 
   const buildListTask = (reason: string, members: readonly Member[]): Task => {
@@ -168,7 +187,7 @@ export const nextChange = (
   if (keyRepair) return keyRepair
 
   const outdated = joined.find(
-    (state) => state.isChanged || listText(state.listed) !== listText(listed),
+    (state) => state.isChanged || formatMemberList(state.listed) !== formatMemberList(listed),
   )
   if (outdated) {
     return buildListTask(
@@ -181,7 +200,7 @@ export const nextChange = (
   if (staleNodeRemoval) return staleNodeRemoval
 
   const addresses = startable.map(({ address }) => address)
-  const move = nextMove(reference, desired, addresses)
+  const move = findNextMembershipMove(reference, desired, addresses)
   if (!move) return undefined
   if (move.kind === 'list') return buildListTask(move.reason, move.members)
   if (move.kind === 'stuck') return buildStuckTask(move.reason)
@@ -202,7 +221,7 @@ export const nextChange = (
       (state) =>
         state.host.address === address &&
         state.key === digest &&
-        listText(state.listed) === listText(listed),
+        formatMemberList(state.listed) === formatMemberList(listed),
     )
 
   const starting = startable.filter(
@@ -211,8 +230,8 @@ export const nextChange = (
   )
 
   const run = async (): Promise<void> => {
-    const key = await keyOf(site, joined)
-    await Promise.all(starting.map((balancer) => join(site, balancer, key, listed)))
+    const key = await getOrCreateAuthKey(site, joined)
+    await Promise.all(starting.map((balancer) => joinCorosync(site, balancer, key, listed)))
   }
 
   return { reason: move.reason, run }
@@ -225,8 +244,8 @@ const effectTimeoutMs = 60_000
  * Runs one task after another, each when the previous one has had its effect. Throws
  * balancer-members-stuck if that does not happen.
  */
-export const runUntilNone = async (
-  { signal }: Site,
+export const runTasksUntilDone = async (
+  { signal }: VipContext,
   findNextTask: () => Promise<Task | undefined>,
 ): Promise<void> => {
   const reasons: string[] = []

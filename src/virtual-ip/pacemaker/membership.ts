@@ -1,6 +1,6 @@
 import { quorumSize } from '../../model/cluster.js'
 
-export interface Named {
+export interface MemberIdentity {
   name: string
   address: string
 }
@@ -9,7 +9,7 @@ export interface Named {
  * An entry in Corosync's list. A new member has no vote until it runs, so it can neither cost the
  * quorum nor form a second one.
  */
-export interface Member extends Named {
+export interface Member extends MemberIdentity {
   votes: number
 }
 
@@ -27,7 +27,8 @@ export type Move =
   | { kind: 'stop'; member: Member; reason: string }
   | { kind: 'stuck'; reason: string }
 
-export const isSame = (a: Named, b: Named): boolean => a.name === b.name && a.address === b.address
+export const isSameCorosyncMember = (a: MemberIdentity, b: MemberIdentity): boolean =>
+  a.name === b.name && a.address === b.address
 
 /**
  * The next move towards a list in which exactly `desired` vote. Undefined if nothing more can be
@@ -35,13 +36,14 @@ export const isSame = (a: Named, b: Named): boolean => a.name === b.name && a.ad
  * most. So the majorities of two consecutive lists overlap, also if only some members have got the
  * second one.
  */
-export const nextMove = (
+export const findNextMembershipMove = (
   { listed, present }: Membership,
-  desired: readonly Named[],
+  desired: readonly MemberIdentity[],
   startable: readonly string[],
 ): Move | undefined => {
-  const isDesired = (member: Member): boolean => desired.some((other) => isSame(other, member))
-  const isPresent = ({ address }: Named): boolean => present.includes(address)
+  const isDesired = (member: Member): boolean =>
+    desired.some((other) => isSameCorosyncMember(other, member))
+  const isPresent = ({ address }: MemberIdentity): boolean => present.includes(address)
   const voters = listed.filter(({ votes }) => votes > 0)
   const presentVotes = voters.filter(isPresent).length
 
@@ -67,7 +69,7 @@ export const nextMove = (
     }
   }
 
-  const isFree = (member: Named): boolean =>
+  const isFree = (member: MemberIdentity): boolean =>
     !listed.some(({ name, address }) => name === member.name || address === member.address)
 
   const newMembers = desired.filter(

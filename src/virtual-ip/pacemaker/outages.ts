@@ -1,7 +1,13 @@
-import { inTurn, nothing, type Span, span, unbounded } from '../../model/span.js'
+import {
+  combineSequential,
+  noOutage,
+  type OutageSpan,
+  span,
+  unboundedOutage,
+} from '../../model/outage-span.js'
 import type { Timing } from '../../model/timing.js'
 import type { Outages } from '../outages.js'
-import { proxyFrozenSeenMs, proxyGoneSeenMs } from '../proxy-seen.js'
+import { proxyFreezeDetectionMs, proxyStopDetectionMs } from '../proxy-seen.js'
 import { pacemakerTimes } from './times.js'
 
 /**
@@ -15,14 +21,14 @@ const decisionMs = 2100
  */
 const startMs = 1000
 
-const handOver = (): Span =>
+const handOver = (): OutageSpan =>
   span(0, startMs, 'Pacemaker stops the address, then starts it on another balancer')
 
 /**
  * The others exclude the holder when the token and then the consensus have timed out. The margin
  * runs while Pacemaker decides.
  */
-const holderLost = (timing: Timing): Span => {
+const holderLost = (timing: Timing): OutageSpan => {
   const { tokenMs, consensusMs, marginMs, pollIntervalMs } = pacemakerTimes(timing)
   const excludedMs = tokenMs + consensusMs
   return span(
@@ -35,21 +41,21 @@ const holderLost = (timing: Timing): Span => {
 /**
  * Clients still reach the holder until it lets go, which may be at once or at the end of its lease.
  */
-const membershipCut = (timing: Timing): Span => ({ ...holderLost(timing), lowMs: 0 })
+const membershipCut = (timing: Timing): OutageSpan => ({ ...holderLost(timing), lowMs: 0 })
 
 /**
  * Two balancers do not hear each other, and the others hear both. Corosync needs up to two further
  * rounds to exclude one of the two.
  */
-const pairCut = (timing: Timing): Span =>
-  inTurn(
+const pairCut = (timing: Timing): OutageSpan =>
+  combineSequential(
     membershipCut(timing),
     span(0, 2 * pacemakerTimes(timing).consensusMs, ''),
     'Corosync excludes one of the two, which may be the holder',
   )
 
 /** The address is removed at once. The others notice at once too, because Corosync tells them. */
-const resourcesKilled = (timing: Timing): Span => {
+const resourcesKilled = (timing: Timing): OutageSpan => {
   const { pollIntervalMs, marginMs } = pacemakerTimes(timing)
   return span(
     pollIntervalMs,
@@ -62,7 +68,7 @@ const resourcesKilled = (timing: Timing): Span => {
  * Another machine announces the address up to three times, one second apart. The holder does so
  * at each monitor operation.
  */
-const addressConflict = (timing: Timing): Span => {
+const addressConflict = (timing: Timing): OutageSpan => {
   const { monitorMs } = pacemakerTimes(timing)
   return span(0, 3000 + monitorMs, `the holder announces itself every ${monitorMs} ms`)
 }
@@ -71,16 +77,16 @@ export const outages: Outages = {
   holderLost,
   holderDeaf: holderLost,
   handOver,
-  proxyStopped: (timing) => inTurn(proxyGoneSeenMs(timing), handOver()),
-  proxyFrozen: (timing) => inTurn(proxyFrozenSeenMs(timing), handOver()),
+  proxyStopped: (timing) => combineSequential(proxyStopDetectionMs(timing), handOver()),
+  proxyFrozen: (timing) => combineSequential(proxyFreezeDetectionMs(timing), handOver()),
   claimed: addressConflict,
   own: {
     'membership-killed': holderLost,
     'membership-cut': membershipCut,
     'pair-cut': pairCut,
-    'majority-lost': () => unbounded('no balancer has the address without a majority'),
+    'majority-lost': () => unboundedOutage('no balancer has the address without a majority'),
     'resources-killed': resourcesKilled,
-    'resources-frozen': () => nothing('the address stays where it is'),
+    'resources-frozen': () => noOutage('the address stays where it is'),
     'resources-stopped': handOver,
   },
   rows: [

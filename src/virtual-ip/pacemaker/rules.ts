@@ -1,9 +1,9 @@
 import { parseAddress } from '../../base/ipv4.js'
 import { problem } from '../../model/problem.js'
-import type { Rules } from '../rules.js'
-import { nodeIdOf } from './corosync.js'
+import type { VipRules } from '../rules.js'
+import { getCorosyncNodeId } from './corosync.js'
 
-export const rules: Rules = {
+export const rules: VipRules = {
   fewestBalancers: 3,
   mostBalancers: 16,
   usesRouterIds: false,
@@ -12,10 +12,12 @@ export const rules: Rules = {
     // Other rules report addresses that are invalid or the same.
     const validBalancers = balancers.filter(({ address }) => parseAddress(address) !== undefined)
     return validBalancers.flatMap((machine, i) => {
-      const id = nodeIdOf(machine.address)
+      const id = getCorosyncNodeId(machine.address)
       const conflicting = validBalancers
         .slice(0, i)
-        .find((other) => nodeIdOf(other.address) === id && other.address !== machine.address)
+        .find(
+          (other) => getCorosyncNodeId(other.address) === id && other.address !== machine.address,
+        )
       if (!conflicting && id !== 0) return []
 
       const reason = conflicting ? `which ${conflicting.name} has too` : 'which Corosync reserves'

@@ -3,7 +3,7 @@ import type { Restriction } from '../../model/observed.js'
 import { addressId, idPrefix } from './names.js'
 
 /** What one balancer knows: the XML of `crm_mon`, followed by the constraints of the CIB. */
-export interface Status {
+export interface PacemakerStatus {
   xml: string
   cluster: Cluster
   machine: string
@@ -24,13 +24,13 @@ const getSection = (xml: string, name: string): string =>
 
 const isQuorateId = (id = ''): boolean => id.startsWith(idPrefix)
 
-const findNode = ({ xml, machine }: Status): Attributes | undefined =>
+const findNode = ({ xml, machine }: PacemakerStatus): Attributes | undefined =>
   findElements(getSection(xml, 'nodes'), 'node').find(({ name }) => name === machine)
 
-const listResources = ({ xml }: Status): Attributes[] =>
+const listResources = ({ xml }: PacemakerStatus): Attributes[] =>
   findElements(getSection(xml, 'resources'), 'resource').filter(({ id }) => isQuorateId(id))
 
-const listBans = ({ xml, machine }: Status): Attributes[] =>
+const listBans = ({ xml, machine }: PacemakerStatus): Attributes[] =>
   findElements(xml, 'ban').filter(({ node, resource }) => node === machine && isQuorateId(resource))
 
 const blockingRestriction = (description: string, undo: string): Restriction => ({
@@ -48,7 +48,7 @@ const findConstraintId = (xml: string, id = ''): string => {
 }
 
 /** Lists the manual Pacemaker settings, such as standby or bans, that affect this balancer. */
-export const restrictionsIn = (status: Status): Restriction[] => {
+export const listPacemakerRestrictions = (status: PacemakerStatus): Restriction[] => {
   const { xml, machine } = status
   const [options] = findElements(xml, 'cluster_options')
   const node = findNode(status)
@@ -118,7 +118,7 @@ export const restrictionsIn = (status: Status): Restriction[] => {
 }
 
 /** Why Pacemaker would not start the address on this balancer, apart from restrictions. */
-export const obstacleIn = (status: Status): string | undefined => {
+export const findPacemakerObstacle = (status: PacemakerStatus): string | undefined => {
   const { xml, cluster } = status
   const [leader] = findElements(xml, 'current_dc')
   const node = findNode(status)

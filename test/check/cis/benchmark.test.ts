@@ -2,13 +2,13 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { controls, evaluateCis } from '../../../src/check/cis/benchmark.js'
+import { cisControls, evaluateCis } from '../../../src/check/cis/benchmark.js'
 import { hardenedKubelet } from '../../../src/features/hardening/render/profile.js'
 import { runProcess } from '../../../src/machine/process.js'
-import { fileModesOn } from '../../../src/observe/cis/file-modes.js'
+import { parseComponentFlags, readComponentConfigs } from '../../../src/observe/cis/components.js'
+import { readFileModes } from '../../../src/observe/cis/file-modes.js'
 import { observeCis } from '../../../src/observe/cis/observe.js'
-import { flagsOf, programsOn } from '../../../src/observe/cis/programs.js'
-import { partOf } from '../../../src/render/control-plane-parts.js'
+import { mergeComponentParts } from '../../../src/render/control-plane-parts.js'
 import { partPath } from '../../../src/render/part.js'
 import { cli } from '../../cli/terminal.js'
 import { demo } from '../../demo.js'
@@ -70,7 +70,7 @@ it('has each number of the benchmark once', () => {
     Array.from({ length }, (_, i) => `${part}.${i + 1}`),
   )
 
-  expect(controls.map(({ id }) => id).sort()).toEqual(all.sort())
+  expect(cisControls.map(({ id }) => id).sort()).toEqual(all.sort())
 })
 
 it.each([
@@ -145,7 +145,7 @@ it.each([
 
 describe('with the settings of the hardened profile', () => {
   const running = (component) => {
-    const { flags, files } = partOf(hardened, component, demo.machines[2])
+    const { flags, files } = mergeComponentParts(hardened, component, demo.machines[2])
     const texts = Object.entries(flags).map(([flag, path]) => [
       flag,
       files.find(({ name }) => partPath(name) === path)?.content,
@@ -242,7 +242,7 @@ describe('the facts of a machine', () => {
       '--feature-gates=B=false',
     ]
 
-    expect(flagsOf(argv)).toEqual({
+    expect(parseComponentFlags(argv)).toEqual({
       a: '1=2',
       b: 'x',
       'c-d': 'true',
@@ -263,7 +263,7 @@ describe('the facts of a machine', () => {
       }),
     }
 
-    expect((await programsOn(machine, {})).etcd.flags).toEqual({
+    expect((await readComponentConfigs(machine, {})).etcd.flags).toEqual({
       'cert-file': '/a',
       'peer-client-cert-auth': 'true',
     })
@@ -280,7 +280,7 @@ describe('the facts of a machine', () => {
     chmodSync(join(root, 'data'), 0o700)
 
     expect(
-      await fileModesOn({ sh: (stdin) => runProcess(['sh'], { stdin }) }, '/data', {}, root),
+      await readFileModes({ sh: (stdin) => runProcess(['sh'], { stdin }) }, '/data', {}, root),
     ).toMatchObject([
       { path: '/data', mode: 0o700, isEtcdData: true },
       { path: '/etc/cni/net.d', isFolder: true },

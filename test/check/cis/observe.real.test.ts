@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { evaluateCis } from '../../../src/check/cis/benchmark.js'
 import { runProcess } from '../../../src/machine/process.js'
+import { ApiServerPool } from '../../../src/observe/api-server-pool.js'
 import { observeCis } from '../../../src/observe/cis/observe.js'
-import { FirstResponse } from '../../../src/observe/first-answer.js'
 import { ApiServer, apiServerBinary } from '../../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../../client/support/etcd-cluster.js'
 import { demo } from '../../demo.js'
@@ -75,7 +75,7 @@ describe.skipIf(!etcdPath || !apiPath)('the evidence from a real API server and 
       machines: [{ name: 'cp-1', address: '127.0.0.1', roles: ['control-plane', 'etcd'] }],
     }
     const connections = {
-      anyServer: new FirstResponse([api.client]),
+      anyServer: new ApiServerPool([api.client]),
       etcd: [{ machine: 'cp-1', client: etcd.clients[0] }],
     }
 

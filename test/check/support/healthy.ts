@@ -1,4 +1,4 @@
-import { podCidrOf } from '../../../src/config/pod-cidr.js'
+import { getNodePodCidr } from '../../../src/config/pod-cidr.js'
 import { hostedComponents } from '../../../src/features/hosted/render/names.js'
 import type { Cluster } from '../../../src/model/cluster.js'
 import {
@@ -11,7 +11,7 @@ import {
 } from '../../../src/model/cluster.js'
 import type { Observed, PodFacts } from '../../../src/model/observed.js'
 import type { Live } from '../../../src/observe/live.js'
-import { apiAddressesOfPods, apiEndpoints } from '../../../src/render/endpoint.js'
+import { apiEndpoints, listPodApiAddresses } from '../../../src/render/endpoint.js'
 import { decidesByMajority } from '../../../src/virtual-ip/managers.js'
 import { demo, machine } from '../../demo.js'
 
@@ -196,7 +196,7 @@ export const healthyObserved = (cluster: Cluster = demo): Observed => ({
     ready: true,
     reason: '',
     zone: node.zone ?? '',
-    podCidr: podCidrOf(cluster, node),
+    podCidr: getNodePodCidr(cluster, node),
     kubeletVersion: cluster.kubernetesVersion,
     internalIp: node.address,
     ...(cluster.cloudProvider ? { providerId: `test://${node.name}` } : {}),
@@ -273,7 +273,7 @@ const poolPods = (cluster: Cluster): PodFacts[] => {
 }
 
 export const healthyLive = (cluster: Cluster = demo): Live => ({
-  apiAddresses: apiAddressesOfPods(cluster),
+  apiAddresses: listPodApiAddresses(cluster),
   endpointName: { addresses: [{ address: cluster.endpoint.address, fault: '' }] },
   ...(cluster.hosted ? { hosted: hostedFacts(cluster) } : {}),
   budgets: [{ name: 'coredns', matchLabels: { 'k8s-app': 'kube-dns' } }],

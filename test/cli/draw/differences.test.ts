@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
-import { planLines } from '../../../src/cli/draw/plan.js'
-import { palette } from '../../../src/cli/style.js'
+import { renderPlan } from '../../../src/cli/draw/plan.js'
+import { createPalette } from '../../../src/cli/style.js'
 import { problem } from '../../../src/model/problem.js'
 
-const style = { palette: palette(false), glyphs: { good: 'ok', bad: 'x' } }
+const style = { palette: createPalette(false), glyphs: { good: 'ok', bad: 'x' } }
 
 const step = (machine, more) => ({
   id: `s/${machine}`,
@@ -16,7 +16,7 @@ const step = (machine, more) => ({
 })
 
 const drawn = (...steps) =>
-  planLines({ cluster: 'c', stages: [], steps, batches: [] }, style).join('\n')
+  renderPlan({ cluster: 'c', stages: [], steps, batches: [] }, style).join('\n')
 
 const update = (...lines) => ({
   differences: [{ of: '/etc/a', action: 'update', lines: ['@@ -7,2 +7,2 @@', ...lines] }],

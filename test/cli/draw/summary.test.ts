@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest'
-import { summaryLines } from '../../../src/cli/draw/summary.js'
-import { glyphsFor } from '../../../src/cli/glyphs.js'
-import { palette, widthOf } from '../../../src/cli/style.js'
+import { renderApplySummary } from '../../../src/cli/draw/summary.js'
+import { selectGlyphs } from '../../../src/cli/glyphs.js'
+import { createPalette, displayWidth } from '../../../src/cli/style.js'
 import { sampleResult } from '../sample.js'
 
 const page = (changes: { step: string; reason: string }[], columns = 80): string[] =>
-  summaryLines({ ...sampleResult, changed: changes.length, changes }, undefined, {
-    glyphs: glyphsFor({}),
-    palette: palette(false),
+  renderApplySummary({ ...sampleResult, changed: changes.length, changes }, undefined, {
+    glyphs: selectGlyphs({}),
+    palette: createPalette(false),
     columns,
   })
 
@@ -42,7 +42,7 @@ describe('the page at the end of up', () => {
       60,
     )
 
-    expect(widthOf(lines[lines.indexOf('What was missing') + 1] ?? '')).toBe(60)
+    expect(displayWidth(lines[lines.indexOf('What was missing') + 1] ?? '')).toBe(60)
   })
 
   it('omits the list if nothing was missing, or everything', () => {
@@ -52,9 +52,9 @@ describe('the page at the end of up', () => {
 
   it('names the command that removes the cluster', () => {
     const last = (place: 'lab' | 'hosts') =>
-      summaryLines({ ...sampleResult, place }, 'prod.yaml', {
-        glyphs: glyphsFor({}),
-        palette: palette(false),
+      renderApplySummary({ ...sampleResult, place }, 'prod.yaml', {
+        glyphs: selectGlyphs({}),
+        palette: createPalette(false),
         columns: 80,
       }).at(-1)
 

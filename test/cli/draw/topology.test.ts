@@ -1,18 +1,22 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { marksOf, plainMarks } from '../../../src/cli/draw/marks.js'
+import { buildMarks, buildPlainMarks } from '../../../src/cli/draw/marks.js'
 import { drawTopology } from '../../../src/cli/draw/topology.js'
-import { glyphsFor } from '../../../src/cli/glyphs.js'
-import { palette, widthOf } from '../../../src/cli/style.js'
+import { selectGlyphs } from '../../../src/cli/glyphs.js'
+import { createPalette, displayWidth } from '../../../src/cli/style.js'
 import type { Cluster, Role } from '../../../src/model/cluster.js'
 import { demo } from '../../demo.js'
 import { sampleObserved } from '../sample.js'
 
-const style = (columns = 80) => ({ glyphs: glyphsFor({}), palette: palette(false), columns })
+const style = (columns = 80) => ({
+  glyphs: selectGlyphs({}),
+  palette: createPalette(false),
+  columns,
+})
 
 describe('drawTopology', () => {
   it('draws the default cluster with zones as columns and each kind of machine at the same height', () => {
-    expect(drawTopology(demo, plainMarks(demo), style()).join('\n')).toMatchInlineSnapshot(`
+    expect(drawTopology(demo, buildPlainMarks(demo), style()).join('\n')).toMatchInlineSnapshot(`
       "                                 10.99.0.10:6443
                               virtual IP, haproxy + keepalived
                    ╭──────────────────────────┤
@@ -30,7 +34,7 @@ describe('drawTopology', () => {
   })
 
   it('uses different shapes for different states, not only colours', () => {
-    const marks = marksOf(demo, sampleObserved(['cp-1', 'w-2']))
+    const marks = buildMarks(demo, sampleObserved(['cp-1', 'w-2']))
     const text = drawTopology(demo, marks, style()).join('\n')
     expect(text).toContain('✗ cp-1')
     expect(text).toContain('unreachable')
@@ -75,8 +79,8 @@ describe('drawTopology', () => {
 
     fc.assert(
       fc.property(cluster, fc.integer({ min: 40, max: 160 }), (one, columns) => {
-        const lines = drawTopology(one, plainMarks(one), style(columns))
-        for (const line of lines) expect(widthOf(line)).toBeLessThanOrEqual(columns)
+        const lines = drawTopology(one, buildPlainMarks(one), style(columns))
+        for (const line of lines) expect(displayWidth(line)).toBeLessThanOrEqual(columns)
 
         const text = lines.join('\n')
         const drawn = one.machines.filter((machine) =>
@@ -95,9 +99,9 @@ describe('drawTopology', () => {
   })
 
   it('has an ASCII form', () => {
-    const text = drawTopology(demo, marksOf(demo, sampleObserved()), {
+    const text = drawTopology(demo, buildMarks(demo, sampleObserved()), {
       ...style(),
-      glyphs: glyphsFor({ QUORATE_ASCII: '1' }),
+      glyphs: selectGlyphs({ QUORATE_ASCII: '1' }),
     }).join('\n')
 
     expect(text).toMatch(/^[ -~\n]*$/)
@@ -116,12 +120,12 @@ describe('marksOf', () => {
       nodes: [],
     }
 
-    const marks = marksOf(demo, blind)
+    const marks = buildMarks(demo, blind)
     for (const machine of demo.machines) {
       expect(marks.machines.get(machine.name)?.level).toBe('unknown')
     }
 
     const { endpoint: _, ...noEndpoint } = sampleObserved()
-    expect(marksOf(demo, noEndpoint).endpoint.level).toBe('unknown')
+    expect(buildMarks(demo, noEndpoint).endpoint.level).toBe('unknown')
   })
 })

@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest'
-import { updateLines, updatePlanLines } from '../../../src/cli/draw/update.js'
-import { glyphsFor } from '../../../src/cli/glyphs.js'
-import { palette } from '../../../src/cli/style.js'
+import { renderUpdatePlan, renderUpdateResult } from '../../../src/cli/draw/update.js'
+import { selectGlyphs } from '../../../src/cli/glyphs.js'
+import { createPalette } from '../../../src/cli/style.js'
 import type { Plan } from '../../../src/model/plan.js'
 import { sampleChecks } from '../sample.js'
 
-const style = { glyphs: glyphsFor({}), palette: palette(false), columns: 80 }
+const style = { glyphs: selectGlyphs({}), palette: createPalette(false), columns: 80 }
 
 const updates = [
   { machine: 'lb-1', versions: [], reason: 'haproxy 2.6.12-3 becomes 2.6.12-4' },
@@ -13,7 +13,7 @@ const updates = [
 ]
 
 it('the versions before and after an update are shown for each machine', () => {
-  const lines = updateLines(
+  const lines = renderUpdateResult(
     {
       cluster: 'demo',
       component: 'balancers',
@@ -34,7 +34,7 @@ it('the versions before and after an update are shown for each machine', () => {
 
 it('without a newer version, there is nothing to do', () => {
   const plan: Plan = { v: 1, cluster: 'demo', stages: [], steps: [], batches: [] }
-  expect(updatePlanLines({ cluster: 'demo', component: 'etcd', updates: [], plan }, style)).toEqual(
-    ['demo: nothing to do, there is no newer version for etcd'],
-  )
+  expect(
+    renderUpdatePlan({ cluster: 'demo', component: 'etcd', updates: [], plan }, style),
+  ).toEqual(['demo: nothing to do, there is no newer version for etcd'])
 })

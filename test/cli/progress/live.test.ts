@@ -1,14 +1,18 @@
 import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { glyphsFor } from '../../../src/cli/glyphs.js'
+import { selectGlyphs } from '../../../src/cli/glyphs.js'
 import { drawFrame } from '../../../src/cli/progress/frame.js'
-import { liveProgress } from '../../../src/cli/progress/live.js'
-import { emptyRun, remainingMs, takeEvent } from '../../../src/cli/progress/state.js'
-import { palette, widthOf } from '../../../src/cli/style.js'
+import { startLiveProgress } from '../../../src/cli/progress/live.js'
+import {
+  createRunState,
+  estimateRemainingMs,
+  updateRunState,
+} from '../../../src/cli/progress/state.js'
+import { createPalette, displayWidth } from '../../../src/cli/style.js'
 import type { Event, EventBody } from '../../../src/model/event.js'
 import { recorder, screenOf } from '../terminal.js'
 
-const look = { glyphs: glyphsFor({}), palette: palette(false) }
+const look = { glyphs: selectGlyphs({}), palette: createPalette(false) }
 const startMs = Date.parse('2026-01-02T03:04:05Z')
 
 const event = (body: EventBody, afterMs = 0): Event => ({
@@ -62,22 +66,22 @@ describe('drawFrame', () => {
         fc.integer({ min: 24, max: 200 }),
         fc.integer({ min: 4, max: 60 }),
         (bodies, columns, rows) => {
-          const state = emptyRun('up', startMs)
-          takeEvent(state, begun(machinesNamed(50)))
-          for (const [i, one] of bodies.entries()) takeEvent(state, event(one, i * 500))
+          const state = createRunState('up', startMs)
+          updateRunState(state, begun(machinesNamed(50)))
+          for (const [i, one] of bodies.entries()) updateRunState(state, event(one, i * 500))
 
           const frame = drawFrame(state, { columns, rows }, 0, look)
           expect(frame.length).toBeLessThan(rows)
-          for (const line of frame) expect(widthOf(line)).toBeLessThan(columns)
+          for (const line of frame) expect(displayWidth(line)).toBeLessThan(columns)
         },
       ),
     )
   })
 
   it('shows active machines and counts the others if there are too many', () => {
-    const state = emptyRun('up', startMs)
-    takeEvent(state, begun(machinesNamed(100)))
-    takeEvent(
+    const state = createRunState('up', startMs)
+    updateRunState(state, begun(machinesNamed(100)))
+    updateRunState(
       state,
       event({ type: 'step.started', step: 's', title: 'kubelet runs', machine: 'm-99' }),
     )
@@ -88,10 +92,10 @@ describe('drawFrame', () => {
   })
 
   it('shows amount, percentage and remaining time of a long step', () => {
-    const state = emptyRun('up', startMs)
-    takeEvent(state, event({ type: 'step.started', step: 'b', title: 'Build Kubernetes' }))
+    const state = createRunState('up', startMs)
+    updateRunState(state, event({ type: 'step.started', step: 'b', title: 'Build Kubernetes' }))
     for (let i = 0; i <= 10; i++) {
-      takeEvent(
+      updateRunState(
         state,
         event(
           { type: 'step.progress', step: 'b', done: i * 100, total: 3000, unit: 'packages' },
@@ -118,8 +122,8 @@ describe('remainingMs', () => {
       ],
     }
 
-    expect(remainingMs(amount)).toBe(10_000)
-    expect(remainingMs({ ...amount, samples: amount.samples.slice(1) })).toBeUndefined()
+    expect(estimateRemainingMs(amount)).toBe(10_000)
+    expect(estimateRemainingMs({ ...amount, samples: amount.samples.slice(1) })).toBeUndefined()
   })
 })
 
@@ -133,7 +137,7 @@ describe('liveProgress', () => {
 
   it('redraws in place, keeps permanent lines, and removes itself at the end', () => {
     const err = recorder({ isTTY: true, columns: 60, rows: 12 })
-    const view = liveProgress('up', err, look, Date.now)
+    const view = startLiveProgress('up', err, look, Date.now)
     view.take(begun(['cp-1', 'w-1']))
     view.take(event({ type: 'steps.planned', steps: 10 }))
     view.take(event({ type: 'stage.started', stage: 's', title: 'Machines' }))
@@ -171,7 +175,7 @@ describe('liveProgress', () => {
 
   it('works in a terminal whose size is unknown, which reports 0', () => {
     const err = recorder({ isTTY: true, columns: 0, rows: 0 })
-    const view = liveProgress('up', err, look, Date.now)
+    const view = startLiveProgress('up', err, look, Date.now)
     view.take(begun(['cp-1']))
     view.take(event({ type: 'stage.started', stage: 's', title: 'Machines' }))
     vi.advanceTimersByTime(1000)
@@ -183,7 +187,7 @@ describe('liveProgress', () => {
 
   it('reports an awaited check once, not after each attempt', () => {
     const err = recorder({ isTTY: true, columns: 100, rows: 12 })
-    const view = liveProgress('up', err, look, Date.now)
+    const view = startLiveProgress('up', err, look, Date.now)
     const result = { id: 'a/b', claim: 'it holds', verdict: 'False' as const, evidence: 'no' }
     for (let i = 0; i < 5; i++) {
       view.take(event({ type: 'check.changed', result }, i * 100))
@@ -198,7 +202,7 @@ describe('liveProgress', () => {
 
   it('does not write if only the spinner and the clock change', () => {
     const err = recorder({ isTTY: true, columns: 80, rows: 24 })
-    const view = liveProgress('up', err, look, Date.now)
+    const view = startLiveProgress('up', err, look, Date.now)
     view.take(begun(machinesNamed(7)))
     vi.advanceTimersByTime(10_000)
     view.close()

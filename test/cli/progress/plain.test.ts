@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { glyphsFor } from '../../../src/cli/glyphs.js'
-import { plainProgress } from '../../../src/cli/progress/plain.js'
-import { palette } from '../../../src/cli/style.js'
+import { selectGlyphs } from '../../../src/cli/glyphs.js'
+import { startPlainProgress } from '../../../src/cli/progress/plain.js'
+import { createPalette } from '../../../src/cli/style.js'
 import type { EventBody } from '../../../src/model/event.js'
 import { recorder } from '../terminal.js'
 
@@ -13,10 +13,10 @@ describe('plainProgress', () => {
     onTestFinished(() => vi.useRealTimers())
 
     const err = recorder()
-    const view = plainProgress(
+    const view = startPlainProgress(
       'machine reboot',
       err,
-      { glyphs: glyphsFor({}), palette: palette(false) },
+      { glyphs: selectGlyphs({}), palette: createPalette(false) },
       () => Date.now(),
     )
 
@@ -41,10 +41,10 @@ describe('plainProgress', () => {
 
   it('prints one line for each important event, with the time since the start and without control characters', () => {
     const err = recorder()
-    const view = plainProgress(
+    const view = startPlainProgress(
       'up',
       err,
-      { glyphs: glyphsFor({}), palette: palette(false) },
+      { glyphs: selectGlyphs({}), palette: createPalette(false) },
       () => startMs,
     )
 

@@ -1,6 +1,6 @@
 import type { TlsIdentity } from '../../../src/client/transport.js'
 import { lifetimes } from '../../../src/config/lifetimes.js'
-import { issueLeaf, type KeyPair, makeCa } from '../../../src/pki/issue.js'
+import { generateCa, issueLeaf, type KeyPair } from '../../../src/pki/issue.js'
 
 const day = 86_400_000
 
@@ -9,7 +9,7 @@ export class TestCa {
   private constructor(private readonly root: KeyPair) {}
 
   static async make(days = 1): Promise<TestCa> {
-    return new TestCa(await makeCa('test CA', Date.now() + days * day - lifetimes.caMs))
+    return new TestCa(await generateCa('test CA', Date.now() + days * day - lifetimes.caMs))
   }
 
   get ca(): string {

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
-import { certificatesIn } from '../../../src/discover/certificates.js'
-import { endpointOf } from '../../../src/discover/endpoint.js'
-import { examine } from '../../../src/doctor/examine.js'
+import { parseDiscoveredCertificates } from '../../../src/discover/certificates.js'
+import { discoverEndpoint } from '../../../src/discover/endpoint.js'
+import { diagnoseDiscovery } from '../../../src/doctor/diagnose.js'
 import { liveRules } from '../../../src/doctor/live/rules.js'
 import { TestCa } from '../../client/support/certificates.js'
 import { encryption, ip, kubeconfig, kubeletConf, served, sound } from './surveys.js'
@@ -32,7 +32,7 @@ const record = (discovery, endpoint) => {
   discovery.api.configMaps['kubeadm-config'] = {
     ClusterConfiguration: `controlPlaneEndpoint: ${endpoint}`,
   }
-  discovery.endpoint = endpointOf(discovery)
+  discovery.endpoint = discoverEndpoint(discovery)
 }
 
 const first = kubeconfig(`${ip(21)}:6443`)
@@ -125,7 +125,7 @@ const cases: Record<string, [(discovery) => unknown, ...string[]]> = {
       on(s, 'cp-1').live.certificates.splice(
         1,
         1,
-        ...certificatesIn('/pki/ca.crt', (await TestCa.make(3000)).ca),
+        ...parseDiscoveredCertificates('/pki/ca.crt', (await TestCa.make(3000)).ca),
       ),
     'error keys-differ cp-1',
   ],
@@ -188,7 +188,7 @@ it.each(Object.entries(cases))('%s', async (_, [change, ...expected]) => {
   const discovery = sound()
   await change(discovery)
 
-  const { findings, unexamined } = examine(discovery)
+  const { findings, unexamined } = diagnoseDiscovery(discovery)
   const live = findings.filter(({ rule }) => rule.startsWith('cluster/'))
   expect(
     live.map(({ severity, rule, host = '' }) => `${severity} ${rule.slice(8)} ${host}`.trim()),
@@ -207,7 +207,7 @@ it('a pinned kubelet gets its line and the endpoint', () => {
   const discovery = sound()
   write(discovery, 'w-1', kubeletConf, first)
 
-  const finding = examine(discovery).findings.find(
+  const finding = diagnoseDiscovery(discovery).findings.find(
     ({ rule }) => rule === 'cluster/pinned-component',
   )
   expect(finding).toMatchObject({

@@ -1,5 +1,5 @@
-import { certificatesIn } from '../../../src/discover/certificates.js'
-import type { Discovery } from '../../../src/model/survey.js'
+import { parseDiscoveredCertificates } from '../../../src/discover/certificates.js'
+import type { Discovery } from '../../../src/model/discovery.js'
 import { TestCa } from '../../client/support/certificates.js'
 
 export const ip = (n: number) => `192.0.2.${n}`
@@ -78,9 +78,9 @@ const kubelet = () => process('kubelet', { kubeconfig: kubeletConf })
 const ca = await TestCa.make(3000)
 
 export const served = async (names = [ip(10), '10.96.0.1'], days = 300) =>
-  certificatesIn('/pki/api.crt', (await ca.leaf('api', { ip: names }, days)).cert)
+  parseDiscoveredCertificates('/pki/api.crt', (await ca.leaf('api', { ip: names }, days)).cert)
 
-const certificates = [...(await served()), ...certificatesIn('/pki/ca.crt', ca.ca)]
+const certificates = [...(await served()), ...parseDiscoveredCertificates('/pki/ca.crt', ca.ca)]
 
 export const encryption = (...keys: string[]) =>
   JSON.stringify({

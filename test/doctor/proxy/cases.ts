@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { examine } from '../../../src/doctor/examine.js'
+import { diagnoseDiscovery } from '../../../src/doctor/diagnose.js'
 
 const fixture = (path: string) =>
   readFileSync(new URL(`../../fixtures/doctor/${path}`, import.meta.url), 'utf8')
@@ -7,7 +7,7 @@ const fixture = (path: string) =>
 export const sound = { haproxy: fixture('haproxy/haproxy.cfg'), nginx: fixture('nginx/nginx.conf') }
 
 export const diagnose = (files: Record<string, string>) =>
-  examine({
+  diagnoseDiscovery({
     hosts: [{ name: '', files: Object.entries(files).map(([path, text]) => ({ path, text })) }],
     unexamined: [],
   })

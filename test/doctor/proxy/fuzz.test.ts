@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { splitWords } from '../../../src/doctor/haproxy/words.js'
-import { tokensOf } from '../../../src/doctor/nginx/tokens.js'
+import { splitWords } from '../../../src/doctor/haproxy/tokens.js'
+import { tokenizeNginx } from '../../../src/doctor/nginx/tokens.js'
 import { brief, cases, diagnose, findingsOf } from './cases.js'
 
 const settings = { seed: 20_240_613, numRuns: 400 }
@@ -84,7 +84,7 @@ it('reads back every quoted word', () => {
       const quoted = (special: RegExp) =>
         words.map((word) => `"${word.replace(special, '\\$&')}"`).join(' ')
 
-      expect([...tokensOf(quoted(/["\\]/g))].map(({ text }) => text)).toEqual(words)
+      expect([...tokenizeNginx(quoted(/["\\]/g))].map(({ text }) => text)).toEqual(words)
       expect(
         splitWords(quoted(/["\\${<%]/g).replace(/\\([{<%])/g, `"'$1'"`), new Map()).words,
       ).toEqual(words)

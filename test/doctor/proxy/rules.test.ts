@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import { examine } from '../../../src/doctor/examine.js'
-import { apiProxiesOf } from '../../../src/doctor/proxy/api-proxies.js'
+import { diagnoseDiscovery } from '../../../src/doctor/diagnose.js'
+import { readApiProxies } from '../../../src/doctor/proxy/api-proxies.js'
 import { brief, cases, diagnose, findingsOf, sound } from './cases.js'
 
 it.each(cases)('$program: $name', ({ text, expected }) => {
@@ -21,7 +21,7 @@ it.each(['haproxy-fast', 'haproxy-node-local', 'nginx-fast', 'nginx-colocated'])
       'utf8',
     )
 
-    expect(apiProxiesOf([{ path: name, text }])).toHaveLength(1)
+    expect(readApiProxies([{ path: name, text }])).toHaveLength(1)
     expect(findingsOf(text)).toEqual([])
   },
 )
@@ -37,7 +37,7 @@ it('takes the seconds of a slow check from the interval, the count and the time 
 })
 
 it('summarises a proxy', () => {
-  expect(apiProxiesOf([{ path: 'haproxy.cfg', text: sound.haproxy }])).toMatchObject([
+  expect(readApiProxies([{ path: 'haproxy.cfg', text: sound.haproxy }])).toMatchObject([
     {
       backend: 'apiservers',
       listeners: [{ address: '*', port: 8443 }],
@@ -61,7 +61,7 @@ it('repeats no token of a check', () => {
 
 describe('the proxy for the API', () => {
   const isApi = (name: string, bind: number, port: number | string, mode = 'tcp') =>
-    apiProxiesOf([
+    readApiProxies([
       {
         path: 'a.cfg',
         text: `listen ${name}\n  mode ${mode}\n  bind :${bind}\n  server s 192.0.2.1:${port}\n`,
@@ -194,7 +194,7 @@ describe('files that are not whole', () => {
 
 describe('hosts', () => {
   const rulesOf = (hosts: Record<string, Record<string, string>>) =>
-    examine({
+    diagnoseDiscovery({
       hosts: Object.entries(hosts).map(([name, files]) => ({
         name,
         files: Object.entries(files).map(([path, text]) => ({ path, text })),

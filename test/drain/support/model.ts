@@ -1,5 +1,5 @@
 import { ApiError, type KubernetesObject } from '../../../src/client/kubernetes.js'
-import { collectionPath, knownResource } from '../../../src/client/kubernetes-object.js'
+import { findKnownResource, getCollectionPath } from '../../../src/client/kubernetes-object.js'
 import type { ApiAccess, NodeClient } from '../../../src/drain/access.js'
 import type { Pod } from '../../../src/drain/pods.js'
 
@@ -289,7 +289,7 @@ export class ModelCluster {
       },
       delete: async (path: string) => this.pods.delete(path.split('/').at(-1) ?? ''),
       getObjectPath: async ({ apiVersion, kind, metadata }: KubernetesObject) =>
-        `${collectionPath(apiVersion, knownResource(apiVersion, kind) ?? { plural: 'replicasets', namespaced: true }, 'default')}/${metadata.name}`,
+        `${getCollectionPath(apiVersion, findKnownResource(apiVersion, kind) ?? { plural: 'replicasets', namespaced: true }, 'default')}/${metadata.name}`,
       raw: async (_method: string, path: string) => this.#evict(path.split('/').at(-2) ?? ''),
     }
 

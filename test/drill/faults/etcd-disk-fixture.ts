@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { afterEach, beforeEach } from 'vitest'
-import { faultFiles } from '../../../src/drill/faults/inject/fault-files.js'
+import { renderFaultFiles } from '../../../src/drill/faults/inject/fault-files.js'
 import { storageFaults } from '../../../src/drill/faults/table/storage.js'
 import { runProcess } from '../../../src/machine/process.js'
 import { etcdMachines } from '../../../src/model/cluster.js'
@@ -29,7 +29,7 @@ export const newDirectoryForEachTest = (): void => {
     const spec = storageFaults.find((fault) => fault.id === 'etcd-disk-full')
     if (!machine || !spec) throw new Error('no member or no fault')
 
-    const { files } = faultFiles(spec.title, spec.mechanism, {
+    const { files } = renderFaultFiles(spec.title, spec.mechanism, {
       cluster,
       machine,
       victims: [machine],

@@ -2,13 +2,13 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { checks } from '../../../src/check/claims.js'
+import { checks } from '../../../src/check/registry.js'
+import { listDrillComponents } from '../../../src/drill/faults/failure-domains.js'
 import type { FaultSpec } from '../../../src/drill/faults/fault.js'
-import { faultFiles } from '../../../src/drill/faults/inject/fault-files.js'
-import { randomOf } from '../../../src/drill/faults/random.js'
+import { renderFaultFiles } from '../../../src/drill/faults/inject/fault-files.js'
+import { createSeededRandom } from '../../../src/drill/faults/random.js'
 import { chooseFaults, faultTable, quickFaults } from '../../../src/drill/faults/table.js'
 import { findVictims } from '../../../src/drill/faults/victims.js'
-import { componentsOf } from '../../../src/drill/faults/what-is-lost.js'
 import { predictFault } from '../../../src/drill/predict.js'
 import type { Roles } from '../../../src/drill/probes/roles.js'
 import { runProcess } from '../../../src/machine/process.js'
@@ -42,9 +42,9 @@ const cases: Case[] = [...examples, ['named', named]].flatMap(([file, cluster]) 
   faultTable.flatMap((spec) => {
     if (spec.mechanism.kind !== 'script' || !spec.requires.isMet(cluster)) return []
 
-    const { machines } = findVictims(spec.victim, cluster, rolesOf(cluster), randomOf(1))
+    const { machines } = findVictims(spec.victim, cluster, rolesOf(cluster), createSeededRandom(1))
     return machines.map((machine) => {
-      const { files } = faultFiles(spec.title, spec.mechanism, {
+      const { files } = renderFaultFiles(spec.title, spec.mechanism, {
         cluster,
         machine,
         victims: machines,
@@ -114,7 +114,7 @@ describe('the table of faults', () => {
         faults
           .flatMap((fault) =>
             fault.lost(
-              findVictims(fault.victim, cluster, rolesOf(cluster), randomOf(1)).machines,
+              findVictims(fault.victim, cluster, rolesOf(cluster), createSeededRandom(1)).machines,
               cluster,
             ),
           )
@@ -125,7 +125,7 @@ describe('the table of faults', () => {
       if (serversOf(cluster).length < 3) continue
 
       expect(
-        [...componentsOf(cluster)].filter((one) => !lost.has(one)),
+        [...listDrillComponents(cluster)].filter((one) => !lost.has(one)),
         file,
       ).toEqual([])
     }
@@ -164,7 +164,7 @@ describe('the table of faults', () => {
     if (!spec) throw new Error('not chosen')
 
     expect(
-      findVictims(spec.victim, cluster, rolesOf(cluster), randomOf(1)).machines.map(
+      findVictims(spec.victim, cluster, rolesOf(cluster), createSeededRandom(1)).machines.map(
         (machine) => machine.name,
       ),
     ).toEqual(['cp-1', 'cp-2', 'cp-3'])

@@ -4,20 +4,20 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 import type { FaultSpec } from '../../../src/drill/faults/fault.js'
-import { allProofs, waitForProof } from '../../../src/drill/faults/inject/await-proof.js'
-import { withRecordLock } from '../../../src/drill/faults/inject/end-record.js'
-import { faultDir, unitOf } from '../../../src/drill/faults/inject/names.js'
-import { openFault } from '../../../src/drill/faults/inject/open-fault.js'
 import {
-  type FaultRecord,
-  listRecords,
+  getFaultRecordPath,
+  getLabStateRoot,
+  type LabFaultRecord,
+  listFaultRecordPaths,
   readRecord,
-  recordPath,
   removeRecord,
-  stateRootOf,
   writeRecord,
-} from '../../../src/drill/faults/inject/record.js'
-import { armScript } from '../../../src/drill/faults/inject/undo-timer.js'
+} from '../../../src/drill/faults/inject/lab-fault-record.js'
+import { getFaultDir, getUndoUnit } from '../../../src/drill/faults/inject/names.js'
+import { openFault } from '../../../src/drill/faults/inject/open-fault.js'
+import { combineProofs, waitForProof } from '../../../src/drill/faults/inject/proofs.js'
+import { withRecordLock } from '../../../src/drill/faults/inject/revert-lab-fault.js'
+import { renderArmScript } from '../../../src/drill/faults/inject/undo-timer.js'
 import { faultTable } from '../../../src/drill/faults/table.js'
 import { labPaths } from '../../../src/lab/paths.js'
 import { type FakeMachine, fakeFleet } from '../../../src/machine/fake.js'
@@ -88,7 +88,7 @@ describe('a fault made by scripts', () => {
           'loop-devices.sh',
           'program.sh',
           'title',
-        ].map((file) => `${faultDir('f-1')}/${file}`),
+        ].map((file) => `${getFaultDir('f-1')}/${file}`),
       )
     }
 
@@ -228,9 +228,9 @@ describe('a fault made from outside', () => {
 
   it('has a complete record or none', async () => {
     const paths = labPaths(scratch, 'demo')
-    expect(stateRootOf(paths)).toBe(scratch)
+    expect(getLabStateRoot(paths)).toBe(scratch)
 
-    const record: FaultRecord = {
+    const record: LabFaultRecord = {
       v: 1,
       id: 'p-1',
       title: 'Power loss',
@@ -241,15 +241,15 @@ describe('a fault made from outside', () => {
       undoAt: new Date().toISOString(),
     }
 
-    const path = recordPath(paths, 'p-1')
-    expect(await listRecords(paths)).toEqual([])
+    const path = getFaultRecordPath(paths, 'p-1')
+    expect(await listFaultRecordPaths(paths)).toEqual([])
 
     await writeRecord(path, record)
     expect(await readRecord(path)).toEqual(record)
-    expect(await listRecords(paths)).toEqual([path])
+    expect(await listFaultRecordPaths(paths)).toEqual([path])
 
     writeFileSync(`${path}.new`, '{"v":1,"id"')
-    expect(await listRecords(paths)).toEqual([path])
+    expect(await listFaultRecordPaths(paths)).toEqual([path])
 
     writeFileSync(path, '{"v":1,"id"')
     expect(await readRecord(path)).toBeUndefined()
@@ -278,10 +278,10 @@ describe('a fault made from outside', () => {
 
 describe('the undo timer', () => {
   it('runs on the machine and reverts the fault with the stored files', () => {
-    const text = armScript('f-1', 12_344.5)
-    expect(text).toContain(`unit=${unitOf('f-1')}\n`)
+    const text = renderArmScript('f-1', 12_344.5)
+    expect(text).toContain(`unit=${getUndoUnit('f-1')}\n`)
     expect(text).toContain('after_ms=12345\n')
-    expect(text).toContain(`dir=${faultDir('f-1')}\n`)
+    expect(text).toContain(`dir=${getFaultDir('f-1')}\n`)
   })
 
   /** Writes end.sh and a script that simulates a fault. */
@@ -315,7 +315,7 @@ describe('the undo timer', () => {
         .replaceAll('/etc/systemd', `${root}/etc/systemd`)
         .replaceAll('/var/lib/quorate', `${root}/quorate`)
 
-    const dir = local(faultDir('f-9'))
+    const dir = local(getFaultDir('f-9'))
     for (const directory of [bin, dir]) mkdirSync(directory, { recursive: true })
     writeFileSync(join(bin, 'systemd-run'), '#!/bin/sh\n', { mode: 0o755 })
     writeFileSync(join(dir, 'end.sh'), local(guestFile('faults/undo/end.sh')))
@@ -323,7 +323,7 @@ describe('the undo timer', () => {
     const sh = (input: string): number | null =>
       spawnSync('sh', ['-s'], { input, env: { PATH: `${bin}:${process.env.PATH}` } }).status
 
-    expect(sh(local(armScript('f-9', 1000)))).toBe(0)
+    expect(sh(local(renderArmScript('f-9', 1000)))).toBe(0)
 
     const service = readFileSync(
       join(units, 'multi-user.target.wants/quorate-undo.service'),
@@ -382,13 +382,13 @@ describe('proofs', () => {
 
   it('of several machines are combined: the latest time, and the machines without a proof', () => {
     const one = { name: 'a', proven: true, says: 'gone', atMs: 1 }
-    expect(allProofs([one])).toEqual({ proven: true, says: 'gone', atMs: 1 })
-    expect(allProofs([one, { ...one, name: 'b', atMs: 3 }])).toEqual({
+    expect(combineProofs([one])).toEqual({ proven: true, says: 'gone', atMs: 1 })
+    expect(combineProofs([one, { ...one, name: 'b', atMs: 3 }])).toEqual({
       proven: true,
       says: 'a, b: gone',
       atMs: 3,
     })
-    expect(allProofs([one, { name: 'b', proven: false, says: 'runs', atMs: 2 }])).toEqual({
+    expect(combineProofs([one, { name: 'b', proven: false, says: 'runs', atMs: 2 }])).toEqual({
       proven: false,
       says: 'b: runs',
       atMs: 2,

@@ -2,9 +2,14 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { getFaultRecordsDir } from '../../../src/drill/faults/inject/lab-fault-record.js'
 import { openFault } from '../../../src/drill/faults/inject/open-fault.js'
-import { recordsDir } from '../../../src/drill/faults/inject/record.js'
-import { type ClusterAccess, clusterOf, labsOf, scopeOf } from '../../../src/drill/faults/scope.js'
+import {
+  buildDrillScope,
+  type ClusterAccess,
+  findOwningCluster,
+  listScopeLabs,
+} from '../../../src/drill/faults/scope.js'
 import { faultTable } from '../../../src/drill/faults/table.js'
 import type { Lab } from '../../../src/lab/lab.js'
 import { labPaths } from '../../../src/lab/paths.js'
@@ -47,15 +52,15 @@ const site = (cluster: Cluster): ClusterAccess & { told: string[] } => {
 describe('the scope of a drill', () => {
   it('is the cluster itself if it runs its own control plane', () => {
     const own = site(host)
-    const scope = scopeOf(own)
+    const scope = buildDrillScope(own)
     expect(scope.cluster).toBe(host)
-    expect(clusterOf(scope, 'm-1')).toBe(scope)
-    expect(labsOf(scope)).toEqual([own.lab])
+    expect(findOwningCluster(scope, 'm-1')).toBe(scope)
+    expect(listScopeLabs(scope)).toEqual([own.lab])
   })
 
   it('contains the nodes of the host cluster and the machines of the hosted one, each with its own access', () => {
     const [own, carrier] = [site(guest), site(host)]
-    const scope = scopeOf(own, carrier)
+    const scope = buildDrillScope(own, carrier)
     expect(scope.cluster.machines.map((machine) => machine.name)).toEqual([
       'e-1',
       'e-2',
@@ -73,13 +78,16 @@ describe('the scope of a drill', () => {
     ).toBe(true)
     expect(scope.fleet.machine('m-2')).toBe(carrier.fleet.machine('m-2'))
     expect(scope.fleet.machine('g-2')).toBe(own.fleet.machine('g-2'))
-    expect([clusterOf(scope, 'm-1'), clusterOf(scope, 'e-1')]).toEqual([carrier, own])
-    expect(labsOf(scope)).toEqual([own.lab, carrier.lab])
+    expect([findOwningCluster(scope, 'm-1'), findOwningCluster(scope, 'e-1')]).toEqual([
+      carrier,
+      own,
+    ])
+    expect(listScopeLabs(scope)).toEqual([own.lab, carrier.lab])
   })
 
   it('is a lab only if both clusters are', () => {
     expect(
-      scopeOf(site(guest), { cluster: host, fleet: fakeFleet(host.machines) }).lab,
+      buildDrillScope(site(guest), { cluster: host, fleet: fakeFleet(host.machines) }).lab,
     ).toBeUndefined()
   })
 
@@ -91,14 +99,14 @@ describe('the scope of a drill', () => {
       ),
     }
 
-    expect(() => scopeOf(site(twins), site(host))).toThrow(
+    expect(() => buildDrillScope(site(twins), site(host))).toThrow(
       expect.objectContaining({ problem: expect.objectContaining({ code: 'Q6016' }) }),
     )
   })
 
   it('sends a fault from outside to the lab of the machine, and stores its record there', async () => {
     const [own, carrier] = [site(guest), site(host)]
-    const scope = scopeOf(own, carrier)
+    const scope = buildDrillScope(own, carrier)
     const spec = faultTable.find((fault) => fault.id === 'carrier-freeze')
     if (!spec) throw new Error('no such fault')
 
@@ -109,7 +117,7 @@ describe('the scope of a drill', () => {
     await open.prepare()
 
     const recordIn = (name: string) => {
-      const directory = recordsDir(labPaths(scratch, name))
+      const directory = getFaultRecordsDir(labPaths(scratch, name))
       return readdirSync(directory).map(
         (file) =>
           JSON.parse(readFileSync(join(directory, file), 'utf8')) as {

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { randomOf } from '../../../src/drill/faults/random.js'
+import { createSeededRandom } from '../../../src/drill/faults/random.js'
 import { faultTable } from '../../../src/drill/faults/table.js'
-import { findVictims, zonesOf } from '../../../src/drill/faults/victims.js'
+import { findVictims, listSortedZones } from '../../../src/drill/faults/victims.js'
 import type { Roles } from '../../../src/drill/probes/roles.js'
 import { etcdMachines, quorumSize } from '../../../src/model/cluster.js'
 import { example, examples } from './support/examples.js'
@@ -25,7 +25,9 @@ const names = (
   seed = 1,
   zone?: string,
 ): string[] =>
-  findVictims(role, stacked, own, randomOf(seed), zone).machines.map((machine) => machine.name)
+  findVictims(role, stacked, own, createSeededRandom(seed), zone).machines.map(
+    (machine) => machine.name,
+  )
 
 describe('victims', () => {
   it('are the machines that have the role now', () => {
@@ -78,7 +80,7 @@ describe('victims', () => {
         'as many etcd members as quorum cannot spare',
         cluster,
         own,
-        randomOf(1),
+        createSeededRandom(1),
       )
 
       expect(members.length - machines.length).toBe(quorumSize(members.length) - 1)
@@ -87,8 +89,8 @@ describe('victims', () => {
   })
 
   it('of a zone are all of its machines and no others', () => {
-    for (const zone of zonesOf(stacked)) {
-      const { role, machines } = findVictims('zone', stacked, roles, randomOf(1), zone)
+    for (const zone of listSortedZones(stacked)) {
+      const { role, machines } = findVictims('zone', stacked, roles, createSeededRandom(1), zone)
       expect(role).toBe(`zone ${zone}`)
       expect(machines).toEqual(stacked.machines.filter((machine) => machine.zone === zone))
     }
@@ -116,8 +118,9 @@ describe('victims', () => {
           dns: cluster.machines.map((machine) => machine.name),
         }
 
-        const where = spec.victim === 'zone' ? zonesOf(cluster)[0] : cluster.machines[0].name
-        const { machines } = findVictims(spec.victim, cluster, own, randomOf(3), where)
+        const where =
+          spec.victim === 'zone' ? listSortedZones(cluster)[0] : cluster.machines[0].name
+        const { machines } = findVictims(spec.victim, cluster, own, createSeededRandom(3), where)
         expect(new Set(machines).size).toBe(machines.length)
         expect(machines.every((machine) => cluster.machines.includes(machine))).toBe(true)
 

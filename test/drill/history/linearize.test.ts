@@ -1,10 +1,10 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
-  linearizable,
   type RegisterOperation,
+  searchLinearization,
 } from '../../../src/drill/history/checks/linearize.js'
-import { shrink } from '../../../src/drill/history/checks/shrink.js'
+import { shrinkCounterexample } from '../../../src/drill/history/checks/shrink.js'
 
 /**
  * The definition: there is a subset with all completed operations, and an order of it in real time,
@@ -61,7 +61,7 @@ describe('the search for an order', () => {
       fc.property(fc.array(operation, { minLength: 1, maxLength: 7 }), (ops) => {
         const expected = byDefinition(ops)
         if (expected) yes++
-        expect(linearizable(ops, never)).toBe(expected ? 'yes' : 'no')
+        expect(searchLinearization(ops, never)).toBe(expected ? 'yes' : 'no')
       }),
       { numRuns: 6000 },
     )
@@ -73,7 +73,7 @@ describe('the search for an order', () => {
     fc.assert(
       fc.property(fc.array(operation, { minLength: 2, maxLength: 7 }), (ops) => {
         fc.pre(!byDefinition(ops))
-        const small = shrink(ops, never)
+        const small = shrinkCounterexample(ops, never)
         expect(byDefinition(small)).toBe(false)
         expect(small.length).toBeLessThanOrEqual(ops.length)
       }),
@@ -90,6 +90,6 @@ describe('the search for an order', () => {
 
     // The search asks every 256 steps whether to give up. This allows two steps for each operation.
     let asked = 0
-    expect(linearizable(ops, () => ++asked > (2 * ops.length) / 256)).toBe('yes')
+    expect(searchLinearization(ops, () => ++asked > (2 * ops.length) / 256)).toBe('yes')
   })
 })

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { evaluateHistory } from '../../../src/drill/history/judge.js'
+import { evaluateHistory } from '../../../src/drill/history/evaluate.js'
 import { neverMs } from '../../never.js'
 import { simulate } from './simulate.js'
 

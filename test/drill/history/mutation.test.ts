@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { evaluateHistory } from '../../../src/drill/history/judge.js'
+import { evaluateHistory } from '../../../src/drill/history/evaluate.js'
 import type { Verdict } from '../../../src/drill/history/types.js'
 import { mutations } from './mutations.js'
 import { randomOf, simulate } from './simulate.js'

@@ -2,9 +2,9 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { defaultCluster } from '../../../src/config/init.js'
 import { locateProbe } from '../../../src/drill/probes/application/locate.js'
 import { parseProbes } from '../../../src/drill/probes/application/probe.js'
-import { whyNotReady } from '../../../src/drill/probes/application/readiness.js'
+import { explainApplicationNotReady } from '../../../src/drill/probes/application/readiness.js'
 import { observeApplication } from '../../../src/drill/probes/application/replicas.js'
-import { weaknessesOf } from '../../../src/drill/report/application-causes.js'
+import { findWeaknesses } from '../../../src/drill/report/application-causes.js'
 import { ApiServer, apiServerBinary } from '../../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../../client/support/etcd-cluster.js'
 
@@ -130,8 +130,8 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
     })
 
     it('finds the weaknesses of an application, and none in a sound one', async () => {
-      expect(weaknessesOf(await observe('http://web.shop/'))).toEqual([])
-      expect(weaknessesOf(await observe('tcp://db.shop:5432')).map(({ kind }) => kind)).toEqual([
+      expect(findWeaknesses(await observe('http://web.shop/'))).toEqual([])
+      expect(findWeaknesses(await observe('tcp://db.shop:5432')).map(({ kind }) => kind)).toEqual([
         'one-replica',
         'local-volume',
         'no-readiness-probe',
@@ -149,18 +149,25 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         await observe('http://web.shop/'),
       ]
 
-      expect(whyNotReady(starting, undefined, refused, true)).toBe(
+      expect(explainApplicationNotReady(starting, undefined, refused, true)).toBe(
         '5 of 5 requests failed (connect refused); pod new-0 is not ready (ImagePullBackOff)',
       )
       expect(
-        whyNotReady(await observe('tcp://empty.shop:5432'), undefined, refused, true),
+        explainApplicationNotReady(
+          await observe('tcp://empty.shop:5432'),
+          undefined,
+          refused,
+          true,
+        ),
       ).toContain('no pod has the labels')
-      expect(whyNotReady(web, undefined, [], true)).toContain('no request could be sent')
+      expect(explainApplicationNotReady(web, undefined, [], true)).toContain(
+        'no request could be sent',
+      )
 
       const halved = { ...web, replicas: [web.replicas[0], ...starting.replicas] }
       expect([
-        whyNotReady(halved, web, answered, true),
-        whyNotReady(halved, halved, answered, true),
+        explainApplicationNotReady(halved, web, answered, true),
+        explainApplicationNotReady(halved, halved, answered, true),
       ]).toEqual([expect.stringContaining('new-0'), undefined])
     })
   },

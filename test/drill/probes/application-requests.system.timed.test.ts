@@ -2,11 +2,11 @@ import { createServer } from 'node:http'
 import { createServer as createTlsServer, type Server } from 'node:https'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { probeFromComputer } from '../../../src/drill/probes/application/from-computer.js'
-import { queryOf } from '../../../src/drill/probes/application/from-pods.js'
+import { buildProbeQuery } from '../../../src/drill/probes/application/from-pods.js'
 import { parseProbes } from '../../../src/drill/probes/application/probe.js'
 import { MachineClock } from '../../../src/drill/probes/samplers/clock.js'
-import { onNodeScript } from '../../../src/drill/probes/samplers/in-cluster-script.js'
-import { InCluster } from '../../../src/drill/probes/samplers/request-agents.js'
+import { renderOnNodeScript } from '../../../src/drill/probes/samplers/in-cluster-script.js'
+import { AgentResults } from '../../../src/drill/probes/samplers/request-agents.js'
 import { dialDirectly } from '../../../src/machine/dial.js'
 import { runProcess } from '../../../src/machine/process.js'
 
@@ -95,12 +95,14 @@ it('sends requests from this computer, and verifies certificates', async () => {
 it('gets the same results from the agent on a machine', async () => {
   const probes = parseProbes(Object.keys(expected()))
   const [told, clock, stop] = [
-    new InCluster(() => 200),
+    new AgentResults(() => 200),
     new MachineClock(true, 0),
     new AbortController(),
   ]
 
-  const stdin = onNodeScript(probes.map((probe, i) => queryOf(probe, probe.host, `k${i}`, 200)))
+  const stdin = renderOnNodeScript(
+    probes.map((probe, i) => buildProbeQuery(probe, probe.host, `k${i}`, 200)),
+  )
   const agent = runProcess(['sh', '-s'], {
     stdin,
     signal: stop.signal,

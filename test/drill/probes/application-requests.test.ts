@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { parseProbes } from '../../../src/drill/probes/application/probe.js'
-import { describe as describeProblem } from '../../../src/model/codes.js'
+import { getProblemTexts as describeProblem } from '../../../src/model/codes.js'
 
 describe('a URL of --probe', () => {
   it('gets its usual form, once', () => {

@@ -3,7 +3,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { setImmediate } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { monotonicMs } from '../../../src/base/clock.js'
-import { exchange, type Response } from '../../../src/drill/probes/clients/http1.js'
+import { type PlainResponse, sendHttp1Request } from '../../../src/drill/probes/clients/http1.js'
 import { neverMs } from '../../never.js'
 
 const head = 'HTTP/1.1 200 OK\r\n'
@@ -37,11 +37,11 @@ const dial = async (): Promise<Socket> => {
   return socket
 }
 
-const query = (socket: Socket, withinMs = neverMs): Promise<Response> =>
-  exchange(socket, { method: 'GET', path: '/', host: 'x' }, monotonicMs() + withinMs)
+const query = (socket: Socket, withinMs = neverMs): Promise<PlainResponse> =>
+  sendHttp1Request(socket, { method: 'GET', path: '/', host: 'x' }, monotonicMs() + withinMs)
 
 describe('one request on an open connection', () => {
-  const responses: [what: string, act: (socket: Socket) => void, answer: Response][] = [
+  const responses: [what: string, act: (socket: Socket) => void, answer: PlainResponse][] = [
     ['by length', (s) => s.write(whole), { status: 200, body: 'ok', keep: true }],
     [
       'in chunks',

@@ -10,10 +10,10 @@ import {
   type LoadClientConfig,
 } from '../../../src/drill/probes/clients/protocol.js'
 import { type LoadClient, startLoadClient } from '../../../src/drill/probes/clients/start.js'
-import { measure } from '../../../src/drill/probes/measure.js'
+import { measureSeries } from '../../../src/drill/probes/measure.js'
 import type { Sample, Series } from '../../../src/drill/probes/samples.js'
 import type { ProbeResult } from '../../../src/drill/report/drill-report.js'
-import { hasEnded } from '../../../src/elect/processes.js'
+import { hasPidExited } from '../../../src/elect/processes.js'
 import { packageFile } from '../../../src/package.js'
 import '../../compile.js'
 import { neverMs } from '../../never.js'
@@ -170,7 +170,7 @@ describe('a load client while its target fails', () => {
 
     // On a busy computer, the load client marks many samples as void. That has its own test.
     const samples = series.samples.map(({ void: _, ...sample }) => sample)
-    const [felt]: ProbeResult[] = measure({ ...series, samples }, { fromMs, brokenMs, toMs })
+    const [felt]: ProbeResult[] = measureSeries({ ...series, samples }, { fromMs, brokenMs, toMs })
     return { felt, samples, times: { brokenMs, refusedMs, mendedMs, healedMs } }
   }
 
@@ -371,7 +371,7 @@ it('ignores samples from periods in which it did not run itself', async () => {
   expect(inside.filter((one) => one.void !== true)).toEqual([])
 
   const series = named(client.series(stoppedMs + 5, goneOnMs - 125), 'new connection')
-  const [felt] = measure(series, { fromMs: stoppedMs, brokenMs: stoppedMs, toMs: goneOnMs })
+  const [felt] = measureSeries(series, { fromMs: stoppedMs, brokenMs: stoppedMs, toMs: goneOnMs })
   expect(felt).toMatchObject({ total: 0, voided: inside.length })
 
   // Samples outside that period count.
@@ -394,11 +394,11 @@ setInterval(() => {}, 1000)
     child.stdout.once('data', (text: Buffer) => resolve(Number(text.toString('utf8')))),
   )
 
-  expect(hasEnded(pid)).toBe(false)
+  expect(hasPidExited(pid)).toBe(false)
   expect(readFileSync(`/proc/${pid}/cmdline`, 'utf8')).not.toContain('PRIVATE')
 
   child.kill('SIGKILL')
-  await expect.poll(() => hasEnded(pid)).toBe(true)
+  await expect.poll(() => hasPidExited(pid)).toBe(true)
 })
 
 it('reports that it was killed, and rejects commands afterwards', async () => {

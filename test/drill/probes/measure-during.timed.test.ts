@@ -6,11 +6,11 @@ import { afterAll, beforeAll, expect, it } from 'vitest'
 import { defaultCluster } from '../../../src/config/init.js'
 import { measureDuring } from '../../../src/drill/probes/measure-during.js'
 import type { MeasuredCluster } from '../../../src/drill/probes/measured-cluster.js'
-import { makeNamespace } from '../../../src/drill/probes/namespace.js'
+import { createDrillNamespace } from '../../../src/drill/probes/namespace.js'
 import { fakeFleet } from '../../../src/machine/fake.js'
 import type { Cluster } from '../../../src/model/cluster.js'
+import { ApiServerPool } from '../../../src/observe/api-server-pool.js'
 import { openConnections } from '../../../src/observe/connections.js'
-import { FirstResponse } from '../../../src/observe/first-answer.js'
 import '../../compile.js'
 import { goAhead } from './support/ahead.js'
 import { TestApi } from './support/api.js'
@@ -139,7 +139,7 @@ it('removes the namespace of a killed measurement, and no other', async () => {
   await leave('at-work', `${hostname()}.${process.pid}`)
   await leave('elsewhere', `another-computer.${gone.pid}`)
 
-  const remove = await makeNamespace(access, 'own')
+  const remove = await createDrillNamespace(access, 'own')
   expect(api.namespaces().sort()).toEqual(['at-work', 'elsewhere', 'own'])
 
   await remove()
@@ -149,10 +149,10 @@ it('removes the namespace of a killed measurement, and no other', async () => {
 it('reports that the API does not respond, with the next command', async () => {
   const dead = {
     ...access,
-    connections: { ...access.connections, anyServer: new FirstResponse([]) },
+    connections: { ...access.connections, anyServer: new ApiServerPool([]) },
   }
 
-  await expect(makeNamespace(dead, 'x', 400)).rejects.toMatchObject({
+  await expect(createDrillNamespace(dead, 'x', 400)).rejects.toMatchObject({
     problem: { code: 'Q6503', data: { cluster: access.cluster.name } },
   })
 })

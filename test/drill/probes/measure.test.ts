@@ -1,14 +1,18 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
-  afterOneRetry,
-  measure,
-  measureAll,
-  percentilesOf,
-  windowsOf,
+  findOutageWindows,
+  getLatencyPercentiles,
+  measureClassesAndMachines,
+  measureSeries,
+  withOneRetry,
 } from '../../../src/drill/probes/measure.js'
 import { isVoid, type Sample, type Series } from '../../../src/drill/probes/samples.js'
-import { intervalLane, ownerLanes, probeLane } from '../../../src/drill/probes/timeline.js'
+import {
+  buildIntervalLane,
+  buildOwnerLanes,
+  buildProbeLane,
+} from '../../../src/drill/probes/timeline.js'
 
 /** Samples at 50 Hz from time 0. `bad` returns the reason of a failure. */
 const seriesOf = (
@@ -27,7 +31,7 @@ const seriesOf = (
 })
 
 const phases = { fromMs: 0, brokenMs: 1000, healedMs: 4000, toMs: 6000 }
-const only = (series: Series) => measure(series, phases)[0]
+const only = (series: Series) => measureSeries(series, phases)[0]
 
 describe('measure', () => {
   it('measures an outage from its first failure to the next success', () => {
@@ -72,7 +76,7 @@ describe('measure', () => {
           : undefined,
     )
 
-    const [own, undo] = measure(series, phases)
+    const [own, undo] = measureSeries(series, phases)
     expect(own).toMatchObject({ longestMs: 400, returnedMs: 4305 })
     expect(undo).toMatchObject({ probe: 'new connection (undo)', longestMs: 100, failed: 5 })
   })
@@ -87,7 +91,7 @@ describe('measure', () => {
     )
 
     const samples = answered.samples.map((sample) => ({ ...sample, tookMs: sample.ok ? 60 : 80 }))
-    const [own, undo] = measure({ ...answered, samples }, phases)
+    const [own, undo] = measureSeries({ ...answered, samples }, phases)
     expect(own).toMatchObject({ spanMs: 300, failed: 15 })
     expect(undo).toMatchObject({ probe: 'new connection (undo)', failed: 7 })
   })
@@ -115,7 +119,7 @@ describe('measure', () => {
         : sample,
     )
 
-    const [own, undo] = measure({ ...series, samples }, phases)
+    const [own, undo] = measureSeries({ ...series, samples }, phases)
     expect(own).toMatchObject({ spanMs: 2000, returnedMs: 4100 })
     expect(undo).toBeUndefined()
   })
@@ -176,7 +180,7 @@ describe('measure', () => {
       sample.ok ? sample : { ...sample, retryOk: sample.atMs >= 1600 },
     )
 
-    expect(only(afterOneRetry({ ...series, samples }))).toMatchObject({
+    expect(only(withOneRetry({ ...series, samples }))).toMatchObject({
       probe: 'new connection, one retry',
       failed: 5,
       longestMs: 100,
@@ -194,7 +198,7 @@ describe('measure', () => {
       at >= fromMs && at < toMs ? 'connect timeout' : undefined
 
     const direct = { probe: 'API server directly' }
-    const rows = measureAll(
+    const rows = measureClassesAndMachines(
       [
         seriesOf(300, down(1500, 1600)),
         seriesOf(300, down(1100, 4000), { ...direct, server: 'cp-1' }),
@@ -216,7 +220,7 @@ describe('measure', () => {
       ['API server directly: cp-4', 0, undefined],
     ])
 
-    const allBroken = measureAll(
+    const allBroken = measureClassesAndMachines(
       [seriesOf(300, () => undefined, { ...direct, server: 'cp-1' })],
       phases,
       {
@@ -239,8 +243,8 @@ describe('measure', () => {
       ...(i < 99 ? {} : { why: 'x' }),
     }))
 
-    expect(percentilesOf(samples)).toEqual({ p50: 50, p95: 95, p99: 99 })
-    expect(percentilesOf([])).toEqual({ p50: null, p95: null, p99: null })
+    expect(getLatencyPercentiles(samples)).toEqual({ p50: 50, p95: 95, p99: 99 })
+    expect(getLatencyPercentiles([])).toEqual({ p50: null, p95: null, p99: null })
   })
 
   it('measures any single outage with an error of at most one interval', () => {
@@ -267,7 +271,7 @@ describe('measure', () => {
     fc.assert(
       fc.property(fc.array(fc.boolean(), { maxLength: 120 }), (oks) => {
         const samples = oks.map((ok, i) => ({ atMs: i * 20, tookMs: 1, ok }))
-        const windows = windowsOf(samples)
+        const windows = findOutageWindows(samples)
         expect(windows.reduce((sum, one) => sum + one.failed, 0)).toBe(
           oks.filter((ok) => !ok).length,
         )
@@ -287,7 +291,7 @@ describe('measure', () => {
 
 describe('lanes', () => {
   it('combine neighbours of one kind, and show failures as points', () => {
-    const lane = probeLane(
+    const lane = buildProbeLane(
       seriesOf(50, (at) => (at >= 200 && at < 400 ? 'connect refused' : undefined)),
       0,
       1000,
@@ -303,7 +307,7 @@ describe('lanes', () => {
 
   it('have a gap without samples', () => {
     const series = seriesOf(50, () => undefined)
-    const lane = probeLane(
+    const lane = buildProbeLane(
       {
         ...series,
         samples: series.samples.filter((sample) => sample.atMs < 300 || sample.atMs >= 600),
@@ -320,7 +324,7 @@ describe('lanes', () => {
       { label: 'lb-1', fromMs: -50, toMs: 400 },
       { label: 'w-1', fromMs: 100, toMs: 200 },
     ]
-    const lanes = ownerLanes(owners, ['lb-1', 'lb-2'], 0, 1000)
+    const lanes = buildOwnerLanes(owners, ['lb-1', 'lb-2'], 0, 1000)
 
     expect(lanes.map((lane) => [lane.name, lane.segments.length])).toEqual([
       ['VIP on lb-1', 1],
@@ -329,7 +333,7 @@ describe('lanes', () => {
     ])
     expect(lanes[0]?.segments[0]).toEqual({ fromMs: 0, toMs: 400, kind: 'owner' })
     expect(
-      intervalLane(
+      buildIntervalLane(
         'leader',
         'etcd leader',
         [{ fromMs: 5, toMs: 9, label: 'cp-1' }],

@@ -3,7 +3,7 @@ import { connect } from 'node:net'
 import { hostname } from 'node:os'
 import { expect, it } from 'vitest'
 import { KubernetesClient } from '../../../src/client/kubernetes.js'
-import { removeLeftNamespaces } from '../../../src/drill/probes/namespace.js'
+import { removeOrphanedNamespaces } from '../../../src/drill/probes/namespace.js'
 import { TestApi } from './support/api.js'
 
 it('finds the namespaces of killed measurements on this computer, and no others', async () => {
@@ -23,9 +23,9 @@ it('finds the namespaces of killed measurements on this computer, and no others'
     await leave('at-work', `${hostname().slice(0, 50)}.${process.pid}`)
     await leave('elsewhere', `another-computer.${pid}`)
 
-    expect(await removeLeftNamespaces(client)).toEqual(['killed'])
+    expect(await removeOrphanedNamespaces(client)).toEqual(['killed'])
     expect(api.namespaces().sort()).toEqual(['at-work', 'elsewhere'])
-    expect(await removeLeftNamespaces(client)).toEqual([])
+    expect(await removeOrphanedNamespaces(client)).toEqual([])
   } finally {
     client.close()
     api.stop()

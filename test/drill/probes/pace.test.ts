@@ -1,10 +1,10 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { parseProcessorList, parseProcessorTimes } from '../../../src/base/processor-time.js'
+import { parseCpuList, parseCpuTimes } from '../../../src/base/cpu-time.js'
 import { defaultRates } from '../../../src/drill/probes/clients/protocol.js'
-import { reader } from '../../../src/drill/probes/clients/reader.js'
+import { createRequestSender } from '../../../src/drill/probes/clients/request-sender.js'
 import { SampleBuffer } from '../../../src/drill/probes/clients/sample-buffer.js'
-import { findPace, gentlestPace, ratesAt } from '../../../src/drill/probes/pace.js'
+import { findPace, minPace, scaleRates } from '../../../src/drill/probes/pace.js'
 
 /**
  * A computer on which the cluster takes `rest` of the CPU time, and the full rates `own` for
@@ -55,7 +55,7 @@ describe('the search for a pace', () => {
 
   it('names the CPU if that is the limit', async () => {
     expect(await search({ rest: 0.9 })).toMatchObject({
-      pace: gentlestPace,
+      pace: minPace,
       limitedBy: 'processor',
     })
     expect(await search({ own: 0.5 })).toMatchObject({
@@ -73,8 +73,8 @@ describe('the search for a pace', () => {
 })
 
 it('keeps enough requests for a verdict at every pace, and starts no class that is off', () => {
-  expect(ratesAt(defaultRates, 1)).toEqual(defaultRates)
-  expect(ratesAt({ ...defaultRates, keptHz: 0 }, gentlestPace)).toMatchObject({
+  expect(scaleRates(defaultRates, 1)).toEqual(defaultRates)
+  expect(scaleRates({ ...defaultRates, keptHz: 0 }, minPace)).toMatchObject({
     newHz: 5,
     writeHz: 3,
     keptHz: 0,
@@ -84,7 +84,7 @@ it('keeps enough requests for a verdict at every pace, and starts no class that 
 describe('the open requests of a class', () => {
   const fire = (count, attempt) => {
     const buffer = new SampleBuffer({ within: () => 0 })
-    const send = reader({ key: 'k', intervalMs: 100 }, attempt, buffer, {
+    const send = createRequestSender({ key: 'k', intervalMs: 100 }, attempt, buffer, {
       totalMs: 2000,
       retry: true,
     })
@@ -119,6 +119,6 @@ describe('the open requests of a class', () => {
 it('counts only the allowed CPUs, and work of low priority as free', () => {
   const stat =
     'cpu  9 9 9 9\ncpu0 10 20 5 60 2 1 2 0 0 0\ncpu1 99 0 1 0 0 0 0 0 0 0\ncpu10 7 7 7 7 0 0 0 0 0 0\n'
-  expect(parseProcessorTimes(stat, [0])).toEqual({ totalMs: 1000, busyMs: 180 })
-  expect(parseProcessorList('0-2,10')).toEqual([0, 1, 2, 10])
+  expect(parseCpuTimes(stat, [0])).toEqual({ totalMs: 1000, busyMs: 180 })
+  expect(parseCpuList('0-2,10')).toEqual([0, 1, 2, 10])
 })

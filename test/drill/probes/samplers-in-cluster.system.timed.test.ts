@@ -8,13 +8,13 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { monotonicMs } from '../../../src/base/clock.js'
 import { MachineClock } from '../../../src/drill/probes/samplers/clock.js'
-import { dnsAnswered, dnsQuery } from '../../../src/drill/probes/samplers/dns-query.js'
+import { buildDnsQuery, dnsSuccessPattern } from '../../../src/drill/probes/samplers/dns-query.js'
 import {
-  inClusterScript,
-  onNodeScript,
-  type Query,
+  type AgentQuery,
+  renderInPodScript,
+  renderOnNodeScript,
 } from '../../../src/drill/probes/samplers/in-cluster-script.js'
-import { InCluster } from '../../../src/drill/probes/samplers/request-agents.js'
+import { AgentResults } from '../../../src/drill/probes/samplers/request-agents.js'
 import type { Sample } from '../../../src/drill/probes/samples.js'
 import { runProcess } from '../../../src/machine/process.js'
 import { neverMs } from '../../never.js'
@@ -65,7 +65,7 @@ afterAll(async () => {
   await rm(directory, { recursive: true, force: true })
 })
 
-const asks = (): Query[] => [
+const asks = (): AgentQuery[] => [
   {
     key: 'service',
     intervalMs: 50,
@@ -81,8 +81,8 @@ const asks = (): Query[] => [
     protocol: 'udp',
     address: '127.0.0.1',
     port: dns.address().port,
-    send: dnsQuery('kubernetes.default.svc.cluster.local'),
-    expect: dnsAnswered,
+    send: buildDnsQuery('kubernetes.default.svc.cluster.local'),
+    expect: dnsSuccessPattern,
   },
 ]
 
@@ -91,7 +91,7 @@ const asks = (): Query[] => [
  * with this cause or without one.
  */
 const startAgent = (stdin: string) => {
-  const told = new InCluster((key) => (key === 'dns' ? 100 : 50))
+  const told = new AgentResults((key) => (key === 'dns' ? 100 : 50))
   const clock = new MachineClock(true, 0)
   const stop = new AbortController()
   const onLine = (line: string): void => told.line(line, clock)
@@ -130,7 +130,7 @@ const startAgent = (stdin: string) => {
 it.skipIf(!root)(
   'sends requests from the network of a pod, open loop, and reports phase and cause',
   async () => {
-    const { told, samples, reports } = startAgent(inClusterScript(asks(), 'drillpod', podPort))
+    const { told, samples, reports } = startAgent(renderInPodScript(asks(), 'drillpod', podPort))
     await reports('service')
     await reports('dns')
 
@@ -173,7 +173,7 @@ it.skipIf(!root)('ends with its pod, and reports that there is none', async () =
   const own = spawn(join(directory, 'drillpod'), ['-e', 'sleep 600', '--', '--http-port=18081'])
   onTestFinished(() => void own.kill('SIGKILL'))
 
-  const { ended, samples, reports } = startAgent(inClusterScript(asks(), 'drillpod', 18_081))
+  const { ended, samples, reports } = startAgent(renderInPodScript(asks(), 'drillpod', 18_081))
   await reports('service')
   own.kill('SIGKILL')
   await new Promise((resolve) => own.once('close', resolve))
@@ -184,7 +184,7 @@ it.skipIf(!root)('ends with its pod, and reports that there is none', async () =
   expect(samples('service').filter((sample) => !sample.ok && !isLate(sample))).toEqual([])
 
   const none = await runProcess(['sh', '-s'], {
-    stdin: inClusterScript(asks(), 'drillpod', 18_082),
+    stdin: renderInPodScript(asks(), 'drillpod', 18_082),
     allowFailure: true,
   })
 
@@ -193,7 +193,7 @@ it.skipIf(!root)('ends with its pod, and reports that there is none', async () =
 })
 
 it('sends requests from the network of the machine itself, without a pod', async () => {
-  const { told, reports } = startAgent(onNodeScript(asks()))
+  const { told, reports } = startAgent(renderOnNodeScript(asks()))
   await reports('service')
   await reports('dns')
   expect(told.notes).toEqual([])

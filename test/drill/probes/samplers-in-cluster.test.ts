@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { inClusterScript } from '../../../src/drill/probes/samplers/in-cluster-script.js'
+import { renderInPodScript } from '../../../src/drill/probes/samplers/in-cluster-script.js'
 
 it('rejects unsafe text for a shell', () => {
   const [query] = [
@@ -14,5 +14,5 @@ it('rejects unsafe text for a shell', () => {
     },
   ]
 
-  expect(() => inClusterScript([query], 'drillpod', 1)).toThrow('not safe')
+  expect(() => renderInPodScript([query], 'drillpod', 1)).toThrow('not safe')
 })

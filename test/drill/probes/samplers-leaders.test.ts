@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
 import type { KubernetesObject } from '../../../src/client/kubernetes-object.js'
-import { LeaderRecord } from '../../../src/drill/probes/samplers/etcd-leader.js'
-import { LeaseRecord } from '../../../src/drill/probes/samplers/leases.js'
-import { busiestServer } from '../../../src/drill/probes/samplers/roles.js'
+import { LeaderHistory } from '../../../src/drill/probes/samplers/etcd-leader.js'
+import { LeaseHistory } from '../../../src/drill/probes/samplers/leases.js'
+import { findBusiestServer } from '../../../src/drill/probes/samplers/roles.js'
 
 const lease = (version: number, holder: string, seconds = 4): KubernetesObject =>
   ({
@@ -13,7 +13,7 @@ const lease = (version: number, holder: string, seconds = 4): KubernetesObject =
   }) as unknown as KubernetesObject
 
 it('ends the term of a lease when it expires, not when the next holder takes it', () => {
-  const record = new LeaseRecord()
+  const record = new LeaseHistory()
   record.see(lease(1, 'cp-1_a'), 1000)
   record.see(lease(2, 'cp-1_a'), 2000)
 
@@ -30,7 +30,7 @@ it('ends the term of a lease when it expires, not when the next holder takes it'
 })
 
 it('detects that a lease was released', () => {
-  const record = new LeaseRecord()
+  const record = new LeaseHistory()
   record.see(lease(1, 'cp-1_a'), 1000)
   record.see(lease(2, ''), 2000)
   expect(record.holder(2100)).toBeUndefined()
@@ -44,7 +44,7 @@ it('detects that a lease was released', () => {
 })
 
 it('uses the highest term to find the etcd leader', () => {
-  const record = new LeaderRecord()
+  const record = new LeaderHistory()
 
   const see = (
     machine: string,
@@ -84,9 +84,9 @@ apiservers,cp-2-unchecked,3,2,
 apiservers,BACKEND,8,1,
 `
 
-  expect(busiestServer([stat])).toBe('cp-2')
+  expect(findBusiestServer([stat])).toBe('cp-2')
   // With proxies on several nodes, all of them count.
-  expect(busiestServer([stat, stat.replace('cp-3,2', 'cp-3,7')])).toBe('cp-3')
-  expect(busiestServer(['# pxname,svname,scur,type,\napiservers,cp-1,0,2,\n'])).toBeUndefined()
-  expect(busiestServer([''])).toBeUndefined()
+  expect(findBusiestServer([stat, stat.replace('cp-3,2', 'cp-3,7')])).toBe('cp-3')
+  expect(findBusiestServer(['# pxname,svname,scur,type,\napiservers,cp-1,0,2,\n'])).toBeUndefined()
+  expect(findBusiestServer([''])).toBeUndefined()
 })

@@ -1,8 +1,8 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { monotonicMs } from '../../../src/base/clock.js'
 import { MachineClock } from '../../../src/drill/probes/samplers/clock.js'
-import { ownerScript } from '../../../src/drill/probes/samplers/owner-script.js'
-import { Ownership } from '../../../src/drill/probes/samplers/owners.js'
+import { renderAddressWatchScript } from '../../../src/drill/probes/samplers/owner-script.js'
+import { AddressOwnership } from '../../../src/drill/probes/samplers/owners.js'
 import { runProcess } from '../../../src/machine/process.js'
 import { neverMs } from '../../never.js'
 
@@ -14,7 +14,7 @@ const root = process.getuid?.() === 0
  * `before`. Resolves with its first report.
  */
 const inNamespace = async (before = ':') => {
-  const [own, clock, stop] = [new Ownership(), shared(), new AbortController()]
+  const [own, clock, stop] = [new AddressOwnership(), shared(), new AbortController()]
   const lines: string[] = []
 
   const onLine = (line: string): void => {
@@ -24,7 +24,7 @@ const inNamespace = async (before = ':') => {
 
   const outer = `echo "pid $$" >&2; ip link set lo up; ${before}; exec sh -s`
   const options = {
-    stdin: ownerScript('10.9.9.9'),
+    stdin: renderAddressWatchScript('10.9.9.9'),
     signal: stop.signal,
     timeoutMs: neverMs,
     onLine,

@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest'
 import { MachineClock } from '../../../src/drill/probes/samplers/clock.js'
-import { Ownership } from '../../../src/drill/probes/samplers/owners.js'
-import { ownership } from '../../../src/drill/probes/timeline.js'
+import { AddressOwnership } from '../../../src/drill/probes/samplers/owners.js'
+import { measureOwnership } from '../../../src/drill/probes/timeline.js'
 
 const shared = (): MachineClock => new MachineClock(true, 0)
 
 it('ends an interval with the last report of a dead machine, and continues it after a gap without a change', () => {
   const clock = shared()
-  const own = new Ownership()
+  const own = new AddressOwnership()
   for (const line of ['hello 1000', '+ 1000', '. 1050 1', '. 1100 1']) own.line(line, clock, 0)
 
   // The machine was frozen. A new session finds the address with its old creation time.
@@ -36,8 +36,8 @@ it('sums up gaps and overlaps of several machines', () => {
     { label: 'lb-1', fromMs: 900, toMs: 950 },
   ]
 
-  expect(ownership(owners, 100, 1000)).toEqual({ gapMs: 200, splitMs: 50 })
-  expect(ownership([], 0, 10)).toEqual({ gapMs: 10, splitMs: 0 })
+  expect(measureOwnership(owners, 100, 1000)).toEqual({ gapMs: 200, splitMs: 50 })
+  expect(measureOwnership([], 0, 10)).toEqual({ gapMs: 10, splitMs: 0 })
 })
 
 it('converts the clock of a machine with the tightest limit', () => {

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest'
 import { monotonicMs } from '../../../src/base/clock.js'
 import { Schedule } from '../../../src/drill/probes/clients/schedule.js'
-import { Stalls } from '../../../src/drill/probes/clients/stalls.js'
+import { StallMonitor } from '../../../src/drill/probes/clients/stalls.js'
 
 it('notices a stall that begins while requests are being started', () => {
-  const stalls = new Stalls(10)
+  const stalls = new StallMonitor(10)
   const schedule = new Schedule(stalls)
   let [fromMs, toMs] = [0, 0]
 

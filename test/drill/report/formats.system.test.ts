@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { reportJunit } from '../../../src/drill/report/junit.js'
+import { renderJunitReport } from '../../../src/drill/report/junit.js'
 import { attack, hostile } from './hostile-report.js'
 
 describe('JUnit', () => {
@@ -11,7 +11,7 @@ describe('JUnit', () => {
     const directory = mkdtempSync(join(tmpdir(), 'quorate-junit-'))
     try {
       const file = join(directory, 'junit.xml')
-      writeFileSync(file, reportJunit(hostile(attack)))
+      writeFileSync(file, renderJunitReport(hostile(attack)))
 
       const parse = spawnSync('python3', [
         '-c',

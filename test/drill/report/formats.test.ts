@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
 import type { DrillReport } from '../../../src/drill/report/drill-report.js'
-import { reportHtml } from '../../../src/drill/report/html.js'
-import { parseReport, reportJson } from '../../../src/drill/report/json.js'
-import { reportJunit } from '../../../src/drill/report/junit.js'
-import { reportMarkdown } from '../../../src/drill/report/markdown.js'
+import { renderHtmlReport } from '../../../src/drill/report/html.js'
+import { parseReport, renderJsonReport } from '../../../src/drill/report/json.js'
+import { renderJunitReport } from '../../../src/drill/report/junit.js'
+import { renderMarkdownReport } from '../../../src/drill/report/markdown.js'
 import { attack, few, hostile } from './hostile-report.js'
 import { sampleReport } from './sample.js'
 import { all, readXml } from './xml.js'
@@ -34,18 +34,18 @@ const textOf = (page: string): string =>
 
 describe('golden', () => {
   it('Markdown', async () => {
-    await expect(reportMarkdown(small())).toMatchFileSnapshot('golden/report.md.golden')
+    await expect(renderMarkdownReport(small())).toMatchFileSnapshot('golden/report.md.golden')
   })
   it('JUnit', async () => {
-    await expect(reportJunit(small())).toMatchFileSnapshot('golden/report.junit.golden')
+    await expect(renderJunitReport(small())).toMatchFileSnapshot('golden/report.junit.golden')
   })
   it('HTML, as text', async () => {
-    await expect(textOf(reportHtml(small()))).toMatchFileSnapshot('golden/report.html.golden')
+    await expect(textOf(renderHtmlReport(small()))).toMatchFileSnapshot('golden/report.html.golden')
   })
 })
 
 describe('HTML', () => {
-  const page = reportHtml(sampleReport())
+  const page = renderHtmlReport(sampleReport())
   it('needs no external resources', () => {
     expect(page).not.toMatch(
       /<script|<link(?! rel="icon" href="data:,")|<iframe|<object|@import|url\((?!#)/i,
@@ -65,12 +65,12 @@ describe('HTML', () => {
   })
 
   it('escapes names from a cluster', () => {
-    const bad = reportHtml(hostile(attack))
+    const bad = renderHtmlReport(hostile(attack))
     expect(bad).not.toMatch(/<script|<img|onerror="/i)
     expect(bad).not.toContain('<!--')
     expect(bad).toContain('&lt;script&gt;')
 
-    const turned = reportHtml(hostile('\u202Egnp.\u0000'))
+    const turned = renderHtmlReport(hostile('\u202Egnp.\u0000'))
     expect(turned.includes('\u202E') || turned.includes('\u0000')).toBe(false)
   })
 
@@ -80,7 +80,7 @@ describe('HTML', () => {
       sampleReport({ clean: true }),
       { ...sampleReport(), faults: [], domains: [] },
     ]) {
-      expect(reportHtml(report)).not.toMatch(/NaN|undefined|Infinity|\[object/)
+      expect(renderHtmlReport(report)).not.toMatch(/NaN|undefined|Infinity|\[object/)
     }
   })
 
@@ -93,7 +93,7 @@ describe('HTML', () => {
     }
 
     for (const machine of report.cluster.machines) delete machine.zone
-    const drawn = reportHtml(report)
+    const drawn = renderHtmlReport(report)
     expect(drawn).toContain('No timeline was recorded')
     expect(drawn).not.toMatch(/NaN|undefined|Infinity/)
   })
@@ -102,7 +102,7 @@ describe('HTML', () => {
 describe('JUnit', () => {
   it('is well formed, has correct counts, and contains predicted and measured values', () => {
     const report = sampleReport()
-    const root = readXml(reportJunit(report))
+    const root = readXml(renderJunitReport(report))
     const cases = all(root, 'testcase')
     expect(root.name).toBe('testsuites')
     expect(cases).toHaveLength(report.faults.length)
@@ -133,14 +133,14 @@ describe('JUnit', () => {
 
   it('stays well formed with hostile names and characters that XML forbids', () => {
     for (const bad of [attack, '\u0000\u0008\uFFFE\uD800]]>&#x0;\n\t"<']) {
-      expect(all(readXml(reportJunit(hostile(bad))), 'testcase').length).toBeGreaterThan(0)
+      expect(all(readXml(renderJunitReport(hostile(bad))), 'testcase').length).toBeGreaterThan(0)
     }
   })
 })
 
 describe('Markdown', () => {
   it('keeps all columns of every table row, for any names', () => {
-    const lines = reportMarkdown(hostile('a|b\n| c ` <b> [x](y) ')).split('\n')
+    const lines = renderMarkdownReport(hostile('a|b\n| c ` <b> [x](y) ')).split('\n')
     let columns = 0
     for (const line of lines) {
       const cells = line.replace(/\\./g, '').split('|').length
@@ -156,7 +156,7 @@ describe('Markdown', () => {
 describe('JSON', () => {
   it('is unchanged after writing and reading', () => {
     const report = sampleReport()
-    expect(parseReport(reportJson(report), 'report.json')).toEqual(
+    expect(parseReport(renderJsonReport(report), 'report.json')).toEqual(
       JSON.parse(JSON.stringify(report)),
     )
   })

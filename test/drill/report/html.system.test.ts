@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { reportHtml } from '../../../src/drill/report/html.js'
+import { renderHtmlReport } from '../../../src/drill/report/html.js'
 import { Chromium, chromiumPath } from './chromium.js'
 import { sampleReport } from './sample.js'
 
@@ -59,7 +59,7 @@ describe.skipIf(path === undefined)('the page in Chromium', () => {
   let seen: Awaited<ReturnType<Chromium['open']>>
 
   beforeAll(async () => {
-    writeFileSync(page, reportHtml(report))
+    writeFileSync(page, renderHtmlReport(report))
     browser = await Chromium.start(path ?? '')
     await browser.width(1280)
     seen = await browser.open(`file://${page}`)
@@ -153,7 +153,7 @@ describe.skipIf(path === undefined)('the page in Chromium', () => {
         })),
     })
 
-    writeFileSync(page, reportHtml(attacked))
+    writeFileSync(page, renderHtmlReport(attacked))
     const { complaints } = await browser.open(`file://${page}`)
     expect(complaints).toEqual([])
     expect(await browser.evaluate<string>('typeof window.pwned')).toBe('undefined')

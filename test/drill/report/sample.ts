@@ -1,4 +1,4 @@
-import { evaluateHistory } from '../../../src/drill/history/judge.js'
+import { evaluateHistory } from '../../../src/drill/history/evaluate.js'
 import { assembleReport } from '../../../src/drill/report/assemble.js'
 import type {
   DrillReport,
@@ -7,7 +7,7 @@ import type {
   ProbeResult,
   Segment,
 } from '../../../src/drill/report/drill-report.js'
-import { evaluateFault, type Unjudged } from '../../../src/drill/report/verdict.js'
+import { evaluateFault, type UnevaluatedFault } from '../../../src/drill/report/verdict.js'
 import type { CheckResult } from '../../../src/model/check.js'
 import { randomOf, simulate } from '../history/simulate.js'
 import {
@@ -234,7 +234,7 @@ const faultOf = (plan: Plan, index: number): FaultReport => {
   })
 
   const headline = measured[0]
-  const unjudged: Unjudged = {
+  const unjudged: UnevaluatedFault = {
     id: plan.id,
     title: plan.title,
     category: plan.category,

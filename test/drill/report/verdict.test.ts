@@ -3,11 +3,15 @@ import { describe, expect, it } from 'vitest'
 import { compareReports } from '../../../src/drill/report/compare.js'
 import { evaluateDomains } from '../../../src/drill/report/domains.js'
 import type { DomainReport, FaultReport } from '../../../src/drill/report/drill-report.js'
-import { median, milliseconds } from '../../../src/drill/report/format.js'
+import { formatMs, median } from '../../../src/drill/report/format.js'
 import { mergeRepeats } from '../../../src/drill/report/repeats.js'
-import { type Finding, scoreOf } from '../../../src/drill/report/score.js'
-import { summaryOf } from '../../../src/drill/report/summary.js'
-import { controlsOf, evaluateFault, exitStatusOf } from '../../../src/drill/report/verdict.js'
+import { calculateScore, type Finding } from '../../../src/drill/report/score.js'
+import { summarizeReport } from '../../../src/drill/report/summary.js'
+import {
+  evaluateControls,
+  evaluateFault,
+  getDrillExitStatus,
+} from '../../../src/drill/report/verdict.js'
 import { sampleReport } from './sample.js'
 
 const report = sampleReport()
@@ -158,15 +162,15 @@ describe('the verdict of a fault', () => {
     )
     expect(noisy).toMatchObject({ verdict: 'fail', reasons: [{ kind: 'control-disturbed' }] })
     expect(noisy.reasons[0]?.says).toContain('requests of new connection (reset) failed')
-    expect(controlsOf(report.faults)).toBe('passed')
-    expect(controlsOf([get('no-fault')])).toBe('not run')
-    expect(controlsOf([get('quorum-lost'), noisy])).toBe('failed')
+    expect(evaluateControls(report.faults)).toBe('passed')
+    expect(evaluateControls([get('no-fault')])).toBe('not run')
+    expect(evaluateControls([get('quorum-lost'), noisy])).toBe('failed')
   })
 
   it('ends the command with 4 unless everything passed', () => {
-    expect(exitStatusOf(report)).toBe(4)
-    expect(exitStatusOf({ faults: [] })).toBe(4)
-    expect(exitStatusOf(sampleReport({ clean: true }))).toBe(0)
+    expect(getDrillExitStatus(report)).toBe(4)
+    expect(getDrillExitStatus({ faults: [] })).toBe(4)
+    expect(getDrillExitStatus(sampleReport({ clean: true }))).toBe(0)
   })
 })
 
@@ -260,24 +264,33 @@ describe('the score', () => {
 
   const options = { now, controls: 'passed' } as const
   it('is 100 only if all findings hold with a recent drill, every domain is proven, and the controls passed', () => {
-    expect(scoreOf([domain('proven')], [held], options).value).toBe(100)
+    expect(calculateScore([domain('proven')], [held], options).value).toBe(100)
     expect(
-      scoreOf([domain('proven')], [held], { ...options, now: now + 40 * 86_400_000 }).value,
+      calculateScore([domain('proven')], [held], { ...options, now: now + 40 * 86_400_000 }).value,
     ).toBe(75)
-    expect(scoreOf([domain('proven')], [{ ...held, drilledAt: 'never' }], options).value).toBe(75)
-    expect(scoreOf([domain('proven')], [held], { ...options, controls: 'not run' }).value).toBe(79)
-    expect(scoreOf([], [held], options).value).toBe(79)
-    expect(scoreOf([domain('proven'), domain('not proven')], [held], options).value).toBe(79)
-    expect(scoreOf([domain('proven'), domain('disproved')], [held], options).value).toBe(49)
-    expect(scoreOf([domain('proven')], [], options).value).toBe(0)
+    expect(
+      calculateScore([domain('proven')], [{ ...held, drilledAt: 'never' }], options).value,
+    ).toBe(75)
+    expect(
+      calculateScore([domain('proven')], [held], { ...options, controls: 'not run' }).value,
+    ).toBe(79)
+    expect(calculateScore([], [held], options).value).toBe(79)
+    expect(calculateScore([domain('proven'), domain('not proven')], [held], options).value).toBe(79)
+    expect(calculateScore([domain('proven'), domain('disproved')], [held], options).value).toBe(49)
+    expect(calculateScore([domain('proven')], [], options).value).toBe(0)
   })
 
   it('counts a check that cannot be drilled fully if it was observed live', () => {
     expect(
-      scoreOf([domain('proven')], [{ ...held, evidence: 'live', attainable: 'live' }], options)
-        .value,
+      calculateScore(
+        [domain('proven')],
+        [{ ...held, evidence: 'live', attainable: 'live' }],
+        options,
+      ).value,
     ).toBe(100)
-    expect(scoreOf([domain('proven')], [{ ...held, evidence: 'live' }], options).value).toBe(75)
+    expect(calculateScore([domain('proven')], [{ ...held, evidence: 'live' }], options).value).toBe(
+      75,
+    )
   })
 
   it('never increases if something becomes unknown, false, weaker or older, and never exceeds its limit', () => {
@@ -296,7 +309,7 @@ describe('the score', () => {
 
     fc.assert(
       fc.property(fc.array(finding, { minLength: 1 }), domains, fc.nat(), (findings, some, at) => {
-        const score = scoreOf(some, findings, options)
+        const score = calculateScore(some, findings, options)
         expect(score.value).toBeLessThanOrEqual(score.cap)
         expect(score.value).toBeGreaterThanOrEqual(0)
 
@@ -308,11 +321,11 @@ describe('the score', () => {
           { drilledAt: '2020-01-01T00:00:00Z' },
         ] as Partial<Finding>[]) {
           const less = findings.map((one, i) => (i === index ? { ...one, ...worse } : one))
-          expect(scoreOf(some, less, options).value).toBeLessThanOrEqual(score.value)
+          expect(calculateScore(some, less, options).value).toBeLessThanOrEqual(score.value)
         }
 
         expect(
-          scoreOf([...some, domain('disproved')], findings, options).value,
+          calculateScore([...some, domain('disproved')], findings, options).value,
         ).toBeLessThanOrEqual(49)
       }),
     )
@@ -321,19 +334,19 @@ describe('the score', () => {
 
 describe('the summary', () => {
   it('contains the result', () => {
-    expect(summaryOf(sampleReport({ clean: true }))).toMatchObject({
+    expect(summarizeReport(sampleReport({ clean: true }))).toMatchObject({
       tone: 'good',
       sentence:
         'demo survives the loss of any one machine and of any one zone, without losing a write.',
       controls: 'passed',
     })
-    expect(summaryOf(report)).toMatchObject({ tone: 'bad', label: 'Limit exceeded' })
-    expect(summaryOf(sampleReport({ unsafe: true }))).toMatchObject({
+    expect(summarizeReport(report)).toMatchObject({ tone: 'bad', label: 'Limit exceeded' })
+    expect(summarizeReport(sampleReport({ unsafe: true }))).toMatchObject({
       tone: 'bad',
       label: 'Writes not safe',
       unsafe: 1,
     })
-    expect(summaryOf({ ...report, faults: [], domains: [] })).toMatchObject({
+    expect(summarizeReport({ ...report, faults: [], domains: [] })).toMatchObject({
       tone: 'open',
       label: 'Not proven',
     })
@@ -341,7 +354,7 @@ describe('the summary', () => {
 
   it('checks nothing without the controls', () => {
     const clean = sampleReport({ clean: true })
-    const summary = summaryOf({
+    const summary = summarizeReport({
       ...clean,
       faults: clean.faults.filter((fault) => fault.control === undefined),
     })
@@ -419,7 +432,7 @@ describe('a comparison', () => {
 describe('figures', () => {
   it('have a suitable precision', () => {
     expect(
-      [0, 0.4, 48.2, 99.6, 410, 9994, 12_340, 60_000, 250_000, 7_500_000].map(milliseconds),
+      [0, 0.4, 48.2, 99.6, 410, 9994, 12_340, 60_000, 250_000, 7_500_000].map(formatMs),
     ).toEqual([
       '0',
       '0',

@@ -5,7 +5,7 @@ import type { DrillEnvironment } from '../../../src/drill/environment.js'
 import type { ActiveFault } from '../../../src/drill/faults/active-fault.js'
 import type { FaultSpec } from '../../../src/drill/faults/fault.js'
 import type { FinalState, Operation } from '../../../src/drill/history/index.js'
-import type { Measurement, Sink } from '../../../src/drill/probes/measurement.js'
+import type { Measurement, MeasurementSink } from '../../../src/drill/probes/measurement.js'
 import type { Sample, Series } from '../../../src/drill/probes/samples.js'
 import type { ApplicationFacts } from '../../../src/drill/report/application-report.js'
 import type { CheckResult } from '../../../src/model/check.js'
@@ -58,7 +58,7 @@ export class FakeEnvironment implements DrillEnvironment {
   application: ApplicationFacts | undefined
   notReady: string | undefined
   #applicationOutages: { fromMs: number; toMs: number; every: number }[] = []
-  #sink: Sink | undefined
+  #sink: MeasurementSink | undefined
   #outages: { fromMs: number; toMs: number }[] = []
   #open: { script: Script; brokenMs?: number; mendedMs?: number } | undefined
   #set: { prefix: string; timer: NodeJS.Timeout; final: FinalState } | undefined
@@ -75,7 +75,7 @@ export class FakeEnvironment implements DrillEnvironment {
     this.#end(why)
   }
 
-  async measure(sink: Sink): Promise<Measurement> {
+  async measure(sink: MeasurementSink): Promise<Measurement> {
     this.#sink = sink
     const beganMs = monotonicMs()
     const { application } = this

@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process'
-import { eachLine } from '../../../src/elect/guard-message.js'
+import { createGuardLineReader } from '../../../src/elect/guard-message.js'
 import { packageProgram } from '../../../src/package.js'
 import { childrenOf } from './family.js'
 
@@ -25,7 +25,7 @@ export class ElectorProcess {
       },
     )
 
-    const line = eachLine((text) => {
+    const line = createGuardLineReader((text) => {
       try {
         this.said.push(JSON.parse(text) as Said)
       } catch {

@@ -1,6 +1,6 @@
 import { rmSync } from 'node:fs'
 import { createServer, type Server, type Socket } from 'node:net'
-import { eachLine } from '../../../src/elect/guard-message.js'
+import { createGuardLineReader } from '../../../src/elect/guard-message.js'
 
 export interface Write {
   token: bigint
@@ -28,7 +28,7 @@ export class FencedResource {
 
       socket.on(
         'data',
-        eachLine((line) => {
+        createGuardLineReader((line) => {
           const [token = '0', pid, at = '0'] = line.split(' ')
           const accepted = BigInt(token) >= this.#highest
           if (accepted) this.#highest = BigInt(token)

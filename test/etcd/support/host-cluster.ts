@@ -15,17 +15,17 @@ import {
 import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { makeEmptySnapshot } from '../../../src/bundle/empty-etcd.js'
+import { createEmptySnapshot } from '../../../src/bundle/empty-etcd.js'
 import { EtcdClient } from '../../../src/client/etcd.js'
 import { getTiming } from '../../../src/config/timing.js'
 import type { FaultSpec } from '../../../src/drill/faults/fault.js'
-import { faultFiles } from '../../../src/drill/faults/inject/fault-files.js'
+import { renderFaultFiles } from '../../../src/drill/faults/inject/fault-files.js'
 import type { CommandResult, Machine } from '../../../src/machine/machine.js'
 import { runProcess } from '../../../src/machine/process.js'
 import type { Cluster, MachineSpec } from '../../../src/model/cluster.js'
 import { renderEtcdConfig } from '../../../src/render/etcd.js'
 import type { StepContext } from '../../../src/steps/context.js'
-import { etcdLog, initialiseEtcd } from '../../../src/steps/etcd.js'
+import { etcdWalPath, initialiseEtcd } from '../../../src/steps/etcd.js'
 import { TestCa } from '../../client/support/certificates.js'
 import { loopbackDial } from '../../client/support/dial.js'
 import { demo } from '../../demo.js'
@@ -110,7 +110,7 @@ export class HostCluster {
     for (const [name, text] of Object.entries(files)) {
       await writeFile(join(directory, 'pki', name), text)
     }
-    await makeEmptySnapshot(join(directory, 'empty.db'), it.programs)
+    await createEmptySnapshot(join(directory, 'empty.db'), it.programs)
     await it.name(...numbers)
 
     return it
@@ -202,7 +202,7 @@ export class HostCluster {
         return {
           files: {
             ...files,
-            ...(existsSync(this.path(name, etcdLog)) ? { [etcdLog]: 'present' } : {}),
+            ...(existsSync(this.path(name, etcdWalPath)) ? { [etcdWalPath]: 'present' } : {}),
           },
         }
       },
@@ -251,7 +251,7 @@ export class HostCluster {
     const directory = join(this.directory, name, 'fault')
     await mkdir(directory, { recursive: true })
 
-    const { files } = faultFiles(spec.title, spec.mechanism, {
+    const { files } = renderFaultFiles(spec.title, spec.mechanism, {
       cluster: this.cluster,
       machine,
       victims: [machine],

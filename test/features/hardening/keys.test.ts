@@ -4,25 +4,25 @@ import { join } from 'node:path'
 import fc from 'fast-check'
 import { afterAll, describe, expect, it } from 'vitest'
 import { parse, stringify } from 'yaml'
-import { withKeysOfSecrets } from '../../../src/features/encryption/operate/phases.js'
-import { validateEncryption } from '../../../src/features/encryption/operate/refusals.js'
-import { takeSavedKeys } from '../../../src/features/encryption/operate/restore.js'
+import { withEncryptionRounds } from '../../../src/features/encryption/operate/phases.js'
+import { importBackupEncryptionKeys } from '../../../src/features/encryption/operate/restore.js'
+import { validateEncryption } from '../../../src/features/encryption/operate/validate.js'
 import {
-  beginningWith,
-  keepEncryption,
-  makeKey,
-  reading,
+  generateEncryptionKey,
+  saveEncryption,
+  startWithKey,
+  withReadKey,
 } from '../../../src/features/encryption/pki.js'
 import {
-  encryptionName,
+  encryptionKeysFileName,
   readEncryption,
   renderEncryptionConfig,
+  serializeSharedKeys,
   sharedKeysPath,
-  sharedText,
 } from '../../../src/features/encryption/render.js'
 import { encryptsSecrets } from '../../../src/features/hardening/model.js'
 import { fakeFleet } from '../../../src/machine/fake.js'
-import { partOf } from '../../../src/render/control-plane-parts.js'
+import { mergeComponentParts } from '../../../src/render/control-plane-parts.js'
 import { stacked } from '../../render/clusters.js'
 
 const root = mkdtempSync(join(tmpdir(), 'quorate-keys-'))
@@ -41,7 +41,7 @@ const newState = ({ served = true } = {}) => {
   return { pki, served: join(pki, 'served') }
 }
 
-const roundsFor = ({ cluster, state }) => withKeysOfSecrets([{ cluster, aim: '' }], state)
+const roundsFor = ({ cluster, state }) => withEncryptionRounds([{ cluster, aim: '' }], state)
 
 /** Makes the edits of a round, and returns its cluster. */
 const enter = async ({ cluster, keyEdits }, { pki }) => {
@@ -99,15 +99,18 @@ it('every API server can read every Secret, wherever commands are killed', async
         if (does === 'on' || does === 'off') cluster = does === 'on' ? hardened : open
         const [target, keys] = [{ cluster, state }, await readEncryption(state.pki)]
         if (does === 'save') {
-          backup = { stored: [...stored], texts: { [encryptionName]: sharedText(keys) } }
+          backup = {
+            stored: [...stored],
+            texts: { [encryptionKeysFileName]: serializeSharedKeys(keys) },
+          }
           return
         }
 
         if (does === 'rotate' && keys && cluster === hardened && !keys.next) {
-          await keepEncryption(state.pki, reading(keys, makeKey()))
+          await saveEncryption(state.pki, withReadKey(keys, generateEncryptionKey()))
         }
         if (does === 'restore') {
-          await takeSavedKeys(
+          await importBackupEncryptionKeys(
             { target, baseline: { files: [], owners: new Map() } },
             backup,
             state.pki,
@@ -172,7 +175,7 @@ it('all rounds are known before the first key is stored', async () => {
 })
 
 describe('a change is refused', () => {
-  const first = beginningWith(makeKey())
+  const first = startWithKey(generateEncryptionKey())
 
   const codesOf = async ({
     cluster = hardened,
@@ -182,7 +185,7 @@ describe('a change is refused', () => {
     command = [],
   }) => {
     const [state, fleet] = [newState(), fakeFleet(cluster.machines)]
-    if (own) await keepEncryption(state.pki, own)
+    if (own) await saveEncryption(state.pki, own)
 
     const manifest = {
       path: '/etc/kubernetes/manifests/kube-apiserver.yaml',
@@ -190,7 +193,10 @@ describe('a change is refused', () => {
     }
     await fleet
       .machine('cp-2')
-      .write([manifest, ...(theirs ? [{ path: sharedKeysPath, content: sharedText(theirs) }] : [])])
+      .write([
+        manifest,
+        ...(theirs ? [{ path: sharedKeysPath, content: serializeSharedKeys(theirs) }] : []),
+      ])
 
     const owners = new Map(cluster.machines.map(({ name }) => [name, { authority: 'a' }]))
     return (
@@ -202,8 +208,16 @@ describe('a change is refused', () => {
   }
 
   it.each([
-    ['with older keys', { own: first, theirs: reading(first, makeKey()) }, 'Q7101'],
-    ['with other keys of the same age', { own: first, theirs: beginningWith(makeKey()) }, 'Q7101'],
+    [
+      'with older keys',
+      { own: first, theirs: withReadKey(first, generateEncryptionKey()) },
+      'Q7101',
+    ],
+    [
+      'with other keys of the same age',
+      { own: first, theirs: startWithKey(generateEncryptionKey()) },
+      'Q7101',
+    ],
     ['without the keys, also to remove the profile', { cluster: open, theirs: first }, 'Q7101'],
     ['if nobody has the keys', {}, 'Q7102'],
     [
@@ -219,7 +233,9 @@ describe('a change is refused', () => {
   ])('%s', async (_, given, code) => expect(await codesOf(given)).toEqual([code]))
 
   it('not if this computer is ahead, or the user keeps the own configuration', async () => {
-    expect(await codesOf({ own: reading(first, makeKey()), theirs: first })).toEqual([])
+    expect(
+      await codesOf({ own: withReadKey(first, generateEncryptionKey()), theirs: first }),
+    ).toEqual([])
     expect(
       await codesOf({ cluster: stacked({ security, ...ownFlag }), running: stacked(ownFlag) }),
     ).toEqual([])
@@ -234,7 +250,7 @@ it("the user's flags win, and the API server gets nothing that contradicts them"
     ...ownFlag.extraArgs.apiServer,
   }
 
-  const { flags, files, writes } = partOf(
+  const { flags, files, writes } = mergeComponentParts(
     stacked({ security, extraArgs: { apiServer: own } }),
     'apiServer',
     hardened.machines[2],
@@ -254,7 +270,11 @@ it("the user's issuers of tokens keep the rule for anonymous requests, unless th
       controlPlane: { files: { apiServer: { 'authentication-config': '/a.yaml' } } },
       localFiles: { '/a.yaml': stringify(own) },
     }
-    const part = partOf(stacked({ security, ...files }), 'apiServer', hardened.machines[2])
+    const part = mergeComponentParts(
+      stacked({ security, ...files }),
+      'apiServer',
+      hardened.machines[2],
+    )
 
     return parse(
       part.files.find(({ name }) => part.flags['authentication-config'].endsWith(`/${name}`))

@@ -1,22 +1,22 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
-import { secretForms } from '../../../src/backup/secret-keys.js'
+import { listSecretForms } from '../../../src/backup/secret-keys.js'
 import { KubernetesClient } from '../../../src/client/kubernetes.js'
 import {
-  beginningWith,
-  keepEncryption,
-  makeKey,
-  reading,
-  writing,
+  generateEncryptionKey,
+  saveEncryption,
+  startWithKey,
+  withReadKey,
+  withWriteForm,
 } from '../../../src/features/encryption/pki.js'
 import { rewriteSecrets } from '../../../src/features/encryption/steps/rewrite-secrets.js'
-import { baselineViolations } from '../../../src/features/hardening/steps/baseline.js'
+import { findBaselineViolations } from '../../../src/features/hardening/steps/baseline.js'
 import {
   exemptWorkloads,
   removeExemptions,
 } from '../../../src/features/hardening/steps/pod-security.js'
-import { partOf } from '../../../src/render/control-plane-parts.js'
+import { mergeComponentParts } from '../../../src/render/control-plane-parts.js'
 import { partsDir } from '../../../src/render/part.js'
 import { ApiServer, apiServerBinary } from '../../client/support/api-server.js'
 import { loopbackDial } from '../../client/support/dial.js'
@@ -59,7 +59,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
   'an API server with the hardened profile',
   () => {
     const cluster = stacked({ security: { profile: 'hardened' } })
-    const [first, second] = [makeKey(), makeKey()]
+    const [first, second] = [generateEncryptionKey(), generateEncryptionKey()]
     let store: EtcdCluster
     let server: ApiServer
 
@@ -94,9 +94,9 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
 
     const start = async (encryption): Promise<void> => {
       const dir = store.directory
-      await keepEncryption(dir, encryption)
+      await saveEncryption(dir, encryption)
 
-      const { flags, files } = partOf(cluster, 'apiServer', cluster.machines[0])
+      const { flags, files } = mergeComponentParts(cluster, 'apiServer', cluster.machines[0])
       for (const file of files) {
         writeFileSync(
           join(dir, file.name),
@@ -118,7 +118,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
 
     beforeAll(async () => {
       store = await EtcdCluster.start(etcdBinary(), 1)
-      await start(beginningWith(first))
+      await start(startWithKey(first))
     })
     afterAll(async () => {
       await server?.stop()
@@ -127,7 +127,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
 
     it('rejects exactly the pods for which quorate predicts it', async () => {
       for (const spec of specs) {
-        expect(baselineViolations({ spec }).length === 0, JSON.stringify(spec)).toBe(
+        expect(findBaselineViolations({ spec }).length === 0, JSON.stringify(spec)).toBe(
           await isAdmitted('default', spec),
         )
       }
@@ -199,20 +199,20 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         })
       }
 
-      expect(await secretForms(store.client(0))).toEqual([first.name])
+      expect(await listSecretForms(store.client(0))).toEqual([first.name])
 
       const log = () => readFileSync(join(store.directory, 'audit.log'), 'utf8')
       await expect.poll(log).toContain('"name":"s-59"')
       expect(log()).not.toMatch(new RegExp(`sesame|${btoa('sesame')}`))
 
-      await start(writing(reading(beginningWith(first), second), second.name))
+      await start(withWriteForm(withReadKey(startWithKey(first), second), second.name))
       await server.client.patch('/api/v1/namespaces/default/secrets/s-9', {
         metadata: { labels: { a: 'b' } },
       })
 
-      expect(await secretForms(store.client(0))).toEqual([first.name, second.name].sort())
+      expect(await listSecretForms(store.client(0))).toEqual([first.name, second.name].sort())
       expect(await rewriteSecrets(ctx)).toBe(60)
-      expect(await secretForms(store.client(0))).toEqual([second.name])
+      expect(await listSecretForms(store.client(0))).toEqual([second.name])
       expect((await server.client.get('/api/v1/namespaces/default/secrets/s-0')).data).toEqual({
         word: btoa('sesame'),
       })

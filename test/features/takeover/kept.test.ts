@@ -2,22 +2,22 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { parse } from 'yaml'
-import { imageOfProgram } from '../../../src/bundle/pins.js'
+import { getComponentImage } from '../../../src/bundle/pins.js'
 import { loadCluster } from '../../../src/config/load.js'
 import { getTiming } from '../../../src/config/timing.js'
 import { toYaml } from '../../../src/config/to-yaml.js'
-import { withoutKeptPrograms, withoutMachineKeep } from '../../../src/features/takeover/config.js'
-import { keepsPrograms } from '../../../src/features/takeover/model.js'
-import { etcdImageOf } from '../../../src/features/takeover/render.js'
+import { withoutKeptComponents, withoutMachineKeep } from '../../../src/features/takeover/config.js'
+import { keepsComponents } from '../../../src/features/takeover/model.js'
+import { selectEtcdImage } from '../../../src/features/takeover/render.js'
 import { fakeFleet } from '../../../src/machine/fake.js'
-import { pick } from '../../../src/machine/ssh-fleet.js'
-import { targetOf } from '../../../src/operate/access/place.js'
-import { uploader } from '../../../src/operate/reconcile/install/upload.js'
-import { partsOf } from '../../../src/operate/reconcile/plan/parts.js'
+import { getMachineByName } from '../../../src/machine/ssh-fleet.js'
+import { createTarget } from '../../../src/operate/access/cluster-target.js'
+import { createBundleUploader } from '../../../src/operate/reconcile/install/upload.js'
+import { splitChange } from '../../../src/operate/reconcile/plan/split-change.js'
 import { openPki } from '../../../src/pki/pki.js'
 import { machineFiles } from '../../../src/render/machine-files.js'
 import { networkScriptPath } from '../../../src/render/routes.js'
-import { uploadDir } from '../../../src/steps/programs.js'
+import { uploadDir } from '../../../src/steps/binaries.js'
 import { adoptedStamp } from '../../../src/steps/stamp.js'
 import { recordServing } from '../../operate/fake-hosts.js'
 import { newStateForEachTest, root } from '../../operate/state-root.js'
@@ -26,7 +26,7 @@ import { adopted, released } from './clusters.js'
 newStateForEachTest()
 
 const filesOf = (cluster, name) =>
-  machineFiles(cluster, pick(cluster.machines, name), getTiming(cluster), {
+  machineFiles(cluster, getMachineByName(cluster.machines, name), getTiming(cluster), {
     lab: false,
     isHost: true,
     iface: 'eth0',
@@ -41,7 +41,7 @@ it('a kept node gets no file of containerd, of the network plugin or for the ser
   const owners = async (cluster) =>
     [
       ...filesOf(cluster, 'w-1'),
-      ...(await pki.filesFor(cluster, pick(cluster.machines, 'w-1'))),
+      ...(await pki.filesFor(cluster, getMachineByName(cluster.machines, 'w-1'))),
     ].filter(({ path }) => /containerd|cni|kubelet\.(crt|key)/.test(path))
 
   expect(await owners(adopted)).toEqual([])
@@ -80,7 +80,7 @@ it('API servers verify the kubelets only after every node has its certificate', 
       'kubelet-certificate-authority',
     )
 
-  const parts = await partsOf(targetOf(released, 'hosts'), undefined)
+  const parts = await splitChange(createTarget(released, 'hosts'), undefined)
   expect([adopted, ...parts.map(({ cluster }) => cluster)].map(verifies)).toEqual([
     false,
     false,
@@ -90,9 +90,9 @@ it('API servers verify the kubelets only after every node has its certificate', 
 })
 
 it('a kept image of etcd counts only while it is newer', () => {
-  const imageWith = (etcdImage) => etcdImageOf({ keep: { etcdImage }, etcd: {} }).reference
+  const imageWith = (etcdImage) => selectEtcdImage({ keep: { etcdImage }, etcd: {} }).reference
   expect(imageWith('mirror:5000/etcd:3.6.100-0')).toBe('mirror:5000/etcd:3.6.100-0')
-  expect(imageWith('mirror:5000/etcd:3.6.2-0')).toBe(imageOfProgram('etcd').reference)
+  expect(imageWith('mirror:5000/etcd:3.6.2-0')).toBe(getComponentImage('etcd').reference)
 })
 
 describe('an upload', () => {
@@ -126,7 +126,7 @@ describe('an upload', () => {
 
     if (isAdopted) await fleet.machine('w-1').write([{ path: adoptedStamp, content: 'x' }])
     const notes = []
-    await uploader(
+    await createBundleUploader(
       cluster,
       fleet,
       { digest: 'new', layer: join(root, 'layer'), versions, images },
@@ -167,7 +167,7 @@ describe('an upload', () => {
 describe('the end of keep in a cluster file', () => {
   it('leaves the rest of what quorate adopt wrote', () => {
     const load = (text) => loadCluster(text, 'prod.yaml').cluster
-    expect(load(withoutKeptPrograms(toYaml(adopted)))).toEqual(load(toYaml(released)))
+    expect(load(withoutKeptComponents(toYaml(adopted)))).toEqual(load(toYaml(released)))
 
     const staying = { corefile: true, etcdImage: 'etcd:3.6.100' }
     const text = toYaml({
@@ -175,7 +175,7 @@ describe('the end of keep in a cluster file', () => {
       keep: { ...adopted.keep, ...staying, unverifiedKubelets: true },
     })
 
-    expect(load(withoutKeptPrograms(text)).keep).toEqual(staying)
+    expect(load(withoutKeptComponents(text)).keep).toEqual(staying)
   })
 
   it('never gives kube-proxy the mode nftables if the machines are in the subnet of Services', () => {
@@ -190,16 +190,16 @@ describe('the end of keep in a cluster file', () => {
       keep: kept,
     })
 
-    expect(loadCluster(withoutKeptPrograms(text), 'prod.yaml').problems).toMatchObject([
+    expect(loadCluster(withoutKeptComponents(text), 'prod.yaml').problems).toMatchObject([
       { severity: 'error', at: { path: 'spec.keep.overlappingSubnets' } },
     ])
 
-    const { cluster } = loadCluster(withoutKeptPrograms(text, 'v1.35.1'), 'prod.yaml')
+    const { cluster } = loadCluster(withoutKeptComponents(text, 'v1.35.1'), 'prod.yaml')
     expect(cluster.keep.kubeProxy).toEqual({
       mode: 'iptables',
       image: 'mirror:5000/kube-proxy:v1.35.1',
     })
-    expect(keepsPrograms(cluster)).toBe(false)
+    expect(keepsComponents(cluster)).toBe(false)
   })
 
   it.each([

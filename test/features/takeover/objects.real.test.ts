@@ -5,9 +5,9 @@ import {
   withKubernetesService,
   withoutSpareSlice,
 } from '../../../src/features/takeover/steps/kubernetes-service.js'
-import { ownersObjects } from '../../../src/features/takeover/steps/owners-objects.js'
+import { readOriginalObjects } from '../../../src/features/takeover/steps/original-objects.js'
 import { readyPodsWork } from '../../../src/features/takeover/steps/ready-pods.js'
-import { declareObjects } from '../../../src/steps/cluster.js'
+import { declareObjects } from '../../../src/steps/cluster-objects.js'
 import { ApiServer, apiServerBinary } from '../../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../../client/support/etcd-cluster.js'
 import { adopted } from './clusters.js'
@@ -54,7 +54,10 @@ describe.skipIf(!etcdPath || !serverPath)(
 
       await edit('.:53 { before }')
       const ctx = contextOf({
-        adopted: { machines: new Map(), objects: await ownersObjects(contextOf(), server.client) },
+        adopted: {
+          machines: new Map(),
+          objects: await readOriginalObjects(contextOf(), server.client),
+        },
       })
 
       expect((await declareObjects.observe(ctx, '')).edits).toBeUndefined()

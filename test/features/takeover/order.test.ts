@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { takeoverStage } from '../../../src/features/takeover/plan.js'
-import { expand, type Slot } from '../../../src/plan/expand.js'
-import { rollOut } from '../../../src/plan/rollout.js'
+import { expandStages, type Slot } from '../../../src/plan/expand.js'
+import { planRollout } from '../../../src/plan/rollout.js'
 import { bootstrap } from '../../plan/bootstrap.js'
 import { adopted } from './clusters.js'
 
@@ -17,8 +17,8 @@ const before = (all: readonly Slot[], id: string, found = new Set<string>()): Se
 
 const ordered = (cluster, needs): Slot[] => {
   const interrupts = new Set(names.map((name) => `machines/configure/${name}`))
-  const slots = expand(cluster, [takeoverStage({ ...nothing, ...needs }), ...bootstrap])
-  return rollOut(cluster, slots, {
+  const slots = expandStages(cluster, [takeoverStage({ ...nothing, ...needs }), ...bootstrap])
+  return planRollout(cluster, slots, {
     interrupts,
     impaired: [],
     leaders: [],
@@ -65,8 +65,8 @@ it('starts a new load balancer only when the API server beside it has released t
 })
 
 it('adds no step and no dependency to any other cluster', () => {
-  expect(expand(adopted, [takeoverStage(nothing), ...bootstrap])).toEqual(
-    expand(adopted, bootstrap),
+  expect(expandStages(adopted, [takeoverStage(nothing), ...bootstrap])).toEqual(
+    expandStages(adopted, bootstrap),
   )
 })
 

@@ -6,7 +6,7 @@ const inNewNetwork = (script: string) =>
   spawnSync('unshare', ['--net', 'sh', '-e'], { input: script, encoding: 'utf8' })
 
 const step = (verb: string): string =>
-  `(set +e\n${guestScript('steps/former-proxy-rules.sh', { verb, patience: 0 })}\n)`
+  `(set +e\n${guestScript('steps/old-proxy-rules.sh', { verb, patience: 0 })}\n)`
 
 const previousRules = `iptables-nft-restore <<END
 *nat

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
 import { sha256 } from '../../../src/base/sha256.js'
-import { validateTakeover } from '../../../src/features/takeover/operate/examine.js'
+import { validateTakeover } from '../../../src/features/takeover/operate/validate.js'
 import { fakeFleet } from '../../../src/machine/fake.js'
-import { firstRefusals } from '../../../src/operate/change/guards.js'
+import { runIdentityGuards } from '../../../src/operate/change/guards.js'
 import { recordPath } from '../../../src/steps/edits/last-written.js'
 import { baselineOf, fails, holds, namesOf } from '../../operate/baseline.js'
 import { changeOf } from '../../operate/state-root.js'
@@ -171,7 +171,7 @@ it('refuses keep for a new machine', async () => {
 
 it('refuses maintenance and drills until the takeover has ended, and leave while programs are kept', () => {
   const refused = (kind, more = {}, cluster = adopted) =>
-    namesOf(firstRefusals(baselineOf({ kind }, { cluster, ...more })))
+    namesOf(runIdentityGuards(baselineOf({ kind }, { cluster, ...more })))
 
   for (const kind of ['maintenance', 'drill']) {
     expect(refused(kind, { takeover })).toEqual(['takeover-unfinished'])

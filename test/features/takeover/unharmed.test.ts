@@ -3,18 +3,18 @@ import { statfsSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { getTiming } from '../../../src/config/timing.js'
 import { FakeMachine } from '../../../src/machine/fake.js'
-import { pick } from '../../../src/machine/ssh-fleet.js'
-import { expand } from '../../../src/plan/expand.js'
-import { rollOut } from '../../../src/plan/rollout.js'
+import { getMachineByName } from '../../../src/machine/ssh-fleet.js'
+import { expandStages } from '../../../src/plan/expand.js'
+import { planRollout } from '../../../src/plan/rollout.js'
 import { clusterObjects } from '../../../src/render/addons.js'
 import { machineFiles } from '../../../src/render/machine-files.js'
-import { evictionBytes } from '../../../src/steps/eviction.js'
+import { readEvictionThreshold } from '../../../src/steps/eviction-threshold.js'
 import { declareNodes } from '../../../src/steps/nodes.js'
 import { bootstrap } from '../../plan/bootstrap.js'
 import { adopted, keep, released } from './clusters.js'
 
 const textOf = (cluster): string =>
-  machineFiles(cluster, pick(cluster.machines, 'w-1'), getTiming(cluster), {
+  machineFiles(cluster, getMachineByName(cluster.machines, 'w-1'), getTiming(cluster), {
     lab: false,
     isHost: true,
     iface: 'eth0',
@@ -42,7 +42,7 @@ it('no pod is sent to the endpoint if pods bypass the load balancer', () => {
 
 it('kube-proxy reaches a single control plane from a node that was left out', () => {
   const machines = adopted.machines.filter(({ name }) => ['cp-1', 'w-1'].includes(name))
-  const endpoint = { address: pick(machines, 'cp-1').address, port: 6443 }
+  const endpoint = { address: getMachineByName(machines, 'cp-1').address, port: 6443 }
   const objects = clusterObjects({ ...adopted, balancer: 'node-local', endpoint, machines })
   expect(JSON.stringify(objects)).toContain(`server: https://${endpoint.address}:6443`)
 })
@@ -58,9 +58,9 @@ it.each([
 ])('an upload leaves the space that the kubelet needs with %j', async (config, bytes) => {
   const machine = new FakeMachine('w-1', '10.99.0.31', () => ({ stdout: '100000000 1000\n' }))
   expect(
-    await evictionBytes(
+    await readEvictionThreshold(
       { ...adopted, kubelet: { config } },
-      pick(adopted.machines, 'w-1'),
+      getMachineByName(adopted.machines, 'w-1'),
       machine,
       '/var',
     ),
@@ -73,9 +73,9 @@ it('a directory that does not exist yet gets the threshold of the disk of its pa
   }))
   const { blocks, bsize } = statfsSync(import.meta.dirname)
 
-  const bytes = await evictionBytes(
+  const bytes = await readEvictionThreshold(
     adopted,
-    pick(adopted.machines, 'w-1'),
+    getMachineByName(adopted.machines, 'w-1'),
     machine,
     `${import.meta.dirname}/not here/yet`,
   )
@@ -90,7 +90,7 @@ it('a disk whose size cannot be read is an error, and no threshold of zero', asy
   }))
 
   await expect(
-    evictionBytes(adopted, pick(adopted.machines, 'w-1'), machine, '/var'),
+    readEvictionThreshold(adopted, getMachineByName(adopted.machines, 'w-1'), machine, '/var'),
   ).rejects.toThrow('Input/output error')
 })
 
@@ -104,7 +104,7 @@ it('the kubelets of many workers restart one after another', () => {
 
   const cluster = { ...adopted, machines: [...adopted.machines, ...more] }
   const interrupts = new Set(more.map(({ name }) => `machines/configure/${name}`))
-  const { batches } = rollOut(cluster, expand(cluster, bootstrap), {
+  const { batches } = planRollout(cluster, expandStages(cluster, bootstrap), {
     interrupts,
     impaired: [],
     leaders: [],

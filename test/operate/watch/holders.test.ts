@@ -2,13 +2,13 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import type { RunOptions } from '../../../src/machine/machine.js'
 import { isCurrent } from '../../../src/model/snapshot.js'
 import { followBalancer } from '../../../src/operate/watch/follow-holders.js'
-import { Holders } from '../../../src/operate/watch/holders.js'
+import { HolderTracker } from '../../../src/operate/watch/holders.js'
 
 // The fake clock does not reach node:timers/promises.
 const sleep = (ms: number): Promise<unknown> => new Promise((resolve) => setTimeout(resolve, ms))
 
-const heldByFirst = (): Holders => {
-  const holders = new Holders('10.99.0.10', ['lb-1', 'lb-2'])
+const heldByFirst = (): HolderTracker => {
+  const holders = new HolderTracker('10.99.0.10', ['lb-1', 'lb-2'])
   holders.report('lb-1', true, 0)
   holders.report('lb-2', false, 0)
   return holders
@@ -16,7 +16,7 @@ const heldByFirst = (): Holders => {
 
 describe('the holders of the virtual IP', () => {
   it('are unknown until every balancer has reported or is lost', () => {
-    const holders = new Holders('10.99.0.10', ['lb-1', 'lb-2'])
+    const holders = new HolderTracker('10.99.0.10', ['lb-1', 'lb-2'])
     holders.report('lb-2', false, 0)
     expect(holders.at(0)).toBeUndefined()
 
@@ -53,7 +53,7 @@ describe('the session on a balancer', () => {
 
   const follow = (refuses = false) => {
     const [holders, stop, sessions] = [
-      new Holders('10.99.0.10', ['lb-1']),
+      new HolderTracker('10.99.0.10', ['lb-1']),
       new AbortController(),
       [] as (RunOptions & { atMs: number })[],
     ]

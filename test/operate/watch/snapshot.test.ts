@@ -3,16 +3,16 @@ import type { Cluster } from '../../../src/model/cluster.js'
 import type { Observed } from '../../../src/model/observed.js'
 import type { Plan, PlannedStep } from '../../../src/model/plan.js'
 import { isCurrent, type Snapshot } from '../../../src/model/snapshot.js'
-import type { Sight } from '../../../src/observe/parts.js'
-import { watchedParts } from '../../../src/operate/watch/checks.js'
-import { driftIn } from '../../../src/operate/watch/drift.js'
-import { learn, type WatchedPart } from '../../../src/operate/watch/facts.js'
+import type { PartObservation } from '../../../src/observe/parts.js'
 import {
-  type Knowledge,
-  knowNothing,
-  reduce,
-  stateOf,
-} from '../../../src/operate/watch/knowledge.js'
+  buildWatchSnapshot,
+  createWatchCache,
+  fingerprintSnapshot,
+  type WatchCache,
+} from '../../../src/operate/watch/cache.js'
+import { listWatchedParts } from '../../../src/operate/watch/checks.js'
+import { summariseDrift } from '../../../src/operate/watch/drift.js'
+import { updateFact, type WatchedPart } from '../../../src/operate/watch/facts.js'
 import {
   backedUp,
   balancedGuest,
@@ -25,28 +25,33 @@ import { demo } from '../../demo.js'
 
 const nowMs = Date.parse(healthyObserved().at)
 
-const see = (knowledge: Knowledge, part: WatchedPart, sight: Sight, atMs = nowMs): void => {
-  knowledge.facts[part] = learn(knowledge.facts[part], part, sight, atMs)
+const see = (
+  knowledge: WatchCache,
+  part: WatchedPart,
+  sight: PartObservation,
+  atMs = nowMs,
+): void => {
+  knowledge.facts[part] = updateFact(knowledge.facts[part], part, sight, atMs)
 }
 
 /** Has seen every part of a healthy cluster, after `spoil`. */
 const knowing = (
   cluster: Cluster = demo,
   spoil: (observed: Observed) => unknown = () => {},
-): Knowledge => {
-  const [knowledge, observed] = [knowNothing(cluster, ' prod.yaml'), healthyObserved(cluster)]
+): WatchCache => {
+  const [knowledge, observed] = [createWatchCache(cluster, ' prod.yaml'), healthyObserved(cluster)]
   spoil(observed)
-  for (const part of watchedParts(cluster)) {
+  for (const part of listWatchedParts(cluster)) {
     see(knowledge, part, { ...observed, ...healthyLive(cluster) })
   }
 
   return knowledge
 }
 
-const snapshotOf = (knowledge: Knowledge, atMs = nowMs): Snapshot =>
-  reduce(knowledge, atMs).snapshot
+const snapshotOf = (knowledge: WatchCache, atMs = nowMs): Snapshot =>
+  buildWatchSnapshot(knowledge, atMs).snapshot
 
-const survived = (knowledge: Knowledge) =>
+const survived = (knowledge: WatchCache) =>
   Object.fromEntries(snapshotOf(knowledge).layers.map(({ layer, survives }) => [layer, survives]))
 
 const checkOf = ({ checks }: Snapshot, id: string) => checks?.items.find((item) => item.id === id)
@@ -66,7 +71,7 @@ const stopMembers = (observed: Observed, ...names: string[]): void => {
 
 describe('a snapshot', () => {
   it('checks nothing before anything was seen', () => {
-    const snapshot = snapshotOf(knowNothing(demo, ''))
+    const snapshot = snapshotOf(createWatchCache(demo, ''))
     expect(Object.keys(snapshot).sort()).toEqual([
       'atMs',
       'cluster',
@@ -115,7 +120,7 @@ describe('a snapshot', () => {
     const knowledge = knowing()
     see(knowledge, 'nodes', { unseen: { nodes: 'connection refused' } }, nowMs + 1000)
 
-    const { snapshot, doubted } = reduce(knowledge, nowMs + 1000)
+    const { snapshot, doubted } = buildWatchSnapshot(knowledge, nowMs + 1000)
     expect(snapshot.machines.find(({ name }) => name === 'w-1')?.node).toMatchObject({
       atMs: nowMs,
       staleAtMs: nowMs + 1000,
@@ -162,9 +167,9 @@ describe('a snapshot', () => {
   })
 
   it('is in the same state with other times and latencies, but not with a lost member', () => {
-    const state = stateOf(snapshotOf(knowing()))
+    const state = fingerprintSnapshot(snapshotOf(knowing()))
     expect(
-      stateOf(
+      fingerprintSnapshot(
         snapshotOf(
           knowing(demo, ({ endpoint }) => Object.assign(endpoint ?? {}, { latencyMs: 9 })),
           nowMs + 900,
@@ -172,7 +177,7 @@ describe('a snapshot', () => {
       ),
     ).toBe(state)
     expect(
-      stateOf(snapshotOf(knowing(demo, (observed) => stopMembers(observed, 'cp-1')))),
+      fingerprintSnapshot(snapshotOf(knowing(demo, (observed) => stopMembers(observed, 'cp-1')))),
     ).not.toBe(state)
   })
 
@@ -300,7 +305,7 @@ describe('drift', () => {
       { id: 'claims/hold' },
     )
 
-    expect(driftIn(plan)).toEqual({
+    expect(summariseDrift(plan)).toEqual({
       steps: 1,
       edits: 1,
       first: [{ title: 'configure', machine: 'lb-1', reason: 'differs' }],
@@ -308,7 +313,7 @@ describe('drift', () => {
   })
 
   it('is unknown if a machine could not be compared', () => {
-    expect(driftIn(planOf({ state: 'blocked', unobserved: true }))).toBeUndefined()
-    expect(driftIn({ ...planOf({ state: 'done' }), leftOut: ['w-1'] })).toBeUndefined()
+    expect(summariseDrift(planOf({ state: 'blocked', unobserved: true }))).toBeUndefined()
+    expect(summariseDrift({ ...planOf({ state: 'done' }), leftOut: ['w-1'] })).toBeUndefined()
   })
 })

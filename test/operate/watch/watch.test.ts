@@ -1,11 +1,11 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { initText } from '../../../src/config/init.js'
+import { renderInitialClusterFile } from '../../../src/config/init.js'
 import { loadCluster } from '../../../src/config/load.js'
-import { controlDirOf } from '../../../src/machine/control-dir.js'
+import { getControlDir } from '../../../src/machine/control-dir.js'
 import type { Snapshot } from '../../../src/model/snapshot.js'
-import { stateOf } from '../../../src/operate/state/state.js'
+import { getStateDir } from '../../../src/operate/state/state.js'
 import { type Watcher, watchCluster } from '../../../src/operate/watch/watch.js'
 import { openPki } from '../../../src/pki/pki.js'
 import { changeOf, newStateForEachTest, root } from '../state-root.js'
@@ -14,7 +14,7 @@ import { changeOf, newStateForEachTest, root } from '../state-root.js'
 const name = 'watched-and-off'
 
 const textWith = (workers: number): string =>
-  initText({ name, controlPlanes: 1, workers, balancers: 1, zones: 1 })
+  renderInitialClusterFile({ name, controlPlanes: 1, workers, balancers: 1, zones: 1 })
 
 let [file, stop] = ['', new AbortController()]
 let watcher: Watcher | undefined
@@ -30,11 +30,11 @@ beforeEach(() => {
 afterEach(async () => {
   await watcher?.close()
   vi.useRealTimers()
-  rmSync(controlDirOf(`lab/${name}`), { recursive: true, force: true })
+  rmSync(getControlDir(`lab/${name}`), { recursive: true, force: true })
 })
 
 const apply = async (workers: number): Promise<void> => {
-  const [state, { cluster }] = [stateOf(name, 'lab'), loadCluster(textWith(workers), file)]
+  const [state, { cluster }] = [getStateDir(name, 'lab'), loadCluster(textWith(workers), file)]
   if (!cluster) throw new Error('the file does not load')
 
   mkdirSync(state.dir, { recursive: true })
@@ -89,7 +89,7 @@ it('survives an error in the file, and shows a new machine only when it is appli
 
 it('waits for a cluster that was removed, and watches the next one', async () => {
   await watch()
-  rmSync(stateOf(name, 'lab').dir, { recursive: true })
+  rmSync(getStateDir(name, 'lab').dir, { recursive: true })
   await eventually(({ troubles }) =>
     expect(troubles).toEqual([expect.stringContaining('cannot watch the cluster')]),
   )

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { FakeMachine } from '../../../src/machine/fake.js'
-import { compare, diffLines } from '../../../src/steps/edits/compare.js'
-import { readVersions, withRecords } from '../../../src/steps/edits/last-written.js'
+import { compareThreeWay, diffLines } from '../../../src/steps/edits/compare.js'
+import { readFileVersions, withRecords } from '../../../src/steps/edits/last-written.js'
 
 describe('three versions of a file', () => {
   const decide = (
@@ -10,7 +10,11 @@ describe('three versions of a file', () => {
     desired: string,
     overwrite = false,
   ) => {
-    const { action, setAside, edit } = compare('/f', { written, live, desired }, { overwrite })
+    const { action, setAside, edit } = compareThreeWay(
+      '/f',
+      { written, live, desired },
+      { overwrite },
+    )
     return [action, setAside, edit?.kept]
   }
 
@@ -30,7 +34,7 @@ describe('three versions of a file', () => {
     expect(decide('a', 'mine', 'a', true)).toEqual(['write', true, false]))
 
   it('show the edit and the change separately', () => {
-    const { edit, difference } = compare('/f', {
+    const { edit, difference } = compareThreeWay('/f', {
       written: 'a\n',
       live: 'a\nmine\n',
       desired: 'b\n',
@@ -46,7 +50,7 @@ describe('three versions of a file', () => {
     await machine.write(withRecords([{ path: '/f', content: 'second' }]).slice(0, count))
     for (const desired of ['first', 'second', 'third']) {
       expect(
-        compare('/f', { ...(await readVersions(machine, '/f')), desired }).edit,
+        compareThreeWay('/f', { ...(await readFileVersions(machine, '/f')), desired }).edit,
         desired,
       ).toBeUndefined()
     }

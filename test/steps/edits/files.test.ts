@@ -3,7 +3,7 @@ import { FakeMachine } from '../../../src/machine/fake.js'
 import { identityPath } from '../../../src/render/identity.js'
 import { recordPath } from '../../../src/steps/edits/last-written.js'
 import { configureMachine } from '../../../src/steps/machines.js'
-import { nothingPending } from '../../../src/steps/pending.js'
+import { clearPendingUnitsScript } from '../../../src/steps/pending-units.js'
 
 const config = '/var/lib/kubelet/config.yaml'
 const key = '/var/lib/kubelet/pki/kubelet.key'
@@ -24,8 +24,8 @@ const configured = async () => {
   }
 
   const machine = new FakeMachine('m', '10.99.0.31', (script) => {
-    if (script.includes(nothingPending)) {
-      for (const path of nothingPending.split(' ')) machine.files.delete(path)
+    if (script.includes(clearPendingUnitsScript)) {
+      for (const path of clearPendingUnitsScript.split(' ')) machine.files.delete(path)
     }
     if (script.startsWith('# guest/edits/set-aside.sh')) setAside.set(config, text(config))
     if (/^verb='?log/m.test(script)) return { stdout: 'unknown field; token=s3cr3t\n' }

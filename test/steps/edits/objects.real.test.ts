@@ -1,7 +1,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { fakeFleet } from '../../../src/machine/fake.js'
-import { declareObjects, declarePlugin } from '../../../src/steps/cluster.js'
-import { recordKubeadm } from '../../../src/steps/kubeadm-records.js'
+import { applyNetworkPlugin, declareObjects } from '../../../src/steps/cluster-objects.js'
+import { uploadKubeadmConfig } from '../../../src/steps/kubeadm-records.js'
 import { pooled } from '../../check/support/healthy.js'
 import { ApiServer, apiServerBinary } from '../../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../../client/support/etcd-cluster.js'
@@ -219,15 +219,15 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         return ctx({ network: { ...cluster.network, plugin: { kind: 'manifest', text } } })
       }
 
-      await declarePlugin.run(plugin('first'), '')
-      expect(await declarePlugin.observe(plugin('first'), '')).toEqual({ state: 'done' })
+      await applyNetworkPlugin.run(plugin('first'), '')
+      expect(await applyNetworkPlugin.observe(plugin('first'), '')).toEqual({ state: 'done' })
 
       await edit('/api/v1/namespaces/default/secrets/plugin', { stringData: { word: 'mine' } })
-      expect(await declarePlugin.observe(plugin('first'), '')).toMatchObject({
+      expect(await applyNetworkPlugin.observe(plugin('first'), '')).toMatchObject({
         state: 'done',
         edits: [{ kept: true, lines: [] }],
       })
-      expect(await declarePlugin.observe(plugin('second'), '')).toMatchObject({
+      expect(await applyNetworkPlugin.observe(plugin('second'), '')).toMatchObject({
         edits: [{ kept: false }],
         differences: [{ lines: [] }],
       })
@@ -243,9 +243,9 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         })
       }
 
-      await recordKubeadm.run(ctx(), '')
+      await uploadKubeadmConfig.run(ctx(), '')
       await edit('/api/v1/namespaces/kube-system/configmaps/kubelet-config', { data: { a: '2' } })
-      expect(await recordKubeadm.observe(ctx(), '')).toMatchObject({
+      expect(await uploadKubeadmConfig.observe(ctx(), '')).toMatchObject({
         state: 'done',
         edits: [{ kept: true, lines: expect.arrayContaining(['+  a: "2"']) }],
       })
@@ -255,11 +255,11 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         { desired: async () => [{ path: '/etc/kubernetes/pki/ca.crt', content: 'another' }] },
       )
 
-      expect(await recordKubeadm.observe(changed, '')).toMatchObject({
+      expect(await uploadKubeadmConfig.observe(changed, '')).toMatchObject({
         state: 'todo',
         edits: [{ kept: false }],
       })
-      await expect(recordKubeadm.run(changed, '')).rejects.toMatchObject({
+      await expect(uploadKubeadmConfig.run(changed, '')).rejects.toMatchObject({
         problem: { code: 'Q4331' },
       })
     })

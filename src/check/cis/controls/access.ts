@@ -1,17 +1,17 @@
-import { tokenIssuers } from '../api-access.js'
-import { type Control, evaluateEach } from '../control.js'
-import { flagsOf, isSet } from '../settings.js'
+import { tokenIssuersTest } from '../api-access.js'
+import { type Control, evaluateSources } from '../control.js'
+import { createFlagTester, isSet } from '../settings.js'
 
 /** CIS sections 3 and 5.1: authentication, audit logging, RBAC and service accounts. */
-export const access: readonly Control[] = [
-  { id: '3.1.1', title: 'People log in without client certificates', test: tokenIssuers },
+export const accessControls: readonly Control[] = [
+  { id: '3.1.1', title: 'People log in without client certificates', test: tokenIssuersTest },
   { id: '3.1.2', title: 'People log in without tokens of service accounts' },
   { id: '3.1.3', title: 'People log in without bootstrap tokens' },
   {
     id: '3.2.1',
     title: 'An audit policy exists',
     test: {
-      ...flagsOf('kube-apiserver')(isSet, 'audit-policy-file'),
+      ...createFlagTester('kube-apiserver')(isSet, 'audit-policy-file'),
       field: 'spec.controlPlane.files.apiServer.audit-policy-file',
     },
     profile: true,
@@ -22,7 +22,7 @@ export const access: readonly Control[] = [
     title: 'Few have the role cluster-admin',
     test: {
       run: ({ administrators }) =>
-        evaluateEach([administrators], (bindings) => [
+        evaluateSources([administrators], (bindings) => [
           'manual',
           bindings.map(({ name, subjects }) => `${name}: ${subjects.join(', ')}`).join('; '),
         ]),

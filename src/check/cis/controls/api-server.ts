@@ -1,30 +1,39 @@
-import { anonymousOnlyFor, authorizers } from '../api-access.js'
+import { testAnonymousPaths, testAuthorizers } from '../api-access.js'
 import type { Control } from '../control.js'
-import { atLeast, flagsOf, has, isFalse, isSet, isUnset, not, strongCiphers } from '../settings.js'
-import { encryptedSecrets } from '../stored.js'
+import { encryptedSecretsTest } from '../etcd-storage.js'
+import {
+  atLeast,
+  createFlagTester,
+  hasOnlyStrongCiphers,
+  includesItem,
+  isFalse,
+  isSet,
+  isUnset,
+  not,
+} from '../settings.js'
 
-const testFlags = flagsOf('kube-apiserver')
+const testFlags = createFlagTester('kube-apiserver')
 const enabledPlugins = 'enable-admission-plugins'
 const disabledPlugins = 'disable-admission-plugins'
 
 /** CIS section 1.2: the API server. */
-export const apiServer: readonly Control[] = [
+export const apiServerControls: readonly Control[] = [
   {
     id: '1.2.1',
     title: 'The API server rejects anonymous requests',
-    test: anonymousOnlyFor([]),
+    test: testAnonymousPaths([]),
     profile: true,
     deviation: {
       reason:
         'Balancers and the probes of the kubelet have no credentials, so the health paths stay open.',
-      onlyIf: anonymousOnlyFor(['/healthz', '/livez', '/readyz']),
+      onlyIf: testAnonymousPaths(['/healthz', '/livez', '/readyz']),
     },
   },
   { id: '1.2.2', title: 'No static tokens', test: testFlags(isUnset, 'token-auth-file') },
   {
     id: '1.2.3',
     title: 'Services cannot claim external IPs',
-    test: testFlags(has('DenyServiceExternalIPs'), enabledPlugins),
+    test: testFlags(includesItem('DenyServiceExternalIPs'), enabledPlugins),
     profile: true,
   },
   {
@@ -37,24 +46,32 @@ export const apiServer: readonly Control[] = [
     title: 'The API server verifies kubelets',
     test: testFlags(isSet, 'kubelet-certificate-authority'),
   },
-  { id: '1.2.6', title: 'Requests need authorization', test: authorizers(not(has('AlwaysAllow'))) },
-  { id: '1.2.7', title: 'A node reads only what its pods need', test: authorizers(has('Node')) },
-  { id: '1.2.8', title: 'Roles decide about access', test: authorizers(has('RBAC')) },
+  {
+    id: '1.2.6',
+    title: 'Requests need authorization',
+    test: testAuthorizers(not(includesItem('AlwaysAllow'))),
+  },
+  {
+    id: '1.2.7',
+    title: 'A node reads only what its pods need',
+    test: testAuthorizers(includesItem('Node')),
+  },
+  { id: '1.2.8', title: 'Roles decide about access', test: testAuthorizers(includesItem('RBAC')) },
   {
     id: '1.2.9',
     title: 'Events have a rate limit',
-    test: testFlags(has('EventRateLimit'), enabledPlugins),
+    test: testFlags(includesItem('EventRateLimit'), enabledPlugins),
     profile: true,
   },
   {
     id: '1.2.10',
     title: 'No plugin admits everything',
-    test: testFlags(not(has('AlwaysAdmit')), enabledPlugins),
+    test: testFlags(not(includesItem('AlwaysAdmit')), enabledPlugins),
   },
   {
     id: '1.2.11',
     title: 'Each start of a pod pulls its image',
-    test: testFlags(has('AlwaysPullImages'), enabledPlugins),
+    test: testFlags(includesItem('AlwaysPullImages'), enabledPlugins),
     deviation: {
       reason: 'No pod could start on hosts without a network, or while the registry is down.',
     },
@@ -62,17 +79,17 @@ export const apiServer: readonly Control[] = [
   {
     id: '1.2.12',
     title: 'Admission checks the service account of a pod',
-    test: testFlags(not(has('ServiceAccount')), disabledPlugins),
+    test: testFlags(not(includesItem('ServiceAccount')), disabledPlugins),
   },
   {
     id: '1.2.13',
     title: 'A namespace that is being deleted takes no new objects',
-    test: testFlags(not(has('NamespaceLifecycle')), disabledPlugins),
+    test: testFlags(not(includesItem('NamespaceLifecycle')), disabledPlugins),
   },
   {
     id: '1.2.14',
     title: 'A node changes only itself and its pods',
-    test: testFlags(has('NodeRestriction'), enabledPlugins),
+    test: testFlags(includesItem('NodeRestriction'), enabledPlugins),
   },
   {
     id: '1.2.15',
@@ -147,13 +164,13 @@ export const apiServer: readonly Control[] = [
   {
     id: '1.2.28',
     title: 'Each Secret in etcd is encrypted',
-    test: encryptedSecrets,
+    test: encryptedSecretsTest,
     profile: true,
   },
   {
     id: '1.2.29',
     title: 'The API server offers no weak cipher',
-    test: testFlags(strongCiphers, 'tls-cipher-suites'),
+    test: testFlags(hasOnlyStrongCiphers, 'tls-cipher-suites'),
     profile: true,
   },
   {

@@ -1,22 +1,32 @@
 import { controlPlanes, etcdMachines, nodes } from '../../../model/cluster.js'
 import type { Control } from '../control.js'
-import { type Files, files, modeControl, ownedBy, ownerControl } from '../files.js'
+import {
+  type FileSelector,
+  modeControl,
+  ownerControl,
+  selectFiles,
+  testFileOwner,
+} from '../files.js'
 
-const selectManifest = (component: string): Files =>
-  files(
+const selectManifest = (component: string): FileSelector =>
+  selectFiles(
     `Manifest of ${component}`,
     controlPlanes,
     new RegExp(`^/etc/kubernetes/manifests/${component}\\.yaml$`),
   )
 
-const selectKubeconfig = (name: string, pattern: string): Files =>
-  files(`Kubeconfig of ${name}`, controlPlanes, new RegExp(`^/etc/kubernetes/${pattern}\\.conf$`))
+const selectKubeconfig = (name: string, pattern: string): FileSelector =>
+  selectFiles(
+    `Kubeconfig of ${name}`,
+    controlPlanes,
+    new RegExp(`^/etc/kubernetes/${pattern}\\.conf$`),
+  )
 
-const listAllMachines: Files['on'] = ({ machines }) => [...machines]
+const listAllMachines: FileSelector['on'] = ({ machines }) => [...machines]
 
-const cniConfig = files('Configuration of the network plugin', nodes, /^\/etc\/cni\/net\.d\//)
+const cniConfig = selectFiles('Configuration of the network plugin', nodes, /^\/etc\/cni\/net\.d\//)
 
-const etcdData: Files = {
+const etcdData: FileSelector = {
   name: 'Data directory of etcd',
   on: etcdMachines,
   matches: ({ isEtcdData }) => isEtcdData,
@@ -26,14 +36,14 @@ const adminKubeconfig = selectKubeconfig('administrators', '(super-)?admin')
 const schedulerKubeconfig = selectKubeconfig('the scheduler', 'scheduler')
 const controllerManagerKubeconfig = selectKubeconfig('the controller manager', 'controller-manager')
 
-const pki: Files = {
+const pki: FileSelector = {
   name: 'Everything in /etc/kubernetes/pki',
   on: listAllMachines,
   matches: ({ path }) => `${path}/`.startsWith('/etc/kubernetes/pki/'),
 }
 
 /** CIS section 1.1: permissions and ownership of the control plane's files. */
-export const controlPlaneFiles: readonly Control[] = [
+export const controlPlaneFileControls: readonly Control[] = [
   modeControl('1.1.1', selectManifest('kube-apiserver'), 0o600),
   ownerControl('1.1.2', selectManifest('kube-apiserver')),
   modeControl('1.1.3', selectManifest('kube-controller-manager'), 0o600),
@@ -49,7 +59,7 @@ export const controlPlaneFiles: readonly Control[] = [
     ...ownerControl('1.1.12', etcdData, 'etcd'),
     deviation: {
       reason: 'etcd runs as root, as with kubeadm, so its data belongs to root.',
-      onlyIf: ownedBy(etcdData, 'root:root'),
+      onlyIf: testFileOwner(etcdData, 'root:root'),
     },
   },
   modeControl('1.1.13', adminKubeconfig, 0o600),
@@ -59,6 +69,6 @@ export const controlPlaneFiles: readonly Control[] = [
   modeControl('1.1.17', controllerManagerKubeconfig, 0o600),
   ownerControl('1.1.18', controllerManagerKubeconfig),
   ownerControl('1.1.19', pki),
-  modeControl('1.1.20', files('Certificates', listAllMachines, /\/pki\/.*\.crt$/), 0o644),
-  modeControl('1.1.21', files('Private keys', listAllMachines, /\/pki\/.*\.key$/), 0o600),
+  modeControl('1.1.20', selectFiles('Certificates', listAllMachines, /\/pki\/.*\.crt$/), 0o644),
+  modeControl('1.1.21', selectFiles('Private keys', listAllMachines, /\/pki\/.*\.key$/), 0o600),
 ]

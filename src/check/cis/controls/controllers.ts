@@ -1,11 +1,19 @@
 import type { Control } from '../control.js'
-import { atLeast, flagsOf, isFalse, isLoopback, isSet, isTrue, keepsGate } from '../settings.js'
+import {
+  atLeast,
+  createFlagTester,
+  isFalse,
+  isLoopback,
+  isSet,
+  isTrue,
+  keepsFeatureGate,
+} from '../settings.js'
 
-const testManagerFlags = flagsOf('kube-controller-manager')
-const testSchedulerFlags = flagsOf('kube-scheduler')
+const testManagerFlags = createFlagTester('kube-controller-manager')
+const testSchedulerFlags = createFlagTester('kube-scheduler')
 
 /** CIS sections 1.3 and 1.4: the controller manager and the scheduler. */
-export const controllers: readonly Control[] = [
+export const controllerControls: readonly Control[] = [
   {
     id: '1.3.1',
     title: 'The number of terminated pods has an explicit limit',
@@ -36,7 +44,7 @@ export const controllers: readonly Control[] = [
   {
     id: '1.3.6',
     title: 'Kubelets may request server certificates',
-    test: testManagerFlags(keepsGate('RotateKubeletServerCertificate'), 'feature-gates'),
+    test: testManagerFlags(keepsFeatureGate('RotateKubeletServerCertificate'), 'feature-gates'),
   },
   {
     id: '1.3.7',

@@ -1,11 +1,11 @@
 import type { Control } from '../control.js'
-import { flagsOf, isSet, isTrue, not } from '../settings.js'
-import { separateEtcdCa } from '../stored.js'
+import { separateEtcdCATest } from '../etcd-storage.js'
+import { createFlagTester, isSet, isTrue, not } from '../settings.js'
 
-const testFlags = flagsOf('etcd')
+const testFlags = createFlagTester('etcd')
 
 /** CIS section 2: etcd. */
-export const etcd: readonly Control[] = [
+export const etcdControls: readonly Control[] = [
   {
     id: '2.1',
     title: 'etcd serves clients with TLS',
@@ -36,5 +36,5 @@ export const etcd: readonly Control[] = [
     title: 'etcd does not sign its own certificate for members',
     test: testFlags(not(isTrue), 'peer-auto-tls'),
   },
-  { id: '2.7', title: 'etcd does not trust the CA of Kubernetes', test: separateEtcdCa },
+  { id: '2.7', title: 'etcd does not trust the CA of Kubernetes', test: separateEtcdCATest },
 ]

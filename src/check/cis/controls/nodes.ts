@@ -1,50 +1,54 @@
 import { nodes } from '../../../model/cluster.js'
-import { type Control, evaluateEach, type Test } from '../control.js'
-import { files, modeControl, ownerControl } from '../files.js'
+import { type Control, type ControlTest, evaluateSources } from '../control.js'
+import { modeControl, ownerControl, selectFiles } from '../files.js'
 import {
   atLeast,
-  documentOf,
-  flagsOf,
+  createFlagTester,
+  hasOnlyStrongCiphers,
   isFalse,
   isLoopback,
   isSet,
   isTrue,
   isUnset,
-  kubelet,
   not,
-  program,
-  strongCiphers,
+  parseFlagFile,
+  testComponent,
+  testKubeletConfig,
 } from '../settings.js'
 
-const kubeletUnit = files('Unit of the kubelet', nodes, /\/kubelet\.service(\.d\/.*\.conf)?$/)
-const proxyKubeconfig = files(
+const kubeletUnit = selectFiles('Unit of the kubelet', nodes, /\/kubelet\.service(\.d\/.*\.conf)?$/)
+const proxyKubeconfig = selectFiles(
   'Kubeconfig of kube-proxy',
   nodes,
   /^\/var\/lib\/kube-proxy\/kubeconfig\.conf$/,
 )
-const kubeletKubeconfig = files(
+const kubeletKubeconfig = selectFiles(
   'Kubeconfig of the kubelet',
   nodes,
   /^\/etc\/kubernetes\/kubelet\.conf$/,
 )
-const clientCA = files('CA that the kubelet trusts', nodes, /^\/etc\/kubernetes\/pki\/ca\.crt$/)
-const kubeletConfig = files(
+const clientCA = selectFiles(
+  'CA that the kubelet trusts',
+  nodes,
+  /^\/etc\/kubernetes\/pki\/ca\.crt$/,
+)
+const kubeletConfig = selectFiles(
   'Configuration of the kubelet',
   nodes,
   /^\/var\/lib\/kubelet\/config\.yaml$/,
 )
 
-const routedPluginTest: Test = {
+const routedPluginTest: ControlTest = {
   run: ({ cluster, kubelets }) =>
-    evaluateEach(kubelets, () => [
+    evaluateSources(kubelets, () => [
       cluster.network.plugin.kind === 'routed',
       cluster.network.plugin.kind,
     ]),
 }
 
 /** With a configuration file, kube-proxy ignores the flag. */
-const proxyMetricsTest = program('kube-proxy', 'metricsBindAddress', (kubeProxy) => {
-  const file = documentOf<{ metricsBindAddress?: string }>(kubeProxy, 'config')
+const proxyMetricsTest = testComponent('kube-proxy', 'metricsBindAddress', (kubeProxy) => {
+  const file = parseFlagFile<{ metricsBindAddress?: string }>(kubeProxy, 'config')
   const address = file ? file.metricsBindAddress : kubeProxy.flags['metrics-bind-address']
   return [
     !address || isLoopback(address),
@@ -67,32 +71,32 @@ export const nodeControls: readonly Control[] = [
   {
     id: '4.2.1',
     title: 'The kubelet rejects anonymous requests',
-    test: kubelet(isFalse, 'authentication.anonymous.enabled'),
+    test: testKubeletConfig(isFalse, 'authentication.anonymous.enabled'),
   },
   {
     id: '4.2.2',
     title: 'Requests to the kubelet need authorization',
-    test: kubelet((mode) => mode === 'Webhook', 'authorization.mode'),
+    test: testKubeletConfig((mode) => mode === 'Webhook', 'authorization.mode'),
   },
   {
     id: '4.2.3',
     title: 'The kubelet verifies client certificates',
-    test: kubelet(isSet, 'authentication.x509.clientCAFile'),
+    test: testKubeletConfig(isSet, 'authentication.x509.clientCAFile'),
   },
   {
     id: '4.2.4',
     title: 'The kubelet has no unauthenticated port',
-    test: kubelet(not(atLeast(1)), 'readOnlyPort'),
+    test: testKubeletConfig(not(atLeast(1)), 'readOnlyPort'),
   },
   {
     id: '4.2.5',
     title: 'The kubelet closes idle streams',
-    test: kubelet((value) => value !== '0s', 'streamingConnectionIdleTimeout'),
+    test: testKubeletConfig((value) => value !== '0s', 'streamingConnectionIdleTimeout'),
   },
   {
     id: '4.2.6',
     title: 'The kubelet creates its iptables chains',
-    test: kubelet(isTrue, 'makeIPTablesUtilChains'),
+    test: testKubeletConfig(isTrue, 'makeIPTablesUtilChains'),
     deviation: {
       reason: 'With the plugin routed, all rules are in nftables, and nothing uses these chains.',
       onlyIf: routedPluginTest,
@@ -101,7 +105,7 @@ export const nodeControls: readonly Control[] = [
   {
     id: '4.2.7',
     title: 'A node has the name of its host',
-    test: flagsOf('kubelet')(isUnset, 'hostname-override'),
+    test: createFlagTester('kubelet')(isUnset, 'hostname-override'),
     deviation: {
       reason: 'A node has its name from the cluster file, and so have its certificates.',
     },
@@ -109,44 +113,44 @@ export const nodeControls: readonly Control[] = [
   {
     id: '4.2.8',
     title: 'The kubelet may send 5 events per second or more',
-    test: kubelet((value) => value === '0' || atLeast(5)(value), 'eventRecordQPS'),
+    test: testKubeletConfig((value) => value === '0' || atLeast(5)(value), 'eventRecordQPS'),
   },
   {
     id: '4.2.9',
     title: 'The kubelet has an issued certificate',
-    test: kubelet(isSet, 'tlsCertFile', 'tlsPrivateKeyFile'),
+    test: testKubeletConfig(isSet, 'tlsCertFile', 'tlsPrivateKeyFile'),
   },
   {
     id: '4.2.10',
     title: 'The kubelet renews its client certificate',
-    test: kubelet(isTrue, 'rotateCertificates'),
+    test: testKubeletConfig(isTrue, 'rotateCertificates'),
   },
   {
     id: '4.2.11',
     title: 'The kubelet renews its server certificate',
-    test: kubelet(isTrue, 'serverTLSBootstrap'),
+    test: testKubeletConfig(isTrue, 'serverTLSBootstrap'),
     deviation: {
       reason:
         'quorate issues these certificates. Kubernetes would need somebody to approve each request.',
-      onlyIf: kubelet(isSet, 'tlsCertFile'),
+      onlyIf: testKubeletConfig(isSet, 'tlsCertFile'),
     },
   },
   {
     id: '4.2.12',
     title: 'The kubelet offers no weak cipher',
-    test: kubelet(strongCiphers, 'tlsCipherSuites'),
+    test: testKubeletConfig(hasOnlyStrongCiphers, 'tlsCipherSuites'),
     profile: true,
   },
   {
     id: '4.2.13',
     title: 'The processes of a pod have a limit',
-    test: kubelet(atLeast(1), 'podPidsLimit'),
+    test: testKubeletConfig(atLeast(1), 'podPidsLimit'),
     profile: true,
   },
   {
     id: '4.2.14',
     title: 'Containers get a seccomp filter by default',
-    test: kubelet(isTrue, 'seccompDefault'),
+    test: testKubeletConfig(isTrue, 'seccompDefault'),
     profile: true,
   },
   { id: '4.3.1', title: 'kube-proxy serves metrics only on loopback', test: proxyMetricsTest },

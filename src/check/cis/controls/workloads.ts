@@ -1,7 +1,7 @@
-import { type Control, evaluateEach, type Test } from '../control.js'
-import { podSecurity } from '../pod-security.js'
+import { type Control, type ControlTest, evaluateSources } from '../control.js'
+import { testPodSecurity } from '../pod-security.js'
 
-const baselineByDefault = podSecurity('baseline', { everywhere: false })
+const baselineByDefault = testPodSecurity('baseline', { everywhere: false })
 
 const deviationReasons = {
   baseline:
@@ -18,7 +18,7 @@ const podSecurityControl = (
 ): Control => ({
   id,
   title,
-  test: podSecurity(level, { everywhere: true }),
+  test: testPodSecurity(level, { everywhere: true }),
   profile: true,
   deviation: { reason: deviationReasons[level], onlyIf: baselineByDefault },
 })
@@ -27,9 +27,9 @@ const podSecurityControl = (
  * Only a test connection could verify that a NetworkPolicy works. So this test fails if nothing
  * could enforce one, and otherwise leaves the decision to the user.
  */
-const networkPolicyTest: Test = {
+const networkPolicyTest: ControlTest = {
   run: ({ cluster: { network }, daemonSets }) =>
-    evaluateEach([daemonSets], (names) => {
+    evaluateSources([daemonSets], (names) => {
       const hasPolicyAgent = names.some((name) =>
         /network-?polic|kube-router|calico|cilium/.test(name),
       )
@@ -41,7 +41,7 @@ const networkPolicyTest: Test = {
 }
 
 /** CIS sections 5.2 to 5.6: Pod Security, network policies, Secrets and general policies. */
-export const workloads: readonly Control[] = [
+export const workloadControls: readonly Control[] = [
   {
     id: '5.2.1',
     title: 'Admission applies a policy to pods',

@@ -2,20 +2,20 @@ import {
   backendDetectMs,
   backendFailedMs,
   connectWaitMs,
-  keptConnectionMs,
+  openConnectionMs,
 } from '../../../config/outage/api-server.js'
-import type { Span } from '../../../model/span.js'
-import { confirmNotInherited, editsOf } from '../../correction.js'
-import { seriousOutageMs, spanText } from '../../finding.js'
-import { clientPing, longConnectMs, seconds } from '../../proxy/timeouts.js'
+import type { OutageSpan } from '../../../model/outage-span.js'
+import { confirmNotInherited, createEdits } from '../../correction.js'
+import { formatOutageSpan, seriousOutageMs } from '../../finding.js'
+import { clientPing, formatProxyTimeout, longConnectMs } from '../../proxy/timeouts.js'
 import type { ApiBackend } from '../api-backends.js'
-import { ownLines, setting } from '../config.js'
+import { findOwnLines, findSetting } from '../config.js'
 import type { HealthCheck } from '../health-check.js'
-import { timeMs } from '../words.js'
-import { backendRule, withoutOptions, withSetting } from './backend-rule.js'
+import { parseHaproxyTime } from '../tokens.js'
+import { defineBackendRule, suggestRemovingOptions, suggestSetting } from './backend-rule.js'
 import { speedUpChecks } from './faster-checks.js'
 
-const getDetectionSpan = (check: HealthCheck): Span => ({
+const getDetectionSpan = (check: HealthCheck): OutageSpan => ({
   ...backendDetectMs({ backendCheck: check }),
   because: `${check.fall} health checks without a response`,
 })
@@ -30,7 +30,7 @@ const findSlowestCheck = ({ checks }: ApiBackend): HealthCheck | undefined =>
 const hasSeveralServers = ({ summary }: ApiBackend): boolean =>
   summary.servers.length > 1 || !summary.listsAllServers
 
-const slowDetection = backendRule(
+const slowDetection = defineBackendRule(
   {
     id: 'slow-detection',
     title: 'haproxy is slow to notice a failed API server',
@@ -58,8 +58,8 @@ const slowDetection = backendRule(
 
     return {
       at: findingLine.at,
-      message: `haproxy checks every ${seconds(check.intervalMs)} and stops using a server after ${check.fall} failed checks.`,
-      consequence: `If a control plane stops responding, its share of the new connections hangs or fails for ${spanText(unresponsiveSpan)}.`,
+      message: `haproxy checks every ${formatProxyTimeout(check.intervalMs)} and stops using a server after ${check.fall} failed checks.`,
+      consequence: `If a control plane stops responding, its share of the new connections hangs or fails for ${formatOutageSpan(unresponsiveSpan)}.`,
       outages: check.intervalMs * check.fall >= seriousOutageMs ? outages : [],
       correction: [
         ...(backend.config.isFragment
@@ -71,7 +71,7 @@ const slowDetection = backendRule(
   },
 )
 
-const connectTimeout = backendRule(
+const connectTimeout = defineBackendRule(
   {
     id: 'connect-timeout',
     title: 'haproxy waits long for a connection to an API server',
@@ -83,7 +83,7 @@ const connectTimeout = backendRule(
     const { section, summary, config } = backend
     if (!(summary.connectMs >= longConnectMs)) return undefined
 
-    const line = setting(section, 'timeout', 'connect')
+    const line = findSetting(section, 'timeout', 'connect')
     const findingLine = line ?? section
     const check = findSlowestCheck(backend)
     const connectWait = connectWaitMs(summary.connectMs, 1)
@@ -98,22 +98,22 @@ const connectTimeout = backendRule(
     return {
       at: findingLine.at,
       message: Number.isFinite(summary.connectMs)
-        ? `timeout connect is ${seconds(summary.connectMs)}.`
+        ? `timeout connect is ${formatProxyTimeout(summary.connectMs)}.`
         : `${section.name} has no timeout connect${isUnknown ? ', unless another file sets it' : ''}.`,
-      consequence: `If a control plane loses power, each connection that is sent there hangs for ${spanText(wait)}.`,
+      consequence: `If a control plane loses power, each connection that is sent there hangs for ${formatOutageSpan(wait)}.`,
       outages:
         isUnknown || !hasSeveralServers(backend)
           ? []
           : [{ fault: 'control-plane-power', span: wait }],
       correction: [
         ...(isUnknown ? [confirmNotInherited('grep -r "timeout connect" /etc/haproxy')] : []),
-        ...withSetting(findingLine, section, 'timeout connect', '1s'),
+        ...suggestSetting(findingLine, section, 'timeout connect', '1s'),
       ],
     }
   },
 )
 
-const noRedispatch = backendRule(
+const noRedispatch = defineBackendRule(
   {
     id: 'no-redispatch',
     title: 'haproxy does not try another API server',
@@ -127,12 +127,12 @@ const noRedispatch = backendRule(
 
     const check = findSlowestCheck(backend)
     const failureSpan = check && backendFailedMs(check)
-    const edits = editsOf(section)
+    const edits = createEdits(section)
 
     return {
       at: section.at,
       message: `${section.name} does not repeat a failed connection attempt with another server.`,
-      consequence: `If an API server exits, its share of the new connections fails ${failureSpan ? `for ${spanText(failureSpan)}` : 'until it is back'}.`,
+      consequence: `If an API server exits, its share of the new connections fails ${failureSpan ? `for ${formatOutageSpan(failureSpan)}` : 'until it is back'}.`,
       // A longer outage belongs to the finding about the check.
       outages:
         failureSpan && hasSeveralServers(backend) && failureSpan.highMs < seriousOutageMs
@@ -141,16 +141,16 @@ const noRedispatch = backendRule(
       correction: [
         ...edits.addAfter(section, 'option redispatch 1'),
         ...[
-          ...ownLines(section, 'option', 'redispatch'),
-          ...ownLines(section, 'no', 'option', 'redispatch'),
+          ...findOwnLines(section, 'option', 'redispatch'),
+          ...findOwnLines(section, 'no', 'option', 'redispatch'),
         ].flatMap(edits.remove),
-        ...(summary.retries === 0 ? withSetting(section, section, 'retries', '2') : []),
+        ...(summary.retries === 0 ? suggestSetting(section, section, 'retries', '2') : []),
       ],
     }
   },
 )
 
-const sessionsKept = backendRule(
+const sessionsKept = defineBackendRule(
   {
     id: 'sessions-kept',
     title: 'haproxy keeps the connections to an API server that is down',
@@ -166,9 +166,9 @@ const sessionsKept = backendRule(
       at: servers[0].line.at,
       message: `The connections to a server of ${section.name} stay open when it is marked as down.`,
       consequence:
-        `If an API server hangs, Go clients that are connected to it wait ${spanText(keptConnectionMs({ http2: clientPing }))}, ` +
+        `If an API server hangs, Go clients that are connected to it wait ${formatOutageSpan(openConnectionMs({ http2: clientPing }))}, ` +
         'and other clients until the idle timeout. New connections are not affected.',
-      correction: editsOf(servers[0].line).addAfter(
+      correction: createEdits(servers[0].line).addAfter(
         section,
         'default-server on-marked-down shutdown-sessions',
       ),
@@ -179,7 +179,7 @@ const sessionsKept = backendRule(
 /** Each kubelet, kube-proxy and controller keeps at least one connection. */
 const minConnectionLimit = 500
 
-const throttled = backendRule(
+const throttled = defineBackendRule(
   {
     id: 'throttled',
     title: 'haproxy limits the connections to an API server',
@@ -191,7 +191,8 @@ const throttled = backendRule(
     const limitedServer = servers.find(({ options }) => {
       const limit = Number(options.get('maxconn')?.value)
       return (
-        limit > 0 && (limit < minConnectionLimit || timeMs(options.get('slowstart')?.value) > 5000)
+        limit > 0 &&
+        (limit < minConnectionLimit || parseHaproxyTime(options.get('slowstart')?.value) > 5000)
       )
     })
     const option = limitedServer?.options.get('maxconn')
@@ -203,8 +204,8 @@ const throttled = backendRule(
       consequence:
         'After a failure, the clients of all servers connect to those that are left. Clients beyond the limit wait in a queue.',
       correction: [
-        ...editsOf(option.line).addAfter(section, 'default-server maxconn 0 slowstart 0'),
-        ...withoutOptions(option.line, section, ['maxconn', 'slowstart']),
+        ...createEdits(option.line).addAfter(section, 'default-server maxconn 0 slowstart 0'),
+        ...suggestRemovingOptions(option.line, section, ['maxconn', 'slowstart']),
       ],
     }
   },

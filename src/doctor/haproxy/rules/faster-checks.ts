@@ -1,9 +1,9 @@
-import { editsOf, type Located } from '../../correction.js'
+import { createEdits, type Located } from '../../correction.js'
 import type { Section } from '../config.js'
-import { healthCheckOf } from '../health-check.js'
-import { type ServerOption, serversOf } from '../servers.js'
-import { timeMs } from '../words.js'
-import { withoutOptions } from './backend-rule.js'
+import { getHealthCheck } from '../health-check.js'
+import { listBackendServers, type ServerOption } from '../servers.js'
+import { parseHaproxyTime } from '../tokens.js'
+import { suggestRemovingOptions } from './backend-rule.js'
 
 const limits = [
   { name: 'inter', field: 'intervalMs', limit: 2000 },
@@ -14,7 +14,7 @@ const limits = [
 
 /** `parseHaproxyTime` also reads the plain number of `fall`. A variable exceeds no limit. */
 const exceedsLimit = (option: ServerOption): boolean =>
-  limits.some(({ name, limit }) => name === option.name && timeMs(option.value) > limit)
+  limits.some(({ name, limit }) => name === option.name && parseHaproxyTime(option.value) > limit)
 
 const formatOption = (name: string, value: number): string => {
   if (name === 'fall') return `fall ${value}`
@@ -23,7 +23,9 @@ const formatOption = (name: string, value: number): string => {
 
 /** Builds a correction that speeds up a section's slow health checks without slowing any down. */
 export const speedUpChecks = (findingLine: Located, section: Section): string[] => {
-  const checks = serversOf(section).flatMap((server) => healthCheckOf(section, server) ?? [])
+  const checks = listBackendServers(section).flatMap(
+    (server) => getHealthCheck(section, server) ?? [],
+  )
   const defaults: string[] = []
 
   for (const { name, field, limit } of limits) {
@@ -42,11 +44,11 @@ export const speedUpChecks = (findingLine: Located, section: Section): string[] 
   }
 
   const names = limits.map(({ name }) => name)
-  const removals = withoutOptions(findingLine, section, names, exceedsLimit)
+  const removals = suggestRemovingOptions(findingLine, section, names, exceedsLimit)
   if (defaults.length === 0) return ['# Lower the variables that set inter and fall.', ...removals]
 
   return [
-    ...editsOf(findingLine).addAfter(section, `default-server ${defaults.join(' ')}`),
+    ...createEdits(findingLine).addAfter(section, `default-server ${defaults.join(' ')}`),
     ...removals,
   ]
 }

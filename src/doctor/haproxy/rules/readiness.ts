@@ -1,13 +1,13 @@
-import { editsOf } from '../../correction.js'
+import type { Site } from '../../analyzer.js'
+import { createEdits } from '../../correction.js'
 import type { Mistake, Outage } from '../../finding.js'
-import { confirmReadyz } from '../../kubernetes/anonymous.js'
-import type { Site } from '../../program.js'
+import { confirmReadyz } from '../../kubernetes/anonymous-auth.js'
 import { hasPlaceholder } from '../../proxy/placeholder.js'
 import type { ApiBackend } from '../api-backends.js'
-import { type Line, ownLines } from '../config.js'
+import { findOwnLines, type Line } from '../config.js'
 import type { HealthCheck } from '../health-check.js'
-import { queryReadyz, refusalBy } from './ask-readyz.js'
-import { backendRule } from './backend-rule.js'
+import { defineBackendRule } from './backend-rule.js'
+import { buildReadyzCorrection, findBackendRefusal } from './readyz-correction.js'
 
 /**
  * Only a check that waits for a response detects a frozen process. None of these checks detects the
@@ -36,7 +36,7 @@ const sendsNoRequest = ({ kind, isDirect }: HealthCheck): boolean =>
   isDirect && kind !== 'http' && kind !== 'custom'
 
 const findOverriddenLine = (check: HealthCheck): Line | undefined =>
-  sendsNoRequest(check) ? ownLines(check.section, 'option', 'httpchk').at(-1) : undefined
+  sendsNoRequest(check) ? findOwnLines(check.section, 'option', 'httpchk').at(-1) : undefined
 
 /** A check that expects a refusal, or any status, learns nothing about the state of the server. */
 const acceptsErrors = ({ expect }: HealthCheck): boolean => {
@@ -63,7 +63,7 @@ const checkDescriptions = {
   handshake: 'the TLS handshake',
 }
 
-const noReadiness = backendRule(
+const noReadiness = defineBackendRule(
   {
     id: 'no-readiness',
     title: 'haproxy does not check whether an API server is ready',
@@ -78,7 +78,7 @@ const noReadiness = backendRule(
   },
   (backend, site) => {
     const { section, servers, checks } = backend
-    const refusal = refusalBy(site, backend)
+    const refusal = findBackendRefusal(site, backend)
     const uncheckedServer = servers.find(
       (server) =>
         !checks.get(server) &&
@@ -93,14 +93,17 @@ const noReadiness = backendRule(
         at: line.at,
         message: `The server ${uncheckedServer.name} has no health check.`,
         ...describeUndetectedFailure(undefined),
-        correction: queryReadyz(line, section, refusal),
+        correction: buildReadyzCorrection(line, section, refusal),
       }
     }
 
     const check = listChecks(backend).find(
       (candidate) =>
         (sendsNoRequest(candidate) && !findOverriddenLine(candidate)) ||
-        ignoresReadiness(candidate, refusalBy(site, backend, candidate.path) !== undefined),
+        ignoresReadiness(
+          candidate,
+          findBackendRefusal(site, backend, candidate.path) !== undefined,
+        ),
     )
     if (!check) return undefined
 
@@ -118,12 +121,12 @@ const noReadiness = backendRule(
       ...describeUndetectedFailure(check.kind),
       // These distributions document such a check, because a better one needs credentials.
       severity: refusal && 'warning',
-      correction: queryReadyz(findingLine, check.section, refusal),
+      correction: buildReadyzCorrection(findingLine, check.section, refusal),
     }
   },
 )
 
-const checkOverridden = backendRule(
+const checkOverridden = defineBackendRule(
   {
     id: 'check-overridden',
     title: 'A later option replaces the readiness check of haproxy',
@@ -139,7 +142,11 @@ const checkOverridden = backendRule(
       at: check.option.at,
       message: `option ${check.option.words[1]} replaces option httpchk of line ${findOverriddenLine(check)?.at.line}, so nothing tests that the API server is ready.`,
       ...describeUndetectedFailure(check.kind),
-      correction: queryReadyz(check.option, check.section, refusalBy(site, backend)),
+      correction: buildReadyzCorrection(
+        check.option,
+        check.section,
+        findBackendRefusal(site, backend),
+      ),
     }
   },
 )
@@ -178,7 +185,7 @@ const findCheckFailure = (
 
   if (check.authenticates) return undefined
 
-  const refusal = refusalBy(site, backend, check.path)
+  const refusal = findBackendRefusal(site, backend, check.path)
   const requestText = `sends ${check.method} ${check.path} without credentials`
   if (check.method !== 'GET' || check.path === '/') {
     return {
@@ -198,7 +205,7 @@ const findCheckFailure = (
   }
 }
 
-const checkFails = backendRule(
+const checkFails = defineBackendRule(
   {
     id: 'check-fails',
     title: 'The health check of haproxy can never succeed',
@@ -222,12 +229,16 @@ const checkFails = backendRule(
       consequence:
         'haproxy marks the healthy server as down, and refuses all clients if no other server is left.',
       harm: failure.isCertain ? 'cuts-normal-use' : undefined,
-      correction: queryReadyz(findingLine, check.section, refusalBy(site, backend)),
+      correction: buildReadyzCorrection(
+        findingLine,
+        check.section,
+        findBackendRefusal(site, backend),
+      ),
     }
   },
 )
 
-const healthz = backendRule(
+const healthz = defineBackendRule(
   {
     id: 'healthz',
     title: 'haproxy checks a path other than /readyz',
@@ -242,14 +253,14 @@ const healthz = backendRule(
     if (!check?.request || !check.isDirect || findCheckFailure(site, backend, check)) {
       return undefined
     }
-    if (ignoresReadiness(check, refusalBy(site, backend, check.path) !== undefined)) {
+    if (ignoresReadiness(check, findBackendRefusal(site, backend, check.path) !== undefined)) {
       return undefined
     }
 
-    const refusal = refusalBy(site, backend)
+    const refusal = findBackendRefusal(site, backend)
     const { request } = check
     const path = check.path?.split('?', 1)[0] ?? ''
-    const edits = editsOf(request)
+    const edits = createEdits(request)
 
     let correction: string[]
     if (check.authenticates) {
@@ -263,7 +274,7 @@ const healthz = backendRule(
         ...edits.replace(request, request.raw.join(' ').replace(path, '/readyz')),
       ]
     } else {
-      correction = queryReadyz(request, check.section, refusal)
+      correction = buildReadyzCorrection(request, check.section, refusal)
     }
 
     const ignoresEtcd = /^\/(version|\w+\/ping)/.test(path)

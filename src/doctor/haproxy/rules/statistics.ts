@@ -1,12 +1,18 @@
-import { editsOf } from '../../correction.js'
+import type { Rule, Site } from '../../analyzer.js'
+import { createEdits } from '../../correction.js'
 import { isLoopback } from '../../formats/url.js'
-import type { Rule, Site } from '../../program.js'
-import { apiBackendsOf, listenersOf } from '../api-backends.js'
-import { ancestry, isFrontend, modeOf, ownLines, setting } from '../config.js'
+import { listApiBackends, listFrontendListeners } from '../api-backends.js'
+import {
+  findOwnLines,
+  findSetting,
+  getInheritanceChain,
+  getProxyMode,
+  isFrontend,
+} from '../config.js'
 import { haproxyReader } from '../parse.js'
 
 const listApiConfigs = (site: Site) =>
-  site.read(haproxyReader).filter(({ config }) => apiBackendsOf(config).length > 0)
+  site.read(haproxyReader).filter(({ config }) => listApiBackends(config).length > 0)
 
 const openAdmin: Rule = {
   id: 'haproxy/open-admin',
@@ -16,7 +22,7 @@ const openAdmin: Rule = {
   *check(site) {
     for (const { file, config } of listApiConfigs(site)) {
       for (const page of config.sections.filter(isFrontend)) {
-        const [adminLine] = ownLines(page, 'stats', 'admin', 'if', 'TRUE')
+        const [adminLine] = findOwnLines(page, 'stats', 'admin', 'if', 'TRUE')
         const accessControls = [
           ['stats', 'auth'],
           ['stats', 'http-request'],
@@ -24,8 +30,14 @@ const openAdmin: Rule = {
           ['tcp-request'],
         ]
 
-        const isExposed = listenersOf(page).some(({ address }) => address && !isLoopback(address))
-        if (!adminLine || !isExposed || accessControls.some((prefix) => setting(page, ...prefix))) {
+        const isExposed = listFrontendListeners(page).some(
+          ({ address }) => address && !isLoopback(address),
+        )
+        if (
+          !adminLine ||
+          !isExposed ||
+          accessControls.some((prefix) => findSetting(page, ...prefix))
+        ) {
           continue
         }
 
@@ -34,7 +46,7 @@ const openAdmin: Rule = {
           at: adminLine.at,
           message: `The statistics page of ${page.name} accepts commands without a password.`,
           consequence: 'Whoever reaches the port can take every API server out of service.',
-          correction: editsOf(adminLine).remove(adminLine),
+          correction: createEdits(adminLine).remove(adminLine),
         }
       }
     }
@@ -59,21 +71,21 @@ const knownPassword: Rule = {
   *check(site) {
     for (const { file, config } of listApiConfigs(site)) {
       const pages = config.sections.filter(
-        (section) => isFrontend(section) && modeOf(section) === 'http',
+        (section) => isFrontend(section) && getProxyMode(section) === 'http',
       )
 
       for (const page of pages) {
-        const login = ancestry(page)
-          .flatMap((section) => ownLines(section, 'stats', 'auth'))
+        const login = getInheritanceChain(page)
+          .flatMap((section) => findOwnLines(section, 'stats', 'auth'))
           .find(({ words }) => isGuessable(words[2] ?? ''))
 
-        if (!login || !listenersOf(page).some(({ address }) => address === '*')) continue
+        if (!login || !listFrontendListeners(page).some(({ address }) => address === '*')) continue
 
         yield {
           host: file.host,
           at: login.at,
           message: `The statistics page of ${page.name} listens on all addresses, and its password is easy to guess.`,
-          consequence: `Whoever reaches the port ${setting(page, 'stats', 'admin') ? 'can take every API server out of service' : 'sees all servers and their state'}.`,
+          consequence: `Whoever reaches the port ${findSetting(page, 'stats', 'admin') ? 'can take every API server out of service' : 'sees all servers and their state'}.`,
           correction: [
             '# Replace it with the output of `openssl rand -hex 16`, here and in your monitoring. Or bind the page to 127.0.0.1.',
           ],

@@ -1,5 +1,5 @@
-import type { Rule } from '../../program.js'
-import { refusalMistake } from '../../proxy/rule.js'
+import type { Rule } from '../../analyzer.js'
+import { toConfigErrorMistake } from '../../proxy/rule.js'
 import { haproxyReader } from '../parse.js'
 
 const defineSyntaxRule = (rule: Omit<Rule, 'check'>, dependsOnVersion: boolean): Rule => ({
@@ -10,7 +10,7 @@ const defineSyntaxRule = (rule: Omit<Rule, 'check'>, dependsOnVersion: boolean):
       .flatMap(({ file, config }) =>
         config.refusals
           .filter(({ since }) => (since !== undefined) === dependsOnVersion)
-          .map((refusal) => refusalMistake('haproxy', file, refusal)),
+          .map((refusal) => toConfigErrorMistake('haproxy', file, refusal)),
       ),
 })
 

@@ -1,30 +1,41 @@
-import { firstConfirm, type Located } from '../../correction.js'
+import type { Rule } from '../../analyzer.js'
+import { confirmFirst, type Located } from '../../correction.js'
 import { isLoopback } from '../../formats/url.js'
-import type { Rule } from '../../program.js'
 import { insecurePort } from '../../proxy/insecure-port.js'
-import { servingInsecurePort } from '../../proxy/recognise-api.js'
-import { confirmNames } from '../../proxy/rule.js'
-import { idleRules, longestWatchMs, seconds } from '../../proxy/timeouts.js'
-import { backendsOf, cluesOf, endsTls, listenersOf } from '../api-backends.js'
-import { modeOf, ownLines, routesOf, type Section, setting } from '../config.js'
-import { timeoutMs } from '../health-check.js'
+import { selectInsecurePortBackends } from '../../proxy/recognise-api.js'
+import { confirmCertificateNames } from '../../proxy/rule.js'
+import { formatProxyTimeout, idleRules, longestWatchMs } from '../../proxy/timeouts.js'
+import {
+  collectBackendClues,
+  listFrontendListeners,
+  listUsedBackends,
+  terminatesTls,
+} from '../api-backends.js'
+import {
+  findOwnLines,
+  findSetting,
+  getProxyMode,
+  listBackendRoutes,
+  type Section,
+} from '../config.js'
+import { getSectionTimeoutMs } from '../health-check.js'
 import { haproxyReader } from '../parse.js'
-import { backendRule, withoutOptions, withSetting } from './backend-rule.js'
+import { defineBackendRule, suggestRemovingOptions, suggestSetting } from './backend-rule.js'
 
 /** Suggests no change for a timeout that is long enough, unlimited, or set by a variable. */
 const raiseTimeout = (findingLine: Located, section: Section, name: string): string[] =>
-  timeoutMs(section, name) < longestWatchMs
-    ? withSetting(findingLine, section, `timeout ${name}`, '1h')
+  getSectionTimeoutMs(section, name) < longestWatchMs
+    ? suggestSetting(findingLine, section, `timeout ${name}`, '1h')
     : []
 
 const idleTimeoutRules = idleRules.map((rule) =>
-  backendRule(rule, ({ section, frontends, summary, idle: line }) => {
+  defineBackendRule(rule, ({ section, frontends, summary, idle: line }) => {
     const verdict = rule.evaluate(summary.idleMs)
     if (!line || !verdict) return undefined
 
     return {
       at: line.at,
-      message: `timeout ${line.words[1]} closes a connection to the API that is idle for ${seconds(summary.idleMs)}.`,
+      message: `timeout ${line.words[1]} closes a connection to the API that is idle for ${formatProxyTimeout(summary.idleMs)}.`,
       ...verdict,
       correction:
         line.words[1] === 'tunnel'
@@ -37,7 +48,7 @@ const idleTimeoutRules = idleRules.map((rule) =>
   }),
 )
 
-const httpMode = backendRule(
+const httpMode = defineBackendRule(
   {
     id: 'http-mode',
     title: 'haproxy does not pass TLS through to the API server',
@@ -47,18 +58,20 @@ const httpMode = backendRule(
   },
   ({ section, frontends, servers }) => {
     const tlsServer = servers.find(({ options }) => options.has('ssl'))
-    const httpSections = [section, ...frontends].filter((proxy) => modeOf(proxy) === 'http')
-    const tlsFrontend = frontends.find(endsTls)
+    const httpSections = [section, ...frontends].filter((proxy) => getProxyMode(proxy) === 'http')
+    const tlsFrontend = frontends.find(terminatesTls)
     const findingLine =
-      (tlsFrontend && ownLines(tlsFrontend, 'bind')[0]) ??
-      (httpSections[0] && setting(httpSections[0], 'mode')) ??
+      (tlsFrontend && findOwnLines(tlsFrontend, 'bind')[0]) ??
+      (httpSections[0] && findSetting(httpSections[0], 'mode')) ??
       tlsServer?.line
 
     // A frontend in mode http with a backend in mode tcp does not start.
-    if (!findingLine || (httpSections.length > 0 && modeOf(section) === 'tcp')) return undefined
+    if (!findingLine || (httpSections.length > 0 && getProxyMode(section) === 'tcp')) {
+      return undefined
+    }
 
     const requestsSucceed =
-      tlsServer !== undefined && (tlsFrontend !== undefined || modeOf(section) === 'http')
+      tlsServer !== undefined && (tlsFrontend !== undefined || getProxyMode(section) === 'http')
     return {
       at: findingLine.at,
       message: `The TLS connections of clients do not reach the servers of ${section.name} unchanged.`,
@@ -67,12 +80,12 @@ const httpMode = backendRule(
         : 'One side speaks TLS and the other does not, so no request reaches the API server.',
       harm: requestsSucceed ? undefined : 'cuts-normal-use',
       correction: [
-        ...(requestsSucceed || tlsFrontend ? [confirmNames] : []),
-        ...(frontends.some((frontend) => routesOf(frontend).length > 1)
+        ...(requestsSucceed || tlsFrontend ? [confirmCertificateNames] : []),
+        ...(frontends.some((frontend) => listBackendRoutes(frontend).length > 1)
           ? ['# Give the API a frontend of its own, because the other backends need HTTP.']
           : []),
         ...[...new Set(httpSections)].flatMap((proxy) =>
-          withSetting(findingLine, proxy, 'mode', 'tcp'),
+          suggestSetting(findingLine, proxy, 'mode', 'tcp'),
         ),
         ...(tlsFrontend ? ['# Remove ssl and crt from bind.'] : []),
         ...(tlsServer ? ['# Replace ssl with check-ssl on the servers.'] : []),
@@ -81,7 +94,7 @@ const httpMode = backendRule(
   },
 )
 
-const proxyProtocol = backendRule(
+const proxyProtocol = defineBackendRule(
   {
     id: 'proxy-protocol',
     title: 'haproxy sends the PROXY protocol to the API server',
@@ -103,12 +116,12 @@ const proxyProtocol = backendRule(
       message: `${option.name} sends a header that the API server does not understand.`,
       consequence: 'Unless the server is another proxy, every TLS handshake fails.',
       correction: [
-        firstConfirm(
+        confirmFirst(
           'curl -k https://SERVER:6443/livez',
           'gets a response',
           'the server is a proxy that needs the header',
         ),
-        ...withoutOptions(option.line, { lines }, names),
+        ...suggestRemovingOptions(option.line, { lines }, names),
       ],
     }
   },
@@ -119,9 +132,16 @@ const insecurePortRule: Rule = {
   id: 'haproxy/insecure-port',
   *check(site) {
     for (const { file, config } of site.read(haproxyReader)) {
-      for (const backend of servingInsecurePort(backendsOf(config), cluesOf)) {
+      for (const backend of selectInsecurePortBackends(
+        listUsedBackends(config),
+        collectBackendClues,
+      )) {
         const { section, frontends } = backend
-        if (frontends.flatMap(listenersOf).every(({ address }) => address && isLoopback(address))) {
+        if (
+          frontends
+            .flatMap(listFrontendListeners)
+            .every(({ address }) => address && isLoopback(address))
+        ) {
           continue
         }
 

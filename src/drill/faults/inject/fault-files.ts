@@ -1,5 +1,5 @@
 import { getTiming } from '../../../config/timing.js'
-import { joinParameters } from '../../../etcd/join.js'
+import { buildJoinParameters } from '../../../etcd/join.js'
 import { guestScript } from '../../../machine/guest-script.js'
 import { etcdMachines } from '../../../model/cluster.js'
 import type { FileSpec } from '../../../model/managed-file.js'
@@ -7,7 +7,7 @@ import { guestFile } from '../../../package.js'
 import { apiServerUrl } from '../../../render/endpoint.js'
 import { etcdClientUrl, etcdPeerUrl } from '../../../render/etcd.js'
 import type { FaultContext, Mechanism } from '../fault.js'
-import { faultDir } from './names.js'
+import { getFaultDir } from './names.js'
 
 /** Functions for the fault scripts, which source them from their own directory. */
 const libraryScripts = [
@@ -36,7 +36,10 @@ const renderScripts = (mechanism: Mechanism, context: FaultContext): Record<stri
   return {
     'fault.sh': guestScript(`faults/${mechanism.script}.sh`, mechanism.parameters(context)),
     'etcd.sh': guestScript('faults/etcd.sh', buildEtcdParameters(context)),
-    'join.sh': guestScript('etcd/join.sh', joinParameters(cluster, machine, getTiming(cluster))),
+    'join.sh': guestScript(
+      'etcd/join.sh',
+      buildJoinParameters(cluster, machine, getTiming(cluster)),
+    ),
     ...Object.fromEntries(libraryScripts.map((name) => [name, guestFile(`faults/${name}`)])),
   }
 }
@@ -49,7 +52,7 @@ export interface FaultFiles {
 }
 
 /** Renders everything that a machine needs to inject a fault and to revert it on its own. */
-export const faultFiles = (
+export const renderFaultFiles = (
   title: string,
   mechanism: Mechanism,
   context: FaultContext,
@@ -62,7 +65,7 @@ export const faultFiles = (
 
   return {
     files: Object.entries(contentByName).map(([name, content]) => ({
-      path: `${faultDir(context.id)}/${name}`,
+      path: `${getFaultDir(context.id)}/${name}`,
       content,
       mode: 0o600,
     })),

@@ -4,21 +4,21 @@
  */
 
 /** The format of the id that distinguishes faults that are open at the same time. */
-export const faultId = /^[a-z0-9][a-z0-9-]{0,40}$/
+export const faultIdPattern = /^[a-z0-9][a-z0-9-]{0,40}$/
 
 /** Each fault has a directory here. It is on disk, so that it survives a power loss. */
 export const faultsDir = '/var/lib/quorate/drill'
-export const faultDir = (id: string): string => `${faultsDir}/${id}`
+export const getFaultDir = (id: string): string => `${faultsDir}/${id}`
 
 /** Prefix of the systemd timers that revert faults. */
 export const unitPrefix = 'quorate-undo-'
-export const unitOf = (id: string): string => `${unitPrefix}${id}`
+export const getUndoUnit = (id: string): string => `${unitPrefix}${id}`
 /**
  * The timer during the preparation. It is stopped only after the timer of the fault itself has
  * started.
  */
-export const prepareUnitOf = (id: string): string => `${unitOf(id)}-prepare`
+export const getPreparationUndoUnit = (id: string): string => `${getUndoUnit(id)}-prepare`
 
 /** Prefix of the nftables tables of faults. */
 export const tablePrefix = 'quorate_fault_'
-export const tableOf = (id: string): string => `${tablePrefix}${id.replaceAll('-', '_')}`
+export const getFaultTableName = (id: string): string => `${tablePrefix}${id.replaceAll('-', '_')}`

@@ -4,15 +4,19 @@ import type { MachineSpec } from '../../../model/cluster.js'
 import { problemError } from '../../../model/problem.js'
 import type { ActiveFault, TimedProof } from '../active-fault.js'
 import type { FaultSpec } from '../fault.js'
-import { randomOf } from '../random.js'
-import { clusterOf, type DrillScope } from '../scope.js'
-import { allProofs } from './await-proof.js'
-import { faultFiles } from './fault-files.js'
-import { fromOutside } from './from-outside.js'
-import { faultId } from './names.js'
-import { type OnMachine, type OnMachineOptions, onMachine } from './on-machine.js'
-import { onHostReboot } from './reboot-host.js'
-import type { OutsideKind } from './record.js'
+import { createSeededRandom } from '../random.js'
+import { type DrillScope, findOwningCluster } from '../scope.js'
+import { renderFaultFiles } from './fault-files.js'
+import type { LabFaultKind } from './lab-fault-record.js'
+import { createLabInjector } from './lab-injector.js'
+import { faultIdPattern } from './names.js'
+import { combineProofs } from './proofs.js'
+import { createRebootInjector } from './reboot-injector.js'
+import {
+  createScriptInjector,
+  type FaultInjector,
+  type FaultInjectorOptions,
+} from './script-injector.js'
 
 /**
  * One fault on its machines. Call the methods in this order. `undo` can be called at any time and
@@ -56,21 +60,21 @@ export interface OpenFaultOptions extends DrillScope {
   random?: () => number
 }
 
-interface NamedInjector extends OnMachine {
+interface NamedInjector extends FaultInjector {
   /** The names of the machines that it acts on, for messages. */
   name: string
 }
 
 /** One injector per lab: with a hosted control plane, the victims can belong to two labs. */
 const createLabInjectors = (
-  kind: OutsideKind,
+  kind: LabFaultKind,
   victims: readonly MachineSpec[],
   defaultLab: Lab,
   options: OpenFaultOptions,
-  injectorOptions: OnMachineOptions,
+  injectorOptions: FaultInjectorOptions,
 ): NamedInjector[] => {
-  const random = options.random ?? randomOf(Date.now())
-  const clusters = [...new Set(victims.map((victim) => clusterOf(options, victim.name)))]
+  const random = options.random ?? createSeededRandom(Date.now())
+  const clusters = [...new Set(victims.map((victim) => findOwningCluster(options, victim.name)))]
 
   return clusters.map(({ cluster, fleet, lab = defaultLab }) => {
     const machines = victims.filter((victim) =>
@@ -79,7 +83,7 @@ const createLabInjectors = (
 
     return {
       name: machines.map((machine) => machine.name).join(', '),
-      ...fromOutside({ ...injectorOptions, kind, machines, cluster, fleet, lab, random }),
+      ...createLabInjector({ ...injectorOptions, kind, machines, cluster, fleet, lab, random }),
     }
   })
 }
@@ -98,8 +102,8 @@ const createInjectors = (
   if (mechanism.kind === 'script') {
     return victims.map((machine) => {
       const connection = fleet.machine(machine.name)
-      const files = faultFiles(title, mechanism, { cluster, machine, victims, id })
-      return { name: machine.name, ...onMachine(connection, files, injectorOptions) }
+      const files = renderFaultFiles(title, mechanism, { cluster, machine, victims, id })
+      return { name: machine.name, ...createScriptInjector(connection, files, injectorOptions) }
     })
   }
 
@@ -108,7 +112,7 @@ const createInjectors = (
 
   return victims.map((machine) => ({
     name: machine.name,
-    ...onHostReboot(fleet.machine(machine.name), injectorOptions),
+    ...createRebootInjector(fleet.machine(machine.name), injectorOptions),
   }))
 }
 
@@ -122,14 +126,14 @@ export const openFault = async (
   victims: readonly MachineSpec[],
   options: OpenFaultOptions,
 ): Promise<OpenFault> => {
-  if (!faultId.test(options.id)) throw new Error(`invalid fault id: ${options.id}`)
+  if (!faultIdPattern.test(options.id)) throw new Error(`invalid fault id: ${options.id}`)
 
   const injectors = createInjectors(spec, victims, options)
 
   const summarize = (proofs: readonly TimedProof[], defaultMessage: string): TimedProof => {
     if (proofs.length === 0) return { proven: true, says: defaultMessage, atMs: monotonicMs() }
 
-    return allProofs(proofs.map((proof, i) => ({ name: injectors[i]?.name ?? '', ...proof })))
+    return combineProofs(proofs.map((proof, i) => ({ name: injectors[i]?.name ?? '', ...proof })))
   }
 
   return {

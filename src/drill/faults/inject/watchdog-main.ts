@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { openLab } from '../../../lab/lab.js'
-import { endRecord } from './end-record.js'
-import { readRecord } from './record.js'
+import { readRecord } from './lab-fault-record.js'
+import { revertRecordedFault } from './revert-lab-fault.js'
 
 /**
  * The watchdog of one fault that acts from outside the machine. It reverts the fault at its
@@ -30,7 +30,7 @@ const main = async (): Promise<void> => {
   const lab = openLab(record.cluster, record.stateRoot)
   for (let attempt = 0; attempt < maxAttempts; attempt++) {
     try {
-      await endRecord(path, lab)
+      await revertRecordedFault(path, lab)
       break
     } catch {
       await sleep(5000)

@@ -1,19 +1,19 @@
 import type { VirtualIpManager } from '../../../virtual-ip/manager.js'
 import { managers } from '../../../virtual-ip/managers.js'
-import { ofManager } from '../by-manager.js'
-import { withRestart, withService, withVirtualIp } from '../conditions.js'
+import { withAutomaticRestart, withSystemdService, withVirtualIp } from '../conditions.js'
+import { losesProxy } from '../failure-domains.js'
 import type { FaultSpec } from '../fault.js'
-import { asFound, proxyProgram } from '../program.js'
-import { proxyComponent } from '../what-is-lost.js'
-import { programFault } from './program-fault.js'
+import { getProxyProcess, withObservedSupervisor } from '../target-process.js'
+import { buildManagerFaultFields } from '../vip-manager.js'
+import { defineProcessFault } from './process-fault.js'
 
 const holderDefaults = { victim: 'virtual IP holder' as const, requires: withVirtualIp }
 
 const proxyDefaults = {
   ...holderDefaults,
-  program: proxyProgram,
-  lost: proxyComponent,
-  alsoRequires: [withRestart('proxy')],
+  program: getProxyProcess,
+  lost: losesProxy,
+  alsoRequires: [withAutomaticRestart('proxy')],
 }
 
 const scriptByAction = {
@@ -26,9 +26,9 @@ const buildManagerProcessFaults = (manager: VirtualIpManager): FaultSpec[] =>
   manager.faults.processes.map((fault) => {
     const { id, title, description, predicted, how: action, component, program, unit } = fault
     const { observedAs } = manager.faults
-    const buildCondition = action === 'stop' ? withService : withRestart
+    const buildCondition = action === 'stop' ? withSystemdService : withAutomaticRestart
 
-    return programFault({
+    return defineProcessFault({
       id,
       title,
       description,
@@ -36,7 +36,7 @@ const buildManagerProcessFaults = (manager: VirtualIpManager): FaultSpec[] =>
       victim: holderDefaults.victim,
       script: scriptByAction[action],
       program: ({ observed }, { name }) =>
-        asFound(
+        withObservedSupervisor(
           { program, unit, namespace: '' },
           observedAs && observed?.machines[name]?.[observedAs],
         ),
@@ -45,14 +45,14 @@ const buildManagerProcessFaults = (manager: VirtualIpManager): FaultSpec[] =>
         later_units: manager.units.slice(manager.units.indexOf(unit) + 1).join(' '),
       }),
       lost: () => [{ kind: 'component', name: component }],
-      ...ofManager(manager, fault),
+      ...buildManagerFaultFields(manager, fault),
       alsoRequires: observedAs ? [buildCondition(observedAs)] : [],
     })
   })
 
 /** Faults that kill, freeze or stop a process on the balancer that holds the virtual IP. */
 export const balancerFaults: readonly FaultSpec[] = [
-  programFault({
+  defineProcessFault({
     id: 'proxy-kill',
     title: 'Proxy killed on the virtual IP holder',
     description: 'All connections through it are reset.',
@@ -60,7 +60,7 @@ export const balancerFaults: readonly FaultSpec[] = [
     predicted: 'proxy-killed',
     ...proxyDefaults,
   }),
-  programFault({
+  defineProcessFault({
     id: 'proxy-freeze',
     title: 'Proxy frozen on the virtual IP holder',
     description: 'The process still exists, so only a check that sends a request detects it.',
@@ -68,14 +68,14 @@ export const balancerFaults: readonly FaultSpec[] = [
     predicted: 'proxy-frozen',
     ...proxyDefaults,
   }),
-  programFault({
+  defineProcessFault({
     id: 'proxy-stop',
     title: 'Proxy stopped cleanly on the virtual IP holder',
     description: 'It is not restarted, so the virtual IP has to move.',
     script: 'stop-unit',
     predicted: 'proxy-stopped',
     ...proxyDefaults,
-    alsoRequires: [withService('proxy')],
+    alsoRequires: [withSystemdService('proxy')],
   }),
   ...managers.flatMap(buildManagerProcessFaults),
 ]

@@ -1,20 +1,20 @@
-import { withServers } from '../conditions.js'
+import { withMultipleApiServers } from '../conditions.js'
+import { losesComponent } from '../failure-domains.js'
 import type { FaultSpec } from '../fault.js'
-import { controlPlaneProgram, programs } from '../program.js'
-import { component } from '../what-is-lost.js'
-import { programFault } from './program-fault.js'
+import { locateControlPlaneProcess, targetProcesses } from '../target-process.js'
+import { defineProcessFault } from './process-fault.js'
 
 const apiServerDefaults = {
-  program: controlPlaneProgram(programs.apiServer),
-  lost: component('API server'),
-  requires: withServers,
+  program: locateControlPlaneProcess(targetProcesses.apiServer),
+  lost: losesComponent('API server'),
+  requires: withMultipleApiServers,
 }
 
 /**
  * Faults that kill, freeze or stop an API server, or the leading controller-manager or scheduler.
  */
 export const controlPlaneFaults: readonly FaultSpec[] = [
-  programFault({
+  defineProcessFault({
     id: 'apiserver-kill',
     title: 'API server behind the endpoint killed',
     description:
@@ -24,7 +24,7 @@ export const controlPlaneFaults: readonly FaultSpec[] = [
     predicted: 'api-server-killed',
     ...apiServerDefaults,
   }),
-  programFault({
+  defineProcessFault({
     id: 'apiserver-freeze',
     title: 'API server behind the endpoint frozen',
     description:
@@ -35,7 +35,7 @@ export const controlPlaneFaults: readonly FaultSpec[] = [
     expects: { also: { 'HTTP/2 with ping': 'unbounded' } },
     ...apiServerDefaults,
   }),
-  programFault({
+  defineProcessFault({
     id: 'apiserver-stop',
     title: 'API server behind the endpoint stopped cleanly',
     description: 'SIGTERM: /readyz fails first, and it keeps serving during the shutdown delay.',
@@ -46,7 +46,7 @@ export const controlPlaneFaults: readonly FaultSpec[] = [
     ...apiServerDefaults,
     holdMs: 12_000,
   }),
-  programFault({
+  defineProcessFault({
     id: 'other-apiserver-kill',
     title: 'Another API server killed',
     description: 'An API server with fewer connections.',
@@ -55,54 +55,54 @@ export const controlPlaneFaults: readonly FaultSpec[] = [
     predicted: 'api-server-killed',
     ...apiServerDefaults,
   }),
-  programFault({
+  defineProcessFault({
     id: 'controller-manager-kill',
     title: 'Leading controller manager killed',
     description: 'Its lease has to expire before another one takes over.',
     victim: 'controller-manager leader',
-    program: controlPlaneProgram(programs.controllerManager),
+    program: locateControlPlaneProcess(targetProcesses.controllerManager),
     script: 'kill-process',
-    lost: component('controller-manager'),
+    lost: losesComponent('controller-manager'),
     predicted: 'nothing',
     expects: { also: { 'controller-manager at work': 'controllers' } },
-    requires: withServers,
+    requires: withMultipleApiServers,
   }),
-  programFault({
+  defineProcessFault({
     id: 'controller-manager-freeze',
     title: 'Leading controller manager frozen',
     description: 'When it continues, it must detect that it is no longer active.',
     victim: 'controller-manager leader',
-    program: controlPlaneProgram(programs.controllerManager),
+    program: locateControlPlaneProcess(targetProcesses.controllerManager),
     script: 'freeze-process',
-    lost: component('controller-manager'),
+    lost: losesComponent('controller-manager'),
     predicted: 'nothing',
     expects: { also: { 'controller-manager at work': 'controllers' } },
-    requires: withServers,
+    requires: withMultipleApiServers,
     holdMs: 12_000,
   }),
-  programFault({
+  defineProcessFault({
     id: 'scheduler-kill',
     title: 'Leading scheduler killed',
     description: 'Its lease has to expire before another one takes over.',
     victim: 'scheduler leader',
-    program: controlPlaneProgram(programs.scheduler),
+    program: locateControlPlaneProcess(targetProcesses.scheduler),
     script: 'kill-process',
-    lost: component('scheduler'),
+    lost: losesComponent('scheduler'),
     predicted: 'nothing',
     expects: { also: { 'scheduler at work': 'leases' } },
-    requires: withServers,
+    requires: withMultipleApiServers,
   }),
-  programFault({
+  defineProcessFault({
     id: 'scheduler-freeze',
     title: 'Leading scheduler frozen',
     description: 'When it continues, it must detect that it is no longer active.',
     victim: 'scheduler leader',
-    program: controlPlaneProgram(programs.scheduler),
+    program: locateControlPlaneProcess(targetProcesses.scheduler),
     script: 'freeze-process',
-    lost: component('scheduler'),
+    lost: losesComponent('scheduler'),
     predicted: 'nothing',
     expects: { also: { 'scheduler at work': 'leases' } },
-    requires: withServers,
+    requires: withMultipleApiServers,
     holdMs: 12_000,
   }),
 ]

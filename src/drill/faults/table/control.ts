@@ -1,13 +1,13 @@
-import { always, withEtcdMajority, withRestart } from '../conditions.js'
+import { always, withAutomaticRestart, withEtcdMajority } from '../conditions.js'
+import { losesNothing } from '../failure-domains.js'
 import type { FaultSpec } from '../fault.js'
-import { etcdProgram } from '../program.js'
-import { nothing } from '../what-is-lost.js'
+import { getEtcdProcess } from '../target-process.js'
 
 /**
  * Experimental controls, which test the drill itself. Its results are worthless if it misses a real
  * outage or reports one that did not happen.
  */
-export const controls: readonly FaultSpec[] = [
+export const controlFaults: readonly FaultSpec[] = [
   {
     id: 'no-fault',
     title: 'No fault at all',
@@ -19,7 +19,7 @@ export const controls: readonly FaultSpec[] = [
     mechanism: { kind: 'nothing' },
     inForceWhen: 'nothing was changed',
     goneWhen: 'there is nothing to revert',
-    lost: nothing,
+    lost: losesNothing,
     predicted: 'nothing',
     // Nothing has to recover. Failing checks mean that the drill's requests overload the cluster,
     // so the drill must stop soon.
@@ -39,7 +39,7 @@ export const controls: readonly FaultSpec[] = [
     mechanism: { kind: 'probe-path' },
     inForceWhen: 'their connections are closed, and new ones lead to a port that never responds',
     goneWhen: 'new connections lead to the endpoint',
-    lost: nothing,
+    lost: losesNothing,
     predicted: 'probe-path-cut',
     expects: { headline: 'writes' },
     holdMs: 5000,
@@ -57,11 +57,11 @@ export const controls: readonly FaultSpec[] = [
     mechanism: {
       kind: 'script',
       script: 'freeze-process',
-      parameters: ({ cluster, machine }) => etcdProgram(cluster, machine),
+      parameters: ({ cluster, machine }) => getEtcdProcess(cluster, machine),
     },
     inForceWhen: 'every etcd process on the majority of the members is in state T',
     goneWhen: 'none of them is in state T',
-    lost: nothing,
+    lost: losesNothing,
     predicted: 'unbounded',
     // Writes certainly fail. With node-local proxies, new connections succeed, because they
     // transfer no data.
@@ -69,6 +69,6 @@ export const controls: readonly FaultSpec[] = [
     holdMs: 8000,
     settleMs: 3000,
     requires: withEtcdMajority,
-    alsoRequires: [withRestart('etcd')],
+    alsoRequires: [withAutomaticRestart('etcd')],
   },
 ]

@@ -1,16 +1,16 @@
 import { getTiming } from '../../../config/timing.js'
 import type { Cluster } from '../../../model/cluster.js'
-import { withEtcdMajority, withEtcdTools, withRestart } from '../conditions.js'
+import { withAutomaticRestart, withEtcdMajority, withEtcdTools } from '../conditions.js'
+import { losesComponent } from '../failure-domains.js'
 import type { FaultSpec } from '../fault.js'
-import { etcdProgram } from '../program.js'
-import { component } from '../what-is-lost.js'
-import { programFault } from './program-fault.js'
+import { getEtcdProcess } from '../target-process.js'
+import { defineProcessFault } from './process-fault.js'
 
 const etcdDefaults = {
-  program: etcdProgram,
-  lost: component('etcd member'),
+  program: getEtcdProcess,
+  lost: losesComponent('etcd member'),
   requires: withEtcdMajority,
-  alsoRequires: [withRestart('etcd')],
+  alsoRequires: [withAutomaticRestart('etcd')],
 }
 
 /** Maximum time until a balancer detects that an API server shuts down. */
@@ -21,7 +21,7 @@ const getBalancerDetectionSeconds = (cluster: Cluster): number => {
 
 /** Faults that kill, freeze or stop the etcd process of one member. */
 export const etcdFaults: readonly FaultSpec[] = [
-  programFault({
+  defineProcessFault({
     id: 'etcd-leader-kill',
     title: 'etcd leader killed',
     description:
@@ -31,7 +31,7 @@ export const etcdFaults: readonly FaultSpec[] = [
     predicted: 'etcd-leader-lost',
     ...etcdDefaults,
   }),
-  programFault({
+  defineProcessFault({
     id: 'etcd-leader-freeze',
     title: 'etcd leader frozen',
     description: 'Its connections stay open. When it continues, it still acts as the leader.',
@@ -40,7 +40,7 @@ export const etcdFaults: readonly FaultSpec[] = [
     predicted: 'etcd-leader-lost',
     ...etcdDefaults,
   }),
-  programFault({
+  defineProcessFault({
     id: 'etcd-leader-stop',
     title: 'etcd leader stopped cleanly',
     description: 'SIGTERM: it transfers the leadership before it exits.',
@@ -50,7 +50,7 @@ export const etcdFaults: readonly FaultSpec[] = [
     predicted: 'etcd-leader-stopped',
     ...etcdDefaults,
   }),
-  programFault({
+  defineProcessFault({
     id: 'etcd-leader-handover',
     title: 'etcd leader moved, then stopped',
     description:
@@ -62,7 +62,7 @@ export const etcdFaults: readonly FaultSpec[] = [
     ...etcdDefaults,
     alsoRequires: [withEtcdTools],
   }),
-  programFault({
+  defineProcessFault({
     id: 'etcd-follower-kill',
     title: 'etcd follower killed',
     description: 'A minority is lost; clients of that member reconnect.',
@@ -71,7 +71,7 @@ export const etcdFaults: readonly FaultSpec[] = [
     predicted: 'etcd-follower-lost',
     ...etcdDefaults,
   }),
-  programFault({
+  defineProcessFault({
     id: 'etcd-follower-freeze',
     title: 'etcd follower frozen',
     description:
@@ -81,7 +81,7 @@ export const etcdFaults: readonly FaultSpec[] = [
     predicted: 'etcd-follower-lost',
     ...etcdDefaults,
   }),
-  programFault({
+  defineProcessFault({
     id: 'etcd-follower-stop',
     title: 'etcd follower stopped cleanly',
     description: 'SIGTERM to a member that does not lead.',

@@ -1,15 +1,15 @@
 import {
   always,
   withEtcdMajority,
-  withHost,
+  withHostedControlPlane,
   withoutZones,
   withSeparateWorkers,
   withVirtualIp,
   withWorkers,
   withZones,
 } from '../conditions.js'
+import { losesMachines, losesZones } from '../failure-domains.js'
 import type { FaultSpec, Mechanism } from '../fault.js'
-import { wholeMachines, wholeZones } from '../what-is-lost.js'
 
 type MachineFaultKind = 'power' | 'freeze' | 'reboot' | 'power-cycle'
 
@@ -76,27 +76,27 @@ const defineMachineFault = ({ kind, expects, ...rest }: MachineFaultDefinition):
 
 const holderDefaults = {
   victim: 'virtual IP holder' as const,
-  lost: wholeMachines,
+  lost: losesMachines,
   requires: withVirtualIp,
 }
 
 const leaderDefaults = {
   victim: 'etcd leader' as const,
-  lost: wholeMachines,
+  lost: losesMachines,
   requires: withEtcdMajority,
 }
 
 /** A "carrier" is a node of the host cluster that runs an API server of a hosted control plane. */
 const hostNodeDefaults = {
   victim: 'API server behind the endpoint' as const,
-  lost: wholeMachines,
-  requires: withHost,
+  lost: losesMachines,
+  requires: withHostedControlPlane,
   predicted: 'carrier-lost' as const,
 }
 
 const workerDefaults = {
   victim: 'worker' as const,
-  lost: wholeMachines,
+  lost: losesMachines,
   requires: withWorkers,
   predicted: 'nothing' as const,
 }
@@ -199,7 +199,7 @@ export const machineFaults: readonly FaultSpec[] = [
     description: 'All machines of one zone at the same time.',
     victim: 'zone',
     kind: 'power',
-    lost: wholeZones,
+    lost: losesZones,
     predicted: 'zone-lost',
     requires: withZones,
   }),
@@ -209,7 +209,7 @@ export const machineFaults: readonly FaultSpec[] = [
     description: 'Once for each machine, because the loss of one proves nothing about another.',
     victim: 'each machine in turn',
     kind: 'power',
-    lost: wholeMachines,
+    lost: losesMachines,
     predicted: 'zone-lost',
     requires: withoutZones,
   }),

@@ -1,31 +1,31 @@
 import {
   type Cluster,
   getTopology,
+  listMachinesWithRole,
   type MachineSpec,
   nodes,
   type Role,
-  withRole,
 } from '../../../model/cluster.js'
-import { managed } from '../../../model/condition.js'
+import { requiresManagedCluster } from '../../../model/condition.js'
 import { apiEndpoints } from '../../../render/endpoint.js'
 import type { VirtualIpManager } from '../../../virtual-ip/manager.js'
 import { managers } from '../../../virtual-ip/managers.js'
-import { ofManager } from '../by-manager.js'
 import {
-  dnsNameOf,
+  findDnsName,
   withAnnouncements,
+  withDnsName,
   withEtcdMajority,
-  withName,
-  withOtherThanBalancers,
-  withServers,
+  withMultipleApiServers,
+  withNonBalancerMachine,
   withTwoBalancers,
   withVirtualIp,
   withWorkers,
 } from '../conditions.js'
+import { losesMachines, losesNothing } from '../failure-domains.js'
 import type { FaultSpec } from '../fault.js'
-import { nodesNotReady, nodesOutlastMs } from '../on-hosts.js'
-import { nothing, wholeMachines } from '../what-is-lost.js'
-import { packetFault } from './packet-fault.js'
+import { getNodeOutageToleranceMs, nodesNotReadyRisk } from '../host-safety.js'
+import { buildManagerFaultFields } from '../vip-manager.js'
+import { definePacketFault } from './packet-fault.js'
 
 const allPackets = { incoming: ['all'], outgoing: ['all'] }
 
@@ -45,7 +45,7 @@ const warnIfRunsWorkloads =
     const machines =
       cluster.hosted && role === 'control-plane'
         ? nodes(cluster.hosted.host)
-        : withRole(cluster, role)
+        : listMachinesWithRole(cluster, role)
 
     return machines.some(({ roles }) => roles.includes('worker'))
       ? 'it also cuts off the application pods on that machine'
@@ -73,7 +73,7 @@ const victimByPartition = {
 const buildManagerTrafficFaults = (manager: VirtualIpManager): FaultSpec[] =>
   manager.faults.traffic.map((partition) => {
     const { id, title, description, predicted, between, packets } = partition
-    return packetFault({
+    return definePacketFault({
       id,
       title,
       description,
@@ -91,8 +91,8 @@ const buildManagerTrafficFaults = (manager: VirtualIpManager): FaultSpec[] =>
             .map(({ address }) => `ip saddr ${address} ${packets}`),
         }
       },
-      lost: nothing,
-      ...ofManager(manager, partition),
+      lost: losesNothing,
+      ...buildManagerFaultFields(manager, partition),
       alsoRequires: [withTwoBalancers],
     })
   })
@@ -102,65 +102,65 @@ const buildManagerTrafficFaults = (manager: VirtualIpManager): FaultSpec[] =>
  * can be reverted.
  */
 export const networkFaults: readonly FaultSpec[] = [
-  packetFault({
+  definePacketFault({
     id: 'holder-isolated',
     title: 'Virtual IP holder cut off',
     description: 'In both directions. To it, all other machines seem to be down.',
     drop: () => allPackets,
-    lost: wholeMachines,
+    lost: losesMachines,
     predicted: 'holder-lost',
     expects: { splitIsTheFault: true },
     ...holderDefaults,
   }),
-  packetFault({
+  definePacketFault({
     id: 'control-plane-isolated',
     title: 'Control plane with the etcd leader cut off',
     description:
       'In both directions. The leader in the minority must step down, and the majority must continue.',
     drop: () => allPackets,
-    lost: wholeMachines,
+    lost: losesMachines,
     predicted: 'control-plane-lost',
     ...leaderDefaults,
   }),
-  packetFault({
+  definePacketFault({
     id: 'control-plane-deaf',
     title: 'Control plane with the etcd leader receives no packets',
     description:
       'Incoming packets are lost. Its heartbeats are sent, but the responses do not arrive.',
     drop: () => ({ incoming: ['all'] }),
-    lost: nothing,
+    lost: losesNothing,
     predicted: 'control-plane-lost',
     ...leaderDefaults,
   }),
-  packetFault({
+  definePacketFault({
     id: 'control-plane-mute',
     title: 'Control plane with the etcd leader sends no packets',
     description: 'Outgoing packets are lost. It still receives packets from all machines.',
     drop: () => ({ outgoing: ['all'] }),
-    lost: nothing,
+    lost: losesNothing,
     predicted: 'control-plane-lost',
     ...leaderDefaults,
   }),
-  packetFault({
+  definePacketFault({
     id: 'holder-mute',
     title: 'Virtual IP holder sends no packets',
     description: 'Outgoing packets are lost, including those to the other balancers.',
     drop: () => ({ outgoing: ['all'] }),
-    lost: nothing,
+    lost: losesNothing,
     predicted: 'holder-lost',
     expects: { splitIsTheFault: true },
     ...holderDefaults,
   }),
-  packetFault({
+  definePacketFault({
     id: 'holder-deaf',
     title: 'Virtual IP holder receives no packets',
     description: 'Incoming packets are lost. The other balancers still hear it.',
     drop: () => ({ incoming: ['all'] }),
-    lost: nothing,
+    lost: losesNothing,
     predicted: 'holder-deaf',
     ...holderDefaults,
   }),
-  packetFault({
+  definePacketFault({
     id: 'holder-without-servers',
     title: 'Virtual IP holder reaches no API server',
     description:
@@ -169,15 +169,17 @@ export const networkFaults: readonly FaultSpec[] = [
       outgoing: matchApiServers(cluster),
       loopback: matchApiServers(cluster, machine),
     }),
-    lost: nothing,
+    lost: losesNothing,
     predicted: 'holder-cut-off',
     ...holderDefaults,
     riskOnHosts: (cluster) =>
-      withRole(cluster, 'balancer').some((balancer) => nodes(cluster).includes(balancer))
-        ? nodesNotReady
+      listMachinesWithRole(cluster, 'balancer').some((balancer) =>
+        nodes(cluster).includes(balancer),
+      )
+        ? nodesNotReadyRisk
         : undefined,
   }),
-  packetFault({
+  definePacketFault({
     id: 'apiservers-cut',
     title: 'No API server accepts connections',
     description:
@@ -187,14 +189,14 @@ export const networkFaults: readonly FaultSpec[] = [
       incoming: matchApiServers(cluster, machine),
       loopback: matchApiServers(cluster, machine),
     }),
-    lost: nothing,
+    lost: losesNothing,
     predicted: 'servers-cut',
     expects: { apiLost: true, holderStays: true, headline: 'pod to Service to pod' },
     riskOnHosts: 'the API is not available meanwhile',
     requires: withTwoBalancers,
-    alsoRequires: [withWorkers, managed("it needs quorate's test pods")],
+    alsoRequires: [withWorkers, requiresManagedCluster("it needs quorate's test pods")],
   }),
-  packetFault({
+  definePacketFault({
     id: 'etcd-pair-cut',
     title: 'etcd leader and one follower cut from each other',
     description: 'The third member reaches both. Without pre-vote, this causes repeated elections.',
@@ -204,12 +206,12 @@ export const networkFaults: readonly FaultSpec[] = [
         victims.find((victim) => victim.name !== machine.name)?.address ?? machine.address
       return { incoming: [`ip saddr ${peerAddress}`], outgoing: [`ip daddr ${peerAddress}`] }
     },
-    lost: nothing,
+    lost: losesNothing,
     predicted: 'etcd-leader-stuck',
     requires: withEtcdMajority,
   }),
   ...managers.flatMap(buildManagerTrafficFaults),
-  packetFault({
+  definePacketFault({
     id: 'apiserver-etcd-cut',
     title: 'API server cut off from its etcd member',
     description:
@@ -218,19 +220,20 @@ export const networkFaults: readonly FaultSpec[] = [
     drop: ({ cluster, victims, machine }) => {
       if (getTopology(cluster) === 'stacked') return { loopback: ['tcp dport 2379'] }
 
-      const member = withRole(cluster, 'etcd').find(
+      const member = listMachinesWithRole(cluster, 'etcd').find(
         (candidate) => candidate.name !== machine.name && !victims.includes(candidate),
       )
       return { outgoing: [`ip daddr ${member?.address ?? machine.address} tcp dport 2379`] }
     },
-    lost: nothing,
+    lost: losesNothing,
     predicted: 'api-server-without-store',
-    requires: withServers,
+    requires: withMultipleApiServers,
   }),
-  packetFault({
+  definePacketFault({
     id: 'workers-cut',
     // 20 s covers the partition and the time until TCP retransmits the lost packets.
-    riskOnHosts: (cluster) => (nodesOutlastMs(cluster) < 20_000 ? nodesNotReady : undefined),
+    riskOnHosts: (cluster) =>
+      getNodeOutageToleranceMs(cluster) < 20_000 ? nodesNotReadyRisk : undefined,
     title: 'Workers cut off from the endpoint',
     description:
       'Their nodes cannot report their state. Their pods must keep running and must not be evicted immediately.',
@@ -242,7 +245,7 @@ export const networkFaults: readonly FaultSpec[] = [
         outgoing: servers.map(({ address, port }) => `ip daddr ${address} tcp dport ${port}`),
       }
     },
-    lost: nothing,
+    lost: losesNothing,
     predicted: 'nothing',
     // With node-local balancers, new connections reach the proxy on the same node, which is cut off
     // from the API servers.
@@ -250,21 +253,21 @@ export const networkFaults: readonly FaultSpec[] = [
     requires: withWorkers,
   }),
   {
-    ...packetFault({
+    ...definePacketFault({
       id: 'rogue-virtual-ip',
       title: 'An unknown machine takes the virtual IP',
       description:
         'A machine without the role balancer adds the address and announces it. The holder must get the traffic back, and the check must detect it.',
       victim: 'machine without the role balancer',
       drop: () => ({}),
-      lost: nothing,
+      lost: losesNothing,
       predicted: 'address-claimed',
       expects: {
         also: { 'API server directly': 'nothing' },
         splitIsTheFault: true,
         detectedByCheck: 'virtual-ip/one-holder',
       },
-      requires: withOtherThanBalancers,
+      requires: withNonBalancerMachine,
     }),
     mechanism: {
       kind: 'script',
@@ -279,7 +282,7 @@ export const networkFaults: readonly FaultSpec[] = [
     inForceWhen: 'the machine has the address, and the check for a single holder fails',
     goneWhen: 'the machine does not have the address',
   },
-  packetFault({
+  definePacketFault({
     id: 'dns-lost',
     title: 'No machine reaches a name server',
     description:
@@ -294,24 +297,24 @@ export const networkFaults: readonly FaultSpec[] = [
       // The lookup uses a unique name, so that no cache or hosts file can resolve it.
       return {
         outgoing: ['udp', 'tcp'].map((protocol) => `${externalMatch} ${protocol} dport 53`),
-        lookup: `${id}.${dnsNameOf(cluster)}.`,
+        lookup: `${id}.${findDnsName(cluster)}.`,
       }
     },
-    lost: nothing,
+    lost: losesNothing,
     predicted: 'nothing',
     expects: { also: { 'pod to Service to pod': 'nothing', DNS: 'nothing' } },
     riskOnHosts: 'applications cannot resolve names outside the cluster meanwhile',
-    requires: withName,
+    requires: withDnsName,
   }),
-  packetFault({
+  definePacketFault({
     id: 'large-packets-lost',
     riskOnHosts: warnIfRunsWorkloads('control-plane'),
     title: 'Packets above 1400 bytes lost at a control plane',
     description: 'A wrong MTU on the path: handshakes succeed, but large responses never arrive.',
     victim: 'another API server',
     drop: () => ({ incoming: ['ip length > 1400'], outgoing: ['ip length > 1400'] }),
-    lost: nothing,
+    lost: losesNothing,
     predicted: 'control-plane-lost',
-    requires: withServers,
+    requires: withMultipleApiServers,
   }),
 ]

@@ -3,10 +3,10 @@ import type { Cluster } from '../../../model/cluster.js'
 import type { Condition } from '../../../model/condition.js'
 import { hasCoredns, hasKubeProxy } from '../../../model/node.js'
 import { withWorkers } from '../conditions.js'
+import { losesComponent } from '../failure-domains.js'
 import type { FaultSpec } from '../fault.js'
-import { programs } from '../program.js'
-import { component } from '../what-is-lost.js'
-import { programFault } from './program-fault.js'
+import { targetProcesses } from '../target-process.js'
+import { defineProcessFault } from './process-fault.js'
 
 const withCoredns: Condition = { isMet: hasCoredns, unmetReason: 'CoreDNS is not enabled' }
 
@@ -38,77 +38,77 @@ const describeKubeletRestartRisk = (cluster: Cluster): string | undefined => {
 
 /** Faults that kill or stop a node component or CoreDNS. */
 export const nodeFaults: readonly FaultSpec[] = [
-  programFault({
+  defineProcessFault({
     id: 'kubelet-stop',
     riskOnHosts: describeKubeletRestartRisk,
     title: 'kubelet of a worker stopped',
     description: 'Its node becomes NotReady, but its pods keep serving.',
     victim: 'worker',
-    program: programs.kubelet,
+    program: targetProcesses.kubelet,
     script: 'stop-unit',
-    lost: component('kubelet'),
+    lost: losesComponent('kubelet'),
     predicted: 'nothing',
     expects: { also: { 'pod to Service to pod': 'nothing', DNS: 'nothing' } },
     requires: withWorkers,
   }),
-  programFault({
+  defineProcessFault({
     id: 'containerd-kill',
     riskOnHosts: describeContainerdRisk,
     title: 'containerd of a worker killed',
     description: 'Containers keep running, because their shims do.',
     victim: 'worker',
-    program: programs.containerd,
+    program: targetProcesses.containerd,
     script: 'kill-process',
-    lost: component('containerd'),
+    lost: losesComponent('containerd'),
     predicted: 'nothing',
     expects: { also: { 'pod to Service to pod': 'nothing', DNS: 'nothing' } },
     requires: withWorkers,
   }),
-  programFault({
+  defineProcessFault({
     id: 'containerd-stop',
     riskOnHosts: describeContainerdRisk,
     title: 'containerd of a worker stopped',
     description: 'No container can start on that node. Running containers continue.',
     victim: 'worker',
-    program: programs.containerd,
+    program: targetProcesses.containerd,
     script: 'stop-unit',
-    lost: component('containerd'),
+    lost: losesComponent('containerd'),
     predicted: 'nothing',
     expects: { also: { 'pod to Service to pod': 'nothing', DNS: 'nothing' } },
     requires: withWorkers,
   }),
-  programFault({
+  defineProcessFault({
     id: 'kube-proxy-kill',
     title: 'kube-proxy of a worker killed',
     description:
       'The rules for Services stay in the kernel, and the new process has to take them over.',
     victim: 'worker',
-    program: programs.kubeProxy,
+    program: targetProcesses.kubeProxy,
     script: 'kill-process',
-    lost: component('kube-proxy'),
+    lost: losesComponent('kube-proxy'),
     predicted: 'nothing',
     expects: { also: { 'pod to Service to pod': 'nothing', DNS: 'nothing' } },
     requires: withKubeProxy,
   }),
-  programFault({
+  defineProcessFault({
     id: 'coredns-one-kill',
     title: 'One CoreDNS pod killed',
     description: 'The other pods respond. Resolvers repeat lost queries.',
     victim: 'one machine with CoreDNS',
-    program: programs.coreDns,
+    program: targetProcesses.coreDns,
     script: 'kill-process',
-    lost: component('CoreDNS'),
+    lost: losesComponent('CoreDNS'),
     predicted: 'nothing',
     expects: { also: { DNS: 'dns-pod-lost' } },
     requires: withCoredns,
   }),
-  programFault({
+  defineProcessFault({
     id: 'coredns-all-kill',
     title: 'All CoreDNS pods killed',
     description:
       'Names do not resolve until the kubelet has restarted the pods. Connections by address continue.',
     victim: 'every machine with CoreDNS',
-    program: programs.coreDns,
+    program: targetProcesses.coreDns,
     script: 'kill-process',
     lost: () => [],
     predicted: 'nothing',

@@ -2,13 +2,13 @@ import { hasEtcdPod } from '../../../model/cluster.js'
 import { apiServerPort } from '../../../render/endpoint.js'
 import { etcdDataDir } from '../../../render/etcd.js'
 import { withControlPlaneMachines, withEtcdTools, withStackedEtcd } from '../conditions.js'
+import { losesNothing } from '../failure-domains.js'
 import type { FaultContext, FaultSpec, ScriptParameters } from '../fault.js'
-import { nothing } from '../what-is-lost.js'
 
 const overloadDefaults = {
   category: 'overload',
   victim: 'every control plane',
-  lost: nothing,
+  lost: losesNothing,
   predicted: 'overload',
   // Longer than the leader election leases in every timing profile.
   holdMs: 20_000,

@@ -1,7 +1,7 @@
 import type { KernelVersion } from '../../../base/kernel.js'
 import type { Cluster } from '../../../model/cluster.js'
 import type { FaultContext, FaultSpec } from '../fault.js'
-import { tableOf } from '../inject/names.js'
+import { getFaultTableName } from '../inject/names.js'
 
 /** Packets to drop, as nftables matches; `all` matches every packet. */
 interface DropRules {
@@ -37,7 +37,7 @@ const dropsOutgoing = (drop: PacketFaultDefinition['drop'], cluster: Cluster): b
 }
 
 /** Creates a fault that drops packets. */
-export const packetFault = ({ drop, ...rest }: PacketFaultDefinition): FaultSpec => ({
+export const definePacketFault = ({ drop, ...rest }: PacketFaultDefinition): FaultSpec => ({
   category: 'network',
   mechanism: {
     kind: 'script',
@@ -53,7 +53,7 @@ export const packetFault = ({ drop, ...rest }: PacketFaultDefinition): FaultSpec
       return {
         address: machine.address,
         ssh_port: sshPort ?? '',
-        table: tableOf(id),
+        table: getFaultTableName(id),
         incoming: incoming.join('\n'),
         outgoing: outgoing.join('\n'),
         loopback: loopback.join('\n'),

@@ -1,7 +1,7 @@
 import { etcdConfigPath } from '../../../render/etcd.js'
 import { withEtcdMajority, withEtcdTools } from '../conditions.js'
+import { losesComponent, losesNothing } from '../failure-domains.js'
 import type { FaultContext, FaultSpec, ScriptParameters } from '../fault.js'
-import { component, nothing } from '../what-is-lost.js'
 
 /** The store can grow by this much before it reaches its quota. */
 const quotaHeadroomBytes = 2 * 1024 * 1024
@@ -39,7 +39,7 @@ export const storageFaults: readonly FaultSpec[] = [
     mechanism: { kind: 'script', script: 'fill-etcd-disk', parameters: buildDiskParameters },
     inForceWhen: 'a write of 4 KiB to its file system is refused',
     goneWhen: 'it serves and votes, from its own disk again',
-    lost: nothing,
+    lost: losesNothing,
     predicted: 'etcd-leader-stuck',
   },
   {
@@ -52,7 +52,7 @@ export const storageFaults: readonly FaultSpec[] = [
     mechanism: { kind: 'script', script: 'hang-etcd-disk', parameters: buildDiskParameters },
     inForceWhen: 'a write to its file system does not return',
     goneWhen: 'it serves and votes, from its own disk again',
-    lost: nothing,
+    lost: losesNothing,
     predicted: 'etcd-leader-stuck',
   },
   {
@@ -69,7 +69,7 @@ export const storageFaults: readonly FaultSpec[] = [
     },
     inForceWhen: 'the alarm NOSPACE is active, and a write was rejected because of it',
     goneWhen: 'the alarm is cleared, and the member serves and votes',
-    lost: nothing,
+    lost: losesNothing,
     predicted: 'nothing',
     expects: { ...storageDefaults.expects, detectedByCheck: 'etcd/no-alarm' },
     holdMs: 4000,
@@ -84,7 +84,7 @@ export const storageFaults: readonly FaultSpec[] = [
     mechanism: { kind: 'script', script: 'wipe-etcd-data', parameters: () => ({}) },
     inForceWhen: 'its data directory was emptied and it does not serve',
     goneWhen: 'it serves and votes again',
-    lost: component('etcd member'),
+    lost: losesComponent('etcd member'),
     predicted: 'etcd-follower-lost',
   },
   {
@@ -97,7 +97,7 @@ export const storageFaults: readonly FaultSpec[] = [
     mechanism: { kind: 'script', script: 'flip-etcd-bit', parameters: () => ({}) },
     inForceWhen: 'the byte differs in its database, and it does not serve',
     goneWhen: 'it serves and votes again, with a copy of the data',
-    lost: component('etcd member'),
+    lost: losesComponent('etcd member'),
     predicted: 'etcd-follower-lost',
   },
 ]

@@ -10,7 +10,7 @@ export interface RegisterOperation {
   writes?: number
 }
 
-export type Response = 'yes' | 'no' | 'out-of-budget'
+export type LinearizationResult = 'yes' | 'no' | 'out-of-budget'
 
 /** One level of the backtracking search. */
 interface Frame {
@@ -37,10 +37,10 @@ const maxConfigurations = 1_500_000
  * write without a response matters only while an operation still requires its value. `isExpired` is
  * called regularly and ends the search.
  */
-export const linearizable = (
+export const searchLinearization = (
   input: readonly RegisterOperation[],
   isExpired: () => boolean,
-): Response => {
+): LinearizationResult => {
   const requiredValues = new Set(
     input.map((op) => op.requires).filter((value) => value !== undefined),
   )

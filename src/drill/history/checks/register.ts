@@ -1,9 +1,9 @@
-import type { Committed } from '../committed.js'
+import type { CommittedHistory } from '../committed.js'
+import { operationInWords } from '../describe.js'
 import { Findings, plural } from '../findings.js'
 import type { Operation, PropertyVerdict } from '../types.js'
-import { operationInWords } from '../words.js'
-import { linearizable, type RegisterOperation } from './linearize.js'
-import { shrink } from './shrink.js'
+import { type RegisterOperation, searchLinearization } from './linearize.js'
+import { shrinkCounterexample } from './shrink.js'
 
 interface SearchOperation extends RegisterOperation {
   operation: Operation
@@ -31,7 +31,10 @@ const getExpectedValue = (
 }
 
 /** Converts the operations on one key for the search, which represents values as integers. */
-const toSearchOperations = (ops: readonly Operation[], committed: Committed): SearchOperation[] => {
+const toSearchOperations = (
+  ops: readonly Operation[],
+  committed: CommittedHistory,
+): SearchOperation[] => {
   const numbers = new Map<string, number>()
 
   const encodeValue = (value: string | null): number => {
@@ -88,7 +91,7 @@ const toSearchOperations = (ops: readonly Operation[], committed: Committed): Se
  */
 export const checkRegister = (
   operations: readonly Operation[],
-  committed: Committed,
+  committed: CommittedHistory,
   budget: { expired: () => boolean; shrinkExpired: () => boolean },
 ): PropertyVerdict => {
   const findings = new Findings('register-linearizable')
@@ -116,7 +119,9 @@ export const checkRegister = (
     }
 
     const searchOps = toSearchOperations(ops, committed)
-    const result = budget.expired() ? 'out-of-budget' : linearizable(searchOps, budget.expired)
+    const result = budget.expired()
+      ? 'out-of-budget'
+      : searchLinearization(searchOps, budget.expired)
     if (result === 'out-of-budget') {
       unfinishedKeys++
       firstUnfinished ??= { key, count: searchOps.length }
@@ -129,7 +134,7 @@ export const checkRegister = (
     // Further keys only increase the count. One minimal example is sufficient.
     const counterexample =
       findings.violations === 0
-        ? shrink(searchOps, budget.shrinkExpired).map(({ operation }) => operation)
+        ? shrinkCounterexample(searchOps, budget.shrinkExpired).map(({ operation }) => operation)
         : ops
 
     findings.violated(

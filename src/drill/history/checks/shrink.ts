@@ -1,4 +1,4 @@
-import { linearizable, type RegisterOperation } from './linearize.js'
+import { type RegisterOperation, searchLinearization } from './linearize.js'
 
 /** Removes operations that require a value which no remaining operation writes. */
 const withoutUnsatisfiable = <T extends RegisterOperation>(ops: readonly T[]): T[] => {
@@ -21,7 +21,7 @@ const truncateHistory = <T extends RegisterOperation>(ops: readonly T[], atMs: n
     .map((op) => (op.endMs <= atMs ? op : { ...op, endMs: Number.POSITIVE_INFINITY }))
 
 const isViolation = (ops: readonly RegisterOperation[], isExpired: () => boolean): boolean =>
-  linearizable(ops, isExpired) === 'no'
+  searchLinearization(ops, isExpired) === 'no'
 
 /** Bisects the end times for the shortest prefix of the history that has no valid order. */
 const findShortestPrefix = <T extends RegisterOperation>(
@@ -47,7 +47,7 @@ const findShortestPrefix = <T extends RegisterOperation>(
  * then removes as many operations as possible: halves, quarters, down to single ones. A write is
  * removed together with all reads of its value, so the rest is still a possible history.
  */
-export const shrink = <T extends RegisterOperation>(
+export const shrinkCounterexample = <T extends RegisterOperation>(
   ops: readonly T[],
   isExpired: () => boolean,
 ): T[] => {

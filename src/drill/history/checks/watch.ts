@@ -1,11 +1,11 @@
-import { type Committed, isChangeEvent } from '../committed.js'
+import { type CommittedHistory, isChangeEvent } from '../committed.js'
+import { eventInWords, operationInWords, valueInWords } from '../describe.js'
 import { Findings, plural } from '../findings.js'
 import type { PropertyVerdict, WatchEvent } from '../types.js'
-import { eventInWords, operationInWords, valueInWords } from '../words.js'
-import type { Writers } from '../writers.js'
+import type { WriteIndex } from '../write-index.js'
 
 /** Events of each watcher in the order of arrival. */
-export const byWatcher = (events: readonly WatchEvent[]): Map<string, WatchEvent[]> => {
+export const groupByWatcher = (events: readonly WatchEvent[]): Map<string, WatchEvent[]> => {
   const watchers = new Map<string, WatchEvent[]>()
   for (const event of events) {
     const watcherEvents = watchers.get(event.watcher)
@@ -90,7 +90,7 @@ const advanceCursor = (state: WatchState, event: WatchEvent): void => {
  * Revisions increase from event to event, no event is repeated, and the types (added, modified,
  * deleted) follow the life of a key.
  */
-export const checkOrdered = (watchers: Map<string, WatchEvent[]>): PropertyVerdict => {
+export const checkWatchOrdered = (watchers: Map<string, WatchEvent[]>): PropertyVerdict => {
   const findings = new Findings('watch-ordered')
   let recordGap: string | undefined
 
@@ -198,7 +198,7 @@ interface WatchStream {
 const checkRevisionsDelivered = (
   findings: Findings,
   { watcher, events, prefix }: WatchStream,
-  committed: Committed,
+  committed: CommittedHistory,
 ): void => {
   const deliveredRevisions = new Set<number>()
   for (const event of events) {
@@ -230,7 +230,7 @@ const checkRevisionsDelivered = (
 const checkDeletionsDelivered = (
   findings: Findings,
   { watcher, events, prefix, startMs }: WatchStream,
-  writers: Writers,
+  writers: WriteIndex,
 ): void => {
   const deletionCounts = new Map<string, number>()
   for (const { type, key } of events) {
@@ -255,10 +255,10 @@ const checkDeletionsDelivered = (
 }
 
 /** All committed changes in the range of a watcher, from any source, must be among its events. */
-export const checkComplete = (
+export const checkWatchComplete = (
   watchers: Map<string, WatchEvent[]>,
-  committed: Committed,
-  writers: Writers,
+  committed: CommittedHistory,
+  writers: WriteIndex,
 ): PropertyVerdict => {
   const findings = new Findings('watch-complete')
   let unendedWatchers = 0

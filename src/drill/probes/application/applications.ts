@@ -1,5 +1,5 @@
 import { monotonicMs } from '../../../base/clock.js'
-import { describeError } from '../../../base/reason.js'
+import { describeError } from '../../../base/describe-error.js'
 import { until } from '../../../base/until.js'
 import { problemError } from '../../../model/problem.js'
 import type { ApplicationFacts } from '../../report/application-report.js'
@@ -7,10 +7,10 @@ import type { MeasuredCluster } from '../measured-cluster.js'
 import { runAgents } from '../samplers/request-agents.js'
 import type { Series } from '../samples.js'
 import { probeFromComputer } from './from-computer.js'
-import { serviceAgents } from './from-pods.js'
+import { buildServiceAgents } from './from-pods.js'
 import { locateProbe } from './locate.js'
 import type { Probe } from './probe.js'
-import { whyNotReady } from './readiness.js'
+import { explainApplicationNotReady } from './readiness.js'
 import { observeApplication } from './replicas.js'
 
 /** The running measurement of the user's applications. */
@@ -31,7 +31,7 @@ export interface Applications {
 }
 
 /** How long a command waits for an application that was just deployed. */
-export const responseWithinMs = 30_000
+export const applicationReadyTimeoutMs = 30_000
 /**
  * The request interval is the same at every pace, because these requests go to the user's
  * application and not to the API.
@@ -67,7 +67,7 @@ export const startApplications = async (
   const externalProbes = locatedProbes.filter(({ clusterIp }) => clusterIp === undefined)
 
   const senders = [
-    runAgents(access, serviceAgents(cluster, serviceProbes, intervalMs)),
+    runAgents(access, buildServiceAgents(cluster, serviceProbes, intervalMs)),
     ...(externalProbes.length > 0
       ? [probeFromComputer((...args) => fleet.dial(...args), externalProbes, intervalMs)]
       : []),
@@ -94,7 +94,7 @@ export const startApplications = async (
       const recentSeries = getSeries(monotonicMs() - recentMs, monotonicMs())
       for (const [i, facts] of currentFacts.entries()) {
         const probeSeries = recentSeries.filter(({ probe }) => probe === facts.url)
-        const reason = whyNotReady(facts, previousFacts[i], probeSeries, fleet.isLab)
+        const reason = explainApplicationNotReady(facts, previousFacts[i], probeSeries, fleet.isLab)
         if (reason === undefined) continue
 
         lastFailure = { probe: facts.url, reason }

@@ -3,16 +3,16 @@ import { isIP } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { connect } from 'node:tls'
 import { monotonicMs } from '../../../base/clock.js'
-import { describeError } from '../../../base/reason.js'
+import { describeError } from '../../../base/describe-error.js'
 import { fallBackTo } from '../../../base/trace.js'
 import type { Fleet } from '../../../machine/fleet.js'
-import { causeOf } from '../clients/connect.js'
+import { describeNetworkError } from '../clients/connect.js'
 import { defaultDeadlines } from '../clients/protocol.js'
-import { reader } from '../clients/reader.js'
-import { Samples } from '../clients/received-samples.js'
+import { ReceivedSamples } from '../clients/received-samples.js'
+import { createRequestSender } from '../clients/request-sender.js'
 import { SampleBuffer } from '../clients/sample-buffer.js'
 import { Schedule } from '../clients/schedule.js'
-import { Stalls } from '../clients/stalls.js'
+import { StallMonitor } from '../clients/stalls.js'
 import type { InClusterSampler } from '../samplers/request-agents.js'
 import type { Probe } from './probe.js'
 
@@ -53,7 +53,7 @@ const sendGetRequest = (
     }
 
     const timer = setTimeout(() => finish('answer timeout'), Math.max(1, untilMs - monotonicMs()))
-    httpRequest.on('error', (error) => finish(`answer ${causeOf(error)}`))
+    httpRequest.on('error', (error) => finish(`answer ${describeNetworkError(error)}`))
     httpRequest.on('response', ({ statusCode = 0 }) =>
       finish(statusCode >= 200 && statusCode < 400 ? '' : `HTTP ${statusCode}`),
     )
@@ -91,16 +91,18 @@ export const probeFromComputer = (
   probes: readonly Probe[],
   intervalMs: number,
 ): Pick<InClusterSampler, 'series' | 'forget' | 'stop'> => {
-  const stalls = new Stalls(minStallMs)
+  const stalls = new StallMonitor(minStallMs)
   const schedule = new Schedule(stalls)
   const buffer = new SampleBuffer(stalls)
-  const samples = new Samples()
+  const samples = new ReceivedSamples()
 
   const requestClasses = probes.map((probe) => {
     const requestClass = { key: probe.url, probe: probe.url, intervalMs }
     schedule.add(
       requestClass,
-      reader(requestClass, (untilMs) => sendProbe(dial, probe, untilMs), buffer, { totalMs }),
+      createRequestSender(requestClass, (untilMs) => sendProbe(dial, probe, untilMs), buffer, {
+        totalMs,
+      }),
     )
 
     return requestClass

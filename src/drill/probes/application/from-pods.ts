@@ -1,8 +1,8 @@
 import { type Cluster, type MachineSpec, workers } from '../../../model/cluster.js'
 import { withLogins } from '../../../model/condition.js'
-import { fromProbePod } from '../samplers/in-cluster.js'
-import { onNodeScript, type Query } from '../samplers/in-cluster-script.js'
-import type { Agent } from '../samplers/request-agents.js'
+import { renderProbePodScript } from '../samplers/in-cluster.js'
+import { type AgentQuery, renderOnNodeScript } from '../samplers/in-cluster-script.js'
+import type { RequestAgent } from '../samplers/request-agents.js'
 import type { Probe } from './probe.js'
 
 /**
@@ -22,12 +22,12 @@ const selectSenders = (cluster: Cluster): MachineSpec[] => {
 }
 
 /** Builds the request for a probe. A TCP probe sends nothing and succeeds once it connects. */
-export const queryOf = (
+export const buildProbeQuery = (
   { protocol, port, authority, path }: Probe,
   address: string,
   key: string,
   intervalMs: number,
-): Query => ({
+): AgentQuery => ({
   key,
   intervalMs,
   protocol: 'tcp',
@@ -45,16 +45,18 @@ export const queryOf = (
  * Agents that send requests to the cluster IPs of Services, as other pods do. Without test pods,
  * they send from the workers.
  */
-export const serviceAgents = (
+export const buildServiceAgents = (
   cluster: Cluster,
   probes: readonly (Probe & { clusterIp: string })[],
   intervalMs: number,
-): Agent[] => {
+): RequestAgent[] => {
   if (probes.length === 0) return []
 
   const getKey = (position: number): string => `application${position}`
-  const queries = probes.map((probe, i) => queryOf(probe, probe.clusterIp, getKey(i), intervalMs))
-  const script = cluster.observed ? onNodeScript(queries) : fromProbePod(queries)
+  const queries = probes.map((probe, i) =>
+    buildProbeQuery(probe, probe.clusterIp, getKey(i), intervalMs),
+  )
+  const script = cluster.observed ? renderOnNodeScript(queries) : renderProbePodScript(queries)
   const classes = probes.map(({ url }, i) => ({ key: getKey(i), probe: url, intervalMs }))
 
   return selectSenders(cluster).map(({ name }) => ({

@@ -15,7 +15,7 @@ export interface Service extends KubernetesObject {
 }
 
 /** A probe with what the cluster knows about its address. */
-export interface Located extends Probe {
+export interface LocatedProbe extends Probe {
   /** The Service behind the address, if there is one. */
   service?: Service
   /** Set if only pods reach the address. Otherwise this computer sends the requests. */
@@ -24,7 +24,7 @@ export interface Located extends Probe {
   machine?: string
 }
 
-export const serviceName = ({ metadata }: Service): string =>
+export const formatServiceName = ({ metadata }: Service): string =>
   `${metadata.namespace}/${metadata.name}`
 
 const pageSize = 500
@@ -50,7 +50,7 @@ const findService = async (
 }
 
 /** Targets the cluster IP of the Service. Throws probe-invalid if pods cannot probe it. */
-const toInClusterProbe = (cluster: Cluster, probe: Probe, service: Service): Located => {
+const toInClusterProbe = (cluster: Cluster, probe: Probe, service: Service): LocatedProbe => {
   const { clusterIP = '', ports = [] } = service.spec ?? {}
 
   const refuse = (reason: string): never => {
@@ -60,10 +60,10 @@ const toInClusterProbe = (cluster: Cluster, probe: Probe, service: Service): Loc
   const tcpPorts = ports
     .filter(({ protocol = 'TCP' }) => protocol === 'TCP')
     .map(({ port }) => port)
-  if (!isIPv4(clusterIP)) refuse(`the Service ${serviceName(service)} has no cluster IP`)
+  if (!isIPv4(clusterIP)) refuse(`the Service ${formatServiceName(service)} has no cluster IP`)
   if (!tcpPorts.includes(probe.port)) {
     refuse(
-      `the Service ${serviceName(service)} has no TCP port ${probe.port}, only ${tcpPorts.join(', ') || 'others'}`,
+      `the Service ${formatServiceName(service)} has no TCP port ${probe.port}, only ${tcpPorts.join(', ') || 'others'}`,
     )
   }
 
@@ -84,7 +84,7 @@ const locateAddress = async (
   client: KubernetesClient,
   cluster: Cluster,
   probe: Probe,
-): Promise<Located> => {
+): Promise<LocatedProbe> => {
   const { host, port } = probe
   const machine = cluster.machines.find(({ address }) => address === host)?.name
 
@@ -114,7 +114,7 @@ export const locateProbe = async (
   client: KubernetesClient,
   cluster: Cluster,
   probe: Probe,
-): Promise<Located> => {
+): Promise<LocatedProbe> => {
   if (isIPv4(probe.host)) return locateAddress(client, cluster, probe)
 
   const host = probe.host.replace(/\.$/, '')

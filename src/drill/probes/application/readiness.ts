@@ -1,10 +1,10 @@
 import type { ApplicationFacts, Replica } from '../../report/application-report.js'
-import { listed } from '../../report/format.js'
-import { cleanRun } from '../measure.js'
+import { joinWithAnd } from '../../report/format.js'
+import { successesToRecover } from '../measure.js'
 import type { Series } from '../samples.js'
 
 const describeUnreadyReplicas = (replicas: readonly Replica[]): string =>
-  listed(replicas.slice(0, 3).map(({ pod, state }) => `pod ${pod} is not ready (${state})`))
+  joinWithAnd(replicas.slice(0, 3).map(({ pod, state }) => `pod ${pod} is not ready (${state})`))
 
 /** Suggests a cause of failed requests, from the application's objects or the source network. */
 const findFailureHint = (
@@ -34,7 +34,7 @@ const countReadyReplicas = (facts: ApplicationFacts | undefined): number =>
  * respond, and replicas that were ready in `previousFacts` must be ready again, unless they were
  * removed.
  */
-export const whyNotReady = (
+export const explainApplicationNotReady = (
   facts: ApplicationFacts,
   previousFacts: ApplicationFacts | undefined,
   recentSeries: readonly Series[],
@@ -48,7 +48,7 @@ export const whyNotReady = (
     return `${failures.length} of ${samples.length} requests failed (${reason})${hint ? `; ${hint}` : ''}`
   }
 
-  if (samples.length < cleanRun) {
+  if (samples.length < successesToRecover) {
     return 'no request could be sent; quorate check shows whether the probe pods run'
   }
 

@@ -2,7 +2,7 @@ import type { KubernetesClient } from '../../../client/kubernetes.js'
 import { isReady, type KubernetesObject } from '../../../client/kubernetes-object.js'
 import type { Cluster } from '../../../model/cluster.js'
 import type { ApplicationFacts, Replica } from '../../report/application-report.js'
-import { type Located, serviceName } from './locate.js'
+import { formatServiceName, type LocatedProbe } from './locate.js'
 
 interface Pod extends KubernetesObject {
   spec: {
@@ -90,12 +90,12 @@ const isAlive = ({ metadata, status }: Pod): boolean =>
 export const observeApplication = async (
   client: KubernetesClient,
   cluster: Cluster,
-  probe: Located,
+  probe: LocatedProbe,
 ): Promise<ApplicationFacts> => {
   const { url, service, machine } = probe
   const facts: ApplicationFacts = {
     url,
-    ...(service ? { service: serviceName(service) } : {}),
+    ...(service ? { service: formatServiceName(service) } : {}),
     ...(machine ? { machine } : {}),
   }
 

@@ -1,27 +1,30 @@
 import type { TLSSocket } from 'node:tls'
 import { monotonicMs } from '../../../base/clock.js'
 import { discardError, fallBackTo } from '../../../base/trace.js'
-import { Failure, openTls, type Server } from './connect.js'
-import { exchange, type Request, type Response } from './http1.js'
+import { openTls, RequestFailure, type TlsTarget } from './connect.js'
+import { type PlainResponse, type ProbeRequest, sendHttp1Request } from './http1.js'
 
-export interface RetryOptions {
+export interface ConnectionTimeouts {
   connectMs: number
   pingIdleMs: number
   pingMs: number
 }
 
 /** Sends API requests. `untilMs` is a deadline on the monotonic clock. Throws RequestFailure. */
-export interface Client {
-  call(request: Request, untilMs: number): Promise<Response>
+export interface ProbeClient {
+  call(request: ProbeRequest, untilMs: number): Promise<PlainResponse>
   close(): void
 }
 
 /** Opens a new connection for each request, like a command line tool. */
-export const newConnection = (server: Server, timeouts: RetryOptions): Client => ({
+export const createPerRequestClient = (
+  server: TlsTarget,
+  timeouts: ConnectionTimeouts,
+): ProbeClient => ({
   call: async (request, untilMs) => {
     const socket = await openTls(server, 'http/1.1', { connectMs: timeouts.connectMs, untilMs })
     try {
-      return await exchange(socket, { ...request, close: true }, untilMs)
+      return await sendHttp1Request(socket, { ...request, close: true }, untilMs)
     } finally {
       socket.on('error', fallBackTo(undefined))
       socket.destroy()
@@ -34,7 +37,10 @@ export const newConnection = (server: Server, timeouts: RetryOptions): Client =>
  * One HTTP/1.1 connection that stays open. Requests on it run in sequence, as in a client with a
  * single connection, so the full effect of an unresponsive server is visible.
  */
-export const keptConnection = (server: Server, timeouts: RetryOptions): Client => {
+export const createKeepAliveClient = (
+  server: TlsTarget,
+  timeouts: ConnectionTimeouts,
+): ProbeClient => {
   let socket: TLSSocket | undefined
   let queueTail: Promise<unknown> = Promise.resolve()
   let isClosed = false
@@ -45,16 +51,16 @@ export const keptConnection = (server: Server, timeouts: RetryOptions): Client =
     socket = undefined
   }
 
-  const send = async (request: Request, untilMs: number): Promise<Response> => {
-    if (isClosed) throw new Failure('connect', 'closed')
-    if (monotonicMs() >= untilMs) throw new Failure('connect', 'waited for the connection')
+  const send = async (request: ProbeRequest, untilMs: number): Promise<PlainResponse> => {
+    if (isClosed) throw new RequestFailure('connect', 'closed')
+    if (monotonicMs() >= untilMs) throw new RequestFailure('connect', 'waited for the connection')
 
     if (!socket || socket.destroyed) {
       socket = await openTls(server, 'http/1.1', { connectMs: timeouts.connectMs, untilMs })
     }
 
     try {
-      const response = await exchange(socket, request, untilMs)
+      const response = await sendHttp1Request(socket, request, untilMs)
       if (!response.keep) dropConnection()
       return response
     } catch (error) {
@@ -87,9 +93,13 @@ export const keptConnection = (server: Server, timeouts: RetryOptions): Client =
  * Several connections that stay open; each request uses a free one. So a slow response delays only
  * its own connection.
  */
-export const keptConnections = (count: number, server: Server, timeouts: RetryOptions): Client => {
+export const createKeepAlivePool = (
+  count: number,
+  server: TlsTarget,
+  timeouts: ConnectionTimeouts,
+): ProbeClient => {
   const pool = Array.from({ length: count }, () => ({
-    client: keptConnection(server, timeouts),
+    client: createKeepAliveClient(server, timeouts),
     waiting: 0,
   }))
 

@@ -2,16 +2,16 @@ import { type Socket, connect as tcpConnect } from 'node:net'
 import { type SecureContext, type TLSSocket, connect as tlsConnect } from 'node:tls'
 import { monotonicMs } from '../../../base/clock.js'
 import { fallBackTo } from '../../../base/trace.js'
-import type { Path } from './path.js'
+import type { NetworkPath } from './network-path.js'
 import type { ServerAddress } from './protocol.js'
 
 /** The stage that a request reached. Before `send`, the server cannot have received any of it. */
-export type Stage = 'name' | 'connect' | 'TLS' | 'send' | 'answer' | 'body'
+export type RequestStage = 'name' | 'connect' | 'TLS' | 'send' | 'answer' | 'body'
 
 /** A request without a complete response. */
-export class Failure extends Error {
+export class RequestFailure extends Error {
   constructor(
-    readonly stage: Stage,
+    readonly stage: RequestStage,
     readonly reason: string,
   ) {
     super(`${stage} ${reason}`)
@@ -39,7 +39,7 @@ const causesByErrorCode: Record<string, string> = {
 }
 
 /** The cause of a network error in the short form that samples store: `refused`, `reset`. */
-export const causeOf = (error: unknown): string => {
+export const describeNetworkError = (error: unknown): string => {
   const { code, message } = error as NodeJS.ErrnoException
   // Node uses one code for all HTTP/2 stream resets. Only the text contains the reason from the
   // server.
@@ -57,11 +57,11 @@ interface Deadlines {
   untilMs: number
 }
 
-export interface Server {
+export interface TlsTarget {
   addresses: readonly ServerAddress[]
   context: SecureContext
   serverName: string
-  path?: Path
+  path?: NetworkPath
 }
 
 /**
@@ -72,17 +72,17 @@ const openTcp = (address: ServerAddress, timeoutMs: number): Promise<Socket> =>
   new Promise((resolve, reject) => {
     const socket = tcpConnect({ ...address, noDelay: true })
 
-    const fail = (cause: string, stage: Stage = 'connect'): void => {
+    const fail = (cause: string, stage: RequestStage = 'connect'): void => {
       clearTimeout(timer)
       // A late error of a socket without a listener must not crash the process.
       socket.on('error', fallBackTo(undefined))
       socket.destroy()
-      reject(new Failure(stage, cause))
+      reject(new RequestFailure(stage, cause))
     }
 
     const timer = setTimeout(() => fail('timeout'), timeoutMs)
     socket.once('error', (error: NodeJS.ErrnoException) =>
-      fail(causeOf(error), error.syscall === 'getaddrinfo' ? 'name' : 'connect'),
+      fail(describeNetworkError(error), error.syscall === 'getaddrinfo' ? 'name' : 'connect'),
     )
 
     socket.once('connect', () => {
@@ -93,20 +93,20 @@ const openTcp = (address: ServerAddress, timeoutMs: number): Promise<Socket> =>
   })
 
 /** The address of a server to try next. It stays the same while it accepts connections. */
-const nextAddressIndex = new WeakMap<Server, number>()
+const nextAddressIndex = new WeakMap<TlsTarget, number>()
 
 /**
  * Opens TCP, then TLS, each with its own deadline. Throws RequestFailure in stage connect or TLS;
  * the next call then uses the next address. `protocol` is offered by ALPN.
  */
 export const openTls = async (
-  server: Server,
+  server: TlsTarget,
   protocol: Protocol,
   deadlines: Deadlines,
 ): Promise<TLSSocket> => {
   const addressIndex = nextAddressIndex.get(server) ?? 0
   const address = server.path?.detour ?? server.addresses[addressIndex % server.addresses.length]
-  if (!address) throw new Failure('connect', 'no address')
+  if (!address) throw new RequestFailure('connect', 'no address')
 
   try {
     return await openTlsToAddress(server, address, protocol, deadlines)
@@ -120,7 +120,7 @@ export const openTls = async (
 }
 
 const openTlsToAddress = async (
-  server: Server,
+  server: TlsTarget,
   address: ServerAddress,
   protocol: Protocol,
   { connectMs, untilMs }: Deadlines,
@@ -133,7 +133,7 @@ const openTlsToAddress = async (
   if (detour && detour.port !== address.port) {
     // The path was cut while this connection was opened.
     tcpSocket.destroy()
-    throw new Failure('connect', 'reset')
+    throw new RequestFailure('connect', 'reset')
   }
 
   return await new Promise((resolve, reject) => {
@@ -153,11 +153,11 @@ const openTlsToAddress = async (
         layer.destroy()
       }
 
-      reject(new Failure('TLS', cause))
+      reject(new RequestFailure('TLS', cause))
     }
 
     const timer = setTimeout(() => fail('timeout'), Math.max(1, untilMs - monotonicMs()))
-    const onError = (error: unknown): void => fail(causeOf(error))
+    const onError = (error: unknown): void => fail(describeNetworkError(error))
     const onClose = (): void => fail('reset')
     socket.once('error', onError)
     socket.once('close', onClose)

@@ -2,9 +2,9 @@ import { request as httpRequest, type IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
 import { monotonicMs } from '../../../base/clock.js'
 import { discardError } from '../../../base/trace.js'
-import { causeOf, Failure, type Stage } from './connect.js'
+import { describeNetworkError, RequestFailure, type RequestStage } from './connect.js'
 
-export interface Request {
+export interface ProbeRequest {
   method: string
   path: string
   host: string
@@ -15,7 +15,7 @@ export interface Request {
   close?: boolean
 }
 
-export interface Response {
+export interface PlainResponse {
   status: number
   body: string
   /** The server keeps the connection open. */
@@ -27,7 +27,7 @@ const buildHeaders = ({
   body,
   contentType = 'application/json',
   close,
-}: Request): Record<string, string | number> => ({
+}: ProbeRequest): Record<string, string | number> => ({
   host,
   accept: 'application/json',
   connection: close ? 'close' : 'keep-alive',
@@ -40,10 +40,14 @@ const buildHeaders = ({
  * Sends one request on an open connection and reads the response until `untilMs`. On failure, it
  * destroys the connection and throws RequestFailure with the stage `send`, `answer` or `body`.
  */
-export const exchange = (socket: Duplex, request: Request, untilMs: number): Promise<Response> =>
+export const sendHttp1Request = (
+  socket: Duplex,
+  request: ProbeRequest,
+  untilMs: number,
+): Promise<PlainResponse> =>
   new Promise((resolve, reject) => {
-    let stage: Stage = 'send'
-    if (socket.destroyed || !socket.writable) return reject(new Failure(stage, 'reset'))
+    let stage: RequestStage = 'send'
+    if (socket.destroyed || !socket.writable) return reject(new RequestFailure(stage, 'reset'))
 
     // Node reports a connection that the server closed cleanly as reset.
     let isClosedByServer = false
@@ -63,10 +67,11 @@ export const exchange = (socket: Duplex, request: Request, untilMs: number): Pro
       finish()
       clientRequest.destroy()
       socket.destroy()
-      reject(new Failure(stage, cause))
+      reject(new RequestFailure(stage, cause))
     }
 
-    const onError = (error: unknown): void => fail(isClosedByServer ? 'closed' : causeOf(error))
+    const onError = (error: unknown): void =>
+      fail(isClosedByServer ? 'closed' : describeNetworkError(error))
 
     const onResponse = (response: IncomingMessage): void => {
       stage = 'body'

@@ -6,12 +6,18 @@ import {
 } from 'node:http2'
 import { monotonicMs } from '../../../base/clock.js'
 import { discardError, fallBackTo } from '../../../base/trace.js'
-import type { Client, RetryOptions } from './clients.js'
-import { causeOf, Failure, openTls, type Server, type Stage } from './connect.js'
-import type { Request, Response } from './http1.js'
+import type { ConnectionTimeouts, ProbeClient } from './clients.js'
+import {
+  describeNetworkError,
+  openTls,
+  RequestFailure,
+  type RequestStage,
+  type TlsTarget,
+} from './connect.js'
+import type { PlainResponse, ProbeRequest } from './http1.js'
 
 /** A streamed response. */
-export interface Stream {
+export interface StreamedResponse {
   status: number
   /** Why it ended: `closed` by the server, `reset`, ... */
   ended: Promise<string>
@@ -32,26 +38,26 @@ const unprocessedReasons = new Set([
  * data, it sends a ping, and without a response within `pingMs`, it destroys the session. Go
  * clients do the same, but later.
  */
-export class Http2Client implements Client {
+export class Http2Client implements ProbeClient {
   #session: ClientHttp2Session | undefined
   #opening: Promise<ClientHttp2Session> | undefined
   readonly #openSessions = new Set<ClientHttp2Session>()
   #closed = false
 
   constructor(
-    private readonly server: Server,
-    private readonly timeouts: RetryOptions,
+    private readonly server: TlsTarget,
+    private readonly timeouts: ConnectionTimeouts,
   ) {}
 
   /**
    * Requests that the server rejected without processing them (RFC 9113, 8.7) are repeated once on
    * a new session, as in Go clients.
    */
-  async call(request: Request, untilMs: number): Promise<Response> {
+  async call(request: ProbeRequest, untilMs: number): Promise<PlainResponse> {
     try {
       return await this.#send(request, untilMs)
     } catch (error) {
-      if (error instanceof Failure && unprocessedReasons.has(error.reason)) {
+      if (error instanceof RequestFailure && unprocessedReasons.has(error.reason)) {
         discardError(error)
         return await this.#send(request, untilMs)
       }
@@ -60,7 +66,7 @@ export class Http2Client implements Client {
     }
   }
 
-  async #send(request: Request, untilMs: number): Promise<Response> {
+  async #send(request: ProbeRequest, untilMs: number): Promise<PlainResponse> {
     const session = await this.#getSession(untilMs)
     const chunks: Buffer[] = []
     return await new Promise((resolve, reject) => {
@@ -90,10 +96,10 @@ export class Http2Client implements Client {
    * Resolves with the response headers, which must arrive before `untilMs`. Throws RequestFailure.
    */
   async stream(
-    request: Request,
+    request: ProbeRequest,
     untilMs: number,
     onData: (chunk: Buffer) => void,
-  ): Promise<Stream> {
+  ): Promise<StreamedResponse> {
     const session = await this.#getSession(untilMs)
     const pendingRequest = new PendingRequest(session, request, onData)
     const timer = setTimeout(
@@ -109,7 +115,7 @@ export class Http2Client implements Client {
 
     const ended = pendingRequest.ended.then(
       () => 'closed',
-      (failure: Failure) => failure.why,
+      (failure: RequestFailure) => failure.why,
     )
 
     return { status: pendingRequest.status, ended, close: () => pendingRequest.abort('closed') }
@@ -121,7 +127,7 @@ export class Http2Client implements Client {
   }
 
   #getSession(untilMs: number): Promise<ClientHttp2Session> {
-    if (this.#closed) return Promise.reject(new Failure('connect', 'closed'))
+    if (this.#closed) return Promise.reject(new RequestFailure('connect', 'closed'))
     if (this.#session && !this.#session.closed && !this.#session.destroyed) {
       return Promise.resolve(this.#session)
     }
@@ -168,7 +174,7 @@ export class Http2Client implements Client {
  */
 const startHealthPings = (
   session: ClientHttp2Session,
-  timeouts: RetryOptions,
+  timeouts: ConnectionTimeouts,
   onData: (listener: () => void) => void,
 ): (() => void) => {
   let lastDataMs = monotonicMs()
@@ -209,13 +215,13 @@ const startHealthPings = (
 /** One request on a session. `headersReceived` and `ended` reject with a RequestFailure. */
 class PendingRequest {
   status = 0
-  #stage: Stage = 'send'
+  #stage: RequestStage = 'send'
   #stream: ClientHttp2Stream | undefined
   #isSettled = false
   #resolveHeaders: () => void = () => undefined
-  #rejectHeaders: (failure: Failure) => void = () => undefined
+  #rejectHeaders: (failure: RequestFailure) => void = () => undefined
   #resolveEnd: () => void = () => undefined
-  #rejectEnd: (failure: Failure) => void = () => undefined
+  #rejectEnd: (failure: RequestFailure) => void = () => undefined
   readonly headersReceived = new Promise<void>((resolve, reject) => {
     this.#resolveHeaders = resolve
     this.#rejectHeaders = reject
@@ -225,7 +231,7 @@ class PendingRequest {
     this.#rejectEnd = reject
   })
 
-  constructor(session: ClientHttp2Session, request: Request, onData: (chunk: Buffer) => void) {
+  constructor(session: ClientHttp2Session, request: ProbeRequest, onData: (chunk: Buffer) => void) {
     this.headersReceived.catch(fallBackTo(undefined))
     this.ended.catch(fallBackTo(undefined))
 
@@ -244,7 +250,7 @@ class PendingRequest {
         { endStream: body === undefined },
       )
     } catch (error) {
-      this.abort(causeOf(error))
+      this.abort(describeNetworkError(error))
       return
     }
 
@@ -257,7 +263,7 @@ class PendingRequest {
     })
 
     stream.on('data', onData)
-    stream.on('error', (error) => this.abort(causeOf(error)))
+    stream.on('error', (error) => this.abort(describeNetworkError(error)))
     stream.on('close', () => {
       if (this.#isSettled) return
       if (this.status === 0 || stream.rstCode !== constants.NGHTTP2_NO_ERROR) {
@@ -275,7 +281,7 @@ class PendingRequest {
     if (this.#isSettled) return
 
     this.#isSettled = true
-    const failure = new Failure(this.#stage, cause)
+    const failure = new RequestFailure(this.#stage, cause)
     this.#rejectHeaders(failure)
     this.#rejectEnd(failure)
     if (this.#stream && !this.#stream.destroyed) this.#stream.close(constants.NGHTTP2_CANCEL)

@@ -2,15 +2,15 @@ import { constants, setPriority } from 'node:os'
 import { createInterface } from 'node:readline'
 import { createSecureContext } from 'node:tls'
 import { monotonicMs } from '../../../base/clock.js'
-import { Probing } from './probing.js'
-import type { Line, LoadClientConfig, Order } from './protocol.js'
+import { LoadGenerator } from './load-generator.js'
+import type { LoadClientCommand, LoadClientConfig, LoadClientMessage } from './protocol.js'
 
 // Entry point of the load client. It is a separate process, so that the drill's other work does not
 // affect the measurement. It reads its configuration and commands from standard input and writes
 // results to standard output, one JSON value per line. It exits when its standard input is closed,
 // so it never outlives the drill.
 
-const writeLine = (line: Line): void => {
+const writeLine = (line: LoadClientMessage): void => {
   process.stdout.write(`${JSON.stringify(line)}\n`)
 }
 
@@ -34,16 +34,16 @@ try {
   // This needs a privilege. Without it, the recorded stalls show the effect.
 }
 
-let generator: Probing | undefined
+let generator: LoadGenerator | undefined
 let commandQueue: Promise<void> = Promise.resolve()
 
-const startGenerator = (config: LoadClientConfig): Probing => {
+const startGenerator = (config: LoadClientConfig): LoadGenerator => {
   const { ca, cert, key } = config.tls
   const context = createSecureContext({ ca, cert, key, minVersion: 'TLSv1.2' })
-  return new Probing(config, context, writeLine)
+  return new LoadGenerator(config, context, writeLine)
 }
 
-const runCommand = async (command: Order): Promise<void> => {
+const runCommand = async (command: LoadClientCommand): Promise<void> => {
   if (!generator) return
 
   if (command.do === 'set') {
@@ -61,7 +61,7 @@ const runCommand = async (command: Order): Promise<void> => {
 const lines = createInterface({ input: process.stdin })
 
 lines.on('line', (line) => {
-  const message = JSON.parse(line) as LoadClientConfig | Order
+  const message = JSON.parse(line) as LoadClientConfig | LoadClientCommand
   if (!('do' in message)) {
     generator = startGenerator(message)
     return

@@ -2,21 +2,26 @@
 
 export const setLabel = 'quorate.dev/set'
 
-export const collectionOf = (namespace: string): string =>
+export const getConfigMapsPath = (namespace: string): string =>
   `/api/v1/namespaces/${namespace}/configmaps`
 
 /** Path that lists all objects of one set with a quorum read. */
-export const listPath = (namespace: string, set: string, limit?: number): string => {
+export const buildListPath = (namespace: string, set: string, limit?: number): string => {
   const selector = encodeURIComponent(`${setLabel}=${set}`)
-  const path = `${collectionOf(namespace)}?labelSelector=${selector}`
+  const path = `${getConfigMapsPath(namespace)}?labelSelector=${selector}`
   return limit === undefined ? path : `${path}&limit=${limit}`
 }
 
-export const watchPath = (namespace: string, set: string, revision: number): string =>
-  `${listPath(namespace, set)}&watch=1&allowWatchBookmarks=true&timeoutSeconds=3600&resourceVersion=${revision}`
+export const buildWatchPath = (namespace: string, set: string, revision: number): string =>
+  `${buildListPath(namespace, set)}&watch=1&allowWatchBookmarks=true&timeoutSeconds=3600&resourceVersion=${revision}`
 
 /** A ConfigMap with one value. With `revision`, a PUT is a compare-and-swap. */
-export const configMap = (name: string, set: string, value: string, revision?: number): string =>
+export const renderProbeConfigMap = (
+  name: string,
+  set: string,
+  value: string,
+  revision?: number,
+): string =>
   JSON.stringify({
     apiVersion: 'v1',
     kind: 'ConfigMap',
@@ -29,10 +34,11 @@ export const configMap = (name: string, set: string, value: string, revision?: n
   })
 
 /** The fields that the load client reads from the objects in API responses. */
-export interface Seen {
+export interface ProbeObject {
   metadata?: { name?: string; resourceVersion?: string; generation?: number }
   data?: { v?: string }
   status?: { observedGeneration?: number; conditions?: { type?: string }[] }
 }
 
-export const revisionOf = (object: Seen): number => Number(object.metadata?.resourceVersion ?? 0)
+export const getObjectRevision = (object: ProbeObject): number =>
+  Number(object.metadata?.resourceVersion ?? 0)

@@ -1,9 +1,9 @@
 import { discardError } from '../../../base/trace.js'
 import type { Outcome } from '../../history/types.js'
-import type { Client } from './clients.js'
-import { Failure } from './connect.js'
-import type { Request } from './http1.js'
-import type { Seen } from './objects.js'
+import type { ProbeClient } from './clients.js'
+import { RequestFailure } from './connect.js'
+import type { ProbeRequest } from './http1.js'
+import type { ProbeObject } from './objects.js'
 
 /**
  * HTTP statuses after which a write certainly had no effect. After other statuses, it may have
@@ -15,13 +15,15 @@ const noEffectStatuses = new Set([400, 403, 404, 405, 409, 410, 413, 415, 422, 4
  * For the class `writes`: whether the API server processed the request, even if another client was
  * faster. A create with status 404 means that the namespace is gone, so nothing can be written.
  */
-export const served = ({ outcome, status }: Reply, kind: 'create' | 'update' | 'delete'): boolean =>
-  outcome === 'ok' || status === 409 || (status === 404 && kind !== 'create')
+export const wasServed = (
+  { outcome, status }: RequestResult,
+  kind: 'create' | 'update' | 'delete',
+): boolean => outcome === 'ok' || status === 409 || (status === 404 && kind !== 'create')
 
-export interface Reply {
+export interface RequestResult {
   outcome: Outcome
   status: number
-  object?: Seen & { items?: Seen[] }
+  object?: ProbeObject & { items?: ProbeObject[] }
   why: string
   /**
    * The API server reported that the object does not exist. A plain 404 can come from another
@@ -43,14 +45,16 @@ const isNotFoundStatus = (body: string): boolean => {
  * Sends one request and classifies its effect. `failed` only if it certainly had none, because a
  * write that is wrongly recorded as failed would make every verdict worthless. Never throws.
  */
-export const queryOnce = async (
-  client: Client,
-  request: Request,
+export const sendAndClassify = async (
+  client: ProbeClient,
+  request: ProbeRequest,
   untilMs: number,
-): Promise<Reply> => {
+): Promise<RequestResult> => {
   try {
     const { status, body } = await client.call(request, untilMs)
-    if (status <= 299) return { outcome: 'ok', status, object: JSON.parse(body) as Seen, why: '' }
+    if (status <= 299) {
+      return { outcome: 'ok', status, object: JSON.parse(body) as ProbeObject, why: '' }
+    }
 
     const absent = status === 404 && isNotFoundStatus(body)
     return {
@@ -60,7 +64,7 @@ export const queryOnce = async (
       absent,
     }
   } catch (error) {
-    if (error instanceof Failure) {
+    if (error instanceof RequestFailure) {
       return { outcome: error.hadNoEffect ? 'failed' : 'unknown', status: 0, why: error.why }
     }
     return { outcome: 'unknown', status: 0, why: `answer ${(error as Error).message}` }

@@ -7,7 +7,7 @@ export interface ServerAddress {
   port: number
 }
 
-export interface Target {
+export interface LoadTarget {
   /** `endpoint`, or the machine's name. */
   name: string
   /**
@@ -32,8 +32,8 @@ export interface Rates {
 /** First line on the load client's standard input. Private keys are passed only here. */
 export interface LoadClientConfig {
   v: 1
-  endpoint: Target
-  apiServers: Target[]
+  endpoint: LoadTarget
+  apiServers: LoadTarget[]
   /** PEM texts. */
   tls: { ca: string; cert: string; key: string }
   /** A name in every API server's certificate. */
@@ -79,7 +79,7 @@ export const defaultDeadlines: LoadClientConfig['deadlines'] = {
 }
 
 /** One class of requests: its name in records, and its interval. */
-export interface ClassHead {
+export interface RequestClass {
   key: string
   /** A ProbeClass, or the URL of an application. */
   probe: string
@@ -89,7 +89,7 @@ export interface ClassHead {
 }
 
 /** Commands on standard input after the first line. */
-export type Order =
+export type LoadClientCommand =
   /** Starts a new set of keys: `<run>-<set>-...`. Reads and writes continue with it. */
   | { do: 'set'; set: string }
   /**
@@ -107,8 +107,8 @@ export type Order =
 export type SampleRow = [key: string, ...SampleFields]
 
 /** Lines on standard output. */
-export type Line =
-  | { classes: ClassHead[] }
+export type LoadClientMessage =
+  | { classes: RequestClass[] }
   | { set: string; prefix: string }
   | { cut: boolean }
   /** Samples since the last report. */

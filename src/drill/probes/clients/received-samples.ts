@@ -1,12 +1,12 @@
 import { monotonicMs } from '../../../base/clock.js'
-import { sampleOf } from '../sample-fields.js'
+import { decodeSample } from '../sample-fields.js'
 import type { Sample, Series } from '../samples.js'
-import type { ClassHead, Line, SampleRow } from './protocol.js'
+import type { LoadClientMessage, RequestClass, SampleRow } from './protocol.js'
 
-type UsageReport = Extract<Line, { own: unknown }>['own']
+type UsageReport = Extract<LoadClientMessage, { own: unknown }>['own']
 
 /** Resource usage and delays of the load client. */
-export interface LoadClientFigures {
+export interface LoadClientStats {
   /** Average number of used CPUs since the start. */
   cores: number
   rssBytes: number
@@ -19,20 +19,20 @@ export interface LoadClientFigures {
 }
 
 /** Samples from a load client, by class. */
-export class Samples {
+export class ReceivedSamples {
   /** The request classes and their intervals. Each entry applies from `fromMs` on. */
-  readonly #periods: { fromMs: number; classes: readonly ClassHead[] }[] = []
+  readonly #periods: { fromMs: number; classes: readonly RequestClass[] }[] = []
   readonly #byKey = new Map<string, Sample[]>()
   #usageReports: UsageReport[] = []
 
   /** Call this at the start, and whenever the intervals change. */
-  setClasses(classes: readonly ClassHead[]): void {
+  setClasses(classes: readonly RequestClass[]): void {
     this.#periods.push({ fromMs: monotonicMs(), classes })
     for (const { key } of classes) this.#byKey.set(key, this.#byKey.get(key) ?? [])
   }
 
   add(rows: readonly SampleRow[]): void {
-    for (const [key, ...fields] of rows) this.#byKey.get(key)?.push(sampleOf(fields))
+    for (const [key, ...fields] of rows) this.#byKey.get(key)?.push(decodeSample(fields))
   }
 
   addUsage(report: UsageReport): void {
@@ -65,7 +65,7 @@ export class Samples {
     }
   }
 
-  figures(): LoadClientFigures {
+  figures(): LoadClientStats {
     const [first] = this.#usageReports
     const last = this.#usageReports.at(-1)
     const spanMs = first && last ? last.atMs - first.atMs : 0

@@ -16,7 +16,7 @@ export interface Register {
   revision: number | 'absent' | 'unsure' | 'creating'
 }
 
-export const newRegisters = (set: string): Register[] =>
+export const createRegisters = (set: string): Register[] =>
   Array.from({ length: registerCount }, (_, i) => ({
     name: `${set}-r${i}-0`,
     updates: 0,

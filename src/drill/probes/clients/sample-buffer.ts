@@ -1,6 +1,6 @@
 import { isVoid } from '../samples.js'
 import type { SampleRow } from './protocol.js'
-import type { Stalls } from './stalls.js'
+import type { StallMonitor } from './stalls.js'
 
 interface BufferedSample {
   key: string
@@ -23,7 +23,7 @@ export class SampleBuffer {
   dropped = 0
 
   constructor(
-    private readonly stalls: Stalls,
+    private readonly stalls: StallMonitor,
     private readonly isRemote = false,
   ) {}
 

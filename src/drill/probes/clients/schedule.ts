@@ -1,13 +1,13 @@
 import { monotonicMs } from '../../../base/clock.js'
-import type { Stalls } from './stalls.js'
+import type { StallMonitor } from './stalls.js'
 
 /** Time between two requests. Infinity = no requests. */
-export interface Rhythm {
+export interface Cadence {
   intervalMs: number
 }
 
 interface Entry {
-  cadence: Rhythm
+  cadence: Cadence
   nextMs: number
   fire: (dueMs: number) => void
 }
@@ -19,7 +19,7 @@ interface Entry {
 const minTickMs = 4
 
 /** Spreads the first requests over the interval, so that classes start in different ticks. */
-const getFirstDueMs = ({ intervalMs }: Rhythm, position: number): number =>
+const getFirstDueMs = ({ intervalMs }: Cadence, position: number): number =>
   monotonicMs() + (intervalMs * ((position * 7) % 10)) / 10
 
 /**
@@ -33,12 +33,12 @@ export class Schedule {
   #expectedMs = 0
   #stopped = false
 
-  constructor(private readonly stalls: Stalls) {}
+  constructor(private readonly stalls: StallMonitor) {}
 
   /**
    * `cadence` is read before each request, so its interval can change. Call `retime` after that.
    */
-  add(cadence: Rhythm, fire: (dueMs: number) => void): void {
+  add(cadence: Cadence, fire: (dueMs: number) => void): void {
     if (!Number.isFinite(cadence.intervalMs)) return
     this.#entries.push({ cadence, nextMs: getFirstDueMs(cadence, this.#entries.length), fire })
   }

@@ -7,7 +7,7 @@ export type Stall = [fromMs: number, toMs: number]
  * Measures the delays of the load client itself. Node's histogram shows their length, and the ticks
  * of the schedule show their time: a late tick means that nothing ran since it was due.
  */
-export class Stalls {
+export class StallMonitor {
   readonly #histogram: IntervalHistogram = monitorEventLoopDelay({ resolution: 5 })
   #recent: Stall[] = []
   #unreported: Stall[] = []

@@ -5,8 +5,8 @@ import { problemError } from '../../../model/problem.js'
 import { packageProgram } from '../../../package.js'
 import type { Operation, WatchEvent } from '../../history/types.js'
 import type { Series } from '../samples.js'
-import type { Line, LoadClientConfig, Order, Rates } from './protocol.js'
-import { type LoadClientFigures, Samples } from './received-samples.js'
+import type { LoadClientCommand, LoadClientConfig, LoadClientMessage, Rates } from './protocol.js'
+import { type LoadClientStats, ReceivedSamples } from './received-samples.js'
 
 export interface LoadClientOptions {
   /** Name of a network namespace in /run/netns. Absent = this computer's own network. */
@@ -42,7 +42,7 @@ export interface LoadClient {
   series(fromMs: number, toMs: number): Series[]
   /** Deletes samples that were due before this time. */
   forget(beforeMs: number): void
-  figures(): LoadClientFigures
+  figures(): LoadClientStats
   /**
    * Resolves when the process has exited, with the reason. `stopped` = it was stopped on purpose.
    */
@@ -88,10 +88,10 @@ export const startLoadClient = async (
 
 /** The drill's side of the protocol: sends commands to the child and dispatches its messages. */
 class LoadClientProcess {
-  readonly #samples = new Samples()
+  readonly #samples = new ReceivedSamples()
   readonly #waiters: {
-    matches: (line: Line) => boolean
-    resolve: (line: Line) => void
+    matches: (line: LoadClientMessage) => boolean
+    resolve: (line: LoadClientMessage) => void
     reject: (error: unknown) => void
   }[] = []
   readonly ended: Promise<string>
@@ -179,9 +179,9 @@ class LoadClientProcess {
   }
 
   #handleLine(text: string): void {
-    let line: Line
+    let line: LoadClientMessage
     try {
-      line = JSON.parse(text) as Line
+      line = JSON.parse(text) as LoadClientMessage
     } catch (error) {
       discardError(error)
       this.options.onProblem?.(`not a line of the load client: ${text.slice(0, 200)}`)
@@ -199,7 +199,10 @@ class LoadClientProcess {
     if (waiterIndex >= 0) this.#waiters.splice(waiterIndex, 1)[0]?.resolve(line)
   }
 
-  #waitForMessage(matches: (line: Line) => boolean, withinMs: number): Promise<Line> {
+  #waitForMessage(
+    matches: (line: LoadClientMessage) => boolean,
+    withinMs: number,
+  ): Promise<LoadClientMessage> {
     return new Promise((resolve, reject) => {
       if (this.#exitReason !== undefined) {
         reject(this.#createEndedError())
@@ -220,10 +223,10 @@ class LoadClientProcess {
   }
 
   #sendCommand(
-    command: Order,
-    matches: (line: Line) => boolean,
+    command: LoadClientCommand,
+    matches: (line: LoadClientMessage) => boolean,
     withinMs = commandTimeoutMs,
-  ): Promise<Line> {
+  ): Promise<LoadClientMessage> {
     const response = this.#waitForMessage(matches, withinMs)
     this.child.stdin?.write(`${JSON.stringify(command)}\n`)
     return response

@@ -1,14 +1,14 @@
 import { monotonicMs, pause } from '../../../base/clock.js'
 import type { WatchEvent } from '../../history/types.js'
-import type { RetryOptions } from './clients.js'
-import { Failure, type Server } from './connect.js'
+import type { ConnectionTimeouts } from './clients.js'
+import { RequestFailure, type TlsTarget } from './connect.js'
 import { Http2Client } from './http2.js'
-import { listPath, revisionOf, type Seen, watchPath } from './objects.js'
+import { buildListPath, buildWatchPath, getObjectRevision, type ProbeObject } from './objects.js'
 
 export interface WatcherOptions {
   name: string
-  server: Server
-  timeouts: RetryOptions
+  server: TlsTarget
+  timeouts: ConnectionTimeouts
   totalMs: number
   namespace: string
   onEvent: (event: WatchEvent) => void
@@ -17,7 +17,7 @@ export interface WatcherOptions {
 }
 
 /** Messages other than events, such as the Status of an error, have no object. */
-type WatchMessage = { type: string; object?: Seen & { code?: number } }
+type WatchMessage = { type: string; object?: ProbeObject & { code?: number } }
 
 const eventTypes: Record<string, WatchEvent['type']> = {
   ADDED: 'added',
@@ -161,7 +161,7 @@ export class Watcher {
 
         this.#recordOutage(await this.#watch(set, this.#revision))
       } catch (error) {
-        this.#recordOutage(error instanceof Failure ? error.why : (error as Error).message)
+        this.#recordOutage(error instanceof RequestFailure ? error.why : (error as Error).message)
       }
 
       if (this.#set === set) await pause(retryMs)
@@ -180,11 +180,15 @@ export class Watcher {
 
   async #list(set: string): Promise<number> {
     const { namespace, server, totalMs } = this.options
-    const request = { method: 'GET', path: listPath(namespace, set, 1), host: server.serverName }
+    const request = {
+      method: 'GET',
+      path: buildListPath(namespace, set, 1),
+      host: server.serverName,
+    }
     const response = await this.#client.call(request, monotonicMs() + totalMs)
     if (response.status !== 200) throw new Error(`HTTP ${response.status}`)
 
-    return revisionOf(JSON.parse(response.body) as Seen)
+    return getObjectRevision(JSON.parse(response.body) as ProbeObject)
   }
 
   /** Runs until the watch ends, and returns the reason. */
@@ -207,7 +211,7 @@ export class Watcher {
 
     const request = {
       method: 'GET',
-      path: watchPath(namespace, set, fromRevision),
+      path: buildWatchPath(namespace, set, fromRevision),
       host: server.serverName,
     }
 
@@ -233,7 +237,7 @@ export class Watcher {
     if (object === undefined) return true
     if (type === 'ERROR') return object.code !== 410
 
-    const revision = revisionOf(object)
+    const revision = getObjectRevision(object)
     const eventType = eventTypes[type]
     if (eventType) {
       const value = eventType === 'deleted' ? undefined : object.data?.v

@@ -1,5 +1,5 @@
 import { pause } from '../../../base/clock.js'
-import { describeError } from '../../../base/reason.js'
+import { describeError } from '../../../base/describe-error.js'
 import type { Machine } from '../../../machine/machine.js'
 
 /** Maximum delay of a Node timer. */
@@ -25,7 +25,7 @@ export interface AgentOptions {
  * the signal aborts. Never throws. The agent on the machine exits by itself after a lost
  * connection, because it cannot write its next line.
  */
-export const keepAgent = async ({
+export const superviseAgent = async ({
   machine,
   script,
   onLine,

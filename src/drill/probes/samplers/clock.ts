@@ -46,7 +46,7 @@ const measureRoundTrip = async (fleet: Fleet, address: string, port: number): Pr
 }
 
 /** Creates a clock for each machine. Returns a function that looks it up by machine name. */
-export const machineClocks = (
+export const createMachineClocks = (
   cluster: Cluster,
   fleet: Fleet,
 ): ((machine: string) => MachineClock) => {

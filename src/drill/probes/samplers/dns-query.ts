@@ -2,7 +2,7 @@
  * A DNS query for the IPv4 address of a name (RFC 1035). Its first two bytes are the id of the
  * query.
  */
-export const dnsQuery = (name: string): Uint8Array => {
+export const buildDnsQuery = (name: string): Uint8Array => {
   const labels = name
     .split('.')
     .flatMap((label) => [Buffer.from([label.length]), Buffer.from(label, 'latin1')])
@@ -19,5 +19,5 @@ export const dnsQuery = (name: string): Uint8Array => {
  * Pattern of a successful response from its third byte on: a response, no error, at least one
  * record.
  */
-export const dnsAnswered =
+export const dnsSuccessPattern =
   '^[\\x80-\\xff][\\x00\\x10\\x20\\x30\\x40\\x50\\x60\\x70\\x80\\x90\\xa0\\xb0\\xc0\\xd0\\xe0\\xf0]..\\x00[^\\x00]'

@@ -6,7 +6,7 @@ import type { Interval } from '../samples.js'
 const intervalMs = 200
 const deadlineMs = 1000
 
-export interface MemberSight {
+export interface MemberObservation {
   machine: string
   atMs: number
   responded: boolean
@@ -21,15 +21,15 @@ export interface MemberSight {
  * Tracks the etcd leader over time from the members' status reports. Only reports with the highest
  * term count.
  */
-export class LeaderRecord {
-  readonly #observations = new Map<string, MemberSight>()
+export class LeaderHistory {
+  readonly #observations = new Map<string, MemberObservation>()
   readonly #machinesByMemberId = new Map<string, string>()
   readonly held: (Interval & { term: number })[] = []
   /** Number of new terms since the first observed one. */
   elections = 0
   #term = 0
 
-  see(observation: MemberSight): void {
+  see(observation: MemberObservation): void {
     this.#observations.set(observation.machine, observation)
     if (observation.memberId !== undefined) {
       this.#machinesByMemberId.set(observation.memberId, observation.machine)
@@ -68,7 +68,7 @@ export class LeaderRecord {
     return lastTenure && nowMs - lastTenure.toMs < 2500 ? lastTenure.label : undefined
   }
 
-  observations(): MemberSight[] {
+  observations(): MemberObservation[] {
     return [...this.#observations.values()]
   }
 
@@ -81,7 +81,7 @@ export interface EtcdSampler {
   intervals(): Interval[]
   leader(): string | undefined
   /** Latest report of each member. */
-  members(): MemberSight[]
+  members(): MemberObservation[]
   term(): number
 }
 
@@ -90,7 +90,7 @@ export const sampleEtcd = (
   clients: readonly { machine: string; client: EtcdClient }[],
   signal: AbortSignal,
 ): EtcdSampler => {
-  const history = new LeaderRecord()
+  const history = new LeaderHistory()
 
   const query = async (machine: string, client: EtcdClient): Promise<void> => {
     const atMs = monotonicMs()

@@ -10,7 +10,7 @@ const maxSenders = 3
  * Workers that send requests from their own network, each with the classes that work from there
  * without a fault.
  */
-export interface NodeReach {
+export interface NodeReachability {
   senders: { machine: string; keys: ('service' | 'dns')[] }[]
   /** What is not measured, and why. */
   notes: string[]
@@ -21,10 +21,10 @@ export interface NodeReach {
  * cluster has no probe pods, and may be unable to pull their image. Returns undefined for other
  * clusters.
  */
-export const reachOfNodes = async ({
+export const checkNodeReachability = async ({
   cluster,
   fleet,
-}: Pick<MeasuredCluster, 'cluster' | 'fleet'>): Promise<NodeReach | undefined> => {
+}: Pick<MeasuredCluster, 'cluster' | 'fleet'>): Promise<NodeReachability | undefined> => {
   if (!cluster.observed) return undefined
 
   const candidates = workers(withLogins(cluster)).slice(0, maxSenders)

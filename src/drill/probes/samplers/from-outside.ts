@@ -1,12 +1,12 @@
 import { readlink } from 'node:fs/promises'
 import { fallBackTo } from '../../../base/trace.js'
+import { detectCgroups } from '../../../lab/detect-cgroups.js'
 import type { Lab } from '../../../lab/lab.js'
-import { mountedCgroups } from '../../../lab/mounted-cgroups.js'
 import { runProcess } from '../../../machine/process.js'
 import type { Interval } from '../samples.js'
 import { MachineClock } from './clock.js'
-import { ownerScript } from './owner-script.js'
-import { Ownership } from './owners.js'
+import { renderAddressWatchScript } from './owner-script.js'
+import { AddressOwnership } from './owners.js'
 
 /** Longer than any fault and the recovery from it. */
 const watchTimeoutMs = 3_600_000
@@ -16,7 +16,7 @@ const findNetworkNamespace = async (lab: Lab, machine: string): Promise<string> 
   const { stdout } = await lab.fleet.machine(machine).sh('readlink /proc/1/ns/net')
   const namespaceId = stdout.trim()
 
-  const pidsOldestFirst = mountedCgroups(lab.paths.cgroup)
+  const pidsOldestFirst = detectCgroups(lab.paths.cgroup)
     .listProcesses(machine)
     .toSorted((a, b) => a - b)
   for (const path of pidsOldestFirst.map((pid) => `/proc/${pid}/ns/net`)) {
@@ -37,13 +37,13 @@ export const watchFromOutside = async (
   machine: string,
   address: string,
 ): Promise<() => Promise<Interval[]>> => {
-  const ownership = new Ownership()
+  const ownership = new AddressOwnership()
   const clock = new MachineClock(true, 0)
   const controller = new AbortController()
   const namespacePath = await findNetworkNamespace(lab, machine)
 
   const exitError = runProcess(['nsenter', `--net=${namespacePath}`, '--', 'sh', '-s'], {
-    stdin: ownerScript(address),
+    stdin: renderAddressWatchScript(address),
     onLine: (line) => ownership.line(line, clock),
     timeoutMs: watchTimeoutMs,
     signal: controller.signal,

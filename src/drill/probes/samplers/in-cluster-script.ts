@@ -1,8 +1,8 @@
 import { guestFile } from '../../../package.js'
-import { runPerl } from './perl-prelude.js'
+import { renderPerlCommand } from './perl-prelude.js'
 
 /** One request that is repeated from inside a pod. */
-export interface Query {
+export interface AgentQuery {
   key: string
   intervalMs: number
   protocol: 'tcp' | 'udp'
@@ -32,7 +32,7 @@ const formatQueryArgument = ({
   port,
   send,
   expect,
-}: Query): string => {
+}: AgentQuery): string => {
   const fields = [key, intervalMs, protocol, address, port, toHex(send), toHex(expect)]
   const text = fields.join(',')
   if (!/^[A-Za-z0-9.,:-]+$/.test(text)) throw new Error(`not safe in a shell: ${text}`)
@@ -44,8 +44,8 @@ const formatQueryArgument = ({
  * enters only its network namespace, and sends the requests from there. Exits with 44 if the
  * machine has no such pod.
  */
-export const inClusterScript = (
-  queries: readonly Query[],
+export const renderInPodScript = (
+  queries: readonly AgentQuery[],
   processName: string,
   port: number,
 ): string =>
@@ -55,8 +55,8 @@ for p in /proc/[0-9]*; do
   [ "$name" = ${processName} ] && tr '\\0' ' ' <"$p/cmdline" 2>/dev/null | grep -q -- '--http-port=${port}' && pod=\${p#/proc/} && break
 done
 [ -n "$pod" ] || { echo 'no probe pod runs here' >&2; exit 44; }
-${runPerl(perl, ['$pod', ...queries.map(formatQueryArgument)], 'nsenter -t "$pod" -n -- ')}`
+${renderPerlCommand(perl, ['$pod', ...queries.map(formatQueryArgument)], 'nsenter -t "$pod" -n -- ')}`
 
 /** Renders a script that sends the requests from the machine's own network. */
-export const onNodeScript = (queries: readonly Query[]): string =>
-  runPerl(perl, ['1', ...queries.map(formatQueryArgument)])
+export const renderOnNodeScript = (queries: readonly AgentQuery[]): string =>
+  renderPerlCommand(perl, ['1', ...queries.map(formatQueryArgument)])

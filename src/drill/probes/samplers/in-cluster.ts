@@ -1,16 +1,16 @@
 import { isIPv4, isIPv6 } from 'node:net'
 import type { KubernetesClient } from '../../../client/kubernetes.js'
-import { ipv6Of, isDualStack } from '../../../features/dual-stack/model.js'
+import { getIpv6Address, isDualStack } from '../../../features/dual-stack/model.js'
 import { type Cluster, workers } from '../../../model/cluster.js'
-import { hasCoredns, taintsInFile } from '../../../model/node.js'
+import { hasCoredns, listDeclaredTaints } from '../../../model/node.js'
 import { nodeLocalPort } from '../../../render/endpoint.js'
 import { probeName, probeNamespace, probePort } from '../../../render/probe.js'
-import { rateAt } from '../pace.js'
+import { scaleRate } from '../pace.js'
 import type { ProbeClass } from '../samples.js'
-import { dnsAnswered, dnsQuery } from './dns-query.js'
-import type { NodeReach } from './from-nodes.js'
-import { inClusterScript, onNodeScript, type Query } from './in-cluster-script.js'
-import type { Agent } from './request-agents.js'
+import { buildDnsQuery, dnsSuccessPattern } from './dns-query.js'
+import type { NodeReachability } from './from-nodes.js'
+import { type AgentQuery, renderInPodScript, renderOnNodeScript } from './in-cluster-script.js'
+import type { RequestAgent } from './request-agents.js'
 
 const probes = {
   // Each of these requests writes a line to the log of an API server, so there are few.
@@ -29,7 +29,7 @@ type ProbeKey = keyof typeof probes
 const podProbeKeys: readonly ProbeKey[] = ['service', 'pods', 'pods6', 'dns']
 
 const getIntervalMs = (key: ProbeKey, pace: number): number =>
-  Math.round(1000 / rateAt(probes[key].hz, probes[key].minHz, pace))
+  Math.round(1000 / scaleRate(probes[key].hz, probes[key].minHz, pace))
 
 type Service = { spec?: { clusterIP?: string; clusterIPs?: string[] } }
 
@@ -56,7 +56,7 @@ const buildHttpGet = (path: string): Uint8Array =>
  * Plain HTTP to a TLS port: the error response comes from the API server itself, and needs neither
  * keys nor a handshake.
  */
-const buildApiQuery = (key: ProbeKey, pace: number, address: string, port: number): Query => ({
+const buildApiQuery = (key: ProbeKey, pace: number, address: string, port: number): AgentQuery => ({
   key,
   intervalMs: getIntervalMs(key, pace),
   protocol: 'tcp',
@@ -66,7 +66,7 @@ const buildApiQuery = (key: ProbeKey, pace: number, address: string, port: numbe
   expect: 'HTTPS server',
 })
 
-const buildPodQuery = (key: ProbeKey, pace: number, address: string): Query => ({
+const buildPodQuery = (key: ProbeKey, pace: number, address: string): AgentQuery => ({
   key,
   intervalMs: getIntervalMs(key, pace),
   protocol: 'tcp',
@@ -76,39 +76,39 @@ const buildPodQuery = (key: ProbeKey, pace: number, address: string): Query => (
   expect: '^HTTP/1.1 200 .*\\r\\n\\r\\n.',
 })
 
-const buildLookupQuery = (pace: number, address: string, dnsDomain: string): Query => ({
+const buildLookupQuery = (pace: number, address: string, dnsDomain: string): AgentQuery => ({
   key: 'dns',
   intervalMs: getIntervalMs('dns', pace),
   protocol: 'udp',
   address,
   port: 53,
-  send: dnsQuery(`kubernetes.default.svc.${dnsDomain}`),
-  expect: dnsAnswered,
+  send: buildDnsQuery(`kubernetes.default.svc.${dnsDomain}`),
+  expect: dnsSuccessPattern,
 })
 
 /**
  * Requests that a node sends from its own network: to its own proxy, or to the second virtual IP.
  */
-const buildNodeQueries = ({ balancer, endpoint }: Cluster, pace: number): Query[] => {
+const buildNodeQueries = ({ balancer, endpoint }: Cluster, pace: number): AgentQuery[] => {
   if (balancer === 'node-local') return [buildApiQuery('proxy', pace, '127.0.0.1', nodeLocalPort)]
 
-  const ipv6Address = ipv6Of(endpoint)
+  const ipv6Address = getIpv6Address(endpoint)
   return ipv6Address ? [buildApiQuery('endpoint6', pace, ipv6Address, endpoint.port)] : []
 }
 
 /** Looks up the API, probe and DNS Services, and builds requests for those that exist. */
-export const asksOf = async (
+export const discoverServiceQueries = async (
   client: KubernetesClient,
   dnsDomain: string,
   pace: number,
-): Promise<Query[]> => {
+): Promise<AgentQuery[]> => {
   const [api, probe, dns] = await Promise.all([
     readClusterIps(client, 'default', 'kubernetes'),
     readClusterIps(client, probeNamespace, probeName),
     readClusterIps(client, 'kube-system', 'kube-dns'),
   ])
 
-  const queries: Query[] = []
+  const queries: AgentQuery[] = []
   if (api.ipv4) queries.push(buildApiQuery('service', pace, api.ipv4, 443))
   if (probe.ipv4) queries.push(buildPodQuery('pods', pace, probe.ipv4))
   if (probe.ipv6) queries.push(buildPodQuery('pods6', pace, probe.ipv6))
@@ -118,25 +118,25 @@ export const asksOf = async (
 }
 
 /** Renders a script that sends requests from the network of the probe pod on a machine. */
-export const fromProbePod = (queries: readonly Query[]): string =>
-  inClusterScript(queries, 'agnhost', probePort)
+export const renderProbePodScript = (queries: readonly AgentQuery[]): string =>
+  renderInPodScript(queries, 'agnhost', probePort)
 
 /**
  * The agents that measure the effect on pods: one in the network of the probe pod on every worker,
  * as soon as the queries are known. With node-local proxies or a second virtual IP, also one on
  * each node itself.
  */
-export const podAgents = (
+export const buildPodAgents = (
   cluster: Cluster,
   pace: number,
-  getQueries: () => readonly Query[] | undefined,
-): Agent[] => {
+  getQueries: () => readonly AgentQuery[] | undefined,
+): RequestAgent[] => {
   const renderPodScript = (): string | undefined => {
     const queries = getQueries()
-    return queries === undefined || queries.length === 0 ? undefined : fromProbePod(queries)
+    return queries === undefined || queries.length === 0 ? undefined : renderProbePodScript(queries)
   }
 
-  const toClasses = (keys: readonly ProbeKey[]): Agent['classes'] =>
+  const toClasses = (keys: readonly ProbeKey[]): RequestAgent['classes'] =>
     keys.map((key) => ({ key, probe: probes[key].probe, intervalMs: getIntervalMs(key, pace) }))
 
   const keys = podProbeKeys.filter(
@@ -145,22 +145,22 @@ export const podAgents = (
   const podTemplate = { classes: toClasses(keys), script: renderPodScript }
   const nodeTemplates = buildNodeQueries(cluster, pace).map((query) => ({
     classes: toClasses([query.key as ProbeKey]),
-    script: () => onNodeScript([query]),
+    script: () => renderOnNodeScript([query]),
   }))
 
   return workers(cluster).flatMap((machine) => {
-    const hasProbe = !taintsInFile(machine).some(({ effect }) => effect === 'NoExecute')
+    const hasProbe = !listDeclaredTaints(machine).some(({ effect }) => effect === 'NoExecute')
     const templates = hasProbe ? [podTemplate, ...nodeTemplates] : nodeTemplates
     return templates.map((template) => ({ ...template, machine: machine.name }))
   })
 }
 
 /** The agents of a cluster without test pods, in the networks of its workers. */
-export const nodeAgents = (
-  { senders }: NodeReach,
+export const buildNodeAgents = (
+  { senders }: NodeReachability,
   pace: number,
-  getQueries: () => readonly Query[] | undefined,
-): Agent[] =>
+  getQueries: () => readonly AgentQuery[] | undefined,
+): RequestAgent[] =>
   senders.map(({ machine, keys }) => ({
     machine,
     classes: keys.map((key) => ({
@@ -170,6 +170,6 @@ export const nodeAgents = (
     })),
     script: () => {
       const queries = getQueries()?.filter((query) => keys.some((key) => key === query.key))
-      return queries?.length ? onNodeScript(queries) : undefined
+      return queries?.length ? renderOnNodeScript(queries) : undefined
     },
   }))

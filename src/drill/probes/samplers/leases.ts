@@ -35,7 +35,7 @@ interface Tenure {
  * The holders of one lease over time, from its observed versions. Times are those of the
  * observation, on this computer's clock, so they are never too early.
  */
-export class LeaseRecord {
+export class LeaseHistory {
   readonly held: Tenure[] = []
   #version = ''
 
@@ -104,7 +104,7 @@ export const sampleLeases = (
   resolveMachine?: (hostname: string) => string,
 ): LeaseSampler => {
   const histories = new Map(
-    leaseNames.map((name) => [name as string, new LeaseRecord(resolveMachine)]),
+    leaseNames.map((name) => [name as string, new LeaseHistory(resolveMachine)]),
   )
   const newestVersions = new Map<string, number>()
 

@@ -1,5 +1,5 @@
 import { guestFile } from '../../../package.js'
-import { runPerl } from './perl-prelude.js'
+import { renderPerlCommand } from './perl-prelude.js'
 
 /**
  * Reports when a machine gets or loses one IPv4 address. Uses kernel events (rtnetlink),
@@ -11,7 +11,7 @@ import { runPerl } from './perl-prelude.js'
 const perl = guestFile('probes/address-owner.pl')
 
 /** Renders the script that watches an IPv4 address on one machine. */
-export const ownerScript = (address: string, idleMs = 500, holdingMs = 50): string => {
+export const renderAddressWatchScript = (address: string, idleMs = 500, holdingMs = 50): string => {
   if (!/^[0-9.]+$/.test(address)) throw new Error(`not an IPv4 address: ${address}`)
-  return runPerl(perl, [address, String(idleMs), String(holdingMs)])
+  return renderPerlCommand(perl, [address, String(idleMs), String(holdingMs)])
 }

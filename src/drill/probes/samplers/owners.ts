@@ -2,9 +2,9 @@ import { monotonicMs } from '../../../base/clock.js'
 import type { Fleet } from '../../../machine/fleet.js'
 import { balancers, type Cluster } from '../../../model/cluster.js'
 import type { Interval } from '../samples.js'
-import { keepAgent } from './agent.js'
+import { superviseAgent } from './agent.js'
 import type { MachineClock } from './clock.js'
-import { ownerScript } from './owner-script.js'
+import { renderAddressWatchScript } from './owner-script.js'
 
 /**
  * Interval of the reports from a machine with the address. After a longer pause, the machine counts
@@ -26,7 +26,7 @@ interface HoldingPeriod {
 }
 
 /** Tracks when one machine held one address, from the output of its agent (owner-script.ts). */
-export class Ownership {
+export class AddressOwnership {
   readonly held: HoldingPeriod[] = []
   /**
    * Periods in which the machine may have had the address although `held` does not say so: before
@@ -140,16 +140,16 @@ export const sampleOwners = (
   getClock: (machine: string) => MachineClock,
   signal: AbortSignal,
 ): OwnerSampler => {
-  const owners = new Map(cluster.machines.map((machine) => [machine.name, new Ownership()]))
+  const owners = new Map(cluster.machines.map((machine) => [machine.name, new AddressOwnership()]))
   for (const [name, ownership] of owners) {
     const clock = getClock(name)
     // The time between two reports limits how exactly the gain of the address is known.
     const isBalancer = balancers(cluster).some((balancer) => balancer.name === name)
     const idleMs = isBalancer ? heartbeatMs : undefined
 
-    void keepAgent({
+    void superviseAgent({
       machine: fleet.machine(name),
-      script: () => ownerScript(address, idleMs),
+      script: () => renderAddressWatchScript(address, idleMs),
       onLine: (line) => ownership.line(line, clock),
       idleTimeoutMs,
       signal,

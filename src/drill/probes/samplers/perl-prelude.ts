@@ -9,5 +9,9 @@ import { guestFile } from '../../../package.js'
 export const perlPrelude = guestFile('probes/prelude.pl')
 
 /** Renders a POSIX shell script that runs Perl code. `commandPrefix` goes before `perl`. */
-export const runPerl = (perl: string, args: readonly string[], commandPrefix = ''): string =>
+export const renderPerlCommand = (
+  perl: string,
+  args: readonly string[],
+  commandPrefix = '',
+): string =>
   `command -v perl >/dev/null || { echo 'missing perl' >&2; exit 43; }\nexec ${commandPrefix}perl - ${args.join(' ')} <<'END_OF_PERL'\n${perlPrelude}${perl}\nEND_OF_PERL\n`

@@ -1,9 +1,9 @@
 import { fallBackTo } from '../../../base/trace.js'
 import { until } from '../../../base/until.js'
 import type { MeasuredCluster } from '../measured-cluster.js'
-import type { NodeReach } from './from-nodes.js'
-import { asksOf, nodeAgents, podAgents } from './in-cluster.js'
-import type { Query } from './in-cluster-script.js'
+import type { NodeReachability } from './from-nodes.js'
+import { buildNodeAgents, buildPodAgents, discoverServiceQueries } from './in-cluster.js'
+import type { AgentQuery } from './in-cluster-script.js'
 import { type InClusterSampler, runAgents } from './request-agents.js'
 
 /**
@@ -13,16 +13,16 @@ import { type InClusterSampler, runAgents } from './request-agents.js'
 export const startPodClients = (
   access: Pick<MeasuredCluster, 'cluster' | 'fleet' | 'connections'>,
   pace: number,
-  reach?: NodeReach,
+  reach?: NodeReachability,
 ): InClusterSampler & { pace: number } => {
   const { cluster, connections } = access
   const controller = new AbortController()
   const { signal } = controller
-  let queries: readonly Query[] | undefined
+  let queries: readonly AgentQuery[] | undefined
 
-  const discoverQueries = (): Promise<readonly Query[] | undefined> =>
+  const discoverQueries = (): Promise<readonly AgentQuery[] | undefined> =>
     connections.anyServer
-      .request((client) => asksOf(client, cluster.network.dnsDomain, pace), signal)
+      .request((client) => discoverServiceQueries(client, cluster.network.dnsDomain, pace), signal)
       .catch(fallBackTo(undefined))
 
   void until(
@@ -35,7 +35,9 @@ export const startPodClients = (
 
   const agents = runAgents(
     access,
-    reach ? nodeAgents(reach, pace, () => queries) : podAgents(cluster, pace, () => queries),
+    reach
+      ? buildNodeAgents(reach, pace, () => queries)
+      : buildPodAgents(cluster, pace, () => queries),
   )
 
   const stop = (): void => {

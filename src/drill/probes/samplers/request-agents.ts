@@ -1,13 +1,13 @@
 import { setMaxListeners } from 'node:events'
 import type { MeasuredCluster } from '../measured-cluster.js'
 import { isVoid, type Sample, type Series } from '../samples.js'
-import { keepAgent } from './agent.js'
-import { type MachineClock, machineClocks } from './clock.js'
+import { superviseAgent } from './agent.js'
+import { createMachineClocks, type MachineClock } from './clock.js'
 
 const idleTimeoutMs = 4000
 
 /** A process on a machine that sends requests (guest/probes/requests.pl). */
-export interface Agent {
+export interface RequestAgent {
   machine: string
   classes: readonly { key: string; probe: string; intervalMs: number }[]
   /** Shell script, created for each session. Undefined = not known yet. */
@@ -15,7 +15,7 @@ export interface Agent {
 }
 
 /** Parses and collects the output of one agent. in-cluster-script.ts describes its format. */
-export class InCluster {
+export class AgentResults {
   readonly samples = new Map<string, Sample[]>()
   #stalls: { fromMs: number; toMs: number }[] = []
   notes: string[] = []
@@ -78,22 +78,22 @@ export interface InClusterSampler {
  */
 export const runAgents = (
   { cluster, fleet }: Pick<MeasuredCluster, 'cluster' | 'fleet'>,
-  agentSpecs: readonly Agent[],
+  agentSpecs: readonly RequestAgent[],
 ): InClusterSampler => {
   const controller = new AbortController()
   setMaxListeners(0, controller.signal)
 
-  const getClock = machineClocks(cluster, fleet)
+  const getClock = createMachineClocks(cluster, fleet)
   const agents = agentSpecs.map((agent) => ({
     ...agent,
     clock: getClock(agent.machine),
-    results: new InCluster(
+    results: new AgentResults(
       (key) => agent.classes.find((requestClass) => requestClass.key === key)?.intervalMs ?? 0,
     ),
   }))
 
   for (const { machine, clock, results, script } of agents) {
-    void keepAgent({
+    void superviseAgent({
       machine: fleet.machine(machine),
       script,
       onLine: (line) => results.line(line, clock),

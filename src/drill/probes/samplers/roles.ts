@@ -1,12 +1,12 @@
 import { fallBackTo } from '../../../base/trace.js'
-import { haproxyStat, parseStat } from '../../../client/haproxy.js'
+import { parseStat, readHaproxyStat } from '../../../client/haproxy.js'
 import type { KubernetesObject } from '../../../client/kubernetes-object.js'
 import type { HostedPods } from '../../../features/hosted/probes.js'
 import type { Fleet } from '../../../machine/fleet.js'
 import { type Cluster, controlPlanes, workers } from '../../../model/cluster.js'
-import { proxyIn } from '../../../model/proxy.js'
-import type { FirstResponse } from '../../../observe/first-answer.js'
-import { haproxyBackend, twinSuffix } from '../../../render/haproxy.js'
+import { getProxyKind } from '../../../model/proxy.js'
+import type { ApiServerPool } from '../../../observe/api-server-pool.js'
+import { haproxyBackend, uncheckedServerSuffix } from '../../../render/haproxy.js'
 import type { Roles } from '../roles.js'
 import type { EtcdSampler } from './etcd-leader.js'
 import type { LeaseSampler } from './leases.js'
@@ -15,7 +15,7 @@ import type { OwnerSampler } from './owners.js'
 export interface RoleSources {
   cluster: Cluster
   fleet: Fleet
-  anyServer: FirstResponse
+  anyServer: ApiServerPool
   owners: OwnerSampler | undefined
   leases: LeaseSampler
   etcd: EtcdSampler
@@ -24,14 +24,14 @@ export interface RoleSources {
 }
 
 /** The machine whose API server has the most sessions in the proxies now. */
-export const busiestServer = (stats: readonly string[]): string | undefined => {
+export const findBusiestServer = (stats: readonly string[]): string | undefined => {
   const sessions = new Map<string, number>()
   for (const row of stats.flatMap(parseStat)) {
     if (row.pxname !== haproxyBackend || !row.svname) continue
     if (row.svname === 'BACKEND' || row.svname === 'FRONTEND') continue
 
-    const machine = row.svname.endsWith(twinSuffix)
-      ? row.svname.slice(0, -twinSuffix.length)
+    const machine = row.svname.endsWith(uncheckedServerSuffix)
+      ? row.svname.slice(0, -uncheckedServerSuffix.length)
       : row.svname
     sessions.set(machine, (sessions.get(machine) ?? 0) + Number(row.scur || 0))
   }
@@ -47,7 +47,7 @@ export const busiestServer = (stats: readonly string[]): string | undefined => {
 const listActiveProxies = ({ cluster, owners }: RoleSources): string[] => {
   if (cluster.balancer === 'node-local') return workers(cluster).map((worker) => worker.name)
   const holder = owners?.holder()
-  return holder !== undefined && proxyIn(cluster) === 'haproxy' ? [holder] : []
+  return holder !== undefined && getProxyKind(cluster) === 'haproxy' ? [holder] : []
 }
 
 const findServerBehindEndpoint = async (sources: RoleSources): Promise<string | undefined> => {
@@ -55,14 +55,14 @@ const findServerBehindEndpoint = async (sources: RoleSources): Promise<string | 
   if (sources.cluster.observed) return undefined
 
   const statRequests = listActiveProxies(sources).map((name) =>
-    haproxyStat(sources.fleet.machine(name), 2000).catch(fallBackTo('')),
+    readHaproxyStat(sources.fleet.machine(name), 2000).catch(fallBackTo('')),
   )
-  return busiestServer(await Promise.all(statRequests))
+  return findBusiestServer(await Promise.all(statRequests))
 }
 
 type Pod = KubernetesObject & { spec?: { nodeName?: string } }
 
-export const dnsNodes = async (anyServer: FirstResponse): Promise<string[]> => {
+export const listDnsNodes = async (anyServer: ApiServerPool): Promise<string[]> => {
   const path = '/api/v1/namespaces/kube-system/pods'
   const listOptions = {
     labelSelector: 'k8s-app=kube-dns',
@@ -83,11 +83,11 @@ export const dnsNodes = async (anyServer: FirstResponse): Promise<string[]> => {
 }
 
 /** Returns the current holder of each role. Omits unknown ones. Never throws. */
-export const rolesNow = async (sources: RoleSources): Promise<Roles> => {
+export const observeRoles = async (sources: RoleSources): Promise<Roles> => {
   const { cluster, owners, leases, etcd, anyServer, pods } = sources
   const [apiServer, dns] = await Promise.all([
     findServerBehindEndpoint(sources).catch(fallBackTo(undefined)),
-    dnsNodes(anyServer).catch(fallBackTo([])),
+    listDnsNodes(anyServer).catch(fallBackTo([])),
   ])
 
   const holders = {

@@ -7,11 +7,11 @@ import { withLogins } from '../../../model/condition.js'
 import type { Connections } from '../../../observe/connections.js'
 import type { Roles } from '../roles.js'
 import type { Interval } from '../samples.js'
-import { machineClocks } from './clock.js'
-import { type MemberSight, sampleEtcd } from './etcd-leader.js'
+import { createMachineClocks } from './clock.js'
+import { type MemberObservation, sampleEtcd } from './etcd-leader.js'
 import { sampleLeases } from './leases.js'
 import { sampleOwners } from './owners.js'
-import { rolesNow } from './roles.js'
+import { observeRoles } from './roles.js'
 
 export interface SamplerOptions {
   cluster: Cluster
@@ -35,7 +35,7 @@ export interface Samplers {
   intervals(): SampledIntervals
   /** Returns the current holder of each role, from the balancer and the API. */
   roles(): Promise<Roles>
-  etcdMembers(): MemberSight[]
+  etcdMembers(): MemberObservation[]
   /** Sources that are not sampled now, with the reason. */
   blind(): string[]
   /**
@@ -76,7 +76,7 @@ export const startSamplers = ({
   // Every session and every request listens for the abort.
   setMaxListeners(0, signal)
 
-  const getClock = machineClocks(cluster, fleet)
+  const getClock = createMachineClocks(cluster, fleet)
   const { apiServers, anyServer, etcd: members } = connections
   const owners = hasVirtualIp(cluster)
     ? sampleOwners(
@@ -122,7 +122,7 @@ export const startSamplers = ({
       controllerManager: leases.intervals('kube-controller-manager'),
       scheduler: leases.intervals('kube-scheduler'),
     }),
-    roles: () => rolesNow(sources),
+    roles: () => observeRoles(sources),
     etcdMembers: () => etcd.members(),
     blind: () => (owners?.listUnresponsive() ?? []).map((name) => `addresses of ${name}`),
     ready: async (withinMs) => {

@@ -1,23 +1,23 @@
 import type { ApplicationReport, ApplicationResult, Cause } from '../application-report.js'
-import { resultsOf } from '../application-verdict.js'
+import { listApplicationResults } from '../application-verdict.js'
 import type { DrillReport } from '../drill-report.js'
-import { anchorOf } from './fault-table.js'
-import { badge, markOfFault, wordOfFault } from './marks.js'
+import { getFaultAnchor } from './fault-table.js'
+import { faultVerdictLabels, getFaultMark, renderBadge } from './marks.js'
 import { html, type Markup } from './markup.js'
 
 const renderVerdict = ({ verdict }: Pick<ApplicationResult, 'verdict'>): Markup =>
-  badge(markOfFault(verdict), wordOfFault[verdict])
+  renderBadge(getFaultMark(verdict), faultVerdictLabels[verdict])
 
 const renderCauses = (prefix: string, causes: readonly Cause[]): Markup =>
   html`${causes.map(({ says }) => html`<br><span class="small">${prefix}: ${says}</span>`)}`
 
 const renderRows = (application: ApplicationReport, { faults }: DrillReport): Markup => {
-  const affectedResults = resultsOf(application.url, faults).filter(
+  const affectedResults = listApplicationResults(application.url, faults).filter(
     ({ result }) => result.verdict !== 'pass' || result.causes.length > 0,
   )
   const faultRows = affectedResults.map(
     ({ fault, result }) =>
-      html`<tr><td><a href="#${anchorOf(faults.indexOf(fault))}">${fault.title}</a></td>\
+      html`<tr><td><a href="#${getFaultAnchor(faults.indexOf(fault))}">${fault.title}</a></td>\
 <td class="w">${renderVerdict(result)}</td>\
 <td>${result.says}${renderCauses('Cause', result.causes)}</td></tr>`,
   )
@@ -28,7 +28,7 @@ const renderRows = (application: ApplicationReport, { faults }: DrillReport): Ma
 }
 
 /** Each application, followed by the faults in which its requests failed. */
-export const applicationTable = (
+export const renderApplicationTable = (
   report: DrillReport,
 ): Markup => html`<div class="card scroll"><table><thead><tr>\
 <th scope="col">Application and fault</th><th scope="col">Verdict</th>\

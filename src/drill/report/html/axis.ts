@@ -1,7 +1,7 @@
 import { html, type Markup, px } from './markup.js'
 
 /** The period that a timeline shows, relative to when the fault took effect. */
-export interface Window {
+export interface ChartWindow {
   fromMs: number
   toMs: number
 }
@@ -11,17 +11,17 @@ export const chartWidth = 1080
 export const plotRight = chartWidth - 14
 
 /** Converts a time to an x coordinate, clamped to the plot area. */
-export const xAt = (atMs: number, { fromMs, toMs }: Window): number => {
+export const timeToX = (atMs: number, { fromMs, toMs }: ChartWindow): number => {
   const clampedMs = Math.min(toMs, Math.max(fromMs, atMs))
   const fraction = (clampedMs - fromMs) / (toMs - fromMs)
   return labelWidth + fraction * (plotRight - labelWidth)
 }
 
-export const overlaps = (from: number, to: number, window: Window): boolean =>
+export const overlapsWindow = (from: number, to: number, window: ChartWindow): boolean =>
   to > window.fromMs && from < window.toMs
 
 /** Distance between ticks: 1, 2 or 5 times a power of ten, at most nine ticks. */
-const chooseTickStep = ({ fromMs, toMs }: Window): number => {
+const chooseTickStep = ({ fromMs, toMs }: ChartWindow): number => {
   const minStep = (toMs - fromMs) / 9
   const power = 10 ** Math.floor(Math.log10(minStep))
   const steps = [1, 2, 5, 10].map((factor) => factor * power)
@@ -36,21 +36,21 @@ const formatTick = (ms: number, stepMs: number): string => {
 }
 
 /** Vertical lines and times from `top` to `bottom`. */
-export const axis = (window: Window, top: number, bottom: number): Markup => {
+export const drawTimeAxis = (window: ChartWindow, top: number, bottom: number): Markup => {
   const step = chooseTickStep(window)
   const ticks: number[] = []
   for (let i = Math.ceil(window.fromMs / step); i * step <= window.toMs; i++) ticks.push(i * step)
 
   return html`${ticks.map((ms) => {
-    const x = px(xAt(ms, window))
-    const anchor = xAt(ms, window) > plotRight - 12 ? 'end' : 'middle'
+    const x = px(timeToX(ms, window))
+    const anchor = timeToX(ms, window) > plotRight - 12 ? 'end' : 'middle'
     return html`<path d="M${x} ${top}V${bottom}" stroke="var(--rule)"/>\
 <text x="${x}" y="${bottom + 14}" font-size="11" text-anchor="${anchor}" class="soft">\
 ${formatTick(ms, step)}</text>`
   })}`
 }
 
-export interface Moment {
+export interface TimeMarker {
   atMs: number
   text: string
   strong: boolean
@@ -60,9 +60,9 @@ export interface Moment {
  * Lays out the labelled markers above the lanes. A label that would overlap moves to another row.
  * Returns the height of all rows and a function that draws them.
  */
-export const moments = (
-  markers: readonly Moment[],
-  window: Window,
+export const layOutTimeMarkers = (
+  markers: readonly TimeMarker[],
+  window: ChartWindow,
 ): { height: number; draw: (offset: number, bottom: number) => Markup } => {
   const rowHeight = 16
   const rowEnds: number[] = []
@@ -70,7 +70,7 @@ export const moments = (
     .filter((marker) => marker.atMs >= window.fromMs && marker.atMs <= window.toMs)
     .sort((a, b) => a.atMs - b.atMs)
     .map((marker) => {
-      const x = xAt(marker.atMs, window)
+      const x = timeToX(marker.atMs, window)
       const width = marker.text.length * 6.4 + 14
 
       // Near the right edge, the label is to the left of its line.

@@ -1,12 +1,18 @@
 import type { FaultReport, Percentiles, ProbeResult } from '../drill-report.js'
-import { explanationsOf } from '../explanation.js'
-import { count, formatOutageMs, median, milliseconds, plural } from '../format.js'
-import { headlineOf } from '../verdict.js'
-import { holdersInWords } from '../virtual-ip.js'
-import { anchorOf } from './fault-table.js'
-import { badge, markOfFault, markOfSafety, sign, wordOfFault } from './marks.js'
+import { formatExplanations } from '../explanation.js'
+import { formatInteger, formatMs, formatOutageMs, median, plural } from '../format.js'
+import { getPrimaryProbe } from '../verdict.js'
+import { describeHolderOverlap } from '../virtual-ip.js'
+import { getFaultAnchor } from './fault-table.js'
+import {
+  faultVerdictLabels,
+  getFaultMark,
+  getSafetyMark,
+  renderBadge,
+  renderMarkIcon,
+} from './marks.js'
 import { html, type Markup } from './markup.js'
-import { timelines } from './timeline.js'
+import { renderTimelines } from './timeline.js'
 
 const renderFigure = (name: string, value: Markup | string, detail?: Markup | string): Markup =>
   html`<div><dt>${name}</dt><dd>${value}${detail && html`<small>${detail}</small>`}</dd></div>`
@@ -18,29 +24,33 @@ const controlNotes = {
 
 const formatPrediction = (worstMs: number | null): string => {
   if (worstMs === null) return 'no limit'
-  return worstMs < 0.5 ? 'nothing' : milliseconds(worstMs)
+  return worstMs < 0.5 ? 'nothing' : formatMs(worstMs)
 }
 
 const renderMeasurement = (fault: FaultReport): Markup => {
-  const probe = headlineOf(fault)
+  const probe = getPrimaryProbe(fault)
   const title = `Measured, ${probe?.probe ?? fault.predicted.probe}`
   if (!probe) return renderFigure(title, 'not measured')
 
-  const uncertainty = `± ${milliseconds(probe.uncertaintyMs)}`
+  const uncertainty = `± ${formatMs(probe.uncertaintyMs)}`
   if (probe.spanMs < 0.5) {
-    return renderFigure(title, 'nothing failed', `${count(probe.total)} requests; ${uncertainty}`)
+    return renderFigure(
+      title,
+      'nothing failed',
+      `${formatInteger(probe.total)} requests; ${uncertainty}`,
+    )
   }
 
-  const failures = `${count(probe.failed)} of ${count(probe.total)} failed`
-  const detail = `longest run ${milliseconds(probe.longestMs)}; ${failures}; ${uncertainty}`
-  return renderFigure(title, milliseconds(probe.spanMs), detail)
+  const failures = `${formatInteger(probe.failed)} of ${formatInteger(probe.total)} failed`
+  const detail = `longest run ${formatMs(probe.longestMs)}; ${failures}; ${uncertainty}`
+  return renderFigure(title, formatMs(probe.spanMs), detail)
 }
 
 const renderVirtualIp = ({ virtualIp }: FaultReport): Markup | undefined => {
   if (!virtualIp) return undefined
 
-  const gap = virtualIp.gapMs < 0.5 ? 'no gap' : `${milliseconds(virtualIp.gapMs)} gap`
-  return renderFigure('Virtual IP', gap, holdersInWords(virtualIp))
+  const gap = virtualIp.gapMs < 0.5 ? 'no gap' : `${formatMs(virtualIp.gapMs)} gap`
+  return renderFigure('Virtual IP', gap, describeHolderOverlap(virtualIp))
 }
 
 const renderWriteSafety = ({ safety }: FaultReport): Markup => {
@@ -48,7 +58,7 @@ const renderWriteSafety = ({ safety }: FaultReport): Markup => {
     safety.properties.filter((property) => property.verdict === verdict).length
 
   const textByVerdict = {
-    valid: `all ${count(safety.acknowledgedWrites)} safe`,
+    valid: `all ${formatInteger(safety.acknowledgedWrites)} safe`,
     unknown: 'not certain',
     violated: plural(countProperties('violated'), 'rule broken', 'rules broken'),
   }
@@ -57,8 +67,8 @@ const renderWriteSafety = ({ safety }: FaultReport): Markup => {
 }
 
 const renderRedundancy = ({ redundancy: { back, tookMs, limitMs } }: FaultReport): Markup => {
-  const duration = tookMs === undefined ? 'yes' : milliseconds(tookMs)
-  const limit = limitMs === undefined ? '' : `; limit ${milliseconds(limitMs)}`
+  const duration = tookMs === undefined ? 'yes' : formatMs(tookMs)
+  const limit = limitMs === undefined ? '' : `; limit ${formatMs(limitMs)}`
   return renderFigure(
     'Redundancy restored',
     back ? duration : 'no',
@@ -79,14 +89,14 @@ ${renderRedundancy(fault)}
 }
 
 const formatLatency = ({ p50, p99 }: Percentiles): string => {
-  const formatPercentile = (ms: number | null): string => (ms === null ? '-' : milliseconds(ms))
+  const formatPercentile = (ms: number | null): string => (ms === null ? '-' : formatMs(ms))
   return p50 === null && p99 === null ? '-' : `${formatPercentile(p50)} / ${formatPercentile(p99)}`
 }
 
 const formatErrors = (probe: ProbeResult): string =>
   Object.entries(probe.errors)
     .sort((a, b) => b[1] - a[1])
-    .map(([error, times]) => `${error} ${count(times)}`)
+    .map(([error, times]) => `${error} ${formatInteger(times)}`)
     .join(', ')
 
 const renderProbeTable = (
@@ -102,10 +112,10 @@ const renderProbeTable = (
     html`<tr><th scope="row">${result.probe}</th>\
 <td class="n">${formatOutageMs(result.spanMs)}</td>\
 <td class="n">${formatOutageMs(result.longestMs)}</td><td class="n">${result.count}</td>\
-<td class="n">${count(result.failed)} of ${count(result.total)}${
+<td class="n">${formatInteger(result.failed)} of ${formatInteger(result.total)}${
       result.voided > 0 &&
       html`<br>\
-<span class="small">${count(result.voided)} void</span>`
+<span class="small">${formatInteger(result.voided)} void</span>`
     }</td>\
 <td class="n">${formatLatency(result.latency.before)}</td>\
 <td class="n">${formatLatency(result.latency.during)}</td>\
@@ -125,8 +135,8 @@ const renderRepeats = (fault: FaultReport): Markup | undefined => {
       ? `; no failure in ${spans.length} runs bounds the failure rate at ${Math.min(100, Math.round(300 / spans.length))} % (95 % confidence)`
       : `; ${failures} did not pass`
 
-  return html`<p class="small">${spans.length} runs: ${spans.map(milliseconds).join(', ')}; \
-median ${milliseconds(median(spans))}, from ${milliseconds(Math.min(...spans))} to ${milliseconds(Math.max(...spans))}\
+  return html`<p class="small">${spans.length} runs: ${spans.map(formatMs).join(', ')}; \
+median ${formatMs(median(spans))}, from ${formatMs(Math.min(...spans))} to ${formatMs(Math.max(...spans))}\
 ${bound}.</p>`
 }
 
@@ -136,37 +146,37 @@ const renderWitnesses = (fault: FaultReport): Markup =>
     .map(
       (property) =>
         html`<div class="${property.verdict === 'violated' ? 'witness' : 'small'}">\
-<b>${sign(markOfSafety(property.verdict), property.verdict)} ${property.title}</b>\
+<b>${renderMarkIcon(getSafetyMark(property.verdict), property.verdict)} ${property.title}</b>\
 <br>${property.because}.${property.witness && html`<br>${property.witness.says}`}</div>`,
     )}`
 
 const renderCauses = (fault: FaultReport): Markup | undefined =>
   fault.explainedBy &&
   html`<h4>Findings of quorate doctor that explain it</h4>\
-<ul>${explanationsOf(fault).map((text) => html`<li>${text}</li>`)}</ul>`
+<ul>${formatExplanations(fault).map((text) => html`<li>${text}</li>`)}</ul>`
 
 const renderProof = (name: string, { proven, says }: FaultReport['effectProof']): Markup =>
-  html`<dt>${name}</dt><dd>${badge(proven ? 'good' : 'open', proven ? 'seen' : 'not seen')} ${says}</dd>`
+  html`<dt>${name}</dt><dd>${renderBadge(proven ? 'good' : 'open', proven ? 'seen' : 'not seen')} ${says}</dd>`
 
 /**
  * Everything about one fault, on about one printed page: verdict, figures, timelines, clients,
  * proofs, missing data.
  */
-export const faultSection = (
+export const renderFaultSection = (
   fault: FaultReport,
   index: number,
   leaderCandidates: readonly string[],
 ): Markup => {
-  const mark = markOfFault(fault.verdict)
+  const mark = getFaultMark(fault.verdict)
   const machines = fault.victim.machines.join(', ')
   const unpassedChecks = fault.redundancy.claims.filter((check) => check.verdict !== 'True')
 
   const controlNote = fault.control && controlNotes[fault.control]
 
-  return html`<section class="card fault ${mark}" id="${anchorOf(index)}" \
-aria-labelledby="${anchorOf(index)}-title">
-<header><h3 id="${anchorOf(index)}-title">${fault.title}</h3>\
-${badge(mark, wordOfFault[fault.verdict])}
+  return html`<section class="card fault ${mark}" id="${getFaultAnchor(index)}" \
+aria-labelledby="${getFaultAnchor(index)}-title">
+<header><h3 id="${getFaultAnchor(index)}-title">${fault.title}</h3>\
+${renderBadge(mark, faultVerdictLabels[fault.verdict])}
 <div class="small">${controlNote} Target: ${fault.victim.role}\
 ${machines && machines !== fault.victim.role && ` (${machines})`}. <span class="mono">\
 ${fault.id}</span></div></header>
@@ -178,13 +188,13 @@ ${reason.says}</li>`,
   )}</ul>`
 }
 ${renderCauses(fault)}${renderKeyFigures(fault)}${renderRepeats(fault)}${renderWitnesses(fault)}
-${timelines(fault, leaderCandidates)}
+${renderTimelines(fault, leaderCandidates)}
 ${renderProbeTable(fault)}
 <h4>Proof</h4><dl class="kv">${renderProof('in force', fault.effectProof)}\
 ${renderProof('undone', fault.undoProof)}
 ${unpassedChecks.map(
   (check) => html`<dt>not back</dt>\
-<dd>${badge(check.verdict === 'False' ? 'bad' : 'open', check.verdict)} ${check.claim}: ${check.evidence}</dd>`,
+<dd>${renderBadge(check.verdict === 'False' ? 'bad' : 'open', check.verdict)} ${check.claim}: ${check.evidence}</dd>`,
 )}</dl>
 </section>`
 }

@@ -1,7 +1,13 @@
 import type { DrillReport, FaultReport } from '../drill-report.js'
-import { count, formatOutageMs, milliseconds } from '../format.js'
-import { headlineOf } from '../verdict.js'
-import { badge, markOfFault, markOfSafety, wordOfFault, wordOfSafety } from './marks.js'
+import { formatInteger, formatMs, formatOutageMs } from '../format.js'
+import { getPrimaryProbe } from '../verdict.js'
+import {
+  faultVerdictLabels,
+  getFaultMark,
+  getSafetyMark,
+  renderBadge,
+  safetyVerdictLabels,
+} from './marks.js'
 import { html, type Markup, px } from './markup.js'
 
 const plotLeft = 6
@@ -12,14 +18,14 @@ const plotRight = width - 8
  * A logarithmic scale, so that 20 ms and 20 s are both readable. Values below `fromMs` are at the
  * left end.
  */
-export interface Scale {
+export interface OutageScale {
   fromMs: number
   toMs: number
 }
 
-export const scaleOf = (faults: readonly FaultReport[]): Scale => {
+export const buildOutageScale = (faults: readonly FaultReport[]): OutageScale => {
   const durations = faults.flatMap((fault) => [
-    headlineOf(fault)?.spanMs ?? 0,
+    getPrimaryProbe(fault)?.spanMs ?? 0,
     fault.predicted.worstMs ?? 0,
     ...fault.repeats.map((repeat) => repeat.spanMs),
   ])
@@ -28,12 +34,12 @@ export const scaleOf = (faults: readonly FaultReport[]): Scale => {
   return { fromMs: 10, toMs: 10 ** Math.ceil(Math.log10(largest * 1.05)) }
 }
 
-const durationToX = (ms: number, { fromMs, toMs }: Scale): number =>
+const durationToX = (ms: number, { fromMs, toMs }: OutageScale): number =>
   ms <= fromMs
     ? plotLeft
     : plotLeft + ((plotRight - plotLeft) * Math.log10(ms / fromMs)) / Math.log10(toMs / fromMs)
 
-const listDecades = ({ fromMs, toMs }: Scale): number[] => {
+const listDecades = ({ fromMs, toMs }: OutageScale): number[] => {
   const ticks: number[] = []
   for (let ms = fromMs; ms <= toMs * 1.001; ms *= 10) ticks.push(ms)
   return ticks
@@ -41,7 +47,7 @@ const listDecades = ({ fromMs, toMs }: Scale): number[] => {
 
 const formatTick = (ms: number): string => (ms < 1000 ? `${ms} ms` : `${ms / 1000} s`)
 
-const drawAxis = (scale: Scale): Markup => {
+const drawAxis = (scale: OutageScale): Markup => {
   const ticks = listDecades(scale)
 
   // The outer labels are aligned with the edges of the chart.
@@ -63,8 +69,8 @@ class="soft" text-anchor="${anchor}">${formatTick(ms)}</text>`
  * A track up to the prediction, a bar up to the measured time with the longest outage darker, and a
  * ring for each repetition.
  */
-export const bullet = (fault: FaultReport, scale: Scale): Markup => {
-  const probe = headlineOf(fault)
+export const drawBulletChart = (fault: FaultReport, scale: OutageScale): Markup => {
+  const probe = getPrimaryProbe(fault)
   const { worstMs } = fault.predicted
   const span = probe?.spanMs ?? 0
 
@@ -77,8 +83,8 @@ export const bullet = (fault: FaultReport, scale: Scale): Markup => {
   const colour = isOverLimit ? 'var(--bad-fill)' : 'var(--accent-fill)'
   const longestMs = probe?.longestMs ?? 0
   const prediction =
-    worstMs === null ? 'no limit predicted' : `predicted at most ${milliseconds(worstMs)}`
-  const description = `${prediction}, measured ${milliseconds(span)} from first to last failure, longest run ${milliseconds(longestMs)}`
+    worstMs === null ? 'no limit predicted' : `predicted at most ${formatMs(worstMs)}`
+  const description = `${prediction}, measured ${formatMs(span)} from first to last failure, longest run ${formatMs(longestMs)}`
   const toX = (ms: number): number => durationToX(ms, scale)
 
   const grid = listDecades(scale).map(
@@ -123,29 +129,29 @@ const categoryTitles: Record<FaultReport['category'], string> = {
   overload: 'Overload',
 }
 
-export const anchorOf = (index: number): string => `fault-${index + 1}`
+export const getFaultAnchor = (index: number): string => `fault-${index + 1}`
 
-const renderRow = (fault: FaultReport, index: number, scale: Scale): Markup => {
-  const probe = headlineOf(fault)
+const renderRow = (fault: FaultReport, index: number, scale: OutageScale): Markup => {
+  const probe = getPrimaryProbe(fault)
   const { worstMs } = fault.predicted
   const { redundancy, safety } = fault
-  const recovery = redundancy.tookMs === undefined ? 'yes' : milliseconds(redundancy.tookMs)
+  const recovery = redundancy.tookMs === undefined ? 'yes' : formatMs(redundancy.tookMs)
 
-  return html`<tr><th scope="row"><a href="#${anchorOf(index)}">${fault.title}</a>\
+  return html`<tr><th scope="row"><a href="#${getFaultAnchor(index)}">${fault.title}</a>\
 <span>${fault.victim.machines.join(', ') || fault.victim.role}</span></th>
-<td>${bullet(fault, scale)}</td>
+<td>${drawBulletChart(fault, scale)}</td>
 <td class="n">${worstMs === null ? 'no limit' : formatOutageMs(worstMs)}</td>
 <td class="n"><b>${probe ? formatOutageMs(probe.spanMs) : '-'}</b></td>
 <td class="n">${
     probe
-      ? html`${count(probe.failed)}\
-<span class="soft small"> of ${count(probe.total)}</span>`
+      ? html`${formatInteger(probe.failed)}\
+<span class="soft small"> of ${formatInteger(probe.total)}</span>`
       : '-'
   }</td>
-<td class="w">${badge(markOfSafety(safety.verdict), wordOfSafety[safety.verdict])}</td>
-<td class="n">${redundancy.back ? recovery : badge('bad', 'no')}</td>
+<td class="w">${renderBadge(getSafetyMark(safety.verdict), safetyVerdictLabels[safety.verdict])}</td>
+<td class="n">${redundancy.back ? recovery : renderBadge('bad', 'no')}</td>
 <td class="n">${Math.max(1, fault.repeats.length)}</td>
-<td class="w">${badge(markOfFault(fault.verdict), wordOfFault[fault.verdict])}</td></tr>`
+<td class="w">${renderBadge(getFaultMark(fault.verdict), faultVerdictLabels[fault.verdict])}</td></tr>`
 }
 
 const categoryOrder: readonly FaultReport['category'][] = [
@@ -160,7 +166,7 @@ const categoryOrder: readonly FaultReport['category'][] = [
 const renderCategory = (
   category: FaultReport['category'],
   faults: readonly FaultReport[],
-  scale: Scale,
+  scale: OutageScale,
 ): Markup | undefined => {
   const rows = [...faults.entries()]
     .filter(([, fault]) => fault.category === category)
@@ -175,10 +181,10 @@ const renderCategory = (
  * All faults in one table: predicted and measured times on one scale, safety, redundancy, verdict.
  */
 export const faultTable = (report: DrillReport): Markup => {
-  const scale = scaleOf(report.faults)
+  const scale = buildOutageScale(report.faults)
   const groups = categoryOrder.map((category) => renderCategory(category, report.faults, scale))
   const [firstFault] = report.faults
-  const clientClass = firstFault && headlineOf(firstFault)?.probe
+  const clientClass = firstFault && getPrimaryProbe(firstFault)?.probe
 
   return html`<div class="card scroll"><table class="faults">\
 <caption class="hidden">Predicted and measured outage of every fault</caption>

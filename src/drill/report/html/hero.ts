@@ -1,8 +1,8 @@
 import type { DrillReport, FaultReport } from '../drill-report.js'
-import { count, milliseconds, plural, within } from '../format.js'
+import { formatInteger, formatMs, plural, toMidSentence } from '../format.js'
 import type { Summary, Tone } from '../summary.js'
-import { headlineOf } from '../verdict.js'
-import { badge } from './marks.js'
+import { getPrimaryProbe } from '../verdict.js'
+import { renderBadge } from './marks.js'
 import { html, type Markup, px } from './markup.js'
 
 const controlNotes: Record<Summary['controls'], string> = {
@@ -55,7 +55,7 @@ const renderTile = (figure: string, caption: string, detail: Markup | string): M
 <div class="small">${detail}</div></div>`
 
 const isWithinPrediction = (fault: FaultReport): boolean => {
-  const probe = headlineOf(fault)
+  const probe = getPrimaryProbe(fault)
   const { worstMs } = fault.predicted
   if (fault.control !== undefined || probe === undefined || worstMs === null) return false
 
@@ -66,13 +66,13 @@ const renderFailoverTile = (report: DrillReport, { worst, faults }: Summary): Ma
   if (!worst) return renderTile('-', 'longest failover', 'nothing was measured')
 
   const onTimeCount = report.faults.filter(isWithinPrediction).length
-  const source = `${worst.probe.probe}, ${within(worst.fault.title)}`
+  const source = `${worst.probe.probe}, ${toMidSentence(worst.fault.title)}`
   const detail = `${source}; ${onTimeCount} of ${faults.total} within their prediction`
-  return renderTile(milliseconds(worst.probe.spanMs), 'longest failover', detail)
+  return renderTile(formatMs(worst.probe.spanMs), 'longest failover', detail)
 }
 
 const renderWritesTile = ({ unsafe, acknowledgedWrites }: Summary): Markup => {
-  const detail = `of ${count(acknowledgedWrites)}, checked at every API server and etcd member`
+  const detail = `of ${formatInteger(acknowledgedWrites)}, checked at every API server and etcd member`
   if (unsafe > 0) {
     return renderTile(plural(unsafe, 'fault'), 'with lost or corrupted writes', detail)
   }
@@ -85,12 +85,12 @@ const describeDomains = ({ disproved, open }: Summary['domains']): string => {
 }
 
 /** Renders the top of the report: the verdict, the score and why it is capped, and four figures. */
-export const hero = (report: DrillReport, summary: Summary): Markup => {
+export const renderHero = (report: DrillReport, summary: Summary): Markup => {
   const { faults, domains, untried } = summary
   const { score } = report
 
   return html`<section class="card hero ${summary.tone}" aria-labelledby="verdict">
-<div>${badge(summary.tone, summary.label)}
+<div>${renderBadge(summary.tone, summary.label)}
 <h1 id="verdict">${summary.sentence}</h1>
 <p>${summary.basis}</p>${report.ended && html`<p>The drill ended early: ${report.ended}.</p>`}\
 ${

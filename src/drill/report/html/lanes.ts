@@ -1,6 +1,6 @@
 import type { Lane, Segment } from '../drill-report.js'
-import { milliseconds } from '../format.js'
-import { labelWidth, overlaps, plotRight, type Window, xAt } from './axis.js'
+import { formatMs } from '../format.js'
+import { type ChartWindow, labelWidth, overlapsWindow, plotRight, timeToX } from './axis.js'
 import { html, type Markup, px } from './markup.js'
 
 /**
@@ -13,12 +13,12 @@ export interface LaneSize {
   font: number
 }
 
-export const tall: LaneSize = { height: 24, scale: 1, font: 11 }
-export const low: LaneSize = { height: 15, scale: 15 / 24, font: 9.5 }
+export const fullLaneSize: LaneSize = { height: 24, scale: 1, font: 11 }
+export const compactLaneSize: LaneSize = { height: 15, scale: 15 / 24, font: 9.5 }
 
 /** Settings that all lanes of one timeline share. */
-export interface View {
-  window: Window
+export interface TimelineView {
+  window: ChartWindow
   /** Subtracted from recorded times. */
   shiftMs: number
   /** Names of the machines that can be leaders, to choose their colours. */
@@ -41,12 +41,12 @@ const segmentLabels: Record<Segment['kind'], string> = {
  * Colour of a machine as leader. It is the same in every lane and fault, and the name is always
  * next to it.
  */
-export const hueOf = (name: string, names: readonly string[]): string =>
+export const getLeaderColour = (name: string, names: readonly string[]): string =>
   `var(--h${Math.max(0, names.indexOf(name)) % 6})`
 
 const formatTooltip = (lane: Lane, segment: Segment, shiftMs: number): string => {
   const subject = segment.label ? `${segment.label} ` : ''
-  const duration = milliseconds(segment.toMs - segment.fromMs)
+  const duration = formatMs(segment.toMs - segment.fromMs)
   const startSeconds = ((segment.fromMs - shiftMs) / 1000).toFixed(3)
 
   return `${lane.name}: ${subject}${segmentLabels[segment.kind]}, ${duration} from ${startSeconds} s`
@@ -56,15 +56,20 @@ const formatTooltip = (lane: Lane, segment: Segment, shiftMs: number): string =>
  * One segment. Failures are tall and hatched, successes thin and plain, so that they differ without
  * colour.
  */
-const drawSegment = (lane: Lane, segment: Segment, y: number, view: View): Markup | undefined => {
+const drawSegment = (
+  lane: Lane,
+  segment: Segment,
+  y: number,
+  view: TimelineView,
+): Markup | undefined => {
   const { window, shiftMs, names, size } = view
   const scale = size.scale
   const from = segment.fromMs - shiftMs
   const to = segment.toMs - shiftMs
-  if (!overlaps(from, to, window)) return undefined
+  if (!overlapsWindow(from, to, window)) return undefined
 
-  const x = xAt(from, window)
-  const width = Math.max(1.2, xAt(to, window) - x)
+  const x = timeToX(from, window)
+  const width = Math.max(1.2, timeToX(to, window) - x)
   const title = html`<title>${formatTooltip(lane, segment, shiftMs)}</title>`
   const drawBox = (top: number, height: number, fill: string, attributes?: Markup): Markup =>
     html`<rect x="${px(x)}" y="${px(y + top * scale)}" width="${px(width)}" \
@@ -106,7 +111,7 @@ font-size="${size.font}" class="soft">${segment.label ?? 'missing'}</text>`
     case 'owner':
       return html`${drawBox(4, 16, 'var(--owner)')}${drawLabel(segment.label ?? 'holds the VIP')}`
     case 'holder':
-      return html`${drawBox(4, 16, hueOf(segment.label ?? '', names))}${drawLabel(segment.label)}`
+      return html`${drawBox(4, 16, getLeaderColour(segment.label ?? '', names))}${drawLabel(segment.label)}`
   }
 }
 
@@ -114,7 +119,7 @@ font-size="${size.font}" class="soft">${segment.label ?? 'missing'}</text>`
  * A lane with its name. Each failed request has a tick below the bar, so that a single one is
  * visible.
  */
-export const drawLane = (lane: Lane, y: number, view: View): Markup => {
+export const drawLane = (lane: Lane, y: number, view: TimelineView): Markup => {
   const { window, shiftMs, size } = view
   const visiblePoints = lane.points
     .map((point) => ({ ...point, atMs: point.atMs - shiftMs }))
@@ -123,13 +128,13 @@ export const drawLane = (lane: Lane, y: number, view: View): Markup => {
   // Ticks on the same pixel are drawn once.
   const pointsByPixel = new Map<number, (typeof visiblePoints)[number]>()
   for (const point of visiblePoints) {
-    const x = Math.round(xAt(point.atMs, window))
+    const x = Math.round(timeToX(point.atMs, window))
     if (!pointsByPixel.has(x)) pointsByPixel.set(x, point)
   }
 
   const name = lane.name.length > 25 ? `${lane.name.slice(0, 24)}…` : lane.name
   return html`<g><text x="${labelWidth - 10}" y="${px(y + size.height / 2 + 4)}" \
-font-size="${size === tall ? 12 : 10.5}" text-anchor="end">${name}</text>
+font-size="${size === fullLaneSize ? 12 : 10.5}" text-anchor="end">${name}</text>
 <path d="M${labelWidth} ${px(y + size.height - 0.5)}H${plotRight}" stroke="var(--rule)"/>
 ${lane.segments.map((segment) => drawSegment(lane, segment, y, view))}
 ${[...pointsByPixel].map(([x, point]) =>

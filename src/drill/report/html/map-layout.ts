@@ -1,6 +1,13 @@
-import { type Box, heightOf, kinds, letterWidth, shortName, type Tile } from './map-tile.js'
+import {
+  type Box,
+  getShortTileName,
+  getTileHeight,
+  letterWidth,
+  roleRows,
+  type Tile,
+} from './map-tile.js'
 
-export const pad = 14
+export const zonePadding = 14
 const tileWidth = 178
 const gap = 12
 const smallTile = { height: 22, gap: 4 }
@@ -17,8 +24,8 @@ export interface PlacedZone extends Box {
  * others.
  */
 const getRow = (tile: Tile): number => {
-  const row = kinds.findIndex((kind) => tile.roles.includes(kind.role))
-  return row < 0 ? kinds.length : row
+  const row = roleRows.findIndex((kind) => tile.roles.includes(kind.role))
+  return row < 0 ? roleRows.length : row
 }
 
 const countFitting = (availableWidth: number, itemWidth: number, spacing: number): number =>
@@ -45,9 +52,9 @@ const placeTiles = (
   height: number,
   spacing: number,
 ): number => {
-  const width = divideWidth(zone.width - 2 * pad, columns, spacing)
+  const width = divideWidth(zone.width - 2 * zonePadding, columns, spacing)
   for (const [i, tile] of tiles.entries()) {
-    const x = zone.x + pad + (i % columns) * (width + spacing)
+    const x = zone.x + zonePadding + (i % columns) * (width + spacing)
     const y = top + Math.floor(i / columns) * (height + spacing)
     zone.tiles.push({ tile, box: { x, y, width, height } })
   }
@@ -59,7 +66,9 @@ const placeTiles = (
 
 /** Lays out a band of zones side by side, aligning machines by role. Returns its bottom edge. */
 const placeBand = (band: readonly PlacedZone[], allTiles: readonly Tile[], top: number): number => {
-  const nameLengths = allTiles.filter((tile) => tile.small).map((tile) => shortName(tile).length)
+  const nameLengths = allTiles
+    .filter((tile) => tile.small)
+    .map((tile) => getShortTileName(tile).length)
   const smallWidth = 25 + letterWidth * Math.min(13, Math.max(4, ...nameLengths))
 
   const tiles = allTiles.filter((tile) => band.some((zone) => zone.name === tile.zone))
@@ -67,7 +76,7 @@ const placeBand = (band: readonly PlacedZone[], allTiles: readonly Tile[], top: 
   for (const row of [...new Set(tiles.map(getRow))].sort()) {
     const parts = band.map((zone) => {
       const zoneTiles = tiles.filter((tile) => tile.zone === zone.name)
-      const availableWidth = zone.width - 2 * pad
+      const availableWidth = zone.width - 2 * zonePadding
       const columns = Math.min(
         countWidestRow(zoneTiles),
         countFitting(availableWidth, tileWidth, gap),
@@ -76,7 +85,7 @@ const placeBand = (band: readonly PlacedZone[], allTiles: readonly Tile[], top: 
       const smallTiles = zoneTiles.filter((tile) => getRow(tile) === row && tile.small)
       const smallColumns = countFitting(availableWidth, smallWidth, smallTile.gap)
       const heights = fullTiles.map((tile) =>
-        heightOf(tile, divideWidth(availableWidth, columns, gap)),
+        getTileHeight(tile, divideWidth(availableWidth, columns, gap)),
       )
 
       return { zone, columns, smallColumns, fullTiles, smallTiles, heights }
@@ -110,7 +119,7 @@ export const placeZones = (tiles: readonly Tile[], top: number, width?: number):
   const bandCount =
     width === undefined
       ? 1
-      : Math.ceil(names.length / countFitting(width, tileWidth + 2 * pad, spacing))
+      : Math.ceil(names.length / countFitting(width, tileWidth + 2 * zonePadding, spacing))
   const zonesPerBand = Math.ceil(names.length / bandCount)
   const maxColumns = getMaxColumns(names.length)
   const topRow = Math.min(...tiles.map(getRow))
@@ -120,7 +129,9 @@ export const placeZones = (tiles: readonly Tile[], top: number, width?: number):
     const zoneTiles = tiles.filter((tile) => tile.zone === name)
     const zoneWidth =
       width === undefined
-        ? Math.min(maxColumns, countWidestRow(zoneTiles)) * (tileWidth + gap) - gap + 2 * pad
+        ? Math.min(maxColumns, countWidestRow(zoneTiles)) * (tileWidth + gap) -
+          gap +
+          2 * zonePadding
         : divideWidth(width, zonesPerBand, spacing)
     const x = i % zonesPerBand === 0 ? 0 : right + spacing
 

@@ -1,5 +1,5 @@
 import type { Role } from '../../../model/cluster.js'
-import { type Mark, shape } from './marks.js'
+import { drawMarkShape, type Mark } from './marks.js'
 import { html, type Markup, px } from './markup.js'
 
 /** A short label on a tile. The `lead` tone marks a role that only one machine has at a time. */
@@ -33,19 +33,19 @@ export interface Box {
 }
 
 /** The rows of a zone, from the top. */
-export const kinds = [
+export const roleRows = [
   { role: 'balancer', name: 'balancer' },
   { role: 'control-plane', name: 'control plane' },
   { role: 'etcd', name: 'etcd' },
   { role: 'worker', name: 'worker' },
 ] as const
 
-export const cut = (text: string, maxLength: number): string =>
+export const truncateLabel = (text: string, maxLength: number): string =>
   text.length > maxLength ? `${text.slice(0, Math.floor(maxLength) - 1)}…` : text
 
-export const seal = (x: number, y: number, mark: Mark, size = 17): Markup =>
+export const drawMark = (x: number, y: number, mark: Mark, size = 17): Markup =>
   html`<g transform="translate(${px(x)} ${px(y)}) scale(${size / 16})" \
-color="var(--${mark === 'plain' ? 'faint' : mark})">${shape(mark)}</g>`
+color="var(--${mark === 'plain' ? 'faint' : mark})">${drawMarkShape(mark)}</g>`
 
 /** Estimated character width. The font is unknown, so this allows for a wide 11-pixel font. */
 export const letterWidth = 6.3
@@ -68,7 +68,7 @@ const placeChips = (chips: readonly Chip[], availableWidth: number): (Chip & Box
   let y = 0
 
   return chips.map((chip) => {
-    const text = cut(chip.text, (availableWidth - 27) / 6.9)
+    const text = truncateLabel(chip.text, (availableWidth - 27) / 6.9)
     const width = estimateChipWidth(text, chip.tone)
     if (x > 0 && x + width > availableWidth) {
       x = 0
@@ -80,7 +80,7 @@ const placeChips = (chips: readonly Chip[], availableWidth: number): (Chip & Box
   })
 }
 
-export const heightOf = (tile: Tile, width: number): number => {
+export const getTileHeight = (tile: Tile, width: number): number => {
   if (tile.chips === undefined) return 62
   const last = placeChips(tile.chips, width - 24).at(-1)
   return last === undefined ? 48 : 75 + last.y
@@ -100,7 +100,7 @@ const drawChip = ({ text, tone, x, y, width, height }: Chip & Box): Markup => {
   const icon =
     tone === 'lead'
       ? html`<g transform="translate(${px(x + 6)} ${px(y + 4)}) scale(.7)">${star}</g>`
-      : tone !== 'good' && tone !== 'plain' && seal(x + 5, y + 3.5, tone, 12)
+      : tone !== 'good' && tone !== 'plain' && drawMark(x + 5, y + 3.5, tone, 12)
 
   return html`<rect x="${px(x)}" y="${px(y)}" width="${px(width)}" height="${height}" rx="5" \
 fill="var(--${background})"/>${icon}\
@@ -109,19 +109,19 @@ text-anchor="middle" fill="var(--${foreground})">${text}</text>`
 }
 
 /** The name without its domain. */
-export const shortName = ({ name }: Tile): string => name.replace(/\.[a-z].*/, '')
+export const getShortTileName = ({ name }: Tile): string => name.replace(/\.[a-z].*/, '')
 
 /** Long names are truncated at the start, because machine names tend to differ at the end. */
 const drawSmallTile = (tile: Tile, { x, y, width, height }: Box): Markup => {
   const { name, mark, hint } = tile
-  const label = shortName(tile)
+  const label = getShortTileName(tile)
   const maxLength = Math.round((width - 25) / letterWidth)
   const isNeutral = mark === 'good' || mark === 'plain'
 
   return html`<g data-machine="${name}" data-mark="${mark}"><title>${hint}</title>\
 <rect x="${px(x)}" y="${px(y)}" width="${px(width)}" height="${height}" rx="5" \
 fill="var(--${isNeutral ? 'card' : `${mark}-wash`})" \
-stroke="var(--${isNeutral ? 'line' : `${mark}-fill`})"/>${seal(x + 5, y + 5.5, mark, 11)}\
+stroke="var(--${isNeutral ? 'line' : `${mark}-fill`})"/>${drawMark(x + 5, y + 5.5, mark, 11)}\
 <text x="${px(x + 19)}" y="${px(y + 15)}" font-size="11" \
 fill="var(--${isNeutral ? 'soft' : mark})">\
 ${label.length > maxLength ? `…${label.slice(1 - maxLength)}` : label}</text></g>`
@@ -132,14 +132,14 @@ export const drawTile = (tile: Tile, box: Box): Markup => {
 
   const { name, mark, chips } = tile
   const { x, y, width, height } = box
-  const roles = kinds.filter((kind) => tile.roles.includes(kind.role)).map((kind) => kind.name)
+  const roles = roleRows.filter((kind) => tile.roles.includes(kind.role)).map((kind) => kind.name)
 
   const content = chips
     ? placeChips(chips, width - 24).map((chip) =>
         drawChip({ ...chip, x: x + 12 + chip.x, y: y + 45 + chip.y }),
       )
     : html`<text x="${px(x + 12)}" y="${px(y + 52)}" font-size="11.5">\
-${cut(roles.join(' + ') || 'host cluster node', 26)}</text>`
+${truncateLabel(roles.join(' + ') || 'host cluster node', 26)}</text>`
 
   return html`<g data-machine="${name}" data-mark="${mark}"${tile.holds && html` data-holds=""`}>\
 <title>${tile.hint}</title>
@@ -147,8 +147,8 @@ ${cut(roles.join(' + ') || 'host cluster node', 26)}</text>`
 stroke="var(--${mark === 'plain' ? 'line' : `${mark}-fill`})" \
 stroke-width="1.6" ${mark === 'open' ? html`stroke-dasharray="5 3"` : ''}/>
 <text x="${px(x + 12)}" y="${px(y + 21)}" font-size="13.5" font-weight="650">\
-${cut(name, (width - 42) / 8)}</text>${seal(x + width - 29, y + 8, mark)}
+${truncateLabel(name, (width - 42) / 8)}</text>${drawMark(x + width - 29, y + 8, mark)}
 <text x="${px(x + 12)}" y="${px(y + 37)}" font-size="11" class="soft">\
-${cut(tile.detail, (width - 24) / letterWidth)}</text>
+${truncateLabel(tile.detail, (width - 24) / letterWidth)}</text>
 ${content}</g>`
 }

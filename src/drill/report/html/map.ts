@@ -1,5 +1,5 @@
-import { type PlacedZone, pad, placeZones } from './map-layout.js'
-import { cut, drawTile, seal, type Tile } from './map-tile.js'
+import { type PlacedZone, placeZones, zonePadding } from './map-layout.js'
+import { drawMark, drawTile, type Tile, truncateLabel } from './map-tile.js'
 import type { Mark } from './marks.js'
 import { html, type Markup, px } from './markup.js'
 
@@ -21,12 +21,12 @@ const drawZone = (
   note: ReturnType<Drawing['noteOn']>,
 ): Markup => {
   const maxNameLength = note ? Math.max(6, (width - 150) / 7.5) : (width - 70) / 7.5
-  const title = html`<text x="${px(x + pad)}" y="${px(y + 22)}" font-size="12.5" font-weight="650" \
-class="soft">zone ${cut(name, maxNameLength)}</text>`
+  const title = html`<text x="${px(x + zonePadding)}" y="${px(y + 22)}" font-size="12.5" font-weight="650" \
+class="soft">zone ${truncateLabel(name, maxNameLength)}</text>`
   const verdict =
     note &&
-    html`${seal(x + width - pad - 17, y + 8, note.mark)}\
-<text x="${px(x + width - pad - 22)}" y="${px(y + 21)}" font-size="11" text-anchor="end" \
+    html`${drawMark(x + width - zonePadding - 17, y + 8, note.mark)}\
+<text x="${px(x + width - zonePadding - 22)}" y="${px(y + 21)}" font-size="11" text-anchor="end" \
 class="soft">${note.text}</text>`
 
   return html`<rect x="${px(x)}" y="${px(y)}" width="${px(width)}" height="${px(height)}" rx="10" \
@@ -69,7 +69,7 @@ stroke="var(--faint)" stroke-width="1.4"/>`,
     )
     .map(({ zone, box }) => {
       const x = box.x + box.width / 2
-      const crossesTitle = x < zone.x + pad + (zone.name.length + 5) * 8
+      const crossesTitle = x < zone.x + zonePadding + (zone.name.length + 5) * 8
       return html`<path d="M${px(middle)} 62V78H${px(x)}V${px(crossesTitle ? top : box.y)}" \
 fill="none" stroke="var(--${colour}-fill)" stroke-width="3.5" stroke-linejoin="round"/>`
     })
@@ -83,8 +83,8 @@ ${zones.map((zone) => drawZone(zone, noteOn(zone.name)))}${holderWires}
 <rect x="${px(middle - endpointWidth / 2)}" y="2" width="${px(endpointWidth)}" height="60" rx="10" \
 fill="var(--${colour}-wash)" stroke="var(--${colour}-fill)" stroke-width="1.5"/>
 <text x="${px(middle)}" y="27" text-anchor="middle" font-size="15" font-weight="650">\
-${cut(endpoint.text, (endpointWidth - 20) / 9)}</text>
+${truncateLabel(endpoint.text, (endpointWidth - 20) / 9)}</text>
 <text x="${px(middle)}" y="46" text-anchor="middle" font-size="11.5" class="soft">\
-${cut(endpoint.caption, (endpointWidth - 10) / 6.4)}</text>
+${truncateLabel(endpoint.caption, (endpointWidth - 10) / 6.4)}</text>
 ${zones.map((zone) => zone.tiles.map(({ tile, box }) => drawTile(tile, box)))}</svg>`
 }

@@ -10,7 +10,7 @@ export type Mark = 'good' | 'bad' | 'open' | 'plain' | 'warn'
  * Shapes that differ without colour: a check, a cross, a question mark in a ring, a dash, a warning
  * triangle. Size 16 by 16.
  */
-export const shape = (mark: Mark): Markup =>
+export const drawMarkShape = (mark: Mark): Markup =>
   ({
     good: html`<path d="M3 8.6 6.6 12 13 4.6" fill="none" stroke="currentColor" stroke-width="2.4" \
 stroke-linecap="round" stroke-linejoin="round"/>`,
@@ -25,34 +25,38 @@ stroke-width="1.6" stroke-linecap="round" stroke-linejoin="round"/>`,
 stroke-linecap="round"/>`,
   })[mark]
 
-export const badge = (mark: Mark, text: string): Markup =>
+export const renderBadge = (mark: Mark, text: string): Markup =>
   html`<span class="badge ${mark}">\
-<svg width="13" height="13" viewBox="0 0 16 16" aria-hidden="true">${shape(mark)}</svg>\
+<svg width="13" height="13" viewBox="0 0 16 16" aria-hidden="true">${drawMarkShape(mark)}</svg>\
 ${text}</span>`
 
 /** A shape with its meaning for screen readers. */
-export const sign = (mark: Mark, meaning: string): Markup =>
+export const renderMarkIcon = (mark: Mark, meaning: string): Markup =>
   html`<svg width="16" height="16" viewBox="0 0 16 16" role="img" aria-label="${meaning}" \
 style="color:var(--${mark === 'plain' ? 'faint' : mark})">\
-<title>${meaning}</title>${shape(mark)}</svg>`
+<title>${meaning}</title>${drawMarkShape(mark)}</svg>`
 
 const faultMarks = { pass: 'good', fail: 'bad', 'not-evaluated': 'open' } as const
 const domainMarks = { proven: 'good', disproved: 'bad', 'not proven': 'open' } as const
 const safetyMarks = { valid: 'good', violated: 'bad', unknown: 'open' } as const
 
-export const markOfFault = (verdict: 'pass' | 'fail' | 'not-evaluated'): Mark =>
+export const getFaultMark = (verdict: 'pass' | 'fail' | 'not-evaluated'): Mark =>
   faultMarks[verdict] ?? 'open'
 
-export const wordOfFault = {
+export const faultVerdictLabels = {
   pass: 'passed',
   fail: 'failed',
   'not-evaluated': 'not evaluated',
 } as const
 
-export const markOfDomain = (verdict: 'proven' | 'disproved' | 'not proven'): Mark =>
+export const getDomainMark = (verdict: 'proven' | 'disproved' | 'not proven'): Mark =>
   domainMarks[verdict] ?? 'open'
 
-export const markOfSafety = (verdict: 'valid' | 'violated' | 'unknown'): Mark =>
+export const getSafetyMark = (verdict: 'valid' | 'violated' | 'unknown'): Mark =>
   safetyMarks[verdict] ?? 'open'
 
-export const wordOfSafety = { valid: 'safe', violated: 'violated', unknown: 'unknown' } as const
+export const safetyVerdictLabels = {
+  valid: 'safe',
+  violated: 'violated',
+  unknown: 'unknown',
+} as const

@@ -27,13 +27,16 @@ const unprintablePattern =
   // biome-ignore lint/suspicious/noControlCharactersInRegex: matching them is the purpose
   /[\u0000-\u0008\u000B\u000C\u000E-\u001F\u007F\u202A-\u202E\u2066-\u2069]/g
 
-export const printable = (text: string): string => text.replace(unprintablePattern, '\uFFFD')
+export const replaceUnprintable = (text: string): string =>
+  text.replace(unprintablePattern, '\uFFFD')
 
 const renderContent = (content: Content): string => {
   if (content === undefined || content === null || content === false) return ''
   if (content instanceof Markup) return content.text
   if (typeof content === 'object') return content.map(renderContent).join('')
-  return printable(String(content).replace(/[&<>"']/g, (character) => entities[character] ?? ''))
+  return replaceUnprintable(
+    String(content).replace(/[&<>"']/g, (character) => entities[character] ?? ''),
+  )
 }
 
 /**

@@ -2,21 +2,21 @@ import { getVipManager } from '../../../virtual-ip/managers.js'
 import { propertyIds } from '../../history/types.js'
 import type { Comparison, ComparisonRow } from '../comparison.js'
 import type { DrillReport, FaultReport } from '../drill-report.js'
-import { bytes, formatOutageMs, milliseconds, moment } from '../format.js'
-import { loadInWords } from '../load.js'
-import { anchorOf } from './fault-table.js'
-import { badge, type Mark, markOfDomain, markOfSafety, sign } from './marks.js'
+import { formatMemorySize, formatMs, formatOutageMs, formatUtcMinute } from '../format.js'
+import { describeDrillLoad } from '../load.js'
+import { getFaultAnchor } from './fault-table.js'
+import { getDomainMark, getSafetyMark, type Mark, renderBadge, renderMarkIcon } from './marks.js'
 import { html, type Markup } from './markup.js'
 
 /** Each failure domain with its verdict and the faults that prove it. */
-export const domainTable = (
+export const renderDomainTable = (
   report: DrillReport,
 ): Markup => html`<div class="card scroll"><table><thead><tr><th scope="col">Failure domain</th>\
 <th scope="col">Loss survived</th><th scope="col">Because</th></tr></thead>
 <tbody>${report.domains.map(
   (domain) =>
     html`<tr><th scope="row" class="w">${domain.kind} ${domain.domain}</th>\
-<td class="w">${badge(markOfDomain(domain.verdict), domain.verdict)}</td>\
+<td class="w">${renderBadge(getDomainMark(domain.verdict), domain.verdict)}</td>\
 <td>${domain.because.join('; ')}</td></tr>`,
 )}</tbody></table></div>`
 
@@ -38,17 +38,17 @@ const renderSafetyRow = (fault: FaultReport, index: number): Markup => {
   const cells = propertyIds.map((id) => {
     const result = fault.safety.properties.find(({ property }) => property === id)
     const icon = result
-      ? sign(markOfSafety(result.verdict), `${result.verdict}: ${result.because}`)
-      : sign('plain', 'not evaluated')
+      ? renderMarkIcon(getSafetyMark(result.verdict), `${result.verdict}: ${result.because}`)
+      : renderMarkIcon('plain', 'not evaluated')
     return html`<td>${icon}</td>`
   })
 
   return html`<tr><th scope="row">\
-<a href="#${anchorOf(index)}">${fault.title}</a></th>${cells}</tr>`
+<a href="#${getFaultAnchor(index)}">${fault.title}</a></th>${cells}</tr>`
 }
 
 const renderLegendItem = (mark: Mark, text: string): Markup =>
-  html`<li>${sign(mark, '')}${text}</li>`
+  html`<li>${renderMarkIcon(mark, '')}${text}</li>`
 
 const renderSafetyLegend = (): Markup[] => [
   renderLegendItem('good', 'holds'),
@@ -57,7 +57,7 @@ const renderSafetyLegend = (): Markup[] => [
 ]
 
 /** Renders a matrix with a row per fault and a column per safety property. */
-export const safetyTable = (
+export const renderSafetyTable = (
   report: DrillReport,
 ): Markup => html`<div class="card scroll"><table class="matrix"><thead><tr>\
 <th scope="col">Fault</th>${propertyIds.map(
@@ -88,7 +88,7 @@ const formatMedian = (ms: number | undefined): string =>
   ms === undefined ? '-' : formatOutageMs(ms)
 
 /** Comparison with another run, with the minimum difference that is not random. */
-export const comparisonTable = ({ differences, rows }: Comparison): Markup => html`${
+export const renderComparisonTable = ({ differences, rows }: Comparison): Markup => html`${
   differences.length > 0 &&
   html`<p \
 class="note">The conditions were not the same: ${differences.join('; ')}.</p>`
@@ -100,7 +100,7 @@ class="note">The conditions were not the same: ${differences.join('; ')}.</p>`
   (row) =>
     html`<tr><th scope="row">${row.title}</th><td class="n">${formatMedian(row.nowMs)}</td>\
 <td class="n">${formatMedian(row.thenMs)}</td>\
-<td class="w">${badge(changeMark[row.change], describeChange(row))}</td>\
+<td class="w">${renderBadge(changeMark[row.change], describeChange(row))}</td>\
 <td>${row.because}</td></tr>`,
 )}</tbody></table></div>`
 
@@ -111,7 +111,7 @@ const renderDefinitionList = (entries: readonly (readonly [string, string | numb
   )}</dl>`
 
 /** The computer, the method, and the timings behind the predictions. */
-export const method = (report: DrillReport): Markup => {
+export const renderMethodSection = (report: DrillReport): Markup => {
   const { computer, cluster, timing } = report
   const detection = getVipManager(cluster)?.outages.detection(timing)
 
@@ -122,14 +122,17 @@ export const method = (report: DrillReport): Markup => {
         ? `${cluster.machines.length}, in a lab on one computer: they share its CPUs and disk`
         : `${cluster.machines.length} hosts over SSH`,
     ],
-    ['computer', `${computer.cpus} x ${computer.cpuModel}, ${bytes(computer.memoryBytes)}`],
+    [
+      'computer',
+      `${computer.cpus} x ${computer.cpuModel}, ${formatMemorySize(computer.memoryBytes)}`,
+    ],
     ['system', `${computer.os}, Linux ${computer.kernel}, Node ${computer.node}`],
     [
       'cluster',
       `Kubernetes ${cluster.kubernetesVersion}, ${cluster.topology}, ${cluster.balancer}`,
     ],
-    ['started', `${moment(report.startedAt)}, took ${milliseconds(report.tookMs)}`],
-    ...(report.load ? [['load', loadInWords(report.load)] as const] : []),
+    ['started', `${formatUtcMinute(report.startedAt)}, took ${formatMs(report.tookMs)}`],
+    ...(report.load ? [['load', describeDrillLoad(report.load)] as const] : []),
     ...(report.seed === undefined ? [] : [['seed', report.seed] as const]),
     ['quorate', report.quorate],
   ])
@@ -147,7 +150,7 @@ export const method = (report: DrillReport): Markup => {
     ['proxy connect', `${timing.connectMs} ms, ${timing.retries} retries, to another server`],
     ['etcd heartbeat, election', `${timing.etcd.heartbeatMs} ms, ${timing.etcd.electionMs} ms`],
     ['leader lease', `${timing.lease.durationMs} ms, renewed within ${timing.lease.renewMs} ms`],
-    ['node grace', milliseconds(timing.node.monitorGraceMs)],
+    ['node grace', formatMs(timing.node.monitorGraceMs)],
     [
       'HTTP/2 ping',
       `after ${timing.http2.readIdleMs} ms idle, ${timing.http2.pingMs} ms to respond`,

@@ -1,17 +1,17 @@
 import type { FaultReport, Lane, LaneGroup, Segment } from '../drill-report.js'
-import { milliseconds } from '../format.js'
+import { formatMs } from '../format.js'
 import {
-  axis,
+  type ChartWindow,
   chartWidth,
+  drawTimeAxis,
   labelWidth,
-  type Moment,
-  moments,
-  overlaps,
+  layOutTimeMarkers,
+  overlapsWindow,
   plotRight,
-  type Window,
-  xAt,
+  type TimeMarker,
+  timeToX,
 } from './axis.js'
-import { drawLane, low, tall, type View } from './lanes.js'
+import { compactLaneSize, drawLane, fullLaneSize, type TimelineView } from './lanes.js'
 import { html, type Markup, px } from './markup.js'
 
 const groupOrder: readonly LaneGroup[] = [
@@ -32,9 +32,9 @@ const isOwnership = ({ kind }: Segment): boolean => kind === 'owner' || kind ===
 const getOriginMs = ({ times }: FaultReport): number =>
   times.effectiveMs ?? times.armedMs ?? times.plannedMs
 
-const listMarkers = (fault: FaultReport, originMs: number): Moment[] => {
+const listMarkers = (fault: FaultReport, originMs: number): TimeMarker[] => {
   const { armedMs, effectiveMs, healedMs, redundancyBackMs } = fault.times
-  const toMarker = (ms: number | undefined, text: string, strong: boolean): Moment[] =>
+  const toMarker = (ms: number | undefined, text: string, strong: boolean): TimeMarker[] =>
     ms === undefined ? [] : [{ atMs: ms - originMs, text, strong }]
 
   return [
@@ -52,8 +52,8 @@ const listMarkers = (fault: FaultReport, originMs: number): Moment[] => {
 const findCloseUpWindow = (
   fault: FaultReport,
   originMs: number,
-  fullWindow: Window,
-): Window | undefined => {
+  fullWindow: ChartWindow,
+): ChartWindow | undefined => {
   if (fault.times.effectiveMs === undefined) return undefined
 
   let lastDisturbanceMs = 0
@@ -89,16 +89,16 @@ const findCloseUpWindow = (
 
 const drawTimeline = (
   fault: FaultReport,
-  view: View,
+  view: TimelineView,
   caption: string,
-  highlight?: Window,
+  highlight?: ChartWindow,
 ): Markup => {
   const { window, shiftMs: originMs, size } = view
   const lanes = groupOrder.flatMap((group) =>
     fault.timeline.lanes.filter((lane) => lane.group === group),
   )
 
-  const markers = moments(listMarkers(fault, originMs), window)
+  const markers = layOutTimeMarkers(listMarkers(fault, originMs), window)
   const top = markers.height
 
   const laneDrawings: Markup[] = []
@@ -111,8 +111,8 @@ const drawTimeline = (
     bottom += size.height
   }
 
-  const getLeft = (period: Window): number => xAt(period.fromMs, window)
-  const getWidth = (period: Window): number => xAt(period.toMs, window) - getLeft(period)
+  const getLeft = (period: ChartWindow): number => timeToX(period.fromMs, window)
+  const getWidth = (period: ChartWindow): number => timeToX(period.toMs, window) - getLeft(period)
 
   const { effectiveMs, healedMs } = fault.times
   const activePeriod = effectiveMs !== undefined && {
@@ -121,7 +121,7 @@ const drawTimeline = (
   }
   const shading =
     activePeriod &&
-    overlaps(activePeriod.fromMs, activePeriod.toMs, window) &&
+    overlapsWindow(activePeriod.fromMs, activePeriod.toMs, window) &&
     html`<rect x="${px(getLeft(activePeriod))}" y="${top}" \
 width="${px(Math.max(1, getWidth(activePeriod)))}" height="${px(bottom - top)}" \
 fill="var(--force)" opacity=".45"/>`
@@ -135,7 +135,7 @@ stroke="var(--accent)" stroke-width="1.3" stroke-dasharray="2 2"/>`
 aria-label="${caption}"><title>${caption}</title><desc>${describeTimeline(fault, originMs)}</desc>
 ${shading}
 ${frame}
-${axis(window, top, bottom)}\
+${drawTimeAxis(window, top, bottom)}\
 <path d="M${labelWidth} ${px(top)}V${px(bottom)}M${labelWidth} ${px(bottom)}H${plotRight}" \
 stroke="var(--line)" fill="none"/>
 ${laneDrawings}${markers.draw(0, bottom)}</svg>`
@@ -149,9 +149,7 @@ const describeLane = (lane: Lane, originMs: number): string => {
   if (outages.length > 0) {
     const descriptions = outages
       .slice(0, 5)
-      .map(
-        (outage) => `${milliseconds(outage.toMs - outage.fromMs)} away from ${formatStart(outage)}`,
-      )
+      .map((outage) => `${formatMs(outage.toMs - outage.fromMs)} away from ${formatStart(outage)}`)
     const remainder = outages.length > 5 ? ` and ${outages.length - 5} more times` : ''
     return `${descriptions.join(', ')}${remainder}`
   }
@@ -174,7 +172,7 @@ const describeTimeline = (fault: FaultReport, originMs: number): string => {
  * Two timelines of one fault: a close-up of the disturbance, and the whole drill. Each is an SVG
  * without scripts.
  */
-export const timelines = (fault: FaultReport, names: readonly string[]): Markup => {
+export const renderTimelines = (fault: FaultReport, names: readonly string[]): Markup => {
   const originMs = getOriginMs(fault)
   const fullWindow = {
     fromMs: fault.timeline.fromMs - originMs,
@@ -185,18 +183,23 @@ export const timelines = (fault: FaultReport, names: readonly string[]): Markup 
   }
 
   const closeUpWindow = findCloseUpWindow(fault, originMs, fullWindow)
-  const formatLength = (window: Window): string => milliseconds(window.toMs - window.fromMs)
+  const formatLength = (window: ChartWindow): string => formatMs(window.toMs - window.fromMs)
 
   const detail =
     closeUpWindow &&
     drawTimeline(
       fault,
-      { window: closeUpWindow, shiftMs: originMs, names, size: tall },
+      { window: closeUpWindow, shiftMs: originMs, names, size: fullLaneSize },
       `Timeline around ${fault.title}`,
     )
   const overview = drawTimeline(
     fault,
-    { window: fullWindow, shiftMs: originMs, names, size: closeUpWindow ? low : tall },
+    {
+      window: fullWindow,
+      shiftMs: originMs,
+      names,
+      size: closeUpWindow ? compactLaneSize : fullLaneSize,
+    },
     `Timeline of the whole drill of ${fault.title}`,
     closeUpWindow,
   )

@@ -1,10 +1,10 @@
 import type { DrillReport } from '../drill-report.js'
 import { drawMap } from './map.js'
-import { markOfDomain } from './marks.js'
+import { getDomainMark } from './marks.js'
 import type { Markup } from './markup.js'
 
 /** A drawing of the cluster with the verdict for the loss of every machine and zone. */
-export const topology = (report: DrillReport): Markup => {
+export const drawReportTopology = (report: DrillReport): Markup => {
   const { machines, endpoint, balancer, name } = report.cluster
   const verdicts = new Map(
     report.domains.map((domain) => [`${domain.kind} ${domain.domain}`, domain.verdict]),
@@ -22,12 +22,12 @@ export const topology = (report: DrillReport): Markup => {
         roles,
         detail: address,
         hint,
-        mark: verdict ? markOfDomain(verdict) : 'plain',
+        mark: verdict ? getDomainMark(verdict) : 'plain',
       }
     }),
     noteOn: (zone) => {
       const verdict = verdicts.get(`zone ${zone}`)
-      return verdict && { mark: markOfDomain(verdict), text: verdict }
+      return verdict && { mark: getDomainMark(verdict), text: verdict }
     },
   })
 }

@@ -1,15 +1,18 @@
-import { describeError } from '../../../base/reason.js'
-import { withSession } from '../../../operate/access/target.js'
-import type { Context } from '../../../operate/change/context.js'
-import { declarePlugin } from '../../../steps/cluster.js'
+import { describeError } from '../../../base/describe-error.js'
+import { withSession } from '../../../operate/access/find-target.js'
+import type { ChangeContext } from '../../../operate/change/context.js'
+import { applyNetworkPlugin } from '../../../steps/cluster-objects.js'
 import type { StepContext } from '../../../steps/context.js'
 import type { StepWork } from '../../../steps/step.js'
 import { reconcileCharts } from '../steps/charts.js'
+import { withComponentRemoval } from '../steps/disabled-components.js'
 import { reconcileBuiltIn, reconcileManifests } from '../steps/sets.js'
-import { withSwitchedOff } from '../steps/switched-off.js'
 
 /** Only removes the components that the file switches off. */
-const switchOff = withSwitchedOff({ observe: async () => ({ state: 'done' }), run: async () => {} })
+const switchOff = withComponentRemoval({
+  observe: async () => ({ state: 'done' }),
+  run: async () => {},
+})
 
 const describeDifference = async (ctx: StepContext, work: StepWork): Promise<string[]> => {
   try {
@@ -23,9 +26,9 @@ const describeDifference = async (ctx: StepContext, work: StepWork): Promise<str
 }
 
 /** Warns if `apply` would change the add-ons. Changes nothing. */
-export const warnOfOtherAddons = ({ target, options }: Context): Promise<void> =>
+export const warnOfAddonDifferences = ({ target, options }: ChangeContext): Promise<void> =>
   withSession(target, options, async ({ ctx }) => {
-    const plugin = target.cluster.network.plugin.kind === 'manifest' ? [declarePlugin] : []
+    const plugin = target.cluster.network.plugin.kind === 'manifest' ? [applyNetworkPlugin] : []
     const steps = [switchOff, ...plugin, reconcileBuiltIn, reconcileManifests, reconcileCharts]
     const differences = (
       await Promise.all(steps.map((work) => describeDifference(ctx, work)))

@@ -7,9 +7,9 @@ import { hasCoredns, hasKubeProxy } from '../../../model/node.js'
 import { ProblemError } from '../../../model/problem.js'
 import type { Session } from '../../../operate/access/session.js'
 import type { Contribution } from '../../../operate/change/contribution.js'
-import { possibleFiles, readApplied } from '../../../operate/state/applied.js'
+import { readApplied, readPossibleSpecs } from '../../../operate/state/applied.js'
 import type { RunOutcome } from '../../../run/runner.js'
-import { declareObjects } from '../../../steps/cluster.js'
+import { declareObjects } from '../../../steps/cluster-objects.js'
 import type { StepWork } from '../../../steps/step.js'
 import { hasMetrics } from '../../metrics/model.js'
 import { addonStage } from '../plan.js'
@@ -32,7 +32,7 @@ export type AddonScope = 'all' | 'built-in' | 'none'
 const unfinishedPath = ({ state }: Session): string => join(state.dir, 'addons-unfinished')
 
 const hasAddons = async (session: Session): Promise<boolean> => {
-  const clusters = [session.cluster, ...(await possibleFiles(session.state))]
+  const clusters = [session.cluster, ...(await readPossibleSpecs(session.state))]
   const declaresAddons = clusters.some((cluster) => cluster.addons || hasMetrics(cluster))
   return declaresAddons || existsSync(unfinishedPath(session))
 }
@@ -51,7 +51,7 @@ const noWork: StepWork = { observe: async () => ({ state: 'done' }), run: async 
  * Adds the add-on phases to a round, if there may be something to install or remove. A round with a
  * `goal` gets none, because the next round must not wait for an add-on.
  */
-export const addons = async (
+export const contributeAddons = async (
   session: Session,
   { addons: scope, goal }: { addons?: AddonScope | undefined; goal?: Cluster | undefined },
 ): Promise<Contribution> => {
@@ -89,7 +89,10 @@ export const expectAddons = (session: Session): Promise<void> =>
   replaceFile(unfinishedPath(session), '')
 
 /** Updates the marker of unfinished add-ons. Call this before the file is recorded as applied. */
-export const noteAddons = async (session: Session, { ok, results }: RunOutcome): Promise<void> => {
+export const recordAddonOutcome = async (
+  session: Session,
+  { ok, results }: RunOutcome,
+): Promise<void> => {
   if (ok && results.some(({ step }) => step === 'addons/manifests')) {
     await rm(unfinishedPath(session), { force: true })
   } else if (await hasAddons(session)) {

@@ -1,6 +1,6 @@
 import type { KubernetesObject } from '../../../client/kubernetes-object.js'
 import { type Cluster, nodes } from '../../../model/cluster.js'
-import { repellingTaints } from '../../../model/node.js'
+import { listBlockingTaints } from '../../../model/node.js'
 import { dnsTolerations } from '../../../render/coredns-scheduling.js'
 
 /**
@@ -12,16 +12,20 @@ export interface Addon {
   objects(cluster: Cluster): KubernetesObject[]
 }
 
-export const rule = (apiGroup: string, resources: string[], verbs: string[]): object => ({
+export const rbacRule = (apiGroup: string, resources: string[], verbs: string[]): object => ({
   apiGroups: [apiGroup],
   resources,
   verbs,
 })
 
-export const read = ['get', 'list', 'watch']
+export const readVerbs = ['get', 'list', 'watch']
 
 /** A ClusterRole, or a Role if there is a namespace. */
-export const role = (name: string, rules: object[], namespace?: string): KubernetesObject => ({
+export const renderRole = (
+  name: string,
+  rules: object[],
+  namespace?: string,
+): KubernetesObject => ({
   apiVersion: 'rbac.authorization.k8s.io/v1',
   kind: namespace ? 'Role' : 'ClusterRole',
   metadata: { name, ...(namespace ? { namespace } : {}) },
@@ -29,7 +33,7 @@ export const role = (name: string, rules: object[], namespace?: string): Kuberne
 })
 
 /** Binds a role to a service account. */
-export const binding = (
+export const renderRoleBinding = (
   account: KubernetesObject,
   { apiVersion, kind, metadata }: KubernetesObject,
   name = metadata.name,
@@ -42,15 +46,15 @@ export const binding = (
 })
 
 /** A role and its binding. */
-export const permit = (
+export const grantRole = (
   account: KubernetesObject,
   grantedRole: KubernetesObject,
-): KubernetesObject[] => [grantedRole, binding(account, grantedRole)]
+): KubernetesObject[] => [grantedRole, renderRoleBinding(account, grantedRole)]
 
 /**
  * Fields of a pod that passes the PodSecurity level `restricted`, and runs wherever CoreDNS may.
  */
-export const systemPod = (cluster: Cluster): object => ({
+export const systemPodSpec = (cluster: Cluster): object => ({
   priorityClassName: 'system-cluster-critical',
   nodeSelector: { 'kubernetes.io/os': 'linux' },
   tolerations: [
@@ -67,8 +71,8 @@ export const systemPod = (cluster: Cluster): object => ({
 })
 
 /** The number of nodes on which a pod with `systemPodSpec` can run. */
-export const placesIn = (cluster: Cluster): number =>
-  nodes(cluster).filter((machine) => repellingTaints(machine).length === 0).length ||
+export const countSystemPodNodes = (cluster: Cluster): number =>
+  nodes(cluster).filter((machine) => listBlockingTaints(machine).length === 0).length ||
   nodes(cluster).length
 
 export const systemContainer = {

@@ -1,6 +1,14 @@
 import type { KubernetesObject } from '../../../client/kubernetes-object.js'
 import type { Cluster } from '../../../model/cluster.js'
-import { type Addon, permit, read, role, rule, systemContainer, systemPod } from './addon.js'
+import {
+  type Addon,
+  grantRole,
+  rbacRule,
+  readVerbs,
+  renderRole,
+  systemContainer,
+  systemPodSpec,
+} from './addon.js'
 
 // The names and the directory match the upstream manifest, so that its volumes stay usable.
 const name = 'local-path-provisioner'
@@ -19,22 +27,22 @@ const account: KubernetesObject = {
 }
 
 const permissions = [
-  ...permit(
+  ...grantRole(
     account,
-    role(name, [
-      rule('', ['nodes', 'persistentvolumeclaims'], read),
-      rule('', ['persistentvolumes'], [...read, 'create', 'patch', 'update', 'delete']),
-      rule('', ['events'], ['create', 'patch']),
-      rule('storage.k8s.io', ['storageclasses'], read),
+    renderRole(name, [
+      rbacRule('', ['nodes', 'persistentvolumeclaims'], readVerbs),
+      rbacRule('', ['persistentvolumes'], [...readVerbs, 'create', 'patch', 'update', 'delete']),
+      rbacRule('', ['events'], ['create', 'patch']),
+      rbacRule('storage.k8s.io', ['storageclasses'], readVerbs),
     ]),
   ),
-  ...permit(
+  ...grantRole(
     account,
-    role(
+    renderRole(
       name,
       [
-        rule('', ['pods'], [...read, 'create', 'delete']),
-        rule('', ['pods/log', 'configmaps'], read),
+        rbacRule('', ['pods'], [...readVerbs, 'create', 'delete']),
+        rbacRule('', ['pods/log', 'configmaps'], readVerbs),
       ],
       namespace,
     ),
@@ -83,7 +91,7 @@ const renderDeployment = (cluster: Cluster): KubernetesObject => ({
     template: {
       metadata: { labels },
       spec: {
-        ...systemPod(cluster),
+        ...systemPodSpec(cluster),
         serviceAccountName: account.metadata.name,
         containers: [
           {

@@ -1,7 +1,7 @@
 import type { KubernetesObject } from '../../../client/kubernetes-object.js'
 import type { Cluster } from '../../../model/cluster.js'
-import { permit, read, role, rule } from './addon.js'
-import { metallbKinds } from './metallb-kinds.js'
+import { grantRole, rbacRule, readVerbs, renderRole } from './addon.js'
+import { renderMetallbCrds } from './metallb-crds.js'
 
 export const metallbVersion = 'v0.15.2'
 export const metallbNamespace = 'metallb-system'
@@ -33,13 +33,13 @@ const renderRbac = (
 
   return [
     account,
-    ...permit(account, role(`${namespace}:${component}`, clusterRules)),
-    ...permit(account, role(component, namespaceRules, namespace)),
+    ...grantRole(account, renderRole(`${namespace}:${component}`, clusterRules)),
+    ...grantRole(account, renderRole(component, namespaceRules, namespace)),
   ]
 }
 
 /** Read access to all configuration objects. MetalLB writes only their status. */
-const readConfigRule = rule(
+const readConfigRule = rbacRule(
   'metallb.io',
   [
     'ipaddresspools',
@@ -49,38 +49,38 @@ const readConfigRule = rule(
     'bfdprofiles',
     'communities',
   ],
-  read,
+  readVerbs,
 )
 
-const writeEventsRule = rule('', ['events'], ['create', 'patch'])
+const writeEventsRule = rbacRule('', ['events'], ['create', 'patch'])
 
 const controllerRbac = renderRbac(
   'controller',
   [
-    rule('', ['services', 'namespaces'], read),
-    rule('', ['nodes'], ['list', 'watch']),
-    rule('', ['services/status'], ['update', 'patch']),
+    rbacRule('', ['services', 'namespaces'], readVerbs),
+    rbacRule('', ['nodes'], ['list', 'watch']),
+    rbacRule('', ['services/status'], ['update', 'patch']),
     writeEventsRule,
   ],
   [
     readConfigRule,
-    rule('metallb.io', ['ipaddresspools/status'], ['update', 'patch']),
-    rule('', ['secrets', 'configmaps'], read),
+    rbacRule('metallb.io', ['ipaddresspools/status'], ['update', 'patch']),
+    rbacRule('', ['secrets', 'configmaps'], readVerbs),
   ],
 )
 
 const speakerRbac = renderRbac(
   'speaker',
   [
-    rule('', ['services', 'endpoints', 'nodes', 'namespaces'], read),
-    rule('discovery.k8s.io', ['endpointslices'], read),
-    rule('metallb.io', ['servicel2statuses', 'servicel2statuses/status'], ['*']),
+    rbacRule('', ['services', 'endpoints', 'nodes', 'namespaces'], readVerbs),
+    rbacRule('discovery.k8s.io', ['endpointslices'], readVerbs),
+    rbacRule('metallb.io', ['servicel2statuses', 'servicel2statuses/status'], ['*']),
     writeEventsRule,
   ],
   [
     readConfigRule,
-    rule('', ['pods', 'secrets', 'configmaps'], read),
-    rule('metallb.io', ['servicebgpstatuses', 'servicebgpstatuses/status'], ['*']),
+    rbacRule('', ['pods', 'secrets', 'configmaps'], readVerbs),
+    rbacRule('metallb.io', ['servicebgpstatuses', 'servicebgpstatuses/status'], ['*']),
   ],
 )
 
@@ -238,7 +238,7 @@ export const metallbObjects = (cluster: Cluster): KubernetesObject[] => {
   const privileged = { 'pod-security.kubernetes.io/enforce': 'privileged' }
   return [
     { apiVersion: 'v1', kind: 'Namespace', metadata: { name: namespace, labels: privileged } },
-    ...metallbKinds(),
+    ...renderMetallbCrds(),
     ...controllerRbac,
     ...speakerRbac,
     excludedInterfaces,

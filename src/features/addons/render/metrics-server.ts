@@ -5,14 +5,14 @@ import { environmentList } from '../../../render/environment.js'
 import { http2Environment } from '../../../render/systemd.js'
 import {
   type Addon,
-  binding,
-  permit,
-  placesIn,
-  read,
-  role,
-  rule,
+  countSystemPodNodes,
+  grantRole,
+  rbacRule,
+  readVerbs,
+  renderRole,
+  renderRoleBinding,
   systemContainer,
-  systemPod,
+  systemPodSpec,
 } from './addon.js'
 
 // The names and the selector match the upstream manifest, so that --overwrite can take over an
@@ -29,8 +29,8 @@ const account: KubernetesObject = {
   metadata: { name, namespace },
 }
 
-const readerRole = role('system:aggregated-metrics-reader', [
-  rule('metrics.k8s.io', ['pods', 'nodes'], read),
+const readerRole = renderRole('system:aggregated-metrics-reader', [
+  rbacRule('metrics.k8s.io', ['pods', 'nodes'], readVerbs),
 ])
 
 const aggregationLabels = Object.fromEntries(
@@ -41,18 +41,22 @@ const aggregationLabels = Object.fromEntries(
 )
 
 const permissions = [
-  ...permit(
+  ...grantRole(
     account,
-    role(`system:${name}`, [
-      rule('', ['nodes/metrics'], ['get']),
-      rule('', ['pods', 'nodes'], read),
+    renderRole(`system:${name}`, [
+      rbacRule('', ['nodes/metrics'], ['get']),
+      rbacRule('', ['pods', 'nodes'], readVerbs),
     ]),
   ),
   // An aggregated API delegates authentication and authorization to the API server.
-  binding(account, role('system:auth-delegator', []), `${name}:system:auth-delegator`),
-  binding(
+  renderRoleBinding(
     account,
-    role('extension-apiserver-authentication-reader', [], namespace),
+    renderRole('system:auth-delegator', []),
+    `${name}:system:auth-delegator`,
+  ),
+  renderRoleBinding(
+    account,
+    renderRole('extension-apiserver-authentication-reader', [], namespace),
     `${name}-auth-reader`,
   ),
   { ...readerRole, metadata: { ...readerRole.metadata, labels: aggregationLabels } },
@@ -79,13 +83,13 @@ const renderDeployment = (cluster: Cluster): KubernetesObject => {
     kind: 'Deployment',
     metadata,
     spec: {
-      replicas: Math.min(2, placesIn(cluster)),
+      replicas: Math.min(2, countSystemPodNodes(cluster)),
       strategy: { type: 'RollingUpdate', rollingUpdate: { maxUnavailable: 0, maxSurge: 1 } },
       selector: { matchLabels: labels },
       template: {
         metadata: { labels },
         spec: {
-          ...systemPod(cluster),
+          ...systemPodSpec(cluster),
           serviceAccountName: name,
           topologySpreadConstraints: [
             {

@@ -3,7 +3,7 @@ import { getTiming } from '../../../config/timing.js'
 import type { Cluster } from '../../../model/cluster.js'
 import { environmentList } from '../../../render/environment.js'
 import { http2Environment } from '../../../render/systemd.js'
-import { type Addon, permit, role, rule, systemContainer } from './addon.js'
+import { type Addon, grantRole, rbacRule, renderRole, systemContainer } from './addon.js'
 
 // The names, selector and queue match the upstream manifest, so that --overwrite can take over an
 // installation from it.
@@ -101,11 +101,11 @@ export const networkPolicies: Addon = {
   isOn: ({ addons }) => addons?.networkPolicies === true,
   objects: (cluster) => [
     account,
-    ...permit(
+    ...grantRole(
       account,
-      role(name, [
-        rule('', ['pods', 'namespaces'], watchVerbs),
-        rule('networking.k8s.io', ['networkpolicies'], watchVerbs),
+      renderRole(name, [
+        rbacRule('', ['pods', 'namespaces'], watchVerbs),
+        rbacRule('networking.k8s.io', ['networkpolicies'], watchVerbs),
       ]),
     ),
     renderDaemonSet(cluster),

@@ -1,4 +1,4 @@
-import { mapFewAtOnce } from '../../../base/few-at-once.js'
+import { mapWithConcurrency } from '../../../base/concurrency.js'
 import { until } from '../../../base/until.js'
 import {
   ApiError,
@@ -7,17 +7,21 @@ import {
   type KubernetesObject,
 } from '../../../client/kubernetes.js'
 import { isTransient } from '../../../client/kubernetes-error.js'
-import { fullKindOf, isAccountToken, nameOf } from '../../../client/kubernetes-object.js'
+import {
+  formatObjectName,
+  getQualifiedKind,
+  isServiceAccountToken,
+} from '../../../client/kubernetes-object.js'
 import { problemError } from '../../../model/problem.js'
-import { requireApi } from '../../../steps/ask-api.js'
+import { requireApi } from '../../../steps/api-access.js'
 import type { StepContext } from '../../../steps/context.js'
-import { findObject } from '../../../steps/edits/managed-objects.js'
-import { appliedBy, valueAt } from '../../../steps/edits/object-fields.js'
+import { findLiveObject } from '../../../steps/edits/managed-objects.js'
+import { findApplyEntry, getFieldValue } from '../../../steps/edits/object-fields.js'
 import { addonDefaults } from '../settings.js'
 import { withoutSecrets } from './chart-input.js'
 import { isReplaceable } from './kinds.js'
 
-export const timeoutSecondsOf = ({ cluster }: StepContext): number =>
+export const getAddonTimeoutSeconds = ({ cluster }: StepContext): number =>
   cluster.addons?.timeoutSeconds ?? addonDefaults.timeoutSeconds
 
 /** Kinds that others depend on are applied first. The empty wave is for all unlisted kinds. */
@@ -30,14 +34,14 @@ const kindsByWave = [
 
 const getWave = (object: KubernetesObject): number => {
   if (object.kind.endsWith('WebhookConfiguration')) return 3
-  if (isAccountToken(object)) return 2
+  if (isServiceAccountToken(object)) return 2
 
   const index = kindsByWave.findIndex((kinds) => kinds.includes(object.kind))
   return index === -1 ? 1 : index
 }
 
 /** The objects in groups that can be applied in parallel. */
-export const inWaves = (objects: readonly KubernetesObject[]): KubernetesObject[][] =>
+export const groupIntoWaves = (objects: readonly KubernetesObject[]): KubernetesObject[][] =>
   kindsByWave.map((_, wave) => objects.filter((object) => getWave(object) === wave))
 
 /**
@@ -51,9 +55,9 @@ const isRetryable = (error: unknown): boolean => {
   return isTransient(error, 404, 409) || /being terminated|not found/.test(message)
 }
 
-export const kubectlFor = (command: string, object: KubernetesObject): string => {
+export const formatKubectlCommand = (command: string, object: KubernetesObject): string => {
   const { name, namespace } = object.metadata
-  return `quorate kubectl -- ${command} ${namespace ? `-n ${namespace} ` : ''}${fullKindOf(object).toLowerCase()} ${name}`
+  return `quorate kubectl -- ${command} ${namespace ? `-n ${namespace} ` : ''}${getQualifiedKind(object).toLowerCase()} ${name}`
 }
 
 /** Describes an error without secrets. The API server quotes the values that it rejects. */
@@ -75,7 +79,7 @@ const describeRejection = (
   const needsRecreation = /immutable/.test(text) && isReplaceable(object)
 
   return needsRecreation
-    ? `${text}. Give it another name, or delete it first: ${kubectlFor('delete', object)}`
+    ? `${text}. Give it another name, or delete it first: ${formatKubectlCommand('delete', object)}`
     : text
 }
 
@@ -96,13 +100,13 @@ export const applyOverDefaults = async (
     const field =
       error instanceof ApiError ? /is invalid: \[?([\w.]+): /.exec(error.text)?.[1] : undefined
     const path = field?.split('.').map((name) => `f:${name}`) ?? []
-    const isDeclared = valueAt(object, path) !== undefined
+    const isDeclared = getFieldValue(object, path) !== undefined
     if (isDeclared) throw error
 
-    const live = await findObject(client, object)
-    if (!live || valueAt(live, path) === undefined) throw error
+    const live = await findLiveObject(client, object)
+    if (!live || getFieldValue(live, path) === undefined) throw error
 
-    let fields = appliedBy(live, manager)?.fieldsV1
+    let fields = findApplyEntry(live, manager)?.fieldsV1
     if (!fields) throw error
 
     // Add the path to the managed fields of `live`, in place. Give up if it was there already.
@@ -122,7 +126,7 @@ export const applyOverDefaults = async (
  * Sends all objects, and retries rejections that may be temporary: an operator or a chart can still
  * install a missing CRD. Throws addon-not-applied for the objects that remain rejected.
  */
-export const applyAll = async (
+export const applyWithRetries = async (
   ctx: StepContext,
   objects: readonly KubernetesObject[],
   send: (client: KubernetesClient, object: KubernetesObject) => Promise<unknown>,
@@ -133,8 +137,8 @@ export const applyAll = async (
 
   const applyPending = async (): Promise<true | undefined> => {
     const client = await requireApi(ctx)
-    for (const wave of inWaves(pending)) {
-      await mapFewAtOnce(wave, 8, (object) =>
+    for (const wave of groupIntoWaves(pending)) {
+      await mapWithConcurrency(wave, 8, (object) =>
         send(client, object).then(
           () => errors.delete(object),
           (error: unknown) => errors.set(object, error),
@@ -152,7 +156,7 @@ export const applyAll = async (
   }
 
   await until(
-    { everyMs: 1000, withinMs: timeoutSecondsOf(ctx) * 1000, signal: ctx.signal },
+    { everyMs: 1000, withinMs: getAddonTimeoutSeconds(ctx) * 1000, signal: ctx.signal },
     applyPending,
     () => true,
   )
@@ -164,7 +168,7 @@ export const applyAll = async (
   throw new AggregateError(
     reportedErrors.slice(0, 5).map(([object, error]) =>
       problemError('addon-not-applied', {
-        of: nameOf(object),
+        of: formatObjectName(object),
         reason: describeRejection(object, error, secrets),
       }),
     ),

@@ -1,10 +1,10 @@
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { sha256 } from '../../../base/sha256.js'
-import { looseDocuments } from '../../../config/loose-yaml.js'
+import { parseLooseDocuments } from '../../../config/loose-yaml.js'
 import { readSecret } from '../../../config/secret.js'
 import { isMapping } from '../../../config/walk.js'
-import { hidden, hideSecrets } from '../../../steps/edits/hide-secrets.js'
+import { hideSecrets, secretPlaceholder } from '../../../steps/edits/hide-secrets.js'
 import type { Chart } from '../settings.js'
 
 /** The arguments and values that are passed to helm for a chart. */
@@ -38,7 +38,9 @@ const collectStrings = (value: unknown): string[] => {
  * Any string in a values file can be a secret. Hiding short ones would make messages unreadable.
  */
 const findPossibleSecrets = (file: string): string[] => {
-  const documents = looseDocuments(file).map((document) => document.toJS({ maxAliasCount: 10_000 }))
+  const documents = parseLooseDocuments(file).map((document) =>
+    document.toJS({ maxAliasCount: 10_000 }),
+  )
   return collectStrings(documents).filter(({ length }) => length >= 6)
 }
 
@@ -46,7 +48,7 @@ export const hasSecrets = ({ valuesFiles = [], secretValues = {} }: Chart): bool
   valuesFiles.length + Object.keys(secretValues).length > 0
 
 /** Reads the files and secrets of a chart. Throws secret-missing. */
-export const inputOf = async (entry: Chart): Promise<ChartInput> => {
+export const readChartInput = async (entry: Chart): Promise<ChartInput> => {
   const {
     name,
     chart,
@@ -96,6 +98,6 @@ export const withoutSecrets = (text: string, secrets: readonly string[]): string
 
   const redactedText = encodings
     .sort((a, b) => b.length - a.length)
-    .reduce((rest, encoding) => rest.replaceAll(encoding, hidden), text)
+    .reduce((rest, encoding) => rest.replaceAll(encoding, secretPlaceholder), text)
   return hideSecrets(redactedText).join('\n')
 }

@@ -1,33 +1,38 @@
 import { isDeepStrictEqual } from 'node:util'
-import { mapFewAtOnce } from '../../../base/few-at-once.js'
+import { mapWithConcurrency } from '../../../base/concurrency.js'
 import {
   ApiError,
   type KubernetesClient,
   type KubernetesObject,
 } from '../../../client/kubernetes.js'
-import { keyOf, nameOf } from '../../../client/kubernetes-object.js'
+import { formatObjectName, getObjectKey } from '../../../client/kubernetes-object.js'
 import type { Difference, Edit, Effects } from '../../../model/plan.js'
 import { ProblemError } from '../../../model/problem.js'
 import { problemCodes } from '../../../model/problem-codes.js'
 import type { StepContext } from '../../../steps/context.js'
-import { findObject } from '../../../steps/edits/managed-objects.js'
+import { findLiveObject } from '../../../steps/edits/managed-objects.js'
 import { findRelease, type Release } from '../client.js'
-import { deletedOf } from '../observe.js'
+import { findDeletedAddonObjects } from '../observe.js'
 import type { Chart } from '../settings.js'
-import { type ChartInput, hasSecrets, inputOf } from './chart-input.js'
-import { removalLosses } from './losses.js'
-import { arrivalsAt, type Departure, declares, departureOf } from './moves.js'
-import { managerFor, markedFor, type Owner, ownerOf } from './owners.js'
-import { changesOf, isForeign, objectsOf, type Recorded } from './releases.js'
-import { type Desired, renderChart } from './wanted.js'
+import { type ChartInput, hasSecrets, readChartInput } from './chart-input.js'
+import { type DesiredAddon, renderChart } from './desired.js'
+import { findRemovalLosses } from './losses.js'
+import { createArrivalTest, type Departure, isDeclarationOf, planDeparture } from './moves.js'
+import { type AddonOwner, getAddonOwner, getFieldManager, withOwnerMarks } from './owners.js'
+import {
+  diffReleaseObjects,
+  isForeignRevision,
+  parseReleaseObjects,
+  type RecordedRelease,
+} from './releases.js'
 
 /**
  * A release in the cluster file or the record. `chart` is absent if it was removed from the file.
  */
-export interface Subject {
-  release: Recorded
+export interface ManagedRelease {
+  release: RecordedRelease
   chart?: Chart
-  recorded?: Recorded | undefined
+  recorded?: RecordedRelease | undefined
 }
 
 /** An object of the chart that exists already. */
@@ -39,12 +44,12 @@ interface ExistingObject {
   edits: Edit[]
 }
 
-export interface Review extends Effects {
+export interface ReleaseReview extends Effects {
   /** Absent if there is nothing to do. */
   reason?: string
   revisions: Release[]
   input?: ChartInput
-  desired?: Desired
+  desired?: DesiredAddon
   existing?: ExistingObject[]
   departure?: Departure
 }
@@ -68,27 +73,31 @@ const reviewRemoval = async (
     owner,
     from,
     to,
-  }: { owner: Owner; from: readonly KubernetesObject[]; to?: readonly KubernetesObject[] },
-): Promise<Required<Pick<Review, 'departure' | 'differences' | 'losses'>>> => {
-  const keys = new Set(to?.map(keyOf))
-  const droppedObjects = from.filter((object) => !keys.has(keyOf(object)))
-  const liveObjects = await mapFewAtOnce(droppedObjects, 8, (object) => findObject(client, object))
+  }: { owner: AddonOwner; from: readonly KubernetesObject[]; to?: readonly KubernetesObject[] },
+): Promise<Required<Pick<ReleaseReview, 'departure' | 'differences' | 'losses'>>> => {
+  const keys = new Set(to?.map(getObjectKey))
+  const droppedObjects = from.filter((object) => !keys.has(getObjectKey(object)))
+  const liveObjects = await mapWithConcurrency(droppedObjects, 8, (object) =>
+    findLiveObject(client, object),
+  )
   const previous = liveObjects.flatMap((live) => live ?? [])
-  const departure = await departureOf(ctx, client, { owner, previous, remaining: to ?? [] })
+  const departure = await planDeparture(ctx, client, { owner, previous, remaining: to ?? [] })
 
   // An upgrade reads the annotation from the live object, an uninstallation from the stored
   // manifest.
   const isKeptByHelm = (live: KubernetesObject): boolean =>
-    to ? isKept(live) : droppedObjects.some((object) => declares(object, live) && isKept(object))
+    to
+      ? isKept(live)
+      : droppedObjects.some((object) => isDeclarationOf(object, live) && isKept(object))
   const deleted = departure.leaving.filter((live) => !isKeptByHelm(live))
   const differences = deleted.map(
-    (live): Difference => ({ of: nameOf(live), action: 'delete', lines: [] }),
+    (live): Difference => ({ of: formatObjectName(live), action: 'delete', lines: [] }),
   )
 
   return {
     departure,
     differences,
-    losses: await removalLosses(client, ctx.cluster, deleted, howToKeep),
+    losses: await findRemovalLosses(client, ctx.cluster, deleted, howToKeep),
   }
 }
 
@@ -111,42 +120,51 @@ const findConflicts = async (
     if (error.status !== 409) return []
 
     const lines = error.text.split('\n').map((line) => `+${line}`)
-    return [{ of: nameOf(declared), lines, field, kept: false }]
+    return [{ of: formatObjectName(declared), lines, field, kept: false }]
   }
 }
 
 const findExistingObjects = async (
   ctx: StepContext,
   client: KubernetesClient,
-  owner: Owner,
-  { objects }: Desired,
+  owner: AddonOwner,
+  { objects }: DesiredAddon,
   isServerSide: boolean,
 ): Promise<ExistingObject[]> => {
-  const isArriving = arrivalsAt(ctx, client, owner)
-  const matches = await mapFewAtOnce(objects, 8, async (object): Promise<ExistingObject[]> => {
-    const live = await findObject(client, object)
-    const currentOwner = live && ownerOf(live)
-    const arrives = live !== undefined && (await isArriving(live))
-    if (!currentOwner || !(arrives || currentOwner === owner)) return []
+  const isArriving = createArrivalTest(ctx, client, owner)
+  const matches = await mapWithConcurrency(
+    objects,
+    8,
+    async (object): Promise<ExistingObject[]> => {
+      const live = await findLiveObject(client, object)
+      const currentOwner = live && getAddonOwner(live)
+      const arrives = live !== undefined && (await isArriving(live))
+      if (!currentOwner || !(arrives || currentOwner === owner)) return []
 
-    const edits = isServerSide
-      ? await findConflicts(client, markedFor(currentOwner, object), managerFor(currentOwner))
-      : []
+      const edits = isServerSide
+        ? await findConflicts(
+            client,
+            withOwnerMarks(currentOwner, object),
+            getFieldManager(currentOwner),
+          )
+        : []
 
-    // The step of the previous owner can hand it over between the two requests.
-    const hasMoved =
-      edits.length > 0 && ownerOf((await findObject(client, object)) ?? live) !== currentOwner
-    return hasMoved
-      ? findExistingObjects(ctx, client, owner, { objects: [object] }, true)
-      : [{ declared: markedFor(owner, object), live, arrives, edits }]
-  })
+      // The step of the previous owner can hand it over between the two requests.
+      const hasMoved =
+        edits.length > 0 &&
+        getAddonOwner((await findLiveObject(client, object)) ?? live) !== currentOwner
+      return hasMoved
+        ? findExistingObjects(ctx, client, owner, { objects: [object] }, true)
+        : [{ declared: withOwnerMarks(owner, object), live, arrives, edits }]
+    },
+  )
 
   return matches.flat()
 }
 
 const describeReleaseState = (
   latest: Release | undefined,
-  recorded: Recorded | undefined,
+  recorded: RecordedRelease | undefined,
 ): string => {
   if (!latest) return 'is missing'
   return recorded?.digest ? 'differs' : `is ${latest.status}, but not as in the file`
@@ -159,13 +177,13 @@ const describeReleaseState = (
 export const reviewRelease = async (
   ctx: StepContext,
   client: KubernetesClient,
-  { release, chart, recorded }: Subject,
+  { release, chart, recorded }: ManagedRelease,
   isPlan: boolean,
-): Promise<Review> => {
-  const releaseName = nameOf(release)
+): Promise<ReleaseReview> => {
+  const releaseName = formatObjectName(release)
   const revisions = await findRelease(client, release.metadata)
   const [latest] = revisions
-  const from = objectsOf(revisions, release)
+  const from = parseReleaseObjects(revisions, release)
   const installAction = latest ? 'update' : 'create'
   const releaseDifference: Difference = {
     of: releaseName,
@@ -183,8 +201,8 @@ export const reviewRelease = async (
     }
   }
 
-  const input = await inputOf(chart)
-  const isEdited = latest !== undefined && isForeign(latest, recorded)
+  const input = await readChartInput(chart)
+  const isEdited = latest !== undefined && isForeignRevision(latest, recorded)
   const listEdits = (kept: boolean): Edit[] =>
     isEdited
       ? [{ of: releaseName, lines: [`+revision ${latest.revision}, made with helm`], field, kept }]
@@ -194,7 +212,7 @@ export const reviewRelease = async (
   const wasTried = hasSameInput || recorded?.attempt?.digest === input.digest
   if (wasTried && isEdited && !ctx.overwrite) return { revisions, edits: listEdits(true) }
 
-  const [missingObject] = hasSameInput ? await deletedOf(client, from) : []
+  const [missingObject] = hasSameInput ? await findDeletedAddonObjects(client, from) : []
   if (hasSameInput && !isEdited && !missingObject) return { revisions }
 
   const reason = missingObject
@@ -207,7 +225,7 @@ export const reviewRelease = async (
     edits: listEdits(false),
     differences: [releaseDifference],
   }
-  let desired: Desired
+  let desired: DesiredAddon
 
   try {
     desired = await renderChart(ctx, chart, input)
@@ -243,7 +261,7 @@ export const reviewRelease = async (
   const conflicts = isPlan && wasTried ? [] : existing.flatMap((object) => object.edits)
   const followsEdit = recorded !== undefined && isDeepStrictEqual(from, desired.objects)
   const showsLines = !hasSecrets(chart) && !isEdited && !recorded?.hasSecrets
-  const changes = changesOf(from, desired.objects, showsLines)
+  const changes = diffReleaseObjects(from, desired.objects, showsLines)
 
   const differences = [releaseDifference, ...changes, ...removal.differences]
   return {

@@ -9,33 +9,33 @@ import { queryApiServer } from '../../../drain/access.js'
 import type { Difference } from '../../../model/plan.js'
 import { ProblemError, problemError } from '../../../model/problem.js'
 import { problemCodes } from '../../../model/problem-codes.js'
-import { queryApi, requireApi } from '../../../steps/ask-api.js'
+import { observeThroughApi, requireApi } from '../../../steps/api-access.js'
 import type { StepContext } from '../../../steps/context.js'
-import { declare } from '../../../steps/declare.js'
-import { findObject } from '../../../steps/edits/managed-objects.js'
-import { nameOf, recordObject } from '../../../steps/edits/object-record.js'
+import { findLiveObject } from '../../../steps/edits/managed-objects.js'
+import { buildRecordSecret, formatObjectName } from '../../../steps/edits/object-record.js'
 import { requireOverwrite, setAsideObjects } from '../../../steps/edits/set-aside.js'
+import { applyWithRetry } from '../../../steps/server-side-apply.js'
 import type { StepStatus, StepWork } from '../../../steps/step.js'
 import { amendRelease, findRelease } from '../client.js'
-import { unreadyOfRelease } from '../observe.js'
-import { applyAll, applyOverDefaults } from './apply.js'
+import { describeUnreadyRelease } from '../observe.js'
+import { applyOverDefaults, applyWithRetries } from './apply.js'
 import { hasSecrets } from './chart-input.js'
-import { type Review, reviewRelease, type Subject } from './chart-review.js'
+import { type ManagedRelease, type ReleaseReview, reviewRelease } from './chart-review.js'
+import { readManifests, upgradeFlags } from './desired.js'
+import { prepareRemovals } from './disabled-components.js'
 import { type HelmCall, runHelm } from './helm.js'
 import { isReplaceable } from './kinds.js'
-import { requireAccepted } from './losses.js'
-import { declares, prepareDeparture, takeOver } from './moves.js'
-import { unlessRefused } from './ready.js'
+import { requireLossesAccepted } from './losses.js'
+import { isDeclarationOf, prepareDeparture, takeOverObjects } from './moves.js'
+import { runUnlessPodsRejected } from './ready.js'
 import {
-  disown,
-  isForeign,
-  type Recorded,
+  isForeignRevision,
+  type RecordedRelease,
   readReleases,
-  releaseOf,
   releasesRecord,
+  removeFromRevision,
+  toRecordedRelease,
 } from './releases.js'
-import { prepareRemovals } from './switched-off.js'
-import { readManifests, upgradeFlags } from './wanted.js'
 
 /**
  * Lists the releases to reconcile. Those removed from the cluster file come last, newest first,
@@ -44,12 +44,12 @@ import { readManifests, upgradeFlags } from './wanted.js'
 const listManagedReleases = async (
   { cluster }: StepContext,
   client: KubernetesClient,
-): Promise<Subject[]> => {
+): Promise<ManagedRelease[]> => {
   const record = await readReleases(client)
   const desired = (cluster.addons?.charts ?? []).map((chart) => ({
     chart,
-    release: releaseOf(chart),
-    recorded: record.get(nameOf(releaseOf(chart))),
+    release: toRecordedRelease(chart),
+    recorded: record.get(formatObjectName(toRecordedRelease(chart))),
   }))
 
   const previous = [...record.values()].filter(
@@ -57,22 +57,24 @@ const listManagedReleases = async (
   )
   return [
     ...desired,
-    ...previous.reverse().map((recorded) => ({ release: releaseOf(recorded.metadata), recorded })),
+    ...previous
+      .reverse()
+      .map((recorded) => ({ release: toRecordedRelease(recorded.metadata), recorded })),
   ]
 }
 
 const recordRelease = async (
   ctx: StepContext,
-  release: Recorded,
+  release: RecordedRelease,
   { isGone = false } = {},
 ): Promise<void> => {
   const record = await queryApiServer(ctx, readReleases)
-  if (isGone) record.delete(nameOf(release))
-  else record.set(nameOf(release), release)
+  if (isGone) record.delete(formatObjectName(release))
+  else record.set(formatObjectName(release), release)
 
-  await declare(
+  await applyWithRetry(
     await requireApi(ctx),
-    recordObject(releasesRecord, [...record.values()]),
+    buildRecordSecret(releasesRecord, [...record.values()]),
     ctx.signal,
   )
 }
@@ -83,12 +85,12 @@ const recordRelease = async (
  */
 const markInterruptedAsFailed = async (
   client: KubernetesClient,
-  { release, recorded }: Subject,
+  { release, recorded }: ManagedRelease,
 ): Promise<void> => {
   if (!recorded || recorded.revision !== undefined) return
 
   const [latest] = await findRelease(client, release.metadata)
-  if (latest?.status.startsWith('pending-') && !isForeign(latest, recorded)) {
+  if (latest?.status.startsWith('pending-') && !isForeignRevision(latest, recorded)) {
     await amendRelease(client, { ...latest, status: 'failed' })
   }
 }
@@ -99,7 +101,7 @@ const markInterruptedAsFailed = async (
  */
 const requireValid = async (
   ctx: StepContext,
-  { revisions, desired, existing = [] }: Review,
+  { revisions, desired, existing = [] }: ReleaseReview,
 ): Promise<void> => {
   if (!revisions[0]?.isServerSide || desired?.hasHooks) return
 
@@ -112,7 +114,7 @@ const requireValid = async (
   const objects = existing
     .filter(({ declared, arrives }) => !arrives && isReplaceable(declared))
     .map(({ declared }) => declared)
-  await applyAll(ctx, objects, dryRun, desired?.secrets)
+  await applyWithRetries(ctx, objects, dryRun, desired?.secrets)
 }
 
 /**
@@ -121,8 +123,8 @@ const requireValid = async (
  */
 const upgrade = async (
   ctx: StepContext,
-  managedRelease: Subject,
-  { desired, existing = [] }: Review,
+  managedRelease: ManagedRelease,
+  { desired, existing = [] }: ReleaseReview,
   call: HelmCall,
 ): Promise<void> => {
   const startMs = performance.now()
@@ -135,7 +137,7 @@ const upgrade = async (
     )
 
   const awaitedObjects = managedRelease.chart?.wait === false ? [] : (desired?.objects ?? [])
-  const reasons = await unlessRefused(ctx, awaitedObjects, isApplied, (signal) =>
+  const reasons = await runUnlessPodsRejected(ctx, awaitedObjects, isApplied, (signal) =>
     runHelm({ ...ctx, signal }, call),
   )
   if (!reasons) return
@@ -150,19 +152,22 @@ const upgrade = async (
 /** Removes objects from the stored revisions of a release, so that helm does not delete them. */
 const protectFromDeletion = async (
   ctx: StepContext,
-  release: Recorded,
-  revisions: Review['revisions'],
+  release: RecordedRelease,
+  revisions: ReleaseReview['revisions'],
   staying: readonly KubernetesObject[],
 ): Promise<void> => {
   const stays = (object: KubernetesObject): boolean =>
-    staying.some((live) => declares(object, live))
+    staying.some((live) => isDeclarationOf(object, live))
 
   for (const revision of revisions) {
-    await queryApiServer(ctx, (client) => disown(client, release, revision, stays))
+    await queryApiServer(ctx, (client) => removeFromRevision(client, release, revision, stays))
   }
 }
 
-const reconcileRelease = async (ctx: StepContext, managedRelease: Subject): Promise<void> => {
+const reconcileRelease = async (
+  ctx: StepContext,
+  managedRelease: ManagedRelease,
+): Promise<void> => {
   const { release, chart, recorded } = managedRelease
   await queryApiServer(ctx, (client) => markInterruptedAsFailed(client, managedRelease))
 
@@ -183,11 +188,13 @@ const reconcileRelease = async (ctx: StepContext, managedRelease: Subject): Prom
   if (!reason) return
 
   requireOverwrite(ctx, edits)
-  requireAccepted(ctx, losses)
+  requireLossesAccepted(ctx, losses)
   await requireValid(ctx, review)
 
-  if (departure) await prepareDeparture(ctx, nameOf(release), departure, chart !== undefined)
-  await takeOver(ctx, nameOf(release), {
+  if (departure) {
+    await prepareDeparture(ctx, formatObjectName(release), departure, chart !== undefined)
+  }
+  await takeOverObjects(ctx, formatObjectName(release), {
     ...desired,
     objects: existing.filter(({ arrives }) => arrives).map(({ declared }) => declared),
   })
@@ -228,7 +235,7 @@ const reconcileRelease = async (ctx: StepContext, managedRelease: Subject): Prom
     explain: () =>
       queryApiServer(
         ctx,
-        (client) => unreadyOfRelease(client, release.metadata),
+        (client) => describeUnreadyRelease(client, release.metadata),
         () => [],
       ),
   })
@@ -253,7 +260,9 @@ const waitForNamespacesAndCrds = async (ctx: StepContext): Promise<void> => {
   )
 
   const allExist = async (client: KubernetesClient): Promise<true | undefined> => {
-    const liveObjects = await Promise.all(prerequisites.map((object) => findObject(client, object)))
+    const liveObjects = await Promise.all(
+      prerequisites.map((object) => findLiveObject(client, object)),
+    )
     return liveObjects.every(Boolean) || undefined
   }
 
@@ -265,7 +274,7 @@ const waitForNamespacesAndCrds = async (ctx: StepContext): Promise<void> => {
 }
 
 const observeCharts = async (ctx: StepContext, client: KubernetesClient): Promise<StepStatus> => {
-  const reviews: Review[] = []
+  const reviews: ReleaseReview[] = []
   for (const managedRelease of await listManagedReleases(ctx, client)) {
     reviews.push(
       await reviewRelease(ctx, client, managedRelease, true).catch((error: unknown) => {
@@ -274,7 +283,7 @@ const observeCharts = async (ctx: StepContext, client: KubernetesClient): Promis
         if (error.problem.code !== problemCodes['secret-missing']) throw error
 
         return {
-          reason: `${nameOf(managedRelease.release)} cannot be compared without ${error.problem.data.source}`,
+          reason: `${formatObjectName(managedRelease.release)} cannot be compared without ${error.problem.data.source}`,
           revisions: [],
         }
       }),
@@ -297,11 +306,15 @@ const observeCharts = async (ctx: StepContext, client: KubernetesClient): Promis
  */
 export const reconcileCharts: StepWork = {
   observe: async (ctx) => {
-    if (await ctx.api(1500)) return queryApi(ctx, (client) => observeCharts(ctx, client))
+    if (await ctx.api(1500)) return observeThroughApi(ctx, (client) => observeCharts(ctx, client))
 
     const charts = (await ctx.inService()) ? [] : (ctx.cluster.addons?.charts ?? [])
     const differences = charts.map(
-      (chart): Difference => ({ of: nameOf(releaseOf(chart)), action: 'create', lines: [] }),
+      (chart): Difference => ({
+        of: formatObjectName(toRecordedRelease(chart)),
+        action: 'create',
+        lines: [],
+      }),
     )
 
     return { state: 'todo', reason: 'no API server responds', differences }
@@ -320,7 +333,7 @@ export const reconcileCharts: StepWork = {
         ctx.emit({
           type: 'note',
           level: 'warning',
-          text: `${nameOf(managedRelease.release)} stays installed, because another release has failed`,
+          text: `${formatObjectName(managedRelease.release)} stays installed, because another release has failed`,
         })
       } else {
         await reconcileRelease(ctx, managedRelease).catch((error: unknown) => errors.push(error))

@@ -6,12 +6,12 @@ import { join } from 'node:path'
 import { pipeline } from 'node:stream'
 import { discardError, fallBackTo } from '../../../base/trace.js'
 import type { KubernetesTarget } from '../../../client/kubernetes.js'
-import { clip } from '../../../client/kubernetes-error.js'
+import { truncateMiddle } from '../../../client/kubernetes-error.js'
 import { runProcess } from '../../../machine/process.js'
 import { problemError } from '../../../model/problem.js'
-import { requireApi } from '../../../steps/ask-api.js'
+import { requireApi } from '../../../steps/api-access.js'
 import type { StepContext } from '../../../steps/context.js'
-import { timeoutSecondsOf } from './apply.js'
+import { getAddonTimeoutSeconds } from './apply.js'
 import { withoutSecrets } from './chart-input.js'
 
 export interface HelmCall {
@@ -115,7 +115,7 @@ export const runHelm = (
     const unsetVariables = Object.keys(process.env).filter((name) =>
       /^HELM_(KUBE|DRIVER|DEBUG)/.test(name),
     )
-    const seconds = timeoutSecondsOf(ctx)
+    const seconds = getAddonTimeoutSeconds(ctx)
     const commonFlags = [
       `--kubeconfig=${kubeconfig}`,
       `--namespace=${release.namespace}`,
@@ -139,7 +139,7 @@ export const runHelm = (
     if (exit === 127) throw problemError('helm-missing', { release: name })
 
     const errorStart = Math.max(0, stderr.search(/^Error: /m))
-    const output = clip(withoutSecrets(stderr.slice(errorStart).trim(), secrets), 800)
+    const output = truncateMiddle(withoutSecrets(stderr.slice(errorStart).trim(), secrets), 800)
 
     throw problemError('helm-failed', {
       verb: command,

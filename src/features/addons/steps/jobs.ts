@@ -1,59 +1,63 @@
 import { isDeepStrictEqual } from 'node:util'
 import { sha256 } from '../../../base/sha256.js'
 import type { KubernetesClient } from '../../../client/kubernetes.js'
-import { fullKindOf, type KubernetesObject, keyOf } from '../../../client/kubernetes-object.js'
-import { findObject } from '../../../steps/edits/managed-objects.js'
-import { asStored } from '../../../steps/edits/object-record.js'
-import { hasCondition, lastEvent } from '../observe.js'
+import {
+  getObjectKey,
+  getQualifiedKind,
+  type KubernetesObject,
+} from '../../../client/kubernetes-object.js'
+import { findLiveObject } from '../../../steps/edits/managed-objects.js'
+import { toStoredObject } from '../../../steps/edits/object-record.js'
+import { findLastEventMessage, hasCondition } from '../observe.js'
 
 /**
  * A record contains this entry, with a `runs` field, until its step has finished. Without it, every
  * recorded Job is complete or suspended.
  */
-export const unfinished: KubernetesObject = {
+export const unfinishedMarker: KubernetesObject = {
   apiVersion: 'quorate.dev/v1',
   kind: 'Unfinished',
   metadata: { name: 'change' },
 }
 
 /** Keyed by `getJobRunKey`: true if the Job is complete, otherwise its UID. */
-export type Runs = Record<string, true | string>
+export type JobRuns = Record<string, true | string>
 
-export const runKeyOf = (declared: KubernetesObject): string =>
-  sha256(JSON.stringify([keyOf(declared), declared.spec]))
+export const getJobRunKey = (declared: KubernetesObject): string =>
+  sha256(JSON.stringify([getObjectKey(declared), declared.spec]))
 
-export const isJob = (object: KubernetesObject): boolean => fullKindOf(object) === 'Job'
+export const isJob = (object: KubernetesObject): boolean => getQualifiedKind(object) === 'Job'
 
 /** Reads the progress of the recorded and declared Jobs, even of those that deleted themselves. */
-export const runsOf = async (
+export const readJobRuns = async (
   client: KubernetesClient,
   record: ReadonlyMap<string, KubernetesObject>,
   objects: readonly KubernetesObject[],
-): Promise<Runs> => {
-  const marker = record.get(keyOf(unfinished))
-  const runs: Runs = { ...(marker?.runs as Runs | undefined) }
+): Promise<JobRuns> => {
+  const marker = record.get(getObjectKey(unfinishedMarker))
+  const runs: JobRuns = { ...(marker?.runs as JobRuns | undefined) }
 
   const isComplete = async (job: KubernetesObject): Promise<boolean> => {
     if (!marker) {
       return (
-        isDeepStrictEqual(record.get(keyOf(job))?.spec, job.spec) &&
+        isDeepStrictEqual(record.get(getObjectKey(job))?.spec, job.spec) &&
         !(job.spec as { suspend?: boolean } | undefined)?.suspend
       )
     }
 
-    const uid = runs[runKeyOf(job)]
+    const uid = runs[getJobRunKey(job)]
     if (typeof uid !== 'string') return false
 
     // The Job may have finished after the command that started it exited.
-    const live = await findObject(client, job)
+    const live = await findLiveObject(client, job)
     if (live) return live.metadata.uid === uid && hasCondition(live, 'Complete')
 
     const deletedJob = { ...job, metadata: { ...job.metadata, uid } }
-    return (await lastEvent(client, deletedJob, 'Completed')) !== undefined
+    return (await findLastEventMessage(client, deletedJob, 'Completed')) !== undefined
   }
 
-  for (const job of [...record.values(), ...objects].filter(isJob).map(asStored)) {
-    if (job.spec && (await isComplete(job))) runs[runKeyOf(job)] = true
+  for (const job of [...record.values(), ...objects].filter(isJob).map(toStoredObject)) {
+    if (job.spec && (await isComplete(job))) runs[getJobRunKey(job)] = true
   }
   return runs
 }

@@ -1,4 +1,4 @@
-import { groupOf, type KubernetesObject } from '../../../client/kubernetes-object.js'
+import { getApiGroup, type KubernetesObject } from '../../../client/kubernetes-object.js'
 
 /** The kinds that can be recreated from their declaration, by API group. */
 const replaceableKinds: Readonly<Record<string, readonly string[]>> = {
@@ -38,4 +38,4 @@ const replaceableKinds: Readonly<Record<string, readonly string[]>> = {
  * as holding data.
  */
 export const isReplaceable = (object: KubernetesObject): boolean =>
-  replaceableKinds[groupOf(object)]?.includes(object.kind) === true
+  replaceableKinds[getApiGroup(object)]?.includes(object.kind) === true

@@ -1,4 +1,4 @@
-import { mapFewAtOnce } from '../../../base/few-at-once.js'
+import { mapWithConcurrency } from '../../../base/concurrency.js'
 import { discardError } from '../../../base/trace.js'
 import {
   ApiError,
@@ -6,13 +6,13 @@ import {
   type KubernetesClient,
   type KubernetesObject,
 } from '../../../client/kubernetes.js'
-import { groupPath } from '../../../client/kubernetes-object.js'
+import { getApiGroupPath } from '../../../client/kubernetes-object.js'
 import type { Cluster } from '../../../model/cluster.js'
 import type { Loss } from '../../../model/plan.js'
 import { ProblemError, problem } from '../../../model/problem.js'
 import type { StepContext } from '../../../steps/context.js'
-import { foreignFields } from '../../../steps/edits/object-fields.js'
-import { nameOf } from '../../../steps/edits/object-record.js'
+import { listForeignFields } from '../../../steps/edits/object-fields.js'
+import { formatObjectName } from '../../../steps/edits/object-record.js'
 import { isReplaceable } from './kinds.js'
 
 type Client = Pick<KubernetesClient, 'list' | 'get'>
@@ -56,7 +56,7 @@ const listAllObjects = async (
   const failures: string[] = []
 
   const listGroup = async (apiVersion: string): Promise<void> => {
-    const group = groupPath(apiVersion)
+    const group = getApiGroupPath(apiVersion)
     const resourceList = await client
       .get<{ resources: { name: string; kind: string; namespaced: boolean; verbs: string[] }[] }>(
         group,
@@ -83,7 +83,7 @@ const listAllObjects = async (
   const apiVersions = nonAggregatedGroups.flatMap(({ versions }) =>
     versions.map(({ groupVersion }) => groupVersion),
   )
-  await mapFewAtOnce(['v1', ...apiVersions], 4, (apiVersion) =>
+  await mapWithConcurrency(['v1', ...apiVersions], 4, (apiVersion) =>
     listGroup(apiVersion).catch((error: unknown) => {
       // A conversion webhook can be down.
       if (!(error instanceof ApiError && error.status === 500)) throw error
@@ -141,7 +141,11 @@ const findOwnData = (object: KubernetesObject, isKnown = false): LostData | unde
   if (object.kind === 'CustomResourceDefinition') return ['objects', 'all objects of this kind']
   if (!isKnown && !isReplaceable(object)) return ['objects', 'any data that this kind stands for']
 
-  const fieldsSetByOthers = foreignFields(object, [fieldManager, 'helm', 'kube-controller-manager'])
+  const fieldsSetByOthers = listForeignFields(object, [
+    fieldManager,
+    'helm',
+    'kube-controller-manager',
+  ])
   return fieldsSetByOthers.some(([field]) => field === 'f:data' || field === 'f:binaryData')
     ? ['objects', 'what others have stored in it']
     : undefined
@@ -155,7 +159,7 @@ const usesHostNetwork = ({ spec }: KubernetesObject): boolean =>
  * Finds what is lost if these live objects are deleted. `howToKeep` returns the hint for keeping an
  * object. `areKnown` means that quorate renders the objects, and so knows their purpose.
  */
-export const removalLosses = async (
+export const findRemovalLosses = async (
   client: Client,
   cluster: Cluster,
   objects: readonly KubernetesObject[],
@@ -206,7 +210,7 @@ export const removalLosses = async (
   const losses: Loss[] = []
   for (const object of objects) {
     const [loses, description = ''] = findLostData(object) ?? []
-    const application = nameOf(object)
+    const application = formatObjectName(object)
     if (loses) {
       losses.push({
         loses,
@@ -224,7 +228,7 @@ export const removalLosses = async (
 }
 
 /** Throws addon-removal-loses without --accept-loss. */
-export const requireAccepted = (
+export const requireLossesAccepted = (
   { acceptLoss }: Pick<StepContext, 'acceptLoss'>,
   losses: readonly Loss[],
 ): void => {

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { discardError } from '../../../base/trace.js'
 import { ApiError, type KubernetesClient } from '../../../client/kubernetes.js'
 import type { KubernetesObject } from '../../../client/kubernetes-object.js'
-import { declare } from '../../../steps/declare.js'
+import { applyWithRetry } from '../../../steps/server-side-apply.js'
 import { memberlistSecret, metallbNamespace } from '../render/metallb.js'
 
 const secretPath = `/api/v1/namespaces/${metallbNamespace}/secrets/${memberlistSecret}`
@@ -12,7 +12,7 @@ const secretPath = `/api/v1/namespaces/${metallbNamespace}/secrets/${memberlistS
  * different keys could not communicate, and would both announce an address. The Secret is created,
  * not applied, so that the first of two parallel runs wins. `objects` contains the namespace.
  */
-export const makeMemberlistKey = async (
+export const ensureMemberlistKey = async (
   client: Pick<KubernetesClient, 'apply' | 'find' | 'create'>,
   objects: readonly KubernetesObject[],
   signal?: AbortSignal,
@@ -23,7 +23,7 @@ export const makeMemberlistKey = async (
   const namespace = objects.find(
     (object) => object.kind === 'Namespace' && object.metadata.name === metallbNamespace,
   )
-  if (namespace) await declare(client, namespace, signal)
+  if (namespace) await applyWithRetry(client, namespace, signal)
 
   const secret = {
     apiVersion: 'v1',

@@ -5,26 +5,33 @@ import {
   type KubernetesObject,
 } from '../../../client/kubernetes.js'
 import { isTransient } from '../../../client/kubernetes-error.js'
-import { fullKindOf, nameOf } from '../../../client/kubernetes-object.js'
+import { formatObjectName, getQualifiedKind } from '../../../client/kubernetes-object.js'
 import { queryApiServer } from '../../../drain/access.js'
 import { ProblemError } from '../../../model/problem.js'
 import type { StepContext } from '../../../steps/context.js'
-import { findObject } from '../../../steps/edits/managed-objects.js'
-import { appliedBy } from '../../../steps/edits/object-fields.js'
+import { findLiveObject } from '../../../steps/edits/managed-objects.js'
+import { findApplyEntry } from '../../../steps/edits/object-fields.js'
 import { addonDefaults } from '../settings.js'
-import { applyAll, applyOverDefaults } from './apply.js'
+import { applyOverDefaults, applyWithRetries } from './apply.js'
+import { type DesiredAddon, listCoreObjects, readDesiredAddon } from './desired.js'
 import { isReplaceable } from './kinds.js'
-import { handOver, isRelease, managerFor, markedFor, type Owner, ownerOf } from './owners.js'
-import { readReleases, releaseOf } from './releases.js'
-import { type Desired, ownObjects, wantedBy } from './wanted.js'
+import {
+  type AddonOwner,
+  getAddonOwner,
+  getFieldManager,
+  isRelease,
+  transferOwnership,
+  withOwnerMarks,
+} from './owners.js'
+import { readReleases, toRecordedRelease } from './releases.js'
 
 /**
  * Whether both are the same object. A declaration can omit the default namespace, or have one that
  * its kind ignores.
  */
-export const declares = (declared: KubernetesObject, live: KubernetesObject): boolean =>
+export const isDeclarationOf = (declared: KubernetesObject, live: KubernetesObject): boolean =>
   declared.metadata.name === live.metadata.name &&
-  fullKindOf(declared) === fullKindOf(live) &&
+  getQualifiedKind(declared) === getQualifiedKind(live) &&
   [undefined, declared.metadata.namespace ?? addonDefaults.namespace].includes(
     live.metadata.namespace,
   )
@@ -33,12 +40,13 @@ export const declares = (declared: KubernetesObject, live: KubernetesObject): bo
 const dependsOn = (declared: KubernetesObject, live: KubernetesObject): boolean => {
   const { group, names } = (live.spec ?? {}) as { group?: string; names?: { kind: string } }
   const isItsCrd =
-    live.kind === 'CustomResourceDefinition' && fullKindOf(declared) === `${names?.kind}.${group}`
+    live.kind === 'CustomResourceDefinition' &&
+    getQualifiedKind(declared) === `${names?.kind}.${group}`
   if (isItsCrd) return true
 
   const isItsNamespace =
-    fullKindOf(live) === 'Namespace' && declared.metadata.namespace === live.metadata.name
-  return isItsNamespace || declares(declared, live)
+    getQualifiedKind(live) === 'Namespace' && declared.metadata.namespace === live.metadata.name
+  return isItsNamespace || isDeclarationOf(declared, live)
 }
 
 /**
@@ -46,9 +54,9 @@ const dependsOn = (declared: KubernetesObject, live: KubernetesObject): boolean 
  * step reports the problem, so here it only blocks deletions.
  */
 const tryReadDeclarations = (
-  ...args: Parameters<typeof wantedBy>
-): Promise<Desired | ProblemError> =>
-  wantedBy(...args).catch((error: unknown) => {
+  ...args: Parameters<typeof readDesiredAddon>
+): Promise<DesiredAddon | ProblemError> =>
+  readDesiredAddon(...args).catch((error: unknown) => {
     if (error instanceof ProblemError && !isTransient(error)) return error
     throw error
   })
@@ -57,14 +65,14 @@ const tryReadDeclarations = (
  * Returns a predicate for the live objects that `newOwner` declares. It is true if the object is
  * moving: it belongs to another add-on, which no longer declares it.
  */
-export const arrivalsAt = (
+export const createArrivalTest = (
   ctx: StepContext,
   client: KubernetesClient,
-  newOwner: Owner,
+  newOwner: AddonOwner,
 ): ((live: KubernetesObject) => Promise<boolean>) => {
-  const declarationsByOwner = new Map<Owner, Promise<Desired | ProblemError>>()
+  const declarationsByOwner = new Map<AddonOwner, Promise<DesiredAddon | ProblemError>>()
   return async (live) => {
-    const owner = ownerOf(live)
+    const owner = getAddonOwner(live)
     if (!owner || owner === newOwner) return false
     if (isRelease(owner) && !(await readReleases(client)).has(owner)) return false
 
@@ -74,7 +82,7 @@ export const arrivalsAt = (
     const desired = await declarations
     if (desired instanceof ProblemError) return false
 
-    return !desired.objects.some((declared) => declares(declared, live))
+    return !desired.objects.some((declared) => isDeclarationOf(declared, live))
   }
 }
 
@@ -82,23 +90,24 @@ export const arrivalsAt = (
  * Transfers the live objects to `newOwner`, if all of them pass a dry run. Throws
  * addon-not-applied.
  */
-export const takeOver = async (
+export const takeOverObjects = async (
   ctx: StepContext,
-  newOwner: Owner,
-  { objects, secrets }: Desired,
+  newOwner: AddonOwner,
+  { objects, secrets }: DesiredAddon,
 ): Promise<void> => {
   const dryRun = async (client: KubernetesClient, object: KubernetesObject): Promise<void> => {
-    const live = await findObject(client, object)
-    const owner = live && !appliedBy(live, managerFor(newOwner)) ? ownerOf(live) : newOwner
-    await applyOverDefaults(client, markedFor(newOwner, object), {
-      manager: managerFor(owner),
+    const live = await findLiveObject(client, object)
+    const owner =
+      live && !findApplyEntry(live, getFieldManager(newOwner)) ? getAddonOwner(live) : newOwner
+    await applyOverDefaults(client, withOwnerMarks(newOwner, object), {
+      manager: getFieldManager(owner),
       dryRun: true,
     })
   }
 
-  await applyAll(ctx, objects, dryRun, secrets)
+  await applyWithRetries(ctx, objects, dryRun, secrets)
   for (const object of objects) {
-    await queryApiServer(ctx, (client) => handOver(client, object, newOwner))
+    await queryApiServer(ctx, (client) => transferOwnership(client, object, newOwner))
   }
 }
 
@@ -109,14 +118,14 @@ export interface Departure {
   /** These are still needed, or already have another owner. */
   staying: KubernetesObject[]
   /** What each of the other add-ons declares. */
-  others: Map<Owner, Desired | ProblemError>
+  others: Map<AddonOwner, DesiredAddon | ProblemError>
 }
 
 /**
  * Decides which of the `previous` objects can be deleted. `remaining` is what the owner still
  * declares. Changes nothing.
  */
-export const departureOf = async (
+export const planDeparture = async (
   ctx: StepContext,
   client: KubernetesClient,
   {
@@ -124,7 +133,7 @@ export const departureOf = async (
     previous,
     remaining,
   }: {
-    owner: Owner
+    owner: AddonOwner
     previous: readonly KubernetesObject[]
     remaining: readonly KubernetesObject[]
   },
@@ -132,9 +141,9 @@ export const departureOf = async (
   const others: Departure['others'] = new Map()
   if (previous.length === 0) return { leaving: [], staying: [], others }
 
-  const releases = (ctx.cluster.addons?.charts ?? []).map(releaseOf)
+  const releases = (ctx.cluster.addons?.charts ?? []).map(toRecordedRelease)
   const includeCrds = previous.some(({ kind }) => kind === 'CustomResourceDefinition')
-  for (const otherOwner of ['built-in', 'manifests', ...releases.map(nameOf)]) {
+  for (const otherOwner of ['built-in', 'manifests', ...releases.map(formatObjectName)]) {
     if (otherOwner !== owner) {
       others.set(otherOwner, await tryReadDeclarations(ctx, client, otherOwner, includeCrds))
     }
@@ -143,10 +152,16 @@ export const departureOf = async (
   const otherOwnersObjects = [...others.values()].flatMap((desired) =>
     desired instanceof ProblemError ? [] : desired.objects,
   )
-  const declared = [...remaining, ...releases, ...ownObjects(ctx.cluster), ...otherOwnersObjects]
+  const declared = [
+    ...remaining,
+    ...releases,
+    ...listCoreObjects(ctx.cluster),
+    ...otherOwnersObjects,
+  ]
   const staying = previous.filter(
     (live) =>
-      (ownerOf(live) ?? owner) !== owner || declared.some((object) => dependsOn(object, live)),
+      (getAddonOwner(live) ?? owner) !== owner ||
+      declared.some((object) => dependsOn(object, live)),
   )
 
   return { leaving: previous.filter((live) => !staying.includes(live)), staying, others }
@@ -161,20 +176,20 @@ export const departureOf = async (
  */
 export const prepareDeparture = async (
   ctx: StepContext,
-  owner: Owner,
+  owner: AddonOwner,
   { leaving, staying, others }: Departure,
   isUpgrade = false,
 ): Promise<void> => {
-  const ownedObjects = staying.filter((live) => (ownerOf(live) ?? owner) === owner)
+  const ownedObjects = staying.filter((live) => (getAddonOwner(live) ?? owner) === owner)
   for (const [otherOwner, desired] of others) {
     if (desired instanceof ProblemError) throw desired
 
     const dryRun = async (client: KubernetesClient, object: KubernetesObject): Promise<void> => {
       if (isUpgrade && !isReplaceable(object)) return
-      if (await findObject(client, object)) return
+      if (await findLiveObject(client, object)) return
 
-      await applyOverDefaults(client, markedFor(otherOwner, object), {
-        manager: managerFor(otherOwner),
+      await applyOverDefaults(client, withOwnerMarks(otherOwner, object), {
+        manager: getFieldManager(otherOwner),
         dryRun: true,
       }).catch((error: unknown) => {
         if (!(isUpgrade && error instanceof ApiError && error.status === 404)) throw error
@@ -182,11 +197,11 @@ export const prepareDeparture = async (
       })
     }
 
-    if (leaving.length > 0) await applyAll(ctx, desired.objects, dryRun, desired.secrets)
-    await takeOver(ctx, otherOwner, {
+    if (leaving.length > 0) await applyWithRetries(ctx, desired.objects, dryRun, desired.secrets)
+    await takeOverObjects(ctx, otherOwner, {
       ...desired,
       objects: desired.objects.filter((object) =>
-        ownedObjects.some((live) => declares(object, live)),
+        ownedObjects.some((live) => isDeclarationOf(object, live)),
       ),
     })
   }

@@ -1,4 +1,4 @@
-import { describeError } from '../../../base/reason.js'
+import { describeError } from '../../../base/describe-error.js'
 import type { KubernetesClient, KubernetesObject } from '../../../client/kubernetes.js'
 import { queryApiServer } from '../../../drain/access.js'
 import { guestScript } from '../../../machine/guest-script.js'
@@ -6,18 +6,18 @@ import { nodes } from '../../../model/cluster.js'
 import type { Loss } from '../../../model/plan.js'
 import { problem } from '../../../model/problem.js'
 import type { StepContext } from '../../../steps/context.js'
-import { findObject } from '../../../steps/edits/managed-objects.js'
-import { nameOf } from '../../../steps/edits/object-record.js'
+import { findLiveObject } from '../../../steps/edits/managed-objects.js'
+import { formatObjectName } from '../../../steps/edits/object-record.js'
 import { policyEnforcer, policyRules } from '../render/network-policies.js'
 
 const hasEnforcer = (objects: readonly KubernetesObject[]): boolean =>
-  objects.some((object) => nameOf(object) === nameOf(policyEnforcer))
+  objects.some((object) => formatObjectName(object) === formatObjectName(policyEnforcer))
 
 /**
  * The NetworkPolicies that have had no effect so far, and begin to drop connections if these
  * objects are added.
  */
-export const policyLosses = async (
+export const findPolicyLosses = async (
   client: KubernetesClient,
   added: readonly KubernetesObject[],
 ): Promise<Loss[]> => {
@@ -43,7 +43,7 @@ export const removePolicyRules = async (
 ): Promise<void> => {
   if (!hasEnforcer(previous)) return
 
-  const enforcer = await queryApiServer(ctx, (client) => findObject(client, policyEnforcer))
+  const enforcer = await queryApiServer(ctx, (client) => findLiveObject(client, policyEnforcer))
   if (enforcer && !enforcer.metadata.deletionTimestamp) return
 
   const script = guestScript('steps/remove-policy-rules.sh', {

@@ -1,47 +1,53 @@
-import { mapFewAtOnce } from '../../../base/few-at-once.js'
+import { mapWithConcurrency } from '../../../base/concurrency.js'
 import { until } from '../../../base/until.js'
 import type { KubernetesClient, KubernetesObject } from '../../../client/kubernetes.js'
 import { queryApiServer } from '../../../drain/access.js'
 import type { Difference, Loss } from '../../../model/plan.js'
 import { problemError } from '../../../model/problem.js'
-import { queryApi, requireApi } from '../../../steps/ask-api.js'
+import { observeThroughApi, requireApi } from '../../../steps/api-access.js'
 import type { StepContext } from '../../../steps/context.js'
-import { declare } from '../../../steps/declare.js'
 import {
-  findObject,
+  findLiveObject,
   type ObjectReview,
+  observeReviewedObjects,
   reviewObjects,
-  seenOf,
 } from '../../../steps/edits/managed-objects.js'
 import {
-  asRecorded,
-  keyOf,
-  nameOf,
-  type RecordPlace,
+  buildRecordSecret,
+  formatObjectName,
+  getObjectKey,
+  type RecordLocation,
   readRecord,
-  recordObject,
+  toRecordedObject,
 } from '../../../steps/edits/object-record.js'
 import { setAsideObjects } from '../../../steps/edits/set-aside.js'
+import { applyWithRetry } from '../../../steps/server-side-apply.js'
 import type { StepStatus, StepWork } from '../../../steps/step.js'
 import { addonRecord, hasCondition } from '../observe.js'
 import { addonLabel } from '../render/built-in.js'
-import { applyAll, applyOverDefaults, inWaves, kubectlFor, timeoutSecondsOf } from './apply.js'
-import { isJob, type Runs, runKeyOf, runsOf, unfinished } from './jobs.js'
-import { removalLosses, requireAccepted } from './losses.js'
 import {
-  arrivalsAt,
+  applyOverDefaults,
+  applyWithRetries,
+  formatKubectlCommand,
+  getAddonTimeoutSeconds,
+  groupIntoWaves,
+} from './apply.js'
+import { getJobRunKey, isJob, type JobRuns, readJobRuns, unfinishedMarker } from './jobs.js'
+import { findRemovalLosses, requireLossesAccepted } from './losses.js'
+import {
+  createArrivalTest,
   type Departure,
-  declares,
-  departureOf,
+  isDeclarationOf,
+  planDeparture,
   prepareDeparture,
-  takeOver,
+  takeOverObjects,
 } from './moves.js'
-import { handedOver, ownerOf, pruneLabel } from './owners.js'
+import { getAddonOwner, pruneLabel, withNewOwner } from './owners.js'
 import { waitForReady } from './ready.js'
 import { releasesRecord } from './releases.js'
 
 /** Objects that are applied, recorded and pruned together. */
-export interface AddonObjects {
+export interface AddonObjectSet {
   name: 'built-in' | 'manifests'
   /**
    * Objects removed from the set stay in the cluster and the record, for a later command to delete.
@@ -67,13 +73,13 @@ interface SetReview extends Departure {
   kept: KubernetesObject[]
   /** Desired objects that still belong to another add-on. */
   arriving: KubernetesObject[]
-  runs: Runs
+  runs: JobRuns
   /** Jobs that are complete. They are only recorded. */
   complete: KubernetesObject[]
   losses: Loss[]
 }
 
-const getRecordLocation = ({ name }: AddonObjects): RecordPlace => addonRecord(name)
+const getRecordLocation = ({ name }: AddonObjectSet): RecordLocation => addonRecord(name)
 
 const withLabel = (object: KubernetesObject, key: string, value: string): KubernetesObject => ({
   ...object,
@@ -84,29 +90,29 @@ const isPrunable = ({ metadata }: KubernetesObject): boolean =>
   metadata.labels?.[pruneLabel] === 'true'
 
 const howToKeep = (object: KubernetesObject): string =>
-  `${kubectlFor('label', object)} ${pruneLabel}-`
+  `${formatKubectlCommand('label', object)} ${pruneLabel}-`
 
 const reviewSet = async (
   ctx: StepContext,
   client: KubernetesClient,
-  set: AddonObjects,
+  set: AddonObjectSet,
 ): Promise<SetReview> => {
   const declaredObjects = (await set.objects(ctx, client)).map((object) =>
     withLabel(object, addonLabel, set.name),
   )
   const record = await readRecord(client, getRecordLocation(set))
-  const runs = await runsOf(client, record, declaredObjects)
+  const runs = await readJobRuns(client, record, declaredObjects)
   const complete = declaredObjects.filter(
-    (object) => isJob(object) && runs[runKeyOf(object)] === true,
+    (object) => isJob(object) && runs[getJobRunKey(object)] === true,
   )
   const objects = declaredObjects.filter((object) => !complete.includes(object))
-  const isArriving = arrivalsAt(ctx, client, set.name)
+  const isArriving = createArrivalTest(ctx, client, set.name)
   const arriving: KubernetesObject[] = []
 
   const asTakenOver = async (live: KubernetesObject): Promise<KubernetesObject> => {
     if (!(await isArriving(live))) return live
-    arriving.push(...objects.filter((object) => declares(object, live)))
-    return handedOver(live, set.name)
+    arriving.push(...objects.filter((object) => isDeclarationOf(object, live)))
+    return withNewOwner(live, set.name)
   }
 
   const unlabelledReviews =
@@ -119,49 +125,51 @@ const reviewSet = async (
       : review,
   )
 
-  const keys = new Set([...declaredObjects, unfinished].map(keyOf))
-  const obsoleteObjects = [...record.values()].filter((object) => !keys.has(keyOf(object)))
+  const keys = new Set([...declaredObjects, unfinishedMarker].map(getObjectKey))
+  const obsoleteObjects = [...record.values()].filter((object) => !keys.has(getObjectKey(object)))
   const previous = set.skipsPruning ? [] : obsoleteObjects
   const kept = set.skipsPruning ? obsoleteObjects : []
 
-  const liveObjects = await mapFewAtOnce(previous, 8, (object) => findObject(client, object))
+  const liveObjects = await mapWithConcurrency(previous, 8, (object) =>
+    findLiveObject(client, object),
+  )
   const owned = liveObjects
     .flatMap((live) => live ?? [])
-    .filter((live) => ownerOf(live) === set.name && !live.metadata.deletionTimestamp)
+    .filter((live) => getAddonOwner(live) === set.name && !live.metadata.deletionTimestamp)
 
-  const departure = await departureOf(ctx, client, {
+  const departure = await planDeparture(ctx, client, {
     owner: set.name,
     previous: owned,
     remaining: declaredObjects,
   })
 
-  const losses = await removalLosses(client, ctx.cluster, departure.leaving, howToKeep)
+  const losses = await findRemovalLosses(client, ctx.cluster, departure.leaving, howToKeep)
   return { ...departure, reviews, record, previous, kept, arriving, runs, complete, losses }
 }
 
 const observeObjects = async (
   ctx: StepContext,
   client: KubernetesClient,
-  set: AddonObjects,
+  set: AddonObjectSet,
 ): Promise<StepStatus> => {
   const { reviews, record, previous, leaving, arriving, losses } = await reviewSet(ctx, client, set)
-  const status = await seenOf(client, reviews)
+  const status = await observeReviewedObjects(client, reviews)
   const deletions = leaving.map(
-    (object): Difference => ({ of: nameOf(object), action: 'delete', lines: [] }),
+    (object): Difference => ({ of: formatObjectName(object), action: 'delete', lines: [] }),
   )
 
   const moves = arriving
-    .filter((object) => !status.differences?.some(({ of }) => of === nameOf(object)))
+    .filter((object) => !status.differences?.some(({ of }) => of === formatObjectName(object)))
     .map(
       (object): Difference => ({
-        of: nameOf(object),
+        of: formatObjectName(object),
         action: 'update',
         lines: [`+label ${addonLabel}=${set.name}`],
       }),
     )
 
   const added = reviews
-    .filter(({ live, desired }) => !live && !record.has(keyOf(desired)))
+    .filter(({ live, desired }) => !live && !record.has(getObjectKey(desired)))
     .map(({ desired }) => desired)
 
   // Only checked for the plan: while the step runs, the same change's manifests add their objects.
@@ -172,8 +180,8 @@ const observeObjects = async (
   const [firstRemoved] = [...leaving, ...previous]
   const reason =
     (status.state === 'todo' && status.reason) ||
-    (firstRemoved && `${nameOf(firstRemoved)} is no longer in the file`) ||
-    (record.has(keyOf(unfinished)) && 'the last change has not finished')
+    (firstRemoved && `${formatObjectName(firstRemoved)} is no longer in the file`) ||
+    (record.has(getObjectKey(unfinishedMarker)) && 'the last change has not finished')
   if (!reason) return status
 
   const differences = [...(status.differences ?? []), ...moves, ...deletions]
@@ -200,11 +208,11 @@ const waitForUninstalled = async (
   }
 
   await until(
-    { everyMs: 500, withinMs: timeoutSecondsOf(ctx) * 1000, signal: ctx.signal },
+    { everyMs: 500, withinMs: getAddonTimeoutSeconds(ctx) * 1000, signal: ctx.signal },
     areUninstalled,
     () => {
       throw problemError('addon-not-ready', {
-        seconds: timeoutSecondsOf(ctx),
+        seconds: getAddonTimeoutSeconds(ctx),
         reasons: `a release is still installed in ${namespaces.join(' or ')}`,
       })
     },
@@ -212,51 +220,53 @@ const waitForUninstalled = async (
 }
 
 /** Deletes obsolete objects in reverse apply order, so that none outlives an object it needs. */
-const prune = async (ctx: StepContext, set: AddonObjects): Promise<void> => {
+const prune = async (ctx: StepContext, set: AddonObjectSet): Promise<void> => {
   const setReview = await queryApiServer(ctx, (client) => reviewSet(ctx, client, set))
   const { previous, leaving, losses } = setReview
-  requireAccepted(ctx, losses)
+  requireLossesAccepted(ctx, losses)
   await prepareDeparture(ctx, set.name, setReview)
 
   const remove = async (objects: readonly KubernetesObject[]): Promise<void> => {
     for (const object of objects) {
       await queryApiServer(ctx, async (client) => {
         // A chart may have taken the object over in the meantime.
-        const live = await findObject(client, object)
-        if (live && ownerOf(live) === set.name) {
+        const live = await findLiveObject(client, object)
+        if (live && getAddonOwner(live) === set.name) {
           await client.delete(await client.getObjectPath(live), { deadlineMs: 15_000 })
         }
       })
     }
   }
 
-  const [namespacesAndCrds = [], ...laterWaves] = inWaves(leaving)
+  const [namespacesAndCrds = [], ...laterWaves] = groupIntoWaves(leaving)
   await remove(laterWaves.reverse().flat())
   await waitForUninstalled(ctx, namespacesAndCrds)
   await remove(namespacesAndCrds)
 
   const sparedObjects = previous.filter(
-    (recorded) => !leaving.some((live) => declares(recorded, live)),
+    (recorded) => !leaving.some((live) => isDeclarationOf(recorded, live)),
   )
   for (const object of sparedObjects) {
-    if (await queryApiServer(ctx, (client) => findObject(client, object))) {
+    if (await queryApiServer(ctx, (client) => findLiveObject(client, object))) {
       ctx.emit({
         type: 'note',
         level: 'info',
-        text: `${nameOf(object)} stays: it is in use, or has no label ${pruneLabel}`,
+        text: `${formatObjectName(object)} stays: it is in use, or has no label ${pruneLabel}`,
       })
     }
   }
 }
 
 /** Applies a set of objects, waits until they are ready, and prunes those no longer in the set. */
-export const objectsWork = (set: AddonObjects): StepWork => ({
+export const createObjectSetWork = (set: AddonObjectSet): StepWork => ({
   observe: async (ctx) => {
-    if (await ctx.api(1500)) return queryApi(ctx, (client) => observeObjects(ctx, client, set))
+    if (await ctx.api(1500)) {
+      return observeThroughApi(ctx, (client) => observeObjects(ctx, client, set))
+    }
 
     const objects = (await ctx.inService()) ? [] : await set.objects(ctx)
     const differences = objects.map(
-      (object): Difference => ({ of: nameOf(object), action: 'create', lines: [] }),
+      (object): Difference => ({ of: formatObjectName(object), action: 'create', lines: [] }),
     )
 
     return { state: 'todo', reason: 'no API server responds', differences }
@@ -265,29 +275,37 @@ export const objectsWork = (set: AddonObjects): StepWork => ({
     const { reviews, record, previous, kept, arriving, runs, complete, losses } =
       await queryApiServer(ctx, (client) => reviewSet(ctx, client, set))
     const saveRecord = async (objects: KubernetesObject[]): Promise<void> =>
-      declare(await requireApi(ctx), recordObject(getRecordLocation(set), objects), ctx.signal)
+      applyWithRetry(
+        await requireApi(ctx),
+        buildRecordSecret(getRecordLocation(set), objects),
+        ctx.signal,
+      )
 
-    requireAccepted(ctx, losses)
+    requireLossesAccepted(ctx, losses)
     await setAsideObjects(ctx, reviews)
-    await takeOver(ctx, set.name, { objects: arriving })
+    await takeOverObjects(ctx, set.name, { objects: arriving })
 
-    const desired = [...reviews.map((review) => asRecorded(review.desired)), ...complete, ...kept]
+    const desired = [
+      ...reviews.map((review) => toRecordedObject(review.desired)),
+      ...complete,
+      ...kept,
+    ]
     const applied = reviews.map((review) => review.applied)
 
     const trackJobRun = (live: KubernetesObject): void => {
-      const job = isJob(live) && desired.find((object) => declares(object, live))
-      if (job) runs[runKeyOf(job)] = hasCondition(live, 'Complete') || String(live.metadata.uid)
+      const job = isJob(live) && desired.find((object) => isDeclarationOf(object, live))
+      if (job) runs[getJobRunKey(job)] = hasCondition(live, 'Complete') || String(live.metadata.uid)
     }
 
     // New objects are recorded before they exist, so that a killed command leaves none behind.
-    let recordedObjects = desired.map((object) => record.get(keyOf(object)) ?? object)
+    let recordedObjects = desired.map((object) => record.get(getObjectKey(object)) ?? object)
     const saveProgress = (): Promise<void> =>
-      saveRecord([...recordedObjects, ...previous, { ...unfinished, runs }])
+      saveRecord([...recordedObjects, ...previous, { ...unfinishedMarker, runs }])
 
     await saveProgress()
     const results: KubernetesObject[] = []
     try {
-      await applyAll(ctx, applied, async (client, object) =>
+      await applyWithRetries(ctx, applied, async (client, object) =>
         results.push(await applyOverDefaults(client, object)),
       )
       recordedObjects = desired

@@ -3,8 +3,8 @@ import {
   type KubernetesClient,
   type KubernetesObject,
 } from '../../../client/kubernetes.js'
-import { findObject } from '../../../steps/edits/managed-objects.js'
-import { appliedBy, managedFieldsOf } from '../../../steps/edits/object-fields.js'
+import { findLiveObject } from '../../../steps/edits/managed-objects.js'
+import { findApplyEntry, getManagedFields } from '../../../steps/edits/object-fields.js'
 import { addonLabel } from '../render/built-in.js'
 
 /**
@@ -17,20 +17,20 @@ export const pruneLabel = 'quorate.dev/prune'
  * The add-on that an object belongs to and is deleted with: `built-in`, `manifests` or `Release
  * NAMESPACE/NAME`.
  */
-export type Owner = string
+export type AddonOwner = string
 
 const releaseNameAnnotation = 'meta.helm.sh/release-name'
 const releaseNamespaceAnnotation = 'meta.helm.sh/release-namespace'
 
-export const isRelease = (owner: Owner): boolean => owner.startsWith('Release ')
+export const isRelease = (owner: AddonOwner): boolean => owner.startsWith('Release ')
 
 /** The objects of quorate's own components have no owner. */
-export const managerFor = (owner: Owner | undefined): string =>
+export const getFieldManager = (owner: AddonOwner | undefined): string =>
   owner && isRelease(owner) ? 'helm' : fieldManager
 
-export const ownerOf = ({
+export const getAddonOwner = ({
   metadata: { labels = {}, annotations = {} },
-}: KubernetesObject): Owner | undefined => {
+}: KubernetesObject): AddonOwner | undefined => {
   if (labels[pruneLabel] === 'true') return labels[addonLabel]
 
   return (
@@ -40,7 +40,7 @@ export const ownerOf = ({
 }
 
 /** An object with the labels and annotations by which its owner recognises it. */
-export const markedFor = (owner: Owner, object: KubernetesObject): KubernetesObject => {
+export const withOwnerMarks = (owner: AddonOwner, object: KubernetesObject): KubernetesObject => {
   const { [addonLabel]: _addon, [pruneLabel]: _prune, ...labels } = object.metadata.labels ?? {}
   const {
     [releaseNameAnnotation]: _name,
@@ -66,35 +66,35 @@ export const markedFor = (owner: Owner, object: KubernetesObject): KubernetesObj
  * Copies a live object as if `newOwner` had created it. The new owner's apply then has no
  * conflicts, and removes the fields that it does not declare.
  */
-export const handedOver = (live: KubernetesObject, newOwner: Owner): KubernetesObject => {
-  const manager = managerFor(newOwner)
-  const previousEntry = appliedBy(live, managerFor(ownerOf(live)))
-  const newEntry = appliedBy(live, manager)
+export const withNewOwner = (live: KubernetesObject, newOwner: AddonOwner): KubernetesObject => {
+  const manager = getFieldManager(newOwner)
+  const previousEntry = findApplyEntry(live, getFieldManager(getAddonOwner(live)))
+  const newEntry = findApplyEntry(live, manager)
 
-  const managedFields = managedFieldsOf(live).flatMap((entry) => {
+  const managedFields = getManagedFields(live).flatMap((entry) => {
     if (entry !== previousEntry || entry === newEntry) return [entry]
     return newEntry ? [] : [{ ...entry, manager }]
   })
 
-  return markedFor(newOwner, { ...live, metadata: { ...live.metadata, managedFields } })
+  return withOwnerMarks(newOwner, { ...live, metadata: { ...live.metadata, managedFields } })
 }
 
 /**
  * Transfers an object to `newOwner` by patching its metadata. The steps of both owners call this,
  * because either can run first.
  */
-export const handOver = async (
+export const transferOwnership = async (
   client: KubernetesClient,
   object: KubernetesObject,
-  newOwner: Owner,
+  newOwner: AddonOwner,
 ): Promise<void> => {
-  const live = await findObject(client, object)
-  if (!live || ownerOf(live) === newOwner) return
+  const live = await findLiveObject(client, object)
+  if (!live || getAddonOwner(live) === newOwner) return
 
   // The value contains the resourceVersion, so the patch fails if the object has changed.
   await client.patch(
     await client.getObjectPath(live),
-    [{ op: 'replace', path: '/metadata', value: handedOver(live, newOwner).metadata }],
+    [{ op: 'replace', path: '/metadata', value: withNewOwner(live, newOwner).metadata }],
     { type: 'json' },
   )
 }

@@ -1,11 +1,11 @@
-import { parseAddress, parsePool, within } from '../../../base/ipv4.js'
+import { isInRange, parseAddress, parsePool } from '../../../base/ipv4.js'
 import { discardError } from '../../../base/trace.js'
 import { ApiError, type KubernetesClient } from '../../../client/kubernetes.js'
 import type { KubernetesObject } from '../../../client/kubernetes-object.js'
 import type { Loss } from '../../../model/plan.js'
 import { problem } from '../../../model/problem.js'
 import type { ObjectReview } from '../../../steps/edits/managed-objects.js'
-import { nameOf } from '../../../steps/edits/object-record.js'
+import { formatObjectName } from '../../../steps/edits/object-record.js'
 import { metallbNamespace } from '../render/metallb.js'
 
 interface Service extends KubernetesObject {
@@ -19,7 +19,7 @@ const hasAddress = (pool: KubernetesObject, address: string): boolean =>
   (getRanges(pool) ?? []).some((text) => {
     const range = parsePool(text)
     const ip = parseAddress(address)
-    return range !== undefined && ip !== undefined && within(ip, range)
+    return range !== undefined && ip !== undefined && isInRange(ip, range)
   })
 
 type Client = Pick<KubernetesClient, 'list'>
@@ -59,7 +59,7 @@ const findAddressLosses = async (
   return services.items.flatMap((service) => {
     const addresses = (service.status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => ip ?? [])
     return addresses.filter(isLost).map((address): Loss => {
-      const application = nameOf({ ...service, kind: 'Service' })
+      const application = formatObjectName({ ...service, kind: 'Service' })
       return { loses: 'address', application, problem: problem(cause, { application, address }) }
     })
   })
@@ -69,7 +69,7 @@ const findAddressLosses = async (
  * Finds the Services whose address MetalLB would revoke, because it is removed from quorate's pool
  * and is in none of the user's pools.
  */
-export const poolLosses = async (
+export const findPoolLosses = async (
   client: Client,
   reviews: readonly ObjectReview[],
 ): Promise<Loss[]> => {
@@ -89,7 +89,7 @@ export const poolLosses = async (
 /**
  * The Services with an address of any pool of MetalLB, except those among the `leaving` objects.
  */
-export const metallbLosses = async (
+export const findMetallbLosses = async (
   client: Client,
   leaving: readonly KubernetesObject[],
 ): Promise<Loss[]> => {
@@ -100,6 +100,6 @@ export const metallbLosses = async (
     [],
   )
   return losses.filter(
-    ({ application }) => !leaving.some((object) => nameOf(object) === application),
+    ({ application }) => !leaving.some((object) => formatObjectName(object) === application),
   )
 }

@@ -1,15 +1,20 @@
 import { dirname } from 'node:path/posix'
-import { mapFewAtOnce } from '../../../base/few-at-once.js'
+import { mapWithConcurrency } from '../../../base/concurrency.js'
 import { until } from '../../../base/until.js'
 import type { KubernetesClient, KubernetesObject } from '../../../client/kubernetes.js'
-import { nameOf } from '../../../client/kubernetes-object.js'
+import { formatObjectName } from '../../../client/kubernetes-object.js'
 import { queryApiServer } from '../../../drain/access.js'
 import { problemError } from '../../../model/problem.js'
-import { isByPolicy, refusalOf } from '../../../observe/restrictions.js'
+import { dryRunCreate, isPolicyRejection } from '../../../observe/restrictions.js'
 import type { StepContext } from '../../../steps/context.js'
-import { findObject } from '../../../steps/edits/managed-objects.js'
-import { describeUnready, hasCondition, lastEvent, unreadyReason } from '../observe.js'
-import { timeoutSecondsOf } from './apply.js'
+import { findLiveObject } from '../../../steps/edits/managed-objects.js'
+import {
+  describeUnready,
+  findLastEventMessage,
+  getUnreadyReason,
+  hasCondition,
+} from '../observe.js'
+import { getAddonTimeoutSeconds } from './apply.js'
 
 /**
  * A Job can finish and delete itself between two polls. A watch from the last seen resourceVersion
@@ -53,7 +58,8 @@ const findPolicyRejection = async (
   if (!template) return undefined
 
   const hasFailed =
-    hasCondition(live, 'ReplicaFailure') || (await lastEvent(client, live, 'FailedCreate'))
+    hasCondition(live, 'ReplicaFailure') ||
+    (await findLastEventMessage(client, live, 'FailedCreate'))
   if (!hasFailed) return undefined
 
   const pvcVolumes = volumeClaimTemplates.map(({ metadata: { name } }) => ({
@@ -63,7 +69,7 @@ const findPolicyRejection = async (
   const spec = { ...template.spec, volumes: [...(template.spec?.volumes ?? []), ...pvcVolumes] }
   const pod = { metadata: { ...template.metadata, generateName: `${live.metadata.name}-` }, spec }
 
-  const rejection = await refusalOf(
+  const rejection = await dryRunCreate(
     client,
     `/api/v1/namespaces/${live.metadata.namespace}/pods`,
     pod,
@@ -71,7 +77,7 @@ const findPolicyRejection = async (
   )
 
   // Quota is freed when the old pods terminate.
-  return rejection && isByPolicy(rejection) && !rejection.text.includes('exceeded quota')
+  return rejection && isPolicyRejection(rejection) && !rejection.text.includes('exceeded quota')
     ? rejection.text
     : undefined
 }
@@ -87,7 +93,7 @@ const graceMs = 10_000
  * a workload's pods, aborts `work` and returns the reason. `isApplied` tells whether `work` has
  * already updated a live object.
  */
-export const unlessRefused = async (
+export const runUnlessPodsRejected = async (
   ctx: StepContext,
   declared: readonly KubernetesObject[],
   isApplied: (live: KubernetesObject) => boolean,
@@ -100,10 +106,10 @@ export const unlessRefused = async (
 
   const poll = async (client: KubernetesClient): Promise<string | undefined> => {
     for (const object of workloads) {
-      const live = await findObject(client, object)
+      const live = await findLiveObject(client, object)
       const rejection =
         live &&
-        unreadyReason(live) &&
+        getUnreadyReason(live) &&
         isApplied(live) &&
         (await findPolicyRejection(client, { ...live, spec: object.spec }))
       if (!rejection) {
@@ -112,7 +118,7 @@ export const unlessRefused = async (
       }
 
       const sinceMs = rejectedSinceMs.get(object) ?? performance.now()
-      if (performance.now() - sinceMs >= graceMs) return `${nameOf(object)}: ${rejection}`
+      if (performance.now() - sinceMs >= graceMs) return `${formatObjectName(object)}: ${rejection}`
       rejectedSinceMs.set(object, sinceMs)
     }
 
@@ -146,17 +152,17 @@ export const waitForReady = async (
   onState: (live: KubernetesObject) => void,
 ): Promise<void> => {
   const startMs = performance.now()
-  let pending = objects.filter(unreadyReason)
+  let pending = objects.filter(getUnreadyReason)
   const failed: KubernetesObject[] = []
 
   const pollObject = async (
     client: KubernetesClient,
     lastSeen: KubernetesObject,
   ): Promise<KubernetesObject[]> => {
-    const live = await findObject(client, lastSeen)
+    const live = await findLiveObject(client, lastSeen)
     const state = live ?? (await readFinalState(client, lastSeen))
     onState(state)
-    if (!unreadyReason(state)) return []
+    if (!getUnreadyReason(state)) return []
 
     if (!live || hasCondition(live, 'Failed') || (await findPolicyRejection(client, live))) {
       failed.push(state)
@@ -165,7 +171,7 @@ export const waitForReady = async (
   }
 
   const poll = async (): Promise<true | undefined> => {
-    const unreadyObjects = await mapFewAtOnce(pending, 8, (lastSeen) =>
+    const unreadyObjects = await mapWithConcurrency(pending, 8, (lastSeen) =>
       queryApiServer(ctx, (client) => pollObject(client, lastSeen)),
     )
     pending = unreadyObjects.flat()
@@ -174,7 +180,7 @@ export const waitForReady = async (
   }
 
   const failedEarly = await until(
-    { everyMs: 1000, withinMs: timeoutSecondsOf(ctx) * 1000, signal: ctx.signal },
+    { everyMs: 1000, withinMs: getAddonTimeoutSeconds(ctx) * 1000, signal: ctx.signal },
     poll,
     () => false,
   )
@@ -183,7 +189,7 @@ export const waitForReady = async (
 
   const seconds = failedEarly
     ? Math.round((performance.now() - startMs) / 1000)
-    : timeoutSecondsOf(ctx)
+    : getAddonTimeoutSeconds(ctx)
   const reasons = await queryApiServer(ctx, (client) =>
     describeUnready(client, (failedEarly ? failed : pending).slice(0, 5)),
   )

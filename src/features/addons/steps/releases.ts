@@ -1,11 +1,16 @@
 import { isDeepStrictEqual } from 'node:util'
-import { describeError } from '../../../base/reason.js'
+import { describeError } from '../../../base/describe-error.js'
 import type { KubernetesClient, KubernetesObject } from '../../../client/kubernetes.js'
 import { splitDocuments } from '../../../config/loose-yaml.js'
-import { chartObjects } from '../../../config/manifest.js'
+import { parseChartObjects } from '../../../config/manifest.js'
 import type { Difference } from '../../../model/plan.js'
 import { problemError } from '../../../model/problem.js'
-import { keyOf, nameOf, objectLines, readRecord } from '../../../steps/edits/object-record.js'
+import {
+  diffObjects,
+  formatObjectName,
+  getObjectKey,
+  readRecord,
+} from '../../../steps/edits/object-record.js'
 import { amendRelease, type Release } from '../client.js'
 import { addonRecord } from '../observe.js'
 import { addonDefaults, type Chart } from '../settings.js'
@@ -17,7 +22,7 @@ export const releasesRecord = addonRecord('charts')
  * A release in the record. While quorate changes it, and after a failure, it has `attempt` instead
  * of `revision` and `digest`.
  */
-export interface Recorded extends KubernetesObject {
+export interface RecordedRelease extends KubernetesObject {
   metadata: { name: string; namespace: string }
   revision?: number
   digest?: string
@@ -25,22 +30,29 @@ export interface Recorded extends KubernetesObject {
   hasSecrets?: boolean
 }
 
-export const releaseOf = ({ name, namespace = addonDefaults.namespace }: Chart): Recorded => ({
+export const toRecordedRelease = ({
+  name,
+  namespace = addonDefaults.namespace,
+}: Chart): RecordedRelease => ({
   apiVersion: 'quorate.dev/v1',
   kind: 'Release',
   metadata: { name, namespace },
 })
 
 /** Reads the recorded releases, keyed by `Release NAMESPACE/NAME`. */
-export const readReleases = async (client: KubernetesClient): Promise<Map<string, Recorded>> => {
+export const readReleases = async (
+  client: KubernetesClient,
+): Promise<Map<string, RecordedRelease>> => {
   const record = await readRecord(client, releasesRecord)
-  return new Map([...record.values()].map((release) => [nameOf(release), release as Recorded]))
+  return new Map(
+    [...record.values()].map((release) => [formatObjectName(release), release as RecordedRelease]),
+  )
 }
 
 /** Whether somebody else has created this revision with helm. */
-export const isForeign = (
+export const isForeignRevision = (
   { revision, isRollback }: Release,
-  recorded: Recorded | undefined,
+  recorded: RecordedRelease | undefined,
 ): boolean => {
   if (!recorded) return true
   if (recorded.revision !== undefined) return revision !== recorded.revision
@@ -49,19 +61,19 @@ export const isForeign = (
 }
 
 /** The objects that these revisions may have created. Throws addon-not-applied. */
-export const objectsOf = (
+export const parseReleaseObjects = (
   revisions: readonly Pick<Release, 'manifest'>[],
-  release: Recorded,
+  release: RecordedRelease,
 ): KubernetesObject[] => {
   try {
     const objects = revisions
       .toReversed()
-      .flatMap(({ manifest }) => chartObjects(manifest, release.metadata.namespace))
-    return [...new Map(objects.map((object) => [keyOf(object), object])).values()]
+      .flatMap(({ manifest }) => parseChartObjects(manifest, release.metadata.namespace))
+    return [...new Map(objects.map((object) => [getObjectKey(object), object])).values()]
   } catch (cause) {
     throw problemError(
       'addon-not-applied',
-      { of: nameOf(release), reason: `its YAML is not valid: ${describeError(cause)}` },
+      { of: formatObjectName(release), reason: `its YAML is not valid: ${describeError(cause)}` },
       { cause },
     )
   }
@@ -71,14 +83,14 @@ export const objectsOf = (
  * Removes objects from a stored revision. `helm uninstall` deletes every object in the revision,
  * even one that has another owner by now.
  */
-export const disown = (
+export const removeFromRevision = (
   client: KubernetesClient,
-  release: Recorded,
+  release: RecordedRelease,
   revision: Release,
   stays: (object: KubernetesObject) => boolean,
 ): Promise<void> => {
   const documents = splitDocuments(revision.manifest).flatMap((manifest) => {
-    const objects = objectsOf([{ manifest }], release)
+    const objects = parseReleaseObjects([{ manifest }], release)
     if (!objects.some(stays)) return [manifest]
 
     return objects
@@ -93,18 +105,18 @@ export const disown = (
  * What helm creates and updates to get from one set of objects to the other. `showsLines` is false
  * if a secret can be anywhere in them.
  */
-export const changesOf = (
+export const diffReleaseObjects = (
   from: readonly KubernetesObject[],
   to: readonly KubernetesObject[],
   showsLines: boolean,
 ): Difference[] => {
-  const previousByKey = new Map(from.map((object) => [keyOf(object), object]))
+  const previousByKey = new Map(from.map((object) => [getObjectKey(object), object]))
   return to.flatMap((object): Difference[] => {
-    const name = nameOf(object)
-    const previous = previousByKey.get(keyOf(object))
+    const name = formatObjectName(object)
+    const previous = previousByKey.get(getObjectKey(object))
     if (!previous) return [{ of: name, action: 'create', lines: [] }]
     if (isDeepStrictEqual(previous, object)) return []
 
-    return [{ of: name, action: 'update', lines: showsLines ? objectLines(previous, object) : [] }]
+    return [{ of: name, action: 'update', lines: showsLines ? diffObjects(previous, object) : [] }]
   })
 }

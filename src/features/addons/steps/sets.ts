@@ -1,12 +1,12 @@
 import type { KubernetesClient, KubernetesObject } from '../../../client/kubernetes.js'
 import { problemError } from '../../../model/problem.js'
-import { withCa } from '../../../steps/cluster.js'
-import { keyOf, nameOf } from '../../../steps/edits/object-record.js'
+import { withCaAnnotation } from '../../../steps/cluster-objects.js'
+import { formatObjectName, getObjectKey } from '../../../steps/edits/object-record.js'
 import { builtInObjects } from '../render/built-in.js'
 import { defaultClassAnnotation } from '../render/local-storage.js'
-import { policyLosses, removePolicyRules } from './network-policies.js'
-import { type AddonObjects, objectsWork } from './objects.js'
-import { ownObjects, readManifests } from './wanted.js'
+import { listCoreObjects, readManifests } from './desired.js'
+import { findPolicyLosses, removePolicyRules } from './network-policies.js'
+import { type AddonObjectSet, createObjectSetWork } from './objects.js'
 
 /** The newest default StorageClass wins, so a new class must not displace the user's default. */
 const withoutSecondDefault = async (
@@ -31,13 +31,13 @@ const withoutSecondDefault = async (
   }
 }
 
-const builtIn: AddonObjects = {
+const builtIn: AddonObjectSet = {
   name: 'built-in',
-  lossesThrough: policyLosses,
+  lossesThrough: findPolicyLosses,
   cleanUp: removePolicyRules,
   objects: async ({ cluster, reissuedCaCertificates = [] }, client) => {
     const objects = builtInObjects(cluster).map((object) =>
-      reissuedCaCertificates.length > 0 ? withCa(object, reissuedCaCertificates) : object,
+      reissuedCaCertificates.length > 0 ? withCaAnnotation(object, reissuedCaCertificates) : object,
     )
     return client
       ? Promise.all(objects.map((object) => withoutSecondDefault(client, object)))
@@ -45,21 +45,23 @@ const builtIn: AddonObjects = {
   },
 }
 
-export const reconcileBuiltIn = objectsWork(builtIn)
-export const updateBuiltIn = objectsWork({ ...builtIn, skipsPruning: true })
+export const reconcileBuiltIn = createObjectSetWork(builtIn)
+export const updateBuiltIn = createObjectSetWork({ ...builtIn, skipsPruning: true })
 
 /** Applies the user's manifests, and prunes the objects that were removed from them. */
-export const reconcileManifests = objectsWork({
+export const reconcileManifests = createObjectSetWork({
   name: 'manifests',
   objects: async ({ cluster }) => {
     const objects = await readManifests(cluster)
     // An object that quorate declares too would be applied twice by the same field manager, and
     // each apply would remove the fields of the other.
-    const reservedKeys = new Set([...ownObjects(cluster), ...builtInObjects(cluster)].map(keyOf))
-    const duplicate = objects.find((object) => reservedKeys.has(keyOf(object)))
+    const reservedKeys = new Set(
+      [...listCoreObjects(cluster), ...builtInObjects(cluster)].map(getObjectKey),
+    )
+    const duplicate = objects.find((object) => reservedKeys.has(getObjectKey(object)))
     if (duplicate) {
       throw problemError('addon-not-applied', {
-        of: nameOf(duplicate),
+        of: formatObjectName(duplicate),
         reason: 'quorate declares it itself; remove it from the manifest',
       })
     }

@@ -1,22 +1,22 @@
 import { existsSync } from 'node:fs'
 import { type Cluster, controlPlanes } from '../../../model/cluster.js'
-import type { Target } from '../../../operate/access/place.js'
+import type { Target } from '../../../operate/access/cluster-target.js'
 import type { KeyEdit, Preparation, Round } from '../../../operate/reconcile/plan/round.js'
 import type { StateDir } from '../../../operate/state/state.js'
 import { phase, type Stage } from '../../../plan/phases.js'
 import type { StepWork } from '../../../steps/step.js'
 import { encryptsSecrets } from '../../hardening/model.js'
 import {
-  beginningWith,
-  forgetting,
+  generateEncryptionKey,
   isSettled,
-  keepEncryption,
-  makeKey,
-  reading,
+  saveEncryption,
+  startWithKey,
+  withoutOldKeys,
+  withReadKey,
+  withWriteForm,
   writesPlain,
-  writing,
 } from '../pki.js'
-import { type Encryption, plain, readEncryption, unencrypted } from '../render.js'
+import { type EncryptionState, identityProvider, readEncryption, unencrypted } from '../render.js'
 import { rewriteSecrets } from '../steps/rewrite-secrets.js'
 
 type ClusterAndState = Pick<Target, 'cluster' | 'state'>
@@ -25,35 +25,40 @@ type ClusterAndState = Pick<Target, 'cluster' | 'state'>
  * The key state of the first phase towards the cluster file. Returns `from` if there is no change
  * to begin.
  */
-const beginKeyChange = (from: Encryption, { cluster, state }: ClusterAndState): Encryption => {
+const beginKeyChange = (
+  from: EncryptionState,
+  { cluster, state }: ClusterAndState,
+): EncryptionState => {
   if (!encryptsSecrets(cluster)) {
     if (writesPlain(from) && from.next === undefined) return from
 
     // A key that no Secret uses yet is dropped at once. The profile may be the reason why the last
     // change failed, so it is not applied again.
     const isKeyUnused = writesPlain(from) && from.forms.length === 2
-    return isKeyUnused ? forgetting(from) : writing(from, plain)
+    return isKeyUnused ? withoutOldKeys(from) : withWriteForm(from, identityProvider)
   }
 
   if (!writesPlain(from) || from.next !== undefined) return from
 
   const isNewCluster = from === unencrypted && !existsSync(state.served)
-  return isNewCluster ? beginningWith(makeKey()) : reading(from, makeKey())
+  return isNewCluster
+    ? startWithKey(generateEncryptionKey())
+    : withReadKey(from, generateEncryptionKey())
 }
 
 /**
  * A cluster keeps the hardened profile until its Secrets are decrypted, so that its records show
  * that it needs the keys.
  */
-const withProfileIfEncrypted = (cluster: Cluster, { keys }: Encryption): Cluster =>
+const withProfileIfEncrypted = (cluster: Cluster, { keys }: EncryptionState): Cluster =>
   keys.length > 0 && !encryptsSecrets(cluster)
     ? { ...cluster, security: { ...cluster.security, profile: 'hardened' } }
     : cluster
 
 const toKeyEdit =
-  (encryption: Encryption): KeyEdit =>
+  (encryption: EncryptionState): KeyEdit =>
   (pki) =>
-    keepEncryption(pki, encryption)
+    saveEncryption(pki, encryption)
 
 const secretsStage: Stage = {
   id: 'secrets',
@@ -79,7 +84,7 @@ const prepareRewrite: Preparation = () => ({
   work: { 'secrets/rewrite': rewriteWork },
 })
 
-const describeAim = (from: Encryption, to: Encryption): string => {
+const describeAim = (from: EncryptionState, to: EncryptionState): string => {
   if (from.next !== undefined) return 'all API servers have the new key, and now write with it'
   return writesPlain(to)
     ? 'all Secrets are decrypted'
@@ -91,13 +96,13 @@ const describeAim = (from: Encryption, to: Encryption): string => {
  * a round for each further phase (see features/encryption/pki.ts). Those rounds need all API
  * servers. If one is absent, they are left to the next change.
  */
-export const withKeysOfSecrets = async (
+export const withEncryptionRounds = async (
   fileRounds: readonly Round[],
   state: StateDir,
 ): Promise<Round[]> => {
   let keys = (await readEncryption(state.pki)) ?? unencrypted
 
-  const advanceKeys = (round: Round, next: Encryption): Round => {
+  const advanceKeys = (round: Round, next: EncryptionState): Round => {
     const keyEdits = [...(round.keyEdits ?? []), ...(next === keys ? [] : [toKeyEdit(next)])]
     keys = next
 
@@ -119,7 +124,7 @@ export const withKeysOfSecrets = async (
   if (getsKeys.some(({ name }) => absent.includes(name))) return rounds
 
   while (!isSettled(keys)) {
-    const next = keys.next === undefined ? forgetting(keys) : writing(keys, keys.next)
+    const next = keys.next === undefined ? withoutOldKeys(keys) : withWriteForm(keys, keys.next)
     const preparations = keys.next === undefined ? [prepareRewrite] : []
     const aim = describeAim(keys, next)
     rounds.push(

@@ -1,22 +1,25 @@
 import { existsSync } from 'node:fs'
-import type { Unpacked } from '../../../backup/unpack.js'
+import type { UnpackedBackup } from '../../../backup/unpack.js'
 import { type Problem, problem } from '../../../model/problem.js'
-import type { Context } from '../../../operate/change/context.js'
-import { appliedIn, begunIn } from '../../../operate/state/saved-cluster.js'
-import { encryptsSecrets, hasOwnEncryption } from '../../hardening/model.js'
-import { alsoReading, beginningWith, keepEncryption, makeKey } from '../pki.js'
+import type { ChangeContext } from '../../../operate/change/context.js'
 import {
-  type Encryption,
-  encryptionName,
+  getBackupAppliedChange,
+  getBackupUnfinishedChange,
+} from '../../../operate/state/saved-cluster.js'
+import { encryptsSecrets, hasUserEncryption } from '../../hardening/model.js'
+import { generateEncryptionKey, saveEncryption, startWithKey, withBackupKeys } from '../pki.js'
+import {
+  type EncryptionState,
+  encryptionKeysFileName,
   parseEncryption,
   readEncryption,
   unencrypted,
 } from '../render.js'
-import { keysOnMachines } from './refusals.js'
+import { readMachineKeys } from './validate.js'
 
-const readBackupKeys = ({ texts }: Unpacked): Encryption => {
-  const text = texts[encryptionName]
-  return text === undefined ? unencrypted : parseEncryption(text, encryptionName)
+const readBackupKeys = ({ texts }: UnpackedBackup): EncryptionState => {
+  const text = texts[encryptionKeysFileName]
+  return text === undefined ? unencrypted : parseEncryption(text, encryptionKeysFileName)
 }
 
 /**
@@ -24,17 +27,17 @@ const readBackupKeys = ({ texts }: Unpacked): Encryption => {
  * has only one of them, and could not read the Secrets written with the other.
  */
 export const validateSavedEncryption = async (
-  { target: { cluster, state } }: Context,
-  contents: Unpacked,
+  { target: { cluster, state } }: ChangeContext,
+  contents: UnpackedBackup,
 ): Promise<Problem[]> => {
   const hasKeys = [readBackupKeys(contents), await readEncryption(state.pki)].some(
     (encryption) => encryption && encryption.keys.length > 0,
   )
-  if (hasOwnEncryption(cluster)) return hasKeys ? [problem('encryption-keys-in-use')] : []
+  if (hasUserEncryption(cluster)) return hasKeys ? [problem('encryption-keys-in-use')] : []
   if (!hasKeys && !encryptsSecrets(cluster)) return []
 
-  const isForeign = [appliedIn(contents), begunIn(contents)].some(
-    (change) => change && hasOwnEncryption(change.cluster),
+  const isForeign = [getBackupAppliedChange(contents), getBackupUnfinishedChange(contents)].some(
+    (change) => change && hasUserEncryption(change.cluster),
   )
   return isForeign ? [problem('own-encryption-in-use', { where: 'the backup' })] : []
 }
@@ -43,9 +46,9 @@ export const validateSavedEncryption = async (
  * Adds the keys of a backup to those of the cluster. After the restore, its Secrets are written
  * again with the current key.
  */
-export const takeSavedKeys = async (
-  context: Context,
-  contents: Unpacked,
+export const importBackupEncryptionKeys = async (
+  context: ChangeContext,
+  contents: UnpackedBackup,
   pki: string,
 ): Promise<void> => {
   const { cluster, state } = context.target
@@ -57,18 +60,18 @@ export const takeSavedKeys = async (
     [cluster, ...context.baseline.files].some(encryptsSecrets)
   if (!isUsed) return
 
-  const machineStates = (await keysOnMachines(context)).flatMap(
+  const machineStates = (await readMachineKeys(context)).flatMap(
     ({ encryption }) => encryption ?? [],
   )
   const newerStates = machineStates
     .filter(({ serial }) => serial > (localState?.serial ?? 0))
     .sort((a, b) => b.serial - a.serial)
-  const createInitialState = (): Encryption =>
+  const createInitialState = (): EncryptionState =>
     backupState.keys.length > 0 || !encryptsSecrets(cluster)
       ? backupState
-      : beginningWith(makeKey())
+      : startWithKey(generateEncryptionKey())
 
   const current =
     localState ?? newerStates[0] ?? (existsSync(state.served) ? unencrypted : createInitialState())
-  await keepEncryption(pki, [...newerStates, backupState].reduce(alsoReading, current))
+  await saveEncryption(pki, [...newerStates, backupState].reduce(withBackupKeys, current))
 }

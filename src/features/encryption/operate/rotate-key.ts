@@ -1,15 +1,15 @@
 import type { CheckResult } from '../../../model/check.js'
-import type { ClientFigures } from '../../../model/event.js'
+import type { ClientStats } from '../../../model/event.js'
 import { problemError } from '../../../model/problem.js'
-import { requireRunning } from '../../../operate/access/running.js'
-import { findTarget } from '../../../operate/access/target.js'
-import { change } from '../../../operate/change/path.js'
+import { findTarget } from '../../../operate/access/find-target.js'
+import { requireRunning } from '../../../operate/access/require-running.js'
+import { runChange } from '../../../operate/change/path.js'
 import type { ApplyOptions } from '../../../operate/options.js'
-import { applying } from '../../../operate/reconcile/apply.js'
+import { buildApplyCommand } from '../../../operate/reconcile/apply.js'
 import type { KeyEdit } from '../../../operate/reconcile/plan/round.js'
 import { withoutOtherEdits } from '../../../operate/reconcile/validation/other-edits.js'
-import { encryptsSecrets, hasOwnEncryption } from '../../hardening/model.js'
-import { keepEncryption, makeKey, reading } from '../pki.js'
+import { encryptsSecrets, hasUserEncryption } from '../../hardening/model.js'
+import { generateEncryptionKey, saveEncryption, withReadKey } from '../pki.js'
 import { readEncryption } from '../render.js'
 
 export interface KeyRotated {
@@ -17,7 +17,7 @@ export interface KeyRotated {
   /** The name of the new key, which is in the prefix of each stored Secret. */
   key: string
   ms: number
-  clients: ClientFigures[]
+  clients: ClientStats[]
   checks: CheckResult[]
 }
 
@@ -40,28 +40,28 @@ export const rotateKey = async (
   const edit: KeyEdit = async (pki) => {
     const keys = encryptsSecrets(cluster) ? await readEncryption(pki) : undefined
     if (!keys) {
-      const reason = hasOwnEncryption(cluster)
+      const reason = hasUserEncryption(cluster)
         ? 'it uses your own encryption-provider-config'
         : 'it does not have the hardened profile'
       throw problemError('secrets-not-encrypted', { cluster: cluster.name, reason })
     }
 
     const isInProgress = keys.rotates || keys.next !== undefined
-    const nextKeys = isInProgress ? keys : reading(keys, makeKey())
-    await keepEncryption(pki, { ...nextKeys, rotates: true })
+    const nextKeys = isInProgress ? keys : withReadKey(keys, generateEncryptionKey())
+    await saveEncryption(pki, { ...nextKeys, rotates: true })
   }
 
   const aim = isResuming
     ? 'continues the interrupted key rotation'
     : 'all API servers get the new key, only for reading'
 
-  const command = applying(
+  const command = buildApplyCommand(
     'secrets rotate-key',
     { file, onlyKeys: true, needsHealth: encryptsSecrets(cluster) && !isResuming },
     { edit, aim, measure: true },
   )
 
-  const { ms, clients = [], checks } = await change(command, target, options)
+  const { ms, clients = [], checks } = await runChange(command, target, options)
   return {
     cluster: cluster.name,
     key: (await readEncryption(state.pki))?.forms[0] ?? '',

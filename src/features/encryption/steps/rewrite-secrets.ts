@@ -1,5 +1,5 @@
-import { mapFewAtOnce } from '../../../base/few-at-once.js'
-import { describeError } from '../../../base/reason.js'
+import { mapWithConcurrency } from '../../../base/concurrency.js'
+import { describeError } from '../../../base/describe-error.js'
 import { discardError } from '../../../base/trace.js'
 import { ApiError } from '../../../client/kubernetes-error.js'
 import { type ApiAccess, queryApiServer } from '../../../drain/access.js'
@@ -22,7 +22,7 @@ export const rewriteSecrets = async (
   )
   let done = 0
 
-  await mapFewAtOnce(items, concurrency, async ({ metadata: { namespace, name } }) => {
+  await mapWithConcurrency(items, concurrency, async ({ metadata: { namespace, name } }) => {
     access.signal?.throwIfAborted()
     const path = `/api/v1/namespaces/${namespace}/secrets/${name}`
     try {

@@ -1,18 +1,23 @@
 import { fallBackTo } from '../../../base/trace.js'
 import { encryptionFlag } from '../../../config/flag-files.js'
-import { agreedWithin } from '../../../etcd/members.js'
+import { readMemberListWithin } from '../../../etcd/members.js'
 import type { Machine } from '../../../machine/machine.js'
 import { controlPlanes } from '../../../model/cluster.js'
 import { type Problem, problem } from '../../../model/problem.js'
-import { partOf } from '../../../render/control-plane-parts.js'
+import { mergeComponentParts } from '../../../render/control-plane-parts.js'
 import { filesVolume } from '../../../render/kubeadm.js'
 import { partPath, partsDir } from '../../../render/part.js'
 import type { StepContext } from '../../../steps/context.js'
-import { manifestOf } from '../../../steps/static-pods/files.js'
-import { commandOf, hostPathOf } from '../../../steps/static-pods/manifest.js'
-import { type Encryption, findDependent, gapsBetween, parseEncryption } from '../etcd.js'
+import { getStaticPodPath } from '../../../steps/static-pods/files.js'
+import { getManifestCommand, getManifestHostPath } from '../../../steps/static-pods/manifest.js'
+import {
+  type EncryptionResources,
+  findMissingCiphers,
+  findObjectUsingCipher,
+  parseEncryptionResources,
+} from '../etcd.js'
 
-export const usersKeysPath = partPath(encryptionFlag)
+export const userEncryptionConfigPath = partPath(encryptionFlag)
 
 interface RunningConfig {
   path?: string | undefined
@@ -21,16 +26,16 @@ interface RunningConfig {
 
 /** The encryption configuration of a machine's API server. Undefined without an API server. */
 const readRunningConfig = async (machine: Machine): Promise<RunningConfig | undefined> => {
-  const manifest = await machine.read(manifestOf('kube-apiserver'))
+  const manifest = await machine.read(getStaticPodPath('kube-apiserver'))
   if (manifest === undefined) return undefined
 
   const flag = `--${encryptionFlag}=`
-  const path = commandOf(manifest)
+  const path = getManifestCommand(manifest)
     .findLast((argument) => argument.startsWith(flag))
     ?.slice(flag.length)
   if (!path) return {}
 
-  const hostDir = hostPathOf(manifest, filesVolume) ?? partsDir
+  const hostDir = getManifestHostPath(manifest, filesVolume) ?? partsDir
   const text = await machine.read(path.replace(`${partsDir}/`, `${hostDir}/`))
   return { path, text }
 }
@@ -40,10 +45,10 @@ const unsafeChange = (reason: string, hint: string): Problem =>
 
 const validateTransition = async (
   ctx: StepContext,
-  running: Encryption,
-  desired: Encryption,
+  running: EncryptionResources,
+  desired: EncryptionResources,
 ): Promise<Problem | undefined> => {
-  const droppedCiphers = gapsBetween(running, desired)
+  const droppedCiphers = findMissingCiphers(running, desired)
   const droppedWriter = droppedCiphers.find(({ writes }) => writes)
   if (droppedWriter) {
     return unsafeChange(
@@ -54,7 +59,7 @@ const validateTransition = async (
 
   const prematureWriter =
     controlPlanes(ctx.cluster).length > 1 &&
-    gapsBetween(desired, running).find(({ writes }) => writes)
+    findMissingCiphers(desired, running).find(({ writes }) => writes)
   if (prematureWriter) {
     return unsafeChange(
       `the first API server would write ${prematureWriter.resource} with ${prematureWriter.cipher}, which the others cannot read yet`,
@@ -64,7 +69,7 @@ const validateTransition = async (
 
   if (droppedCiphers.length === 0) return undefined
 
-  const client = (await agreedWithin(ctx, 5000))?.client
+  const client = (await readMemberListWithin(ctx, 5000))?.client
   if (!client) {
     return unsafeChange(
       `${droppedCiphers[0]?.cipher} is missing, and etcd cannot be queried to see whether objects need it`,
@@ -73,12 +78,16 @@ const validateTransition = async (
   }
 
   const prefix =
-    partOf(ctx.cluster, 'apiServer').flags['etcd-prefix'] ??
+    mergeComponentParts(ctx.cluster, 'apiServer').flags['etcd-prefix'] ??
     ctx.cluster.etcd.external?.prefix ??
     '/registry'
 
   for (const droppedCipher of droppedCiphers) {
-    const key = await findDependent(client, `/${prefix.replace(/^\/|\/$/g, '')}`, droppedCipher)
+    const key = await findObjectUsingCipher(
+      client,
+      `/${prefix.replace(/^\/|\/$/g, '')}`,
+      droppedCipher,
+    )
     if (key) {
       return unsafeChange(
         `API servers could not read ${key}, which is stored with ${droppedCipher.cipher}`,
@@ -95,13 +104,13 @@ const validateTransition = async (
  * `controlPlane.files`, or without it. Compares with all running API servers, because they share
  * the data.
  */
-export const unsafeEncryption = async (
+export const validateEncryptionChange = async (
   ctx: StepContext,
   machine: string,
 ): Promise<Problem | undefined> => {
   if (!(await ctx.inService())) return undefined
 
-  const path = partOf(ctx.cluster, 'apiServer').flags[encryptionFlag]
+  const path = mergeComponentParts(ctx.cluster, 'apiServer').flags[encryptionFlag]
   const machineFacts = await Promise.all(
     controlPlanes(ctx.cluster).map(({ name }) =>
       ctx.facts(name).then((facts) => ({ ...facts, name }), fallBackTo(undefined)),
@@ -110,8 +119,8 @@ export const unsafeEncryption = async (
 
   const reachableMachines = machineFacts.flatMap((facts) => (facts?.reachable ? [facts] : []))
   if (
-    path !== usersKeysPath &&
-    !reachableMachines.some(({ files }) => files[usersKeysPath] !== undefined)
+    path !== userEncryptionConfigPath &&
+    !reachableMachines.some(({ files }) => files[userEncryptionConfigPath] !== undefined)
   ) {
     return undefined
   }
@@ -123,7 +132,7 @@ export const unsafeEncryption = async (
     reachableMachines.map(({ name }) => readRunningConfig(ctx.fleet.machine(name))),
   )
   const running = configs.flatMap((config) =>
-    config && [path, config.path].includes(usersKeysPath) ? [config] : [],
+    config && [path, config.path].includes(userEncryptionConfigPath) ? [config] : [],
   )
   if (running.length === 0) return undefined
 
@@ -142,8 +151,8 @@ export const unsafeEncryption = async (
 
     const rejection = await validateTransition(
       ctx,
-      parseEncryption(text),
-      parseEncryption(desiredText),
+      parseEncryptionResources(text),
+      parseEncryptionResources(desiredText),
     )
     if (rejection) return rejection
   }

@@ -5,9 +5,9 @@ import { encryptionConfig } from '../../encryption/render.js'
 import {
   encryptionFlag,
   enforcesBaseline,
+  findUserAuthenticationFlag,
   isHardened,
-  ownApiFlags,
-  ownAuthentication,
+  listUserApiServerFlags,
 } from '../model.js'
 import { auditDir, renderAuditPolicy } from './audit-policy.js'
 
@@ -23,7 +23,7 @@ const cipherSuites = ['ECDSA', 'RSA'].flatMap((key) =>
  * have no credentials.
  */
 export const anonymousAccess = (cluster: Cluster): object | undefined =>
-  isHardened(cluster) && ownAuthentication(cluster) === undefined
+  isHardened(cluster) && findUserAuthenticationFlag(cluster) === undefined
     ? { enabled: true, conditions: ['/healthz', '/livez', '/readyz'].map((path) => ({ path })) }
     : undefined
 
@@ -47,7 +47,7 @@ export const admissionPlugins = (cluster: Cluster): string => {
 export const hardenedControlPlane = (cluster: Cluster): ControlPlanePart => {
   if (!isHardened(cluster)) return {}
 
-  const userFlags = ownApiFlags(cluster)
+  const userFlags = listUserApiServerFlags(cluster)
   const files = Object.entries<PartFile>({
     [encryptionFlag]: encryptionConfig,
     'audit-policy-file': { name: 'hardened-audit-policy.yaml', content: renderAuditPolicy() },

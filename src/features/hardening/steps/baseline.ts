@@ -74,7 +74,7 @@ const listHandlers = ({
  * existing pods, and only before it enforces the level, so it would miss a CronJob or a Deployment
  * without replicas. A test compares this function with the API server.
  */
-export const baselineViolations = ({ metadata, spec = {} }: PodTemplate): string[] => {
+export const findBaselineViolations = ({ metadata, spec = {} }: PodTemplate): string[] => {
   const containers = [...(spec.initContainers ?? []), ...(spec.containers ?? [])]
   const contexts = [spec, ...containers].flatMap(({ securityContext }) => securityContext ?? [])
   const hasAppArmorAnnotation = Object.entries(metadata?.annotations ?? {}).some(

@@ -3,12 +3,12 @@ import { queryApiServer } from '../../../drain/access.js'
 import type { Difference } from '../../../model/plan.js'
 import { problem } from '../../../model/problem.js'
 import { exemptNamespaces } from '../../../render/admission.js'
-import { queryApi } from '../../../steps/ask-api.js'
+import { observeThroughApi } from '../../../steps/api-access.js'
 import type { StepContext } from '../../../steps/context.js'
 import type { StepStatus, StepWork } from '../../../steps/step.js'
-import { enforcesBaseline, hasOwnAdmission } from '../model.js'
+import { enforcesBaseline, hasUserAdmission } from '../model.js'
 import { admissionPlugins } from '../render/profile.js'
-import { enforceLabel, type RejectedWorkload, rejectedWorkloads } from './rejected-workloads.js'
+import { enforceLabel, findRejectedWorkloads, type RejectedWorkload } from './rejected-workloads.js'
 
 /**
  * This annotation is `exempted` on a namespace that quorate has labelled. It is `reviewed` on
@@ -67,7 +67,7 @@ const listMarkedNamespaces = async (
     .map(({ metadata: { name, labels, annotations } }) => {
       const isExempted =
         annotations?.[markAnnotation] === 'exempted' && labels?.[enforceLabel] === 'privileged'
-      return { name, losesLabel: !hasOwnAdmission(cluster) && isExempted }
+      return { name, losesLabel: !hasUserAdmission(cluster) && isExempted }
     })
 }
 
@@ -92,7 +92,7 @@ const warnOfExternalIps = async (ctx: StepContext): Promise<void> => {
 /** Removes quorate's labels and annotations once the API servers no longer enforce the level. */
 export const removeExemptions: StepWork = {
   observe: (ctx) =>
-    queryApi(ctx, async (client) => {
+    observeThroughApi(ctx, async (client) => {
       const namespaces = await listMarkedNamespaces(ctx, client)
       const differences = namespaces
         .filter(({ losesLabel }) => losesLabel)
@@ -126,7 +126,7 @@ export const exemptWorkloads = (isNewlyEnforced: boolean): Record<'before' | 'af
     if (!enforcesBaseline(cluster)) return []
     if (!isNewlyEnforced && (await isReviewed(client))) return []
 
-    return rejectedWorkloads(client, exemptNamespaces(cluster))
+    return findRejectedWorkloads(client, exemptNamespaces(cluster))
   }
 
   const exempt = async (ctx: StepContext): Promise<void> => {
@@ -157,7 +157,7 @@ export const exemptWorkloads = (isNewlyEnforced: boolean): Record<'before' | 'af
     },
     after: {
       observe: (ctx) =>
-        queryApi(ctx, async (client) => {
+        observeThroughApi(ctx, async (client) => {
           const isDone =
             (await isReviewed(client)) && (await findWorkloadsToExempt(ctx, client)).length === 0
           if (isDone) return { state: 'done' }

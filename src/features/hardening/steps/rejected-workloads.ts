@@ -1,5 +1,5 @@
 import type { KubernetesClient } from '../../../client/kubernetes.js'
-import { baselineViolations, type PodTemplate } from './baseline.js'
+import { findBaselineViolations, type PodTemplate } from './baseline.js'
 
 export const enforceLabel = 'pod-security.kubernetes.io/enforce'
 
@@ -43,7 +43,7 @@ const isMirrorPod = ({ metadata }: Workload): boolean =>
  * because webhooks and operators modify them, and so are the ReplicaSets that a rollback would use.
  * Each is reported under its top-level controller.
  */
-export const rejectedWorkloads = async (
+export const findRejectedWorkloads = async (
   client: Pick<KubernetesClient, 'list'>,
   exemptNamespaces: readonly string[],
 ): Promise<RejectedWorkload[]> => {
@@ -81,7 +81,7 @@ export const rejectedWorkloads = async (
 
   const rejectedByName = new Map<string, RejectedWorkload>()
   for (const workload of workloads) {
-    const reasons = baselineViolations(
+    const reasons = findBaselineViolations(
       workload.spec.jobTemplate?.spec.template ?? workload.spec.template ?? workload,
     )
     if (reasons.length === 0) continue

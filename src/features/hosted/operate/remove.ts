@@ -1,15 +1,15 @@
-import { describeError } from '../../../base/reason.js'
+import { describeError } from '../../../base/describe-error.js'
 import { until } from '../../../base/until.js'
 import type { KubernetesClient } from '../../../client/kubernetes.js'
-import { hostLabOf } from '../../../lab/lab.js'
+import { readHostLab } from '../../../lab/lab.js'
 import { type Cluster, nodes } from '../../../model/cluster.js'
 import type { Emit } from '../../../model/event.js'
 import { problem } from '../../../model/problem.js'
-import { openHost } from '../../../operate/access/host.js'
-import { hostedImagesRelease } from '../../../operate/reconcile/install/upload.js'
+import { openHostCluster } from '../../../operate/access/host-cluster.js'
+import { renderUnpinHostedImagesScript } from '../../../operate/reconcile/install/upload.js'
 import { readApplied } from '../../../operate/state/applied.js'
-import { type Place, stateOf, stateRoot } from '../../../operate/state/state.js'
-import { guestRoutesRemoval } from '../render/guest-routes.js'
+import { getStateDir, getStateRoot, type Place } from '../../../operate/state/state.js'
+import { renderGuestRoutesRemoval } from '../render/guest-routes.js'
 import { hostedNamespace } from '../render/names.js'
 
 const requestTimeoutMs = 5000
@@ -30,10 +30,10 @@ const deletionTimeoutMs = 60_000
  * started.
  */
 const findHostCluster = async (guest: string): Promise<Cluster | undefined> => {
-  const applied = await readApplied(stateOf(guest, 'lab'))
+  const applied = await readApplied(getStateDir(guest, 'lab'))
   if (applied?.cluster.hosted) return applied.cluster.hosted.host
-  const name = await hostLabOf(guest, stateRoot())
-  return name === undefined ? undefined : (await readApplied(stateOf(name, 'lab')))?.cluster
+  const name = await readHostLab(guest, getStateRoot())
+  return name === undefined ? undefined : (await readApplied(getStateDir(name, 'lab')))?.cluster
 }
 
 /**
@@ -80,7 +80,7 @@ const removeNamespace = async (client: KubernetesClient, guest: string): Promise
 }
 
 /** Returns the clusters whose control plane runs as pods in this cluster. */
-export const guestsOf = async (client: KubernetesClient): Promise<string[]> => {
+export const listHostedClusters = async (client: KubernetesClient): Promise<string[]> => {
   const { items } = await client.list('/apis/apps/v1/deployments', {
     fieldSelector: 'metadata.name=kube-apiserver',
     deadlineMs: requestTimeoutMs,
@@ -102,11 +102,14 @@ export const removeHosted = async (
   const host = location.host ?? (await findHostCluster(guest))
   if (!host) return
 
-  const connection = await openHost(host, location.place)
+  const connection = await openHostCluster(host, location.place)
   try {
     const client = await connection.access.api(5000)
     const nodeCleanups = nodes(host).map(async ({ name }) => {
-      for (const script of [guestRoutesRemoval(guest), hostedImagesRelease(guest)]) {
+      for (const script of [
+        renderGuestRoutesRemoval(guest),
+        renderUnpinHostedImagesScript(guest),
+      ]) {
         await connection.access.fleet
           .machine(name)
           .sh(script, { timeoutMs: 15_000, allowFailure: true })

@@ -1,11 +1,11 @@
-import { duration } from '../../../base/duration.js'
+import { toDurationString } from '../../../base/duration.js'
 import { apiServerCount, type Cluster, etcdMachines } from '../../../model/cluster.js'
 import type { Timing } from '../../../model/timing.js'
-import { watchDrain } from '../../../render/api-server-end.js'
-import { partOf } from '../../../render/control-plane-parts.js'
+import { watchDrain } from '../../../render/api-server-shutdown.js'
+import { mergeComponentParts } from '../../../render/control-plane-parts.js'
 import { etcdClientUrl } from '../../../render/etcd.js'
 import { endpointReconciler } from '../../../render/kubernetes-service.js'
-import { componentOfProgram } from '../../../render/part.js'
+import { componentByBinary } from '../../../render/part.js'
 import { type HostedComponent, hostedFilesDir } from './names.js'
 
 type Flags = Record<string, string | number | boolean | undefined>
@@ -24,7 +24,9 @@ const apiServerFlags = (cluster: Cluster, timing: Timing): Flags => ({
   'secure-port': cluster.endpoint.port,
   'allow-privileged': true,
   'authorization-mode':
-    'authorization-config' in partOf(cluster, 'apiServer').flags ? undefined : 'Node,RBAC',
+    'authorization-config' in mergeComponentParts(cluster, 'apiServer').flags
+      ? undefined
+      : 'Node,RBAC',
   'client-ca-file': file('ca.crt'),
   'enable-admission-plugins': 'NodeRestriction',
   'enable-bootstrap-token-auth': true,
@@ -37,7 +39,7 @@ const apiServerFlags = (cluster: Cluster, timing: Timing): Flags => ({
   'etcd-servers': (
     cluster.etcd.external?.endpoints ?? etcdMachines(cluster).map(etcdClientUrl)
   ).join(','),
-  'etcd-readycheck-timeout': duration(timing.etcd.readyCheckMs),
+  'etcd-readycheck-timeout': toDurationString(timing.etcd.readyCheckMs),
   'etcd-prefix': cluster.etcd.external?.prefix,
   'kubelet-certificate-authority': file('ca.crt'),
   'kubelet-client-certificate': file('apiserver-kubelet-client.crt'),
@@ -58,7 +60,7 @@ const apiServerFlags = (cluster: Cluster, timing: Timing): Flags => ({
   'tls-cert-file': file('apiserver.crt'),
   'tls-private-key-file': file('apiserver.key'),
   'goaway-chance': apiServerCount(cluster) > 1 ? '0.001' : undefined,
-  'shutdown-delay-duration': duration(timing.apiShutdownDelayMs),
+  'shutdown-delay-duration': toDurationString(timing.apiShutdownDelayMs),
   'shutdown-watch-termination-grace-period': watchDrain,
   'default-not-ready-toleration-seconds': Math.round(timing.node.tolerationMs / 1000),
   'default-unreachable-toleration-seconds': Math.round(timing.node.tolerationMs / 1000),
@@ -66,9 +68,9 @@ const apiServerFlags = (cluster: Cluster, timing: Timing): Flags => ({
 
 const leaderElectionFlags = (timing: Timing): Flags => ({
   'leader-elect': true,
-  'leader-elect-lease-duration': duration(timing.lease.durationMs),
-  'leader-elect-renew-deadline': duration(timing.lease.renewMs),
-  'leader-elect-retry-period': duration(timing.lease.retryMs),
+  'leader-elect-lease-duration': toDurationString(timing.lease.durationMs),
+  'leader-elect-renew-deadline': toDurationString(timing.lease.renewMs),
+  'leader-elect-retry-period': toDurationString(timing.lease.retryMs),
 })
 
 const controllerManagerFlags = (cluster: Cluster, timing: Timing): Flags => ({
@@ -87,8 +89,8 @@ const controllerManagerFlags = (cluster: Cluster, timing: Timing): Flags => ({
   'cluster-signing-key-file': file('ca.key'),
   controllers: '*,bootstrapsigner,tokencleaner',
   kubeconfig: file('controller-manager.conf'),
-  'node-monitor-period': duration(timing.node.monitorPeriodMs),
-  'node-monitor-grace-period': duration(timing.node.monitorGraceMs),
+  'node-monitor-period': toDurationString(timing.node.monitorPeriodMs),
+  'node-monitor-grace-period': toDurationString(timing.node.monitorGraceMs),
   'requestheader-client-ca-file': file('front-proxy-ca.crt'),
   'root-ca-file': file('ca.crt'),
   'secure-port': controllerManagerPort,
@@ -123,7 +125,7 @@ export const hostedCommand = (
   component,
   ...Object.entries({
     ...flagBuilders[component](cluster, timing),
-    ...partOf(cluster, componentOfProgram[component]).flags,
+    ...mergeComponentParts(cluster, componentByBinary[component]).flags,
   })
     .flatMap(([name, value]) => (value === undefined ? [] : [`--${name}=${value}`]))
     .sort(),

@@ -1,7 +1,7 @@
-import { parseAddress, parseCidr, within } from '../../../base/ipv4.js'
-import { podCidrOf } from '../../../config/pod-cidr.js'
+import { isInRange, parseAddress, parseCidr } from '../../../base/ipv4.js'
+import { getNodePodCidr } from '../../../config/pod-cidr.js'
 import { guestScript } from '../../../machine/guest-script.js'
-import { type Cluster, type Hosted, nodes } from '../../../model/cluster.js'
+import { type Cluster, type HostedControlPlane, nodes } from '../../../model/cluster.js'
 import { libexec, type ManagedFile } from '../../../model/managed-file.js'
 import { guestFile } from '../../../package.js'
 import { networkUnit } from '../../../render/routes.js'
@@ -15,12 +15,12 @@ const routesPath = (guest: string): string => `/etc/quorate/guest-${guest}-pod-r
  * clusters are on the same network segment, and the hosted cluster's pods have routable addresses
  * there. Otherwise, the user's network must route them.
  */
-export const needsGuestRoutes = (cluster: Cluster, { host }: Hosted): boolean => {
+export const needsGuestRoutes = (cluster: Cluster, { host }: HostedControlPlane): boolean => {
   const subnet = parseCidr(host.network.machineSubnet)
 
   const isInHostSubnet = (address: string): boolean => {
     const parsedAddress = parseAddress(address)
-    return parsedAddress !== undefined && subnet !== undefined && within(parsedAddress, subnet)
+    return parsedAddress !== undefined && subnet !== undefined && isInRange(parsedAddress, subnet)
   }
 
   return (
@@ -39,7 +39,9 @@ export const needsGuestRoutes = (cluster: Cluster, { host }: Hosted): boolean =>
 export const guestRouteFiles = (cluster: Cluster): ManagedFile[] => {
   const { name, network } = cluster
   const unit = guestUnit(name)
-  const routes = nodes(cluster).map((node) => `${podCidrOf(cluster, node)} via ${node.address}\n`)
+  const routes = nodes(cluster).map(
+    (node) => `${getNodePodCidr(cluster, node)} via ${node.address}\n`,
+  )
 
   return [
     {
@@ -73,7 +75,7 @@ WantedBy=multi-user.target
 }
 
 /** A script that prints `in-place` if files and routes are up to date. Changes nothing. */
-export const guestRoutesQuestion = (
+export const renderGuestRoutesCheck = (
   cluster: Cluster,
   checksums: readonly { path: string; sum: string }[],
 ): string =>
@@ -85,7 +87,7 @@ export const guestRoutesQuestion = (
   })
 
 /** A script that removes the routes, unit and files. Does nothing if there are none. */
-export const guestRoutesRemoval = (guest: string): string =>
+export const renderGuestRoutesRemoval = (guest: string): string =>
   guestScript('steps/remove-hosted-pod-routes.sh', {
     unit: guestUnit(guest),
     program: scriptPath(guest),

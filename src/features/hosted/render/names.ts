@@ -1,4 +1,4 @@
-import type { Cluster, Hosted } from '../../../model/cluster.js'
+import type { Cluster, HostedControlPlane } from '../../../model/cluster.js'
 
 /** Components of a control plane. Each is a separate Deployment in the host cluster. */
 export const hostedComponents = [
@@ -36,7 +36,7 @@ export const hostedNamespace = (name: string): string =>
 export const hostedService = 'kube-apiserver'
 
 /** DNS names of that Service for pods of the host cluster. */
-export const hostedApiNames = (cluster: Cluster, { host }: Hosted): string[] => {
+export const hostedApiNames = (cluster: Cluster, { host }: HostedControlPlane): string[] => {
   const qualifiedName = `${hostedService}.${hostedNamespace(cluster.name)}`
   return [
     hostedService,

@@ -1,11 +1,11 @@
 import type { KubernetesObject } from '../../../client/kubernetes-object.js'
-import { type Cluster, type Hosted, hostedReplicas } from '../../../model/cluster.js'
+import { type Cluster, type HostedControlPlane, hostedReplicas } from '../../../model/cluster.js'
 import type { Timing } from '../../../model/timing.js'
-import { drainSeconds } from '../../../render/api-server-end.js'
-import { partOf } from '../../../render/control-plane-parts.js'
+import { drainSeconds } from '../../../render/api-server-shutdown.js'
+import { mergeComponentParts } from '../../../render/control-plane-parts.js'
 import { environmentList } from '../../../render/environment.js'
-import { digestOf, filesAnnotation } from '../../../render/files-annotation.js'
-import { componentOfProgram } from '../../../render/part.js'
+import { computeShortDigest, filesAnnotation } from '../../../render/files-annotation.js'
+import { componentByBinary } from '../../../render/part.js'
 import { http2Environment } from '../../../render/systemd.js'
 import { controllerManagerPort, hostedCommand, schedulerPort } from './flags.js'
 import {
@@ -124,7 +124,11 @@ const renderPlacement = (component: HostedComponent): object => {
  * The parts of a container that change together in an upgrade, because another version can reject a
  * flag.
  */
-export const hostedProgram = (component: HostedComponent, cluster: Cluster, timing: Timing) => ({
+export const renderVersionedContainer = (
+  component: HostedComponent,
+  cluster: Cluster,
+  timing: Timing,
+) => ({
   name: component,
   image: hostedImages(cluster)[component],
   imagePullPolicy: 'IfNotPresent',
@@ -134,12 +138,12 @@ export const hostedProgram = (component: HostedComponent, cluster: Cluster, timi
 const renderDeployment = (
   component: HostedComponent,
   cluster: Cluster,
-  hosted: Hosted,
+  hosted: HostedControlPlane,
   timing: Timing,
   files: HostedFiles,
 ): KubernetesObject => {
   const isApiServer = component === 'kube-apiserver'
-  const { environment, writes } = partOf(cluster, componentOfProgram[component])
+  const { environment, writes } = mergeComponentParts(cluster, componentByBinary[component])
   return {
     apiVersion: 'apps/v1',
     kind: 'Deployment',
@@ -179,7 +183,7 @@ const renderDeployment = (
           ...renderPlacement(component),
           containers: [
             {
-              ...hostedProgram(component, cluster, timing),
+              ...renderVersionedContainer(component, cluster, timing),
               env: environmentList({ ...http2Environment(timing), ...environment }),
               ports: [
                 {
@@ -249,7 +253,10 @@ const renderSecret = (
  * detects the failure, which takes 40 s by default. With Local, the proxies' checks of /readyz on
  * each node decide, with the timing profile of the hosted cluster.
  */
-const renderService = (cluster: Cluster, { service: desired }: Hosted): KubernetesObject => {
+const renderService = (
+  cluster: Cluster,
+  { service: desired }: HostedControlPlane,
+): KubernetesObject => {
   const { port } = cluster.endpoint
   const https = { name: 'https', protocol: 'TCP', port, targetPort: 'https' }
   const common = { selector: componentLabels('kube-apiserver'), externalTrafficPolicy: 'Local' }
@@ -273,7 +280,7 @@ const renderService = (cluster: Cluster, { service: desired }: Hosted): Kubernet
 }
 
 const withDigest = (object: KubernetesObject): KubernetesObject => {
-  const annotations = { ...object.metadata.annotations, [hostedDigest]: digestOf(object) }
+  const annotations = { ...object.metadata.annotations, [hostedDigest]: computeShortDigest(object) }
   return { ...object, metadata: { ...object.metadata, annotations } }
 }
 
@@ -283,7 +290,7 @@ const withDigest = (object: KubernetesObject): KubernetesObject => {
  */
 export const hostedObjects = (
   cluster: Cluster,
-  hosted: Hosted,
+  hosted: HostedControlPlane,
   timing: Timing,
   secrets: HostedSecrets,
 ): KubernetesObject[] =>

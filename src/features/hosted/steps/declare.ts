@@ -6,16 +6,16 @@ import { nodes } from '../../../model/cluster.js'
 import { problem, problemError } from '../../../model/problem.js'
 import type { StepContext } from '../../../steps/context.js'
 import {
-  declareReviewed,
+  applyReviewedObjects,
   type ObjectSet,
+  observeReviewedObjects,
   reviewObjects,
-  seenOf,
 } from '../../../steps/edits/managed-objects.js'
 import type { StepStatus, StepWork } from '../../../steps/step.js'
-import { guestRouteFiles, guestRoutesQuestion, guestUnit } from '../render/guest-routes.js'
+import { guestRouteFiles, guestUnit, renderGuestRoutesCheck } from '../render/guest-routes.js'
 import { hostedNamespace } from '../render/names.js'
 import { hostedObjects } from '../render/objects.js'
-import { hostOf, onHostNodes } from './host-nodes.js'
+import { onHostNodes, requireHostAccess } from './host-nodes.js'
 
 const queryTimeoutMs = 5000
 /** Long enough for terminating API servers, which have one minute for in-flight requests. */
@@ -25,7 +25,7 @@ const connectToHostApi = async (
   ctx: StepContext,
   deadlineMs: number,
 ): Promise<KubernetesClient> => {
-  const host = hostOf(ctx)
+  const host = requireHostAccess(ctx)
   const client = await host.api(deadlineMs)
   if (!client) {
     throw problemError('host-cluster-unreachable', {
@@ -40,7 +40,7 @@ const connectToHostApi = async (
 /** Verifies before any change that the host cluster's credentials exist and its API responds. */
 export const findHost: StepWork = {
   observe: async (ctx): Promise<StepStatus> => {
-    const host = hostOf(ctx)
+    const host = requireHostAccess(ctx)
     if (!host.known) {
       return {
         state: 'blocked',
@@ -65,14 +65,14 @@ export const findHost: StepWork = {
  * Installs the routes to the pods of the hosted cluster on each node of the host cluster, with
  * separate files and a separate unit.
  */
-export const leadToGuest: StepWork = {
+export const installGuestRoutes: StepWork = {
   observe: async (ctx): Promise<StepStatus> => {
-    const { cluster, fleet } = hostOf(ctx)
+    const { cluster, fleet } = requireHostAccess(ctx)
     const checksums = guestRouteFiles(ctx.cluster).map(({ path, content }) => ({
       path,
       sum: sha256(content),
     }))
-    const script = guestRoutesQuestion(ctx.cluster, checksums)
+    const script = renderGuestRoutesCheck(ctx.cluster, checksums)
 
     const results = await Promise.all(
       nodes(cluster).map(async ({ name }) => {
@@ -91,7 +91,7 @@ export const leadToGuest: StepWork = {
       : { state: 'todo', reason: `not on ${outdatedNodes.join(', ')}` }
   },
   run: async (ctx) => {
-    const names = nodes(hostOf(ctx).cluster).map(({ name }) => name)
+    const names = nodes(requireHostAccess(ctx).cluster).map(({ name }) => name)
     const unit = guestUnit(ctx.cluster.name)
     const script = `set -e
 systemctl daemon-reload
@@ -112,7 +112,7 @@ systemctl reload ${unit}
  * The objects of the control plane in the host cluster. Undefined if its certificates are not
  * issued yet.
  */
-export const hostedSet = async (ctx: StepContext): Promise<ObjectSet | undefined> => {
+export const buildHostedObjectSet = async (ctx: StepContext): Promise<ObjectSet | undefined> => {
   const { hosted, name } = ctx.cluster
   const secrets = await ctx.hostedSecrets?.()
   if (!hosted || !secrets) return undefined
@@ -142,7 +142,7 @@ const translateServiceError = (ctx: StepContext, error: unknown): unknown => {
 
   return problemError(
     'hosted-service-refused',
-    { host: hostOf(ctx).cluster.name, message: error.text },
+    { host: requireHostAccess(ctx).cluster.name, message: error.text },
     { cause: error },
   )
 }
@@ -153,20 +153,20 @@ const translateServiceError = (ctx: StepContext, error: unknown): unknown => {
  */
 export const declareHosted: StepWork = {
   observe: async (ctx): Promise<StepStatus> => {
-    const client = await hostOf(ctx).api(2000)
+    const client = await requireHostAccess(ctx).api(2000)
     if (!client) return { state: 'todo', reason: 'the host cluster does not respond' }
 
-    const objectSet = await hostedSet(ctx)
+    const objectSet = await buildHostedObjectSet(ctx)
     if (!objectSet) return { state: 'todo', reason: 'certificates are not issued yet' }
 
     const reviews = await reviewObjects(ctx, client, objectSet)
     return reviews.some(({ live }) => isTerminating(live))
       ? { state: 'todo', reason: 'its objects are being deleted' }
-      : seenOf(client, reviews)
+      : observeReviewedObjects(client, reviews)
   },
   run: async (ctx) => {
     const client = await connectToHostApi(ctx, 30_000)
-    const objectSet = await hostedSet(ctx)
+    const objectSet = await buildHostedObjectSet(ctx)
     if (!objectSet) {
       throw problemError('unexpected-step-error', { reason: 'no certificates were issued' })
     }
@@ -177,14 +177,14 @@ export const declareHosted: StepWork = {
 
     await until({ everyMs: 500, withinMs: namespaceDeletionMs, signal: ctx.signal }, isFree, () => {
       throw problemError('hosted-namespace-terminating', {
-        host: hostOf(ctx).cluster.name,
+        host: requireHostAccess(ctx).cluster.name,
         namespace: hostedNamespace(ctx.cluster.name),
         seconds: namespaceDeletionMs / 1000,
       })
     })
 
     try {
-      await declareReviewed(
+      await applyReviewedObjects(
         ctx,
         client,
         objectSet.record,

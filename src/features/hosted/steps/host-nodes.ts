@@ -2,25 +2,25 @@ import { fallBackTo } from '../../../base/trace.js'
 import { until } from '../../../base/until.js'
 import type { KubernetesClient } from '../../../client/kubernetes.js'
 import type { Machine } from '../../../machine/machine.js'
-import { isSilence } from '../../../machine/ssh-errors.js'
+import { isUnreachableError } from '../../../machine/ssh-errors.js'
 import { nodes } from '../../../model/cluster.js'
 import { problemError } from '../../../model/problem.js'
-import { nodeFactsOf } from '../../../observe/objects.js'
+import { toNodeFacts } from '../../../observe/objects.js'
 import type { HostAccess, StepContext } from '../../../steps/context.js'
 
-export const hostOf = (ctx: StepContext): HostAccess => {
+export const requireHostAccess = (ctx: StepContext): HostAccess => {
   if (!ctx.host) throw problemError('unexpected-step-error', { reason: 'no host cluster' })
   return ctx.host
 }
 
 /** Nodes of the host cluster that can run pods. */
-export const readyNodes = async (client: KubernetesClient): Promise<Set<string>> => {
+export const listReadyHostNodes = async (client: KubernetesClient): Promise<Set<string>> => {
   const { items } = await client.list('/api/v1/nodes')
-  return new Set(items.map(nodeFactsOf).flatMap((node) => (node.ready ? [node.name] : [])))
+  return new Set(items.map(toNodeFacts).flatMap((node) => (node.ready ? [node.name] : [])))
 }
 
 /** Kubernetes reports a failed node as NotReady after 40 s by default. */
-const retryOptions = { everyMs: 1000, withinMs: 60_000, isTransient: isSilence }
+const retryOptions = { everyMs: 1000, withinMs: 60_000, isTransient: isUnreachableError }
 
 /**
  * Changes these nodes of the host cluster, in parallel. Skips a failed node, because the hosted
@@ -32,11 +32,11 @@ export const onHostNodes = async (
   names: readonly string[],
   change: (node: Machine) => Promise<void>,
 ): Promise<void> => {
-  const { cluster, fleet, api } = hostOf(ctx)
+  const { cluster, fleet, api } = requireHostAccess(ctx)
 
   const mayRunPods = async (name: string): Promise<boolean> => {
     const ready = await api(5000).then(
-      (client) => client && readyNodes(client).catch(fallBackTo(undefined)),
+      (client) => client && listReadyHostNodes(client).catch(fallBackTo(undefined)),
     )
     return !ready || ready.has(name)
   }
@@ -49,7 +49,7 @@ export const onHostNodes = async (
           await change(fleet.machine(name))
           return { name }
         } catch (error) {
-          if (!isSilence(error) || (await mayRunPods(name))) throw error
+          if (!isUnreachableError(error) || (await mayRunPods(name))) throw error
           return { name, error }
         }
       },

@@ -1,11 +1,11 @@
 import { discardError } from '../../../base/trace.js'
-import { isSilence } from '../../../machine/ssh-errors.js'
+import { isUnreachableError } from '../../../machine/ssh-errors.js'
 import { nodes } from '../../../model/cluster.js'
 import { problemError } from '../../../model/problem.js'
 import type { StepContext } from '../../../steps/context.js'
 import type { StepWork } from '../../../steps/step.js'
 import { hostedImages } from '../render/names.js'
-import { hostOf, onHostNodes, readyNodes } from './host-nodes.js'
+import { listReadyHostNodes, onHostNodes, requireHostAccess } from './host-nodes.js'
 
 /**
  * Label in containerd's store on the images that a hosted cluster uses. It distinguishes them from
@@ -18,11 +18,11 @@ export const hostedImageOwner = (guest: string): string => `quorate-${guest}`
  * gets them later. Undefined if the API is unreachable.
  */
 const findNodesMissingImages = async (ctx: StepContext): Promise<string[] | undefined> => {
-  const { cluster, fleet, api } = hostOf(ctx)
+  const { cluster, fleet, api } = requireHostAccess(ctx)
   const client = await api(5000)
   if (!client) return undefined
 
-  const ready = await readyNodes(client)
+  const ready = await listReadyHostNodes(client)
   const listCommand = `ctr --namespace k8s.io images ls -q 'labels."${hostedImageOwner(ctx.cluster.name)}"==bundle'`
   const requiredImages = Object.values(hostedImages(ctx.cluster))
 
@@ -34,7 +34,7 @@ const findNodesMissingImages = async (ctx: StepContext): Promise<string[] | unde
         .sh(listCommand, { timeoutMs: 30_000, allowFailure: true })
         .catch((error: unknown) => {
           // A node that has just failed is still Ready.
-          if (isSilence(error)) {
+          if (isUnreachableError(error)) {
             discardError(error)
             return { stdout: '' }
           }
@@ -63,7 +63,7 @@ export const sendHostedImages: StepWork = {
       : { state: 'todo', reason: `not on ${nodeNames.join(', ')}` }
   },
   run: async (ctx) => {
-    const { cluster } = hostOf(ctx)
+    const { cluster } = requireHostAccess(ctx)
     const { uploadToHost } = ctx
     const nodeNames = await findNodesMissingImages(ctx)
     if (!nodeNames) {

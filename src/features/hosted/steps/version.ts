@@ -3,16 +3,16 @@ import type { KubernetesClient } from '../../../client/kubernetes.js'
 import { isTransient } from '../../../client/kubernetes-error.js'
 import { compareVersions } from '../../../config/version-change.js'
 import { problemError } from '../../../model/problem.js'
-import { podFactsOf } from '../../../observe/objects.js'
+import { toPodFacts } from '../../../observe/objects.js'
 import type { StepContext } from '../../../steps/context.js'
 import { reviewObjects } from '../../../steps/edits/managed-objects.js'
-import { valueAt } from '../../../steps/edits/object-fields.js'
+import { getFieldValue } from '../../../steps/edits/object-fields.js'
 import { setAsideObjects } from '../../../steps/edits/set-aside.js'
 import type { StepWork } from '../../../steps/step.js'
 import { type HostedComponent, hostedComponents, hostedNamespace } from '../render/names.js'
-import { hostedDigest, hostedProgram } from '../render/objects.js'
-import { hostedSet } from './declare.js'
-import { hostOf, readyNodes } from './host-nodes.js'
+import { hostedDigest, renderVersionedContainer } from '../render/objects.js'
+import { buildHostedObjectSet } from './declare.js'
+import { listReadyHostNodes, requireHostAccess } from './host-nodes.js'
 
 /** One pod needs up to a minute to finish its requests, and up to four to start. */
 const timeoutMs = 360_000
@@ -28,7 +28,7 @@ const queryHost = <T extends object>(
   ctx: StepContext,
   request: (client: KubernetesClient) => Promise<T>,
 ): Promise<T> => {
-  const host = hostOf(ctx)
+  const host = requireHostAccess(ctx)
 
   const query = async (): Promise<T | undefined> => {
     const client = await host.api(5000)
@@ -66,7 +66,7 @@ const listHostedPods = async (ctx: StepContext, client: KubernetesClient): Promi
 
   return items
     .filter(({ metadata }) => !metadata.deletionTimestamp)
-    .map(podFactsOf)
+    .map(toPodFacts)
     .flatMap(({ name, images, ready, phase, reason = phase }) =>
       hostedComponents.flatMap((component) => {
         const image = images.find((candidate) => candidate.includes(`/${component}:`))
@@ -94,8 +94,8 @@ const prepareContainerPatch = async (
   ctx: StepContext,
   component: HostedComponent,
 ): Promise<object> => {
-  const fields = hostedProgram(component, ctx.cluster, ctx.timing)
-  const objectSet = await hostedSet(ctx)
+  const fields = renderVersionedContainer(component, ctx.cluster, ctx.timing)
+  const objectSet = await buildHostedObjectSet(ctx)
   const objects = objectSet?.objects.filter(
     ({ kind, metadata }) => kind === 'Deployment' && metadata.name === component,
   )
@@ -116,7 +116,8 @@ const prepareContainerPatch = async (
 
   return Object.fromEntries(
     Object.entries(fields).filter(
-      ([field]) => valueAt(reviews[0]?.applied, [...containerPath, `f:${field}`]) !== undefined,
+      ([field]) =>
+        getFieldValue(reviews[0]?.applied, [...containerPath, `f:${field}`]) !== undefined,
     ),
   )
 }
@@ -156,7 +157,7 @@ const replacePods = async (ctx: StepContext, component: HostedComponent): Promis
 
     const pollProgress = async (): Promise<number | undefined> => {
       const [hostedPods, nodes] = await queryHost(ctx, (client) =>
-        Promise.all([listHostedPods(ctx, client), readyNodes(client)]),
+        Promise.all([listHostedPods(ctx, client), listReadyHostNodes(client)]),
       )
       const pods = hostedPods.filter((pod) => pod.component === component)
       notReadyPod = pods.find((pod) => !pod.ready)
@@ -177,7 +178,7 @@ const replacePods = async (ctx: StepContext, component: HostedComponent): Promis
         const reason = notReadyPod
           ? `${notReadyPod.name}: ${notReadyPod.reason || 'not ready'}`
           : 'no pod was replaced'
-        const host = hostOf(ctx).cluster.name
+        const host = requireHostAccess(ctx).cluster.name
         throw problemError('hosted-pods-not-replaced', {
           component,
           version,
@@ -209,7 +210,7 @@ export const changeHostedVersion: StepWork = {
   observe: async (ctx) => {
     if (!(await ctx.inService())) return { state: 'done' }
 
-    const client = await hostOf(ctx).api(5000)
+    const client = await requireHostAccess(ctx).api(5000)
     if (!client) return { state: 'todo', reason: 'the host cluster does not respond' }
 
     const desired = ctx.cluster.kubernetesVersion

@@ -1,6 +1,6 @@
 import { type Alert, cluster, forEach, machine } from './alert.js'
 import { instanceAlerts, lostInstanceFor, outageAlerts, outageFor } from './machine-alerts.js'
-import { recorded } from './recording.js'
+import { recordedSeries } from './recording.js'
 
 /**
  * Selects these alerts while they are pending or firing. They come earlier in the group, so they
@@ -63,7 +63,7 @@ export const exporterAlerts: readonly Alert[] = [
     when: [
       'count by (cluster) (',
       `  ${selectFailingChecks(`check!~"${versionChecks}"`)}`,
-      `  unless (${selectFailingChecks(`check=~"${checksWithOwnAlert}"`)} and on (cluster) ${recorded.answers})`,
+      `  unless (${selectFailingChecks(`check=~"${checksWithOwnAlert}"`)} and on (cluster) ${recordedSeries.answers})`,
       ')',
     ].join('\n'),
     unless: anythingDown,

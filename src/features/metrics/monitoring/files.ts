@@ -3,7 +3,7 @@ import type { Cluster } from '../../../model/cluster.js'
 import { grafanaDashboard } from './grafana.js'
 import { kubePrometheusObjects } from './kube-prometheus.js'
 import { caFile, prometheusConfig, rulesFile, tokenFile } from './prometheus.js'
-import { rules } from './rules.js'
+import { renderPrometheusRules } from './rules.js'
 
 export interface MonitoringFile {
   name: string
@@ -25,11 +25,12 @@ export interface MonitoringOptions {
 }
 
 /** The first line of the files that quorate may replace. */
-export const writtenBy = '# Written by quorate metrics config, which replaces this file.\n'
+export const generatedFileHeader =
+  '# Written by quorate metrics config, which replaces this file.\n'
 
 /** Prometheus reads YAML 1.1, in which a zone `no` or `y` needs quotes. */
 const renderYaml = (...documents: object[]): string =>
-  writtenBy +
+  generatedFileHeader +
   documents
     .map((document) =>
       stringify(document, { lineWidth: 0, aliasDuplicateObjects: false, version: '1.1' }),
@@ -41,7 +42,7 @@ export const monitoringFiles = (
   cluster: Cluster,
   { runbookUrl, exporter, login }: MonitoringOptions,
 ): MonitoringFile[] => {
-  const ruleFile = rules(runbookUrl)
+  const ruleFile = renderPrometheusRules(runbookUrl)
   const dashboard = `${JSON.stringify(grafanaDashboard, undefined, 2)}\n`
 
   const file = (name: string, about: string, content: string, mode = 0o644): MonitoringFile => ({

@@ -1,6 +1,6 @@
 import { haproxyBackend } from '../../../render/haproxy.js'
 import { machineMetrics as gauge, jobName, type ScrapeJob } from '../model.js'
-import { recorded } from './recording.js'
+import { recordedSeries } from './recording.js'
 
 interface Panel {
   title: string
@@ -60,7 +60,7 @@ const rows: Panel[][] = [
       title: 'Further failures survived',
       type: 'stat',
       width: 10,
-      queries: { '{{layer}}': select(recorded.survived) },
+      queries: { '{{layer}}': select(recordedSeries.survived) },
       colours: ['red', [0, 'orange'], [1, 'green']],
     },
     {
@@ -94,11 +94,11 @@ const rows: Panel[][] = [
   [
     timeline(
       'Instances',
-      { '{{layer}} {{machine}}': select(recorded.working) },
+      { '{{layer}} {{machine}}': select(recordedSeries.working) },
       ['down', 'works'],
       'red',
     ),
-    timeline('Machines', byMachine(select(recorded.answers)), ['silent', 'answers'], 'red'),
+    timeline('Machines', byMachine(select(recordedSeries.answers)), ['silent', 'answers'], 'red'),
   ],
   [
     timeline('Virtual IP', byMachine(select(gauge.balancerHolds)), ['standby', 'holder']),
@@ -213,7 +213,7 @@ export const grafanaDashboard = {
         label: 'Cluster',
         type: 'query',
         datasource,
-        query: `label_values(${recorded.answers}, cluster)`,
+        query: `label_values(${recordedSeries.answers}, cluster)`,
         refresh: 2,
       },
     ],

@@ -1,6 +1,6 @@
 import { machineMetrics as gauge } from '../model.js'
 import { type Alert, cluster, machine } from './alert.js'
-import { perMachine, recorded, survived, up, working } from './recording.js'
+import { perMachine, recordedSeries, survivedSeries, up, workingSeries } from './recording.js'
 
 /**
  * Longer than quorate waits for a reboot and the node after it (src/steps/reboot.ts). Alerts are
@@ -11,23 +11,23 @@ export const lostInstanceFor = '20m'
 export const outageFor = '3m'
 
 const applyCommand = 'quorate apply FILE (in a lab: quorate up FILE)'
-const clusterUnreachable = `max by (cluster) (${recorded.answers}) == 0`
+const clusterUnreachable = `max by (cluster) (${recordedSeries.answers}) == 0`
 /**
  * Excludes workers: their only scrape target is haproxy, whose failure does not mean that the
  * machine is down.
  */
-const machineDown = `${recorded.answers} == 0 and on (cluster, machine) ${up('machine')}`
+const machineDown = `${recordedSeries.answers} == 0 and on (cluster, machine) ${up('machine')}`
 const proxyDown = `${perMachine(up('haproxy'))} == 0`
 const holders = `sum by (cluster) (${gauge.balancerHolds})`
 
 const causedBy = {
   clusterUnreachable: `on (cluster) ${clusterUnreachable}`,
   machineDown: `on (cluster, machine) (${machineDown})`,
-  noQuorum: `on (cluster) ${survived('etcd')} < 0`,
+  noQuorum: `on (cluster) ${survivedSeries('etcd')} < 0`,
 }
 
 /** Some target on the machine responds, but its `machine` job does not. */
-const gaugesMissing = `${up('machine')} == 0 and on (cluster, machine) ${recorded.answers} == 1`
+const gaugesMissing = `${up('machine')} == 0 and on (cluster, machine) ${recordedSeries.answers} == 1`
 
 /** The cluster does not serve its clients. */
 export const outageAlerts: readonly Alert[] = [
@@ -43,7 +43,7 @@ export const outageAlerts: readonly Alert[] = [
   {
     name: 'QuorateEtcdQuorumLost',
     severity: 'critical',
-    when: `max by (cluster) (${survived('etcd')}) < 0`,
+    when: `max by (cluster) (${survivedSeries('etcd')}) < 0`,
     unless: [causedBy.clusterUnreachable],
     for: outageFor,
     summary: `etcd of ${cluster} has no quorum, so the cluster accepts no changes.`,
@@ -53,7 +53,7 @@ export const outageAlerts: readonly Alert[] = [
   {
     name: 'QuorateApiDown',
     severity: 'critical',
-    when: `max by (cluster) (${survived('api-server')}) < 0`,
+    when: `max by (cluster) (${survivedSeries('api-server')}) < 0`,
     unless: [causedBy.clusterUnreachable, causedBy.noQuorum],
     for: outageFor,
     summary: `No API server of ${cluster} is ready.`,
@@ -68,7 +68,7 @@ export const outageAlerts: readonly Alert[] = [
     // would have taken the address.
     unless: [
       `on (cluster) (${gaugesMissing})`,
-      `on (cluster) (${up('machine')} == 0 and on (cluster) ${survived('balancer')} >= 0)`,
+      `on (cluster) (${up('machine')} == 0 and on (cluster) ${survivedSeries('balancer')} >= 0)`,
     ],
     for: outageFor,
     summary: `No balancer of ${cluster} has the virtual IP, so clients cannot reach the API.`,
@@ -102,7 +102,7 @@ export const instanceAlerts: readonly Alert[] = [
   {
     ...lostInstance,
     name: 'QuorateEtcdMemberDown',
-    when: `${perMachine(working('etcd'))} == 0`,
+    when: `${perMachine(workingSeries('etcd'))} == 0`,
     // Without a quorum, the remaining members have no leader.
     unless: [
       causedBy.machineDown,
@@ -115,11 +115,11 @@ export const instanceAlerts: readonly Alert[] = [
   {
     ...lostInstance,
     name: 'QuorateApiServerDown',
-    when: `${perMachine(working('api-server'))} == 0`,
+    when: `${perMachine(workingSeries('api-server'))} == 0`,
     unless: [
       causedBy.machineDown,
-      `on (cluster, machine) ${working('etcd')} == 0`,
-      `on (cluster) ${survived('api-server')} < 0`,
+      `on (cluster, machine) ${workingSeries('etcd')} == 0`,
+      `on (cluster) ${survivedSeries('api-server')} < 0`,
     ],
     summary: `The API server on ${machine} of ${cluster} is not ready.`,
     command: applyCommand,
@@ -137,7 +137,7 @@ export const instanceAlerts: readonly Alert[] = [
   {
     ...lostInstance,
     name: 'QuorateBalancerCannotTakeOver',
-    when: `${perMachine(working('balancer'))} == 0`,
+    when: `${perMachine(workingSeries('balancer'))} == 0`,
     unless: [`on (cluster, machine) ${proxyDown}`, `on (cluster) ${holders} == 0`],
     summary: `The balancer ${machine} of ${cluster} cannot take over the virtual IP.`,
     command: `quorate check ${cluster}`,
@@ -146,7 +146,7 @@ export const instanceAlerts: readonly Alert[] = [
   {
     ...lostInstance,
     name: 'QuorateBackendDown',
-    when: `count by (cluster, server) (${recorded.backend} == 0) and max by (cluster, server) (${recorded.backend}) == 1`,
+    when: `count by (cluster, server) (${recordedSeries.backend} == 0) and max by (cluster, server) (${recordedSeries.backend}) == 1`,
     summary: `The API server on {{ $labels.server }} of ${cluster} is ready, but haproxy on {{ $value }} of the machines does not reach it.`,
     command: `quorate check ${cluster}`,
     problem: 'balancer-backend-down',
@@ -160,7 +160,7 @@ export const metricsMissing: Alert = {
   when: [
     'count by (cluster, job) (',
     `  (${gaugesMissing})`,
-    `  or (${up('apiserver')} == 0 and on (cluster, machine) ${working('api-server')} == 1)`,
+    `  or (${up('apiserver')} == 0 and on (cluster, machine) ${workingSeries('api-server')} == 1)`,
     `  or ${up('exporter')} == 0`,
     ')',
   ].join('\n'),

@@ -5,11 +5,11 @@ import { jobName, machineMetrics, type ScrapeJob, scrapeJobs } from '../model.js
  * Selects the series of some jobs. Other jobs of the same Prometheus can scrape the same
  * components.
  */
-export const ofJobs = (...jobs: (ScrapeJob | 'exporter')[]): string =>
+export const jobMatcher = (...jobs: (ScrapeJob | 'exporter')[]): string =>
   `job${jobs.length > 1 ? '=~' : '='}"${jobs.map(jobName).join('|')}"`
 
 /** Names of the recorded series. */
-export const recorded = {
+export const recordedSeries = {
   /** 1 if any target on a machine responds, otherwise 0. */
   answers: 'quorate:machine_answers',
   /** 1 if the balancer `machine` finds the API server `server` ready, otherwise 0. */
@@ -21,10 +21,11 @@ export const recorded = {
 } as const
 
 export type Layer = 'etcd' | 'api-server' | 'balancer'
-export const working = (layer: Layer): string => `${recorded.working}{layer="${layer}"}`
-export const survived = (layer: Layer): string => `${recorded.survived}{layer="${layer}"}`
-export const up = (...jobs: (ScrapeJob | 'exporter')[]): string => `up{${ofJobs(...jobs)}}`
-export const ofEtcd = (metric: string): string => `${metric}{${ofJobs('etcd')}}`
+export const workingSeries = (layer: Layer): string => `${recordedSeries.working}{layer="${layer}"}`
+export const survivedSeries = (layer: Layer): string =>
+  `${recordedSeries.survived}{layer="${layer}"}`
+export const up = (...jobs: (ScrapeJob | 'exporter')[]): string => `up{${jobMatcher(...jobs)}}`
+export const etcdSeries = (metric: string): string => `${metric}{${jobMatcher('etcd')}}`
 export const perMachine = (expr: string): string => `max by (cluster, machine, zone) (${expr})`
 
 export interface RecordingRule {
@@ -43,41 +44,47 @@ const balancersNeeded = `max by (cluster) (${machineMetrics.balancersNeeded})`
 
 /** Later rules use earlier ones, so all belong in one group, in this order. */
 export const recordingRules: readonly RecordingRule[] = [
-  { record: recorded.answers, expr: perMachine(up(...scrapeJobs)) },
+  { record: recordedSeries.answers, expr: perMachine(up(...scrapeJobs)) },
   {
-    record: recorded.backend,
-    expr: `max by (cluster, machine, zone, server) (haproxy_server_status{${ofJobs('haproxy')}, proxy="${haproxyChecks}", state="UP"})`,
+    record: recordedSeries.backend,
+    expr: `max by (cluster, machine, zone, server) (haproxy_server_status{${jobMatcher('haproxy')}, proxy="${haproxyChecks}", state="UP"})`,
   },
   rule(
-    recorded.working,
+    recordedSeries.working,
     'etcd',
-    perMachine(`${ofEtcd('etcd_server_has_leader')} * (1 - ${ofEtcd('etcd_server_is_learner')})`),
+    perMachine(
+      `${etcdSeries('etcd_server_has_leader')} * (1 - ${etcdSeries('etcd_server_is_learner')})`,
+    ),
     `or ${perMachine(up('etcd'))} * 0`,
   ),
   // An API server that is not ready still serves /metrics, and one that rejects the token can be
   // ready, so haproxy's health checks decide. Without haproxy, an API server counts as working if
   // it responds and its local etcd member, the only one that it uses, works.
   rule(
-    recorded.working,
+    recordedSeries.working,
     'api-server',
     `${perMachine(up('apiserver'))} * 0 + on (cluster, machine) group_left ()`,
-    `  label_replace(max by (cluster, server) (${recorded.backend}), "machine", "$1", "server", "(.*)")`,
-    `or ${perMachine(up('apiserver'))} * on (cluster, machine, zone) ${working('etcd')}`,
+    `  label_replace(max by (cluster, server) (${recordedSeries.backend}), "machine", "$1", "server", "(.*)")`,
+    `or ${perMachine(up('apiserver'))} * on (cluster, machine, zone) ${workingSeries('etcd')}`,
     `or ${perMachine(up('apiserver'))}`,
   ),
-  rule(recorded.working, 'balancer', perMachine(machineMetrics.balancerReady)),
+  rule(recordedSeries.working, 'balancer', perMachine(machineMetrics.balancerReady)),
   // The quorum is the majority of the members that vote.
   rule(
-    recorded.survived,
+    recordedSeries.survived,
     'etcd',
-    `sum by (cluster) (${working('etcd')})`,
-    `- floor(count by (cluster) (${working('etcd')} unless on (cluster, machine) ${ofEtcd('etcd_server_is_learner')} == 1) / 2) - 1`,
+    `sum by (cluster) (${workingSeries('etcd')})`,
+    `- floor(count by (cluster) (${workingSeries('etcd')} unless on (cluster, machine) ${etcdSeries('etcd_server_is_learner')} == 1) / 2) - 1`,
   ),
-  rule(recorded.survived, 'api-server', `sum by (cluster) (${working('api-server')}) - 1`),
   rule(
-    recorded.survived,
+    recordedSeries.survived,
+    'api-server',
+    `sum by (cluster) (${workingSeries('api-server')}) - 1`,
+  ),
+  rule(
+    recordedSeries.survived,
     'balancer',
-    `sum by (cluster) (${working('balancer')}) - ${balancersNeeded}`,
+    `sum by (cluster) (${workingSeries('balancer')}) - ${balancersNeeded}`,
     `or 0 - ${balancersNeeded}`,
   ),
 ]

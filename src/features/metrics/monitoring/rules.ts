@@ -3,8 +3,8 @@ import { problemCodes } from '../../../model/problem-codes.js'
 import type { Alert } from './alert.js'
 import { exporterAlerts } from './exporter-alerts.js'
 import { instanceAlerts, metricsMissing, outageAlerts } from './machine-alerts.js'
+import { maintenanceAlerts } from './maintenance-alerts.js'
 import { type RecordingRule, recordingRules } from './recording.js'
-import { upkeepAlerts } from './upkeep-alerts.js'
 
 export interface AlertingRule {
   alert: string
@@ -22,7 +22,7 @@ const alerts = [
   ...outageAlerts,
   ...instanceAlerts,
   metricsMissing,
-  ...upkeepAlerts,
+  ...maintenanceAlerts,
   ...exporterAlerts,
 ]
 
@@ -53,7 +53,7 @@ const toAlertingRule = (alert: Alert, runbookUrl: string): AlertingRule => {
  * docs/reference/codes.md. There is one group, so each alert sees the series that were recorded in
  * the same evaluation.
  */
-export const rules = (runbookUrl: string): Rules => ({
+export const renderPrometheusRules = (runbookUrl: string): Rules => ({
   groups: [
     {
       name: 'quorate',

@@ -1,5 +1,5 @@
 import type { KubernetesObject } from '../../../client/kubernetes-object.js'
-import { type Addon, permit, role } from '../../addons/render/addon.js'
+import { type Addon, grantRole, renderRole } from '../../addons/render/addon.js'
 import {
   hasMetrics,
   jobName,
@@ -94,7 +94,10 @@ export const scrapeAccess: Addon = {
   objects: (cluster) => [
     account,
     token,
-    ...permit(account, role(metricsAccount, [{ nonResourceURLs: ['/metrics'], verbs: ['get'] }])),
+    ...grantRole(
+      account,
+      renderRole(metricsAccount, [{ nonResourceURLs: ['/metrics'], verbs: ['get'] }]),
+    ),
     ...scrapeJobs.flatMap((job) =>
       renderJobService(
         job,

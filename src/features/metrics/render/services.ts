@@ -7,7 +7,7 @@ import { guestFile } from '../../../package.js'
 import { haproxyMetricsSocket } from '../../../render/haproxy.js'
 import { networkUnit } from '../../../render/routes.js'
 import { getVipManager } from '../../../virtual-ip/managers.js'
-import { jobsOn, metricsPorts } from '../model.js'
+import { listScrapeJobs, metricsPorts } from '../model.js'
 import { defaultStatsUser } from '../settings.js'
 
 const serveUnit = 'quorate-metrics.service'
@@ -130,7 +130,7 @@ const renderLoginFiles = ({ name, metrics }: Cluster, { address }: MachineSpec):
  * failure stops nothing.
  */
 export const metricsFiles = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => {
-  const jobs = jobsOn(cluster, machine)
+  const jobs = listScrapeJobs(cluster, machine)
   const collects = jobs.includes('machine')
   const relays = jobs.includes('haproxy')
   if (!collects && !relays) return []

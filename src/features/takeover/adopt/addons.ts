@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from 'node:util'
 import { parseCidr } from '../../../base/ipv4.js'
 import { type Mapping, mergeDeeply } from '../../../base/merge.js'
-import { ownedByKubeProxy } from '../../../config/owned-fields.js'
-import type { DiscoveredObject } from '../../../model/survey.js'
+import { ownedKubeProxyFields } from '../../../config/owned-fields.js'
+import type { DiscoveredObject } from '../../../model/discovery.js'
 import { dnsServiceIp } from '../../../render/subnet.js'
 import { corefileSettings } from './corefile.js'
-import { compact, type Draft, mappingIn, withoutDefaults } from './draft.js'
+import { compact, type Draft, parseYamlMapping, withoutDefaults } from './draft.js'
 import { isOwned } from './kubelet.js'
 import type { Network } from './network.js'
 
@@ -73,7 +73,7 @@ export const kubeProxySettings = (
     tolerations: [{ operator: 'Exists' }],
   })
 
-  const currentConfig = mappingIn(api?.configMaps['kube-proxy']?.['config.conf'])
+  const currentConfig = parseYamlMapping(api?.configMaps['kube-proxy']?.['config.conf'])
   if (!currentConfig) {
     draft.obstacles.push({
       what: 'the ConfigMap kube-proxy has no valid config.conf',
@@ -100,7 +100,7 @@ export const kubeProxySettings = (
       isOwned(
         draft,
         { program: 'kube-proxy' },
-        ownedByKubeProxy.find(({ field }) => field === path),
+        ownedKubeProxyFields.find(({ field }) => field === path),
         path,
         value,
       ),

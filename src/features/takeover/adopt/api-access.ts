@@ -1,18 +1,18 @@
-import { parseAddress, parseCidr, within } from '../../../base/ipv4.js'
-import type { ApiEntry } from '../../../model/cluster.js'
+import { isInRange, parseAddress, parseCidr } from '../../../base/ipv4.js'
+import type { ApiAddress } from '../../../model/cluster.js'
 import { apiServerPort } from '../../../render/endpoint.js'
-import { type Draft, hostsWith } from './draft.js'
-import type { Entry } from './endpoint.js'
+import { type Draft, listHostsWithRole } from './draft.js'
+import type { EndpointSettings } from './endpoint.js'
 
 interface EgressRule {
   to?: { ipBlock?: { cidr: string; except?: string[] } }[]
   ports?: { port?: number | string; endPort?: number }[]
 }
 
-const allows = ({ to = [], ports = [] }: EgressRule, { address, port }: ApiEntry): boolean => {
+const allows = ({ to = [], ports = [] }: EgressRule, { address, port }: ApiAddress): boolean => {
   const contains = (cidr: string): boolean => {
     const block = parseCidr(cidr)
-    return block !== undefined && within(parseAddress(address) ?? -1, block)
+    return block !== undefined && isInRange(parseAddress(address) ?? -1, block)
   }
 
   const allowsAddress =
@@ -34,15 +34,15 @@ const allows = ({ to = [], ports = [] }: EgressRule, { address, port }: ApiEntry
  */
 const findBlockingPolicies = (
   draft: Draft,
-  { address = '', port = apiServerPort }: Entry['endpoint'],
+  { address = '', port = apiServerPort }: EndpointSettings['endpoint'],
 ): string[] => {
-  const servers = hostsWith(draft, 'control-plane').map(({ machine }) => ({
+  const servers = listHostsWithRole(draft, 'control-plane').map(({ machine }) => ({
     address: machine.address,
     port: apiServerPort,
   }))
 
   return (draft.discovery.api?.networkPolicies ?? []).flatMap(({ metadata, spec }) => {
-    const reaches = (destination: ApiEntry): boolean =>
+    const reaches = (destination: ApiAddress): boolean =>
       (spec?.egress ?? []).some((rule: EgressRule) => allows(rule, destination))
 
     return servers.some(reaches) && !reaches({ address, port })
@@ -68,8 +68,11 @@ const listPluginEgressPolicies = ({ discovery }: Draft): string[] =>
  * user-managed load balancer is redundant, keeps idle connections open, or lets a control plane
  * reach itself.
  */
-export const podsBypassBalancer = (draft: Draft, { balancer, endpoint }: Entry): boolean => {
-  if (hostsWith(draft, 'control-plane').length === 1) {
+export const podsBypassBalancer = (
+  draft: Draft,
+  { balancer, endpoint }: EndpointSettings,
+): boolean => {
+  if (listHostsWithRole(draft, 'control-plane').length === 1) {
     const names = [...findBlockingPolicies(draft, {}), ...listPluginEgressPolicies(draft)]
     if (names.length > 0) {
       draft.notes.push(

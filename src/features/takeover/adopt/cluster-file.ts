@@ -1,35 +1,35 @@
 import type { Mapping } from '../../../base/merge.js'
-import { machinesOf } from '../../../discover/machines.js'
+import { listDiscoveredMachines } from '../../../discover/machines.js'
 import type { MachineSpec, Role } from '../../../model/cluster.js'
-import type { Discovery } from '../../../model/survey.js'
+import type { Discovery } from '../../../model/discovery.js'
 import { dnsSettings, kubeProxySettings } from './addons.js'
 import { podsBypassBalancer } from './api-access.js'
-import { controlPlaneOf } from './control-plane.js'
+import { deriveControlPlaneSettings } from './control-plane.js'
 import {
-  commonOf,
   compact,
   type Directories,
   type Draft,
+  findCommonEntries,
   type Host,
-  hostsWith,
+  listHostsWithRole,
   type Obstacle,
   type SideFile,
 } from './draft.js'
-import { entryOf } from './endpoint.js'
-import { fileText } from './file-text.js'
-import { checkFoundation } from './foundation.js'
+import { deriveEndpointSettings } from './endpoint.js'
+import { renderAdoptedClusterFile } from './file-text.js'
 import { kubeletSettings } from './kubelet.js'
-import { machineSubnets, overlapOf } from './network.js'
+import { findOverlappingSubnet, machineSubnets } from './network.js'
 import { nodeSettings, noteRuntimeSettings } from './nodes.js'
+import { checkAdoptionPrerequisites } from './prerequisites.js'
 
-export interface Wishes {
+export interface ClusterFileOptions {
   name: string
   directories: Directories
   /** Leaves the load balancers under the user's management. */
   keepBalancers?: boolean | undefined
 }
 
-export interface Described {
+export interface GeneratedClusterFile {
   text: string
   files: SideFile[]
   notes: string[]
@@ -37,8 +37,8 @@ export interface Described {
   obstacles: Obstacle[]
 }
 
-export const hostsOf = (discovery: Discovery): Host[] =>
-  machinesOf(discovery).flatMap((machine) => {
+export const listLiveHosts = (discovery: Discovery): Host[] =>
+  listDiscoveredMachines(discovery).flatMap((machine) => {
     const host = discovery.hosts.find(({ name }) => name === machine.name)
     return host?.live ? [{ ...host, live: host.live, machine }] : []
   })
@@ -56,21 +56,21 @@ const omitCommon = (settings: Mapping = {}, common: Mapping): Mapping =>
  */
 export const describeCluster = (
   discovery: Discovery,
-  { name, directories, keepBalancers = false }: Wishes,
-): Described => {
+  { name, directories, keepBalancers = false }: ClusterFileOptions,
+): GeneratedClusterFile => {
   const draft: Draft = {
     discovery,
-    hosts: hostsOf(discovery),
+    hosts: listLiveHosts(discovery),
     directories,
     obstacles: [],
     notes: [],
     files: [],
   }
 
-  const kubernetesVersion = checkFoundation(draft)
+  const kubernetesVersion = checkAdoptionPrerequisites(draft)
   const { network, nodePortRange, controlPlane, etcd, metrics, etcdImage, listensEverywhere } =
-    controlPlaneOf(draft, name)
-  const endpointSettings = entryOf(draft, network, keepBalancers)
+    deriveControlPlaneSettings(draft, name)
+  const endpointSettings = deriveEndpointSettings(draft, network, keepBalancers)
   const { kubeProxy, keep: keptProxy } = kubeProxySettings(draft, network)
   const { dns, keepsCorefile } = dnsSettings(draft, network)
 
@@ -79,15 +79,16 @@ export const describeCluster = (
 
   // This goes into the cluster-wide `keep`: an upgrade clears each machine's `keep`, but clients
   // still use the additional addresses.
-  const allListenEverywhere = listensEverywhere.length === hostsWith(draft, 'control-plane').length
+  const allListenEverywhere =
+    listensEverywhere.length === listHostsWithRole(draft, 'control-plane').length
 
   const kubelets = new Map(
     draft.hosts.filter(isNode).map((host) => [host, kubeletSettings(draft, host, network)]),
   )
   const kubeletList = [...kubelets.values()]
   const kubelet = {
-    config: commonOf(kubeletList.map(({ config }) => config)),
-    extraArgs: commonOf(kubeletList.map(({ extraArgs }) => extraArgs)),
+    config: findCommonEntries(kubeletList.map(({ config }) => config)),
+    extraArgs: findCommonEntries(kubeletList.map(({ extraArgs }) => extraArgs)),
   }
   const hasCloud = kubeletList.some((settings) => settings.hasCloud)
 
@@ -101,7 +102,9 @@ export const describeCluster = (
     }
   }
 
-  const ssh = commonOf(draft.hosts.map(({ machine }) => ({ ...machine.ssh, address: undefined })))
+  const ssh = findCommonEntries(
+    draft.hosts.map(({ machine }) => ({ ...machine.ssh, address: undefined })),
+  )
   const machines = draft.hosts.flatMap((host) => {
     const { takesPods, ...node } = nodeSettings(draft, host)
     const hostKubelet = kubelets.get(host)
@@ -157,7 +160,7 @@ export const describeCluster = (
   )
   const subnets = machineSubnets(includedHosts, machines)
   const overlappingSubnet =
-    'machineSubnet' in subnets ? overlapOf(network, subnets.machineSubnet) : undefined
+    'machineSubnet' in subnets ? findOverlappingSubnet(network, subnets.machineSubnet) : undefined
   if (overlappingSubnet) {
     draft.notes.push(
       `${overlappingSubnet} overlaps the subnet of the machines. A Service or pod with the address of a machine hides it.`,
@@ -194,7 +197,7 @@ export const describeCluster = (
 
   const notes = [...new Set(draft.notes)]
   return {
-    text: fileText(name, spec, notes, directories),
+    text: renderAdoptedClusterFile(name, spec, notes, directories),
     files: draft.files,
     notes,
     obstacles: draft.obstacles,

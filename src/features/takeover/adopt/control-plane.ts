@@ -1,14 +1,14 @@
 import type { Mapping } from '../../../base/merge.js'
 import { defaults } from '../../../config/defaults.js'
-import { kubeadmConfigOf } from '../../../doctor/live/kubeadm-records.js'
-import { processOf } from '../../../model/survey.js'
-import { compact, type Draft, hostsWith } from './draft.js'
-import { ownersEtcd, stackedEtcd } from './etcd.js'
+import { getKubeadmClusterConfig } from '../../../doctor/live/kubeadm-records.js'
+import { findRunningProcess } from '../../../model/discovery.js'
+import { compact, type Draft, listHostsWithRole } from './draft.js'
+import { deriveExternalEtcd, deriveStackedEtcd } from './etcd.js'
 import { flaggedComponents } from './flag-files.js'
 import type { StaticPod } from './kubeadm-defaults.js'
-import { kubeletConfigOf } from './kubelet.js'
-import { flagOf, type Manifest, manifestOn } from './manifest.js'
-import { type Network, networkOf } from './network.js'
+import { parseHostKubeletConfig } from './kubelet.js'
+import { findStaticPodManifest, getManifestFlag, type Manifest } from './manifest.js'
+import { deriveNetworkSettings, type Network } from './network.js'
 import { offersOwnMetrics } from './pod-flags.js'
 import { podSettings } from './static-pod.js'
 
@@ -33,8 +33,8 @@ const checkApiServers = (draft: Draft, apiServers: readonly Manifest[]): void =>
         next: hint,
       })
 
-    const bind = flagOf(server, 'bind-address') ?? '0.0.0.0'
-    const suites = flagOf(server, 'tls-cipher-suites') ?? 'ECDSA'
+    const bind = getManifestFlag(server, 'bind-address') ?? '0.0.0.0'
+    const suites = getManifestFlag(server, 'tls-cipher-suites') ?? 'ECDSA'
     if (!['0.0.0.0', server.host.machine.address].includes(bind)) {
       refuse(`listens on ${bind}`, `set --bind-address=${server.host.machine.address}`)
     }
@@ -46,10 +46,10 @@ const checkApiServers = (draft: Draft, apiServers: readonly Manifest[]): void =>
       )
     }
 
-    const prefix = flagOf(server, 'etcd-prefix') ?? '/registry'
-    const expectedPrefix = manifestOn(server.host, 'etcd')
+    const prefix = getManifestFlag(server, 'etcd-prefix') ?? '/registry'
+    const expectedPrefix = findStaticPodManifest(server.host, 'etcd')
       ? '/registry'
-      : (flagOf(apiServers[0], 'etcd-prefix') ?? '/registry')
+      : (getManifestFlag(apiServers[0], 'etcd-prefix') ?? '/registry')
     if (prefix !== expectedPrefix) {
       refuse(
         `keeps its objects under ${prefix} in etcd, which a cluster file cannot express for this machine`,
@@ -57,7 +57,7 @@ const checkApiServers = (draft: Draft, apiServers: readonly Manifest[]): void =>
       )
     }
 
-    const reconciler = flagOf(server, 'endpoint-reconciler-type') ?? 'lease'
+    const reconciler = getManifestFlag(server, 'endpoint-reconciler-type') ?? 'lease'
     if (reconciler !== 'lease') {
       draft.notes.push(
         `quorate maintains the Service kubernetes, so --endpoint-reconciler-type=${reconciler} is left out.`,
@@ -65,7 +65,8 @@ const checkApiServers = (draft: Draft, apiServers: readonly Manifest[]): void =>
     }
 
     if (
-      flagOf(server, 'service-node-port-range') !== flagOf(apiServers[0], 'service-node-port-range')
+      getManifestFlag(server, 'service-node-port-range') !==
+      getManifestFlag(apiServers[0], 'service-node-port-range')
     ) {
       refuse(
         `has another --service-node-port-range than on ${apiServers[0]?.host.name}`,
@@ -81,13 +82,13 @@ const checkStackedEtcdClients = (
   apiServers: readonly Manifest[],
   members: readonly Manifest[],
 ): void => {
-  const addresses = hostsWith(draft, 'control-plane').map(({ machine }) => machine.address)
+  const addresses = listHostsWithRole(draft, 'control-plane').map(({ machine }) => machine.address)
   const stackedUrls = ['127.0.0.1', 'localhost', ...addresses].map(
     (address) => `https://${address}:2379`,
   )
 
   for (const apiServer of apiServers) {
-    const servers = flagOf(apiServer, 'etcd-servers')?.split(',') ?? []
+    const servers = getManifestFlag(apiServer, 'etcd-servers')?.split(',') ?? []
     const hasLocalMember = members.some(({ host }) => host === apiServer.host)
 
     if (!hasLocalMember || !servers.every((url) => stackedUrls.includes(url))) {
@@ -108,7 +109,7 @@ const checkKubeadmSettings = ({ discovery, notes, obstacles }: Draft): void => {
     certificateValidityPeriod = '8760h0m0s',
     encryptionAlgorithm = 'RSA-2048',
     featureGates,
-  } = kubeadmConfigOf(discovery) ?? {}
+  } = getKubeadmClusterConfig(discovery) ?? {}
   if (
     certificateValidityPeriod !== '8760h0m0s' ||
     !['RSA-2048', 'ECDSA-P256'].includes(encryptionAlgorithm)
@@ -137,10 +138,10 @@ const checkKubeadmSettings = ({ discovery, notes, obstacles }: Draft): void => {
  * Derives cluster file settings from the static pods of all control planes. `name` is the cluster
  * name in the new file.
  */
-export const controlPlaneOf = (draft: Draft, name: string): ControlPlane => {
-  const controlPlaneHosts = hostsWith(draft, 'control-plane')
+export const deriveControlPlaneSettings = (draft: Draft, name: string): ControlPlane => {
+  const controlPlaneHosts = listHostsWithRole(draft, 'control-plane')
   const listManifests = (pod: StaticPod): Manifest[] =>
-    controlPlaneHosts.flatMap((host) => manifestOn(host, pod) ?? [])
+    controlPlaneHosts.flatMap((host) => findStaticPodManifest(host, pod) ?? [])
 
   const apiServers = listManifests('apiServer')
   const members = listManifests('etcd')
@@ -148,9 +149,10 @@ export const controlPlaneOf = (draft: Draft, name: string): ControlPlane => {
 
   const [domain] = controlPlaneHosts.map(
     (host) =>
-      processOf(host, 'kubelet')?.flags['cluster-domain'] ?? kubeletConfigOf(host)?.clusterDomain,
+      findRunningProcess(host, 'kubelet')?.flags['cluster-domain'] ??
+      parseHostKubeletConfig(host)?.clusterDomain,
   )
-  const network = networkOf(draft, apiServers, controllerManager, domain)
+  const network = deriveNetworkSettings(draft, apiServers, controllerManager, domain)
 
   checkApiServers(draft, apiServers)
   checkKubeadmSettings(draft)
@@ -166,11 +168,11 @@ export const controlPlaneOf = (draft: Draft, name: string): ControlPlane => {
 
   // kubeadm would derive both flags from the cluster file, so their current values are pinned.
   // Cloud resources have the previous cluster name in their names.
-  const clusterName = flagOf(controllerManager, 'cluster-name') ?? 'kubernetes'
+  const clusterName = getManifestFlag(controllerManager, 'cluster-name') ?? 'kubernetes'
   const derived = compact({
     'cluster-name': clusterName === name ? undefined : clusterName,
     'allocate-node-cidrs':
-      flagOf(controllerManager, 'allocate-node-cidrs') === 'true' ? undefined : 'false',
+      getManifestFlag(controllerManager, 'allocate-node-cidrs') === 'true' ? undefined : 'false',
   })
 
   const hasMetrics = members.some(offersOwnMetrics)
@@ -180,8 +182,8 @@ export const controlPlaneOf = (draft: Draft, name: string): ControlPlane => {
     )
   }
 
-  const stacked = isStacked ? stackedEtcd(draft, members) : undefined
-  const range = flagOf(apiServers[0], 'service-node-port-range')
+  const stacked = isStacked ? deriveStackedEtcd(draft, members) : undefined
+  const range = getManifestFlag(apiServers[0], 'service-node-port-range')
   return {
     network,
     nodePortRange: range === defaults.nodePortRange ? undefined : range,
@@ -205,11 +207,11 @@ export const controlPlaneOf = (draft: Draft, name: string): ControlPlane => {
             allowEvenMembers: members.length % 2 === 0 || undefined,
           }),
         }
-      : { external: ownersEtcd(draft, apiServers) },
+      : { external: deriveExternalEtcd(draft, apiServers) },
     metrics: hasMetrics ? { enabled: true } : undefined,
     etcdImage: stacked?.image,
     listensEverywhere: apiServers
-      .filter((server) => flagOf(server, 'bind-address') !== server.host.machine.address)
+      .filter((server) => getManifestFlag(server, 'bind-address') !== server.host.machine.address)
       .map(({ host }) => host.name),
   }
 }

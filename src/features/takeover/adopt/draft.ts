@@ -3,7 +3,7 @@ import { parse } from 'yaml'
 import { isMapping, type Mapping } from '../../../base/merge.js'
 import { discardError } from '../../../base/trace.js'
 import type { MachineSpec } from '../../../model/cluster.js'
-import type { DiscoveredHost, Discovery, LiveHost } from '../../../model/survey.js'
+import type { DiscoveredHost, Discovery, LiveHost } from '../../../model/discovery.js'
 
 /** Something that a cluster file cannot express, and what the user can do about it. */
 export interface Obstacle {
@@ -44,11 +44,11 @@ export interface Draft {
   files: SideFile[]
 }
 
-export const hostsWith = ({ hosts }: Draft, role: MachineSpec['roles'][number]): Host[] =>
+export const listHostsWithRole = ({ hosts }: Draft, role: MachineSpec['roles'][number]): Host[] =>
   hosts.filter((host) => host.machine.roles.includes(role))
 
 /** Undefined if the text is not a YAML mapping. Kubernetes reads YAML 1.1. */
-export const mappingIn = (text: string | undefined): Mapping | undefined => {
+export const parseYamlMapping = (text: string | undefined): Mapping | undefined => {
   try {
     const content: unknown = parse(text ?? '', {
       version: '1.1',
@@ -89,10 +89,10 @@ export const withoutDefaults = (
 }
 
 /** The entries that all records have, with the same value. */
-export const commonOf = <Value>([first = {}, ...rest]: readonly Record<string, Value>[]): Record<
+export const findCommonEntries = <Value>([first = {}, ...rest]: readonly Record<
   string,
   Value
-> =>
+>[]): Record<string, Value> =>
   Object.fromEntries(
     Object.entries(first).filter(([key, value]) =>
       rest.every((record) => isDeepStrictEqual(record[key], value)),
@@ -100,7 +100,7 @@ export const commonOf = <Value>([first = {}, ...rest]: readonly Record<string, V
   )
 
 /** All values of each flag, in their order. */
-export const flagsIn = (args: readonly string[]): Record<string, string[]> => {
+export const parseFlagValues = (args: readonly string[]): Record<string, string[]> => {
   const flags: Record<string, string[]> = {}
   for (const [i, arg] of args.entries()) {
     const [, name, value] = /^--?([a-z][\w.-]*)(?:=(.*))?$/s.exec(arg) ?? []

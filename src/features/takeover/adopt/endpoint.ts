@@ -1,15 +1,15 @@
 import { isIP } from 'node:net'
-import { otherUsesOf } from '../../../doctor/keepalived/other-uses.js'
-import { instanceOn, proxyOn } from '../../../doctor/live/balancers.js'
-import { endpointDisagreement } from '../../../doctor/live/kubeadm-records.js'
+import { listOtherBalancerUses } from '../../../doctor/keepalived/other-uses.js'
+import { findEndpointInstance, findEndpointProxy } from '../../../doctor/live/balancers.js'
+import { describeEndpointMismatch } from '../../../doctor/live/kubeadm-records.js'
 import type { BalancerKind } from '../../../model/cluster.js'
+import { findConfiguredProcess, hasAddress } from '../../../model/discovery.js'
 import { pkiDir } from '../../../model/managed-file.js'
-import { hasAddress, programOf } from '../../../model/survey.js'
 import { kubernetesServiceIp } from '../../../render/subnet.js'
-import { compact, type Draft, type Host, hostsWith } from './draft.js'
+import { compact, type Draft, type Host, listHostsWithRole } from './draft.js'
 import type { Network } from './network.js'
 
-export interface Entry {
+export interface EndpointSettings {
   endpoint: { address?: string; name?: string; port?: number; extraNames?: string[] }
   balancer: BalancerKind
   virtualRouterId?: number
@@ -17,7 +17,7 @@ export interface Entry {
 
 /** The SANs in the API server certificates that quorate would not write itself. */
 const findExtraSans = (draft: Draft, { serviceSubnet, dnsDomain }: Network): string[] => {
-  const controlPlaneHosts = hostsWith(draft, 'control-plane')
+  const controlPlaneHosts = listHostsWithRole(draft, 'control-plane')
   const { host, address } = draft.discovery.endpoint ?? {}
   const serviceNames = [
     'kubernetes',
@@ -55,21 +55,27 @@ const keepBalancersHint = 'or leave the load balancers as they are: --keep-balan
 const adoptBalancers = (
   draft: Draft,
   balancers: readonly Host[],
-): Omit<Entry, 'endpoint'> | undefined => {
+): Omit<EndpointSettings, 'endpoint'> | undefined => {
   const { discovery, obstacles } = draft
   const setups = balancers.map((host) => ({
     host,
-    instance: instanceOn(discovery, host),
-    proxy: proxyOn(discovery, host),
+    instance: findEndpointInstance(discovery, host),
+    proxy: findEndpointProxy(discovery, host),
   }))
 
   const [first] = setups
   const areServices = setups.every(
     ({ host, proxy }) =>
       proxy &&
-      [proxy.program, 'keepalived' as const].every((component) => programOf(host, component)?.unit),
+      [proxy.program, 'keepalived' as const].every(
+        (component) => findConfiguredProcess(host, component)?.unit,
+      ),
   )
-  if (!first?.proxy || !areServices || balancers.some((host) => programOf(host, 'pacemaker'))) {
+  if (
+    !first?.proxy ||
+    !areServices ||
+    balancers.some((host) => findConfiguredProcess(host, 'pacemaker'))
+  ) {
     return undefined
   }
 
@@ -103,7 +109,7 @@ const adoptBalancers = (
 
   const { address = '', port = 0 } = discovery.endpoint ?? {}
   for (const host of balancers) {
-    for (const otherUse of otherUsesOf(host, { address, port })) {
+    for (const otherUse of listOtherBalancerUses(host, { address, port })) {
       obstacles.push({
         machine: host.name,
         what: otherUse,
@@ -123,16 +129,20 @@ const adoptBalancers = (
  * Derives the API endpoint and the balancer kind. With `keepsBalancers`, the user continues to
  * manage the load balancers.
  */
-export const entryOf = (draft: Draft, network: Network, keepsBalancers: boolean): Entry => {
+export const deriveEndpointSettings = (
+  draft: Draft,
+  network: Network,
+  keepsBalancers: boolean,
+): EndpointSettings => {
   const { host = '', address, port } = draft.discovery.endpoint ?? {}
   const endpoint = compact({
     address,
     name: isIP(host) ? undefined : host,
     port,
     extraNames: findExtraSans(draft, network),
-  }) as Entry['endpoint']
+  }) as EndpointSettings['endpoint']
 
-  const disagreement = endpointDisagreement(draft.discovery)
+  const disagreement = describeEndpointMismatch(draft.discovery)
   if (disagreement) draft.notes.push(`${disagreement} This file has the one in use.`)
 
   const addresses = new Set(draft.hosts.flatMap(({ live }) => live.resolved[host] ?? []))
@@ -148,14 +158,14 @@ export const entryOf = (draft: Draft, network: Network, keepsBalancers: boolean)
   // Nodes get their own proxies, which need no further address.
   if (
     port === 6443 &&
-    hostsWith(draft, 'control-plane').some(({ machine }) => machine.address === address)
+    listHostsWithRole(draft, 'control-plane').some(({ machine }) => machine.address === address)
   ) {
     return { endpoint, balancer: 'node-local' }
   }
 
   const managedBalancers = keepsBalancers
     ? undefined
-    : adoptBalancers(draft, hostsWith(draft, 'balancer'))
+    : adoptBalancers(draft, listHostsWithRole(draft, 'balancer'))
   if (!managedBalancers) {
     draft.notes.push(
       `The load balancer at ${host} stays yours: quorate does not configure it, also when control planes change.`,

@@ -1,14 +1,14 @@
 import { posix } from 'node:path'
-import { versionOfProgram } from '../../../bundle/pins.js'
-import { etcdPartOf } from '../../../config/etcd-versions.js'
+import { getComponentVersion } from '../../../bundle/pins.js'
+import { getEtcdBundlePart } from '../../../config/etcd-versions.js'
 import type { ExternalEtcd } from '../../../model/cluster.js'
+import { findConfiguredProcess, findHostFileText } from '../../../model/discovery.js'
 import { pkiDir } from '../../../model/managed-file.js'
 import { defaultEtcdMinor, type EtcdMinor, etcdMinors } from '../../../model/settings/etcd.js'
-import { programOf, textOf } from '../../../model/survey.js'
 import { etcdPeerUrl } from '../../../render/etcd.js'
 import type { Draft } from './draft.js'
-import { fileOfFlag } from './flag-files.js'
-import { flagOf, type Manifest } from './manifest.js'
+import { findFlagFilePath } from './flag-files.js'
+import { getManifestFlag, type Manifest } from './manifest.js'
 
 /** The first etcd version with /livez and /readyz. */
 const oldestSupported = '3.5.11'
@@ -68,7 +68,7 @@ const checkCertificateNames = ({ obstacles }: Draft, manifests: readonly Manifes
 }
 
 /** Checks the etcd members on the control planes, and derives the etcd version to run. */
-export const stackedEtcd = (draft: Draft, manifests: readonly Manifest[]): StackedEtcd => {
+export const deriveStackedEtcd = (draft: Draft, manifests: readonly Manifest[]): StackedEtcd => {
   checkMembership(draft, manifests)
   checkCertificateNames(draft, manifests)
 
@@ -111,7 +111,8 @@ export const stackedEtcd = (draft: Draft, manifests: readonly Manifest[]): Stack
   const minor =
     etcdMinors.find((candidate) => candidate === toMinor(newest?.version ?? '')) ?? defaultEtcdMinor
   const isNewer =
-    newest && compare(newest.version, versionOfProgram('etcd', etcdPartOf(minor)) ?? '') > 0
+    newest &&
+    compare(newest.version, getComponentVersion('etcd', getEtcdBundlePart(minor)) ?? '') > 0
 
   return {
     version: minor === defaultEtcdMinor ? undefined : minor,
@@ -123,18 +124,20 @@ export const stackedEtcd = (draft: Draft, manifests: readonly Manifest[]): Stack
  * Derives `spec.etcd.external`. The user continues to manage an etcd that does not run as static
  * pods on the control planes.
  */
-export const ownersEtcd = (
+export const deriveExternalEtcd = (
   draft: Draft,
   apiServers: readonly Manifest[],
 ): Partial<ExternalEtcd> => {
   const [first] = apiServers
   const endpoints = [
-    ...new Set(apiServers.flatMap((server) => flagOf(server, 'etcd-servers')?.split(',') ?? [])),
+    ...new Set(
+      apiServers.flatMap((server) => getManifestFlag(server, 'etcd-servers')?.split(',') ?? []),
+    ),
   ]
 
   const copyFlagFile = (flag: string, name: string): string => {
     const path = posix.join(draft.directories.secret, name)
-    const text = first && textOf(first.host, fileOfFlag(first, flag))
+    const text = first && findHostFileText(first.host, findFlagFilePath(first, flag))
     if (text) {
       draft.files.push({ path, text })
     } else {
@@ -155,13 +158,13 @@ export const ownersEtcd = (
   }
 
   const nodesWithEtcdUnit = draft.hosts.filter(
-    (host) => programOf(host, 'kubelet') && programOf(host, 'etcd')?.unit,
+    (host) => findConfiguredProcess(host, 'kubelet') && findConfiguredProcess(host, 'etcd')?.unit,
   )
   for (const host of nodesWithEtcdUnit) {
     const refuse = (description: string, hint: string): void =>
       void draft.obstacles.push({ machine: host.name, what: description, next: hint })
 
-    if (programOf(host, 'etcd')?.executable.startsWith('/usr/local/bin/')) {
+    if (findConfiguredProcess(host, 'etcd')?.executable.startsWith('/usr/local/bin/')) {
       refuse(
         'your etcd is in /usr/local/bin, where quorate installs its own',
         'move it to another directory, and name that in its unit',
@@ -176,7 +179,7 @@ export const ownersEtcd = (
     }
   }
 
-  const prefix = flagOf(first, 'etcd-prefix')
+  const prefix = getManifestFlag(first, 'etcd-prefix')
   draft.notes.push(
     'etcd is no static pod of the control planes, so it stays yours: quorate neither changes nor restores it.',
   )

@@ -27,7 +27,7 @@ const asComment = (text: string): string => text.replace(/^/gm, ' ')
  * The text of a cluster file, with comments. It names the files in `directories.plain` relative to
  * itself, so that both can move.
  */
-export const fileText = (
+export const renderAdoptedClusterFile = (
   name: string,
   spec: Mapping,
   notes: readonly string[],

@@ -1,11 +1,16 @@
 import { posix } from 'node:path'
 import type { FlaggedComponent } from '../../../model/cluster.js'
+import { findHostFileText } from '../../../model/discovery.js'
 import { controlPlaneSettings } from '../../../model/settings/control-plane.js'
-import { localPaths } from '../../../model/settings/kinds.js'
-import { textOf } from '../../../model/survey.js'
+import { localPaths } from '../../../model/settings/field-types.js'
 import type { Draft, Host } from './draft.js'
 import { etcdClientFiles, staticPods } from './kubeadm-defaults.js'
-import { flagOf, type Manifest, manifestOn, placeOnHost } from './manifest.js'
+import {
+  findStaticPodManifest,
+  getManifestFlag,
+  type Manifest,
+  resolveHostPath,
+} from './manifest.js'
 
 export const flaggedComponents: readonly FlaggedComponent[] = [
   'apiServer',
@@ -19,18 +24,18 @@ const fileFlags = (component: FlaggedComponent): [flag: string, isSecret: boolea
     .filter(([flag]) => flag !== 'others')
     .map(([flag, schema]) => [flag, localPaths.get(schema.unwrap())?.holds === 'secret'])
 
-export const fileOfFlag = (manifest: Manifest, flag: string): string | undefined =>
-  placeOnHost(manifest, flagOf(manifest, flag) ?? '')?.hostPath
+export const findFlagFilePath = (manifest: Manifest, flag: string): string | undefined =>
+  resolveHostPath(manifest, getManifestFlag(manifest, flag) ?? '')?.hostPath
 
 /**
  * The paths of the files on a control plane that a cluster file needs in full. Discovery reads them
  * without their secrets, or not at all.
  */
-export const flagFilesOn = (host: Host): string[] =>
+export const listFlagFiles = (host: Host): string[] =>
   flaggedComponents.flatMap((component) => {
-    const manifest = manifestOn(host, component)
+    const manifest = findStaticPodManifest(host, component)
     const flags = [...fileFlags(component).map(([flag]) => flag), ...Object.keys(etcdClientFiles)]
-    return manifest ? flags.flatMap((flag) => fileOfFlag(manifest, flag) ?? []) : []
+    return manifest ? flags.flatMap((flag) => findFlagFilePath(manifest, flag) ?? []) : []
   })
 
 /**
@@ -54,12 +59,15 @@ export const copyFlagFiles = (
 ): Record<string, string> => {
   const copies = fileFlags(component).flatMap(([flag, isSecret]) => {
     const sources = manifests
-      .filter((manifest) => flagOf(manifest, flag))
-      .map((manifest) => ({ ...manifest, text: textOf(manifest.host, fileOfFlag(manifest, flag)) }))
+      .filter((manifest) => getManifestFlag(manifest, flag))
+      .map((manifest) => ({
+        ...manifest,
+        text: findHostFileText(manifest.host, findFlagFilePath(manifest, flag)),
+      }))
     const [first] = sources
     if (!first) return []
 
-    const name = `${flagOf(first, flag)} (--${flag} of ${staticPods[component]})`
+    const name = `${getManifestFlag(first, flag)} (--${flag} of ${staticPods[component]})`
     for (const { host, text } of sources) {
       if (text === undefined) {
         draft.obstacles.push({
@@ -79,7 +87,7 @@ export const copyFlagFiles = (
     if (first.text === undefined || referencesOtherFiles(flag, first.text)) return []
 
     const baseName = flag === 'config' ? 'scheduler-config' : flag.replace(/-file$/, '')
-    const file = `${baseName}${posix.extname(flagOf(first, flag) ?? '')}`
+    const file = `${baseName}${posix.extname(getManifestFlag(first, flag) ?? '')}`
     const path = posix.join(isSecret ? draft.directories.secret : draft.directories.plain, file)
     draft.files.push({ path, text: first.text })
     return [[flag, path]]

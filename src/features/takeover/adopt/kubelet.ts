@@ -1,11 +1,18 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Mapping } from '../../../base/merge.js'
-import { type OwnedField, ownedByKubelet } from '../../../config/owned-fields.js'
+import { type OwnedField, ownedKubeletFields } from '../../../config/owned-fields.js'
 import { parseVersion } from '../../../config/versions.js'
 import type { MachineSpec } from '../../../model/cluster.js'
-import { processOf, textOf } from '../../../model/survey.js'
+import { findHostFileText, findRunningProcess } from '../../../model/discovery.js'
 import { dnsServiceIp } from '../../../render/subnet.js'
-import { type Draft, flagsIn, type Host, isSecret, mappingIn, withoutDefaults } from './draft.js'
+import {
+  type Draft,
+  type Host,
+  isSecret,
+  parseFlagValues,
+  parseYamlMapping,
+  withoutDefaults,
+} from './draft.js'
 import type { Network } from './network.js'
 
 export interface KubeletSettings {
@@ -15,11 +22,11 @@ export interface KubeletSettings {
   hasCloud: boolean
 }
 
-export const kubeletConfigOf = (host: Host): Mapping | undefined =>
-  mappingIn(textOf(host, processOf(host, 'kubelet')?.flags.config))
+export const parseHostKubeletConfig = (host: Host): Mapping | undefined =>
+  parseYamlMapping(findHostFileText(host, findRunningProcess(host, 'kubelet')?.flags.config))
 
 /** `lag` is the number of minor versions by which the kubelet is older than the API server. */
-export const kubeletVersionOf = (
+export const getKubeletVersionSkew = (
   { discovery: { api } }: Draft,
   { name }: Host,
 ): { kubeletVersion: string; lag: number } => {
@@ -107,10 +114,10 @@ export const isOwned = (
 
 /** The user's settings of a running kubelet, from its configuration file and its command line. */
 export const kubeletSettings = (draft: Draft, host: Host, network: Network): KubeletSettings => {
-  const { argv = [], executable = '' } = processOf(host, 'kubelet') ?? {}
-  const currentConfig = kubeletConfigOf(host) ?? {}
+  const { argv = [], executable = '' } = findRunningProcess(host, 'kubelet') ?? {}
+  const currentConfig = parseHostKubeletConfig(host) ?? {}
   const flags = Object.fromEntries(
-    Object.entries(flagsIn(argv)).map(([name, values]) => [
+    Object.entries(parseFlagValues(argv)).map(([name, values]) => [
       name,
       name === 'feature-gates' ? values.join() : (values.at(-1) ?? ''),
     ]),
@@ -128,7 +135,7 @@ export const kubeletSettings = (draft: Draft, host: Host, network: Network): Kub
       isOwned(
         draft,
         source,
-        ownedByKubelet.find(({ field }) => field === path),
+        ownedKubeletFields.find(({ field }) => field === path),
         path,
         value,
       ),
@@ -146,11 +153,11 @@ export const kubeletSettings = (draft: Draft, host: Host, network: Network): Kub
       return false
     }
 
-    const ownedField = ownedByKubelet.find(({ flag }) => flag === name)
+    const ownedField = ownedKubeletFields.find(({ flag }) => flag === name)
     return !isOwned(draft, source, ownedField, `--${name}`, value)
   }
 
-  const { kubeletVersion, lag } = kubeletVersionOf(draft, host)
+  const { kubeletVersion, lag } = getKubeletVersionSkew(draft, host)
   const usesServerTlsBootstrap =
     String(flags['rotate-server-certificates'] ?? currentConfig.serverTLSBootstrap) === 'true'
 

@@ -1,7 +1,7 @@
 import { posix } from 'node:path'
 import type { Mapping } from '../../../base/merge.js'
-import { textOf } from '../../../model/survey.js'
-import { flagsIn, type Host, mappingIn } from './draft.js'
+import { findHostFileText } from '../../../model/discovery.js'
+import { type Host, parseFlagValues, parseYamlMapping } from './draft.js'
 import { type StaticPod, staticPods } from './kubeadm-defaults.js'
 
 export interface Container extends Mapping {
@@ -34,9 +34,10 @@ export const manifestPath = (pod: StaticPod): string =>
  * Undefined if the machine has no such file, or the file has no container with the name that
  * kubeadm uses.
  */
-export const manifestOn = (host: Host, pod: StaticPod): Manifest | undefined => {
+export const findStaticPodManifest = (host: Host, pod: StaticPod): Manifest | undefined => {
   const path = manifestPath(pod)
-  const { metadata = {}, spec } = (mappingIn(textOf(host, path)) ?? {}) as Partial<Manifest>
+  const { metadata = {}, spec } = (parseYamlMapping(findHostFileText(host, path)) ??
+    {}) as Partial<Manifest>
   const container = Array.isArray(spec?.containers)
     ? spec.containers.find((candidate) => candidate?.name === staticPods[pod])
     : undefined
@@ -48,16 +49,16 @@ export const manifestOn = (host: Host, pod: StaticPod): Manifest | undefined => 
     metadata,
     spec,
     container,
-    flags: flagsIn([...(container.command ?? []), ...(container.args ?? [])].map(String)),
+    flags: parseFlagValues([...(container.command ?? []), ...(container.args ?? [])].map(String)),
   }
 }
 
 /** The effective value of a flag: the last one on the command line. */
-export const flagOf = (manifest: Manifest | undefined, name: string): string | undefined =>
+export const getManifestFlag = (manifest: Manifest | undefined, name: string): string | undefined =>
   manifest?.flags[name]?.at(-1)
 
 /** Maps a path in the container to its hostPath volume and to the path on the machine. */
-export const placeOnHost = (
+export const resolveHostPath = (
   { container, spec }: Manifest,
   path: string,
 ): { volume: string; hostPath: string } | undefined => {

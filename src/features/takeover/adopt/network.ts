@@ -1,14 +1,14 @@
 import {
   formatAddress,
+  isInRange,
   parseAddress,
   parseCidr,
   subnetsOverlap,
-  within,
 } from '../../../base/ipv4.js'
 import { defaults } from '../../../config/defaults.js'
 import type { MachineSpec } from '../../../model/cluster.js'
-import { type Draft, type Host, mappingIn } from './draft.js'
-import { flagOf, type Manifest } from './manifest.js'
+import { type Draft, type Host, parseYamlMapping } from './draft.js'
+import { getManifestFlag, type Manifest } from './manifest.js'
 
 export interface Network {
   podSubnet: string
@@ -27,15 +27,16 @@ const findPodSubnet = (
   { discovery: { api } }: Draft,
   controllerManager: Manifest | undefined,
 ): unknown => {
-  const { networking } = (mappingIn(api?.configMaps['kubeadm-config']?.ClusterConfiguration) ??
-    {}) as { networking?: Partial<Network> }
+  const { networking } = (parseYamlMapping(
+    api?.configMaps['kubeadm-config']?.ClusterConfiguration,
+  ) ?? {}) as { networking?: Partial<Network> }
   const containers: { env?: { name: string; value?: string }[] }[] =
     api?.daemonSets?.flatMap((daemonSet) => daemonSet.spec?.template?.spec?.containers ?? []) ?? []
 
   return (
-    flagOf(controllerManager, 'cluster-cidr') ||
+    getManifestFlag(controllerManager, 'cluster-cidr') ||
     networking?.podSubnet ||
-    mappingIn(api?.configMaps['kube-proxy']?.['config.conf'])?.clusterCIDR ||
+    parseYamlMapping(api?.configMaps['kube-proxy']?.['config.conf'])?.clusterCIDR ||
     api?.configMaps['cilium-config']?.['cluster-pool-ipv4-cidr'] ||
     containers.flatMap(({ env = [] }) => env).find(({ name }) => name === 'CALICO_IPV4POOL_CIDR')
       ?.value
@@ -46,7 +47,7 @@ const findPodSubnet = (
  * Derives the subnets that the components use. An unusable subnet is recorded as an obstacle and
  * replaced by the default, so that the other settings can still be validated.
  */
-export const networkOf = (
+export const deriveNetworkSettings = (
   draft: Draft,
   apiServers: readonly Manifest[],
   controllerManager: Manifest | undefined,
@@ -71,7 +72,7 @@ export const networkOf = (
   }
 
   const serviceSubnets = new Set(
-    apiServers.map((server) => flagOf(server, 'service-cluster-ip-range')),
+    apiServers.map((server) => getManifestFlag(server, 'service-cluster-ip-range')),
   )
   return {
     podSubnet: resolveSubnet('podSubnet', findPodSubnet(draft, controllerManager)),
@@ -114,7 +115,7 @@ export const machineSubnets = (
     const block = parseCidr(subnet)
     return (
       block !== undefined &&
-      hosts.every(({ machine }) => within(parseAddress(machine.address) ?? -1, block))
+      hosts.every(({ machine }) => isInRange(parseAddress(machine.address) ?? -1, block))
     )
   }
 
@@ -122,7 +123,7 @@ export const machineSubnets = (
 }
 
 /** Finds a pod or Service subnet that overlaps the machine subnet, which kubeadm allows. */
-export const overlapOf = (
+export const findOverlappingSubnet = (
   { podSubnet, serviceSubnet }: Network,
   machineSubnet: string,
 ): string | undefined =>

@@ -1,5 +1,5 @@
 import type { MachineSpec } from '../../../model/cluster.js'
-import { type DeclaredTaint, taintText } from '../../../model/node.js'
+import { type DeclaredTaint, formatTaint } from '../../../model/node.js'
 import { compact, type Draft, type Host } from './draft.js'
 
 const zoneLabel = 'topology.kubernetes.io/zone'
@@ -28,7 +28,7 @@ export const nodeSettings = (
     labels: Object.fromEntries(
       Object.entries(labels).filter(([key]) => !systemManagedKeys.test(key)),
     ),
-    taints: taints.filter(({ key }) => !systemManagedKeys.test(key)).map(taintText),
+    taints: taints.filter(({ key }) => !systemManagedKeys.test(key)).map(formatTaint),
   }) as Pick<MachineSpec, 'zone' | 'labels' | 'taints'> | undefined
 
   return {

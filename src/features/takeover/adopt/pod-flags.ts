@@ -1,4 +1,4 @@
-import { hiddenValue } from '../../../model/survey.js'
+import { redactedValue } from '../../../model/discovery.js'
 import { etcdHealthPort } from '../../../render/etcd.js'
 import { type Draft, isSecret } from './draft.js'
 import { kubeadmFlags, type StaticPod } from './kubeadm-defaults.js'
@@ -33,7 +33,7 @@ export const offersOwnMetrics = ({ host, flags }: Manifest): boolean => {
  * Returns the flags of a static pod that the user has customised, each with all its values. Omits
  * flags that are derived from other cluster file fields.
  */
-export const ownersFlags = (
+export const findUserFlags = (
   draft: Draft,
   pod: StaticPod,
   manifest: Manifest,
@@ -72,7 +72,7 @@ export const ownersFlags = (
     if (derived.includes(name) || (name === 'listen-metrics-urls' && offersOwnMetrics(manifest))) {
       return []
     }
-    if (values.some((value) => value.includes(hiddenValue) || isSecret(name, value))) {
+    if (values.some((value) => value.includes(redactedValue) || isSecret(name, value))) {
       return refuse(
         `has a secret in --${name}, and a cluster file contains none`,
         'move it to a file that the component reads, or remove the flag',

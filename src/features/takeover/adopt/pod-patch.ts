@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Mapping } from '../../../base/merge.js'
-import { hiddenValue } from '../../../model/survey.js'
+import { redactedValue } from '../../../model/discovery.js'
 import { compact, type Draft, isSecret, withoutDefaults } from './draft.js'
 import { isKubeadmVolume, kubeadmFields, type StaticPod } from './kubeadm-defaults.js'
 import type { Manifest } from './manifest.js'
@@ -13,7 +13,7 @@ const derivedFields =
  * Returns the user's changes to a static pod, other than flags, as a strategic merge patch. Omits
  * `replacedVolumes`, for which quorate mounts its own.
  */
-export const ownersPatch = (
+export const buildUserPatch = (
   draft: Draft,
   pod: StaticPod,
   manifest: Manifest,
@@ -24,7 +24,7 @@ export const ownersPatch = (
     void draft.obstacles.push({ machine: host.name, what: `${path} ${description}`, next: hint })
 
   for (const { name, value = '' } of spec.containers.flatMap(({ env = [] }) => env)) {
-    if (isSecret(name, String(value)) || String(value).includes(hiddenValue)) {
+    if (isSecret(name, String(value)) || String(value).includes(redactedValue)) {
       refuse(
         `has a secret in the variable ${name}, and a cluster file contains none`,
         'remove it. For a proxy with a login, set spec.proxy with apiServer: true after quorate adopt',

@@ -2,12 +2,12 @@ import { posix } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { stringify } from 'yaml'
 import type { Mapping } from '../../../base/merge.js'
-import { commonOf, type Draft } from './draft.js'
+import { type Draft, findCommonEntries } from './draft.js'
 import { copyFlagFiles } from './flag-files.js'
 import { isKubeadmVolume, type StaticPod, staticPods } from './kubeadm-defaults.js'
-import { flagOf, type Manifest, placeOnHost } from './manifest.js'
-import { ownersFlags } from './pod-flags.js'
-import { ownersPatch } from './pod-patch.js'
+import { getManifestFlag, type Manifest, resolveHostPath } from './manifest.js'
+import { findUserFlags } from './pod-flags.js'
+import { buildUserPatch } from './pod-patch.js'
 
 /** The user's settings of one control plane component, as fields of the cluster file. */
 export interface PodSettings {
@@ -21,9 +21,11 @@ export interface PodSettings {
  * the same path.
  */
 const findReplacedVolumes = (manifest: Manifest, files: Record<string, string>): Set<string> => {
-  const auditLogPath = files['audit-policy-file'] ? flagOf(manifest, 'audit-log-path') : undefined
+  const auditLogPath = files['audit-policy-file']
+    ? getManifestFlag(manifest, 'audit-log-path')
+    : undefined
   const paths = [
-    ...Object.keys(files).map((flag) => flagOf(manifest, flag)),
+    ...Object.keys(files).map((flag) => getManifestFlag(manifest, flag)),
     ...(auditLogPath?.startsWith('/') ? [auditLogPath, posix.dirname(auditLogPath)] : []),
   ]
 
@@ -43,7 +45,7 @@ const requireSameOnAllHosts = (
   if (!first) return
 
   for (const { manifest, flags, patch } of others) {
-    const common = commonOf([first.flags, flags])
+    const common = findCommonEntries([first.flags, flags])
     const names = Object.keys({ ...first.flags, ...flags })
       .filter((name) => !(name in common))
       .map((name) => `--${name}`)
@@ -72,8 +74,8 @@ export const podSettings = (
   const files = pod === 'etcd' ? {} : copyFlagFiles(draft, pod, manifests)
   const customisations = manifests.map((manifest) => ({
     manifest,
-    flags: ownersFlags(draft, pod, manifest, dnsDomain),
-    patch: ownersPatch(draft, pod, manifest, findReplacedVolumes(manifest, files)),
+    flags: findUserFlags(draft, pod, manifest, dnsDomain),
+    patch: buildUserPatch(draft, pod, manifest, findReplacedVolumes(manifest, files)),
   }))
 
   requireSameOnAllHosts(draft, pod, customisations)
@@ -83,8 +85,10 @@ export const podSettings = (
   const { manifest, patch } = first
   const flags = Object.entries(first.flags).filter(([name]) => !(name in files))
 
-  const auditLogPath = files['audit-policy-file'] ? flagOf(manifest, 'audit-log-path') : undefined
-  const logOnHost = auditLogPath && placeOnHost(manifest, auditLogPath)?.hostPath
+  const auditLogPath = files['audit-policy-file']
+    ? getManifestFlag(manifest, 'audit-log-path')
+    : undefined
+  const logOnHost = auditLogPath && resolveHostPath(manifest, auditLogPath)?.hostPath
   if (logOnHost && logOnHost !== auditLogPath) {
     draft.notes.push(
       `The audit log continues in ${auditLogPath} on the control planes, instead of ${logOnHost}.`,
@@ -104,7 +108,7 @@ export const podSettings = (
   const flagPaths = flags.flatMap(([name, values]) =>
     name === 'audit-log-path'
       ? []
-      : values.flatMap((value) => placeOnHost(manifest, value)?.hostPath ?? []),
+      : values.flatMap((value) => resolveHostPath(manifest, value)?.hostPath ?? []),
   )
 
   const hostOnlyPaths = [...new Set([...(mountedPaths ?? []), ...flagPaths])].filter(

@@ -5,10 +5,10 @@ import {
 } from '../../../client/kubernetes.js'
 import { queryApiServer } from '../../../drain/access.js'
 import { type Problem, problem } from '../../../model/problem.js'
-import { isByPolicy } from '../../../observe/restrictions.js'
-import type { Context } from '../../../operate/change/context.js'
+import { isPolicyRejection } from '../../../observe/restrictions.js'
+import type { ChangeContext } from '../../../operate/change/context.js'
 import { probeNamespace, probeObjects } from '../../../render/probe.js'
-import { isUnfinished } from './record.js'
+import { isTakeoverUnfinished } from './record.js'
 
 /** Longer than the default timeout of a webhook, whose failure the API server may then ignore. */
 const dryRun = { dryRun: true, deadlineMs: 12_000 }
@@ -35,7 +35,7 @@ const findRejections = async (
 
       const isRejection =
         /failed calling webhook|denied (the )?request/.test(error.text) ||
-        (!usesDefaultNamespace && isByPolicy(error))
+        (!usesDefaultNamespace && isPolicyRejection(error))
       return isRejection
         ? [
             `${object.kind}${usesDefaultNamespace ? ' (tried in the namespace default)' : ''}: ${error.text}`,
@@ -55,8 +55,8 @@ const findRejections = async (
 export const validateAdmission = async ({
   baseline: { cluster, takeover, intended },
   session,
-}: Context): Promise<Problem[]> => {
-  if (!isUnfinished(takeover) || intended) return []
+}: ChangeContext): Promise<Problem[]> => {
+  if (!isTakeoverUnfinished(takeover) || intended) return []
 
   const { ctx } = await session()
   // Without an API server, a check refuses the takeover.

@@ -1,20 +1,20 @@
-import type { WithWorkplace } from '../../../machine/workplace.js'
+import type { WithScratchRunner } from '../../../machine/scratch-runner.js'
 import type { Session } from '../../../operate/access/session.js'
-import { provenBackup } from '../../../operate/backup/verified-backup.js'
-import type { Context } from '../../../operate/change/context.js'
+import { saveVerifiedBackup as provenBackup } from '../../../operate/backup/verified-backup.js'
+import type { ChangeContext } from '../../../operate/change/context.js'
 import type { Preparation } from '../../../operate/reconcile/plan/round.js'
 import type { StepWork } from '../../../steps/step.js'
 import { backupStage } from '../plan.js'
-import { keepTakeover, type Takeover } from './record.js'
+import { saveTakeover, type Takeover } from './record.js'
 
 /** Throws backup-not-proven and the errors of `saveBackup`. */
 const saveVerifiedBackup = async (
   session: Session,
   takeover: Takeover,
-  withRunner: WithWorkplace,
+  withRunner: WithScratchRunner,
 ): Promise<void> => {
   const backup = await provenBackup(session, 'before-takeover', withRunner)
-  await keepTakeover(session.state, { ...takeover, backup })
+  await saveTakeover(session.state, { ...takeover, backup })
   session.ctx.emit({
     type: 'note',
     level: 'info',
@@ -28,7 +28,7 @@ const saveVerifiedBackup = async (
  */
 export const backupBeforeTakeover = ({
   baseline: { takeover, intended },
-}: Context): Preparation[] => {
+}: ChangeContext): Preparation[] => {
   if (!takeover || takeover.backup !== undefined || intended?.restore) return []
 
   const preparation: Preparation = (session, bundles) => {

@@ -1,14 +1,14 @@
 import { type Problem, problem } from '../../../model/problem.js'
-import type { Identified } from '../../../operate/change/identify.js'
+import type { IdentifiedCluster } from '../../../operate/change/identify.js'
 import { keptMachines } from '../model.js'
-import { isUnfinished } from './record.js'
+import { isTakeoverUnfinished } from './record.js'
 
 /**
  * Until the takeover has finished, refuses commands that rely on what it installs. Commands that
  * apply the file, and a restore, perform the takeover themselves.
  */
-export const unfinishedTakeover = ({ cluster, takeover, intent }: Identified): Problem[] =>
-  isUnfinished(takeover) && (intent.kind !== 'apply' || intent.needsHealth)
+export const unfinishedTakeover = ({ cluster, takeover, intent }: IdentifiedCluster): Problem[] =>
+  isTakeoverUnfinished(takeover) && (intent.kind !== 'apply' || intent.needsHealth)
     ? [problem('takeover-unfinished', { cluster: cluster.name, what: 'this command' })]
     : []
 
@@ -16,7 +16,7 @@ export const unfinishedTakeover = ({ cluster, takeover, intent }: Identified): P
  * Refuses `leave` while machines have `keep`: the user of an adopted cluster may expect it to
  * remove only quorate, and not the cluster.
  */
-export const keptByOwner = ({ cluster, files }: Identified): Problem[] =>
+export const refuseLeavingAdoptedCluster = ({ cluster, files }: IdentifiedCluster): Problem[] =>
   [cluster, ...files].some((file) => keptMachines(file).length > 0)
     ? [problem('adopted-cluster-stays', { cluster: cluster.name })]
     : []

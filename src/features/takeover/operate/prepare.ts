@@ -3,16 +3,16 @@ import { hostname, userInfo } from 'node:os'
 import { replaceFile } from '../../../base/atomic-file.js'
 import { discardError } from '../../../base/trace.js'
 import type { Cluster, MachineSpec } from '../../../model/cluster.js'
-import { targetOf } from '../../../operate/access/place.js'
+import { createTarget } from '../../../operate/access/cluster-target.js'
 import { openSession } from '../../../operate/access/session.js'
-import { isOnlyWorker } from '../../../operate/change/baseline.js'
+import { isWorkerOnly } from '../../../operate/change/baseline.js'
 import type { CommandOptions } from '../../../operate/options.js'
 import { writeKubeconfig } from '../../../operate/reconcile/plan/build.js'
-import { keepApplied } from '../../../operate/state/applied.js'
-import { requireApi } from '../../../steps/ask-api.js'
-import { ownersDigests } from '../steps/owners-files.js'
-import { ownersObjects } from '../steps/owners-objects.js'
-import { keepTakeover, type Takeover } from './record.js'
+import { writeApplied } from '../../../operate/state/applied.js'
+import { requireApi } from '../../../steps/api-access.js'
+import { readOriginalDigests } from '../steps/original-files.js'
+import { readOriginalObjects } from '../steps/original-objects.js'
+import { saveTakeover, type Takeover } from './record.js'
 
 /**
  * Records a kubeadm cluster as the running one, so that `quorate apply` takes it over. Its CAs
@@ -24,7 +24,7 @@ export const prepareTakeover = async (
   adoptedCluster: Cluster,
   { emit, signal }: CommandOptions,
 ): Promise<void> => {
-  const target = targetOf(adoptedCluster, 'hosts')
+  const target = createTarget(adoptedCluster, 'hosts')
   const session = await openSession(target, { emit, signal, bundleDigest: '', readOnly: false })
   const { cluster, ctx, fleet, pki, state } = session
 
@@ -32,9 +32,9 @@ export const prepareTakeover = async (
     const { name, address } = machine
     await pki?.filesFor(cluster, machine)
     try {
-      return { name, address, files: await ownersDigests(fleet.machine(name), machine) }
+      return { name, address, files: await readOriginalDigests(fleet.machine(name), machine) }
     } catch (error) {
-      if (!isOnlyWorker(machine)) throw error
+      if (!isWorkerOnly(machine)) throw error
       discardError(error)
       return { name, address }
     }
@@ -42,10 +42,10 @@ export const prepareTakeover = async (
 
   try {
     const machines = await Promise.all(cluster.machines.map(inspectMachine))
-    await keepTakeover(state, {
+    await saveTakeover(state, {
       v: 1,
       machines,
-      objects: await ownersObjects(ctx, await requireApi(ctx)),
+      objects: await readOriginalObjects(ctx, await requireApi(ctx)),
     })
 
     await writeKubeconfig(session, undefined)
@@ -55,7 +55,7 @@ export const prepareTakeover = async (
 
     // No CAs match these empty digests, so the takeover is recorded as a change even if the file
     // stays as it is.
-    await keepApplied(state, {
+    await writeApplied(state, {
       v: 1,
       generation: 0,
       at,

@@ -1,8 +1,8 @@
 import type { KubernetesClient } from '../../../client/kubernetes.js'
-import type { Target } from '../../../operate/access/place.js'
-import { withSession } from '../../../operate/access/target.js'
+import type { Target } from '../../../operate/access/cluster-target.js'
+import { withSession } from '../../../operate/access/find-target.js'
 import type { CommandOptions } from '../../../operate/options.js'
-import { requireApi } from '../../../steps/ask-api.js'
+import { requireApi } from '../../../steps/api-access.js'
 import { needsKeptProxy } from '../model.js'
 
 /**

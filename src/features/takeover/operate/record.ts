@@ -55,11 +55,11 @@ export const readTakeover = async (state: Pick<StateDir, 'dir'>): Promise<Takeov
 }
 
 /** Writes the record, or deletes it when no machine remains. */
-export const keepTakeover = (state: Pick<StateDir, 'dir'>, takeover: Takeover): Promise<void> =>
+export const saveTakeover = (state: Pick<StateDir, 'dir'>, takeover: Takeover): Promise<void> =>
   takeover.machines.length > 0
     ? replaceFile(getRecordPath(state), JSON.stringify(takeover), { mode: 0o600 })
     : rm(getRecordPath(state), { force: true })
 
 /** Whether the cluster as a whole still waits for `quorate apply`. */
-export const isUnfinished = (takeover: Takeover | undefined): takeover is Takeover =>
+export const isTakeoverUnfinished = (takeover: Takeover | undefined): takeover is Takeover =>
   takeover !== undefined && !takeover.ended

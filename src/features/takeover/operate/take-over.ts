@@ -6,39 +6,44 @@ import { replaceFile } from '../../../base/atomic-file.js'
 import { fallBackTo } from '../../../base/trace.js'
 import type { FindHost } from '../../../config/host-addresses.js'
 import { loadClusterFile } from '../../../config/load.js'
-import { labelFault } from '../../../config/rules/names.js'
-import { type CommonLogin, wayToNamed } from '../../../discover/logins.js'
-import { nameOf } from '../../../discover/machines.js'
-import { withDiscovery } from '../../../discover/survey-cluster.js'
-import type { Reach } from '../../../discover/survey-servers.js'
+import { explainInvalidLabel } from '../../../config/rules/names.js'
+import { withDiscovery } from '../../../discover/cluster.js'
+import { type CommonLogin, parseSshRoute } from '../../../discover/logins.js'
+import { getDiscoveredClusterName } from '../../../discover/machines.js'
+import type { DiscoveryAccess } from '../../../discover/servers.js'
 import type { Cluster } from '../../../model/cluster.js'
-import { describe } from '../../../model/codes.js'
+import { getProblemTexts } from '../../../model/codes.js'
+import type { Discovery } from '../../../model/discovery.js'
 import { pkiDir } from '../../../model/managed-file.js'
-import { problem, problemError, requireNone } from '../../../model/problem.js'
+import { problem, problemError, throwIfProblems } from '../../../model/problem.js'
 import { problemCodes } from '../../../model/problem-codes.js'
-import type { Discovery } from '../../../model/survey.js'
-import { changing } from '../../../operate/change/locks.js'
-import { balancersIn, observedHere } from '../../../operate/commands/observe.js'
+import { withLocalLocks } from '../../../operate/change/locks.js'
+import { listObservedClusters, listRecordedBalancers } from '../../../operate/commands/observe.js'
 import type { ChangeOptions } from '../../../operate/options.js'
 import { readApplied } from '../../../operate/state/applied.js'
-import type { Applied } from '../../../operate/state/change-record.js'
+import type { ChangeRecord } from '../../../operate/state/change-record.js'
 import { forgetObserved, readObserved } from '../../../operate/state/observed.js'
-import { type StateDir, stateOf } from '../../../operate/state/state.js'
+import { getStateDir, type StateDir } from '../../../operate/state/state.js'
 import {
   adoptCAs,
   caFileNames,
   caNames,
-  makeCaFiles,
+  generateCaFiles,
   readCertificate,
   replaceCAs,
-} from '../../../pki/authorities.js'
-import { foreignCAs } from '../../../pki/foreign-authorities.js'
+} from '../../../pki/cas.js'
+import { validateForeignCAs } from '../../../pki/foreign-cas.js'
 import { sameKey } from '../../../pki/same-key.js'
-import { type Described, describeCluster, hostsOf, type Wishes } from '../adopt/cluster-file.js'
+import {
+  type ClusterFileOptions,
+  describeCluster,
+  type GeneratedClusterFile,
+  listLiveHosts,
+} from '../adopt/cluster-file.js'
 import type { Obstacle, SideFile } from '../adopt/draft.js'
-import { flagFilesOn } from '../adopt/flag-files.js'
-import { otherKind } from '../adopt/foundation.js'
-import { manifestOn } from '../adopt/manifest.js'
+import { listFlagFiles } from '../adopt/flag-files.js'
+import { findStaticPodManifest } from '../adopt/manifest.js'
+import { findInstallerObstacles } from '../adopt/prerequisites.js'
 import { prepareTakeover } from './prepare.js'
 
 export interface TakeoverRequest extends ChangeOptions, CommonLogin {
@@ -58,12 +63,12 @@ export interface TakeoverRequest extends ChangeOptions, CommonLogin {
   keepBalancers?: boolean
 }
 
-export interface TakenOver extends Pick<Applied, 'cluster' | 'by' | 'at' | 'generation'> {
+export interface TakenOver extends Pick<ChangeRecord, 'cluster' | 'by' | 'at' | 'generation'> {
   file: string
-  takeover: Pick<Described, 'notes'>
+  takeover: Pick<GeneratedClusterFile, 'notes'>
 }
 
-type HostAccess = Pick<Reach, 'hosts' | 'getMachine'>
+type HostAccess = Pick<DiscoveryAccess, 'hosts' | 'getMachine'>
 
 const readHostFile = async (
   { hosts, getMachine }: HostAccess,
@@ -79,7 +84,7 @@ const readHostFile = async (
  * results, this one contains secrets.
  */
 const withFlagFiles = async (discovery: Discovery, access: HostAccess): Promise<Discovery> => {
-  const paths = new Map(hostsOf(discovery).map((host) => [host.name, flagFilesOn(host)]))
+  const paths = new Map(listLiveHosts(discovery).map((host) => [host.name, listFlagFiles(host)]))
   const hosts = discovery.hosts.map(async (host) => {
     const flagPaths = paths.get(host.name) ?? []
     const texts = await Promise.all(flagPaths.map((path) => readHostFile(access, host.name, path)))
@@ -104,27 +109,27 @@ const collectCAs = async (
   discovery: Discovery,
   access: HostAccess,
 ): Promise<{ files: Record<string, string>; obstacles: Obstacle[] }> => {
-  const controlPlaneHosts = hostsOf(discovery).filter(({ machine }) =>
+  const controlPlaneHosts = listLiveHosts(discovery).filter(({ machine }) =>
     machine.roles.includes('control-plane'),
   )
   const machine =
     (controlPlaneHosts.find(({ live }) => live.digests[`${pkiDir}/ca.key`]) ?? controlPlaneHosts[0])
       ?.name ?? ''
-  const isStacked = controlPlaneHosts.some((host) => manifestOn(host, 'etcd'))
+  const isStacked = controlPlaneHosts.some((host) => findStaticPodManifest(host, 'etcd'))
   const texts = await Promise.all(
     caFileNames.map(async (name) => [
       name,
       await readHostFile(access, machine, `${pkiDir}/${name}`),
     ]),
   )
-  const { files, unusable } = await foreignCAs(
+  const { files, unusable } = await validateForeignCAs(
     Object.fromEntries(texts),
     caNames.filter((name) => isStacked || name !== 'etcd/ca'),
   )
 
   const hint = `give the control planes a certificate and a key in ${pkiDir} that can sign for all their names`
   return {
-    files: { ...files, ...(isStacked ? {} : await makeCaFiles('etcd/ca')) },
+    files: { ...files, ...(isStacked ? {} : await generateCaFiles('etcd/ca')) },
     obstacles: unusable.map(({ name, reason }) => ({
       machine,
       what: `quorate cannot sign with ${pkiDir}/${name}: ${reason}`,
@@ -136,7 +141,7 @@ const collectCAs = async (
 /** The cluster file comes last, so that it never names a missing file. */
 const writeClusterFiles = async (
   file: string,
-  { text, files }: Described,
+  { text, files }: GeneratedClusterFile,
   secretDirectory: string,
 ): Promise<void> => {
   for (const { path, text } of files) {
@@ -153,7 +158,8 @@ const createHostResolver =
   (discovery: Discovery): FindHost =>
   async (_, host) => ({
     address:
-      hostsOf(discovery).find(({ machine }) => machine.hostName === host)?.machine.address ?? '',
+      listLiveHosts(discovery).find(({ machine }) => machine.hostName === host)?.machine.address ??
+      '',
   })
 
 /**
@@ -162,7 +168,7 @@ const createHostResolver =
  */
 const findClusterFileObstacles = async (
   discovery: Discovery,
-  options: Omit<Wishes, 'directories'>,
+  options: Omit<ClusterFileOptions, 'directories'>,
 ): Promise<Obstacle[]> => {
   const directory = await mkdtemp(join(tmpdir(), 'quorate-adopt-'))
   try {
@@ -181,7 +187,7 @@ const findClusterFileObstacles = async (
 
     const stripDirectory = (text: string): string => text.replaceAll(`${directory}/`, '')
     const ruleObstacles = errors.map((error): Obstacle => {
-      const { message, remedy } = describe(error)
+      const { message, remedy } = getProblemTexts(error)
       return {
         what: stripDirectory(`a cluster file cannot have this (${error.code}): ${message}`),
         next: stripDirectory(`change the cluster accordingly. For a cluster file: ${remedy}`),
@@ -200,9 +206,9 @@ const isAbsentOrIdentical = async ({ path, text }: SideFile): Promise<boolean> =
 /** Adds a number to the name until no file with different content would be replaced. */
 const chooseFileNames = async (
   discovery: Discovery,
-  options: Omit<Wishes, 'directories'>,
+  options: Omit<ClusterFileOptions, 'directories'>,
   state: StateDir,
-): Promise<Described & { file: string; secret: string }> => {
+): Promise<GeneratedClusterFile & { file: string; secret: string }> => {
   for (let suffix = 1; ; suffix++) {
     const base = suffix === 1 ? options.name : `${options.name}-${suffix}`
     const file = resolve(`${base}.yaml`)
@@ -224,8 +230,8 @@ export const takeOverDiscovered = async (
   access: HostAccess,
   request: TakeoverRequest,
 ): Promise<TakenOver> => {
-  const { host, name = nameOf(initialDiscovery), keepBalancers } = request
-  const nameError = labelFault(name)
+  const { host, name = getDiscoveredClusterName(initialDiscovery), keepBalancers } = request
+  const nameError = explainInvalidLabel(name)
   if (nameError) {
     throw problemError('invalid-usage', {
       command: 'adopt',
@@ -238,7 +244,7 @@ export const takeOverDiscovered = async (
     const problems = obstacles.map(({ machine, ...data }) =>
       problem('takeover-obstacle', data, machine ? { machine } : {}),
     )
-    if (problems.length > 0) requireNone([...problems, problem('takeover-refused', { host })])
+    if (problems.length > 0) throwIfProblems([...problems, problem('takeover-refused', { host })])
   }
 
   const notAdoptableError = (reason: string): Error =>
@@ -253,7 +259,7 @@ export const takeOverDiscovered = async (
     throw notAdoptableError('it runs no part of a Kubernetes cluster')
   }
 
-  refuse(otherKind(initialDiscovery))
+  refuse(findInstallerObstacles(initialDiscovery))
   const [discovery, cas] = await Promise.all([
     withFlagFiles(initialDiscovery, access),
     collectCAs(initialDiscovery, access),
@@ -263,7 +269,7 @@ export const takeOverDiscovered = async (
     ...(await findClusterFileObstacles(discovery, { name, keepBalancers })),
   ])
 
-  const state = stateOf(name, 'hosts')
+  const state = getStateDir(name, 'hosts')
 
   const adopt = async (): Promise<TakenOver> => {
     const knownCA =
@@ -281,12 +287,12 @@ export const takeOverDiscovered = async (
     await writeClusterFiles(file, clusterFile, secret)
 
     const { cluster, problems } = await loadClusterFile(file, createHostResolver(discovery))
-    requireNone(problems.filter(({ severity }) => severity === 'error'))
+    throwIfProblems(problems.filter(({ severity }) => severity === 'error'))
     if (!(await adoptCAs(state.pki, cas.files))) await replaceCAs(state.pki, cas.files)
     await prepareTakeover(cluster as Cluster, request)
     await forgetObserved(state)
 
-    const { by, at, generation } = (await readApplied(state)) as Applied
+    const { by, at, generation } = (await readApplied(state)) as ChangeRecord
     return {
       cluster: cluster as Cluster,
       file,
@@ -297,7 +303,7 @@ export const takeOverDiscovered = async (
     }
   }
 
-  return changing('adopt', [{ cluster: { name }, state }], request, adopt, () => ({
+  return withLocalLocks('adopt', [{ cluster: { name }, state }], request, adopt, () => ({
     ok: true,
     changed: 0,
   }))
@@ -310,8 +316,8 @@ export const takeOverDiscovered = async (
  */
 export const takeOver = async (request: TakeoverRequest): Promise<TakenOver> => {
   const { host, furtherHosts = [] } = request
-  const { address } = wayToNamed(host, request, 'adopt')
-  const observed = (await observedHere()).find(({ cluster }) =>
+  const { address } = parseSshRoute(host, request, 'adopt')
+  const observed = (await listObservedClusters()).find(({ cluster }) =>
     cluster.machines.some((machine) =>
       [machine.name, machine.address, machine.hostName, machine.ssh?.address].includes(address),
     ),
@@ -320,7 +326,7 @@ export const takeOver = async (request: TakeoverRequest): Promise<TakenOver> => 
   const discoveryRequest = {
     ...request,
     hosts: [host, ...furtherHosts],
-    known: balancersIn(observed),
+    known: listRecordedBalancers(observed),
     command: 'adopt',
   }
 

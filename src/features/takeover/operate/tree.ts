@@ -1,27 +1,27 @@
-import { type Cluster, controlPlanes, nodes, sameMachine } from '../../../model/cluster.js'
+import { type Cluster, controlPlanes, isSameMachine, nodes } from '../../../model/cluster.js'
 import type { Session } from '../../../operate/access/session.js'
 import type { Contribution } from '../../../operate/change/contribution.js'
-import { previousEntry } from '../../../operate/reconcile/machines/pinned-clients.js'
-import { possibleFiles } from '../../../operate/state/applied.js'
+import { findPreviousEndpointMachine } from '../../../operate/reconcile/machines/pinned-clients.js'
+import { readPossibleSpecs } from '../../../operate/state/applied.js'
 import { isColocated } from '../../../render/endpoint.js'
-import type { Adopted } from '../../../steps/context.js'
+import type { AdoptedState } from '../../../steps/context.js'
 import { takeoverStage } from '../plan.js'
 import { listensEverywhere } from '../render.js'
 import { serveNewNames } from '../steps/api-names.js'
 import { takeOverBalancers } from '../steps/balancers.js'
-import { endOwnersKubeletFlags } from '../steps/kubelet-flags.js'
+import { unsetKubeletExtraArgs } from '../steps/kubelet-flags.js'
 import { withKubernetesService, withoutSpareSlice } from '../steps/kubernetes-service.js'
-import { setOwnersFilesAside } from '../steps/owners-files.js'
+import { setOriginalFilesAside } from '../steps/original-files.js'
 import { readyPodsWork } from '../steps/ready-pods.js'
-import { keepTakeover, readTakeover, type Takeover } from './record.js'
+import { readTakeover, saveTakeover, type Takeover } from './record.js'
 
 /** A machine with another address is a different host, which was never adopted. */
 const listAdoptedMachines = (cluster: Cluster, { machines }: Takeover): Takeover['machines'] =>
   machines.filter((adoptedMachine) =>
-    cluster.machines.some((machine) => sameMachine(adoptedMachine, machine)),
+    cluster.machines.some((machine) => isSameMachine(adoptedMachine, machine)),
   )
 
-export const adoptedIn = (cluster: Cluster, takeover: Takeover): Adopted => ({
+export const toAdoptedState = (cluster: Cluster, takeover: Takeover): AdoptedState => ({
   machines: new Map(listAdoptedMachines(cluster, takeover).map(({ name, files }) => [name, files])),
   objects: takeover.objects,
 })
@@ -30,7 +30,7 @@ export const adoptedIn = (cluster: Cluster, takeover: Takeover): Adopted => ({
 export const withAdopted = async (session: Session): Promise<Session> => {
   const takeover = await readTakeover(session.state)
   return takeover
-    ? { ...session, ctx: { ...session.ctx, adopted: adoptedIn(session.cluster, takeover) } }
+    ? { ...session, ctx: { ...session.ctx, adopted: toAdoptedState(session.cluster, takeover) } }
     : session
 }
 
@@ -40,20 +40,20 @@ const releasesPort = (running: Cluster, desired: Cluster): boolean =>
       isColocated(desired, machine) &&
       !listensEverywhere(desired, machine) &&
       running.machines.some(
-        (previous) => sameMachine(previous, machine) && listensEverywhere(running, previous),
+        (previous) => isSameMachine(previous, machine) && listensEverywhere(running, previous),
       ),
   )
 
 /**
  * The phases that take over a kubeadm cluster, and those needed when `keep` settings are removed.
  */
-export const takeoverOfKubeadm = async (session: Session): Promise<Contribution> => {
+export const buildTakeoverContribution = async (session: Session): Promise<Contribution> => {
   const { cluster, ctx, connections, state } = session
-  const files = await possibleFiles(state)
+  const files = await readPossibleSpecs(state)
   const needs = {
     machines: [...(ctx.adopted?.machines.keys() ?? [])],
     renamed:
-      ctx.adopted && files[0] && previousEntry(files[0], cluster)
+      ctx.adopted && files[0] && findPreviousEndpointMachine(files[0], cluster)
         ? controlPlanes(files[0]).map(({ name }) => name)
         : [],
     releasesPort: files.some((running) => releasesPort(running, cluster)),
@@ -76,9 +76,9 @@ export const takeoverOfKubeadm = async (session: Session): Promise<Contribution>
     },
     work: {
       'takeover/names': serveNewNames,
-      'takeover/files': setOwnersFilesAside,
+      'takeover/files': setOriginalFilesAside,
       'takeover/balancers': takeOverBalancers,
-      'takeover/flags': pods.noting(endOwnersKubeletFlags),
+      'takeover/flags': pods.noting(unsetKubeletExtraArgs),
       'takeover/pods': pods.awaiting,
     },
   }
@@ -95,5 +95,5 @@ export const endTakeover = async ({ cluster, state, excused }: Session): Promise
   const machines = listAdoptedMachines(cluster, takeover).filter(({ name }) =>
     excused?.workers.includes(name),
   )
-  await keepTakeover(state, { ...takeover, machines, objects: [], ended: true })
+  await saveTakeover(state, { ...takeover, machines, objects: [], ended: true })
 }

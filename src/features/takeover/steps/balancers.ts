@@ -1,25 +1,25 @@
 import { fallBackTo } from '../../../base/trace.js'
 import { guestScript } from '../../../machine/guest-script.js'
-import { pick } from '../../../machine/ssh-fleet.js'
-import { entryAddresses } from '../../../model/cluster.js'
+import { getMachineByName } from '../../../machine/ssh-fleet.js'
+import { listApiEndpointAddresses } from '../../../model/cluster.js'
 import type { FileSpec, ManagedFile } from '../../../model/managed-file.js'
 import { type Problem, ProblemError, problem, problemError } from '../../../model/problem.js'
 import { proxyAlivePath, proxyAlivePort } from '../../../model/proxy.js'
-import { holdsEntry } from '../../../observe/machine-facts.js'
+import { hasAnyVirtualIp } from '../../../observe/machine-facts.js'
 import { apiSocketFiles } from '../../../render/api-socket.js'
 import { balancerWatchUnits } from '../../../render/balancer-watches.js'
 import { haproxyAdminSocket } from '../../../render/haproxy.js'
 import { networkUnit, watchUnit } from '../../../render/routes.js'
 import type { StepContext } from '../../../steps/context.js'
 import { hideSecrets } from '../../../steps/edits/hide-secrets.js'
-import { recordOf, recordPath, withRecords } from '../../../steps/edits/last-written.js'
+import { recordPath, toRecordFile, withRecords } from '../../../steps/edits/last-written.js'
 import { isCredential } from '../../../steps/edits/managed-files.js'
-import { keepCopies, ownersFiles } from '../../../steps/replaced-files.js'
 import type { StepWork } from '../../../steps/step.js'
-import { isOfEntry } from '../../../steps/units.js'
+import { isBalancerUnit } from '../../../steps/units.js'
+import { listReplacedUserFiles, renderKeepCopiesScript } from '../../../steps/user-files.js'
 import {
-  interfaceIn,
   keepalivedConfigPath,
+  parseVrrpInterface,
   vrrpStateScript,
 } from '../../../virtual-ip/keepalived/config.js'
 import { proxyHealthCheck } from '../../../virtual-ip/proxy-check.js'
@@ -52,13 +52,13 @@ const inspectBalancers = async (ctx: StepContext): Promise<Balancer[]> => {
           : []
       }
 
-      const holds = holdsEntry(ctx.cluster, facts)
+      const holds = hasAnyVirtualIp(ctx.cluster, facts)
       if (facts.files[recordPath(keepalivedConfigPath)] !== undefined) {
         return [{ name, holds, isDone: true, obstacle: undefined }]
       }
       if (!hadKeepalived && !holds) return []
 
-      const isBalancer = pick(ctx.cluster.machines, name).roles.includes('balancer')
+      const isBalancer = getMachineByName(ctx.cluster.machines, name).roles.includes('balancer')
       const reason = hadKeepalived
         ? 'it runs keepalived, but has lost the role balancer'
         : 'a process other than the keepalived service holds the virtual IP'
@@ -98,7 +98,7 @@ const stageFiles = async (ctx: StepContext, machine: string): Promise<string> =>
   }
 
   const balancerFiles = files.filter(
-    ({ path, unit = '' }) => isOfEntry(unit) || pathsWithoutUnit.has(path),
+    ({ path, unit = '' }) => isBalancerUnit(unit) || pathsWithoutUnit.has(path),
   )
 
   const toStagedFile = (part: string, file: FileSpec): FileSpec => ({
@@ -110,7 +110,7 @@ const stageFiles = async (ctx: StepContext, machine: string): Promise<string> =>
     unit === keepalived ? 'keepalived' : 'proxy'
   const target = ctx.fleet.machine(machine)
   await target.sh(
-    `${keepCopies(ownersFiles(balancerFiles, facts))}install -d -m 700 ${stagingDirectory}\n`,
+    `${renderKeepCopiesScript(listReplacedUserFiles(balancerFiles, facts))}install -d -m 700 ${stagingDirectory}\n`,
     {
       timeoutMs: 30_000,
     },
@@ -126,10 +126,10 @@ const stageFiles = async (ctx: StepContext, machine: string): Promise<string> =>
     ...balancerFiles.map((file) => toStagedFile(getSubdirectory(file), file)),
     ...balancerFiles
       .filter((file) => !isCredential(file))
-      .map((file) => toStagedFile('records', recordOf(file))),
+      .map((file) => toStagedFile('records', toRecordFile(file))),
   ])
 
-  return interfaceIn(
+  return parseVrrpInterface(
     String(balancerFiles.find(({ path }) => path === keepalivedConfigPath)?.content),
   )
 }
@@ -164,7 +164,7 @@ const runHandOverCommand = async (
     verb: command,
     folder: stagingDirectory,
     proxy: cluster.balancer === 'nginx-keepalived' ? 'nginx' : 'haproxy',
-    addresses: entryAddresses(cluster).join(' '),
+    addresses: listApiEndpointAddresses(cluster).join(' '),
     port: cluster.endpoint.port,
     interface: device,
     alive: `http://127.0.0.1:${proxyAlivePort}${proxyAlivePath}`,

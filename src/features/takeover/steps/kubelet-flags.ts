@@ -1,6 +1,6 @@
 import { guestScript } from '../../../machine/guest-script.js'
 import { kubeletUnitPath } from '../../../render/systemd.js'
-import { notifyUnit } from '../../../steps/pending.js'
+import { notifyUnit } from '../../../steps/pending-units.js'
 import type { StepWork } from '../../../steps/step.js'
 
 /** The scripts in guest/leave/ also refer to this drop-in. */
@@ -15,7 +15,7 @@ const dropIn = {
  * would override each change there. This comes after the kubelet has got them from the file, so
  * that it never runs without them. The user's files stay as they are.
  */
-export const endOwnersKubeletFlags: StepWork = {
+export const unsetKubeletExtraArgs: StepWork = {
   observe: async (ctx, machine) => {
     const { stdout } = await ctx.fleet
       .machine(machine)

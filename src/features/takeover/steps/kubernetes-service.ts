@@ -2,9 +2,9 @@ import { setTimeout } from 'node:timers/promises'
 import { discardError } from '../../../base/trace.js'
 import type { KubernetesClient } from '../../../client/kubernetes.js'
 import { queryApiServer } from '../../../drain/access.js'
-import { pick } from '../../../machine/ssh-fleet.js'
+import { getMachineByName } from '../../../machine/ssh-fleet.js'
 import { kubernetesServiceObjects } from '../../../render/kubernetes-service.js'
-import { queryApi } from '../../../steps/ask-api.js'
+import { observeThroughApi } from '../../../steps/api-access.js'
 import type { StepContext } from '../../../steps/context.js'
 import type { StepWork } from '../../../steps/step.js'
 
@@ -28,7 +28,7 @@ const ensureServiceAddress = async (
   client: KubernetesClient,
   machine: string,
 ): Promise<void> => {
-  const { address } = pick(cluster.machines, machine)
+  const { address } = getMachineByName(cluster.machines, machine)
   const endpoints = (await client.find<Slice>(slicePath, requestOptions))?.endpoints ?? []
   if (endpoints.some(({ addresses }) => !addresses.includes(address))) return
 
@@ -98,7 +98,7 @@ export const withoutSpareSlice = (declare: StepWork): StepWork => ({
     if (!ctx.adopted || status.state !== 'done') return status
 
     const reason = `the EndpointSlice ${spareName} is left`
-    return queryApi(ctx, async (client) =>
+    return observeThroughApi(ctx, async (client) =>
       (await client.find(sparePath)) ? { ...status, state: 'todo', reason } : status,
     )
   },

@@ -1,23 +1,23 @@
-import { causesOf } from '../../../check/causes.js'
-import { allSteps, type Plan } from '../../../model/plan.js'
+import { groupByRootCause } from '../../../check/causes.js'
+import { listPlannedSteps, type Plan } from '../../../model/plan.js'
 import { type Problem, problem } from '../../../model/problem.js'
 import { problemCodes } from '../../../model/problem-codes.js'
 import type { Permissions } from '../../options.js'
-import { type Baseline, failuresOf, impairedOf } from '../baseline.js'
-import { lostWithout } from '../functions.js'
-import { versionsIn } from '../versions.js'
+import { type Baseline, listFailedChecks, listImpairedMachines } from '../baseline.js'
+import { findFunctionsLostWithout } from '../cluster-functions.js'
+import { detectVersionChange } from '../versions.js'
 
 /**
  * Requires a healthy cluster, for changes that restart everything. Set `exceptVersions` if the file
  * may already name the next version, and `withAbsent` if an absent worker could not catch up with
  * the change later.
  */
-export const failedChecks = (
+export const refuseFailedChecks = (
   baseline: Baseline,
   { exceptVersions = false, withAbsent = false } = {},
 ): Problem[] => {
   const checks = baseline.checks.filter(({ id }) => !exceptVersions || !id.endsWith('/versions'))
-  const failures = failuresOf({ checks })
+  const failures = listFailedChecks({ checks })
   const refuse = (first: string): Problem[] => [
     problem('cluster-unhealthy', {
       failed: failures.length || 1,
@@ -26,7 +26,7 @@ export const failedChecks = (
     }),
   ]
 
-  const cause = causesOf(failures)[0]?.result
+  const cause = groupByRootCause(failures)[0]?.result
   if (cause) return refuse(`${cause.claim} (${cause.evidence})`)
   if (checks.length === 0) return refuse('no control plane responds')
 
@@ -37,28 +37,28 @@ export const failedChecks = (
 }
 
 /** Requires a healthy cluster for an upgrade, and for commands that ask for one. */
-export const unhealthy = (baseline: Baseline): Problem[] => {
-  if (baseline.intent.needsHealth) return failedChecks(baseline, { withAbsent: true })
+export const refuseUnhealthyCluster = (baseline: Baseline): Problem[] => {
+  if (baseline.intent.needsHealth) return refuseFailedChecks(baseline, { withAbsent: true })
   if (baseline.intent.kind !== 'apply') return []
 
   // A downgrade is often a repair, and so is resuming an interrupted upgrade.
-  const versionChange = versionsIn(baseline)
+  const versionChange = detectVersionChange(baseline)
   if (!versionChange || versionChange.back || versionChange.continues) return []
 
-  return failedChecks(baseline)
+  return refuseFailedChecks(baseline)
 }
 
 /**
  * Refuses to stop a machine that the cluster cannot do without. Impaired machines are stopped
  * first, and the next machine waits until they have recovered.
  */
-export const lostFunctions = (baseline: Baseline): Problem[] => {
+export const refuseLostFunctions = (baseline: Baseline): Problem[] => {
   const { stops = [], force } = baseline.intent
   if (force) return []
 
   const machines = stops.filter((name) => !baseline.absent.includes(name))
   return machines.flatMap((machine) => {
-    const losses = lostWithout(baseline, machine, machines)
+    const losses = findFunctionsLostWithout(baseline, machine, machines)
     const withoutRedundancy = losses.filter(({ down }) => down.length === 0).map(({ name }) => name)
     if (withoutRedundancy.length > 0) {
       return [
@@ -87,7 +87,7 @@ const isHarmful = ({ code }: Problem): boolean => code === problemCodes['encrypt
  * the file to a cluster or machine that does not serve may repair it. In that case only the step
  * itself fails, unless the change is harmful.
  */
-export const blockedSteps = (baseline: Baseline, plan: Plan): Problem[] => {
+export const refuseBlockedSteps = (baseline: Baseline, plan: Plan): Problem[] => {
   const isServing = baseline.checks.some(
     ({ id, verdict }) => id === 'endpoint/answers' && verdict === 'True',
   )
@@ -97,11 +97,11 @@ export const blockedSteps = (baseline: Baseline, plan: Plan): Problem[] => {
     if (!isServing) return true
 
     const isInFile = baseline.cluster.machines.some(({ name }) => name === machine)
-    return isInFile && impairedOf(baseline).includes(machine)
+    return isInFile && listImpairedMachines(baseline).includes(machine)
   }
 
   const refusals: Problem[] = []
-  for (const { problem, machine = '', unobserved } of allSteps(plan)) {
+  for (const { problem, machine = '', unobserved } of listPlannedSteps(plan)) {
     if (!problem || unobserved) continue
     if (isHarmful(problem) || !mayRepair(machine)) refusals.push(problem)
   }
@@ -110,14 +110,14 @@ export const blockedSteps = (baseline: Baseline, plan: Plan): Problem[] => {
 }
 
 /** Refuses to overwrite manual edits without the operator's permission. */
-export const overwrittenEdits = (
+export const refuseOverwrittenEdits = (
   _: Baseline,
   plan: Plan,
   { overwrite }: Permissions,
 ): Problem[] => {
   if (overwrite) return []
 
-  return allSteps(plan).flatMap(({ edits = [], machine }) => {
+  return listPlannedSteps(plan).flatMap(({ edits = [], machine }) => {
     const lostEdits = edits.filter((edit) => !edit.kept).map((edit) => edit.of)
     if (lostEdits.length === 0) return []
 
@@ -128,12 +128,12 @@ export const overwrittenEdits = (
 /**
  * Refuses to take a last replica, a volume or an address from an application without permission.
  */
-export const unacceptedLosses = (
+export const refuseUnacceptedLosses = (
   _: Baseline,
   plan: Plan,
   { acceptLoss }: Permissions,
 ): Problem[] => {
   if (acceptLoss) return []
 
-  return allSteps(plan).flatMap(({ losses = [] }) => losses.map((loss) => loss.problem))
+  return listPlannedSteps(plan).flatMap(({ losses = [] }) => losses.map((loss) => loss.problem))
 }

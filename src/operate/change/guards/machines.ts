@@ -1,29 +1,29 @@
-import { type MachineSpec, sameMachine } from '../../../model/cluster.js'
-import { machineOfHost } from '../../../model/host-names.js'
+import { isSameMachine, type MachineSpec } from '../../../model/cluster.js'
+import { toMachineName } from '../../../model/host-names.js'
 import { type Problem, problem } from '../../../model/problem.js'
 import { asProblem } from '../../../run/runner.js'
-import { previousHosts } from '../former-hosts.js'
-import type { Identified } from '../identify.js'
+import type { IdentifiedCluster } from '../identify.js'
+import { findPreviousHosts } from '../previous-hosts.js'
 
-const isRecorded = ({ files: recordedSpecs }: Identified, machine: MachineSpec): boolean =>
-  recordedSpecs.some(({ machines }) => machines.some((other) => sameMachine(other, machine)))
+const isRecorded = ({ files: recordedSpecs }: IdentifiedCluster, machine: MachineSpec): boolean =>
+  recordedSpecs.some(({ machines }) => machines.some((other) => isSameMachine(other, machine)))
 
 /**
  * Refuses to rename a host. It would leave and join in one change, and after an interruption it
  * would be removed again while it serves.
  */
-export const renamedHosts = ({
+export const refuseRenamedHosts = ({
   cluster,
   applied,
   intended,
-}: Pick<Identified, 'cluster' | 'applied' | 'intended'>): Problem[] => {
-  const previous = previousHosts(cluster, applied, intended)
+}: Pick<IdentifiedCluster, 'cluster' | 'applied' | 'intended'>): Problem[] => {
+  const previous = findPreviousHosts(cluster, applied, intended)
 
   return cluster.machines.flatMap(({ name, address }) => {
     const previousHost = previous.find((host) => host.address === address)
     if (!previousHost) return []
 
-    const data = { address, name, known: machineOfHost(previousHost.name) }
+    const data = { address, name, known: toMachineName(previousHost.name) }
     return [problem('host-has-another-name', data, { machine: name })]
   })
 }
@@ -32,7 +32,7 @@ export const renamedHosts = ({
  * The host at each address must be the machine that the operator means. This is verified by the
  * node name that the host reports, and also by the records if the command does not apply the file.
  */
-export const wrongAddresses = (identified: Identified): Problem[] => {
+export const refuseWrongAddresses = (identified: IdentifiedCluster): Problem[] => {
   const { cluster, intent, owners, files: recordedSpecs } = identified
   const buildRefusal = ({ name, address }: MachineSpec, description: string): Problem =>
     problem('machine-at-other-address', { address, name, found: description }, { machine: name })
@@ -63,7 +63,7 @@ export const wrongAddresses = (identified: Identified): Problem[] => {
  * A new host must respond before the host that it replaces is touched. For a new cluster, preflight
  * reports unreachable hosts instead.
  */
-export const silentNewHosts = (identified: Identified): Problem[] => {
+export const refuseUnreachableNewHosts = (identified: IdentifiedCluster): Problem[] => {
   const { cluster, served, connectionErrors } = identified
   if (!served) return []
 
@@ -77,20 +77,22 @@ export const silentNewHosts = (identified: Identified): Problem[] => {
  * would remove their routes, names and votes while they are still running. Until a cluster serves,
  * its file may be corrected freely.
  */
-export const missingMachines = ({
+export const refuseMissingMachines = ({
   cluster,
   applied,
   intended,
   served,
   intent: { leaving = [] },
-}: Identified): Problem[] => {
+}: IdentifiedCluster): Problem[] => {
   if (!served || leaving === 'any') return []
 
-  const missingHosts = previousHosts(cluster, applied, intended)
-  return notInFile(missingHosts.filter(({ name }) => !leaving.includes(machineOfHost(name))))
+  const missingHosts = findPreviousHosts(cluster, applied, intended)
+  return reportHostsNotInFile(
+    missingHosts.filter(({ name }) => !leaving.includes(toMachineName(name))),
+  )
 }
 
-export const notInFile = (hosts: readonly MachineSpec[]): Problem[] => {
-  const names = hosts.map(({ name, address }) => `${machineOfHost(name)} (${address})`).join(', ')
+export const reportHostsNotInFile = (hosts: readonly MachineSpec[]): Problem[] => {
+  const names = hosts.map(({ name, address }) => `${toMachineName(name)} (${address})`).join(', ')
   return names ? [problem('machines-not-in-file', { names })] : []
 }

@@ -1,12 +1,12 @@
 import { findPackageUpdate, updateBalancerPackages } from '../../../steps/balancer-packages.js'
-import { updateText } from '../../../steps/newer-version.js'
-import { entryUnitsOf } from '../../../steps/units.js'
+import { describeVersionUpdates } from '../../../steps/newer-version.js'
+import { listBalancerUnits } from '../../../steps/units.js'
 import type { FindUpdate } from './component-update.js'
 
 /** Finds newer distribution packages of haproxy or nginx, and of the virtual IP manager. */
 export const findBalancerUpdate: FindUpdate = async ({ cluster, ctx }) => {
   const machines = cluster.machines
-    .filter((machine) => entryUnitsOf(cluster, machine).length > 0)
+    .filter((machine) => listBalancerUnits(cluster, machine).length > 0)
     .map(({ name }) => name)
   const packageUpdates = await Promise.all(
     machines.map((machine) => findPackageUpdate(ctx, machine, true)),
@@ -21,7 +21,7 @@ export const findBalancerUpdate: FindUpdate = async ({ cluster, ctx }) => {
   const updates = packageUpdates.map(({ packages, unfinished }, i) => ({
     machine: machines[i] ?? '',
     versions: packages,
-    reason: updateText(packages, unfinished),
+    reason: describeVersionUpdates(packages, unfinished),
   }))
 
   return { machines: updates.filter(({ reason }) => reason !== ''), work: updateBalancerPackages }

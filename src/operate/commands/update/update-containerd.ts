@@ -1,15 +1,15 @@
 import { nodes } from '../../../model/cluster.js'
 import type { MachineFacts } from '../../../model/observed.js'
-import { programUpdate, updateText } from '../../../steps/newer-version.js'
-import { notEvaluated } from '../../../steps/node-trial/open.js'
-import { beginsTrial, endsTrial } from '../../../steps/node-trial/programs.js'
-import { programsTrialPath } from '../../../steps/node-trial/record.js'
-import { notifyUnit } from '../../../steps/pending.js'
-import { installPrograms } from '../../../steps/programs.js'
+import { installBinaries } from '../../../steps/binaries.js'
+import { describeVersionUpdates, planBinaryUpdate } from '../../../steps/newer-version.js'
+import { notifyUnit } from '../../../steps/pending-units.js'
+import { withBinarySmokeTest, withSmokeTestBaseline } from '../../../steps/smoke-test/binaries.js'
+import { smokeTestPendingReason } from '../../../steps/smoke-test/pending.js'
+import { binarySmokeTestPath } from '../../../steps/smoke-test/record.js'
 import type { StepWork } from '../../../steps/step.js'
-import { bundlesOf } from '../../reconcile/install/bundles-by-architecture.js'
-import { programsOf } from '../../reconcile/install/prepare-bundle.js'
-import { uploadPrograms } from '../../reconcile/install/upload.js'
+import { createBundles } from '../../reconcile/install/bundles-by-architecture.js'
+import { getBundleMetadata } from '../../reconcile/install/prepare-bundle.js'
+import { uploadSelectedBinaries } from '../../reconcile/install/upload.js'
 import type { ComponentUpdate, FindUpdate } from './component-update.js'
 
 /** The container runtime binaries. containerd is tested with this version of runc. */
@@ -24,11 +24,11 @@ export const findContainerdUpdate: FindUpdate = async (
   { cluster, ctx },
   options,
 ): Promise<ComponentUpdate> => {
-  const { bundleVersions } = await programsOf(cluster)
+  const { bundleVersions } = await getBundleMetadata(cluster)
 
   const findPendingUpdate = (facts: MachineFacts) => {
-    const { versions, unfinished } = programUpdate(binaries, facts, bundleVersions)
-    return { versions, reason: updateText(versions, unfinished) }
+    const { versions, unfinished } = planBinaryUpdate(binaries, facts, bundleVersions)
+    return { versions, reason: describeVersionUpdates(versions, unfinished) }
   }
 
   const machines = await Promise.all(
@@ -38,7 +38,7 @@ export const findContainerdUpdate: FindUpdate = async (
       return {
         machine: name,
         versions,
-        reason: reason || (programsTrialPath in facts.files ? notEvaluated : ''),
+        reason: reason || (binarySmokeTestPath in facts.files ? smokeTestPendingReason : ''),
       }
     }),
   )
@@ -50,7 +50,7 @@ export const findContainerdUpdate: FindUpdate = async (
     },
     run: async (_, machine) => {
       const { versions } = findPendingUpdate(await ctx.facts(machine))
-      if (versions.length > 0) await installPrograms.run(ctx, machine)
+      if (versions.length > 0) await installBinaries.run(ctx, machine)
 
       await notifyUnit(ctx, machine, unit, 'restart')
       ctx.forget(machine)
@@ -58,19 +58,21 @@ export const findContainerdUpdate: FindUpdate = async (
   }
 
   const prepare = async (): Promise<void> => {
-    const bundles = bundlesOf({ cluster, fleet: ctx.fleet }, options)
+    const bundles = createBundles({ cluster, fleet: ctx.fleet }, options)
     const outdatedNodes = machines
       .filter(({ versions }) => versions.length > 0)
       .map(({ machine }) => ctx.fleet.machine(machine))
 
     await Promise.all(
-      outdatedNodes.map(async (node) => uploadPrograms(node, await bundles.for(node), binaries)),
+      outdatedNodes.map(async (node) =>
+        uploadSelectedBinaries(node, await bundles.for(node), binaries),
+      ),
     )
   }
 
   return {
     machines: machines.filter(({ reason }) => reason !== ''),
     prepare,
-    work: endsTrial(beginsTrial(work)),
+    work: withBinarySmokeTest(withSmokeTestBaseline(work)),
   }
 }

@@ -1,10 +1,14 @@
 import { nodes } from '../../../model/cluster.js'
 import { hasCoredns } from '../../../model/node.js'
-import { corednsEffects, observeCoredns, replaceCoredns } from '../../../steps/coredns/version.js'
-import { isNewer, updateText } from '../../../steps/newer-version.js'
+import {
+  observeCoredns,
+  previewCorednsUpdate,
+  replaceCoredns,
+} from '../../../steps/coredns/version.js'
+import { describeVersionUpdates, isNewer } from '../../../steps/newer-version.js'
 import type { StepWork } from '../../../steps/step.js'
-import { bundlesOf } from '../../reconcile/install/bundles-by-architecture.js'
-import { programsOf } from '../../reconcile/install/prepare-bundle.js'
+import { createBundles } from '../../reconcile/install/bundles-by-architecture.js'
+import { getBundleMetadata } from '../../reconcile/install/prepare-bundle.js'
 import { uploadImages } from '../../reconcile/install/upload.js'
 import type { FindUpdate } from './component-update.js'
 
@@ -13,7 +17,7 @@ import type { FindUpdate } from './component-update.js'
  * another.
  */
 export const findCorednsUpdate: FindUpdate = async ({ cluster, ctx }, options) => {
-  const desiredVersion = (await programsOf(cluster)).bundleVersions.coredns ?? ''
+  const desiredVersion = (await getBundleMetadata(cluster)).bundleVersions.coredns ?? ''
 
   const findPendingUpdate = async () => {
     if (!hasCoredns(cluster)) return { versions: [], reason: '' }
@@ -25,11 +29,14 @@ export const findCorednsUpdate: FindUpdate = async ({ cluster, ctx }, options) =
     const isRolloutUnfinished =
       !complete && runningVersion === desiredVersion && versions.length === 0
 
-    return { versions, reason: updateText(versions, isRolloutUnfinished ? ['coredns'] : []) }
+    return {
+      versions,
+      reason: describeVersionUpdates(versions, isRolloutUnfinished ? ['coredns'] : []),
+    }
   }
 
   const prepare = async (): Promise<void> => {
-    const bundles = bundlesOf({ cluster, fleet: ctx.fleet }, options)
+    const bundles = createBundles({ cluster, fleet: ctx.fleet }, options)
     const machines = nodes(cluster).map(({ name }) => ctx.fleet.machine(name))
 
     await Promise.all(
@@ -42,7 +49,7 @@ export const findCorednsUpdate: FindUpdate = async ({ cluster, ctx }, options) =
       const { reason } = await findPendingUpdate()
       if (reason === '') return { state: 'done' }
 
-      return { state: 'todo', reason, ...(await corednsEffects(ctx)) }
+      return { state: 'todo', reason, ...(await previewCorednsUpdate(ctx)) }
     },
     run: () => replaceCoredns(ctx),
   }

@@ -1,15 +1,15 @@
-import { pick } from '../../../machine/ssh-fleet.js'
+import { getMachineByName } from '../../../machine/ssh-fleet.js'
 import { etcdMachines, hasEtcdPod } from '../../../model/cluster.js'
 import type { MachineFacts } from '../../../model/observed.js'
+import { installBinaries } from '../../../steps/binaries.js'
 import { isRestartUnfinished, restartEtcdPod } from '../../../steps/control-plane.js'
-import { programUpdate, updateText } from '../../../steps/newer-version.js'
-import { notifyUnit } from '../../../steps/pending.js'
-import { installPrograms } from '../../../steps/programs.js'
+import { describeVersionUpdates, planBinaryUpdate } from '../../../steps/newer-version.js'
+import { notifyUnit } from '../../../steps/pending-units.js'
 import type { StepWork } from '../../../steps/step.js'
 import { backupBeforeChange } from '../../backup/save-backup.js'
-import { bundlesOf } from '../../reconcile/install/bundles-by-architecture.js'
-import { programsOf } from '../../reconcile/install/prepare-bundle.js'
-import { uploadImages, uploadPrograms } from '../../reconcile/install/upload.js'
+import { createBundles } from '../../reconcile/install/bundles-by-architecture.js'
+import { getBundleMetadata } from '../../reconcile/install/prepare-bundle.js'
+import { uploadImages, uploadSelectedBinaries } from '../../reconcile/install/upload.js'
 import type { FindUpdate } from './component-update.js'
 
 const binaries = ['etcd', 'etcdctl', 'etcdutl'] as const
@@ -21,18 +21,19 @@ const unit = 'etcd.service'
  */
 export const findEtcdUpdate: FindUpdate = async (session, options) => {
   const { cluster, ctx } = session
-  const { bundleVersions } = await programsOf(cluster)
+  const { bundleVersions } = await getBundleMetadata(cluster)
 
   const findPendingUpdate = (facts: MachineFacts) => {
-    const { versions, unfinished } = programUpdate(binaries, facts, bundleVersions)
-    return { versions, reason: updateText(versions.slice(0, 1), unfinished) }
+    const { versions, unfinished } = planBinaryUpdate(binaries, facts, bundleVersions)
+    return { versions, reason: describeVersionUpdates(versions.slice(0, 1), unfinished) }
   }
 
   const memberFacts = await Promise.all(etcdMachines(cluster).map(({ name }) => ctx.facts(name)))
   const machines = memberFacts
     .map((facts) => ({ machine: facts.machine, ...findPendingUpdate(facts) }))
     .filter(({ reason }) => reason !== '')
-  const runsAsPod = (machine: string): boolean => hasEtcdPod(pick(cluster.machines, machine))
+  const runsAsPod = (machine: string): boolean =>
+    hasEtcdPod(getMachineByName(cluster.machines, machine))
 
   const work: StepWork = {
     observe: async (_, machine) => {
@@ -51,14 +52,14 @@ export const findEtcdUpdate: FindUpdate = async (session, options) => {
       // The version of the installed binaries marks the update as complete. A static pod runs from
       // an image, so there the binaries are replaced last.
       if (runsAsPod(machine)) await restartEtcdPod(ctx, machine)
-      if (versions.length > 0) await installPrograms.run(ctx, machine)
+      if (versions.length > 0) await installBinaries.run(ctx, machine)
       if (!runsAsPod(machine)) await notifyUnit(ctx, machine, unit, 'restart')
       ctx.forget(machine)
     },
   }
 
   const prepare = async (): Promise<void> => {
-    const bundles = bundlesOf({ cluster, fleet: ctx.fleet }, options)
+    const bundles = createBundles({ cluster, fleet: ctx.fleet }, options)
     await bundles.main()
 
     const path = await backupBeforeChange(session, `before-etcd-${bundleVersions.etcd}`)
@@ -68,7 +69,7 @@ export const findEtcdUpdate: FindUpdate = async (session, options) => {
       const machine = ctx.fleet.machine(name)
       const bundle = await bundles.for(machine)
       if (runsAsPod(name)) await uploadImages(machine, bundle, ['etcd'])
-      await uploadPrograms(machine, bundle, binaries)
+      await uploadSelectedBinaries(machine, bundle, binaries)
     }
 
     const outdatedMembers = machines.filter(({ versions }) => versions.length > 0)

@@ -1,22 +1,22 @@
 import { parseProbes } from '../../../drill/probes/application/probe.js'
 import type { CheckResult } from '../../../model/check.js'
 import type { Component } from '../../../model/component.js'
-import type { ClientFigures } from '../../../model/event.js'
+import type { ClientStats } from '../../../model/event.js'
 import type { Plan } from '../../../model/plan.js'
 import { problemError } from '../../../model/problem.js'
 import { maintenanceStages } from '../../../plan/maintenance-phases.js'
-import type { On } from '../../../plan/phases.js'
-import { reachedAs, type Target, targetOf } from '../../access/place.js'
-import { requireRunning } from '../../access/running.js'
-import { findRunning } from '../../access/target.js'
-import { checksAfterMaintenance } from '../../change/claims-work.js'
+import type { PhaseScope } from '../../../plan/phases.js'
+import { createTarget, type Target, withCurrentAccess } from '../../access/cluster-target.js'
+import { findRunningTarget } from '../../access/find-target.js'
+import { requireRunning } from '../../access/require-running.js'
+import { createMaintenanceChecks } from '../../change/check-steps.js'
 import type { Proposal } from '../../change/command.js'
-import type { Context } from '../../change/context.js'
-import { planTree, runTree, type Tree } from '../../change/engine.js'
-import { failedChecks } from '../../change/guards/effects.js'
-import { whileMeasuring } from '../../change/measured-change.js'
-import { change, preview } from '../../change/path.js'
-import { asStage } from '../../change/stages.js'
+import type { ChangeContext } from '../../change/context.js'
+import { planTree, runTree, type StepTree } from '../../change/engine.js'
+import { refuseFailedChecks } from '../../change/guards/effects.js'
+import { runMeasured } from '../../change/measured-change.js'
+import { previewChange, runChange } from '../../change/path.js'
+import { runAsStage } from '../../change/stages.js'
 import type { ChangeOptions, CommandOptions, Permissions, ProbeOptions } from '../../options.js'
 import { readApplied } from '../../state/applied.js'
 import type { ComponentUpdate, MachineUpdate, UpdateOptions } from './component-update.js'
@@ -30,9 +30,9 @@ export interface UpdatePlan {
   plan: Plan
 }
 
-export interface Updated extends Omit<UpdatePlan, 'plan'> {
+export interface UpdateResult extends Omit<UpdatePlan, 'plan'> {
   ms: number
-  clients: ClientFigures[]
+  clients: ClientStats[]
   checks: CheckResult[]
 }
 
@@ -42,23 +42,23 @@ const findAppliedTarget = async (
   component: Component,
   { emit }: CommandOptions,
 ): Promise<Target> => {
-  const target = await findRunning(file, emit)
+  const target = await findRunningTarget(file, emit)
   await requireRunning(target, `upgrade --only ${component} NAME`)
 
   const applied = await readApplied(target.state)
   if (!applied) throw problemError('cluster-not-built', { cluster: target.cluster.name })
 
-  return targetOf(reachedAs(target.cluster, applied.cluster), target.state.providerName)
+  return createTarget(withCurrentAccess(target.cluster, applied.cluster), target.state.providerName)
 }
 
 const buildUpdateTree = (
   component: Component,
   { machines, work }: ComponentUpdate,
-  checks: Tree['work'],
-): Tree => {
+  checks: StepTree['work'],
+): StepTree => {
   const names = machines.map(({ machine }) => machine)
   const isClusterWide = names.includes(undefined)
-  const on: On = isClusterWide
+  const on: PhaseScope = isClusterWide
     ? 'cluster'
     : (cluster) => cluster.machines.filter(({ name }) => names.includes(name))
   const stages = maintenanceStages('update', updates[component].title, 'is updated', on)
@@ -73,11 +73,11 @@ const buildUpdateTree = (
 const buildUpdateProposal = (
   component: Component,
 ): Proposal<UpdateOptions> & {
-  find: (context: Context<UpdateOptions>) => Promise<ComponentUpdate>
+  find: (context: ChangeContext<UpdateOptions>) => Promise<ComponentUpdate>
 } => {
   let cachedUpdate: Promise<ComponentUpdate> | undefined
 
-  const find = ({ session, options }: Context<UpdateOptions>): Promise<ComponentUpdate> => {
+  const find = ({ session, options }: ChangeContext<UpdateOptions>): Promise<ComponentUpdate> => {
     cachedUpdate ??= session().then((openSession) => updates[component].find(openSession, options))
     return cachedUpdate
   }
@@ -89,11 +89,11 @@ const buildUpdateProposal = (
       const { machines, continues } = await find(context)
       if (machines.length === 0 || continues) return []
 
-      return failedChecks(context.baseline, { exceptVersions: true })
+      return refuseFailedChecks(context.baseline, { exceptVersions: true })
     },
     plan: async (context) => {
       const session = await context.session()
-      const tree = buildUpdateTree(component, await find(context), checksAfterMaintenance(session))
+      const tree = buildUpdateTree(component, await find(context), createMaintenanceChecks(session))
       return planTree(session, tree)
     },
   }
@@ -117,7 +117,7 @@ export const planUpdate = async (
     return (await proposal.validate?.(context)) ?? []
   }
 
-  const plan = await preview({ ...proposal, validate }, target, options)
+  const plan = await previewChange({ ...proposal, validate }, target, options)
   return { cluster: target.cluster.name, component, updates: machineUpdates, plan }
 }
 
@@ -130,7 +130,7 @@ export const update = async (
   file: string | undefined,
   component: Component,
   options: ChangeOptions & UpdateOptions & ProbeOptions,
-): Promise<Updated> => {
+): Promise<UpdateResult> => {
   const startedMs = performance.now()
   parseProbes(options.probes)
 
@@ -138,9 +138,9 @@ export const update = async (
   const proposal = buildUpdateProposal(component)
 
   const run = async (
-    context: Context<UpdateOptions>,
+    context: ChangeContext<UpdateOptions>,
     plan: Plan | undefined,
-  ): Promise<Omit<Updated, 'ms'>> => {
+  ): Promise<Omit<UpdateResult, 'ms'>> => {
     const [session, componentUpdate] = await Promise.all([
       context.session(),
       proposal.find(context),
@@ -149,23 +149,23 @@ export const update = async (
     if (componentUpdate.machines.length === 0) return { ...result, clients: [], checks: [] }
 
     let checks: CheckResult[] = []
-    const checkWork = checksAfterMaintenance(session, (results) => {
+    const checkWork = createMaintenanceChecks(session, (results) => {
       checks = results
     })
     if (componentUpdate.prepare) {
-      await asStage(options.emit, 'prepare', 'Preparation', componentUpdate.prepare)
+      await runAsStage(options.emit, 'prepare', 'Preparation', componentUpdate.prepare)
     }
 
     const runUpdate = () =>
       runTree(session, buildUpdateTree(component, componentUpdate, checkWork), plan)
-    const { clients } = await whileMeasuring(session, target.provider, runUpdate, {
+    const { clients } = await runMeasured(session, target.provider, runUpdate, {
       probes: options.probes,
     })
 
     return { ...result, clients, checks }
   }
 
-  const result = await change(
+  const result = await runChange(
     {
       ...proposal,
       verb: 'upgrade',

@@ -1,26 +1,26 @@
-import { memo } from '../../../base/memo.js'
 import {
-  defaultProcessor,
+  canRunLocally,
+  getDefaultArch,
+  getLocalArch,
   isLinux,
-  ownProcessor,
-  runsHere,
-  supportedProcessors,
-} from '../../../base/processor.js'
+  supportedArchitectures,
+} from '../../../base/architecture.js'
+import { memo } from '../../../base/memo.js'
 import { discardError, fallBackTo } from '../../../base/trace.js'
+import { getDesiredBundleSpec } from '../../../bundle/bundle-spec.js'
 import type { Bundle } from '../../../bundle/ensure.js'
 import { findBinaries } from '../../../bundle/ready.js'
-import { wantedBy } from '../../../bundle/wanted.js'
 import { isPinned } from '../../../config/versions.js'
+import { queryArchitecture } from '../../../machine/architecture.js'
 import type { Machine } from '../../../machine/machine.js'
-import { queryProcessor } from '../../../machine/processor.js'
+import { remoteScratchRunner } from '../../../machine/remote-scratch-runner.js'
+import { localScratchRunner, type WithScratchRunner } from '../../../machine/scratch-runner.js'
 import { SshMachine } from '../../../machine/ssh.js'
-import { onThisComputer, type WithWorkplace } from '../../../machine/workplace.js'
-import { onHost } from '../../../machine/workplace-on-host.js'
 import { problemError } from '../../../model/problem.js'
-import { bundlePartOf, parts } from '../../../steps/programs.js'
-import type { Target } from '../../access/place.js'
+import { bundleParts, getBundlePart } from '../../../steps/binaries.js'
+import type { Target } from '../../access/cluster-target.js'
 import type { ApplyOptions } from '../../options.js'
-import { bundleFor } from './prepare-bundle.js'
+import { prepareClusterBundle } from './prepare-bundle.js'
 
 /**
  * The bundles of a cluster, one for each architecture of its machines. Each is built when it is
@@ -37,15 +37,15 @@ export interface Bundles {
    * A runner for the bundle's binaries: local if they run on this computer, otherwise on a host.
    * With `onlyCached`, it is undefined unless the binaries are cached.
    */
-  getRunner(): Promise<WithWorkplace>
-  getRunner(options: { onlyCached: boolean }): Promise<WithWorkplace | undefined>
+  getRunner(): Promise<WithScratchRunner>
+  getRunner(options: { onlyCached: boolean }): Promise<WithScratchRunner | undefined>
 }
 
 /**
  * Creates the lazily built bundles of a cluster. `recorded` is the digest that the binaries of an
  * unpinned Kubernetes version must have. For `forLab`, see `prepareClusterBundle`.
  */
-export const bundlesOf = (
+export const createBundles = (
   { cluster, fleet }: Pick<Target, 'cluster' | 'fleet'>,
   options: Pick<ApplyOptions, 'emit' | 'signal' | 'source'>,
   {
@@ -57,7 +57,7 @@ export const bundlesOf = (
 
   const getArchitecture = (machine: Machine): Promise<string> => {
     let query = architectureQueries.get(machine)
-    query ??= fleet.isLab ? Promise.resolve(ownProcessor()) : queryProcessor(machine)
+    query ??= fleet.isLab ? Promise.resolve(getLocalArch()) : queryArchitecture(machine)
     architectureQueries.set(machine, query)
 
     // Forget a failed query, so that the next call retries.
@@ -70,8 +70,8 @@ export const bundlesOf = (
   }
 
   // Control planes come first: they already have the data that a test run may copy to them.
-  const hosts = parts.flatMap((part) =>
-    cluster.machines.filter((machine) => part !== 'none' && bundlePartOf(machine) === part),
+  const hosts = bundleParts.flatMap((part) =>
+    cluster.machines.filter((machine) => part !== 'none' && getBundlePart(machine) === part),
   )
 
   const findFirstReachableHost = async (): Promise<{ machine: Machine; processor: string }> => {
@@ -103,7 +103,7 @@ export const bundlesOf = (
   const getBundle = memo((architecture) => {
     // Builds run one at a time, because they report progress under the same steps.
     const build = async (): Promise<Bundle> =>
-      bundleFor(cluster, options, {
+      prepareClusterBundle(cluster, options, {
         forLab,
         processor: architecture,
         kubernetesDigest: await getExpectedDigest(),
@@ -117,21 +117,21 @@ export const bundlesOf = (
     architecture: string,
   ): Promise<Bundle['binaries'] | undefined> =>
     findBinaries({
-      ...wantedBy(cluster),
+      ...getDesiredBundleSpec(cluster),
       processor: architecture,
       kubernetesDigest: recordedDigest,
     })
 
   const getMainBundle = async (): Promise<Bundle> => {
-    if (fleet.isLab || hosts.length === 0) return getBundle(defaultProcessor())
+    if (fleet.isLab || hosts.length === 0) return getBundle(getDefaultArch())
 
     const host = await findFirstReachableHost()
     return getBundle(host.processor)
   }
 
-  const getRunner = async ({ onlyCached = false } = {}): Promise<WithWorkplace | undefined> => {
-    const localBinaries = isLinux() ? await findCachedBinaries(ownProcessor()) : undefined
-    if (localBinaries) return onThisComputer(localBinaries)
+  const getRunner = async ({ onlyCached = false } = {}): Promise<WithScratchRunner | undefined> => {
+    const localBinaries = isLinux() ? await findCachedBinaries(getLocalArch()) : undefined
+    if (localBinaries) return localScratchRunner(localBinaries)
 
     const host = await findFirstReachableHost().catch((error: unknown) => {
       if (!isLinux() && !onlyCached) throw error
@@ -139,29 +139,29 @@ export const bundlesOf = (
     })
     if (!host && !isLinux()) return undefined
 
-    const architecture = host?.processor ?? ownProcessor()
+    const architecture = host?.processor ?? getLocalArch()
     let binaries = await findCachedBinaries(architecture)
     if (!binaries && !onlyCached) binaries = (await getBundle(architecture)).binaries
     if (!binaries) return undefined
 
-    if (host?.machine instanceof SshMachine && !runsHere(architecture)) {
-      return onHost(host.machine, binaries)
+    if (host?.machine instanceof SshMachine && !canRunLocally(architecture)) {
+      return remoteScratchRunner(host.machine, binaries)
     }
-    return onThisComputer(binaries)
+    return localScratchRunner(binaries)
   }
 
   const getMachineBundle = async (machine: Machine): Promise<Bundle> => {
     const needsOnlyPackages = cluster.machines.some(
-      (spec) => spec.name === machine.name && bundlePartOf(spec) === 'none',
+      (spec) => spec.name === machine.name && getBundlePart(spec) === 'none',
     )
     if (needsOnlyPackages) return getMainBundle()
 
     const architecture = await getArchitecture(machine)
-    if (supportedProcessors.includes(architecture)) return getBundle(architecture)
+    if (supportedArchitectures.includes(architecture)) return getBundle(architecture)
 
     throw problemError(
       'processor-type-differs',
-      { has: architecture, needs: supportedProcessors.join(' or ') },
+      { has: architecture, needs: supportedArchitectures.join(' or ') },
       { machine: machine.name },
     )
   }

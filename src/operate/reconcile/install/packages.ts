@@ -1,14 +1,18 @@
-import { labPackages } from '../../../bundle/lab-packages.js'
-import { installedPrograms } from '../../../bundle/pins.js'
+import { ensureLabPackages } from '../../../bundle/lab-packages.js'
+import { listInstalledBinaryPaths } from '../../../bundle/pins.js'
 import type { Fleet } from '../../../machine/fleet.js'
 import { guestScript } from '../../../machine/guest-script.js'
 import type { Machine } from '../../../machine/machine.js'
 import { packageScript } from '../../../machine/package-script.js'
 import type { Cluster, MachineSpec } from '../../../model/cluster.js'
 import type { Emit } from '../../../model/event.js'
-import { proxyIn } from '../../../model/proxy.js'
-import { filesOfManagers, installingMark, managerOn } from '../../../steps/packaged-programs.js'
-import { entryUnits } from '../../../steps/units.js'
+import { getProxyKind } from '../../../model/proxy.js'
+import {
+  findMachineVipManager,
+  installingMarkerPath,
+  vipManagerFilePaths,
+} from '../../../steps/packaged-binaries.js'
+import { allBalancerUnits } from '../../../steps/units.js'
 import type { VirtualIpManager } from '../../../virtual-ip/manager.js'
 import type { Packages } from '../../../virtual-ip/packages.js'
 
@@ -42,17 +46,17 @@ const formatPackageLine = (manager: VirtualIpManager): string => {
 }
 
 const listPackageLines = (cluster: Cluster, machine: MachineSpec): string[] => {
-  const manager = managerOn(cluster, machine)
+  const manager = findMachineVipManager(cluster, machine)
   return [
     ...basePackages,
-    ...(proxyIn(cluster) === 'nginx' ? [nginxPackages] : []),
+    ...(getProxyKind(cluster) === 'nginx' ? [nginxPackages] : []),
     ...(manager ? [formatPackageLine(manager)] : []),
     ...(cluster.backup ? [agePackage] : []),
   ]
 }
 
 /** Lists the binaries that are installed from packages if a machine does not have them. */
-export const packagedPrograms = (cluster: Cluster, machine: MachineSpec): string[] =>
+export const listPackagedBinaries = (cluster: Cluster, machine: MachineSpec): string[] =>
   listPackageLines(cluster, machine).flatMap((line) => line.slice(0, line.indexOf(' ')).split(','))
 
 /**
@@ -88,12 +92,12 @@ const uploadLabPackages = async (
   signal?: AbortSignal,
 ): Promise<string> => {
   const { stdout } = await machine.sh(
-    `{ [ ! -e ${installingMark} ] && ls ${desired.binaries.join(' ')} >&2; } || sed -n 's/^VERSION_CODENAME=//p' /etc/os-release`,
+    `{ [ ! -e ${installingMarkerPath} ] && ls ${desired.binaries.join(' ')} >&2; } || sed -n 's/^VERSION_CODENAME=//p' /etc/os-release`,
   )
   const suite = stdout.trim()
   if (suite === '') return ''
 
-  await machine.upload(await labPackages(suite, desired, { emit, signal }), labArchive)
+  await machine.upload(await ensureLabPackages(suite, desired, { emit, signal }), labArchive)
   return labArchive
 }
 
@@ -109,15 +113,15 @@ export const installPackages = async (
   signal?: AbortSignal,
 ): Promise<void> => {
   const machine = fleet.machine(spec.name)
-  const manager = managerOn(cluster, spec)
+  const manager = findMachineVipManager(cluster, spec)
   const archive =
     fleet.isLab && manager ? await uploadLabPackages(machine, manager.packages, emit, signal) : ''
 
   const recordScript = guestScript('install/remember-host.sh', {
-    programs: installedPrograms().join(' '),
+    programs: listInstalledBinaryPaths().join(' '),
     settings: kernelSettings.join(' '),
-    written: filesOfManagers.join(' '),
-    units: [...entryUnits, 'containerd.service'].join(' '),
+    written: vipManagerFilePaths.join(' '),
+    units: [...allBalancerUnits, 'containerd.service'].join(' '),
   })
   const installScript = packageScript('install/packages.sh', {
     wanted: listPackageLines(cluster, spec).join('\n'),

@@ -1,27 +1,27 @@
-import { isLinux } from '../../../base/processor.js'
+import { isLinux } from '../../../base/architecture.js'
 import { discardError } from '../../../base/trace.js'
 import { isForLabs } from '../../../bundle/bundle.js'
+import { getDesiredBundleSpec } from '../../../bundle/bundle-spec.js'
 import { type Bundle, type BundleOptions, ensureBundle } from '../../../bundle/ensure.js'
-import { labRootfs } from '../../../bundle/lab-rootfs.js'
-import { ownKubectl } from '../../../bundle/own-kubectl.js'
-import { contentOf, findBinaries } from '../../../bundle/ready.js'
-import { wantedBy } from '../../../bundle/wanted.js'
+import { ensureLabRootfs } from '../../../bundle/lab-rootfs.js'
+import { ensureLocalKubectl } from '../../../bundle/local-kubectl.js'
+import { findBinaries, getBundleContent } from '../../../bundle/ready.js'
 import { defaults } from '../../../config/defaults.js'
 import { parseVersion } from '../../../config/versions.js'
 import type { LabImage } from '../../../lab/image.js'
 import { runProcess } from '../../../machine/process.js'
 import type { Cluster } from '../../../model/cluster.js'
-import { errorText } from '../../../model/error-text.js'
+import { describeErrorInFull } from '../../../model/error-text.js'
 import { problemError } from '../../../model/problem.js'
 import type { StepContext } from '../../../steps/context.js'
-import { asStage } from '../../change/stages.js'
+import { runAsStage } from '../../change/stages.js'
 import type { ApplyOptions, CommandOptions } from '../../options.js'
 
 /** Returns the digest and the component versions of the cluster's bundle, without building it. */
-export const programsOf = async (
+export const getBundleMetadata = async (
   cluster: Cluster,
 ): Promise<Pick<StepContext, 'bundleDigest' | 'bundleVersions'>> => {
-  const { digest, versions } = await contentOf(wantedBy(cluster))
+  const { digest, versions } = await getBundleContent(getDesiredBundleSpec(cluster))
   return { bundleDigest: digest, bundleVersions: versions }
 }
 
@@ -29,7 +29,7 @@ export const programsOf = async (
  * Returns the cluster's bundle, and builds it if it is not cached. With `forLab`, it includes the
  * root file system for new lab machines.
  */
-export const bundleFor = (
+export const prepareClusterBundle = (
   cluster: Cluster,
   { emit, signal, source }: Pick<ApplyOptions, 'emit' | 'signal' | 'source'>,
   {
@@ -37,9 +37,9 @@ export const bundleFor = (
     ...overrides
   }: Pick<BundleOptions, 'forLab' | 'kubernetesDigest' | 'processor'> = {},
 ): Promise<Bundle> =>
-  asStage(emit, 'bundle', 'Bundle', async () => {
+  runAsStage(emit, 'bundle', 'Bundle', async () => {
     const bundle = await ensureBundle({
-      ...wantedBy(cluster),
+      ...getDesiredBundleSpec(cluster),
       ...overrides,
       source,
       forLab,
@@ -49,7 +49,7 @@ export const bundleFor = (
     if (!forLab) return bundle
 
     const os = cluster.lab?.os ?? defaults.labSystem
-    return { ...bundle, rootfs: await labRootfs(bundle, os, { emit, signal }) }
+    return { ...bundle, rootfs: await ensureLabRootfs(bundle, os, { emit, signal }) }
   })
 
 /** Kubernetes supports kubectl with API servers that are one minor version older or newer. */
@@ -74,22 +74,26 @@ const hasCompatibleKubectl = async ({ kubernetesVersion }: Cluster): Promise<boo
  * installed one, else a download. Throws kubectl-missing rather than building a bundle, which takes
  * minutes.
  */
-export const kubectlFor = async (
+export const resolveKubectl = async (
   cluster: Cluster,
   { emit, signal }: CommandOptions,
 ): Promise<string> => {
   const { kubernetesVersion: version } = cluster
-  const binaries = isLinux() ? await findBinaries(wantedBy(cluster)) : undefined
+  const binaries = isLinux() ? await findBinaries(getDesiredBundleSpec(cluster)) : undefined
   if (binaries?.kubectl) return binaries.kubectl
   if (await hasCompatibleKubectl(cluster)) return 'kubectl'
 
-  return ownKubectl(version, emit, signal).catch((cause: unknown) => {
+  return ensureLocalKubectl(version, emit, signal).catch((cause: unknown) => {
     signal.throwIfAborted()
-    throw problemError('kubectl-missing', { version, reason: errorText(cause) }, { cause })
+    throw problemError(
+      'kubectl-missing',
+      { version, reason: describeErrorInFull(cause) },
+      { cause },
+    )
   })
 }
 
-export const labImageOf = (bundle: Bundle): LabImage => {
+export const toLabImage = (bundle: Bundle): LabImage => {
   if (!isForLabs(bundle)) throw problemError('bundle-incomplete')
   const { rootfs, layer, containerd, digest } = bundle
   return { rootfs, layer, containerd, digest }

@@ -7,21 +7,21 @@ import type { Fleet } from '../../../machine/fleet.js'
 import { requireSpace } from '../../../machine/free-space.js'
 import { guestScript } from '../../../machine/guest-script.js'
 import type { Machine } from '../../../machine/machine.js'
-import { pick } from '../../../machine/ssh-fleet.js'
+import { getMachineByName } from '../../../machine/ssh-fleet.js'
 import type { Cluster, MachineSpec } from '../../../model/cluster.js'
 import type { Emit } from '../../../model/event.js'
-import { evictionBytes } from '../../../steps/eviction.js'
 import {
   type BundlePart,
-  bundlePartOf,
-  bundleStamp,
-  isNode,
-  keepsProgram,
-  mixedStamp,
-  stampsWithSameBuilds,
+  formatBundleStamp,
+  getBundlePart,
+  isNodePart,
+  keepsBinary,
+  listSameBuildStamps,
+  mixedBundleStamp,
   uploadDir,
   uploadStamp,
-} from '../../../steps/programs.js'
+} from '../../../steps/binaries.js'
+import { readEvictionThreshold } from '../../../steps/eviction-threshold.js'
 import { adoptedStamp, stampPath } from '../../../steps/stamp.js'
 import { installPackages } from './packages.js'
 
@@ -51,7 +51,7 @@ const listLayerFiles = async (layer: string, part: BundlePart): Promise<string[]
 
   // The versions file is written for each machine, because some get only a subset of the binaries.
   const sharedFiles = files.filter((path) => !path.endsWith('/versions'))
-  if (isNode(part)) return sharedFiles
+  if (isNodePart(part)) return sharedFiles
 
   return sharedFiles.filter((path) => /\/(etcd|etcdctl|etcdutl|empty-etcd\.db)$/.test(path))
 }
@@ -155,7 +155,7 @@ const selectBinariesToUpload = async (
 
   // Binaries with the same version can differ if they were built differently. But if any version
   // differs, the bundle is simply another release.
-  const equivalentStamps = await stampsWithSameBuilds(cluster, spec)
+  const equivalentStamps = await listSameBuildStamps(cluster, spec)
   const hasOtherVersion = Object.entries(bundle.versions).some(
     ([binary, version]) => (installed.versions[binary] ?? version) !== version,
   )
@@ -170,13 +170,13 @@ const selectBinariesToUpload = async (
  * binaries and images. Binaries wait in a staging directory until a later step installs them.
  * Existing parts are not sent again, so an interrupted upload can continue.
  */
-export const uploader =
+export const createBundleUploader =
   (cluster: Cluster, fleet: Fleet, bundle: Bundle, emit: Emit, signal?: AbortSignal) =>
   async (name: string): Promise<void> => {
     const machine = fleet.machine(name)
-    const spec = pick(cluster.machines, name)
-    const part = bundlePartOf(spec)
-    const stamp = bundleStamp(bundle.digest, part, spec.keep !== undefined)
+    const spec = getMachineByName(cluster.machines, name)
+    const part = getBundlePart(spec)
+    const stamp = formatBundleStamp(bundle.digest, part, spec.keep !== undefined)
     let done = 0
     let total = 1
 
@@ -206,7 +206,7 @@ export const uploader =
     ])
     const isAdopted = adoptionStamp !== undefined
 
-    const files = layerFiles.filter((path) => !keepsProgram(spec, basename(path)))
+    const files = layerFiles.filter((path) => !keepsBinary(spec, basename(path)))
     const installed = { stamp: installedStamp, versions: parseVersions(versionsText ?? '') }
     const binaries = await selectBinariesToUpload(cluster, spec, bundle, files, installed)
 
@@ -226,7 +226,9 @@ export const uploader =
 
     // An adopted node can be nearly full, and all nodes get their files at once.
     const evictionThreshold =
-      isAdopted && isNode(part) ? await evictionBytes(cluster, spec, machine, containerdDir) : 0
+      isAdopted && isNodePart(part)
+        ? await readEvictionThreshold(cluster, spec, machine, containerdDir)
+        : 0
     const binaryPaths = binaries.map((path) => join(bundle.layer, path))
     const archives = listArchivesToUpload(images, existingImages)
     await requireUploadSpace(machine, binaryPaths, archives, evictionThreshold)
@@ -249,7 +251,7 @@ export const uploader =
     }
 
     const comesFromBundle = (component: string): boolean =>
-      (isNode(part) && !keepsProgram(spec, component)) ||
+      (isNodePart(part) && !keepsBinary(spec, component)) ||
       files.some((path) => basename(path) === component)
     const newVersions = Object.fromEntries(
       Object.entries(bundle.versions).filter(([component]) => comesFromBundle(component)),
@@ -265,10 +267,10 @@ export const uploader =
   }
 
 /**
- * Uploads only the named binaries of the bundle. guest/install/install-programs.sh then replaces
+ * Uploads only the named binaries of the bundle. guest/install/install-binaries.sh then replaces
  * the installed ones with them.
  */
-export const uploadPrograms = async (
+export const uploadSelectedBinaries = async (
   machine: Machine,
   { layer, versions }: Bundle,
   names: readonly string[],
@@ -294,7 +296,7 @@ export const uploadPrograms = async (
       content: formatVersions({ ...installed, ...uploadedVersions }),
     },
   ])
-  await machine.write([{ path: uploadStamp, content: mixedStamp, mode: 0o600 }])
+  await machine.write([{ path: uploadStamp, content: mixedBundleStamp, mode: 0o600 }])
 }
 
 /** Uploads only the named images of the bundle. Pods that start afterwards use them. */
@@ -311,7 +313,7 @@ export const uploadImages = async (
 
   const archives = missingImages.map((image) => image.archive)
   await requireUploadSpace(machine, [], archives)
-  await machine.write([{ path: stampPath('bundle'), content: mixedStamp, mode: 0o600 }])
+  await machine.write([{ path: stampPath('bundle'), content: mixedBundleStamp, mode: 0o600 }])
 
   const { stdout } = await machine.sh(
     `ctr --namespace k8s.io images ls -q 'labels."quorate"==bundle'`,
@@ -378,7 +380,7 @@ const importImages = async (
  * Uploads the images of a hosted control plane to a node of its host cluster. Images that the node
  * has are only pinned.
  */
-export const hostedUploader =
+export const createHostedImageUploader =
   (cluster: Cluster, bundle: Bundle) =>
   async (node: Machine): Promise<void> => {
     const pinned = Object.values(hostedImages(cluster))
@@ -399,5 +401,5 @@ export const hostedUploader =
  * Renders a script that unpins the images of a removed hosted cluster, so that the kubelet can
  * delete them when it needs the space.
  */
-export const hostedImagesRelease = (clusterName: string): string =>
+export const renderUnpinHostedImagesScript = (clusterName: string): string =>
   renderImportScript({ pinned: [], owner: hostedImageOwner(clusterName) })

@@ -1,11 +1,11 @@
 import { until } from '../../../base/until.js'
 import type { KubernetesClient } from '../../../client/kubernetes.js'
 import { queryApiServer } from '../../../drain/access.js'
-import { type MachineSpec, nodes, sameMachine, withoutMachines } from '../../../model/cluster.js'
+import { isSameMachine, type MachineSpec, nodes, withoutMachines } from '../../../model/cluster.js'
 import { problemError } from '../../../model/problem.js'
 import { all, phase, type Stage } from '../../../plan/phases.js'
-import { queryApi } from '../../../steps/ask-api.js'
-import { signalUnit } from '../../../steps/pending.js'
+import { observeThroughApi } from '../../../steps/api-access.js'
+import { signalUnit } from '../../../steps/pending-units.js'
 import type { StepWork } from '../../../steps/step.js'
 import type { Session } from '../../access/session.js'
 import type { Contribution } from '../../change/contribution.js'
@@ -77,7 +77,7 @@ const waitForRegistration = async (ctx: Session['ctx'], machine: string): Promis
 
 const createRegistrationStep = (names: readonly string[]): StepWork => ({
   observe: (ctx) =>
-    queryApi(ctx, async (client) => {
+    observeThroughApi(ctx, async (client) => {
       const pendingNodes = await findUnregisteredNodes(client, names)
       if (pendingNodes.length === 0) return { state: 'done' }
 
@@ -101,7 +101,7 @@ const createRegistrationStep = (names: readonly string[]): StepWork => ({
  * `kubectl delete node`, it reports to the Node that quorate recreates, but without the CSINode
  * that CSI volumes need.
  */
-export const deletedNodes = async (
+export const reregisterDeletedNodes = async (
   { cluster, state, excused }: Session,
   { absent = [], restore }: BuildOptions,
 ): Promise<Contribution> => {
@@ -112,7 +112,7 @@ export const deletedNodes = async (
   // has changed, so there only the name counts.
   const isExistingNode = (machine: MachineSpec): boolean =>
     nodes(applied.cluster).some((appliedNode) =>
-      restore ? appliedNode.name === machine.name : sameMachine(appliedNode, machine),
+      restore ? appliedNode.name === machine.name : isSameMachine(appliedNode, machine),
     )
 
   const skippedMachines = [...absent, ...(excused?.workers ?? [])]

@@ -5,10 +5,10 @@ import { discardError, fallBackTo } from '../../../base/trace.js'
 import { guestScript } from '../../../machine/guest-script.js'
 import { type Cluster, controlPlanes, type MachineSpec } from '../../../model/cluster.js'
 import { apiServerPort, userEndpointUrl } from '../../../render/endpoint.js'
-import type { Context } from '../../change/context.js'
+import type { ChangeContext } from '../../change/context.js'
 
 /** Finds the control plane whose address was the API endpoint, if the endpoint has changed. */
-export const previousEntry = (
+export const findPreviousEndpointMachine = (
   previous: Cluster | undefined,
   desired: Cluster,
 ): MachineSpec | undefined => {
@@ -23,13 +23,13 @@ export const previousEntry = (
  * not exist when the change starts. Neither do node-local proxies that the change adds, as in a
  * takeover: until then, nodes connect to the endpoint, as with an external load balancer.
  */
-export const asClientsKnow = (
+export const withCurrentClientEndpoint = (
   previous: Cluster | undefined,
   desired: Cluster,
   isTakeover = false,
 ): Cluster => {
   const clientView =
-    previous && previousEntry(previous, desired)
+    previous && findPreviousEndpointMachine(previous, desired)
       ? { ...desired, endpoint: previous.endpoint }
       : desired
   const lacksProxies =
@@ -44,7 +44,11 @@ const controlPlaneKubeconfig =
   /^\/etc\/kubernetes\/(admin|kubelet|controller-manager|scheduler)\.conf$/
 
 /** Finds the paths in the output of guest/observe/kubeconfigs.sh whose server is one of `hosts`. */
-export const pinnedIn = (output: string, hosts: readonly string[], isOnHost: boolean): string[] => {
+export const findPinnedKubeconfigs = (
+  output: string,
+  hosts: readonly string[],
+  isOnHost: boolean,
+): string[] => {
   const serverUrls = hosts.map((host) => `https://${host}:${apiServerPort}`)
 
   const paths = new Set<string>()
@@ -80,7 +84,7 @@ interface ConfigMapOrDaemonSet {
  * kube-proxy, and some operators, are configured with the API server's address.
  */
 const findPinnedObjects = async (
-  { session }: Context,
+  { session }: ChangeContext,
   hosts: readonly string[],
 ): Promise<string[]> => {
   const { connections } = await session()
@@ -106,9 +110,9 @@ const findPinnedObjects = async (
  * After the endpoint has moved away from a control plane, lists the clients that still depend on
  * that machine. They continue to work, because its address stays in the certificates.
  */
-export const notePinnedClients = async (context: Context): Promise<void> => {
+export const warnOfPinnedClients = async (context: ChangeContext): Promise<void> => {
   const { target, baseline, options } = context
-  const previous = previousEntry(baseline.files[0], target.cluster)
+  const previous = findPreviousEndpointMachine(baseline.files[0], target.cluster)
   if (!previous) return
 
   const hosts = [previous.address, previous.name]
@@ -117,14 +121,16 @@ export const notePinnedClients = async (context: Context): Promise<void> => {
       const { stdout } = await target.fleet
         .machine(name)
         .sh(guestScript('observe/kubeconfigs.sh'), { timeoutMs: 20_000 })
-      return pinnedIn(stdout, hosts, name === previous.name).map((path) => `${path} on ${name}`)
+      return findPinnedKubeconfigs(stdout, hosts, name === previous.name).map(
+        (path) => `${path} on ${name}`,
+      )
     } catch (error) {
       discardError(error)
       return [`perhaps files on ${name}, which did not respond`]
     }
   })
 
-  const localFiles = pinnedIn(await readLocalKubeconfigServers(), hosts, false).map(
+  const localFiles = findPinnedKubeconfigs(await readLocalKubeconfigServers(), hosts, false).map(
     (path) => `${path} on this computer`,
   )
   const objects = await findPinnedObjects(context, hosts).catch(

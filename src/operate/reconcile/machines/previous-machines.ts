@@ -1,27 +1,27 @@
 import { existsSync } from 'node:fs'
-import { describeError } from '../../../base/reason.js'
+import { describeError } from '../../../base/describe-error.js'
 import { discardError } from '../../../base/trace.js'
 import { warnOfEtcdCopies } from '../../../features/takeover/steps/etcd-copies.js'
 import type { Machine } from '../../../machine/machine.js'
 import { goneAfterMs, respondsEventually } from '../../../machine/responds.js'
-import { isRefusal } from '../../../machine/ssh-errors.js'
+import { isSshRefusal } from '../../../machine/ssh-errors.js'
 import { type Cluster, getTopology, type MachineSpec } from '../../../model/cluster.js'
-import { machineOfHost } from '../../../model/host-names.js'
-import { problemError, requireNone } from '../../../model/problem.js'
-import { leaveStage, stayingChecks } from '../../../plan/machine-removal-phases.js'
-import { gateOf } from '../../../plan/phases.js'
-import { guardingEdits } from '../../../steps/edits/replaced-machine.js'
-import { type Leaving, leaveWork } from '../../../steps/leave.js'
+import { toMachineName } from '../../../model/host-names.js'
+import { problemError, throwIfProblems } from '../../../model/problem.js'
+import { buildMachineRemovalStage, stayingChecks } from '../../../plan/machine-removal-phases.js'
+import { selectGateChecks } from '../../../plan/phases.js'
+import { withEditGuard } from '../../../steps/edits/replaced-machine.js'
+import { buildLeaveWork, type LeavingMachines } from '../../../steps/leave.js'
 import type { StepWork } from '../../../steps/step.js'
-import { newBalancers } from '../../access/former-balancers.js'
-import { ownCAs, ownerOf } from '../../access/ownership.js'
-import { type Target, targetOf } from '../../access/place.js'
+import { findNewBalancers } from '../../access/balancer-changes.js'
+import { createTarget, type Target } from '../../access/cluster-target.js'
+import { readClusterCADigests, readMachineOwner } from '../../access/ownership.js'
 import type { Session } from '../../access/session.js'
-import { gateWork } from '../../change/claims-work.js'
+import { createGateWork } from '../../change/check-steps.js'
 import type { Contribution } from '../../change/contribution.js'
-import { isIn, previousHosts } from '../../change/former-hosts.js'
-import { notInFile } from '../../change/guards/machines.js'
-import { begunClusters, readApplied, readIntended } from '../../state/applied.js'
+import { reportHostsNotInFile } from '../../change/guards/machines.js'
+import { findPreviousHosts, isMachineInCluster } from '../../change/previous-hosts.js'
+import { listUnfinishedSpecs, readApplied, readIntended } from '../../state/applied.js'
 import { removeCluster } from './remove-cluster.js'
 
 /**
@@ -36,14 +36,14 @@ export interface PreviousCluster {
   unfinished: Cluster[]
   /** Access to these machines. */
   target: Target
-  responds: Leaving['responds']
+  responds: LeavingMachines['responds']
 }
 
 /**
  * Finds the machines that have to leave the cluster. `gone` names machines that no longer exist:
  * another host may have their address and refuse the login.
  */
-export const previousMachines = async (
+export const findPreviousMachines = async (
   { cluster, state }: Target,
   gone: readonly string[] = [],
 ): Promise<PreviousCluster | undefined> => {
@@ -51,14 +51,14 @@ export const previousMachines = async (
   const before = (applied ?? intended)?.cluster
   if (!before) return undefined
 
-  const machines = previousHosts(cluster, applied, intended)
+  const machines = findPreviousHosts(cluster, applied, intended)
   if (machines.length === 0) return undefined
 
-  const target = targetOf({ ...before, machines }, state.providerName)
+  const target = createTarget({ ...before, machines }, state.providerName)
   return {
     machines,
     before,
-    unfinished: begunClusters(intended),
+    unfinished: listUnfinishedSpecs(intended),
     target,
     responds: createReachabilityCheck(target, gone),
   }
@@ -73,18 +73,18 @@ export const previousMachines = async (
 const createReachabilityCheck = (
   { provider, fleet }: Pick<Target, 'provider' | 'fleet'>,
   declaredGone: readonly string[],
-): Leaving['responds'] => {
+): LeavingMachines['responds'] => {
   const gone = new Set<string>()
   return async (name) => {
     if (gone.has(name)) return false
 
     // Do not wait for a machine that is powered off.
-    const withinMs = (await provider.isPoweredOff(machineOfHost(name))) ? 0 : goneAfterMs
+    const withinMs = (await provider.isPoweredOff(toMachineName(name))) ? 0 : goneAfterMs
     const machine = fleet.machine(name)
     const responding = respondsEventually(machine, withinMs).catch((error: unknown) => {
-      if (!isRefusal(error)) throw error
+      if (!isSshRefusal(error)) throw error
 
-      const machineName = machineOfHost(name)
+      const machineName = toMachineName(name)
       if (declaredGone.includes(machineName)) {
         discardError(error)
         return false
@@ -104,7 +104,7 @@ const createReachabilityCheck = (
   }
 }
 
-const toLeavingMachines = ({ machines, target, responds }: PreviousCluster): Leaving => {
+const toLeavingMachines = ({ machines, target, responds }: PreviousCluster): LeavingMachines => {
   const { provider, fleet } = target
   const getSpec = (name: string): MachineSpec =>
     machines.find((machine) => machine.name === name) as MachineSpec
@@ -116,8 +116,8 @@ const toLeavingMachines = ({ machines, target, responds }: PreviousCluster): Lea
       fleet,
       responds,
       // A machine with another address is a new machine with the same name.
-      hasClusterParts: (name) => provisioner.hasAddress(machineOfHost(name), getSpec(name).address),
-      remove: (name) => provisioner.remove(machineOfHost(name)),
+      hasClusterParts: (name) => provisioner.hasAddress(toMachineName(name), getSpec(name).address),
+      remove: (name) => provisioner.remove(toMachineName(name)),
     }
   }
 
@@ -128,12 +128,15 @@ const toLeavingMachines = ({ machines, target, responds }: PreviousCluster): Lea
     hasClusterParts: async (name) => {
       if (!(await responds(name))) return false
 
-      const [clusterCAs, owner] = await Promise.all([ownCAs(target), ownerOf(fleet.machine(name))])
+      const [clusterCAs, owner] = await Promise.all([
+        readClusterCADigests(target),
+        readMachineOwner(fleet.machine(name)),
+      ])
       return owner.caDigest !== undefined && clusterCAs.includes(owner.caDigest)
     },
     remove: async (name, ctx) => {
       await warnOfEtcdCopies(ctx, fleet.machine(name))
-      await removeCluster(fleet.machine(name), await ownCAs(target))
+      await removeCluster(fleet.machine(name), await readClusterCADigests(target))
     },
   }
 }
@@ -143,13 +146,13 @@ const toLeavingMachines = ({ machines, target, responds }: PreviousCluster): Lea
  * beside a restored one, with the same keys and virtual IP. Machines that do not respond, or have
  * another purpose now, do not matter.
  */
-export const requireOthersGone = async (
+export const requirePreviousMachinesGone = async (
   target: Target,
   declaredGone: readonly string[] = [],
 ): Promise<void> => {
   if (!existsSync(target.state.served)) return
 
-  const previous = await previousMachines(target, declaredGone)
+  const previous = await findPreviousMachines(target, declaredGone)
   if (!previous) return
 
   const { hasClusterParts } = toLeavingMachines(previous)
@@ -159,11 +162,11 @@ export const requireOthersGone = async (
   const gone = await Promise.all(previous.machines.map(isGone)).finally(() =>
     previous.target.fleet.close(),
   )
-  requireNone(notInFile(previous.machines.filter((_, i) => !gone[i])))
+  throwIfProblems(reportHostsNotInFile(previous.machines.filter((_, i) => !gone[i])))
 }
 
 /** The phases that remove previous machines. */
-export const removedMachines = (
+export const removePreviousMachines = (
   session: Session,
   previous: PreviousCluster | undefined,
 ): Contribution => {
@@ -173,9 +176,13 @@ export const removedMachines = (
   const leaving = toLeavingMachines(previous)
   const remainingCluster = {
     ...cluster,
-    machines: cluster.machines.filter((machine) => isIn(previous.before, machine)),
+    machines: cluster.machines.filter((machine) => isMachineInCluster(previous.before, machine)),
   }
-  const gate = gateWork(session, gateOf(remainingCluster, stayingChecks), remainingCluster)
+  const gate = createGateWork(
+    session,
+    selectGateChecks(remainingCluster, stayingChecks),
+    remainingCluster,
+  )
 
   /**
    * The gate is skipped for machines that no longer serve, because removing them can be what
@@ -196,13 +203,13 @@ export const removedMachines = (
    * not exist yet, so no gate can wait for it.
    */
   const awaitsReplacement = async (name: string): Promise<boolean> => {
-    const hosts = previous.machines.filter((machine) => machineOfHost(machine.name) === name)
+    const hosts = previous.machines.filter((machine) => toMachineName(machine.name) === name)
     const memberships = await Promise.all(hosts.map((host) => leaving.hasClusterParts(host.name)))
     return memberships.includes(true)
   }
 
   const findReplacedMachine = async (name: string): Promise<Machine | undefined> => {
-    const hasReplacement = cluster.machines.some((machine) => machine.name === machineOfHost(name))
+    const hasReplacement = cluster.machines.some((machine) => machine.name === toMachineName(name))
     if (!hasReplacement) return undefined
 
     const isReachableMember =
@@ -210,14 +217,14 @@ export const removedMachines = (
     return isReachableMember ? leaving.fleet.machine(name) : undefined
   }
 
-  const work = leaveWork({ ...leaving, running: [previous.before, ...previous.unfinished] })
+  const work = buildLeaveWork({ ...leaving, running: [previous.before, ...previous.unfinished] })
   return {
     isRunning: async (name) =>
       !previous.target.provider.provisioner || !(await awaitsReplacement(name)),
-    stages: [leaveStage(cluster, previous.machines)],
+    stages: [buildMachineRemovalStage(cluster, previous.machines)],
     work: {
       ...work,
-      'leave/stop': guardingEdits(work['leave/stop'] as StepWork, findReplacedMachine),
+      'leave/stop': withEditGuard(work['leave/stop'] as StepWork, findReplacedMachine),
       'leave/gate': createRemovalGate(previous.machines.map((machine) => machine.name)),
       'leave/turn': {
         observe: (ctx, name) => createRemovalGate([name]).observe(ctx, name),
@@ -234,24 +241,27 @@ export const removedMachines = (
  * be removed do not respond. Machines that only an unfinished change has added take over nothing,
  * and may be the reason why it failed.
  */
-export const clusterWithBoth = async (
+export const buildOverlapCluster = async (
   { cluster }: Target,
   { machines, before, unfinished, responds }: PreviousCluster,
 ): Promise<Cluster | undefined> => {
   const addsMachines = cluster.machines.some(
-    (machine) => !isIn(before, machine) && !machines.some((old) => old.name === machine.name),
+    (machine) =>
+      !isMachineInCluster(before, machine) && !machines.some((old) => old.name === machine.name),
   )
 
   const conflictsWithFile = (old: MachineSpec): boolean =>
     cluster.machines.some(({ name, address }) => name === old.name || address === old.address)
-  const candidates = machines.filter((old) => isIn(before, old) && !conflictsWithFile(old))
+  const candidates = machines.filter(
+    (old) => isMachineInCluster(before, old) && !conflictsWithFile(old),
+  )
 
   // An unfinished change may have moved etcd or the load balancers to machines that leave now.
   const previousClusters = [before, ...unfinished]
   const topology = getTopology(cluster)
   const movesEtcd = previousClusters.some((previous) => getTopology(previous) !== topology)
-  const movesBalancers = newBalancers(previousClusters, cluster).some((balancer) =>
-    isIn(before, balancer),
+  const movesBalancers = findNewBalancers(previousClusters, cluster).some((balancer) =>
+    isMachineInCluster(before, balancer),
   )
 
   const needsOverlap = addsMachines || movesEtcd || movesBalancers
@@ -271,10 +281,12 @@ export const clusterWithBoth = async (
  * Finds the previous machines that are not in the overlap cluster. They leave before the new
  * machines join, which may reuse their names or addresses.
  */
-export const leavingBefore = (
+export const findMachinesLeavingEarly = (
   overlapCluster: Cluster,
   previous: PreviousCluster,
 ): PreviousCluster | undefined => {
-  const machines = previous.machines.filter((machine) => !isIn(overlapCluster, machine))
+  const machines = previous.machines.filter(
+    (machine) => !isMachineInCluster(overlapCluster, machine),
+  )
   return machines.length > 0 ? { ...previous, machines } : undefined
 }

@@ -1,25 +1,25 @@
-import { installedPrograms } from '../../../bundle/pins.js'
+import { listInstalledBinaryPaths } from '../../../bundle/pins.js'
 import { guestScript } from '../../../machine/guest-script.js'
 import type { Machine } from '../../../machine/machine.js'
 import { packageScript } from '../../../machine/package-script.js'
 import { guestFile } from '../../../package.js'
-import { filesOfManagers } from '../../../steps/packaged-programs.js'
-import { entryUnits } from '../../../steps/units.js'
+import { vipManagerFilePaths } from '../../../steps/packaged-binaries.js'
+import { allBalancerUnits } from '../../../steps/units.js'
 import { managers } from '../../../virtual-ip/managers.js'
 
 /**
  * Renders the script that deletes the cluster with one of these CAs from a host. It covers every
  * virtual IP manager, because an earlier cluster file may have chosen another.
  */
-export const removalScript = (caDigests: readonly string[]): string =>
+export const renderClusterRemovalScript = (caDigests: readonly string[]): string =>
   guestScript(
     'leave/remove-cluster.sh',
     {
       authority: caDigests.join(' ') || 'none',
-      programs: installedPrograms().join(' '),
-      balancer_units: entryUnits.join(' '),
+      programs: listInstalledBinaryPaths().join(' '),
+      balancer_units: allBalancerUnits.join(' '),
       managers: managers.map(({ packages }) => guestFile(packages.leave)).join('\n'),
-      written: filesOfManagers.join(' '),
+      written: vipManagerFilePaths.join(' '),
     },
     'leave/containers.sh',
     'leave/plugins.sh',
@@ -30,7 +30,7 @@ export const removeCluster = async (
   machine: Machine,
   caDigests: readonly string[],
 ): Promise<void> => {
-  await machine.sh(removalScript(caDigests), { timeoutMs: 600_000 })
+  await machine.sh(renderClusterRemovalScript(caDigests), { timeoutMs: 600_000 })
   await machine.sh(packageScript('leave/restore-host.sh'), { timeoutMs: 600_000 })
 }
 
@@ -38,7 +38,7 @@ export const removeCluster = async (
  * Counts the Docker containers that `removeCluster` has to restart, because the host's original
  * containerd cannot take them over.
  */
-export const containersToRestart = async (machine: Machine): Promise<number> => {
+export const countContainersToRestart = async (machine: Machine): Promise<number> => {
   const { stdout } = await machine.sh(
     `${guestScript('leave/containers.sh')}\ncontainers_to_restart | wc -l`,
     { timeoutMs: 20_000 },

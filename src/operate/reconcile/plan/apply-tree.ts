@@ -1,54 +1,58 @@
 import { lifetimes } from '../../../config/lifetimes.js'
-import { addons } from '../../../features/addons/operate/scope.js'
-import { withKeysOfSecrets } from '../../../features/encryption/operate/phases.js'
-import { hardening } from '../../../features/hardening/operate.js'
-import { previousProxyMode } from '../../../features/proxy-mode/operate.js'
+import { contributeAddons } from '../../../features/addons/operate/scope.js'
+import { withEncryptionRounds } from '../../../features/encryption/operate/phases.js'
+import { contributeHardening } from '../../../features/hardening/operate.js'
+import { contributeProxyCleanup } from '../../../features/proxy-mode/operate.js'
 import { backupBeforeTakeover } from '../../../features/takeover/operate/backup.js'
-import { takeoverOfKubeadm } from '../../../features/takeover/operate/tree.js'
-import { hasLoaded } from '../../../image/loaded.js'
+import { buildTakeoverContribution } from '../../../features/takeover/operate/tree.js'
+import { hasLoadedImages } from '../../../image/loaded.js'
 import { coreStages as core, imagesStage } from '../../../plan/phases.js'
-import { loadedImagesWork } from '../../../steps/loaded-images.js'
+import { buildLoadedImagesWork } from '../../../steps/loaded-images.js'
 import type { Session } from '../../access/session.js'
-import { type ChecksWorkOptions, checksWork, firstAnswer } from '../../change/claims-work.js'
-import type { Context } from '../../change/context.js'
-import { type Contribution, treeOf } from '../../change/contribution.js'
-import { finalChecks } from '../../change/dns-placement.js'
-import type { Tree } from '../../change/engine.js'
+import {
+  type ChecksWorkOptions,
+  createChecksWork,
+  createFirstResponseWork,
+} from '../../change/check-steps.js'
+import type { ChangeContext } from '../../change/context.js'
+import { buildStepTree, type Contribution } from '../../change/contribution.js'
+import { createFinalChecks } from '../../change/dns-placement.js'
+import type { StepTree } from '../../change/engine.js'
 import type { PlanOptions } from '../../options.js'
 import { bootMachines, type MachineSource } from '../machines/boot.js'
-import { deletedNodes } from '../machines/deleted-nodes.js'
-import { trialOfPrograms, trialOfSettings } from '../machines/node-trials.js'
+import { reregisterDeletedNodes } from '../machines/deleted-nodes.js'
+import { smokeTestNewBinaries, smokeTestNewSettings } from '../machines/node-smoke-tests.js'
 import {
+  findPreviousMachines,
   type PreviousCluster,
-  previousMachines,
-  removedMachines,
+  removePreviousMachines,
 } from '../machines/previous-machines.js'
-import { renewalIfDue } from '../renew-expiring-cas.js'
+import { planCARenewal } from '../renew-expiring-cas.js'
 import { isDowngrade } from '../validation/supported-changes.js'
 import { backupBeforeEtcdVersion } from '../versions/etcd.js'
 import { backupBeforeVersion } from '../versions/kubernetes.js'
-import { roundsOfFile } from './parts.js'
-import type { BuildOptions, Round, Scope } from './round.js'
+import type { ApplyScope, BuildOptions, Round } from './round.js'
+import { buildClusterFileRounds } from './split-change.js'
 
 // What `apply` does, from top to bottom, for both its plan and its run.
 
 /** The rounds of a change. Most changes have one. */
 const buildRounds = async (
-  context: Context,
+  context: ChangeContext,
   previous: PreviousCluster | undefined,
-  scope: Scope,
+  scope: ApplyScope,
 ): Promise<Round[]> => {
   const { state } = context.target
   const { repair, further: extraRounds = [] } = scope
 
   // There are several rounds if new machines join before others leave, or if etcd moves.
-  const [firstRound, ...otherRounds] = await roundsOfFile(context, previous, scope)
+  const [firstRound, ...otherRounds] = await buildClusterFileRounds(context, previous, scope)
 
   const backups = [backupBeforeVersion, backupBeforeEtcdVersion, backupBeforeTakeover]
   const preparations = repair ?? backups.flatMap((backup) => backup(context))
-  const keyEdits = await renewalIfDue(state.pki, lifetimes.renewMs)
+  const keyEdits = await planCARenewal(state.pki, lifetimes.renewMs)
 
-  const rounds = await withKeysOfSecrets(
+  const rounds = await withEncryptionRounds(
     [{ ...firstRound, preparations, keyEdits }, ...otherRounds],
     state,
   )
@@ -59,16 +63,16 @@ const buildRounds = async (
  * The phases of each round. A feature is one line, and adds nothing if the cluster does not use it.
  * Stages overlap where their phases do not wait for each other.
  */
-export const applyTree = async (
+export const buildApplyTree = async (
   session: Session,
   machineSource: MachineSource,
   checks: ChecksWorkOptions,
   options: BuildOptions,
-): Promise<Tree> => {
+): Promise<StepTree> => {
   const { previous, restore, absent = [] } = options
-  const tree = treeOf([
-    removedMachines(session, previous), // drain and remove the machines that have left the file
-    await takeoverOfKubeadm(session), // set the user's files aside, hand the load balancers over
+  const tree = buildStepTree([
+    removePreviousMachines(session, previous), // drain and remove the machines that have left the file
+    await buildTakeoverContribution(session), // set the user's files aside, hand the load balancers over
     bootMachines(machineSource), // create and start them, if the provider can
     core.externalEtcd, // check that it is usable
     core.hostCluster, // for a hosted control plane: reach the host cluster, and give it the images
@@ -79,14 +83,14 @@ export const applyTree = async (
     core.hostedControlPlane, // declare its pods
     controlPlanes(session), // start or restart the static pods, wait for an API server
     core.workers, // start the kubelets, allow pods again
-    await trialOfSettings(session), // test each changed node, and roll it back if it fails
-    await trialOfPrograms(session, options), // test each upgraded node, and stop if it fails
+    await smokeTestNewSettings(session), // test each changed node, and roll it back if it fails
+    await smokeTestNewBinaries(session, options), // test each upgraded node, and stop if it fails
     core.etcdMembers, // promote learners, remove previous members
     core.services, // nodes, network plugin, kube-proxy, CoreDNS, kubeadm's records
-    await previousProxyMode(session), // remove its rules
-    await deletedNodes(session, options), // register them again
-    await addons(session, options), // built-in ones, manifests, charts
-    await hardening(session), // Pod Security for namespaces, file permissions
+    await contributeProxyCleanup(session), // remove its rules
+    await reregisterDeletedNodes(session, options), // register them again
+    await contributeAddons(session, options), // built-in ones, manifests, charts
+    await contributeHardening(session), // Pod Security for namespaces, file permissions
     restore ?? {}, // only `restore`: replace the data of etcd
     absent.length === 0 ? healthChecks(session, checks) : {}, // wait until all checks pass
   ])
@@ -99,13 +103,13 @@ export const applyTree = async (
 
 /** Calls `work` with the rounds, and closes the connections to the machines that leave. */
 export const withRounds = async <T>(
-  context: Context<PlanOptions>,
-  scope: Scope,
+  context: ChangeContext<PlanOptions>,
+  scope: ApplyScope,
   work: (rounds: Round[]) => Promise<T>,
 ): Promise<T> => {
   const previous = scope.repair
     ? undefined
-    : await previousMachines(context.target, context.options.gone)
+    : await findPreviousMachines(context.target, context.options.gone)
 
   try {
     return await work(await buildRounds(context, previous, scope))
@@ -115,16 +119,16 @@ export const withRounds = async <T>(
 }
 
 const loadedImages = ({ state: { images } }: Session): Contribution =>
-  hasLoaded(images)
-    ? { stages: [imagesStage], work: { 'images/load': loadedImagesWork(images) } }
+  hasLoadedImages(images)
+    ? { stages: [imagesStage], work: { 'images/load': buildLoadedImagesWork(images) } }
     : {}
 
 const controlPlanes = (session: Session): Contribution => ({
   stages: [core.controlPlanes],
-  work: { 'control-plane/answer': firstAnswer(session) },
+  work: { 'control-plane/answer': createFirstResponseWork(session) },
 })
 
 const healthChecks = (session: Session, checks: ChecksWorkOptions): Contribution => ({
   stages: [core.healthChecks],
-  work: finalChecks(session, checksWork(session, checks)),
+  work: createFinalChecks(session, createChecksWork(session, checks)),
 })

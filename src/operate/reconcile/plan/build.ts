@@ -1,8 +1,12 @@
 import { replaceFile } from '../../../base/atomic-file.js'
 import { fallBackTo } from '../../../base/trace.js'
-import { confirmCluster } from '../../../check/run-checks.js'
-import { missingMembers } from '../../../config/fixed-fields.js'
-import { expectAddons, noteAddons, reportAddons } from '../../../features/addons/operate/scope.js'
+import { checkUntilStable } from '../../../check/run-checks.js'
+import { findMissingEtcdMembers } from '../../../config/immutable-fields.js'
+import {
+  expectAddons,
+  recordAddonOutcome,
+  reportAddons,
+} from '../../../features/addons/operate/scope.js'
 import { endTakeover, withAdopted } from '../../../features/takeover/operate/tree.js'
 import type { CheckResult } from '../../../model/check.js'
 import { type Cluster, withoutMachines } from '../../../model/cluster.js'
@@ -11,19 +15,19 @@ import { userEndpointUrl } from '../../../render/endpoint.js'
 import type { RunOutcome } from '../../../run/runner.js'
 import type { StepWork } from '../../../steps/step.js'
 import type { Session } from '../../access/session.js'
-import { observing } from '../../change/claims-work.js'
-import { treeOf } from '../../change/contribution.js'
-import { planTree, runTree, type Tree } from '../../change/engine.js'
+import { getObserveOptions } from '../../change/check-steps.js'
+import { buildStepTree } from '../../change/contribution.js'
+import { planTree, runTree, type StepTree } from '../../change/engine.js'
 import type { Provider } from '../../provider/provider.js'
 import { recordApplied, recordIntended } from '../../state/applied.js'
 import type { Bundles } from '../install/bundles-by-architecture.js'
 import type { MachineSource } from '../machines/boot.js'
 import type { PreviousCluster } from '../machines/previous-machines.js'
-import { requirePossible } from '../validation/supported-changes.js'
-import { applyTree } from './apply-tree.js'
+import { requireSupportedChange } from '../validation/supported-changes.js'
+import { buildApplyTree } from './apply-tree.js'
 import type { BuildOptions, Round } from './round.js'
 
-export interface Built {
+export interface ClusterBuildResult {
   outcome: RunOutcome
   checks: CheckResult[]
   kubeconfigPath: string
@@ -32,11 +36,11 @@ export interface Built {
 const isPassedHealthCheck = ({ step, problem }: RunOutcome['results'][number]): boolean =>
   step === 'claims/hold' && !problem
 
-export const preparationTree = (
+export const buildPreparationTree = (
   session: Session,
   { preparations = [] }: Round,
   bundles: Bundles,
-): Tree => treeOf(preparations.map((prepare) => prepare(session, bundles)))
+): StepTree => buildStepTree(preparations.map((prepare) => prepare(session, bundles)))
 
 /**
  * Predicts which etcd members leave after an earlier round. The members that it adds do not exist
@@ -52,7 +56,7 @@ const predictMemberRemovals = (
     run: async () => {},
   })
 
-  const staleMembers = missingMembers(desired, running).filter(
+  const staleMembers = findMissingEtcdMembers(desired, running).filter(
     (member) => !previous?.machines.some(({ name }) => name === member.name),
   )
   const names = staleMembers.map((member) => member.name).join(', ')
@@ -65,7 +69,7 @@ const predictMemberRemovals = (
   }
 }
 
-export interface Assumed {
+export interface PlanAssumptions {
   /** The cluster after an earlier round. */
   running?: Cluster | undefined
   /** The checks of the baseline. */
@@ -79,7 +83,7 @@ export const planCluster = async (
   baseSession: Session,
   provider: Provider,
   options: BuildOptions = {},
-  { running, before = [], prepared }: Assumed = {},
+  { running, before = [], prepared }: PlanAssumptions = {},
 ): Promise<Plan> => {
   const session = await withAdopted(baseSession)
 
@@ -87,8 +91,8 @@ export const planCluster = async (
     throw new Error('a plan starts no machines')
   }
 
-  await requirePossible(session, options.restore, running)
-  const tree = await applyTree(
+  await requireSupportedChange(session, options.restore, running)
+  const tree = await buildApplyTree(
     session,
     { provider, getImage },
     { changed: () => false, onResults: () => {}, before },
@@ -121,7 +125,7 @@ export const buildCluster = async (
   machineSource: MachineSource,
   hasChanged: () => boolean,
   options: BuildOptions & AcceptedPlan = {},
-): Promise<Built> => {
+): Promise<ClusterBuildResult> => {
   const { absent = [], restore, goal, kubernetesDigest, onAccepted, addons, settled } = options
   const session = await withAdopted(baseSession)
   let checks = [...(settled ?? [])]
@@ -130,8 +134,8 @@ export const buildCluster = async (
     checks = results
   }
 
-  await requirePossible(session, restore)
-  const tree = await applyTree(
+  await requireSupportedChange(session, restore)
+  const tree = await buildApplyTree(
     session,
     machineSource,
     { changed: hasChanged, onResults: recordChecks },
@@ -155,8 +159,8 @@ export const buildCluster = async (
     options.plan,
   )
 
-  if (absent.length > 0) checks = await confirmCluster(await observing(session))
-  await noteAddons(session, outcome)
+  if (absent.length > 0) checks = await checkUntilStable(await getObserveOptions(session))
+  await recordAddonOutcome(session, outcome)
   await recordApplied(record)
   if (outcome.results.some(isPassedHealthCheck)) await endTakeover(session)
 

@@ -1,7 +1,7 @@
 import { sha256 } from '../../../base/sha256.js'
 import type { Cluster, MachineSpec } from '../../../model/cluster.js'
 import type { Plan, PlannedStep } from '../../../model/plan.js'
-import { kubeadmStamp } from '../../../steps/control-plane.js'
+import { buildKubeadmStamp } from '../../../steps/control-plane.js'
 import type { Session } from '../../access/session.js'
 
 type FileDigests = Readonly<Record<string, string>>
@@ -18,13 +18,13 @@ export interface Forecast {
 }
 
 /** Predicts each machine's file digests after this round, if its keys exist already. */
-export const filesAfter = async ({
+export const predictFileDigests = async ({
   cluster,
   ctx,
 }: Session): Promise<ReadonlyMap<string, FileDigests>> => {
   const entries = cluster.machines.map(async ({ name }): Promise<[string, FileDigests]> => {
     const files = (await ctx.desired(name)) ?? []
-    const stamp = await kubeadmStamp(ctx, name)
+    const stamp = await buildKubeadmStamp(ctx, name)
 
     const digests = Object.fromEntries(files.map((file) => [file.path, sha256(file.content)]))
     if (stamp) digests[stamp.file.path] = stamp.digest
@@ -38,7 +38,7 @@ export const filesAfter = async ({
  * Makes the session see the machines as the earlier round will leave them. Returns the machines
  * whose files change again.
  */
-export const assume = async (
+export const assumeEarlierRound = async (
   { cluster, ctx }: Session,
   predictedFiles: ReadonlyMap<string, FileDigests>,
 ): Promise<ReadonlySet<string>> => {
@@ -60,7 +60,7 @@ export const assume = async (
 }
 
 /** Marks the steps of a later round as done if earlier rounds will have completed them. */
-export const remaining = (
+export const withoutCompletedSteps = (
   plan: Plan,
   completedIds: ReadonlySet<string>,
   changedMachines: ReadonlySet<string>,
@@ -85,7 +85,7 @@ export const remaining = (
 }
 
 /** Plans a round that changes only the keys of these machines, in the earlier round's order. */
-export const withOtherKeys = (earlierPlan: Plan, machines: readonly MachineSpec[]): Plan => {
+export const planKeyOnlyRound = (earlierPlan: Plan, machines: readonly MachineSpec[]): Plan => {
   const getsKeys = (name: string | undefined): boolean =>
     machines.some((machine) => machine.name === name)
 

@@ -1,31 +1,37 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Plan, PlannedStep } from '../../../model/plan.js'
-import { casExist } from '../../../pki/authorities.js'
+import { casExist } from '../../../pki/cas.js'
 import { asConditional } from '../../../plan/consequences.js'
+import { withSession } from '../../access/find-target.js'
 import type { Session } from '../../access/session.js'
-import { withSession } from '../../access/target.js'
 import { hasQuorum, withUnfinishedRestore } from '../../backup/unfinished-restore.js'
-import { type Baseline, failuresOf, hasPassed } from '../../change/baseline.js'
-import type { Context } from '../../change/context.js'
+import { type Baseline, hasPassedAllChecks, listFailedChecks } from '../../change/baseline.js'
+import type { ChangeContext } from '../../change/context.js'
 import { planTree } from '../../change/engine.js'
-import { failingFast } from '../../change/fail-fast.js'
-import { isIn } from '../../change/former-hosts.js'
-import { unreachableOf } from '../../change/identify.js'
-import { versionChangeIn } from '../../change/versions.js'
+import { createFailFastFleet } from '../../change/fail-fast.js'
+import { listUnreachableMachines } from '../../change/identify.js'
+import { isMachineInCluster } from '../../change/previous-hosts.js'
+import { resolveVersionChange } from '../../change/versions.js'
 import type { PlanOptions } from '../../options.js'
 import { type Draft, withDraft } from '../../state/draft.js'
 import type { Bundles } from '../install/bundles-by-architecture.js'
-import { programsOf } from '../install/prepare-bundle.js'
+import { getBundleMetadata } from '../install/prepare-bundle.js'
 import { withRounds } from './apply-tree.js'
-import { planCluster, preparationTree } from './build.js'
-import { assume, type Forecast, filesAfter, remaining, withOtherKeys } from './forecast.js'
-import { type KeyEdit, type Round, type Scope, targetOfRound } from './round.js'
+import { buildPreparationTree, planCluster } from './build.js'
+import {
+  assumeEarlierRound,
+  type Forecast,
+  planKeyOnlyRound,
+  predictFileDigests,
+  withoutCompletedSteps,
+} from './forecast.js'
+import { type ApplyScope, getRoundTarget, type KeyEdit, type Round } from './round.js'
 
 /**
  * Plans all rounds of a change. Key edits are applied to a draft copy of the state directory, so
  * that the guards see their effects.
  */
-export const planRounds = (context: Context<PlanOptions>, scope: Scope): Promise<Plan> =>
+export const planRounds = (context: ChangeContext<PlanOptions>, scope: ApplyScope): Promise<Plan> =>
   withDraft(context.target.state, async (draft) => {
     const { baseline, target } = context
     await editDraft(draft, scope.edit ? [scope.edit] : [])
@@ -51,7 +57,7 @@ const combinePlans = (plans: Plan[], rounds: readonly Round[], baseline: Baselin
   const mainIndex = rounds.findLastIndex(({ getsKeys }) => !getsKeys)
   const mainPlan = plans.slice(0, mainIndex + 1).reduce((first, plan) => ({ ...plan, first }))
   const laterPlans = plans.slice(mainIndex + 1)
-  const versionChange = versionChangeIn(baseline)
+  const versionChange = resolveVersionChange(baseline)
 
   return {
     ...mainPlan,
@@ -68,7 +74,7 @@ const editDraft = async (draft: Draft, edits: readonly KeyEdit[]): Promise<void>
 }
 
 const planRound = async (
-  { target, options, baseline }: Context<PlanOptions>,
+  { target, options, baseline }: ChangeContext<PlanOptions>,
   draft: Draft,
   requestedRound: Round,
   earlierRound: Forecast | undefined,
@@ -83,19 +89,21 @@ const planRound = async (
         isPlan: true,
       })
 
-  const roundTarget = targetOfRound(target, round)
+  const roundTarget = getRoundTarget(target, round)
   const draftTarget = {
     ...roundTarget,
     state: draft.state,
-    fleet: failingFast(roundTarget.fleet, baseline),
+    fleet: createFailFastFleet(roundTarget.fleet, baseline),
   }
   const unreachableMachines = cluster.machines.filter(
-    (machine) => isIn(target.cluster, machine) && unreachableOf(baseline).includes(machine.name),
+    (machine) =>
+      isMachineInCluster(target.cluster, machine) &&
+      listUnreachableMachines(baseline).includes(machine.name),
   )
 
   const sessionOptions = {
     ...options,
-    ...(await programsOf(cluster)),
+    ...(await getBundleMetadata(cluster)),
     unreachable: unreachableMachines.map(({ name }) => name),
     dataLost: round.dataLost,
     beginsAgain: round.beginsAgain,
@@ -103,7 +111,8 @@ const planRound = async (
   }
 
   // Repeating failed checks would only wait for the same timeouts again.
-  const canReuseChecks = failuresOf(baseline).length > 0 || hasPassed(baseline, cluster)
+  const canReuseChecks =
+    listFailedChecks(baseline).length > 0 || hasPassedAllChecks(baseline, cluster)
   const baselineChecks = canReuseChecks ? baseline.checks : []
 
   const planPhases = async (
@@ -119,15 +128,15 @@ const planRound = async (
 
     if (!earlierRound) return observe()
     if (getsKeys && isDeepStrictEqual(cluster, earlierRound.cluster)) {
-      return withOtherKeys(earlierRound.phases, getsKeys)
+      return planKeyOnlyRound(earlierRound.phases, getsKeys)
     }
 
-    const changedMachines = await assume(session, earlierRound.files)
-    return remaining(await observe(), earlierRound.done, changedMachines)
+    const changedMachines = await assumeEarlierRound(session, earlierRound.files)
+    return withoutCompletedSteps(await observe(), earlierRound.done, changedMachines)
   }
 
   return withSession(draftTarget, sessionOptions, async (session) => {
-    const preparation = await planTree(session, preparationTree(session, round, noBundles))
+    const preparation = await planTree(session, buildPreparationTree(session, round, noBundles))
     const phases = await planPhases(session, preparation.steps)
 
     const phaseSteps = earlierRound ? asConditional(phases.steps) : phases.steps
@@ -144,7 +153,7 @@ const planRound = async (
       phases,
       cluster,
       done: new Set([...(earlierRound?.done ?? []), ...pendingIds]),
-      files: isLast ? new Map() : await filesAfter(session),
+      files: isLast ? new Map() : await predictFileDigests(session),
     }
   })
 }

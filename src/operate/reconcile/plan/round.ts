@@ -1,10 +1,10 @@
 import type { AddonScope } from '../../../features/addons/operate/scope.js'
 import type { Cluster, MachineSpec } from '../../../model/cluster.js'
 import type { Emit } from '../../../model/event.js'
-import { type Target, targetOf } from '../../access/place.js'
+import { createTarget, type Target } from '../../access/cluster-target.js'
 import type { Session } from '../../access/session.js'
 import type { Contribution } from '../../change/contribution.js'
-import type { Tree } from '../../change/engine.js'
+import type { StepTree } from '../../change/engine.js'
 import type { Bundles } from '../install/bundles-by-architecture.js'
 import type { PreviousCluster } from '../machines/previous-machines.js'
 
@@ -17,7 +17,7 @@ export interface BuildOptions {
   /** Machines that are temporarily down. Nothing waits for them, or for checks that need them. */
   absent?: readonly string[] | undefined
   /** The phases that a restore adds, and their work. */
-  restore?: Tree | undefined
+  restore?: StepTree | undefined
   /** The cluster is bootstrapped again with other data, as if it had never served. */
   beginsAgain?: boolean | undefined
   /** The final cluster, if this round applies an intermediate one. */
@@ -54,7 +54,7 @@ export interface Round extends BuildOptions {
 }
 
 /** What a command applies, apart from its cluster. */
-export interface Scope extends Omit<BuildOptions, 'previous' | 'goal'> {
+export interface ApplyScope extends Omit<BuildOptions, 'previous' | 'goal'> {
   /** The cluster as the file had it, if the command applies the file with an edit of its own. */
   inFile?: Cluster | undefined
   /** The command's own edit of the keys. It comes before the rounds, which depend on the keys. */
@@ -71,5 +71,5 @@ export interface Scope extends Omit<BuildOptions, 'previous' | 'goal'> {
 }
 
 /** Returns the target for a round. An intermediate cluster gets its own connections. */
-export const targetOfRound = (target: Target, { cluster }: Round): Target =>
-  cluster === target.cluster ? target : targetOf(cluster, target.state.providerName)
+export const getRoundTarget = (target: Target, { cluster }: Round): Target =>
+  cluster === target.cluster ? target : createTarget(cluster, target.state.providerName)

@@ -1,21 +1,21 @@
 import type { Interval } from '../../../drill/probes/samples.js'
-import { isUnfinished } from '../../../features/takeover/operate/record.js'
-import { type MachineSpec, sameMachine } from '../../../model/cluster.js'
-import type { ClientFigures } from '../../../model/event.js'
-import type { Target } from '../../access/place.js'
+import { isTakeoverUnfinished } from '../../../features/takeover/operate/record.js'
+import { isSameMachine, type MachineSpec } from '../../../model/cluster.js'
+import type { ClientStats } from '../../../model/event.js'
+import type { Target } from '../../access/cluster-target.js'
 import type { Session } from '../../access/session.js'
-import type { Context } from '../../change/context.js'
-import { whileMeasuringIfServing } from '../../change/measured-change.js'
+import type { ChangeContext } from '../../change/context.js'
+import { runMeasuredIfServing } from '../../change/measured-change.js'
 import type { ApplyOptions } from '../../options.js'
 import { readApplied } from '../../state/applied.js'
-import { asClientsKnow } from '../machines/pinned-clients.js'
-import type { Built } from '../plan/build.js'
+import { withCurrentClientEndpoint } from '../machines/pinned-clients.js'
+import type { ClusterBuildResult } from '../plan/build.js'
 import type { BuildOptions } from '../plan/round.js'
 
 export interface MeasuredRound {
-  result: Built
+  result: ClusterBuildResult
   /** The outage for each kind of client. Absent if it was not measured. */
-  clients?: ClientFigures[]
+  clients?: ClientStats[]
 }
 
 /** Machines that this change adds, or rebuilds after they lost their data. */
@@ -27,7 +27,7 @@ const findJoiningMachines = async (
   const existing = applied?.cluster.machines ?? []
 
   return target.cluster.machines.filter((machine) => {
-    const isNew = !existing.some((other) => sameMachine(other, machine))
+    const isNew = !existing.some((other) => isSameMachine(other, machine))
     return isNew || rebuilt.includes(machine.name)
   })
 }
@@ -40,21 +40,29 @@ const toEndlessInterval = ({ name }: MachineSpec): Interval => ({
 
 /** Runs `work`. If the command asks for it, measures meanwhile how long client requests fail. */
 export const measureRound = async (
-  { target, options, baseline }: Pick<Context<ApplyOptions>, 'target' | 'options' | 'baseline'>,
+  {
+    target,
+    options,
+    baseline,
+  }: Pick<ChangeContext<ApplyOptions>, 'target' | 'options' | 'baseline'>,
   session: Session,
   { measure, dataLost = [] }: BuildOptions,
-  work: () => Promise<Built>,
+  work: () => Promise<ClusterBuildResult>,
 ): Promise<MeasuredRound> => {
   // A cluster that was never in service has no clients.
   const isMeasured = measure === true && (await session.ctx.inService())
   if (!isMeasured) return { result: await work() }
 
-  const cluster = asClientsKnow(baseline.files[0], session.cluster, isUnfinished(baseline.takeover))
+  const cluster = withCurrentClientEndpoint(
+    baseline.files[0],
+    session.cluster,
+    isTakeoverUnfinished(baseline.takeover),
+  )
 
   // Requests from the pods of a joining machine do not count, because these are still starting.
   const joiningMachines = await findJoiningMachines(target, dataLost)
 
-  return whileMeasuringIfServing({ ...session, cluster }, target.provider, work, {
+  return runMeasuredIfServing({ ...session, cluster }, target.provider, work, {
     away: joiningMachines.map(toEndlessInterval),
     probes: options.probes,
   })

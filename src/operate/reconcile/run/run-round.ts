@@ -7,28 +7,28 @@ import {
   type MachineSpec,
   withoutMachines,
 } from '../../../model/cluster.js'
-import type { ClientFigures, Emit } from '../../../model/event.js'
+import type { ClientStats, Emit } from '../../../model/event.js'
 import type { Plan } from '../../../model/plan.js'
 import { mayRun } from '../../../plan/consequences.js'
 import type { StepResult } from '../../../run/runner.js'
-import { uploadBundle } from '../../../steps/removed-parts.js'
-import type { Target } from '../../access/place.js'
+import { uploadBundle } from '../../../steps/repair-bundle.js'
+import type { Target } from '../../access/cluster-target.js'
+import { withSession } from '../../access/find-target.js'
 import { openSession, type Session } from '../../access/session.js'
-import { withSession } from '../../access/target.js'
 import { hasQuorum, withUnfinishedRestore } from '../../backup/unfinished-restore.js'
-import { hasPassed } from '../../change/baseline.js'
-import type { Context } from '../../change/context.js'
+import { hasPassedAllChecks } from '../../change/baseline.js'
+import type { ChangeContext } from '../../change/context.js'
 import { runTree } from '../../change/engine.js'
 import { collectStages, type StageTime } from '../../change/stages.js'
 import type { ApplyOptions } from '../../options.js'
-import { recordedDigest } from '../../state/applied.js'
+import { readRecordedDigest } from '../../state/applied.js'
 import type { Place } from '../../state/state.js'
-import { type Bundles, bundlesOf } from '../install/bundles-by-architecture.js'
-import { labImageOf, programsOf } from '../install/prepare-bundle.js'
-import { hostedUploader, uploader } from '../install/upload.js'
-import { buildCluster, preparationTree } from '../plan/build.js'
+import { type Bundles, createBundles } from '../install/bundles-by-architecture.js'
+import { getBundleMetadata, toLabImage } from '../install/prepare-bundle.js'
+import { createBundleUploader, createHostedImageUploader } from '../install/upload.js'
+import { buildCluster, buildPreparationTree } from '../plan/build.js'
 import type { BuildOptions, Round } from '../plan/round.js'
-import { requirePossible } from '../validation/supported-changes.js'
+import { requireSupportedChange } from '../validation/supported-changes.js'
 import { type MeasuredRound, measureRound } from './measure-round.js'
 
 export interface ApplyResult {
@@ -46,7 +46,7 @@ export interface ApplyResult {
   /** There was nothing to do. */
   alreadyUp: boolean
   /** Measured outage for clients, if it was measured. */
-  clients?: ClientFigures[]
+  clients?: ClientStats[]
   /** Workers that did not respond. They keep their previous configuration. */
   leftOut?: string[]
 }
@@ -78,7 +78,7 @@ const prepareBundles = async (
 }
 
 /** What the parts of a running round share. */
-interface RoundRun extends Pick<Context<ApplyOptions>, 'target' | 'options' | 'baseline'> {
+interface RoundRun extends Pick<ChangeContext<ApplyOptions>, 'target' | 'options' | 'baseline'> {
   /** The steps that may run. A cluster that never served has no plan. */
   plan: Pick<Plan, 'steps'> | undefined
   bundles: Bundles
@@ -122,7 +122,7 @@ const runPreparations = async (
   const { results } = await withSession(
     { ...target, fleet },
     { ...options, emit: progress.emit },
-    (session) => runTree(session, preparationTree(session, round, bundles), plan),
+    (session) => runTree(session, buildPreparationTree(session, round, bundles), plan),
   )
 
   return results
@@ -140,7 +140,7 @@ const prepareProvider = async (
 
   // `prepare` points the relay at the endpoint in the file, so an unsupported change must be
   // refused before it.
-  await requirePossible(target, restore)
+  await requireSupportedChange(target, restore)
   await provisioner.prepare(progress.emit)
   await provisioner.prioritise(controlPlanes(target.cluster)[0]?.name)
 }
@@ -155,7 +155,7 @@ const openRoundSession = async (
   return openSession(target, {
     emit,
     signal,
-    ...(await programsOf(cluster)),
+    ...(await getBundleMetadata(cluster)),
     readOnly: false,
     beginsAgain,
     dataLost,
@@ -165,9 +165,9 @@ const openRoundSession = async (
     excused,
     upload: async (machine) => {
       const bundle = await bundles.for(fleet.machine(machine))
-      return uploader(cluster, fleet, bundle, emit, signal)(machine)
+      return createBundleUploader(cluster, fleet, bundle, emit, signal)(machine)
     },
-    uploadToHost: async (node) => hostedUploader(cluster, await bundles.for(node))(node),
+    uploadToHost: async (node) => createHostedImageUploader(cluster, await bundles.for(node))(node),
   })
 }
 
@@ -180,7 +180,7 @@ const findSettledChecks = ({
   if (!plan || plan.steps.length === 0) return undefined
   if (plan.steps.some(mayRun)) return undefined
 
-  return hasPassed(baseline, target.cluster) ? baseline.checks : undefined
+  return hasPassedAllChecks(baseline, target.cluster) ? baseline.checks : undefined
 }
 
 const runPhases = async (
@@ -195,7 +195,7 @@ const runPhases = async (
   // This comes before the first change, because it can take minutes, or fail.
   if (!provider.provisioner && !settled) await prepareBundles(session, bundles)
 
-  const machineSource = { provider, getImage: async () => labImageOf(await bundles.main()) }
+  const machineSource = { provider, getImage: async () => toLabImage(await bundles.main()) }
   const kubernetesDigest = await bundles.kubernetesDigest()
 
   return measureRound(run, session, buildOptions, () =>
@@ -238,7 +238,7 @@ const summariseRound = (
  * apply-tree.ts. Closes the connections of the target.
  */
 export const runRound = async (
-  { target, options, baseline }: Context<ApplyOptions>,
+  { target, options, baseline }: ChangeContext<ApplyOptions>,
   round: Round,
   plan: Pick<Plan, 'steps'> | undefined,
 ): Promise<ApplyResult> => {
@@ -250,9 +250,9 @@ export const runRound = async (
   const { emit } = progress
   await provisioner?.validate(emit)
 
-  const recorded = await recordedDigest(state, cluster.kubernetesVersion)
+  const recorded = await readRecordedDigest(state, cluster.kubernetesVersion)
   const forLab = provisioner !== undefined
-  const bundles = bundlesOf(target, { ...options, emit }, { forLab, recorded })
+  const bundles = createBundles(target, { ...options, emit }, { forLab, recorded })
   const run: RoundRun = { target, options, baseline, plan, bundles, progress }
 
   const preparations = await runPreparations(run, round)

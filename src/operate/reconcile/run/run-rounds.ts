@@ -1,10 +1,10 @@
-import { type Plan, roundsIn } from '../../../model/plan.js'
-import type { Context } from '../../change/context.js'
-import { sumOfClients } from '../../change/measured-change.js'
-import { sumOfStages } from '../../change/stages.js'
+import { listPlanRounds, type Plan } from '../../../model/plan.js'
+import type { ChangeContext } from '../../change/context.js'
+import { sumClientFigures } from '../../change/measured-change.js'
+import { sumStageTimes } from '../../change/stages.js'
 import type { ApplyOptions } from '../../options.js'
 import { withRounds } from '../plan/apply-tree.js'
-import { type Scope, targetOfRound } from '../plan/round.js'
+import { type ApplyScope, getRoundTarget } from '../plan/round.js'
 import { type ApplyResult, runRound } from './run-round.js'
 
 /**
@@ -12,12 +12,12 @@ import { type ApplyResult, runRound } from './run-round.js'
  * in its part of `plan`.
  */
 export const runRounds = async (
-  context: Context<ApplyOptions>,
-  scope: Scope,
+  context: ChangeContext<ApplyOptions>,
+  scope: ApplyScope,
   plan: Plan | undefined,
 ): Promise<ApplyResult> => {
   const { target, options } = context
-  const plans = plan ? roundsIn(plan) : []
+  const plans = plan ? listPlanRounds(plan) : []
   await scope.edit?.(target.state.pki, options.emit)
 
   return withRounds(context, scope, async (rounds) => {
@@ -29,7 +29,7 @@ export const runRounds = async (
       round.previous?.target.fleet.guard?.(options.requireLock)
 
       const roundPlan = plan && (plans[i] ?? { steps: [] })
-      const roundContext = { ...context, target: targetOfRound(target, round) }
+      const roundContext = { ...context, target: getRoundTarget(target, round) }
       results.push(await runRound(roundContext, round, roundPlan))
       await round.conclude?.(target.state.pki, options.emit)
     }
@@ -40,7 +40,7 @@ export const runRounds = async (
 
 const mergeResults = (first: ApplyResult, second: ApplyResult): ApplyResult => {
   const changes = [...first.changes, ...second.changes]
-  const clients = sumOfClients([...(first.clients ?? []), ...(second.clients ?? [])])
+  const clients = sumClientFigures([...(first.clients ?? []), ...(second.clients ?? [])])
 
   return {
     ...second,
@@ -48,7 +48,7 @@ const mergeResults = (first: ApplyResult, second: ApplyResult): ApplyResult => {
     changes,
     changed: changes.length,
     ms: first.ms + second.ms,
-    stages: sumOfStages(first.stages, second.stages),
+    stages: sumStageTimes(first.stages, second.stages),
     alreadyUp: changes.length === 0,
   }
 }

@@ -1,7 +1,7 @@
-import { type FieldPath, type Finding, pathText, wrong } from '../../../config/finding.js'
-import { components, programOfComponent } from '../../../render/part.js'
+import { errorAt, type FieldPath, type Finding, formatConfigPath } from '../../../config/finding.js'
+import { binaryByComponent, components } from '../../../render/part.js'
 import { hideSecrets } from '../../../steps/edits/hide-secrets.js'
-import type { RunProgram, Validator } from './validator.js'
+import type { RunBundleBinary, Validator } from './validator.js'
 
 const errorPatterns = [
   /^Error: (.*)/m,
@@ -11,7 +11,7 @@ const errorPatterns = [
 
 /** With --version, a component parses its flags and feature gates, and exits. */
 const findFlagError = async (
-  run: RunProgram,
+  run: RunBundleBinary,
   binary: string,
   flags: readonly [string, string][],
 ): Promise<string | undefined> => {
@@ -23,7 +23,7 @@ const findFlagError = async (
 }
 
 const findRejectedFlags = async (
-  run: RunProgram,
+  run: RunBundleBinary,
   binary: string,
   fieldPath: FieldPath,
   extraArgs: Record<string, string> = {},
@@ -36,10 +36,10 @@ const findRejectedFlags = async (
   if (!firstError) return []
 
   const toFinding = (path: FieldPath, errorMessage: string): Finding => ({
-    ...wrong('component-flag-rejected', path, {
+    ...errorAt('component-flag-rejected', path, {
       program: binary,
       complaint: hideSecrets(errorMessage).join(' '),
-      field: pathText(path),
+      field: formatConfigPath(path),
     }),
     atKey: true,
   })
@@ -60,7 +60,7 @@ export const validateComponentFlags: Validator = async ({ extraArgs, etcd }, run
     ...components.map((component) =>
       findRejectedFlags(
         run,
-        programOfComponent[component],
+        binaryByComponent[component],
         ['spec', 'controlPlane', 'extraArgs', component],
         extraArgs?.[component],
       ),

@@ -1,8 +1,8 @@
 import { fallBackTo } from '../../../base/trace.js'
-import { fullShare } from '../../../etcd/reclaim.js'
+import { nearlyFullRatio } from '../../../etcd/reclaim.js'
 import { type Problem, problem } from '../../../model/problem.js'
-import { quotaBytesOf } from '../../../render/etcd.js'
-import type { Context } from '../../change/context.js'
+import { getEtcdQuotaBytes } from '../../../render/etcd.js'
+import type { ChangeContext } from '../../change/context.js'
 
 const toMiB = (bytes: number): number => Math.round(bytes / 1024 ** 2)
 
@@ -14,9 +14,9 @@ export const validateLowerQuota = async ({
   target,
   baseline,
   session,
-}: Context): Promise<Problem[]> => {
-  const quota = quotaBytesOf(target.cluster)
-  if (!baseline.served || !baseline.files.some((file) => quotaBytesOf(file) > quota)) return []
+}: ChangeContext): Promise<Problem[]> => {
+  const quota = getEtcdQuotaBytes(target.cluster)
+  if (!baseline.served || !baseline.files.some((file) => getEtcdQuotaBytes(file) > quota)) return []
 
   const { ctx } = await session()
   const databases = await Promise.all(
@@ -27,7 +27,7 @@ export const validateLowerQuota = async ({
   )
 
   return databases
-    .filter(({ size }) => size > fullShare * quota)
+    .filter(({ size }) => size > nearlyFullRatio * quota)
     .map(({ machine, size }) =>
       problem(
         'etcd-quota-too-small',

@@ -1,16 +1,24 @@
 import { fallBackTo } from '../../../base/trace.js'
 import { guestScript } from '../../../machine/guest-script.js'
-import { balancers, controlPlanes, entryAddresses, hasVirtualIp } from '../../../model/cluster.js'
+import {
+  balancers,
+  controlPlanes,
+  hasVirtualIp,
+  listApiEndpointAddresses,
+} from '../../../model/cluster.js'
 import { type Problem, problem } from '../../../model/problem.js'
-import { carries } from '../../../observe/machine-facts.js'
+import { hasInterfaceAddress } from '../../../observe/machine-facts.js'
 import { guestFile } from '../../../package.js'
-import type { Context } from '../../change/context.js'
+import type { ChangeContext } from '../../change/context.js'
 
 /**
  * Refuses to give a running cluster a virtual IP that another machine already uses. The load
  * balancers would take the address from that machine.
  */
-export const validateAddresses = async ({ baseline, session }: Context): Promise<Problem[]> => {
+export const validateAddresses = async ({
+  baseline,
+  session,
+}: ChangeContext): Promise<Problem[]> => {
   const { cluster } = baseline
   const applied = baseline.applied?.cluster
 
@@ -24,8 +32,8 @@ export const validateAddresses = async ({ baseline, session }: Context): Promise
   const candidates = hadVirtualIp ? balancers(applied) : controlPlanes(applied)
   const previousClusters = hadVirtualIp ? [applied] : baseline.files
 
-  const knownAddresses = previousClusters.flatMap(entryAddresses)
-  const newAddresses = entryAddresses(cluster).filter(
+  const knownAddresses = previousClusters.flatMap(listApiEndpointAddresses)
+  const newAddresses = listApiEndpointAddresses(cluster).filter(
     (address) => !knownAddresses.includes(address),
   )
   if (newAddresses.length === 0) return []
@@ -42,7 +50,7 @@ export const validateAddresses = async ({ baseline, session }: Context): Promise
 
   for (const address of newAddresses) {
     // After an interrupted change, a load balancer may have it already.
-    if (reachableMachines.some(({ addresses }) => carries(addresses, address))) continue
+    if (reachableMachines.some(({ addresses }) => hasInterfaceAddress(addresses, address))) continue
 
     const script = guestScript('preflight/address-holder.sh', {
       address,

@@ -1,25 +1,25 @@
-import { describeError } from '../../../base/reason.js'
+import { describeError } from '../../../base/describe-error.js'
 import { fallBackTo } from '../../../base/trace.js'
-import { clusterIdOfData } from '../../../etcd/data-owner.js'
+import { readDataClusterId } from '../../../etcd/cluster-id.js'
 import { readTakeover } from '../../../features/takeover/operate/record.js'
 import {
   type Cluster,
   etcdMachines,
+  isSameMachine,
   type MachineSpec,
-  sameMachine,
 } from '../../../model/cluster.js'
 import { type Problem, ProblemError, problem } from '../../../model/problem.js'
 import type { HostFacts } from '../../../preflight/facts.js'
-import { lookAtHost, tryConnections } from '../../../preflight/look.js'
+import { gatherPreflightFacts, testHostConnections } from '../../../preflight/gather.js'
 import { inspectQueues } from '../../../preflight/queue.js'
 import { commonRules, rules } from '../../../preflight/rules.js'
 import { etcdDataDir } from '../../../render/etcd.js'
-import { membersOf, ownCAs } from '../../access/ownership.js'
-import type { Target } from '../../access/place.js'
-import type { Context } from '../../change/context.js'
-import { asStage } from '../../change/stages.js'
+import type { Target } from '../../access/cluster-target.js'
+import { getOwnedHosts, readClusterCADigests } from '../../access/ownership.js'
+import type { ChangeContext } from '../../change/context.js'
+import { runAsStage } from '../../change/stages.js'
 import type { PlanOptions } from '../../options.js'
-import { packagedPrograms } from '../install/packages.js'
+import { listPackagedBinaries } from '../install/packages.js'
 
 /** The preflight result for one host. A `member` is in the cluster already, and not inspected. */
 export interface HostResult {
@@ -51,7 +51,7 @@ const acceptOwnEtcdData = async (
   if (hostsWithData.length === 0 || !member) return
 
   const readClusterId = (name: string): Promise<string | undefined> =>
-    clusterIdOfData(fleet.machine(name)).catch(fallBackTo(undefined))
+    readDataClusterId(fleet.machine(name)).catch(fallBackTo(undefined))
 
   const clusterId = await readClusterId(member.name)
   if (clusterId === undefined) return
@@ -68,7 +68,7 @@ const acceptOwnEtcdData = async (
 const evaluateRules = (
   cluster: Cluster,
   facts: ReadonlyMap<string, HostFacts>,
-  failures: Awaited<ReturnType<typeof tryConnections>>,
+  failures: Awaited<ReturnType<typeof testHostConnections>>,
   allowUntestedOs: boolean,
 ): Problem[] => {
   const problems: Problem[] = []
@@ -100,7 +100,7 @@ export const inspectHosts = async (
 ): Promise<{ hosts: HostResult[]; problems: Problem[] }> => {
   const takeover = await readTakeover(state)
   const adoptedMachines = (takeover?.machines ?? []).filter((adopted) =>
-    cluster.machines.some((machine) => sameMachine(adopted, machine)),
+    cluster.machines.some((machine) => isSameMachine(adopted, machine)),
   )
   const members = new Set([...ownedHosts, ...adoptedMachines.map(({ name }) => name)])
   const isNew = members.size === 0
@@ -111,8 +111,8 @@ export const inspectHosts = async (
   const gatherFacts = async (spec: MachineSpec): Promise<void> => {
     try {
       const machine = fleet.machine(spec.name)
-      const options = { isNew, signal, programs: packagedPrograms(cluster, spec) }
-      facts.set(spec.name, await lookAtHost(cluster, spec, machine, options))
+      const options = { isNew, signal, programs: listPackagedBinaries(cluster, spec) }
+      facts.set(spec.name, await gatherPreflightFacts(cluster, spec, machine, options))
     } catch (error) {
       signal.throwIfAborted()
       unreachable.set(spec.name, toHostProblem(error, spec.name, spec.address))
@@ -125,7 +125,7 @@ export const inspectHosts = async (
   await Promise.all(newHosts.map(gatherFacts))
 
   // A member may have responded too slowly to be identified earlier.
-  const clusterCAs = await ownCAs({ state })
+  const clusterCAs = await readClusterCADigests({ state })
   for (const [name, { owner }] of facts) {
     if (owner && clusterCAs.includes(owner.authority)) {
       members.add(name)
@@ -134,7 +134,7 @@ export const inspectHosts = async (
   }
 
   await acceptOwnEtcdData({ cluster, fleet }, facts, members)
-  const failures = await tryConnections(cluster, fleet, facts, members)
+  const failures = await testHostConnections(cluster, fleet, facts, members)
   const problems = [
     ...unreachable.values(),
     ...evaluateRules(cluster, facts, failures, allowUntestedOs),
@@ -172,15 +172,15 @@ export const validateNewHosts = async ({
   target,
   options,
   baseline,
-}: Context<PlanOptions>): Promise<Problem[]> => {
+}: ChangeContext<PlanOptions>): Promise<Problem[]> => {
   const { machines } = target.cluster
-  const members = membersOf(baseline)
+  const members = getOwnedHosts(baseline)
   const unreachableHosts = members.size > 0 ? [...baseline.connectionErrors.keys()] : []
 
   if (target.provider.provisioner) return []
   if (machines.every(({ name }) => members.has(name) || unreachableHosts.includes(name))) return []
 
-  const { problems } = await asStage(options.emit, 'preflight', 'Hosts', () =>
+  const { problems } = await runAsStage(options.emit, 'preflight', 'Hosts', () =>
     inspectHosts(target, members, options, unreachableHosts),
   )
   for (const warning of problems.filter(({ severity }) => severity === 'warning')) {
@@ -201,9 +201,12 @@ export const validateNewHosts = async ({
  * Checks kernel support for the packet queues of the NetworkPolicy add-on: on new nodes, or on all
  * nodes if this change enables the add-on.
  */
-export const validateQueues = ({ target, baseline }: Context<PlanOptions>): Promise<Problem[]> => {
+export const validateQueues = ({
+  target,
+  baseline,
+}: ChangeContext<PlanOptions>): Promise<Problem[]> => {
   const enforcingNodes = baseline.applied?.cluster.addons?.networkPolicies
-    ? membersOf(baseline)
+    ? getOwnedHosts(baseline)
     : []
   return inspectQueues(target, [...enforcingNodes, ...baseline.connectionErrors.keys()])
 }

@@ -1,5 +1,5 @@
 import { basename } from 'node:path'
-import { wrong } from '../../../config/finding.js'
+import { errorAt } from '../../../config/finding.js'
 import { getTiming } from '../../../config/timing.js'
 import {
   type Cluster,
@@ -10,15 +10,15 @@ import {
 import { kubeadmConfigPath, kubeadmPatchesDir, renderFilesPatch } from '../../../render/kubeadm.js'
 import { machineFiles } from '../../../render/machine-files.js'
 import { hideSecrets } from '../../../steps/edits/hide-secrets.js'
-import { isKubeadmInput, skippedPhases } from '../../../steps/static-pods/files.js'
-import type { RunProgram, Validator } from './validator.js'
+import { isKubeadmInput, skippedKubeadmPhases } from '../../../steps/static-pods/files.js'
+import type { RunBundleBinary, Validator } from './validator.js'
 
 /** Returns the error of a kubeadm dry run with these patches. It writes only temporary files. */
 const findDryRunError = async (
   cluster: Cluster,
   machine: MachineSpec,
   patches: string[],
-  run: RunProgram,
+  run: RunBundleBinary,
 ): Promise<string | undefined> => {
   const patchedCluster = { ...cluster, controlPlane: { ...cluster.controlPlane, patches } }
   const files = machineFiles(patchedCluster, machine, getTiming(patchedCluster), {
@@ -40,7 +40,7 @@ const findDryRunError = async (
   const args = [
     'init',
     '--dry-run',
-    `--skip-phases=${skippedPhases},kubelet-start`,
+    `--skip-phases=${skippedKubeadmPhases},kubelet-start`,
     '--config=kubeadm.yaml',
   ]
 
@@ -77,7 +77,7 @@ export const validatePatches: Validator = async (cluster, run) => {
     const errorMessage = await findDryRunError(cluster, machine, sortedPatches.slice(0, i + 1), run)
     if (errorMessage) {
       const field = ['spec', 'controlPlane', 'patches', patches.indexOf(path)]
-      return [wrong('patch-rejected', field, { path, complaint: errorMessage })]
+      return [errorAt('patch-rejected', field, { path, complaint: errorMessage })]
     }
   }
 

@@ -1,12 +1,12 @@
 import type { Mapping } from '../../../base/merge.js'
-import { type FieldPath, type Finding, pathText, wrong } from '../../../config/finding.js'
-import { settingAt } from '../../../config/owned-fields.js'
+import { errorAt, type FieldPath, type Finding, formatConfigPath } from '../../../config/finding.js'
+import { findSettingAt } from '../../../config/owned-fields.js'
 import { getTiming } from '../../../config/timing.js'
 import { type Cluster, type MachineSpec, nodes } from '../../../model/cluster.js'
 import { desiredKubeProxyConfiguration } from '../../../render/kube-proxy.js'
-import { kubeletPartOf } from '../../../render/kubelet-parts.js'
+import { mergeKubeletParts } from '../../../render/kubelet-parts.js'
 import { workerKubeletConfig } from '../../../render/worker-kubelet.js'
-import type { RunProgram, Validator } from './validator.js'
+import type { RunBundleBinary, Validator } from './validator.js'
 
 interface DryRunResult {
   /** Dotted paths of the fields that the component does not know. */
@@ -56,7 +56,7 @@ const parseErrorMessage = (output: string): string | undefined => {
 }
 
 const runWithConfig = async (
-  run: RunProgram,
+  run: RunBundleBinary,
   binary: string,
   config: object,
   flags: string[],
@@ -71,7 +71,7 @@ const runWithConfig = async (
   return { unknownFields, errorMessage: parseErrorMessage(output) }
 }
 
-const describeKubelet = (run: RunProgram, machineIndex: number): Component => ({
+const describeKubelet = (run: RunBundleBinary, machineIndex: number): Component => ({
   binary: 'kubelet',
   sections: [
     ['spec', 'kubelet', 'config'],
@@ -81,7 +81,7 @@ const describeKubelet = (run: RunProgram, machineIndex: number): Component => ({
   ],
   dryRun: (cluster) => {
     const machine = cluster.machines[machineIndex] as MachineSpec
-    const flags = Object.entries(kubeletPartOf(cluster, machine).flags).map(
+    const flags = Object.entries(mergeKubeletParts(cluster, machine).flags).map(
       ([name, value]) => `--${name}=${value}`,
     )
 
@@ -90,7 +90,7 @@ const describeKubelet = (run: RunProgram, machineIndex: number): Component => ({
   },
 })
 
-const describeKubeProxy = (run: RunProgram): Component => ({
+const describeKubeProxy = (run: RunBundleBinary): Component => ({
   binary: 'kube-proxy',
   sections: [['spec', 'kubeProxy', 'config']],
   dryRun: (cluster) => {
@@ -132,10 +132,10 @@ const validateComponent = async (cluster: Cluster, component: Component): Promis
   const { unknownFields, errorMessage } = await component.dryRun(cluster)
 
   const toFinding = (path: FieldPath, message: string): Finding => ({
-    ...wrong('component-rejects-setting', path, {
+    ...errorAt('component-rejects-setting', path, {
       program: component.binary,
       version: cluster.kubernetesVersion,
-      field: pathText(path),
+      field: formatConfigPath(path),
       complaint: message,
     }),
     atKey: true,
@@ -145,7 +145,7 @@ const validateComponent = async (cluster: Cluster, component: Component): Promis
   const configSections = component.sections.filter((section) => section.at(-1) === 'config')
   for (const field of unknownFields) {
     for (const section of configSections) {
-      const setting = settingAt(getSection(cluster, section), field.split(/[.[]/))
+      const setting = findSettingAt(getSection(cluster, section), field.split(/[.[]/))
       if (setting) findings.push(toFinding([...section, ...setting.path], `unknown field ${field}`))
     }
   }
@@ -159,7 +159,7 @@ const validateComponent = async (cluster: Cluster, component: Component): Promis
 }
 
 /** Has the kubelet and kube-proxy binaries validate the user's settings. Neither starts serving. */
-export const validateNodePrograms: Validator = async (cluster, run) => {
+export const validateNodeComponents: Validator = async (cluster, run) => {
   // Nodes with the same kubelet settings need only one run.
   const configuredNodes = nodes(cluster).filter((machine) => cluster.kubelet ?? machine.kubelet)
   const indexBySettings = new Map<string, number>()

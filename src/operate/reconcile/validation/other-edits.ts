@@ -1,19 +1,19 @@
-import { changedFields } from '../../../config/changed-fields.js'
-import { isUnfinished, readTakeover } from '../../../features/takeover/operate/record.js'
+import { listChangedFields } from '../../../config/changed-fields.js'
+import { isTakeoverUnfinished, readTakeover } from '../../../features/takeover/operate/record.js'
 import type { Cluster } from '../../../model/cluster.js'
 import type { Emit } from '../../../model/event.js'
 import { problemError } from '../../../model/problem.js'
-import { reachedAs, type Target, targetOf } from '../../access/place.js'
-import type { Context } from '../../change/context.js'
-import { hasOpenSettings } from '../../change/guards/records.js'
+import { createTarget, type Target, withCurrentAccess } from '../../access/cluster-target.js'
+import type { ChangeContext } from '../../change/context.js'
+import { hasUnfinishedSpecChange } from '../../change/guards/records.js'
 import { readApplied, readIntended } from '../../state/applied.js'
 
 /** Warns of pending edits in the cluster file that a command applies along with its own change. */
 export const warnOfOtherEdits = (
-  { baseline: { applied }, options: { emit } }: Context,
+  { baseline: { applied }, options: { emit } }: ChangeContext,
   clusterInFile: Cluster,
 ): void => {
-  const fields = applied ? changedFields(applied.cluster, clusterInFile).join(', ') : ''
+  const fields = applied ? listChangedFields(applied.cluster, clusterInFile).join(', ') : ''
   if (fields) {
     emit({
       type: 'note',
@@ -36,7 +36,7 @@ export const withoutOtherEdits = async (
   if (!applied) throw problemError('cluster-not-built', { cluster: cluster.name })
 
   const lastCluster = (intended ?? applied).cluster
-  const fields = changedFields(lastCluster, cluster).join(', ')
+  const fields = listChangedFields(lastCluster, cluster).join(', ')
   const hint = `To apply it, run quorate ${provider.applyCommand}`
 
   if (fields) {
@@ -47,7 +47,7 @@ export const withoutOtherEdits = async (
     })
   }
 
-  return targetOf(reachedAs(cluster, lastCluster), state.providerName)
+  return createTarget(withCurrentAccess(cluster, lastCluster), state.providerName)
 }
 
 /** Whether a takeover or a change of the file has not been completed. */
@@ -58,5 +58,5 @@ export const isHalfApplied = async ({ state }: Target): Promise<boolean> => {
     readIntended(state),
   ])
 
-  return isUnfinished(takeover) || hasOpenSettings({ applied, intended })
+  return isTakeoverUnfinished(takeover) || hasUnfinishedSpecChange({ applied, intended })
 }

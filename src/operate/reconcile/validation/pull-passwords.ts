@@ -1,4 +1,4 @@
-import { type Cluster, nodes, sameMachine } from '../../../model/cluster.js'
+import { type Cluster, isSameMachine, nodes } from '../../../model/cluster.js'
 import { type Problem, ProblemError } from '../../../model/problem.js'
 import { containerdFiles } from '../../../render/containerd.js'
 
@@ -16,7 +16,7 @@ export const validatePullPasswords = (
   const runningNodes = running ? nodes(running) : []
   const keptNodes = runningNodes.filter(({ name }) => !replacedNames.includes(name))
   const hasNewNode = nodes(cluster).some(
-    (node) => !keptNodes.some((other) => sameMachine(node, other)),
+    (node) => !keptNodes.some((other) => isSameMachine(node, other)),
   )
   if (!hasNewNode) return []
 

@@ -1,7 +1,7 @@
 import { endpointAddresses, ipv6Addresses } from '../../../features/dual-stack/model.js'
 import { type Cluster, endpointNames } from '../../../model/cluster.js'
 import { type Problem, problem } from '../../../model/problem.js'
-import type { Context } from '../../change/context.js'
+import type { ChangeContext } from '../../change/context.js'
 import type { PlanOptions } from '../../options.js'
 
 const matchesName = (pattern: string, name: string): boolean =>
@@ -21,7 +21,7 @@ const findRemovedNames = (applied: Cluster, desired: Cluster): string[] => {
  * Refuses to remove the endpoint name that quorate has written into kubeconfigs, unless the user
  * accepts the loss. Warns of any other removed name.
  */
-export const validateNames = ({ baseline, options }: Context<PlanOptions>): Problem[] => {
+export const validateNames = ({ baseline, options }: ChangeContext<PlanOptions>): Problem[] => {
   const applied = baseline.applied?.cluster
   if (!applied) return []
 

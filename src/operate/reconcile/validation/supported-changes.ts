@@ -1,33 +1,33 @@
-import { refusedChanges } from '../../../config/fixed-fields.js'
-import { versionChangeProblem } from '../../../config/version-change.js'
+import { findUnsupportedChanges } from '../../../config/immutable-fields.js'
+import { findVersionChangeProblem } from '../../../config/version-change.js'
 import { parseVersion } from '../../../config/versions.js'
 import {
   type Cluster,
   controlPlanes,
+  isSameMachine,
   type MachineSpec,
-  sameMachine,
 } from '../../../model/cluster.js'
 import { ProblemError, problemError } from '../../../model/problem.js'
 import type { Session } from '../../access/session.js'
-import type { Tree } from '../../change/engine.js'
-import { possibleFiles, readVersionRecord } from '../../state/applied.js'
-import { isOlder, versionBefore } from '../../state/version-record.js'
+import type { StepTree } from '../../change/engine.js'
+import { readPossibleSpecs, readVersionRecord } from '../../state/applied.js'
+import { getVersionBefore, isOlderVersion } from '../../state/version-record.js'
 
 /**
  * Throws if a running cluster does not support a change in the file: field-cannot-change,
  * etcd-cannot-move, endpoint-in-use or router-id-in-use.
  */
-export const requirePossible = async (
+export const requireSupportedChange = async (
   { cluster, state }: Pick<Session, 'cluster' | 'state'>,
-  restore: Tree | undefined,
+  restore: StepTree | undefined,
   running?: Cluster,
 ): Promise<void> => {
-  const [applied, ...unfinishedClusters] = running ? [running] : await possibleFiles(state)
+  const [applied, ...unfinishedClusters] = running ? [running] : await readPossibleSpecs(state)
   if (!applied) return
 
   // Only a newly started restore uploads the data to all etcd members, wherever they are.
   const isNewRestore = restore?.work['restore/upload'] !== undefined
-  const refusals = refusedChanges(applied, cluster, {
+  const refusals = findUnsupportedChanges(applied, cluster, {
     restored: isNewRestore,
     begun: unfinishedClusters,
   })
@@ -42,21 +42,24 @@ export const requirePossible = async (
  */
 export const isDowngrade = async (
   { cluster, state }: Session,
-  restore: Tree | undefined,
+  restore: StepTree | undefined,
 ): Promise<boolean> => {
-  const [files, versionRecord] = await Promise.all([possibleFiles(state), readVersionRecord(state)])
+  const [files, versionRecord] = await Promise.all([
+    readPossibleSpecs(state),
+    readVersionRecord(state),
+  ])
   const [applied] = files
   if (!applied) return false
 
   const to = cluster.kubernetesVersion
-  const from = versionBefore(applied.kubernetesVersion, versionRecord, to)
-  const problem = versionChangeProblem(from, to, isOlder(to, from))
+  const from = getVersionBefore(applied.kubernetesVersion, versionRecord, to)
+  const problem = findVersionChangeProblem(from, to, isOlderVersion(to, from))
   if (problem) throw new ProblemError(problem)
   if (parseVersion(to).minor >= parseVersion(from).minor) return false
 
   // An unfinished change may have added control planes. They are downgraded with the others.
   const isNew = (machine: MachineSpec): boolean =>
-    !files.some((file) => controlPlanes(file).some((other) => sameMachine(machine, other)))
+    !files.some((file) => controlPlanes(file).some((other) => isSameMachine(machine, other)))
 
   const names = controlPlanes(cluster)
     .filter(isNew)

@@ -1,39 +1,40 @@
-import { describeError } from '../../../base/reason.js'
+import { describeError } from '../../../base/describe-error.js'
 import type { Finding } from '../../../config/finding.js'
 import { loadLocatedFile } from '../../../config/load.js'
-import type { WithWorkplace, Workplace } from '../../../machine/workplace.js'
+import type { ScratchRunner, WithScratchRunner } from '../../../machine/scratch-runner.js'
 import type { Problem } from '../../../model/problem.js'
-import type { Context } from '../../change/context.js'
-import { versionChangeIn } from '../../change/versions.js'
+import type { ChangeContext } from '../../change/context.js'
+import { resolveVersionChange } from '../../change/versions.js'
 import type { ApplyOptions, PlanOptions } from '../../options.js'
-import { recordedDigest } from '../../state/applied.js'
-import { bundlesOf } from '../install/bundles-by-architecture.js'
+import { readRecordedDigest } from '../../state/applied.js'
+import { createBundles } from '../install/bundles-by-architecture.js'
 import { validateComponentFlags } from './component-flags.js'
 import { validatePatches } from './kubeadm-patches.js'
-import { validateNodePrograms } from './node-components.js'
-import type { RunProgram, Validator } from './validator.js'
+import { validateNodeComponents } from './node-components.js'
+import type { RunBundleBinary, Validator } from './validator.js'
 
 const validators: readonly Validator[] = [
-  validateNodePrograms,
+  validateNodeComponents,
   validateComponentFlags,
   validatePatches,
 ]
 
-type ValidationContext = Context<PlanOptions & Partial<Pick<ApplyOptions, 'source'>>>
+type ValidationContext = ChangeContext<PlanOptions & Partial<Pick<ApplyOptions, 'source'>>>
 
 /** The bundle is built only for a change that needs it anyway. */
 const findRunner = async ({
   target,
   options,
   baseline,
-}: ValidationContext): Promise<WithWorkplace | undefined> => {
+}: ValidationContext): Promise<WithScratchRunner | undefined> => {
   const { cluster, provider, state } = target
   const { source } = options
   const createsMachines = provider.provisioner !== undefined
-  const needsBundle = createsMachines || !baseline.served || versionChangeIn(baseline) !== undefined
-  const recorded = await recordedDigest(state, cluster.kubernetesVersion)
+  const needsBundle =
+    createsMachines || !baseline.served || resolveVersionChange(baseline) !== undefined
+  const recorded = await readRecordedDigest(state, cluster.kubernetesVersion)
 
-  const bundles = bundlesOf(
+  const bundles = createBundles(
     target,
     { ...options, source: source ?? 'auto' },
     { forLab: createsMachines, recorded },
@@ -46,11 +47,11 @@ const findRunner = async ({
  * Runs the bundle's binaries against the user's settings, and returns what they reject, with the
  * line and column in the cluster file. Changes nothing on the machines.
  */
-export const queryPrograms = async (context: ValidationContext): Promise<Problem[]> => {
+export const validateWithBinaries = async (context: ValidationContext): Promise<Problem[]> => {
   const { target, options, baseline } = context
   const { signal } = options
 
-  const validate = async (run: RunProgram): Promise<Finding[]> => {
+  const validate = async (run: RunBundleBinary): Promise<Finding[]> => {
     const findings = await Promise.all(
       validators.map((validator) => validator(target.cluster, run)),
     )
@@ -69,7 +70,7 @@ export const queryPrograms = async (context: ValidationContext): Promise<Problem
     return undefined
   }
 
-  const validateWithRunner = (runner: Workplace): Promise<Finding[]> =>
+  const validateWithRunner = (runner: ScratchRunner): Promise<Finding[]> =>
     validate((binary, args, runOptions) =>
       runner
         .run(binary, args, { ...runOptions, allowFailure: true, signal })

@@ -1,9 +1,9 @@
-import { validateSecondVirtualIp } from '../../../features/dual-stack/operate.js'
-import { validateEncryption } from '../../../features/encryption/operate/refusals.js'
-import { validateHostedFiles } from '../../../features/hosted/operate/examine-files.js'
-import { validateTakeover } from '../../../features/takeover/operate/examine.js'
+import { validateIpv6VirtualIp } from '../../../features/dual-stack/operate.js'
+import { validateEncryption } from '../../../features/encryption/operate/validate.js'
+import { validateHostedFiles } from '../../../features/hosted/operate/validate-files.js'
+import { validateTakeover } from '../../../features/takeover/operate/validate.js'
 import type { Problem } from '../../../model/problem.js'
-import type { Context } from '../../change/context.js'
+import type { ChangeContext } from '../../change/context.js'
 import type { PlanOptions } from '../../options.js'
 import { validateEtcdVersion } from '../versions/etcd.js'
 import { validateVersionChange } from '../versions/kubernetes.js'
@@ -12,20 +12,20 @@ import { validateAddresses } from './free-addresses.js'
 import { validateNewHosts, validateQueues } from './inspect-hosts.js'
 import { validatePullPasswords } from './pull-passwords.js'
 import { validateNames } from './removed-names.js'
-import { queryPrograms } from './validate-with-binaries.js'
+import { validateWithBinaries } from './validate-with-binaries.js'
 
 /**
  * Returns reasons against applying the file, and changes nothing. Unlike a guard, it may query
  * machines and run binaries.
  */
 type Validation = (
-  context: Context<PlanOptions>,
+  context: ChangeContext<PlanOptions>,
   dataLost: readonly string[],
 ) => Problem[] | Promise<Problem[]>
 
 const validations = {
   takeover: validateTakeover,
-  programs: queryPrograms,
+  programs: validateWithBinaries,
   lowerQuota: validateLowerQuota,
   hostedFiles: ({ target, baseline }) => validateHostedFiles(target.cluster, baseline.files[0]),
   versionChange: validateVersionChange,
@@ -33,7 +33,7 @@ const validations = {
   newHosts: validateNewHosts,
   queues: validateQueues,
   addresses: validateAddresses,
-  secondVirtualIp: validateSecondVirtualIp,
+  secondVirtualIp: validateIpv6VirtualIp,
   names: validateNames,
   pullPasswords: ({ target, baseline }, dataLost) =>
     validatePullPasswords(target.cluster, baseline.files[0], dataLost, target.fleet.isLab),
@@ -50,7 +50,7 @@ export const allValidations = Object.keys(validations) as readonly ValidationNam
  */
 export const runValidations = async (
   names: readonly ValidationName[],
-  context: Context<PlanOptions>,
+  context: ChangeContext<PlanOptions>,
   dataLost: readonly string[] = [],
 ): Promise<Problem[]> => {
   const refusals: Problem[] = []

@@ -1,32 +1,39 @@
-import { etcdMinorOf, minorNumberOf, upgradesFrom } from '../../../config/etcd-versions.js'
-import { isUnfinished } from '../../../features/takeover/operate/record.js'
+import {
+  getEtcdMinor,
+  minEtcdPatchForUpgrade,
+  parseMinorNumber,
+} from '../../../config/etcd-versions.js'
+import { isTakeoverUnfinished } from '../../../features/takeover/operate/record.js'
 import { type Problem, problem } from '../../../model/problem.js'
 import { phase, type Stage } from '../../../plan/phases.js'
 import { isNewer } from '../../../steps/newer-version.js'
 import type { StepWork } from '../../../steps/step.js'
-import { provenBackup } from '../../backup/verified-backup.js'
+import { saveVerifiedBackup } from '../../backup/verified-backup.js'
 import type { Baseline } from '../../change/baseline.js'
-import type { Context } from '../../change/context.js'
-import { failedChecks } from '../../change/guards/effects.js'
+import type { ChangeContext } from '../../change/context.js'
+import { refuseFailedChecks } from '../../change/guards/effects.js'
 import type { Preparation } from '../plan/round.js'
 
 /** Until a takeover is complete, the members may run another version than the cluster file says. */
 const mayChangeVersion = ({ cluster, files, takeover }: Baseline): boolean =>
   !cluster.etcd.external &&
-  (isUnfinished(takeover) || files.some((file) => etcdMinorOf(file) !== etcdMinorOf(cluster)))
+  (isTakeoverUnfinished(takeover) ||
+    files.some((file) => getEtcdMinor(file) !== getEtcdMinor(cluster)))
 
 const startsUpgrade = ({ cluster, applied, intended }: Baseline): boolean => {
   const lastRecord = intended ?? applied
   if (!lastRecord) return false
 
-  return minorNumberOf(etcdMinorOf(lastRecord.cluster)) < minorNumberOf(etcdMinorOf(cluster))
+  return (
+    parseMinorNumber(getEtcdMinor(lastRecord.cluster)) < parseMinorNumber(getEtcdMinor(cluster))
+  )
 }
 
 /**
  * Returns the versions of the members that respond. If none does, their data may have the version
  * of any recorded cluster file, so the newest is assumed.
  */
-const queryMemberVersions = async ({ baseline, session }: Context): Promise<string[]> => {
+const queryMemberVersions = async ({ baseline, session }: ChangeContext): Promise<string[]> => {
   const { ctx } = await session()
   const responses = await Promise.allSettled(
     ctx.etcd.map(async ({ client }) => client.status({ deadlineMs: 3000 })),
@@ -36,18 +43,18 @@ const queryMemberVersions = async ({ baseline, session }: Context): Promise<stri
     .map((response) => response.value.version)
   if (versions.length > 0) return versions
 
-  const newestRecorded = baseline.files.map(etcdMinorOf).toSorted().at(-1)
-  return [newestRecorded ?? etcdMinorOf(baseline.cluster)]
+  const newestRecorded = baseline.files.map(getEtcdMinor).toSorted().at(-1)
+  return [newestRecorded ?? getEtcdMinor(baseline.cluster)]
 }
 
 /**
  * Applies etcd's upgrade rules. The data format changes when the last member is upgraded, so
  * members can be rolled back only until then.
  */
-export const etcdVersionRefusals = (versions: readonly string[], to: string): Problem[] => {
+export const findEtcdVersionRefusals = (versions: readonly string[], to: string): Problem[] => {
   const [oldest = to] = versions.toSorted((a, b) => (isNewer(a, b) ? 1 : -1))
-  const fromMinor = minorNumberOf(oldest)
-  const minorDistance = minorNumberOf(to) - fromMinor
+  const fromMinor = parseMinorNumber(oldest)
+  const minorDistance = parseMinorNumber(to) - fromMinor
 
   const refuse = (reason: string, minor: number): Problem[] => [
     problem('etcd-version-not-possible', { from: oldest, to, reason, version: `3.${minor}` }),
@@ -56,7 +63,7 @@ export const etcdVersionRefusals = (versions: readonly string[], to: string): Pr
   if (minorDistance < 0) return refuse('it does not read the data of a newer version', fromMinor)
   if (minorDistance > 1) return refuse('it changes by one minor version at a time', fromMinor + 1)
 
-  const minimumVersion = upgradesFrom[fromMinor] ?? ''
+  const minimumVersion = minEtcdPatchForUpgrade[fromMinor] ?? ''
   if (minorDistance === 1 && isNewer(minimumVersion, oldest)) {
     return refuse(`all members must run ${minimumVersion} or later first`, fromMinor)
   }
@@ -65,13 +72,13 @@ export const etcdVersionRefusals = (versions: readonly string[], to: string): Pr
 }
 
 /** Refuses a version change that etcd does not support, or an upgrade of an unhealthy cluster. */
-export const validateEtcdVersion = async (context: Context): Promise<Problem[]> => {
+export const validateEtcdVersion = async (context: ChangeContext): Promise<Problem[]> => {
   const { baseline } = context
   if (!mayChangeVersion(baseline)) return []
 
-  const refusals = etcdVersionRefusals(
+  const refusals = findEtcdVersionRefusals(
     await queryMemberVersions(context),
-    etcdMinorOf(baseline.cluster),
+    getEtcdMinor(baseline.cluster),
   )
 
   // A restore replaces the data, and can read a backup from the previous version.
@@ -80,7 +87,7 @@ export const validateEtcdVersion = async (context: Context): Promise<Problem[]> 
   }
 
   if (!startsUpgrade(baseline) || baseline.takeover) return refusals
-  return [...refusals, ...failedChecks(baseline, { exceptVersions: true })]
+  return [...refusals, ...refuseFailedChecks(baseline, { exceptVersions: true })]
 }
 
 const etcdBackupStage: Stage = {
@@ -90,8 +97,8 @@ const etcdBackupStage: Stage = {
 }
 
 /** Saves and verifies a backup before an etcd upgrade. A takeover saves its own backup instead. */
-export const backupBeforeEtcdVersion = ({ baseline }: Context): Preparation[] => {
-  if (!startsUpgrade(baseline) || isUnfinished(baseline.takeover)) return []
+export const backupBeforeEtcdVersion = ({ baseline }: ChangeContext): Preparation[] => {
+  if (!startsUpgrade(baseline) || isTakeoverUnfinished(baseline.takeover)) return []
 
   const preparation: Preparation = (session, bundles) => {
     const save: StepWork = {
@@ -100,8 +107,8 @@ export const backupBeforeEtcdVersion = ({ baseline }: Context): Preparation[] =>
         reason: 'before etcd changes the format of its data',
       }),
       run: async ({ cluster, emit }) => {
-        const backupName = `before-etcd-${etcdMinorOf(cluster)}`
-        const path = await provenBackup(session, backupName, await bundles.getRunner())
+        const backupName = `before-etcd-${getEtcdMinor(cluster)}`
+        const path = await saveVerifiedBackup(session, backupName, await bundles.getRunner())
 
         emit({
           type: 'note',

@@ -5,23 +5,23 @@ import { kubeletSkew, parseVersion } from '../../../config/versions.js'
 import { releasedMachines } from '../../../features/takeover/model.js'
 import { type Problem, problem } from '../../../model/problem.js'
 import { phase, type Stage } from '../../../plan/phases.js'
-import { requireApi } from '../../../steps/ask-api.js'
+import { requireApi } from '../../../steps/api-access.js'
 import type { StepWork } from '../../../steps/step.js'
-import { backupBeforeChange, backupPathBefore } from '../../backup/save-backup.js'
-import { failuresOf } from '../../change/baseline.js'
-import type { Context } from '../../change/context.js'
-import { versionChangeIn } from '../../change/versions.js'
+import { backupBeforeChange, getPreChangeBackupPath } from '../../backup/save-backup.js'
+import { listFailedChecks } from '../../change/baseline.js'
+import type { ChangeContext } from '../../change/context.js'
+import { resolveVersionChange } from '../../change/versions.js'
 import type { StateDir } from '../../state/state.js'
-import { isOlder } from '../../state/version-record.js'
+import { isOlderVersion } from '../../state/version-record.js'
 import type { Preparation } from '../plan/round.js'
-import { objectsOfRemovedApis, warnOfDeprecatedRequests } from './removed-apis.js'
+import { findRemovedApiObjects, warnOfDeprecatedRequests } from './removed-apis.js'
 
 /**
  * Path of the backup from before the change to a version, or of the snapshot that an earlier
  * release saved instead. Empty if there is none.
  */
-export const backupBefore = (state: StateDir, version: string): string => {
-  const backupPath = backupPathBefore(state, `before-${version}`)
+export const findPreUpgradeBackup = (state: StateDir, version: string): string => {
+  const backupPath = getPreChangeBackupPath(state, `before-${version}`)
   const legacySnapshotPath = join(state.dir, 'snapshots', `before-${version}.db`)
   return [backupPath, legacySnapshotPath].find((path) => existsSync(path)) ?? ''
 }
@@ -31,12 +31,15 @@ export const backupBefore = (state: StateDir, version: string): string => {
  * removes. A downgrade only requires a ready API server, which implies that etcd has a quorum.
  * Throws if the cluster cannot change to the version at all.
  */
-export const validateVersionChange = async ({ baseline, session }: Context): Promise<Problem[]> => {
-  const change = versionChangeIn(baseline)
+export const validateVersionChange = async ({
+  baseline,
+  session,
+}: ChangeContext): Promise<Problem[]> => {
+  const change = resolveVersionChange(baseline)
   if (!change || change.continues) return []
 
   const { ctx, connections } = await session()
-  if (isOlder(change.to, change.from)) {
+  if (isOlderVersion(change.to, change.from)) {
     await requireApi(ctx)
     return []
   }
@@ -51,10 +54,10 @@ export const validateVersionChange = async ({ baseline, session }: Context): Pro
   if (isPatchUpgrade) return []
 
   // A guard refuses the upgrade of a cluster that is not healthy.
-  if (baseline.checks.length === 0 || failuresOf(baseline).length > 0) return []
+  if (baseline.checks.length === 0 || listFailedChecks(baseline).length > 0) return []
 
   await warnOfDeprecatedRequests(connections?.apiServers.values() ?? [], minor, ctx.emit)
-  const errors = await objectsOfRemovedApis(ctx, change.to)
+  const errors = await findRemovedApiObjects(ctx, change.to)
   return errors.map((error) => error.problem)
 }
 
@@ -68,8 +71,8 @@ const backupStage: Stage = {
  * Saves a backup before the Kubernetes version changes, or before an adopted node gives up the
  * binaries that it had kept. A resumed change saves no second backup.
  */
-export const backupBeforeVersion = ({ baseline, session }: Context): Preparation[] => {
-  const change = versionChangeIn(baseline)
+export const backupBeforeVersion = ({ baseline, session }: ChangeContext): Preparation[] => {
+  const change = resolveVersionChange(baseline)
   const { applied, intended, cluster } = baseline
   const beginsRelease =
     applied !== undefined && !intended && releasedMachines(applied.cluster, cluster).length > 0
@@ -86,8 +89,8 @@ export const backupBeforeVersion = ({ baseline, session }: Context): Preparation
   return [() => ({ stages: [backupStage], work: { 'backup/save': save } })]
 }
 
-export const noteVersionChange = ({ baseline, options }: Context): void => {
-  const change = versionChangeIn(baseline)
+export const noteVersionChange = ({ baseline, options }: ChangeContext): void => {
+  const change = resolveVersionChange(baseline)
   if (change) {
     options.emit({
       type: 'note',

@@ -1,6 +1,6 @@
 import { fallBackTo } from '../../../base/trace.js'
 import type { KubernetesClient } from '../../../client/kubernetes.js'
-import { versionOf } from '../../../config/versions.js'
+import { getVersionDetails } from '../../../config/versions.js'
 import { queryApiServer } from '../../../drain/access.js'
 import type { Emit } from '../../../model/event.js'
 import { type ProblemError, problemError } from '../../../model/problem.js'
@@ -14,12 +14,12 @@ interface ResourceList {
  * Returns one problem (upgrade-removes-objects) for each resource of an API version that the new
  * version removes, if objects of it exist.
  */
-export const objectsOfRemovedApis = async (
+export const findRemovedApiObjects = async (
   ctx: StepContext,
   to: string,
 ): Promise<ProblemError[]> => {
   const problems: ProblemError[] = []
-  for (const api of versionOf(to).removedApis) {
+  for (const api of getVersionDetails(to).removedApis) {
     const resourceList = await queryApiServer(ctx, (client) =>
       client.find<ResourceList>(`/apis/${api}`),
     )
@@ -64,7 +64,7 @@ const parseLabels = (text: string): Record<string, string> => {
  * Returns the API versions that clients have requested since the API server started, and that the
  * given minor version removes. Parses the metrics of the API server.
  */
-export const deprecatedRequests = (metrics: string, minor: number): string[] => {
+export const parseDeprecatedRequests = (metrics: string, minor: number): string[] => {
   const samples = [...metrics.matchAll(/^apiserver_requested_deprecated_apis\{([^}]*)\} 1$/gm)]
 
   return samples
@@ -91,7 +91,9 @@ export const warnOfDeprecatedRequests = async (
   const usedApis = new Set<string>()
   for (const response of responses) {
     if (response?.status !== 200) continue
-    for (const api of deprecatedRequests(response.body.toString('utf8'), minor)) usedApis.add(api)
+    for (const api of parseDeprecatedRequests(response.body.toString('utf8'), minor)) {
+      usedApis.add(api)
+    }
   }
   if (usedApis.size === 0) return
 

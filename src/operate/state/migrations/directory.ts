@@ -9,15 +9,15 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { describeError } from '../../../base/reason.js'
+import { describeError } from '../../../base/describe-error.js'
 import { sha256 } from '../../../base/sha256.js'
 import { discardError } from '../../../base/trace.js'
 import { labPaths } from '../../../lab/paths.js'
 import { ProblemError, problemError } from '../../../model/problem.js'
-import { lockedBy, parseOwner } from '../../../run/lock-owner.js'
-import { drillsIn, journalIn, type Place, stateIn } from '../layout.js'
-import { copy, move } from './move.js'
-import { hasNoVersion } from './records.js'
+import { buildLockedError, parseLockOwner } from '../../../run/lock-owner.js'
+import { buildDrillsPath, buildJournalPath, buildStatePaths, type ProviderName } from '../layout.js'
+import { copyDirectoryAtomically, moveWithoutReplacing } from './move.js'
+import { isUnversionedRecord } from './records.js'
 
 // The first layout had one directory for each cluster, `clusters/NAME`, with these entries next to
 // the keys and the change record.
@@ -43,7 +43,7 @@ const isFirstLayout = (dir: string): boolean => {
   if ([labMarker, journalFile, drillsDir].some((name) => existsSync(join(dir, name)))) return true
 
   try {
-    return hasNoVersion(JSON.parse(readTextIfExists(join(dir, 'cluster.json'))))
+    return isUnversionedRecord(JSON.parse(readTextIfExists(join(dir, 'cluster.json'))))
   } catch (error) {
     // A damaged record is reported by the commands that need it.
     discardError(error)
@@ -61,7 +61,7 @@ const requireUnused = (dir: string): void => {
 
   const socketName = `@quorate-lock-${sha256(path).slice(0, 40)}`
   if (readTextIfExists('/proc/net/unix').includes(socketName)) {
-    throw lockedBy(parseOwner(readTextIfExists(path)), new Date())
+    throw buildLockedError(parseLockOwner(readTextIfExists(path)), new Date())
   }
 }
 
@@ -71,14 +71,14 @@ const requireUnused = (dir: string): void => {
  */
 const copyFromShared = (root: string, sharedRoot: string): void => {
   for (const name of listDirectory(join(sharedRoot, 'clusters'))) {
-    const from = stateIn(sharedRoot, name, 'hosts').dir
-    const to = stateIn(root, name, 'hosts').dir
+    const from = buildStatePaths(sharedRoot, name, 'hosts').dir
+    const to = buildStatePaths(root, name, 'hosts').dir
     const copiedMarker = join(root, 'copied', name)
     if (existsSync(copiedMarker) || !isFirstLayout(from)) continue
     if (statSync(from).uid !== process.getuid?.()) continue
 
     requireUnused(from)
-    if (!existsSync(to)) copy(root, from, to)
+    if (!existsSync(to)) copyDirectoryAtomically(root, from, to)
     mkdirSync(copiedMarker, { recursive: true, mode: 0o700 })
   }
 }
@@ -88,8 +88,8 @@ const copyFromShared = (root: string, sharedRoot: string): void => {
  * to hosts, both used the same keys, so both get them.
  */
 const separateLab = (root: string, name: string): void => {
-  const hosts = stateIn(root, name, 'hosts')
-  const lab = stateIn(root, name, 'lab')
+  const hosts = buildStatePaths(root, name, 'hosts')
+  const lab = buildStatePaths(root, name, 'lab')
   const events = readTextIfExists(join(hosts.dir, journalFile))
   const isOnHosts = events.includes('"verb":"apply"')
 
@@ -102,35 +102,42 @@ const separateLab = (root: string, name: string): void => {
   // The lab may have been removed since, and perhaps recreated with other keys.
   const labNeedsState = existsSync(labPaths(root, name).dir) && !existsSync(lab.dir)
   if (isOnHosts) {
-    if (labNeedsState) copy(root, hosts.dir, lab.dir, [labMarker, journalFile, drillsDir, lockFile])
+    if (labNeedsState) {
+      copyDirectoryAtomically(root, hosts.dir, lab.dir, [
+        labMarker,
+        journalFile,
+        drillsDir,
+        lockFile,
+      ])
+    }
     rmSync(join(hosts.dir, labMarker))
   } else if (labNeedsState) {
-    move(hosts.dir, lab.dir)
+    moveWithoutReplacing(hosts.dir, lab.dir)
   } else {
-    move(hosts.dir, join(root, 'set-aside', name))
+    moveWithoutReplacing(hosts.dir, join(root, 'set-aside', name))
   }
 }
 
 /** See `withRecordedLogin`. */
 const recordRootLogin = (root: string, name: string): void => {
-  const { dir, rootLogin } = stateIn(root, name, 'hosts')
+  const { dir, rootLogin } = buildStatePaths(root, name, 'hosts')
   if (isFirstLayout(dir) && !existsSync(rootLogin)) writeFileSync(rootLogin, '', { mode: 0o600 })
 }
 
 /**
  * Moves the journal and the drill results out of the cluster directory, so that they outlive it.
  */
-const moveHistory = (root: string, name: string, providerName: Place): void => {
-  const { dir } = stateIn(root, name, providerName)
+const moveHistory = (root: string, name: string, providerName: ProviderName): void => {
+  const { dir } = buildStatePaths(root, name, providerName)
 
   const oldDrills = join(dir, drillsDir)
   for (const run of listDirectory(oldDrills)) {
-    move(join(oldDrills, run), join(drillsIn(root, name, providerName), run))
+    moveWithoutReplacing(join(oldDrills, run), join(buildDrillsPath(root, name, providerName), run))
   }
   if (existsSync(oldDrills) && readdirSync(oldDrills).length === 0) rmdirSync(oldDrills)
 
   if (existsSync(join(dir, journalFile))) {
-    move(join(dir, journalFile), journalIn(root, name, providerName))
+    moveWithoutReplacing(join(dir, journalFile), buildJournalPath(root, name, providerName))
   }
   if (existsSync(join(dir, labMarker))) rmSync(join(dir, labMarker))
 }
@@ -140,7 +147,7 @@ const moveHistory = (root: string, name: string, providerName: Place): void => {
  * in atomic steps, so that the next command can resume if the process is killed.
  */
 const migrations: readonly ((root: string, name: string) => void)[] = [
-  (root, name) => requireUnused(stateIn(root, name, 'hosts').dir),
+  (root, name) => requireUnused(buildStatePaths(root, name, 'hosts').dir),
   separateLab,
   recordRootLogin,
   (root, name) => moveHistory(root, name, 'hosts'),
@@ -148,7 +155,8 @@ const migrations: readonly ((root: string, name: string) => void)[] = [
 ]
 
 const needsMigration = (root: string, name: string): boolean =>
-  isFirstLayout(stateIn(root, name, 'hosts').dir) || isFirstLayout(stateIn(root, name, 'lab').dir)
+  isFirstLayout(buildStatePaths(root, name, 'hosts').dir) ||
+  isFirstLayout(buildStatePaths(root, name, 'lab').dir)
 
 const migrate = (root: string, sharedRoot: string | undefined): void => {
   if (sharedRoot !== undefined) copyFromShared(root, sharedRoot)

@@ -24,7 +24,7 @@ const findFreePath = (path: string): string => {
  * One atomic rename within a state directory. Replaces nothing: if the name is taken, the file gets
  * a number.
  */
-export const move = (from: string, to: string): void => {
+export const moveWithoutReplacing = (from: string, to: string): void => {
   mkdirSync(dirname(to), { recursive: true, mode: 0o700 })
   renameSync(from, findFreePath(to))
 }
@@ -42,7 +42,7 @@ const flush = (path: string): void => {
  * Copies a directory into the state directory `root`, even from another disk. The copy appears at
  * `to` only when it is complete and flushed. Entries named in `except` are skipped.
  */
-export const copy = (
+export const copyDirectoryAtomically = (
   root: string,
   from: string,
   to: string,

@@ -1,5 +1,5 @@
 import { withEtcdServices } from '../../../config/convert.js'
-import { previousTimings } from '../../../config/former-values.js'
+import { previousTimings } from '../../../config/deprecated-values.js'
 import { readOrEmpty } from '../../../config/local-files.js'
 import type { Cluster } from '../../../model/cluster.js'
 
@@ -7,7 +7,7 @@ import type { Cluster } from '../../../model/cluster.js'
 type RawRecord = Record<string, unknown>
 
 /** Before records had a version, they consisted of the bare cluster spec. */
-export const hasNoVersion = (content: unknown): boolean => {
+export const isUnversionedRecord = (content: unknown): boolean => {
   const { v, network, machines } = (content ?? {}) as RawRecord
   return v === undefined && network !== undefined && Array.isArray(machines)
 }
@@ -47,7 +47,9 @@ interface RecordMigration {
 }
 
 /** Oldest first. Each converts a record to the next version. */
-const migrations: readonly RecordMigration[] = [{ applies: hasNoVersion, convert: toVersion1 }]
+const migrations: readonly RecordMigration[] = [
+  { applies: isUnversionedRecord, convert: toVersion1 },
+]
 
 /**
  * Converts the record of a change from any earlier version, in memory. Returns all other content

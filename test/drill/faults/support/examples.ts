@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { loadCluster } from '../../../../src/config/load.js'
-import { scopeOf } from '../../../../src/drill/faults/scope.js'
+import { buildDrillScope } from '../../../../src/drill/faults/scope.js'
 import { fakeFleet } from '../../../../src/machine/fake.js'
 import { type Cluster, controlPlanes, nodes } from '../../../../src/model/cluster.js'
 
@@ -18,7 +18,8 @@ const load = (name: string): Cluster => {
 
   // For a hosted control plane, the scope of its drill.
   return cluster.hosted
-    ? scopeOf({ cluster, fleet: nobody }, { cluster: cluster.hosted.host, fleet: nobody }).cluster
+    ? buildDrillScope({ cluster, fleet: nobody }, { cluster: cluster.hosted.host, fleet: nobody })
+        .cluster
     : cluster
 }
 

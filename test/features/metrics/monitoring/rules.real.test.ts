@@ -6,7 +6,10 @@ import { afterAll, describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
 import { monitoringFiles } from '../../../../src/features/metrics/monitoring/files.js'
 import { grafanaDashboard } from '../../../../src/features/metrics/monitoring/grafana.js'
-import { type AlertingRule, rules } from '../../../../src/features/metrics/monitoring/rules.js'
+import {
+  type AlertingRule,
+  renderPrometheusRules,
+} from '../../../../src/features/metrics/monitoring/rules.js'
 import type { Cluster } from '../../../../src/model/cluster.js'
 import { demo } from '../../../demo.js'
 import { type Broken, type Shape, seriesOf } from './scenario.js'
@@ -25,7 +28,7 @@ for (const { name, content } of monitoringFiles(cluster, {
   writeFileSync(join(dir, name), content)
 }
 
-const alerts = rules(runbookUrl).groups.flatMap((group) =>
+const alerts = renderPrometheusRules(runbookUrl).groups.flatMap((group) =>
   group.rules.filter((rule): rule is AlertingRule => 'alert' in rule),
 )
 

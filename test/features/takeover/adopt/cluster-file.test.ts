@@ -6,8 +6,8 @@ import { parse } from 'yaml'
 import { loadCluster } from '../../../../src/config/load.js'
 import { describeCluster } from '../../../../src/features/takeover/adopt/cluster-file.js'
 import { corefileSettings } from '../../../../src/features/takeover/adopt/corefile.js'
-import { otherKind } from '../../../../src/features/takeover/adopt/foundation.js'
-import type { Discovery } from '../../../../src/model/survey.js'
+import { findInstallerObstacles } from '../../../../src/features/takeover/adopt/prerequisites.js'
+import type { Discovery } from '../../../../src/model/discovery.js'
 import { sample } from '../../../doctor/samples.js'
 import { bareHost, kubeadmCluster, running } from './survey.js'
 
@@ -29,7 +29,7 @@ const described = (discovery: Discovery, wishes = {}) =>
 /** Also proves that the file is valid. */
 const adopted = (discovery: Discovery, wishes = {}) => {
   const { text, files, obstacles, notes } = described(discovery, wishes)
-  expect([...otherKind(discovery), ...obstacles]).toEqual([])
+  expect([...findInstallerObstacles(discovery), ...obstacles]).toEqual([])
 
   for (const { path, text } of files) {
     mkdirSync(dirname(path), { recursive: true })
@@ -651,7 +651,7 @@ describe('what a cluster file cannot express', () => {
   ])('includes a cluster of %s, by name', (name, process) => {
     const host = bareHost('one', '10.99.0.21')
     host.live.processes.push(process)
-    expect(otherKind({ hosts: [host], unexamined: [] } as Discovery)).toEqual([
+    expect(findInstallerObstacles({ hosts: [host], unexamined: [] } as Discovery)).toEqual([
       { what: expect.stringContaining(name), next: expect.any(String) },
     ])
   })

@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest'
 import { parse } from 'yaml'
 import { loadCluster } from '../../../../src/config/load.js'
 import { describeCluster } from '../../../../src/features/takeover/adopt/cluster-file.js'
-import { otherKind } from '../../../../src/features/takeover/adopt/foundation.js'
-import { takesOverContainers } from '../../../../src/features/takeover/steps/kept-programs.js'
+import { findInstallerObstacles } from '../../../../src/features/takeover/adopt/prerequisites.js'
+import { takesOverContainers } from '../../../../src/features/takeover/steps/kept-binaries.js'
 import { validated } from '../../../config/validated.js'
 import { kubeadmCluster } from './survey.js'
 
@@ -38,7 +38,9 @@ const adopt = ({
 
   return {
     text,
-    ways: [...new Set([...otherKind(discovery), ...obstacles].map(({ next }) => next))],
+    ways: [
+      ...new Set([...findInstallerObstacles(discovery), ...obstacles].map(({ next }) => next)),
+    ],
   }
 }
 

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { parse, stringify } from 'yaml'
-import { ownProcessor } from '../../../../src/base/processor.js'
-import { flagsIn } from '../../../../src/features/takeover/adopt/draft.js'
-import type { Discovery } from '../../../../src/model/survey.js'
+import { getLocalArch } from '../../../../src/base/architecture.js'
+import { parseFlagValues } from '../../../../src/features/takeover/adopt/draft.js'
+import type { Discovery } from '../../../../src/model/discovery.js'
 
 /**
  * The output of `kubeadm init --dry-run` of v1.34.3 for cp-1 at 10.99.0.21, with the pod subnet
@@ -19,7 +19,7 @@ export const running = (program: string, argv: string[] = [], more = {}) => ({
   program,
   argv,
   flags: Object.fromEntries(
-    Object.entries(flagsIn(argv)).map(([name, values]) => [name, values.at(-1)]),
+    Object.entries(parseFlagValues(argv)).map(([name, values]) => [name, values.at(-1)]),
   ),
   executable: `/usr/bin/${program}`,
   paths: {},
@@ -35,7 +35,7 @@ export const bareHost = (name: string, address: string) => ({
     login: { ssh: { user: 'root' } },
     hostname: name,
     os: 'debian 12',
-    processor: ownProcessor(),
+    processor: getLocalArch(),
     addresses: { eth0: [`${address}/24`] },
     processes: [],
     stopped: [],

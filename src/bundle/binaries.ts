@@ -1,0 +1,128 @@
+import type { Emit } from '../model/event.js'
+import { ProblemError, problemError } from '../model/problem.js'
+import { problemCodes } from '../model/problem-codes.js'
+import type { Source } from './bundle.js'
+import type { Cache } from './cache.js'
+import { compileModules, moduleLabel } from './from-modules.js'
+import { downloadReleases, type ReleaseOptions, releaseLabel } from './from-releases.js'
+import { canCompile, readGoVersion } from './go-build.js'
+import type { Pins } from './pins.js'
+import { runTaskGroup } from './task-group.js'
+
+export interface BundleBuildContext {
+  cache: Cache
+  /** Directory of the pins. */
+  dir: string
+  pins: Pins
+  emit: Emit
+  options: ReleaseOptions
+}
+
+/** Where the binaries of one source are in the cache, or will be. */
+export interface BinaryLocations {
+  source: Source
+  /** Label of the artefact that contains each binary, by binary name. */
+  labels: ReadonlyMap<string, string>
+}
+
+/**
+ * What a source compiles and what it downloads. A module without a listed release is compiled for
+ * both.
+ */
+const splitPins = (
+  source: Source,
+  { modules, releases, processor }: Pins,
+): Pick<Pins, 'modules' | 'releases'> => {
+  const releasedBinaries = releases.flatMap(({ programs }) => programs)
+  const modulesToCompile = modules.filter(
+    ({ only, programs }) =>
+      source === 'modules' || (only && !programs.some(({ as }) => releasedBinaries.includes(as))),
+  )
+
+  return {
+    modules: modulesToCompile.map((pin) => ({ ...pin, processor })),
+    releases: source === 'modules' ? [] : releases,
+  }
+}
+
+/**
+ * Computes the cache label of every binary. If modules must be compiled, can throw go-missing,
+ * addon-needs-go and go-too-old.
+ */
+export const locateBinaries = async (
+  source: Source,
+  pins: Pins,
+  dir: string,
+): Promise<BinaryLocations> => {
+  const { modules, releases } = splitPins(source, pins)
+  const labels = new Map(
+    releases.flatMap((pin) => pin.programs.map((name) => [name, releaseLabel(pin)] as const)),
+  )
+  if (modules.length === 0) return { source, labels }
+  if (source === 'releases' && !(await canCompile())) {
+    throw problemError('addon-needs-go', { names: modules.map(({ name }) => name).join(', ') })
+  }
+
+  const go = await readGoVersion()
+  for (const pin of modules) {
+    const label = await moduleLabel(dir, pin, go)
+    for (const { as } of pin.programs) labels.set(as, label)
+  }
+
+  return { source, labels }
+}
+
+/**
+ * Puts the binaries into the cache, from the first source that delivers them, and runs `use` at the
+ * same time. If a source fails, `use` is aborted, and starts again with the next one. A file with a
+ * wrong digest is an error, not a reason to try another source.
+ */
+export const withBinaries = async <T>(
+  [source, ...fallbacks]: readonly [Source, ...Source[]],
+  work: BundleBuildContext,
+  use: (binaries: BinaryLocations, work: BundleBuildContext) => Promise<T>,
+): Promise<T> => {
+  const { cache, dir, pins, emit, options } = work
+  const binaries = await locateBinaries(source, pins, dir)
+  try {
+    const [result] = await runTaskGroup(options.signal, (signal) => {
+      const taskOptions = { ...options, signal }
+      const { modules, releases } = splitPins(source, pins)
+      const compilation =
+        modules.length > 0 ? compileModules(cache, dir, modules, emit, taskOptions) : undefined
+
+      const download =
+        releases.length > 0
+          ? downloadReleases(
+              cache,
+              releases,
+              emit,
+              taskOptions,
+              compilation && { step: 'bundle/releases' },
+            )
+          : undefined
+
+      return [
+        use(binaries, { ...work, options: taskOptions }),
+        Promise.resolve(compilation),
+        Promise.resolve(download),
+      ] as const
+    })
+
+    return result
+  } catch (error) {
+    const [next, ...rest] = fallbacks
+    const isDownloadFailure =
+      error instanceof ProblemError && error.problem.code === problemCodes['download-failed']
+    if (!next || !isDownloadFailure || options.signal?.aborted) throw error
+
+    const { url = '' } = error.problem.data
+    if (!(await canCompile())) {
+      throw problemError('no-bundle-source', { url, reason: error.summary }, { cause: error })
+    }
+
+    const text = `${url}: ${error.summary}. Compiling the binaries instead, which takes minutes`
+    emit({ type: 'note', level: 'warning', text })
+    return withBinaries([next, ...rest], work, use)
+  }
+}

@@ -1,0 +1,158 @@
+import { describeError } from '../base/describe-error.js'
+import { problemError } from '../model/problem.js'
+import { assembleBundle } from './assemble.js'
+import { type BundleBuildContext, withBinaries } from './binaries.js'
+import type { ReadyBundle } from './bundle.js'
+import { toBundleSpec } from './bundle-spec.js'
+import { chooseSources } from './choose-source.js'
+import { getBinaryVersions } from './layer.js'
+import { withPause } from './pause.js'
+import { type Pins, readSelectedPins } from './pins.js'
+import { contentKey, readReadyBundle, readyKey, writeReadyBundle } from './ready.js'
+import { ensureRootfs, rootfsLabel } from './rootfs.js'
+import { sameBinariesAs } from './same-binaries.js'
+
+/** The first recipe did not record the versions of its binaries. It had only these. */
+const firstRecipeVersions: Readonly<Record<string, readonly string[]>> = {
+  'v1.36.3': [
+    'kube-apiserver',
+    'kube-controller-manager',
+    'kube-scheduler',
+    'kube-proxy',
+    'kubelet',
+    'kubeadm',
+    'kubectl',
+  ],
+  'v2.63.0': ['agnhost'],
+  'v2.4.2': ['containerd', 'containerd-shim-runc-v2', 'ctr'],
+  'v1.5.2': ['runc'],
+  'v1.9.1': ['bridge', 'loopback', 'host-local', 'portmap'],
+  'v3.6.16': ['etcd', 'etcdctl', 'etcdutl'],
+  'v1.14.7': ['coredns'],
+  'v0.15.2': ['metallb-controller', 'metallb-speaker'],
+}
+
+/** A ready file of an archive, with relative paths. */
+type PreviousBundle = Pick<
+  ReadyBundle,
+  | 'kubernetesVersion'
+  | 'processor'
+  | 'source'
+  | 'binaries'
+  | 'digest'
+  | 'rootfs'
+  | 'images'
+  | 'optional'
+  | 'kubernetesDigest'
+> &
+  Partial<Pick<ReadyBundle, 'versions'>>
+
+/** The binaries of a bundle that have the pinned version, each with the label of its artefact. */
+export const findReusableBinaries = (
+  { versions, binaries }: Pick<PreviousBundle, 'versions' | 'binaries'>,
+  pins: Pins,
+): Map<string, string> => {
+  const labels = new Map<string, string>()
+  for (const [name, version] of Object.entries(getBinaryVersions(pins))) {
+    const label = binaries[name]?.split('/')[1]
+    const isSameVersion = versions
+      ? versions[name] === version
+      : firstRecipeVersions[version]?.includes(name)
+    if (label && isSameVersion) labels.set(name, label)
+  }
+
+  return labels
+}
+
+/**
+ * Downloads or compiles only the projects that these binaries belong to. Returns the labels of
+ * their binaries.
+ */
+const fetchBinaries = async (
+  names: readonly string[],
+  { pins, ...work }: BundleBuildContext,
+): Promise<ReadonlyMap<string, string>> => {
+  if (names.length === 0) return new Map()
+
+  const modules = pins.modules.filter(({ programs }) =>
+    programs.some(({ as }) => names.includes(as)),
+  )
+  const releases = pins.releases.filter(({ programs }) =>
+    programs.some((name) => names.includes(name)),
+  )
+  const sources = await chooseSources('auto', { ...pins, releases }, work.emit, work.options.signal)
+
+  return withBinaries(
+    sources,
+    { ...work, pins: { ...pins, modules, releases } },
+    async ({ labels }) => labels,
+  )
+}
+
+/**
+ * Converts the bundle of another quorate version, whose artefacts are in the cache, to a bundle for
+ * this version. Needs a network only for missing binaries or Debian packages. `path` is for
+ * messages. Throws bundle-archive-lacks-parts.
+ */
+export const convertBundle = async (
+  previous: PreviousBundle,
+  path: string,
+  context: Omit<BundleBuildContext, 'pins'>,
+  { forLab = true } = {},
+): Promise<void> => {
+  const { cache, dir, emit, options } = context
+  const { source } = previous
+  const desired = toBundleSpec(previous)
+  const key = await readyKey(desired, dir)
+  if (await readReadyBundle(cache.root, key, ['modules', 'releases'])) return
+
+  const pins = await readSelectedPins(desired, dir)
+  const work = { ...context, pins }
+  const reusableLabels = findReusableBinaries(previous, pins)
+  const missing = Object.keys(getBinaryVersions(pins)).filter((name) => !reusableLabels.has(name))
+  const digest = await contentKey(pins, dir)
+  const equivalentBundle = [digest, sameBinariesAs[digest]].includes(previous.digest)
+    ? previous
+    : undefined
+  const needsRootfs = forLab && !equivalentBundle?.rootfs
+
+  const needsPackages = needsRootfs && !cache.find(rootfsLabel(pins.debian))
+  const parts = [...missing, ...(needsPackages ? ['the present Debian packages'] : [])].join(', ')
+  if (parts) {
+    emit({
+      type: 'note',
+      level: 'info',
+      text: `the archive is from another version of quorate; adding ${parts}`,
+    })
+  }
+
+  let addedLabels: ReadonlyMap<string, string>
+  try {
+    addedLabels = await fetchBinaries(missing, work)
+    if (needsRootfs) await ensureRootfs(cache, pins.debian, emit, options)
+  } catch (cause) {
+    options.signal?.throwIfAborted()
+    throw problemError(
+      'bundle-archive-lacks-parts',
+      { path, parts, reason: describeError(cause) },
+      { cause },
+    )
+  }
+
+  // The first recipe, which recorded no versions, had a different pause binary.
+  const pauseLabel = previous.versions && previous.binaries.pause?.split('/')[1]
+  const labels = await withPause(
+    new Map([
+      ...reusableLabels,
+      ...addedLabels,
+      ...(pauseLabel ? [['pause', pauseLabel] as const] : []),
+    ]),
+    work,
+  )
+
+  const bundle = await assembleBundle(desired, { source, labels }, work, {
+    forLab,
+    previous: equivalentBundle,
+  })
+  await writeReadyBundle(cache.root, key, bundle)
+}

@@ -1,6 +1,0 @@
-import { sha256 } from '../base/sha256.js'
-
-/**
- * Computes the cache key for content that depends only on these inputs.
- */
-export const keyOf = (...inputs: unknown[]): string => sha256(JSON.stringify(inputs)).slice(0, 24)

@@ -1,0 +1,70 @@
+import type { ProblemName } from '../model/problem-codes.js'
+import {
+  type Check,
+  checkFailed,
+  checkPassed,
+  checkUnknown,
+  defineCheck,
+  type Evaluation,
+} from './check.js'
+import { needsManagedFiles } from './requirements.js'
+
+const maxShownFailures = 3
+
+const expectNoFailures = (failures: string[] | undefined, problemName: ProblemName): Evaluation => {
+  if (!failures) return checkUnknown('the API was not queried')
+  if (failures.length === 0) return checkPassed('nothing found')
+
+  const evidence = failures.slice(0, maxShownFailures)
+  const omittedCount = failures.length - maxShownFailures
+  if (omittedCount > 0) evidence.push(`and ${omittedCount} more`)
+
+  return checkFailed(problemName, evidence.join('; '))
+}
+
+/**
+ * Checks for failures that occur although the API servers are ready. No change waits for them:
+ * either the user has to repair them, or the change itself does.
+ */
+export const apiHealthChecks: readonly Check[] = [
+  defineCheck({
+    id: 'cluster/writes',
+    description: 'no failed webhook blocks new objects',
+    needs: ['writes'],
+    advice: true,
+    evaluate: (_cluster, _observed, live) => expectNoFailures(live.blockedWrites, 'writes-blocked'),
+  }),
+  defineCheck({
+    id: 'cluster/extensions',
+    description: 'every aggregated API is available',
+    needs: ['extensions'],
+    advice: true,
+    evaluate: (_cluster, _observed, live) =>
+      expectNoFailures(live.deadExtensions, 'aggregated-api-down'),
+  }),
+  defineCheck({
+    id: 'cluster/controllers',
+    description: 'the scheduler and the controllers have the permissions for their work',
+    needs: ['permissions'],
+    advice: true,
+    evaluate: (_cluster, _observed, live) =>
+      expectNoFailures(live.missingPermissions, 'controller-not-permitted'),
+  }),
+  defineCheck({
+    id: 'cluster/objects',
+    description: 'all objects that quorate has created exist',
+    needs: ['objects'],
+    advice: true,
+    requires: [needsManagedFiles],
+    evaluate: (_cluster, _observed, live) =>
+      expectNoFailures(live.deletedObjects, 'objects-deleted'),
+  }),
+  defineCheck({
+    id: 'cluster/addons',
+    description: 'the add-ons are ready',
+    needs: ['addons'],
+    advice: true,
+    applies: ({ addons }) => addons !== undefined,
+    evaluate: (_cluster, _observed, live) => expectNoFailures(live.unreadyAddons, 'addon-down'),
+  }),
+]

@@ -1,0 +1,321 @@
+import { describeError } from '../base/describe-error.js'
+import type { CheckResult } from '../model/check.js'
+import type { Cluster } from '../model/cluster.js'
+import { type Condition, hasLogin, withLogins } from '../model/condition.js'
+import type { Observed } from '../model/observed.js'
+import { type Problem, problem } from '../model/problem.js'
+import type { ProblemName } from '../model/problem-codes.js'
+import type { Live } from '../observe/live.js'
+import type { Part } from '../observe/parts.js'
+import { listFencedWorkers } from './fenced.js'
+
+interface FailureDetails {
+  /** The machine to investigate first. */
+  machine?: string
+  /** All machines that the failure affects. Default: only `machine`. */
+  machines?: readonly string[]
+  severity?: Problem['severity']
+  data?: Problem['data']
+}
+
+/** A verdict and its evidence. `defineCheck` turns it into the `CheckResult` that users see. */
+export type Evaluation =
+  | { verdict: 'True'; evidence: string; notes?: string[] }
+  | ({ verdict: 'False' | 'Unknown'; evidence: string; problemName: ProblemName } & FailureDetails)
+
+/**
+ * A health check of the live cluster. It is a pure function of the facts that src/observe collects
+ * in parts (`Part`). Like a Kubernetes condition, its verdict is True, False or Unknown.
+ */
+export interface Check {
+  /** Area and name, such as `etcd/members`. */
+  id: string
+  /** What is true if the check passes, as text for users. */
+  description: string
+  /** Required facts. If any of them could not be collected, the verdict is Unknown. */
+  needs: readonly Part[]
+  /**
+   * Optional facts, which can show that a failure is tolerable. They are collected too, but the
+   * check is evaluated without them if necessary.
+   */
+  uses: readonly Part[]
+  /** IDs of the checks that must pass before this one can. A wait does not poll it until then. */
+  after: readonly string[]
+  /** Once the check has passed, a wait does not poll it again. */
+  steady: boolean
+  /** Reported by `check` and `status`, but no change, upgrade or drill waits for it. */
+  advice: boolean
+  /**
+   * Whether only the user can repair a failure. A change does not wait for such a check if it was
+   * already failing before the change.
+   */
+  userRepairs(cluster: Cluster): boolean
+  /** Whether the cluster has the component at all. Otherwise the check is not mentioned. */
+  applies(cluster: Cluster): boolean
+  /** Preconditions. If one is not met, the check is shown as not applicable. */
+  requires: readonly Condition[]
+  evaluate(cluster: Cluster, observed: Observed, live?: Live): CheckResult
+}
+
+/** The argument of `defineCheck`. `Check` documents the fields. */
+interface CheckDefinition {
+  id: string
+  description: string
+  needs: readonly Part[]
+  uses?: readonly Part[]
+  after?: readonly string[]
+  steady?: boolean
+  advice?: boolean
+  userRepairs?: (cluster: Cluster) => boolean
+  applies?: (cluster: Cluster) => boolean
+  requires?: readonly Condition[]
+  evaluate: (cluster: Cluster, observed: Observed, live: Live) => Evaluation
+}
+
+export const checkPassed = (evidence: string): Evaluation => ({ verdict: 'True', evidence })
+
+/** Adds what the operator should know although the check passes. */
+export const withNote = (evaluation: Evaluation, note: string | undefined): Evaluation =>
+  note && evaluation.verdict === 'True'
+    ? { ...evaluation, notes: [...(evaluation.notes ?? []), note] }
+    : evaluation
+
+export const checkFailed = (
+  problemName: ProblemName,
+  evidence: string,
+  details: FailureDetails = {},
+): Evaluation => ({
+  verdict: 'False',
+  evidence,
+  problemName,
+  ...details,
+})
+
+/** The facts are not sufficient for a verdict. This never counts as a pass. */
+export const checkUnknown = (
+  evidence: string,
+  machine?: string,
+  machines?: readonly string[],
+): Evaluation => ({
+  verdict: 'Unknown',
+  evidence,
+  problemName: 'check-not-observed',
+  ...(machine ? { machine } : {}),
+  ...(machines ? { machines } : {}),
+})
+
+const toCheckResult = (definition: CheckDefinition, evaluation: Evaluation): CheckResult => {
+  const { verdict, evidence } = evaluation
+  const identity = { id: definition.id, claim: definition.description }
+  const result = { ...identity, verdict, evidence }
+  if (evaluation.verdict === 'True') {
+    return evaluation.notes ? { ...result, notes: evaluation.notes } : result
+  }
+
+  const { machine, problemName, severity, data } = evaluation
+  const machines = evaluation.machines ?? (machine ? [machine] : [])
+  const location = machine ? { machine } : {}
+  const problemData = { ...identity, evidence, ...location, ...data }
+  const problemOptions = severity ? { ...location, severity } : location
+
+  return {
+    ...result,
+    problem: problem(problemName, problemData, problemOptions),
+    ...location,
+    ...(machines.length > 0 ? { machines: [...machines] } : {}),
+  }
+}
+
+/** The parts that contain facts about workers. */
+const workerParts: readonly Part[] = [
+  'machines',
+  'balancers',
+  'entries',
+  'certificate-files',
+  'nodes',
+  'pods',
+  'probes',
+  'node-services',
+  'startup',
+]
+
+const coversWorkers = ({ needs }: CheckDefinition): boolean =>
+  needs.some((part) => workerParts.includes(part))
+
+const evaluateWithoutFencedWorkers = (
+  definition: CheckDefinition,
+  cluster: Cluster,
+  observed: Observed,
+  live: Live,
+): Evaluation => {
+  const fenced = coversWorkers(definition) ? listFencedWorkers(cluster, observed) : []
+  if (fenced.length === 0) return definition.evaluate(cluster, observed, live)
+
+  const machines = cluster.machines.filter(({ name }) => !fenced.includes(name))
+  const evaluation = definition.evaluate({ ...cluster, machines }, observed, live)
+  return withNote(evaluation, `fenced, and not checked: ${formatNameList(fenced)}`)
+}
+
+/** The parts that are collected by running commands on the machines. */
+const sshParts: readonly Part[] = [
+  'machines',
+  'etcd-disks',
+  'balancers',
+  'certificate-files',
+  'node-services',
+]
+
+/** A check that needs SSH skips the machines that quorate cannot log in to. */
+const evaluateWithLogins = (
+  definition: CheckDefinition,
+  cluster: Cluster,
+  observed: Observed,
+  live: Live,
+): Evaluation => {
+  const withoutLogin = cluster.machines
+    .map(({ name }) => name)
+    .filter((name) => !hasLogin(cluster, name))
+  const needsSsh = definition.needs.some((part) => sshParts.includes(part))
+  if (withoutLogin.length === 0 || !needsSsh) {
+    return evaluateWithoutFencedWorkers(definition, cluster, observed, live)
+  }
+
+  const evaluation = evaluateWithoutFencedWorkers(definition, withLogins(cluster), observed, live)
+  return withNote(
+    evaluation,
+    `no login, and checked only through the API: ${formatNameList(withoutLogin)}`,
+  )
+}
+
+/** A check that covers workers also reads the Nodes, to learn which workers are fenced. */
+const listOptionalParts = (definition: CheckDefinition): Part[] => {
+  const parts = [...(definition.uses ?? [])]
+  if (coversWorkers(definition) && !definition.needs.includes('nodes')) parts.push('nodes')
+  return parts
+}
+
+/**
+ * Creates a check from its definition. If the definition's `evaluate` throws because of unexpected
+ * facts, the verdict is Unknown and the other checks still run.
+ */
+export const defineCheck = (definition: CheckDefinition): Check => ({
+  id: definition.id,
+  description: definition.description,
+  needs: definition.needs,
+  uses: listOptionalParts(definition),
+  after: definition.after ?? [],
+  steady: definition.steady ?? false,
+  advice: definition.advice ?? false,
+  userRepairs: definition.userRepairs ?? (() => false),
+  applies: definition.applies ?? (() => true),
+  requires: definition.requires ?? [],
+  evaluate: (cluster, observed, live = {}) => {
+    const collectionError = definition.needs
+      .map((part) => observed.unseen?.[part])
+      .find((reason) => reason !== undefined)
+    if (collectionError !== undefined) {
+      return toCheckResult(definition, checkUnknown(collectionError))
+    }
+
+    try {
+      return toCheckResult(definition, evaluateWithLogins(definition, cluster, observed, live))
+    } catch (error) {
+      return toCheckResult(
+        definition,
+        checkUnknown(`the facts could not be read: ${describeError(error)}`),
+      )
+    }
+  },
+})
+
+/** The state of one item, such as a machine or an etcd member, in a check that covers several. */
+export type Finding = {
+  name: string
+  state: 'ok' | 'failed' | 'unknown'
+  text: string
+  machine?: string
+  data?: Problem['data']
+}
+
+export const findingOk = (name: string, text = ''): Finding => ({ name, state: 'ok', text })
+
+export const findingFailed = (
+  name: string,
+  text: string,
+  details: { machine?: string; data?: Problem['data'] } = {},
+): Finding => ({
+  name,
+  state: 'failed',
+  text,
+  ...details,
+})
+
+export const findingUnknown = (name: string, text = 'not checked'): Finding => ({
+  name,
+  state: 'unknown',
+  text,
+})
+
+/**
+ * For example "etcd is not running (connection refused)". A refused connection means that nothing
+ * listens on the port; any other reason is reported as "not ready".
+ */
+export const describeNotReady = (component: string, reason: string): string =>
+  `${component} is not ${reason === 'connection refused' ? 'running' : 'ready'} (${reason})`
+
+const maxShownFindings = 4
+
+const formatFindings = (findings: readonly Finding[]): string => {
+  const summary = findings
+    .slice(0, maxShownFindings)
+    .map(({ name, text }) => (text ? `${name}: ${text}` : name))
+    .join('; ')
+
+  const omittedCount = findings.length - maxShownFindings
+  return omittedCount > 0 ? `${summary}; and ${omittedCount} more` : summary
+}
+
+const getMachine = (finding: Finding): string => finding.machine ?? finding.name
+
+const listMachines = (findings: readonly Finding[]): string[] => [
+  ...new Set(findings.map(getMachine)),
+]
+
+/**
+ * Combines findings into one verdict: False if any has failed, otherwise Unknown if any is unknown
+ * or there are none, otherwise True.
+ */
+export const evaluateFindings = (
+  findings: readonly Finding[],
+  problemName: ProblemName,
+  passEvidence: string | ((findings: readonly Finding[]) => string),
+  severity?: Problem['severity'],
+): Evaluation => {
+  if (findings.length === 0) return checkUnknown('nothing was observed')
+
+  const failures = findings.filter((finding) => finding.state === 'failed')
+  const [firstFailure] = failures
+  if (firstFailure) {
+    return checkFailed(problemName, formatFindings(failures), {
+      machine: getMachine(firstFailure),
+      machines: listMachines(failures),
+      ...(severity ? { severity } : {}),
+      data: { name: firstFailure.name, ...firstFailure.data },
+    })
+  }
+
+  const unknowns = findings.filter((finding) => finding.state === 'unknown')
+  const [firstUnknown] = unknowns
+  if (firstUnknown) {
+    return checkUnknown(formatFindings(unknowns), getMachine(firstUnknown), listMachines(unknowns))
+  }
+
+  return checkPassed(typeof passEvidence === 'string' ? passEvidence : passEvidence(findings))
+}
+
+export const formatFindingNames = (findings: readonly Finding[]): string =>
+  formatNameList(findings.map(({ name }) => name))
+
+/** Formats names as "a, b and c", and an empty list as "none". */
+export const formatNameList = (names: readonly string[]): string =>
+  names.length < 2 ? (names[0] ?? 'none') : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`

@@ -1,0 +1,190 @@
+import { validateIpv6Change } from '../features/dual-stack/config.js'
+import { validateProxyModeChange } from '../features/proxy-mode/config.js'
+import {
+  type Cluster,
+  etcdMachines,
+  getTopology,
+  hasEtcdPod,
+  isSameMachine,
+  type MachineSpec,
+} from '../model/cluster.js'
+import { type Problem, problem } from '../model/problem.js'
+import { findAbandonedEndpoint, validateEndpointChange } from './endpoint-move.js'
+import { getNodePodCidr } from './pod-cidr.js'
+
+/**
+ * Existing Services and pods keep their addresses, Nodes their pod subnet, and running pods their
+ * DNS domain: one half of the cluster would use the old value, the other half the new one.
+ */
+const validateNetworkChange = (applied: Cluster, desired: Cluster): Problem[] => {
+  const [previous, next] = [applied.network, desired.network]
+  // machineSubnet may change if every node keeps its pod CIDR. With zone subnets it is immutable:
+  // only the etcd cluster's identity depends on it then, and no machine needs it changed.
+  const keepsPodCidrs =
+    !next.zoneSubnets &&
+    desired.machines.every((machine) => {
+      const appliedMachine = applied.machines.find(({ address }) => address === machine.address)
+      if (!appliedMachine) return true
+
+      const withOldSubnet = {
+        ...desired,
+        network: { ...next, machineSubnet: previous.machineSubnet },
+      }
+      return getNodePodCidr(withOldSubnet, machine) === getNodePodCidr(desired, machine)
+    })
+
+  const fields = [
+    'podSubnet',
+    'serviceSubnet',
+    'dnsDomain',
+    ...(keepsPodCidrs ? [] : ['machineSubnet' as const]),
+  ] as const
+
+  return fields
+    .filter((field) => previous[field] !== next[field])
+    .map((field) =>
+      problem('field-cannot-change', {
+        field: `spec.network.${field}`,
+        was: previous[field],
+        now: next[field],
+      }),
+    )
+}
+
+/**
+ * Running pods keep the interfaces and routes of their plugin. Between `none` and a manifest, only
+ * the installer of the user's plugin changes.
+ */
+const validatePluginChange = (
+  { network: { plugin: previous } }: Cluster,
+  { network: { plugin: next } }: Cluster,
+): Problem[] =>
+  (previous.kind === 'routed') === (next.kind === 'routed')
+    ? []
+    : [
+        problem('field-cannot-change', {
+          field: 'spec.network.plugin',
+          was: previous.kind,
+          now: next.kind,
+        }),
+      ]
+
+const describeEtcdLocation = (cluster: Cluster): string => {
+  const { external } = cluster.etcd
+  if (external) {
+    return `the external etcd cluster ${external.endpoints.join(', ')}${external.prefix ? ` under ${external.prefix}` : ''}`
+  }
+  if (cluster.machines.some(({ etcdService }) => etcdService)) {
+    return 'etcd on control planes and separate machines'
+  }
+
+  return getTopology(cluster) === 'stacked'
+    ? 'etcd on the control planes'
+    : 'etcd on separate machines'
+}
+
+/**
+ * API servers that start with another etcd find an empty store. Two lists of endpoints with a
+ * common one belong to the same etcd cluster, because quorate uses no endpoints of different
+ * clusters (steps/user-etcd.ts). Members of this cluster have the data when they have joined.
+ */
+const validateEtcdChange = (applied: Cluster, desired: Cluster): Problem[] => {
+  const [previous, next] = [applied.etcd.external, desired.etcd.external]
+  const isSameEtcd =
+    previous && next
+      ? previous.prefix === next.prefix &&
+        previous.endpoints.some((endpoint) => next.endpoints.includes(endpoint))
+      : getTopology(applied) === getTopology(desired) ||
+        (!previous && !next && findMissingEtcdMembers(applied, desired).length === 0)
+
+  return isSameEtcd
+    ? []
+    : [
+        problem('etcd-cannot-move', {
+          was: describeEtcdLocation(applied),
+          now: describeEtcdLocation(desired),
+        }),
+      ]
+}
+
+/** Machines with an etcd member in a new file, but not in the running cluster. */
+export const findMissingEtcdMembers = (applied: Cluster, desired: Cluster): MachineSpec[] =>
+  etcdMachines(desired).filter(
+    (machine) =>
+      !etcdMachines(applied).some(
+        (other) => isSameMachine(machine, other) && hasEtcdPod(machine) === hasEtcdPod(other),
+      ),
+  )
+
+const listEffectiveRoles = ({ roles }: MachineSpec): string[] => {
+  const serverRoles = (['control-plane', 'etcd'] as const).filter((removedRole) =>
+    roles.includes(removedRole),
+  )
+  return roles.includes('control-plane') || roles.includes('worker')
+    ? [...serverRoles, 'worker']
+    : serverRoles
+}
+
+/**
+ * A machine cannot lose a role, because its components and keys would stay on the machine and
+ * continue to serve. A load balancer is stopped (steps/balancer.ts).
+ */
+const findRemovedRoles = (applied: Cluster, desired: Cluster): Problem[] =>
+  desired.machines.flatMap((machine) => {
+    const appliedMachine = applied.machines.find((candidate) => isSameMachine(candidate, machine))
+
+    // API servers use separate members, so this one can leave.
+    const canLeave = (role: string): boolean =>
+      role === 'etcd' &&
+      appliedMachine !== undefined &&
+      hasEtcdPod(appliedMachine) &&
+      getTopology(desired) !== 'stacked'
+
+    const removedRole =
+      appliedMachine &&
+      listEffectiveRoles(appliedMachine).find(
+        (role) => !listEffectiveRoles(machine).includes(role) && !canLeave(role),
+      )
+    const { name, address, roles } = machine
+
+    if (!removedRole) return []
+
+    const data = { role: removedRole, address, roles: roles.join(',') }
+    return [problem('role-cannot-be-taken', data, { machine: name })]
+  })
+
+const validateLiveChanges = (
+  applied: Cluster,
+  desired: Cluster,
+  begun: readonly Cluster[],
+): Problem[] => {
+  const etcdProblems = validateEtcdChange(applied, desired)
+  const endpointProblems = validateEndpointChange(applied, desired)
+  const interruptedChangeProblems =
+    endpointProblems.length > 0
+      ? []
+      : begun.flatMap((target) => findAbandonedEndpoint(applied, target, desired))
+
+  return [
+    ...etcdProblems,
+    ...endpointProblems,
+    ...interruptedChangeProblems,
+    ...(etcdProblems.length > 0 ? [] : findRemovedRoles(applied, desired)),
+  ]
+}
+
+/**
+ * Finds changes that cannot be applied to a running cluster. `restored` means that the cluster is
+ * being restored and is out of service meanwhile. `begun` lists the targets of unfinished changes.
+ */
+export const findUnsupportedChanges = (
+  applied: Cluster,
+  desired: Cluster,
+  { restored = false, begun = [] }: { restored?: boolean; begun?: readonly Cluster[] } = {},
+): Problem[] => [
+  ...validateNetworkChange(applied, desired),
+  ...validateIpv6Change(applied, desired),
+  ...validatePluginChange(applied, desired),
+  ...validateProxyModeChange(applied, desired),
+  ...(restored ? [] : validateLiveChanges(applied, desired, begun)),
+]

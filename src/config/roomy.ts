@@ -1,9 +1,0 @@
-import { totalmem } from 'node:os'
-
-/**
- * A computer with less memory runs only the small cluster: seven machines take 3 GiB during a
- * drill.
- */
-export const roomyBytes = 5 * 2 ** 30
-
-export const isRoomy = (memoryBytes = totalmem()): boolean => memoryBytes >= roomyBytes

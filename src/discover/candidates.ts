@@ -1,0 +1,181 @@
+/**
+ * Finds more machines of a cluster from what has been discovered so far. Every address comes from
+ * its API, its etcd or its configuration.
+ */
+
+import { isIPv4 } from 'node:net'
+import { groupBy } from '../base/group-by.js'
+import { parseHostAndPort } from '../client/kubeconfig.js'
+import { findEndpointInstance, findEndpointProxy } from '../doctor/live/balancers.js'
+import {
+  controlPlaneKeys,
+  type DiscoveredTopology,
+  findSoleApiServer,
+  getNodeInternalIp,
+  getResolvedAddresses,
+  isControlPlaneNode,
+  isLoopback,
+  listDiscoveredApiServers,
+  listMirrorPods,
+} from '../doctor/live/topology.js'
+import { listPacemakerPeers } from '../doctor/pacemaker/hosts.js'
+import { nodeLocalAddress, type Role, roles } from '../model/cluster.js'
+import { type DiscoveredObject, findConfiguredProcess, hasAddress } from '../model/discovery.js'
+
+export interface HostCandidate {
+  address: string
+  /** The node name comes first. */
+  names: string[]
+  /** Empty if only a configuration names it, which may be outdated. */
+  roles: Role[]
+}
+
+/** A control plane whose taint was removed is also a worker. */
+export const inferNodeRoles = (discovery: DiscoveredTopology, node: DiscoveredObject): Role[] => {
+  const {
+    metadata: { name },
+    spec,
+  } = node
+  const hasStaticPod = (component: 'kube-apiserver' | 'etcd'): boolean =>
+    listMirrorPods(discovery, component).some((pod) => pod.spec.nodeName === name)
+
+  const isControlPlane = hasStaticPod('kube-apiserver') || isControlPlaneNode(node)
+  const isTainted = (spec?.taints ?? []).some(({ key }: { key: string }) =>
+    controlPlaneKeys.includes(key),
+  )
+
+  const hasRole = {
+    'control-plane': isControlPlane,
+    etcd: hasStaticPod('etcd'),
+    worker: !isTainted,
+    balancer: false,
+  }
+  return roles.filter((role) => hasRole[role])
+}
+
+const resolveCandidates = (
+  discovery: DiscoveredTopology,
+  url: string | undefined,
+  knownRoles: Role[] = [],
+): HostCandidate[] => {
+  const host = parseHostAndPort(url)?.host
+  return host
+    ? getResolvedAddresses(discovery, host).map((address) => ({
+        address,
+        names: isIPv4(host) ? [] : [host],
+        roles: knownRoles,
+      }))
+    : []
+}
+
+const findEtcdCandidates = (discovery: DiscoveredTopology): HostCandidate[] => {
+  const members = discovery.etcd?.find((status) => status.members)?.members
+  if (members) {
+    return members.flatMap(({ clientUrls, peerUrls }) => {
+      const routableUrl = clientUrls.find((url) => !isLoopback(parseHostAndPort(url)?.host ?? ''))
+      return resolveCandidates(discovery, routableUrl ?? peerUrls[0], ['etcd'])
+    })
+  }
+
+  const lists = discovery.hosts.map(
+    (host) =>
+      findConfiguredProcess(host, 'kube-apiserver')?.flags['etcd-servers'] ??
+      findConfiguredProcess(host, 'etcd')?.flags['initial-cluster'],
+  )
+
+  return lists
+    .flatMap((list) => list?.split(',') ?? [])
+    .flatMap((url) => resolveCandidates(discovery, url.replace(/^.*=/, '')))
+}
+
+const findBalancerCandidates = (discovery: DiscoveredTopology): HostCandidate[] => {
+  const apiServerAddresses = listDiscoveredApiServers(discovery).map(({ address }) => address)
+  return discovery.hosts.flatMap((host) => {
+    const servers = (findEndpointProxy(discovery, host)?.servers ?? []).flatMap(({ address }) =>
+      resolveCandidates(discovery, address),
+    )
+    const servesThisCluster =
+      apiServerAddresses.length === 0 ||
+      servers.some(({ address }) => apiServerAddresses.includes(address))
+
+    // Corosync can have a network of its own, so a node that was read under its name is not looked
+    // for there.
+    const members = listPacemakerPeers(discovery, host).filter(
+      ({ name }) => !discovery.hosts.some(({ live }) => live?.hostname === name),
+    )
+    const peers = [
+      ...(findEndpointInstance(discovery, host)?.peers ?? []),
+      ...members.map(({ address }) => address),
+    ]
+
+    return [
+      ...(servesThisCluster ? servers : []),
+      ...peers.flatMap((peer) => resolveCandidates(discovery, peer, ['balancer'])),
+    ]
+  })
+}
+
+/** Returns a candidate for each address that belongs to no discovered host. */
+export const findHostCandidates = (discovery: DiscoveredTopology): HostCandidate[] => {
+  const { api, hosts, endpoint } = discovery
+  const fromNodes = (api?.nodes ?? []).flatMap((node) => {
+    const address = getNodeInternalIp(node)
+    const isDiscovered = hosts.some(({ name }) => name === node.metadata.name)
+    return address && !isDiscovered
+      ? [{ address, names: [node.metadata.name], roles: inferNodeRoles(discovery, node) }]
+      : []
+  })
+
+  const fromService = (api?.apiServers ?? [])
+    .flatMap((server) => resolveCandidates(discovery, server))
+    .filter(({ address }) => ![endpoint?.address, nodeLocalAddress].includes(address))
+  const candidates = [
+    ...fromNodes,
+    ...findEtcdCandidates(discovery),
+    ...findBalancerCandidates(discovery),
+    ...fromService,
+  ]
+  const newCandidates = candidates.filter(
+    ({ address }) =>
+      isIPv4(address) && !isLoopback(address) && !hosts.some((host) => hasAddress(host, address)),
+  )
+
+  return [...groupBy(newCandidates, ({ address }) => address)].map(([address, duplicates]) => ({
+    address,
+    names: [...new Set(duplicates.flatMap(({ names }) => names))],
+    roles: roles.filter((role) => duplicates.some((candidate) => candidate.roles.includes(role))),
+  }))
+}
+
+/**
+ * Guesses which machine holds the endpoint address, if that is not known yet. Its permanent address
+ * has the same MAC address in a host's neighbour table. That address comes first, because
+ * known_hosts lists it more often than a virtual IP.
+ */
+export const guessEndpointHolder = (discovery: DiscoveredTopology): HostCandidate[] => {
+  const { endpoint, hosts } = discovery
+  const address = endpoint?.address
+  if (
+    !endpoint ||
+    !address ||
+    isLoopback(address) ||
+    findSoleApiServer(discovery, endpoint) ||
+    hosts.some((host) => hasAddress(host, address))
+  ) {
+    return []
+  }
+
+  const holderAddresses = hosts.flatMap(({ live }) => {
+    const { [address]: macAddress, ...others } = live?.neighbours ?? {}
+    const sameMacAddresses = Object.keys(others).filter((key) => others[key] === macAddress)
+    // A router that responds for other networks has many addresses.
+    return sameMacAddresses.length === 1 ? sameMacAddresses : []
+  })
+
+  const names = [...new Set([address, endpoint.host])]
+  return [...new Set([...holderAddresses, address])].map((candidate) => ({
+    address: candidate,
+    names,
+    roles: [],
+  }))
+}

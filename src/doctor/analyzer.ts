@@ -1,0 +1,120 @@
+import type { Discovery } from '../model/discovery.js'
+import type { Mistake, Position } from './finding.js'
+
+/**
+ * The source of an embedded configuration or a rendered template. Line numbers are the same as in
+ * that source.
+ */
+export interface Origin {
+  path: string
+  text: string
+  /** Where the part begins. */
+  line: number
+  /** A sentence on why the real configuration may be longer or different. */
+  doubt?: string | undefined
+  /** Lines that a template writes only in some cases. */
+  conditional?: ReadonlySet<number>
+  /** The first line at which a template hides a part. */
+  hiddenFrom?: number | undefined
+}
+
+export interface SourceFile {
+  /**
+   * Undefined for files that were given without a directory for each host. Two such files may
+   * belong to one host, to peers, or to neither.
+   */
+  host?: string | undefined
+  path: string
+  /** As it is on the disk, also with CRLF or a byte order mark, unless it has an `origin`. */
+  text: string
+  /** True if the file was found in a directory instead of being named by the user. */
+  isFound?: true
+  origin?: Origin
+}
+
+/** The other files of the same host, while one file is parsed. */
+export interface Siblings {
+  files: readonly SourceFile[]
+  /** The names of backends and upstreams that serve the API, as given by the user. */
+  apiBackends: readonly string[]
+  /**
+   * The files that a path or pattern (`*`, `?`) in `from` names, in order. `/etc/x/a.conf` also
+   * finds the copy `lb-1/x/a.conf`.
+   */
+  find(pattern: string, from: SourceFile): SourceFile[]
+  /**
+   * Like `find`, for files that become a part of this one: the same reader does not parse them
+   * separately. If nothing matches, that is listed as not examined. Aborts parsing if there are too
+   * many includes; the parser counts their depth with `checkNesting`.
+   */
+  include(pattern: string, from: SourceFile, line: number): SourceFile[]
+  /** Makes a file that the parser found by itself a part of this one, such as a drop-in. */
+  merge(part: SourceFile): void
+  /**
+   * Reports what the parser does not understand. `reason` is a phrase such as "the directive foo is
+   * unknown".
+   */
+  skip(file: SourceFile, line: number | undefined, reason: string): void
+}
+
+/**
+ * Reads the files of one component. Several readers may recognise the same file, such as the unit
+ * of etcd.
+ */
+export interface Reader<Config> {
+  name: string
+  /** Decides by content and file name. Must be quick, because it sees every file. */
+  recognises(file: SourceFile): boolean
+  /**
+   * Undefined if there is nothing to check; `skip` says why. A syntax error is a part of the
+   * result, so that a rule reports it.
+   */
+  parse(file: SourceFile, siblings: Siblings): Config | undefined
+}
+
+export interface ParsedFile<Config> {
+  file: SourceFile
+  config: Config
+}
+
+/** The input of all rules: the discovered hosts and cluster, and their parsed configurations. */
+export interface Site {
+  discovery: Discovery
+  /** The configurations of a component on all hosts. Each file is parsed once. */
+  read<Config>(reader: Reader<Config>): readonly ParsedFile<Config>[]
+}
+
+export interface Rule {
+  /**
+   * `component/mistake`, such as `haproxy/no-readiness`. Users silence findings with it, so it
+   * never changes.
+   */
+  id: string
+  /** One line without a full stop. */
+  title: string
+  /**
+   * For `quorate explain` and the reference page: what the rule detects, why it matters, what is
+   * right.
+   */
+  explanation: string
+  check(site: Site): Iterable<Mistake>
+}
+
+/** The reader and rules for one component, such as haproxy: `{ ...reader, rules }`. */
+export interface Analyzer extends Reader<unknown> {
+  rules: readonly Rule[]
+  /**
+   * The files that it has read, but to which its main rules could not be applied. `reason` is a
+   * phrase.
+   */
+  gaps?(site: Site): Iterable<{ file: SourceFile; reason: string }>
+}
+
+/** Host and position for a mistake: `{ ...locateLine(file, 12), message, ... }`. */
+export const locateLine = (
+  file: SourceFile,
+  line: number,
+): { host: string | undefined; at: Position } => ({
+  host: file.host,
+  at: { file: file.path, line },
+})

@@ -1,0 +1,18 @@
+import type { Analyzer } from '../analyzer.js'
+import { componentRules } from './components.js'
+import { endpointRules } from './endpoint.js'
+import { kubeVipRules } from './kube-vip.js'
+import { isBareKubelet, kubernetesReader, listInvocations } from './reader.js'
+
+export const kubernetesAnalyzer: Analyzer = {
+  ...kubernetesReader,
+  rules: [...componentRules, ...endpointRules, ...kubeVipRules],
+  gaps: (site) =>
+    listInvocations(site)
+      .filter(isBareKubelet)
+      .map(({ file }) => ({
+        file,
+        reason:
+          'the kubelet gets its flags from a drop-in. Give doctor the directory kubelet.service.d too',
+      })),
+}

@@ -1,0 +1,112 @@
+import { operationInWords, valueInWords } from '../describe.js'
+import { Findings, plural } from '../findings.js'
+import type { FinalState, History, Operation, PropertyVerdict } from '../types.js'
+import {
+  canFollow,
+  getLatestEffectMs,
+  type KeyWrites,
+  mayTakeEffect,
+  type WriteIndex,
+} from '../write-index.js'
+
+/**
+ * The newest acknowledged write of a key by revision, and the writes without a revision, which only
+ * have a time.
+ */
+const selectWritesToCheck = (acknowledged: readonly Operation[]): Operation[] => {
+  let newest: Operation | undefined
+  const writesWithoutRevision: Operation[] = []
+  for (const op of acknowledged) {
+    if (op.revision === undefined) writesWithoutRevision.push(op)
+    else if (!newest || op.revision > (newest.revision ?? 0)) newest = op
+  }
+
+  return newest ? [newest, ...writesWithoutRevision] : writesWithoutRevision
+}
+
+const canBeDeletedAfter = (write: Operation, deletes: readonly Operation[]): boolean =>
+  deletes.some((candidate) => canFollow(candidate, write))
+
+const isReflectedInFinalState = (
+  write: Operation,
+  item: FinalState['items'][string] | undefined,
+  keyWrites: KeyWrites,
+): boolean => {
+  if (write.kind === 'delete') {
+    if (!item) return true
+    if (write.revision !== undefined) return item.revision > write.revision
+
+    return (
+      item.value === undefined ||
+      (keyWrites.byValue.get(item.value) ?? []).some((otherWrite) => canFollow(otherWrite, write))
+    )
+  }
+
+  if (!item) return canBeDeletedAfter(write, keyWrites.deletes)
+  if (write.revision !== undefined) {
+    if (item.revision !== write.revision) return item.revision > write.revision
+    return item.value === undefined || item.value === write.value
+  }
+
+  if (item.value === undefined || item.value === write.value) return true
+
+  return (keyWrites.byValue.get(item.value) ?? []).some(
+    (otherWrite) => mayTakeEffect(otherWrite) && getLatestEffectMs(otherWrite) >= write.startMs,
+  )
+}
+
+const describeFinalItem = (final: FinalState, key: string): string => {
+  const item = final.items[key]
+  if (!item) return `${final.source} does not hold ${key}`
+
+  const value = item.value === undefined ? '' : ` = ${valueInWords(item.value)}`
+  return `${final.source} holds ${key}${value} at revision ${item.revision}`
+}
+
+/**
+ * Each acknowledged write must be in every final state, unless a later write of the same key may
+ * have replaced it.
+ */
+export const checkAcknowledgedWritesPresent = (
+  history: History,
+  writers: WriteIndex,
+): PropertyVerdict => {
+  const findings = new Findings('acknowledged-writes-present')
+  let acknowledgedCount = 0
+  let newestWrite: Operation | undefined
+  for (const { acknowledged } of writers.values()) {
+    acknowledgedCount += acknowledged.length
+    for (const op of acknowledged) {
+      if ((op.revision ?? 0) > (newestWrite?.revision ?? 0)) newestWrite = op
+    }
+  }
+
+  for (const final of history.finals) {
+    if (newestWrite && final.revision < (newestWrite.revision ?? 0)) {
+      const op = newestWrite
+      findings.violated(
+        () =>
+          `${final.source} ended at revision ${final.revision}, before an acknowledged write: ${operationInWords(op)}.`,
+        [op],
+      )
+    }
+
+    for (const [key, keyWrites] of writers) {
+      findings.checked += keyWrites.acknowledged.length
+      for (const write of selectWritesToCheck(keyWrites.acknowledged)) {
+        const item = Object.hasOwn(final.items, key) ? final.items[key] : undefined
+        if (isReflectedInFinalState(write, item, keyWrites)) continue
+
+        findings.violated(
+          () => `Lost: ${operationInWords(write)}. At the end ${describeFinalItem(final, key)}.`,
+          [write],
+        )
+      }
+    }
+  }
+
+  const summary = `${plural(acknowledgedCount, 'acknowledged write')} looked for at ${plural(history.finals.length, 'source')}`
+  if (history.finals.length === 0) return findings.close(summary, 'no final state was recorded')
+
+  return findings.close(summary, acknowledgedCount === 0 ? 'no write was acknowledged' : undefined)
+}

@@ -1,8 +1,0 @@
-import type { DrillReport } from './drill-report.js'
-
-/** Says whether the cluster's timing was observed or comes from a profile. */
-export const timingInWords = ({
-  cluster,
-  timing,
-}: Pick<DrillReport, 'cluster' | 'timing'>): string =>
-  cluster.observed ? 'timing as observed' : `timing profile ${timing.name}`

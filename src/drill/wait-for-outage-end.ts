@@ -1,0 +1,36 @@
+import { monotonicMs, pause } from '../base/clock.js'
+import type { Measurement } from './probes/measurement.js'
+import type { Prediction } from './report/drill-report.js'
+
+/** A request that hangs is reported as failed only two seconds after its start. */
+const recentWindowMs = 4000
+const pollIntervalMs = 250
+const holdLimitMs = 120_000
+
+/**
+ * How long a fault may stay active while requests fail: 25% longer than the predicted outage, so
+ * that the drill sees the end of a slow failover.
+ */
+export const getMaxHoldMs = (holdMs: number, { worstMs }: Prediction): number =>
+  Math.max(holdMs, Math.min(holdLimitMs, 1.25 * (worstMs ?? 0)))
+
+/**
+ * Waits while this probe's requests fail, at most until `untilMs`. Ignores the victims' requests.
+ */
+export const waitForOutageEnd = async (
+  measurement: Measurement,
+  { probe, victims, untilMs }: { probe: string; victims: readonly string[]; untilMs: number },
+  signal: AbortSignal,
+): Promise<void> => {
+  const probeNames = [probe, `${probe}, IPv6`]
+  const hasRecentFailure = (): boolean =>
+    measurement
+      .series(monotonicMs() - recentWindowMs, monotonicMs())
+      .filter((series) => probeNames.includes(series.probe))
+      .filter((series) => !victims.includes(series.server ?? ''))
+      .some((series) => series.samples.some(({ ok }) => !ok))
+
+  while (!signal.aborted && monotonicMs() < untilMs && hasRecentFailure()) {
+    await pause(pollIntervalMs, signal)
+  }
+}

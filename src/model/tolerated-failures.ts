@@ -1,0 +1,26 @@
+import type { CheckResult } from './check.js'
+
+/** Failures that existed before a change. Its health gates do not wait for them to clear. */
+export interface ToleratedFailures {
+  /** Workers that are down. The checks are evaluated as if the cluster did not have them. */
+  workers: readonly string[]
+  /** The checks that failed, by id, each with the machines on which it failed. */
+  claims: Readonly<Record<string, readonly string[]>>
+}
+
+export const noToleratedFailures: ToleratedFailures = { workers: [], claims: {} }
+
+/** Whether a check passes, or fails only on machines where that is tolerated. */
+export const isNoWorse = (
+  { workers, claims }: ToleratedFailures,
+  { id, verdict, machines = [] }: CheckResult,
+): boolean => {
+  if (verdict === 'True') return true
+
+  const previouslyFailing = claims[id]
+  if (!previouslyFailing && machines.length === 0) return false
+
+  return machines.every(
+    (machine) => previouslyFailing?.includes(machine) || workers.includes(machine),
+  )
+}

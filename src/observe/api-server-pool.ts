@@ -1,0 +1,165 @@
+import { setMaxListeners } from 'node:events'
+import { discardError, fallBackTo } from '../base/trace.js'
+import { until } from '../base/until.js'
+import type { KubernetesClient } from '../client/kubernetes.js'
+
+/** If a server has not responded within this time, its /readyz is queried. */
+const slowResponseMs = 150
+const firstReadyzTimeoutMs = 250
+/**
+ * A server that was ready once is only busy, and gets more time. This is also the pause between two
+ * /readyz requests.
+ */
+const laterReadyzTimeoutMs = 1000
+
+const isReady = async (
+  client: KubernetesClient,
+  deadlineMs: number,
+  signal: AbortSignal,
+): Promise<boolean> => {
+  try {
+    return (await client.readyz({ deadlineMs, connectMs: deadlineMs, signal })).ready
+  } catch (error) {
+    discardError(error)
+    return false
+  }
+}
+
+/**
+ * Sends requests to any of several API servers, with failover.
+ *
+ * The servers are tried in sequence: the next one as soon as the previous one has failed, or is
+ * slow and not ready. So a dead or frozen server costs little time, and a healthy cluster gets a
+ * single request, even for a long list. The server that responded is tried first next time.
+ */
+export class ApiServerPool {
+  #preferredIndex = 0
+
+  /**
+   * `linkMs`: what the network adds to a request on a new connection. A distant server must not
+   * count as late.
+   */
+  constructor(
+    private readonly servers: readonly KubernetesClient[],
+    private readonly linkMs: () => number = () => 0,
+  ) {}
+
+  /**
+   * Returns the first successful response, or throws the last error. With `nextAfterMs` 0, all
+   * servers are queried at once.
+   */
+  request<T>(
+    request: (client: KubernetesClient, signal: AbortSignal) => Promise<T>,
+    signal?: AbortSignal,
+    nextAfterMs = slowResponseMs,
+  ): Promise<T> {
+    const serverCount = this.servers.length
+    const abortController = new AbortController()
+    setMaxListeners(0, abortController.signal)
+
+    return new Promise<T>((resolve, reject) => {
+      let startedCount = 0
+      let failedCount = 0
+      let timer: NodeJS.Timeout | undefined
+
+      const finish = () => {
+        clearTimeout(timer)
+        signal?.removeEventListener('abort', onAbort)
+        abortController.abort(new Error('another server has responded'))
+      }
+
+      const onAbort = () => {
+        finish()
+        reject(signal?.reason)
+      }
+
+      const tryNextServer = () => {
+        clearTimeout(timer)
+        if (startedCount >= serverCount || abortController.signal.aborted) return
+
+        const index = (this.#preferredIndex + startedCount++) % serverCount
+        const client = this.servers[index]
+        if (!client) return
+
+        const attempt = startedCount
+        const isCurrent = (): boolean => startedCount === attempt && !abortController.signal.aborted
+
+        const failOverUnlessReady = async (deadlineMs: number): Promise<void> => {
+          const ready =
+            nextAfterMs > 0 &&
+            (await isReady(client, deadlineMs + this.linkMs(), abortController.signal))
+          if (!isCurrent()) return
+
+          if (ready) {
+            timer = setTimeout(failOverUnlessReady, laterReadyzTimeoutMs, laterReadyzTimeoutMs)
+          } else {
+            tryNextServer()
+          }
+        }
+
+        // The latency is known only after a connection has been established.
+        const waitForLinkLatency = (): void => {
+          timer = setTimeout(failOverUnlessReady, this.linkMs(), firstReadyzTimeoutMs)
+        }
+
+        if (startedCount < serverCount) {
+          const onSlowResponse = nextAfterMs > 0 ? waitForLinkLatency : failOverUnlessReady
+          timer = setTimeout(onSlowResponse, nextAfterMs, firstReadyzTimeoutMs)
+        }
+
+        request(client, abortController.signal).then(
+          (response) => {
+            if (abortController.signal.aborted) return
+            this.#preferredIndex = index
+            finish()
+            resolve(response)
+          },
+          (error: unknown) => {
+            if (abortController.signal.aborted) return
+
+            if (++failedCount === serverCount) {
+              finish()
+              reject(error)
+            } else {
+              tryNextServer()
+            }
+          },
+        )
+      }
+
+      if (signal?.aborted) {
+        reject(signal.reason)
+      } else if (serverCount === 0) {
+        reject(new Error('there is no API server'))
+      } else {
+        signal?.addEventListener('abort', onAbort, { once: true })
+        tryNextServer()
+      }
+    })
+  }
+
+  /**
+   * Returns the first server that is ready. Queries all of them at once, repeatedly for `withinMs`.
+   * Undefined if none is ready. `askMs` is the deadline of one request.
+   */
+  ready(
+    withinMs: number,
+    { askMs = 1000, signal }: { askMs?: number; signal?: AbortSignal | undefined } = {},
+  ) {
+    const requireReady = async (
+      client: KubernetesClient,
+      abortSignal: AbortSignal,
+    ): Promise<KubernetesClient> => {
+      const { ready } = await client.readyz({ deadlineMs: askMs, signal: abortSignal })
+      if (!ready) throw new Error('not ready')
+      return client
+    }
+
+    const findReadyServer = (): Promise<KubernetesClient | undefined> =>
+      this.request(requireReady, signal, 0).catch(fallBackTo(undefined))
+
+    return until({ everyMs: 200, withinMs, signal }, findReadyServer, () => undefined).catch(
+      fallBackTo(undefined),
+    )
+  }
+}

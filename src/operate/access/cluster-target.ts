@@ -1,0 +1,129 @@
+import { existsSync, readFileSync } from 'node:fs'
+import { describeUnknownVersion } from '../../config/rules/version.js'
+import { isSupported } from '../../config/versions.js'
+import { openLab } from '../../lab/lab.js'
+import type { Fleet } from '../../machine/fleet.js'
+import { createSshFleet } from '../../machine/ssh-fleet.js'
+import {
+  type Cluster,
+  isSameMachine,
+  type MachineSpec,
+  type SshAccess,
+} from '../../model/cluster.js'
+import { hintContext } from '../../model/hint-context.js'
+import { problemError } from '../../model/problem.js'
+import { createHostsProvider } from '../provider/hosts.js'
+import { createLabProvider } from '../provider/lab.js'
+import type { Provider } from '../provider/provider.js'
+import { parseChange } from '../state/change-record.js'
+import { withRecordedLogin } from '../state/recorded-login.js'
+import {
+  findProviderName,
+  getStateDir,
+  getStateRoot,
+  type Place,
+  type StateDir,
+} from '../state/state.js'
+
+/**
+ * What a command works on: a cluster, the provider of its machines, SSH access to them, and its
+ * local state.
+ */
+export interface Target {
+  cluster: Cluster
+  provider: Provider
+  fleet: Fleet
+  state: StateDir
+}
+
+/**
+ * An existing cluster keeps the provider that it was created with, whatever the file says now. A
+ * new cluster uses existing hosts if its file has SSH settings. Throws cluster-in-two-places.
+ */
+export const chooseProviderName = (cluster: Cluster): Place => {
+  const hasSshSettings = cluster.machines.some((machine) => machine.ssh !== undefined)
+  return findProviderName(cluster.name) ?? (hasSshSettings ? 'hosts' : 'lab')
+}
+
+/**
+ * Kubernetes version of the last change of this cluster. Undefined if there was none from this
+ * computer.
+ */
+const readRunningVersion = ({ cluster, intended }: StateDir): string | undefined => {
+  const path = [cluster, intended].find((candidate) => existsSync(candidate))
+  return path && parseChange(readFileSync(path, 'utf8'), path).cluster.kubernetesVersion
+}
+
+/**
+ * A cluster whose file names no version keeps the one that it runs. A newer quorate with another
+ * default must not upgrade it.
+ */
+const withRunningVersion = (
+  { versionByDefault, ...cluster }: Cluster,
+  state: StateDir,
+): Cluster => {
+  const version = versionByDefault ? readRunningVersion(state) : undefined
+  if (version === undefined) return cluster
+  if (!isSupported(version)) {
+    throw problemError('unknown-kubernetes-version', describeUnknownVersion(version))
+  }
+
+  return { ...cluster, kubernetesVersion: version }
+}
+
+/** Combines a cluster spec with its provider and local state. Opens no connections yet. */
+export const createTarget = (spec: Cluster, providerName: Place): Target => {
+  hintContext.place = providerName
+  const state = getStateDir(spec.name, providerName)
+  const cluster = withRecordedLogin(withRunningVersion(spec, state), state)
+
+  if (providerName === 'lab') {
+    const lab = openLab(cluster, getStateRoot())
+    return { cluster, provider: createLabProvider(cluster, lab), fleet: lab.fleet, state }
+  }
+
+  const fleet = createSshFleet(cluster)
+  return { cluster, provider: createHostsProvider(fleet), fleet, state }
+}
+
+const loginFields = ['user', 'port', 'identityFile', 'knownHostsFile', 'jump'] as const
+
+/**
+ * Returns the running cluster with the SSH settings of the current cluster file. A hosted control
+ * plane also gets the current spec of its host cluster, which may have changed since.
+ */
+export const withCurrentAccess = (
+  { machines, hosted }: Pick<Cluster, 'machines' | 'hosted'>,
+  running: Cluster,
+): Cluster => {
+  const findInFile = (machine: MachineSpec): MachineSpec | undefined =>
+    machines.find((other) => isSameMachine(machine, other))
+
+  // Most settings are common to all machines. So a machine that is no longer in the file follows
+  // its peers, if all those that shared its value now agree on another.
+  const inferSshAccess = (removed: MachineSpec): SshAccess => {
+    const settings = loginFields.map((field) => {
+      const oldValue = removed.ssh?.[field]
+      const peers = running.machines
+        .filter((machine) => machine.ssh?.[field] === oldValue)
+        .flatMap((machine) => findInFile(machine) ?? [])
+      const newValues = [...new Set(peers.map((peer) => peer.ssh?.[field]))]
+
+      return [field, newValues.length === 1 ? newValues[0] : oldValue]
+    })
+
+    const entries = [['address', removed.ssh?.address], ...settings]
+    return Object.fromEntries(entries.filter(([, value]) => value !== undefined))
+  }
+
+  const withCurrentSsh = (machine: MachineSpec): MachineSpec => {
+    const ssh = findInFile(machine)?.ssh ?? (machine.ssh && inferSshAccess(machine))
+    return ssh ? { ...machine, ssh } : machine
+  }
+
+  return {
+    ...running,
+    ...(hosted && running.hosted ? { hosted: { ...running.hosted, host: hosted.host } } : {}),
+    machines: running.machines.map(withCurrentSsh),
+  }
+}

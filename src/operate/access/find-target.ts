@@ -1,0 +1,192 @@
+import { existsSync, statSync } from 'node:fs'
+import { type Cluster, isSameMachine } from '../../model/cluster.js'
+import type { Emit } from '../../model/event.js'
+import { problem, problemError } from '../../model/problem.js'
+import type { CommandOptions, Permissions } from '../options.js'
+import { readApplied, readIntended, readPossibleSpecs } from '../state/applied.js'
+import type { ChangeRecord } from '../state/change-record.js'
+import { readObserved, requireNotObserved } from '../state/observed.js'
+import { findProviderName, getStateDir, type Place, type StateDir } from '../state/state.js'
+import {
+  chooseProviderName,
+  createTarget,
+  type Target,
+  withCurrentAccess,
+} from './cluster-target.js'
+import { loadClusterOrDefault } from './load.js'
+import { openSession, type Session, type SessionOptions } from './session.js'
+
+/** `lab/prod` selects the lab, even if a cluster with the same name exists on hosts. */
+const parseName = (
+  argument: string,
+  onlyProvider: Place | undefined,
+): { name: string; providerName: Place } | undefined => {
+  const [, labPrefix, name = ''] = /^(lab\/)?([a-z0-9-]+)$/.exec(argument) ?? []
+  const providerName = onlyProvider ?? (labPrefix ? 'lab' : findProviderName(name))
+  return providerName && { name, providerName }
+}
+
+/**
+ * Whether an argument is the path of a file. A directory does not count, because it may be named
+ * after a cluster.
+ */
+export const isPath = (argument: string): boolean =>
+  statSync(argument, { throwIfNoEntry: false })?.isDirectory() === false
+
+type RecordReader = (state: StateDir) => Promise<ChangeRecord | undefined>
+
+const readLastApplied: RecordReader = async (state) =>
+  (await readApplied(state)) ?? (await readIntended(state))
+
+const readLastStarted: RecordReader = async (state) =>
+  (await readIntended(state)) ?? (await readApplied(state))
+
+const findByName = async (
+  argument: string,
+  onlyProvider: Place | undefined,
+  readRecord: RecordReader,
+): Promise<Target | undefined> => {
+  const reference = parseName(argument, onlyProvider)
+  if (!reference) return undefined
+
+  const state = getStateDir(reference.name, reference.providerName)
+  const record = (await readRecord(state)) ?? (await readObserved(state))
+  return record && createTarget(record.cluster, reference.providerName)
+}
+
+const resolveTarget = async (
+  fileOrName: string | undefined,
+  emit: Emit,
+  onlyProvider: Place | undefined,
+  readRecord: RecordReader,
+): Promise<Target> => {
+  if (fileOrName !== undefined && !isPath(fileOrName)) {
+    const target = await findByName(fileOrName, onlyProvider, readRecord)
+    if (target) return target
+
+    const isClusterName = /^[a-z0-9-]+$/.test(fileOrName) && !existsSync(fileOrName)
+    if (isClusterName) throw problemError('unknown-cluster', { name: fileOrName })
+  }
+
+  const cluster = await loadClusterOrDefault(fileOrName, emit, onlyProvider)
+  return createTarget(cluster, onlyProvider ?? chooseProviderName(cluster))
+}
+
+/**
+ * Resolves a cluster file or a cluster name, for commands that build the cluster. The default is
+ * the built-in cluster. A name selects the spec of the last change that was started, so that an
+ * interrupted change is resumed and not rolled back.
+ *
+ * Throws cluster-only-observed, and cluster-in-two-places unless `onlyProvider` is set.
+ */
+export const findTarget = async (
+  fileOrName: string | undefined,
+  emit: Emit,
+  onlyProvider?: Place,
+): Promise<Target> => {
+  const target = await resolveTarget(fileOrName, emit, onlyProvider, readLastStarted)
+  await requireNotObserved(target.state)
+  return target
+}
+
+/** Like `findTarget`, but accepts an observed cluster, which can be backed up too. */
+export const findTargetToBackUp = (fileOrName: string | undefined, emit: Emit): Promise<Target> =>
+  resolveTarget(fileOrName, emit, undefined, readLastStarted)
+
+/**
+ * Like `findTarget`, for commands that work on the cluster as it runs. A name selects the spec of
+ * the last completed change.
+ */
+export const findRunningTarget = (fileOrName: string | undefined, emit: Emit): Promise<Target> =>
+  resolveTarget(fileOrName, emit, undefined, readLastApplied)
+
+const haveSameMachines = (first: Cluster, second: Cluster): boolean =>
+  first.machines.length === second.machines.length &&
+  first.machines.every((machine) =>
+    second.machines.some(
+      (other) => isSameMachine(machine, other) && machine.roles.join() === other.roles.join(),
+    ),
+  )
+
+/**
+ * Resolves the target of a command that changes a running cluster without applying its file. If the
+ * file lists other machines than were applied, the applied spec is used. But if one of the
+ * `namedMachines` differs, the file is used as it is, so that a guard refuses the command.
+ */
+export const findMaintenanceTarget = async (
+  fileOrName: string | undefined,
+  emit: Emit,
+  namedMachines: readonly string[] = [],
+): Promise<Target> => {
+  const target = await findRunningTarget(fileOrName, emit)
+  const { cluster, state } = target
+
+  const recordedSpecs = await readPossibleSpecs(state)
+  const [running] = recordedSpecs
+  if (!running || recordedSpecs.some((spec) => haveSameMachines(cluster, spec))) return target
+
+  const namedMachineDiffers = cluster.machines.some(
+    (machine) =>
+      namedMachines.includes(machine.name) &&
+      !running.machines.some((other) => isSameMachine(machine, other)),
+  )
+
+  return namedMachineDiffers
+    ? target
+    : createTarget(withCurrentAccess(cluster, running), state.providerName)
+}
+
+type ReadOnlySessionOptions = CommandOptions &
+  Permissions &
+  Partial<
+    Pick<
+      SessionOptions,
+      | 'bundleDigest'
+      | 'bundleVersions'
+      | 'dataLost'
+      | 'beginsAgain'
+      | 'renewsInMemory'
+      | 'unreachable'
+      | 'excused'
+    >
+  >
+
+/** Runs `work` in a read-only session of the running cluster, and always closes the session. */
+export const withReadOnlySession = async <T>(
+  fileOrName: string | undefined,
+  options: ReadOnlySessionOptions,
+  work: (session: Session, target: Target) => Promise<T>,
+): Promise<T> => {
+  const target = await findRunningTarget(fileOrName, options.emit)
+  return withSession(target, options, work)
+}
+
+/** Like `withReadOnlySession`, for a target that is already resolved. */
+export const withSession = async <T>(
+  target: Target,
+  options: ReadOnlySessionOptions,
+  work: (session: Session, target: Target) => Promise<T>,
+): Promise<T> => {
+  const session = await openReadOnlySession(target, options)
+  try {
+    return await work(session, target)
+  } finally {
+    await session.close()
+  }
+}
+
+/** Opens a read-only session, which the caller closes. Warns of CAs that have expired. */
+export const openReadOnlySession = async (
+  target: Target,
+  options: ReadOnlySessionOptions,
+): Promise<Session> => {
+  const session = await openSession(target, { bundleDigest: '', ...options, readOnly: true })
+  for (const expired of session.pki?.expired() ?? []) {
+    options.emit({
+      type: 'warned',
+      problem: problem('authority-expired', expired, { severity: 'warning' }),
+    })
+  }
+
+  return session
+}

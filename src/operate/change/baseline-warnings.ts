@@ -1,0 +1,64 @@
+import { groupByRootCause } from '../../check/causes.js'
+import type { CheckResult } from '../../model/check.js'
+import { listPlannedSteps, type Plan } from '../../model/plan.js'
+import { problem } from '../../model/problem.js'
+import { isNoWorse } from '../../model/tolerated-failures.js'
+import { listFailedChecks, runChecksWithout } from './baseline.js'
+import type { ChangeContext } from './context.js'
+import { getBaselineFailures } from './tolerated-failures.js'
+
+/**
+ * Tells the operator what the change works around: absent workers, failures that it does not
+ * repair, edits that it keeps.
+ */
+export const warnOfBaseline = (
+  { baseline, options: { emit, excused } }: ChangeContext,
+  plan: Plan,
+): void => {
+  const severity = 'warning'
+  const { kind } = baseline.intent
+  if (kind !== 'apply' && kind !== 'maintenance') return
+
+  for (const machine of excused.workers) {
+    emit({ type: 'warned', problem: problem('worker-left-out', {}, { machine, severity }) })
+  }
+
+  const failures = listFailedChecks(baseline).filter(
+    (result) => result.verdict === 'False' && excused.claims[result.id] !== undefined,
+  )
+  for (const { result } of groupByRootCause(failures)) {
+    if (result.problem) emit({ type: 'warned', problem: { ...result.problem, severity } })
+  }
+
+  for (const { edits = [], machine } of listPlannedSteps(plan)) {
+    for (const { of } of edits.filter(({ kept }) => kept)) {
+      emit({
+        type: 'warned',
+        problem: problem('edit-kept', { of }, { ...(machine ? { machine } : {}), severity }),
+      })
+    }
+  }
+}
+
+/**
+ * Warns of each check that is worse than at the baseline. Uses the command's final `checks` if it
+ * has any, and otherwise runs the checks now.
+ */
+export const compareWithBaseline = async (
+  { baseline, options, session }: ChangeContext,
+  checks?: readonly CheckResult[],
+): Promise<void> => {
+  if (baseline.checks.length === 0 || options.signal.aborted) return
+
+  const before = { ...getBaselineFailures(baseline), workers: options.excused.workers }
+  const after = checks ?? (await runChecksWithout(await session(), before.workers))
+  const regressions = after.filter((result) => !isNoWorse(before, result))
+
+  for (const { result } of groupByRootCause(regressions)) {
+    const { claim, evidence } = result
+    options.emit({
+      type: 'warned',
+      problem: problem('worse-than-before', { claim, evidence }, { severity: 'warning' }),
+    })
+  }
+}

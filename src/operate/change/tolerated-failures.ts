@@ -1,0 +1,97 @@
+import { listRequiredChecks } from '../../check/registry.js'
+import type { CheckResult } from '../../model/check.js'
+import type { ToleratedFailures } from '../../model/tolerated-failures.js'
+import { type Baseline, isWorkerOnly, listFailedChecks, listImpairedMachines } from './baseline.js'
+import { clusterFunctions, findFunctionsLostWithout } from './cluster-functions.js'
+
+const groupMachinesByCheck = (
+  failures: readonly CheckResult[],
+  excludedMachines: readonly string[] = [],
+): ToleratedFailures['claims'] =>
+  Object.fromEntries(
+    failures.map(({ id, machines = [] }) => [
+      id,
+      machines.filter((machine) => !excludedMachines.includes(machine)),
+    ]),
+  )
+
+/** Everything that failed at the baseline. */
+export const getBaselineFailures = (baseline: Baseline): ToleratedFailures => ({
+  workers: baseline.absent,
+  claims: groupMachinesByCheck(listFailedChecks(baseline)),
+})
+
+/**
+ * Applying the file repairs what it can, so it tolerates only failures that the user must repair.
+ */
+const findToleratedByApply = (baseline: Baseline): ToleratedFailures => {
+  const { cluster, absent } = baseline
+  const userRepairedIds = listRequiredChecks(cluster)
+    .filter((check) => check.userRepairs(cluster))
+    .map(({ id }) => id)
+  const failures = listFailedChecks(baseline).filter(({ id }) => userRepairedIds.includes(id))
+
+  return { workers: absent, claims: groupMachinesByCheck(failures) }
+}
+
+const listDownMachines = (baseline: Baseline): string[] => {
+  const { cluster, owners, drainedNodes = [] } = baseline
+  const checkIds = [
+    'nodes/ready',
+    ...clusterFunctions.flatMap((clusterFunction) => clusterFunction.checkIds),
+  ]
+
+  // Kubernetes takes some time to report a node whose kubelet has stopped.
+  const workersWithoutKubelet = cluster.machines
+    .filter(isWorkerOnly)
+    .map(({ name }) => name)
+    .filter((name) => owners.get(name)?.kubeletRuns === false)
+
+  return [...listImpairedMachines(baseline, checkIds), ...workersWithoutKubelet, ...drainedNodes]
+}
+
+/**
+ * Maintenance repairs only the machines that it changes, so it tolerates failures on the others.
+ * The exception is a check that must pass for the cluster to survive without one of the changed
+ * machines.
+ */
+const findToleratedByMaintenance = (baseline: Baseline): ToleratedFailures => {
+  const { cluster, intent, absent } = baseline
+  const changedMachines =
+    intent.stops ?? intent.machines ?? cluster.machines.map(({ name }) => name)
+  const repairableMachines = intent.repairs ? changedMachines : []
+
+  const downMachines = listDownMachines(baseline)
+  const machinesToRepair = downMachines.filter(
+    (name) => !absent.includes(name) && repairableMachines.includes(name),
+  )
+  const essentialCheckIds = repairableMachines
+    .flatMap((name) => findFunctionsLostWithout(baseline, name))
+    .flatMap((clusterFunction) => clusterFunction.checkIds)
+
+  const isTolerated = ({ id, machines = [] }: CheckResult): boolean => {
+    if (essentialCheckIds.includes(id)) return false
+    if (machinesToRepair.length === 0) return true
+
+    return machines.some((machine) => !machinesToRepair.includes(machine))
+  }
+
+  const ignoredWorkers = cluster.machines
+    .filter(isWorkerOnly)
+    .map(({ name }) => name)
+    .filter((name) => downMachines.includes(name) && !machinesToRepair.includes(name))
+
+  return {
+    workers: [...new Set([...absent, ...ignoredWorkers])],
+    claims: groupMachinesByCheck(listFailedChecks(baseline).filter(isTolerated), machinesToRepair),
+  }
+}
+
+/**
+ * Selects the baseline failures that the gates of a change tolerate. A change must leave the
+ * cluster no worse than before, but does not have to repair everything.
+ */
+export const findToleratedFailures = (baseline: Baseline): ToleratedFailures =>
+  baseline.intent.kind === 'maintenance'
+    ? findToleratedByMaintenance(baseline)
+    : findToleratedByApply(baseline)

@@ -1,0 +1,50 @@
+import { fallBackTo } from '../../base/trace.js'
+import { checkUntilStable } from '../../check/run-checks.js'
+import type { HostsState } from '../../drill/faults/host-safety.js'
+import { listDnsNodes } from '../../drill/probes/samplers/roles.js'
+import { createTarget, type Target } from '../access/cluster-target.js'
+import { withSession } from '../access/find-target.js'
+import { logIn } from '../access/log-in.js'
+import { getObserveOptions } from '../change/check-steps.js'
+import type { CommandOptions } from '../options.js'
+import { rediscover } from './observe.js'
+
+/** These must pass first: discovery treats a machine or component that is down as nonexistent. */
+const presenceChecks = [
+  'machines/reachable',
+  'etcd/members',
+  'control-plane/ready',
+  'balancer/running',
+  'virtual-ip',
+  'nodes/ready',
+]
+
+/**
+ * Rediscovers an observed cluster before a drill, because the user may have changed its
+ * configuration, and stores the result. An unhealthy cluster keeps its stored record. Does not
+ * connect to a cluster that quorate manages.
+ */
+export const discoverForDrill = async (
+  target: Target,
+  options: CommandOptions,
+): Promise<{ target: Target; now: HostsState }> => {
+  if (!target.cluster.observed) return { target, now: {} }
+
+  const hosts = createTarget(target.cluster, 'hosts')
+  const { isHealthy, dns } = await withSession(hosts, options, async (session) => {
+    await logIn(session, session.ctx.signal)
+    const results = await checkUntilStable({
+      ...(await getObserveOptions(session)),
+      only: presenceChecks,
+    })
+    const dns = session.connections
+      ? await listDnsNodes(session.connections.anyServer).catch(fallBackTo([]))
+      : []
+
+    return { isHealthy: results.every(({ verdict }) => verdict === 'True'), dns }
+  })
+
+  // Failed checks do not narrow the plan: a failure may be over when the drill starts, and the
+  // drill must not do more than the plan has shown.
+  return { target: isHealthy ? await rediscover(target, options) : target, now: { dns } }
+}

@@ -1,0 +1,76 @@
+import { setMaxListeners } from 'node:events'
+import { until } from '../base/until.js'
+import type { KubernetesClient } from '../client/kubernetes.js'
+import { isTransient } from '../client/kubernetes-error.js'
+import { isServiceAccountToken, type KubernetesObject } from '../client/kubernetes-object.js'
+
+/**
+ * A new API server is slow while it fills its caches, and etcd may have an election. A late
+ * response is better than a failed run.
+ */
+const requestTimeoutMs = 15_000
+const timeoutMs = 60_000
+const retryIntervalMs = 300
+
+/**
+ * The namespace or the kind may not exist yet (404), and another writer may cause a conflict (409).
+ */
+const isRetryable = (error: unknown): boolean => isTransient(error, 404, 409)
+
+/**
+ * Applies one object with server-side apply. This is idempotent, so transient errors are retried
+ * for a minute. After that, it throws the last error.
+ */
+export const applyWithRetry = async (
+  client: Pick<KubernetesClient, 'apply'>,
+  object: KubernetesObject,
+  signal?: AbortSignal,
+): Promise<void> => {
+  const apply = async (): Promise<true> => {
+    await client.apply(object, { deadlineMs: requestTimeoutMs, ...(signal ? { signal } : {}) })
+    return true
+  }
+
+  const retryOptions = {
+    everyMs: retryIntervalMs,
+    withinMs: timeoutMs,
+    signal,
+    isTransient: isRetryable,
+  }
+  await until(retryOptions, apply, (lastError) => {
+    throw lastError
+  })
+}
+
+/**
+ * The order in which objects are applied. Namespaces and CRDs come first, because other objects
+ * need them. Workloads come last, when their permissions exist.
+ */
+const waves = ['Namespace', 'CustomResourceDefinition', 'other', 'token', 'DaemonSet', 'Deployment']
+
+const getWave = (object: KubernetesObject): string => {
+  if (isServiceAccountToken(object)) return 'token'
+  return waves.includes(object.kind) ? object.kind : 'other'
+}
+
+/**
+ * Applies objects wave by wave, and in parallel within a wave. `beforeDeployments` runs when
+ * everything except the Deployments has been applied.
+ */
+export const applyInWaves = async (
+  client: Pick<KubernetesClient, 'apply'>,
+  objects: readonly KubernetesObject[],
+  signal?: AbortSignal,
+  beforeDeployments?: () => Promise<void>,
+): Promise<void> => {
+  // One signal aborts many calls at once, so Node's warning about a listener leak does not apply.
+  const sharedSignal = signal && AbortSignal.any([signal])
+  if (sharedSignal) setMaxListeners(0, sharedSignal)
+
+  for (const wave of waves) {
+    if (wave === 'Deployment') await beforeDeployments?.()
+
+    const waveObjects = objects.filter((object) => getWave(object) === wave)
+    await Promise.all(waveObjects.map((object) => applyWithRetry(client, object, sharedSignal)))
+  }
+}

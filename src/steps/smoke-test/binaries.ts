@@ -1,0 +1,114 @@
+import { cordonReasons } from '../../drain/assess.js'
+import { cordon } from '../../drain/cordon.js'
+import { getMachineByName } from '../../machine/ssh-fleet.js'
+import { problemError } from '../../model/problem.js'
+import type { StepContext } from '../context.js'
+import { markDrained } from '../drain.js'
+import type { StepWork } from '../step.js'
+import { clearSmokeTest, isNodeWorking, isSmokeTestPending, observeUntilTested } from './pending.js'
+import { binarySmokeTestPath as path } from './record.js'
+import {
+  findApplicationRegressions,
+  findBootRegressions,
+  findNewPodRegressions,
+  findNodeRegressions,
+  measureNodeBaseline,
+  type NodeBaseline,
+} from './regressions.js'
+
+// The smoke test for new binaries. They reach a node in several steps, and are never rolled back.
+// So the first step records the baseline, and the last one can only stop the rollout.
+
+const readBaseline = async (
+  ctx: StepContext,
+  machine: string,
+): Promise<NodeBaseline | undefined> => {
+  if (!(await isSmokeTestPending(ctx, machine, path))) return undefined
+
+  const record = await ctx.fleet.machine(machine).read(path)
+  return record ? (JSON.parse(record) as NodeBaseline) : undefined
+}
+
+const requireNoRegressions = (regressions: readonly string[], machine: string): void => {
+  if (regressions.length > 0) {
+    throw problemError('node-worse-with-programs', { reason: regressions.join('; ') }, { machine })
+  }
+}
+
+/** Records a node's baseline before `work` interrupts its kubelet, unless an earlier step has. */
+export const withSmokeTestBaseline = (work: StepWork): StepWork => ({
+  observe: work.observe,
+  run: async (ctx, machine) => {
+    const status = await work.observe(ctx, machine)
+    const isAtRisk = status.state === 'todo' && status.interrupts?.includes('kubelet')
+    const needsBaseline = isAtRisk && !(await isSmokeTestPending(ctx, machine, path))
+
+    if (needsBaseline && (await isNodeWorking(ctx, machine))) {
+      const baseline = await measureNodeBaseline(ctx, machine, { withPod: true })
+      ctx.signal?.throwIfAborted()
+      await ctx.fleet
+        .machine(machine)
+        .write([{ path, content: JSON.stringify(baseline), mode: 0o600 }])
+      ctx.forget(machine)
+    }
+
+    await work.run(ctx, machine)
+  },
+})
+
+/**
+ * Compares the node with its baseline after `work`. Throws node-worse-with-programs on a
+ * regression, and the next run then tests the node again.
+ */
+export const withBinarySmokeTest = (work: StepWork): StepWork => ({
+  observe: observeUntilTested(work, path),
+  run: async (ctx, machine) => {
+    const isPending = await isSmokeTestPending(ctx, machine, path)
+    const isOnlyTestLeft = isPending && (await work.observe(ctx, machine)).state === 'done'
+    if (!isOnlyTestLeft) await work.run(ctx, machine)
+
+    const baseline = await readBaseline(ctx, machine)
+    if (!baseline) return
+
+    requireNoRegressions(await findNodeRegressions(ctx, machine, baseline), machine)
+    await clearSmokeTest(ctx, machine, path)
+  },
+})
+
+/** Like `withBinarySmokeTest`, for a step that comes last only on nodes that are not workers. */
+export const withNonWorkerSmokeTest = (work: StepWork): StepWork => {
+  const testedWork = withBinarySmokeTest(work)
+  const selectWork = (ctx: StepContext, machine: string): StepWork =>
+    getMachineByName(ctx.cluster.machines, machine).roles.includes('worker') ? work : testedWork
+
+  return {
+    observe: (ctx, machine) => selectWork(ctx, machine).observe(ctx, machine),
+    run: (ctx, machine) => selectWork(ctx, machine).run(ctx, machine),
+  }
+}
+
+/**
+ * Like `withBinarySmokeTest`, but a worker on which new pods fail is cordoned instead of
+ * uncordoned. Applications are tested after the uncordon, because they may need the node.
+ */
+export const withWorkerSmokeTest = (uncordon: StepWork): StepWork => ({
+  observe: observeUntilTested(uncordon, path),
+  run: async (ctx, machine) => {
+    const baseline = await readBaseline(ctx, machine)
+    if (!baseline) return uncordon.run(ctx, machine)
+
+    const bootRegressions = await findBootRegressions(ctx, machine, baseline)
+    const podRegressions = await findNewPodRegressions(ctx, machine, baseline)
+    if (podRegressions.length > 0) {
+      await markDrained(ctx, machine)
+      await cordon(ctx, machine, cordonReasons.upgrade)
+    } else {
+      await uncordon.run(ctx, machine)
+    }
+
+    requireNoRegressions([...bootRegressions, ...podRegressions], machine)
+
+    requireNoRegressions(await findApplicationRegressions(ctx, machine, baseline), machine)
+    await clearSmokeTest(ctx, machine, path)
+  },
+})
