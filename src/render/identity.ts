@@ -35,7 +35,7 @@ const findOriginalDigest = (block: string): string | undefined => {
 }
 
 /** The certificates in a PEM text that were issued again with the same key. */
-export const reissuedCaCertificates = (certificates: string): string[] =>
+export const listReissuedCertificates = (certificates: string): string[] =>
   splitPemBlocks(certificates).filter((block) => findOriginalDigest(block) !== undefined)
 
 /**

@@ -30,7 +30,7 @@ afterEach(() => {
   rmSync(root, { recursive: true })
 })
 
-const run = (...words: string[]) => cli(['advise', ...words], { verbs: { advise } })
+const run = (...words: string[]) => cli(['advise', ...words], { operations: { advise } })
 const json = async (...words: string[]) => JSON.parse((await run(...words, '-o', 'json')).out)
 
 const sample = sampleReport({ compared: false })

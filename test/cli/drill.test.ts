@@ -271,7 +271,7 @@ describe('quorate drill', () => {
 
 describe('quorate judge', () => {
   const judging = (complete: boolean, report = good): Partial<Operations> => ({
-    judge: async (directory) => ({
+    evaluate: async (directory) => ({
       report,
       head,
       complete,

@@ -88,7 +88,7 @@ export const sampleOperations = (replaced: Partial<Operations> = {}): Operations
   kubectl: missing,
   drill: missing,
   heal: missing,
-  judge: missing,
+  evaluate: missing,
   planFaults: missing,
   ...replaced,
 })

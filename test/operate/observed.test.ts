@@ -38,7 +38,7 @@ it('an observed cluster is found by its name, with its credentials and without C
 it('refuses changes, and names the command that takes it over', async () => {
   const work = vi.fn(async () => {})
   const locked = (verb: string) =>
-    withLocalLocks(verb, [{ cluster, state: { place: 'hosts' } }], options, work, () => ({
+    withLocalLocks(verb, [{ cluster, state: { providerName: 'hosts' } }], options, work, () => ({
       changed: 0,
     }))
 

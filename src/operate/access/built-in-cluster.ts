@@ -1,5 +1,5 @@
 import { totalmem } from 'node:os'
-import { measureCpuPower as processorPower } from '../../base/cpu-power.js'
+import { measureCpuPower } from '../../base/cpu-power.js'
 import { builtInCluster } from '../../config/init.js'
 import { defaultClusterMemoryBytes, fitsDefaultCluster } from '../../config/lab-memory.js'
 import type { Cluster } from '../../model/cluster.js'
@@ -35,7 +35,7 @@ export const resolveBuiltInCluster = async (): Promise<Cluster> => {
  */
 export const fitBuiltInCluster = async (
   emit: Emit,
-  measureCpuPower: () => number = processorPower,
+  measurePower: () => number = measureCpuPower,
 ): Promise<Cluster> => {
   const cluster = builtInCluster()
   if (!fitsDefaultCluster()) {
@@ -47,7 +47,7 @@ export const fitBuiltInCluster = async (
   const existingLab = await findExistingLab(cluster)
   if (existingLab) return existingLab
 
-  const cpuPower = measureCpuPower()
+  const cpuPower = measurePower()
   if (cpuPower >= minCpuPowerForFastProfile) return cluster
 
   const data = { percent: Math.floor((100 * cpuPower) / minCpuPowerForFastProfile) }

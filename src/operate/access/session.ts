@@ -10,7 +10,7 @@ import { problemError } from '../../model/problem.js'
 import type { ToleratedFailures } from '../../model/tolerated-failures.js'
 import type { Connections } from '../../observe/connections.js'
 import { findPki, openPki, type Pki, type ReadOnlyPki } from '../../pki/pki.js'
-import { identityFile, reissuedCaCertificates } from '../../render/identity.js'
+import { identityFile, listReissuedCertificates } from '../../render/identity.js'
 import type { StepContext } from '../../steps/context.js'
 import type { Permissions } from '../options.js'
 import { listUnfinishedMachines, readIntended, readPossibleSpecs } from '../state/applied.js'
@@ -106,7 +106,7 @@ const getIdentities = (
   caBundle: string,
 ): Pick<StepContext, 'identities' | 'reissuedCaCertificates'> => ({
   identities: splitPemBlocks(caBundle).map((block) => sha256(identityFile(cluster, block).content)),
-  reissuedCaCertificates: reissuedCaCertificates(caBundle),
+  reissuedCaCertificates: listReissuedCertificates(caBundle),
 })
 
 /**

@@ -5,11 +5,7 @@ import { describeError } from '../../base/describe-error.js'
 import { fallBackTo } from '../../base/trace.js'
 import { type DrillResult, runDrill } from '../../drill/drill.js'
 import { type EvaluatedRun, evaluateRun } from '../../drill/evaluate-run.js'
-import {
-  type ClusterAccess,
-  type DrillScope,
-  buildDrillScope as scopeOf,
-} from '../../drill/faults/scope.js'
+import { buildDrillScope, type ClusterAccess, type DrillScope } from '../../drill/faults/scope.js'
 import { type UndoneFault, undoOpenFaults } from '../../drill/faults/undo-open-faults.js'
 import { requireConfirmation } from '../../drill/guard.js'
 import { type DrillPlan, type DrillSelection, planDrill } from '../../drill/plan-drill.js'
@@ -102,7 +98,7 @@ export const drill = async (file: string | undefined, options: DrillRequest): Pr
   const now = Date.now()
   const target = await findRunningTarget(file, emit)
   const { cluster, provider } = target
-  const scope = buildDrillScope(target)
+  const scope = getTargetScope(target)
 
   requireConfirmation(provider.isLocal, cluster.name, options.confirm)
   const against =
@@ -158,9 +154,9 @@ const toFaultAccess = ({ cluster, fleet, provider }: Target): ClusterAccess => (
 })
 
 /** A cluster and, if its control plane is hosted, the nodes of the host cluster. */
-const buildDrillScope = (target: Target): DrillScope => {
+const getTargetScope = (target: Target): DrillScope => {
   const host = target.cluster.hosted?.host
-  return scopeOf(
+  return buildDrillScope(
     toFaultAccess(target),
     host && toFaultAccess(createTarget(host, target.state.providerName)),
   )
@@ -191,7 +187,7 @@ export const planFaults = async (
     emit,
     signal,
   })
-  const { cluster } = buildDrillScope(target)
+  const { cluster } = getTargetScope(target)
   const { isLocal } = target.provider
 
   return {
@@ -257,7 +253,7 @@ export const heal = async (
 
   if (options.dryRun) throw new DryRun(planListedSteps(target.cluster.name, 'quorate heal', [step]))
 
-  const scope = buildDrillScope(target)
+  const scope = getTargetScope(target)
 
   const cleanUp = async (): Promise<UndoneFault[]> => {
     const revertedFaults = await undoOpenFaults(scope).finally(() => scope.fleet.close())

@@ -210,7 +210,7 @@ it('passes nothing of a cluster that does not answer', async () => {
 
 describe('quorate check --cis', () => {
   const run = (facts, ...flags: string[]) =>
-    cli(['check', '--cis', ...flags], { verbs: { checkCis: async () => reportOf(facts) } })
+    cli(['check', '--cis', ...flags], { operations: { checkCis: async () => reportOf(facts) } })
 
   it('prints evidence, the next step and the version, and exits with 4 after a failure', async () => {
     const { status, out } = await run({ secrets: on({ identity: 3 }, 'etcd') })

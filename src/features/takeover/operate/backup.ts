@@ -1,6 +1,6 @@
 import type { WithScratchRunner } from '../../../machine/scratch-runner.js'
 import type { Session } from '../../../operate/access/session.js'
-import { saveVerifiedBackup as provenBackup } from '../../../operate/backup/verified-backup.js'
+import { saveVerifiedBackup } from '../../../operate/backup/verified-backup.js'
 import type { ChangeContext } from '../../../operate/change/context.js'
 import type { Preparation } from '../../../operate/reconcile/plan/round.js'
 import type { StepWork } from '../../../steps/step.js'
@@ -8,12 +8,12 @@ import { backupStage } from '../plan.js'
 import { saveTakeover, type Takeover } from './record.js'
 
 /** Throws backup-not-proven and the errors of `saveBackup`. */
-const saveVerifiedBackup = async (
+const saveTakeoverBackup = async (
   session: Session,
   takeover: Takeover,
   withRunner: WithScratchRunner,
 ): Promise<void> => {
-  const backup = await provenBackup(session, 'before-takeover', withRunner)
+  const backup = await saveVerifiedBackup(session, 'before-takeover', withRunner)
   await saveTakeover(session.state, { ...takeover, backup })
   session.ctx.emit({
     type: 'note',
@@ -34,7 +34,7 @@ export const backupBeforeTakeover = ({
   const preparation: Preparation = (session, bundles) => {
     const save: StepWork = {
       observe: async () => ({ state: 'todo', reason: 'before the first change' }),
-      run: async () => saveVerifiedBackup(session, takeover, await bundles.getRunner()),
+      run: async () => saveTakeoverBackup(session, takeover, await bundles.getRunner()),
     }
 
     return { stages: [backupStage], work: { 'takeover/backup': save } }
