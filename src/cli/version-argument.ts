@@ -22,7 +22,8 @@ export const parseVersionArgument = (text: unknown): string | undefined => {
 }
 
 export const architectureFlag = {
-  flags: '--processor <type>',
+  flags: '--arch <architecture>',
+  alias: '--processor',
   about:
     'Architecture of the machines: amd64, arm64. Default: that of this computer on Linux, otherwise amd64',
   choices: ['amd64', 'arm64'],

@@ -47,7 +47,7 @@ export const bundleBuild = defineCommand({
       comment: 'use your own build of Kubernetes',
     },
     {
-      run: 'quorate bundle build --processor arm64',
+      run: 'quorate bundle build --arch arm64',
       comment: 'for hosts of another architecture, before an export',
     },
     { run: 'quorate bundle build --source releases', comment: 'download instead of compiling' },
@@ -76,7 +76,7 @@ export const bundleBuild = defineCommand({
       signal: context.signal,
       source,
       ...(version ? { version } : {}),
-      ...(input.flags.processor ? { processor: String(input.flags.processor) } : {}),
+      ...(input.flags.arch ? { processor: String(input.flags.arch) } : {}),
       ...(input.flags.with ? { optional } : {}),
       ...(from === undefined ? {} : { folder: String(from) }),
     }

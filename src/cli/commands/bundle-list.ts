@@ -26,7 +26,7 @@ export const bundleList = defineCommand({
     ])
     const rows = await bundle.list(
       parseVersionArgument(input.args[0]),
-      input.flags.processor as string | undefined,
+      input.flags.arch as string | undefined,
     )
     const { output } = input.flags
     if (await printStructured(rows, output, context)) return 0
