@@ -32,7 +32,8 @@ export interface KubeadmOutput extends ContentVersions, Comparison {
   isExpressed?: true
 }
 
-type ContentLookup = (version: keyof ContentVersions, path: string) => string | undefined
+/** `version` is a label that render-static-pods.sh prints. */
+type ContentLookup = (version: 'live' | 'written' | 'wanted', path: string) => string | undefined
 
 /**
  * Returns the live, last written and desired content of `paths`. Without `inputs`, the dry run uses
@@ -154,7 +155,7 @@ const inspectOutput = (
   overwrite: boolean | undefined,
 ): KubeadmOutput | undefined => {
   const live = getContent('live', path)
-  const desired = getContent('desired', path)
+  const desired = getContent('wanted', path)
   if (desired === undefined) return undefined
 
   const compareWith = (written: string | undefined): KubeadmOutput =>
@@ -171,7 +172,7 @@ const inspectOutput = (
   if (matchingContent !== undefined) return compareWith(matchingContent)
   if (isCurrent) return compareWith(desired)
 
-  const previous = getPreviousContent?.('desired', path)
+  const previous = getPreviousContent?.('wanted', path)
   const isEdited =
     digest === undefined
       ? previous !== undefined && listChangedSettings(previous, live).length > 0
@@ -212,7 +213,7 @@ export const inspectKubeadmOutputs = async (
   const areDigestsReliable = !isRestartUnfinished(facts)
   const hasUnrecordedChange = paths.some(
     (path) =>
-      isUnrecorded(getContent, path) && getContent('live', path) !== getContent('desired', path),
+      isUnrecorded(getContent, path) && getContent('live', path) !== getContent('wanted', path),
   )
 
   // An adopted machine has no quorate configuration that a dry run could use.
