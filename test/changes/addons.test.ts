@@ -12,7 +12,7 @@ const lab = clusters(name)
 const env = { PATH: `${dirname(await findHelm())}:${process.env.PATH}` }
 const machines = [machine('cp-1', 21, ['control-plane', 'etcd', 'worker', 'balancer'])]
 
-const file = (addons, hosts = machines) =>
+const fileWith = (addons, hosts = machines) =>
   lab.file(name, {
     machines: hosts,
     network: { plugin: 'none' },
@@ -76,37 +76,37 @@ const charts = [
 describe('a cluster whose network plugin is a chart', () => {
   it('comes up', async () => {
     writeChart()
-    await lab.ok(['up', file({ charts, metricsServer: false })], { env })
+    await lab.ok(['up', fileWith({ charts, metricsServer: false })], { env })
   })
 
-  it('gets another add-on of quorate without a restart of its programs', async () => {
-    const programs = () =>
+  it('gets another built-in add-on without a restart of its components', async () => {
+    const readProcessesAndBinaries = () =>
       lab.ssh(
-        file({ charts }),
+        fileWith({ charts }),
         'cp-1',
         'pidof kubelet containerd etcd kube-scheduler; stat -c %i /usr/local/bin/*',
       )
 
-    const before = await programs()
-    await lab.ok(['up', file({ charts })], { env })
-    expect(await programs()).toBe(before)
+    const before = await readProcessesAndBinaries()
+    await lab.ok(['up', fileWith({ charts })], { env })
+    expect(await readProcessesAndBinaries()).toBe(before)
 
-    await lab.settled(file({ charts }))
-    await lab.ok(['check', file({ charts })])
+    await lab.settled(fileWith({ charts }))
+    await lab.ok(['check', fileWith({ charts })])
   })
 
   it('keeps that chart unless the loss is accepted', async () => {
-    const { exit, err } = await lab.run(['up', file({})], { env })
+    const { exit, err } = await lab.run(['up', fileWith({})], { env })
     expect([exit, err]).toEqual([1, expect.stringMatching(/Q4544[\s\S]*pod\s+network/)])
   })
 
   it('reports a broken add-on, and is repaired in spite of it', async () => {
-    const broken = structuredClone(objects.deployment)
-    Object.assign(broken.spec.template.spec.containers[0], { imagePullPolicy: 'Never' })
+    const brokenDeployment = structuredClone(objects.deployment)
+    Object.assign(brokenDeployment.spec.template.spec.containers[0], { imagePullPolicy: 'Never' })
 
-    const path = file({
+    const path = fileWith({
       charts,
-      manifests: [lab.write('broken', stringify(broken))],
+      manifests: [lab.write('broken', stringify(brokenDeployment))],
       timeoutSeconds: 10,
     })
 
@@ -129,11 +129,11 @@ describe('a cluster whose network plugin is a chart', () => {
     )
     await lab.down(name)
 
-    const moved = file({ charts: [{ ...charts[0], values: { node: 'cp-2' } }] }, [
+    const movedFile = fileWith({ charts: [{ ...charts[0], values: { node: 'cp-2' } }] }, [
       machine('cp-2', 22, machines[0].roles),
     ])
     const { exit, err } = await lab.run(
-      ['restore', join(lab.cwd, backup.name), moved, '--yes', name],
+      ['restore', join(lab.cwd, backup.name), movedFile, '--yes', name],
       { env },
     )
 
@@ -144,7 +144,7 @@ describe('a cluster whose network plugin is a chart', () => {
       ),
     ])
 
-    await lab.ok(['up', moved], { env })
-    await lab.settled(moved)
+    await lab.ok(['up', movedFile], { env })
+    await lab.settled(movedFile)
   })
 })

@@ -43,8 +43,8 @@ const milk = {
 const files = addonFiles(cwd, milk, 1)
 
 /**
- * Each takes a number that no other command gets. `trace` is what a machine's files contain while
- * it has the setting.
+ * Each function takes a number that is unique to its round. `trace` is the text that a machine's
+ * files contain while it has the setting.
  */
 const settings = {
   unrelated: [
@@ -83,30 +83,30 @@ const settings = {
 
 /**
  * The stated scope of each command. One that `applies` the cluster file, or all files, may change
- * what its plan names. Beyond that, it may change its `objects` and `files`, and end the pods of
- * the machine that it `empties`.
+ * what its plan names. Beyond that, it may change its `objects` and `files`, and evict the pods of
+ * the machine that it `drains`.
  */
 const up = { args: () => ['up', file], plan: () => ['plan', file], applies: 'all files' }
 const dryRun = (args) => ({ args, plan: (n) => [...args(n), '--dry-run'] })
 
 const commands = [
-  { ...up, gets: ['unrelated'] },
-  { ...up, gets: ['bad'] },
+  { ...up, settingKinds: ['unrelated'] },
+  { ...up, settingKinds: ['bad'] },
   {
     ...dryRun((n) => ['machine', 'add', `w-${n}`, '--file', file]),
-    gets: ['unrelated'],
+    settingKinds: ['unrelated'],
     applies: 'cluster file',
     objects: /^CSINode w-\d{3}$/,
   },
   {
     ...dryRun(() => ['certs', 'renew', file]),
     objects: ownRecords,
-    // The manifests have the digests of the certificates that their programs read only at start.
+    // The manifests have the digests of the certificates that their components read only at start.
     files: new RegExp(`/pki/|/etc/kubernetes/(manifests/|[\\w-]+\\.conf$)|${kubeadmPatchesDir}/`),
   },
   {
     ...dryRun(() => ['machine', 'reboot', 'w-2', file]),
-    empties: 'w-2',
+    drains: 'w-2',
     objects: /^Node w-2$|quorate-drill-/,
     files: /^w-2:\/etc\/(resolv\.conf|\.updated|ld\.so\.cache|machine-id)$/,
   },
@@ -121,7 +121,7 @@ const commands = [
 const seed = Number(process.env.QUORATE_SEED ?? Date.now() % 1_000_000)
 const length = Number(process.env.QUORATE_COMMANDS ?? commands.length)
 const random = createSeededRandom(seed)
-const anyOf = (list) => list[Math.floor(random() * list.length)]
+const pickRandom = (list) => list[Math.floor(random() * list.length)]
 
 const sequence = Array.from({ length: Math.ceil(length / commands.length) }, () =>
   toShuffled(commands, random),
@@ -129,25 +129,30 @@ const sequence = Array.from({ length: Math.ceil(length / commands.length) }, () 
   .flat()
   .slice(0, length)
   .map((command, index) => {
-    const [n, kind] = [121 + index, anyOf(command.gets ?? ['unrelated', 'bad'])]
+    const [n, kind] = [121 + index, pickRandom(command.settingKinds ?? ['unrelated', 'bad'])]
     // An edit that is refused would keep a bad setting from being tried.
-    const draft = anyOf(
+    const draft = pickRandom(
       drafts.filter(({ isValid }) => isValid || kind !== 'bad' || !command.applies),
     )
 
-    return { command, n, setting: { ...anyOf(settings[kind])(n), isBad: kind === 'bad' }, draft }
+    return {
+      command,
+      n,
+      setting: { ...pickRandom(settings[kind])(n), isBad: kind === 'bad' },
+      draft,
+    }
   })
 
-const filesOn = async (host: string): Promise<[string, string][]> => {
+const readFileDigests = async (host: string): Promise<[string, string][]> => {
   const configuration =
     "find /etc /var/lib/kubelet/pki /var/lib/kubelet/*.* -type f ! -path /etc/hosts -exec sha256sum {} + | sed 's/  / /'"
 
   // The marked lines are a copy of /etc/quorate/hosts, which is compared. The others are the
-  // owner's.
-  const names =
+  // user's.
+  const hostsFile =
     "sed '/^# quorate begin /,/^# quorate end /d' /etc/hosts | sha256sum | sed 's#  -# /etc/hosts#'"
-  const programs = "find /usr/local/bin /opt/cni/bin -type f -printf '%s,%T@ %p\\n'"
-  const lines = (await ssh(file, host, `${configuration}; ${names}; ${programs}`))
+  const binaries = "find /usr/local/bin /opt/cni/bin -type f -printf '%s,%T@ %p\\n'"
+  const lines = (await ssh(file, host, `${configuration}; ${hostsFile}; ${binaries}`))
     .trim()
     .split('\n')
 
@@ -157,43 +162,43 @@ const filesOn = async (host: string): Promise<[string, string][]> => {
   ])
 }
 
-/** By `NODE, APPLICATION, POD`. */
-const containers = async (): Promise<Snapshot> => {
+/** Returns the state of the running containers, keyed by `NODE, APPLICATION, POD`. */
+const snapshotContainers = async (): Promise<Snapshot> => {
   const { items } = JSON.parse(await kubectl('get', 'pods', '--all-namespaces', '-o', 'json'))
-  const running = items.filter(
+  const runningPods = items.filter(
     ({ metadata, status }) =>
       ['shop', extras].includes(metadata.namespace) &&
       !metadata.deletionTimestamp &&
       status.phase === 'Running',
   )
 
-  const textOf = ({ containerID, restartCount, lastState }) =>
+  const formatStatus = ({ containerID, restartCount, lastState }) =>
     `${containerID}\n${restartCount} restarts ${JSON.stringify(lastState)}\n`
 
   return new Map(
-    running.map((pod) => [
+    runningPods.map((pod) => [
       [pod.spec.nodeName, getApplicationName(pod), podName(pod)].join(', '),
-      pod.status.containerStatuses.map(textOf).join(''),
+      pod.status.containerStatuses.map(formatStatus).join(''),
     ]),
   )
 }
 
-const snapshot = async (hosts: readonly string[]) => {
-  const [objects, running, ...onMachines] = await Promise.all([
+const takeSnapshot = async (hosts: readonly string[]) => {
+  const [objects, containers, ...machineFiles] = await Promise.all([
     objectsOf(kubectl),
-    containers(),
-    ...hosts.map(filesOn),
+    snapshotContainers(),
+    ...hosts.map(readFileDigests),
   ])
 
-  const onComputer = [file, ...files.paths].map((path) => [path, readFileSync(path, 'utf8')])
-  return { objects, containers: running, files: new Map([...onMachines.flat(), ...onComputer]) }
+  const localFiles = [file, ...files.paths].map((path) => [path, readFileSync(path, 'utf8')])
+  return { objects, containers, files: new Map([...machineFiles.flat(), ...localFiles]) }
 }
 
 /**
  * A new pod on each node has to resolve the name of the shop and connect to it. Returns the state
  * of the pods if one does not.
  */
-const failedPods = async (label: string): Promise<string> => {
+const describeFailedPods = async (label: string): Promise<string> => {
   const container = {
     name: 'connect',
     image: agnhostImage(defaults),
@@ -234,14 +239,14 @@ const failedPods = async (label: string): Promise<string> => {
   return failure
 }
 
-/** The files, by machine, from which a program reads this text. */
-const tracesOf = async (text: string): Promise<string[]> => {
+/** Lists, per machine, the kubelet configuration and manifests that contain this text. */
+const findTraces = async (text: string): Promise<string[]> => {
   const script = `grep -rl -- '${text}' /var/lib/kubelet/config.yaml /etc/kubernetes/manifests 2>/dev/null; true`
-  const found = await Promise.all(
+  const lines = await Promise.all(
     machines.map(async ({ name: host }) => `${host}: ${(await ssh(file, host, script)).trim()}`),
   )
 
-  return found.filter((line) => !line.endsWith(': '))
+  return lines.filter((line) => !line.endsWith(': '))
 }
 
 /**
@@ -253,68 +258,71 @@ const expectNoHarm = async ({ command, n, setting, draft }, label: string): Prom
   files.write(draft)
   inUse.write(name, stringify(clusterWith(setting.spec())))
 
-  const before = await snapshot(hosts)
+  const before = await takeSnapshot(hosts)
 
   const preview = command.plan && (await run([...command.plan(n), '-o', 'json'], { env }))
   const plan = preview?.out.startsWith('{') ? JSON.parse(preview.out) : undefined
   const isRefused = !plan || plan.refusals?.length > 0
   const steps = isRefused ? [] : listPlannedSteps(plan).filter(({ state }) => state !== 'done')
-  const named = steps.flatMap(({ machine: host, differences = [] }) =>
+  const plannedItems = steps.flatMap(({ machine: host, differences = [] }) =>
     differences.map(({ of }) => (of[0] === '/' ? `${host}:${of}` : of)),
   )
-  const emptied = [
-    command.empties,
+  const drainedNodes = [
+    command.drains,
     ...steps.flatMap((step) => (step.interrupts?.includes('pods') ? [step.machine] : [])),
   ]
 
   const { exit, out, err, ms } = await run(command.args(n), { env })
   console.log(
-    `${label}: quorate ${command.args(n).slice(0, 2).join(' ')} has ended with ${exit} after ${Math.round(ms / 1000)} s`,
+    `${label}: quorate ${command.args(n).slice(0, 2).join(' ')} exited with ${exit} after ${Math.round(ms / 1000)} s`,
   )
 
-  const output = `QUORATE_SEED=${seed}\n${out}${err.slice(-5000)}\nthe plan: ${plan ? named.join(', ') : `none\n${preview?.err ?? ''}`}`
-  const check = (what: string, found: unknown) => expect.soft(found, `${what}\n${output}\n`)
+  const output = `QUORATE_SEED=${seed}\n${out}${err.slice(-5000)}\nthe plan: ${plan ? plannedItems.join(', ') : `none\n${preview?.err ?? ''}`}`
+  const check = (subject: string, actual: unknown) => expect.soft(actual, `${subject}\n${output}\n`)
   if (command.args(n)[1] === 'add') machines = parse(readFileSync(file, 'utf8')).spec.machines
 
   // Without this, a command that refuses everything would pass.
-  const isAll = command.applies === 'all files'
-  const mustFail = command.applies !== undefined && (setting.isBad || (isAll && !draft.isValid))
+  const appliesAllFiles = command.applies === 'all files'
+  const mustFail =
+    command.applies !== undefined && (setting.isBad || (appliesAllFiles && !draft.isValid))
   check(`the exit status is ${exit}`, exit !== 0).toBe(mustFail)
   if (command.plan && exit === 0) {
     check('the command has a plan without refusals', isRefused).toBe(false)
   }
 
-  const traces = setting.trace ? await tracesOf(setting.trace) : []
+  const traces = setting.trace ? await findTraces(setting.trace) : []
   if (setting.isBad || !command.applies) check('machines with the setting', traces).toEqual([])
   else if (setting.trace && exit === 0) check('machines with the setting', traces).not.toEqual([])
 
-  check('new pods', await failedPods(label)).toBe('')
+  check('new pods', await describeFailedPods(label)).toBe('')
   check('the shop and its rows', await inUse.expectWorking().catch(String)).toBeUndefined()
 
-  const after = await snapshot(hosts)
+  const after = await takeSnapshot(hosts)
   const mayApply = command.applies !== undefined && !isRefused
   const isPlanned = (object: string) =>
-    mayApply && named.includes(object) && (isAll || isOfQuorate(object))
+    mayApply && plannedItems.includes(object) && (appliesAllFiles || isOfQuorate(object))
 
   const isRecord = (object: string) =>
-    mayApply && (ownRecords.test(object) || (isAll && addonRecords.test(object)))
+    mayApply && (ownRecords.test(object) || (appliesAllFiles && addonRecords.test(object)))
 
   const mayChange = {
     objects: (object) => isPlanned(object) || isRecord(object) || command.objects?.test(object),
     files: (path) =>
       command.files?.test(path) ||
       (mayApply &&
-        (named.includes(path) || path.includes(kubeadmPatchesDir) || (path === file && !isAll))),
+        (plannedItems.includes(path) ||
+          path.includes(kubeadmPatchesDir) ||
+          (path === file && !appliesAllFiles))),
     containers: (pod) =>
       !before.containers.has(pod) ||
-      emptied.includes(pod.split(', ')[0]) ||
+      drainedNodes.includes(pod.split(', ')[0]) ||
       isPlanned(pod.split(', ')[1]),
   }
 
-  for (const [what, isAllowed] of Object.entries(mayChange)) {
+  for (const [category, isAllowed] of Object.entries(mayChange)) {
     check(
-      `${what} outside of the scope`,
-      changesOutside(isAllowed, before[what], after[what]),
+      `${category} outside of the scope`,
+      changesOutside(isAllowed, before[category], after[category]),
     ).toEqual([])
   }
 
@@ -339,9 +347,9 @@ beforeAll(async () => {
 
 for (const round of sequence) {
   const { command, n, setting, draft } = round
-  const words = command.args(n).filter((word) => !word.startsWith('/') && !word.startsWith('--'))
+  const args = command.args(n).filter((arg) => !arg.startsWith('/') && !arg.startsWith('--'))
   const fields = JSON.stringify(setting.spec()).slice(0, 90)
-  it(`${n - 120}. ${words.join(' ')} does no harm with ${draft.about} and ${setting.isBad ? 'the bad' : 'the'} setting ${fields}`, async () => {
+  it(`${n - 120}. ${args.join(' ')} does no harm with ${draft.about} and ${setting.isBad ? 'the bad' : 'the'} setting ${fields}`, async () => {
     const hasFailed = await expectNoHarm(round, `round-${n - 120}`)
     if (hasFailed) await expectNoHarm(correction, `correction-${n - 120}`)
   })

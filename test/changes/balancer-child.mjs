@@ -5,15 +5,15 @@ import { connect, createServer } from 'node:net'
 const [address = '', ...servers] = process.argv.slice(2)
 let next = 0
 
-const hand = (client, left) => {
-  if (left === 0) return client.destroy()
+const forward = (client, attemptsLeft) => {
+  if (attemptsLeft === 0) return client.destroy()
 
   const server = connect(6443, servers[next++ % servers.length])
-  const refused = () => hand(client, left - 1)
-  server.once('error', refused)
+  const tryNextServer = () => forward(client, attemptsLeft - 1)
+  server.once('error', tryNextServer)
 
   server.once('connect', () => {
-    server.off('error', refused)
+    server.off('error', tryNextServer)
     for (const [from, to] of [
       [client, server],
       [server, client],
@@ -26,5 +26,5 @@ const hand = (client, left) => {
 
 createServer((client) => {
   client.on('error', () => undefined)
-  hand(client, servers.length)
+  forward(client, servers.length)
 }).listen(6443, address, () => console.log('ready'))

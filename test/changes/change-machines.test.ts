@@ -36,50 +36,50 @@ const web = {
   },
 }
 
-const progressed =
+const hasProgressed =
   (done: number, unit: string) =>
   (event: Event): boolean =>
     event.type === 'step.progress' && event.unit === unit && event.done >= done
 
-const nodesOfPods = async (): Promise<string[]> => {
+const listPodNodes = async (): Promise<string[]> => {
   const { out } = await kubectl(file, 'get', 'pods', '-o', 'jsonpath={.items[*].spec.nodeName}')
   return out.trim().split(/\s+/)
 }
 
 const keepalived = '/etc/keepalived/keepalived.conf'
-const planes = ['cp-1', 'cp-2', 'cp-3']
+const controlPlanes = ['cp-1', 'cp-2', 'cp-3']
 
-const onPlanes = (script: string) =>
-  Promise.all(planes.map((machine) => ssh(file, machine, script)))
+const runOnControlPlanes = (script: string) =>
+  Promise.all(controlPlanes.map((machine) => ssh(file, machine, script)))
 
 /** Machines that have this virtual IP. */
-const holders = async (address: string): Promise<string[]> => {
-  const machines = ['lb-1', ...planes]
-  const seen = await Promise.all(machines.map((machine) => ssh(file, machine, 'ip -4 address')))
-  return machines.filter((_, i) => seen[i]?.includes(`${address}/32`))
+const listHolders = async (address: string): Promise<string[]> => {
+  const machines = ['lb-1', ...controlPlanes]
+  const outputs = await Promise.all(machines.map((machine) => ssh(file, machine, 'ip -4 address')))
+  return machines.filter((_, i) => outputs[i]?.includes(`${address}/32`))
 }
 
 /**
  * Lets cp-1 return with an earlier configuration, in which lb-1 is unknown, while lb-1 has the
  * virtual IP. Returns all holders.
  */
-const holdersAfterReturn = async (address: string, earlier: string): Promise<string[]> => {
-  const [current = ''] = await onPlanes(`cat ${keepalived}; systemctl stop keepalived`)
-  await expect.poll(() => holders(address), { timeout: 10_000 }).toEqual(['lb-1'])
+const holdersAfterReturn = async (address: string, oldConfig: string): Promise<string[]> => {
+  const [current = ''] = await runOnControlPlanes(`cat ${keepalived}; systemctl stop keepalived`)
+  await expect.poll(() => listHolders(address), { timeout: 10_000 }).toEqual(['lb-1'])
 
   const returnWith = (config: string) =>
     ssh(file, 'cp-1', `cat > ${keepalived} << 'end'\n${config}end\nsystemctl restart keepalived`)
 
-  await returnWith(earlier)
+  await returnWith(oldConfig)
   await setTimeout(3000)
 
-  const found = await holders(address)
+  const holders = await listHolders(address)
   await returnWith(current)
-  await onPlanes('systemctl start keepalived')
-  return found
+  await runOnControlPlanes('systemctl start keepalived')
+  return holders
 }
 
-const bootId = (machine: string): Promise<string> =>
+const readBootId = (machine: string): Promise<string> =>
   ssh(file, machine, 'cat /proc/sys/kernel/random/boot_id')
 
 /** Each command is killed once and then repeated, as a user would do. */
@@ -89,24 +89,24 @@ describe('machines of a cluster in service', () => {
     await kubectl(file, 'apply', '-f', write('web', JSON.stringify(web)))
     await kubectl(file, 'rollout', 'status', 'deployment/web', '--timeout=60s')
 
-    const [first = ''] = await nodesOfPods()
-    await killedAt(['machine', 'drain', first, file], progressed(0, 'pods'))
-    await ok(['machine', 'drain', first, file])
-    expect(await nodesOfPods()).not.toContain(first)
+    const [firstNode = ''] = await listPodNodes()
+    await killedAt(['machine', 'drain', firstNode, file], hasProgressed(0, 'pods'))
+    await ok(['machine', 'drain', firstNode, file])
+    expect(await listPodNodes()).not.toContain(firstNode)
 
-    const [other = ''] = await nodesOfPods()
-    const refused = await run(['machine', 'drain', other, file])
-    expect([refused.exit, refused.err]).toEqual([1, expect.stringContaining('Q4085')])
+    const [otherNode = ''] = await listPodNodes()
+    const result = await run(['machine', 'drain', otherNode, file])
+    expect([result.exit, result.err]).toEqual([1, expect.stringContaining('Q4085')])
 
-    await ok(['machine', 'uncordon', first, file])
+    await ok(['machine', 'uncordon', firstNode, file])
   })
 
   it('stay reachable from this computer after a refused change of the endpoint', async () => {
     const text = readFileSync(file, 'utf8')
     writeFileSync(file, text.replace('address: 10.99.0.10\n', 'address: 10.99.0.9\n'))
 
-    const refused = await run(['up', file])
-    expect([refused.exit, refused.err]).toEqual([1, expect.stringContaining('Q4065')])
+    const result = await run(['up', file])
+    expect([result.exit, result.err]).toEqual([1, expect.stringContaining('Q4065')])
 
     await kubectl(file, 'get', 'nodes')
     writeFileSync(file, text)
@@ -125,35 +125,35 @@ describe('machines of a cluster in service', () => {
 
     await ssh(file, 'w-2', `ip address del ${next}/32 dev host0`)
 
-    const before = await startWriter(lab, file, previous)
+    const previousWriter = await startWriter(lab, file, previous)
     await ok(['up', file])
 
-    const after = await startWriter(lab, file, next)
+    const nextWriter = await startWriter(lab, file, next)
     setEndpoint(`address: ${next}\n    also: [${previous}]`)
     await killedAt(['up', file], started('gate/'))
     await ok(['up', file])
 
-    const users = [
+    const configurations = [
       await ssh(file, 'w-2', 'cat /etc/kubernetes/kubelet.conf'),
       (await kubectl(file, 'get', 'endpointslices', 'kubernetes', '-o', 'yaml')).out,
       (await kubectl(file, 'get', 'configmaps', '-A', '-o', 'yaml')).out,
     ]
 
-    expect(users[0]).toContain(`server: https://${next}:6443`)
-    expect(users[1]).toContain(`- ${next}\n`)
-    expect(users[2]).toContain(`controlPlaneEndpoint: ${next}:6443`)
-    expect(users.join().match(new RegExp(`.*server:.*${previous}.*`, 'g'))).toBeNull()
+    expect(configurations[0]).toContain(`server: https://${next}:6443`)
+    expect(configurations[1]).toContain(`- ${next}\n`)
+    expect(configurations[2]).toContain(`controlPlaneEndpoint: ${next}:6443`)
+    expect(configurations.join().match(new RegExp(`.*server:.*${previous}.*`, 'g'))).toBeNull()
 
-    const lines = await before.stop()
+    const lines = await previousWriter.stop()
     setEndpoint(`address: ${next}`)
     await ok(['up', file])
-    lines.push(...(await after.stop()))
+    lines.push(...(await nextWriter.stop()))
 
     expect(lines.filter((line) => line.startsWith('failed'))).toEqual([])
     expect(lines.length).toBeGreaterThan(100)
 
     const addresses = await Promise.all(
-      ['cp-1', 'cp-2', 'cp-3'].map((one) => ssh(file, one, 'ip -4 address')),
+      ['cp-1', 'cp-2', 'cp-3'].map((host) => ssh(file, host, 'ip -4 address')),
     )
     expect(addresses.join()).not.toContain(`${previous}/`)
 
@@ -161,18 +161,18 @@ describe('machines of a cluster in service', () => {
   })
 
   it('are rebooted once, without errors for clients that retry once', async () => {
-    const before = await Promise.all(['cp-1', 'w-1'].map(bootId))
+    const before = await Promise.all(['cp-1', 'w-1'].map(readBootId))
     // Killed after the machine has rebooted, but before it is uncordoned.
-    await killedAt(['machine', 'reboot', 'w-1', file], progressed(2, 'parts'))
+    await killedAt(['machine', 'reboot', 'w-1', file], hasProgressed(2, 'parts'))
 
-    const rebooted = await bootId('w-1')
+    const rebootedId = await readBootId('w-1')
     // A reboot does not apply the file, so the next upgrade can already be in it.
-    const edited = write(
+    const editedFile = write(
       'another-version',
       readFileSync(file, 'utf8').replace(/(kubernetesVersion: ).*/, '$1v1.36.3'),
     )
 
-    await ok(['machine', 'reboot', 'w-1', edited])
+    await ok(['machine', 'reboot', 'w-1', editedFile])
     const { clients } = JSON.parse(
       (await ok(['machine', 'reboot', 'cp-1', file, '-o', 'json'])).out,
     ) as { clients: ClientStats[] }
@@ -181,17 +181,17 @@ describe('machines of a cluster in service', () => {
       failed: 0,
     })
 
-    const after = await Promise.all(['cp-1', 'w-1'].map(bootId))
-    expect([after[0] === before[0], rebooted === before[1], after[1]]).toEqual([
+    const after = await Promise.all(['cp-1', 'w-1'].map(readBootId))
+    expect([after[0] === before[0], rebootedId === before[1], after[1]]).toEqual([
       false,
       false,
-      rebooted,
+      rebootedId,
     ])
     expect((await kubectl(file, 'get', 'nodes')).out).not.toContain('SchedulingDisabled')
   })
 
-  it('give the virtual IP to a new load balancer and take it back, without two holders', async () => {
-    const [text, earlier] = [
+  it('move the virtual IP to a new load balancer and back, without two holders', async () => {
+    const [text, oldConfig] = [
       readFileSync(file, 'utf8'),
       await ssh(file, 'cp-1', `cat ${keepalived}`),
     ]
@@ -206,17 +206,18 @@ describe('machines of a cluster in service', () => {
       await ok(['up', file])
 
       const lines = await writer.stop()
-      const repeated = lines.filter((line) => line !== 'ok')
-      console.log(`${lines.length} writes, repeated or failed:`, repeated)
+      const retriedWrites = lines.filter((line) => line !== 'ok')
+      console.log(`${lines.length} writes, repeated or failed:`, retriedWrites)
       return (
-        !repeated.some((line) => line.startsWith('failed')) && repeated.length < lines.length / 20
+        !retriedWrites.some((line) => line.startsWith('failed')) &&
+        retriedWrites.length < lines.length / 20
       )
     }
 
-    const both = addMachines(text, [machine('lb-1', 68, ['balancer'])])
-    expect(await isSmooth(both)).toBe(true)
-    expect(await holdersAfterReturn('10.99.0.9', earlier)).toEqual(['lb-1'])
-    expect(await isSmooth(both.replaceAll(', balancer]', ']'))).toBe(true)
+    const withNewBalancer = addMachines(text, [machine('lb-1', 68, ['balancer'])])
+    expect(await isSmooth(withNewBalancer)).toBe(true)
+    expect(await holdersAfterReturn('10.99.0.9', oldConfig)).toEqual(['lb-1'])
+    expect(await isSmooth(withNewBalancer.replaceAll(', balancer]', ']'))).toBe(true)
     expect(await isSmooth(text)).toBe(true)
 
     await settled(file)
@@ -229,8 +230,8 @@ describe('machines of a cluster in service', () => {
       [['cp-1', 'cp-2', 'cp-3'], 'Q4081'],
       [['w-1', 'w-2'], 'Q4081'],
     ] as const) {
-      const refused = await run(['machine', 'remove', ...names, '--file', file])
-      expect([refused.exit, refused.err]).toEqual([2, expect.stringContaining(code)])
+      const result = await run(['machine', 'remove', ...names, '--file', file])
+      expect([result.exit, result.err]).toEqual([2, expect.stringContaining(code)])
     }
 
     expect(readFileSync(file, 'utf8')).toBe(before)
@@ -246,7 +247,7 @@ describe('machines of a cluster in service', () => {
     }[]
 
     expect(members).toMatchObject([{ member: 'cp-3', role: 'leader' }])
-    expect(await nodesOfPods()).toHaveLength(2)
+    expect(await listPodNodes()).toHaveLength(2)
 
     await settled(file)
   })
@@ -278,8 +279,8 @@ describe('machines of a cluster in service', () => {
     await killedAt(['up', file], started('claims/hold'))
     writeFileSync(file, text)
 
-    const refused = await run(['certs', 'renew', file])
-    expect([refused.exit, refused.err]).toEqual([2, expect.stringContaining('w-9 (10.99.0.79)')])
+    const result = await run(['certs', 'renew', file])
+    expect([result.exit, result.err]).toEqual([2, expect.stringContaining('w-9 (10.99.0.79)')])
 
     await ok(['up', file])
     expect((await kubectl(file, 'get', 'nodes', '-o', 'name')).out).not.toContain('w-9')
@@ -292,24 +293,28 @@ describe('machines of a cluster in service', () => {
     const text = removeMachines(readFileSync(file, 'utf8'), ['w-3'])
     writeFileSync(file, addMachines(text, [machine('w-4', 74, ['worker'])]))
 
-    // A lab machine is created with its programs. Gates also protect a new machine, because it
+    // A lab machine is created with its binaries. Gates also protect a new machine, because it
     // could not be observed.
-    const isOwn = (id: string): boolean => !/^(gate|machines\/(reach|upload|install))\//.test(id)
-    const open = ({ steps }: Plan): string[] =>
-      steps.flatMap((step) => (step.state === 'todo' && isOwn(step.id) ? [step.id] : []))
+    const isComparable = (id: string): boolean =>
+      !/^(gate|machines\/(reach|upload|install))\//.test(id)
+    const listPendingSteps = ({ steps }: Plan): string[] =>
+      steps.flatMap((step) => (step.state === 'todo' && isComparable(step.id) ? [step.id] : []))
 
-    const { first, ...then } = JSON.parse((await run(['plan', file, '-o', 'json'])).out) as Plan
+    const { first, ...secondPart } = JSON.parse(
+      (await run(['plan', file, '-o', 'json'])).out,
+    ) as Plan
     const parts: string[][] = []
     const { exit, err } = await run(['up', file, '-o', 'events'], {
       onEvent: (event) => {
         if (event.type === 'steps.planned') parts.push([])
-        if (event.type === 'step.started' && isOwn(event.step)) parts.at(-1)?.push(event.step)
+        if (event.type === 'step.started' && isComparable(event.step))
+          parts.at(-1)?.push(event.step)
       },
     })
 
     expect(exit, err).toBe(0)
     expect(parts.map((part) => [...part].sort())).toEqual(
-      [first && open(first), open(then)].map((part) => part?.sort()),
+      [first && listPendingSteps(first), listPendingSteps(secondPart)].map((part) => part?.sort()),
     )
     expect((await kubectl(file, 'get', 'nodes', '-o', 'name')).out.match(/w-\d/g)).toEqual([
       'w-2',
@@ -317,5 +322,5 @@ describe('machines of a cluster in service', () => {
     ])
   })
 
-  it('leave nothing', () => down(name))
+  it('leave nothing behind', () => down(name))
 })

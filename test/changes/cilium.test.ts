@@ -4,16 +4,15 @@ import { parseDocument } from 'yaml'
 import { exampleInLab, patience } from '../plugins/in-a-lab.js'
 import { pluginOf } from '../plugins/plugins.js'
 
-const settingsOfKernel = () =>
+const readKernelSettings = () =>
   ['unprivileged_bpf_disabled', 'timer_migration'].map((name) =>
     readFileSync(`/proc/sys/kernel/${name}`, 'utf8'),
   )
 
-const before = settingsOfKernel()
+const before = readKernelSettings()
 
-const { name, file, ok, down, write, kubectl, pods, answerOf, expectWorking } = await exampleInLab(
-  await pluginOf('cilium'),
-)
+const { name, file, ok, down, write, kubectl, pods, queryHostname, expectWorking } =
+  await exampleInLab(await pluginOf('cilium'))
 
 const expectDenied = async (): Promise<void> => {
   const policy = {
@@ -23,10 +22,10 @@ const expectDenied = async (): Promise<void> => {
     spec: { podSelector: {} },
   }
 
-  const [one, other] = await pods()
+  const [source, target] = await pods()
   await kubectl('create', '-f', write('deny', JSON.stringify(policy)))
   await vi.waitFor(
-    async () => expect(await answerOf(one, other.address, 8080)).toBeUndefined(),
+    async () => expect(await queryHostname(source, target.address, 8080)).toBeUndefined(),
     patience,
   )
   await kubectl('delete', 'networkpolicy', 'deny')
@@ -50,5 +49,5 @@ it('switches to the hardened profile', async () => {
 
 it('is removed without a trace, and has not changed the kernel of this computer', async () => {
   await down(name)
-  expect(settingsOfKernel()).toEqual(before)
+  expect(readKernelSettings()).toEqual(before)
 })

@@ -19,34 +19,34 @@ describe('one component of a running cluster', () => {
     const script = `packages='haproxy keepalived'\n${readFileSync('test/changes/newer-packages.sh', 'utf8')}`
     for (const balancer of ['lb-1', 'lb-2']) await ok(['ssh', '--file', file, balancer, script])
 
-    const holder = async (): Promise<string[]> =>
+    const listHolders = async (): Promise<string[]> =>
       JSON.parse((await ok(['status', file, '-o', 'json'])).out).observed
         .virtualIpHolders as string[]
 
-    const first = await holder()
+    const initialHolders = await listHolders()
     const command = ['upgrade', '--only', 'balancers', file]
     expect((await ok([...command, '--dry-run'])).out).toMatch(
       /lb-1 +haproxy \S+ becomes \S+\+newer, keepalived/,
     )
 
     // The standby changes first. Its installation completes although nobody waits for it.
-    const changed: string[] = []
+    const changedMachines: string[] = []
     await killedAt(command, (event) => {
       if (event.type === 'step.started' && event.step.startsWith('update/machine/')) {
-        changed.push(event.machine ?? '')
+        changedMachines.push(event.machine ?? '')
       }
-      return changed.length === 1
+      return changedMachines.length === 1
     })
 
-    expect(changed).not.toEqual(first)
+    expect(changedMachines).not.toEqual(initialHolders)
 
     const { updates, clients, checks } = JSON.parse(
       (await ok([...command, '-o', 'json'])).out,
     ) as UpdateResult
-    expect(updates.map((update) => update.machine)).toContain(first[0])
+    expect(updates.map((update) => update.machine)).toContain(initialHolders[0])
     expect(clients.find((client) => client.name === 'new connection, one retry')?.failed).toBe(0)
     expect(checks.filter((check) => check.verdict !== 'True')).toEqual([])
-    expect(await holder()).toEqual(changed)
+    expect(await listHolders()).toEqual(changedMachines)
 
     for (const balancer of ['lb-1', 'lb-2']) {
       const { out } = await ok([
@@ -65,45 +65,45 @@ describe('one component of a running cluster', () => {
   })
 
   it('is updated alone: containerd, CoreDNS or etcd', async () => {
-    const on = async (machine: string, script: string): Promise<string> =>
+    const runOn = async (machine: string, script: string): Promise<string> =>
       (await ok(['ssh', '--file', file, machine, script])).out
 
-    const update = async (component: string): Promise<string[]> => {
+    const updateComponent = async (component: string): Promise<string[]> => {
       const { updates, checks } = JSON.parse(
         (await ok(['upgrade', '--only', component, file, '-o', 'json'])).out,
       ) as UpdateResult
       expect(checks.filter((check) => check.verdict !== 'True')).toEqual([])
 
       return updates.map(
-        (one) =>
-          `${one.machine ?? 'cluster'} ${one.versions.map(({ name, from }) => `${name} ${from}`).join()}`,
+        (update) =>
+          `${update.machine ?? 'cluster'} ${update.versions.map(({ name, from }) => `${name} ${from}`).join()}`,
       )
     }
 
     // The machines record another version than they run, as after a release of quorate with newer
-    // programs.
-    const record = (name: string): string =>
+    // binaries.
+    const recordOldVersion = (name: string): string =>
       `sed -i 's/^${name} v.*/${name} v1.0.0/' /usr/local/share/quorate/versions`
 
     const pids = 'pidof containerd kubelet kube-proxy | sort'
-    await on('w-1', record('containerd'))
+    await runOn('w-1', recordOldVersion('containerd'))
 
-    const [before, others] = [
-      await on('w-1', 'pidof containerd; pidof kubelet'),
-      await on('w-2', pids),
+    const [before, otherPids] = [
+      await runOn('w-1', 'pidof containerd; pidof kubelet'),
+      await runOn('w-2', pids),
     ]
 
-    expect(await update('containerd')).toEqual(['w-1 containerd v1.0.0'])
+    expect(await updateComponent('containerd')).toEqual(['w-1 containerd v1.0.0'])
 
-    const after = (await on('w-1', 'pidof containerd; pidof kubelet')).split('\n')
+    const after = (await runOn('w-1', 'pidof containerd; pidof kubelet')).split('\n')
     expect([
       after[0] === before.split('\n')[0],
       after[1] === before.split('\n')[1],
-      await on('w-2', pids),
-    ]).toEqual([false, true, others])
+      await runOn('w-2', pids),
+    ]).toEqual([false, true, otherPids])
 
     const annotations = { 'quorate.dev/version': 'v1.0.0' }
-    const older = JSON.stringify({ spec: { template: { metadata: { annotations } } } })
+    const olderVersionPatch = JSON.stringify({ spec: { template: { metadata: { annotations } } } })
     await ok([
       'kubectl',
       '--file',
@@ -115,7 +115,7 @@ describe('one component of a running cluster', () => {
       'deployment',
       'coredns',
       '-p',
-      older,
+      olderVersionPatch,
     ])
 
     await ok([
@@ -131,19 +131,19 @@ describe('one component of a running cluster', () => {
       'coredns',
     ])
 
-    expect(await update('coredns')).toEqual(['cluster coredns v1.0.0'])
+    expect(await updateComponent('coredns')).toEqual(['cluster coredns v1.0.0'])
 
     const manifest = '/etc/kubernetes/manifests/etcd.yaml'
-    // With its record, because otherwise it is an edit by the owner, which stays.
+    // The record changes too. Otherwise quorate would see an edit by the user, and keep it.
     const change = `sed -i 's|dev/version: .*|dev/version: v1.0.0|' ${manifest} ${recordPath(manifest)}`
 
     // The kubelet would wait minutes for an API server that has no etcd member before it starts the
     // changed pod.
     const stop = 'systemctl stop kubelet; kill -KILL $(pidof etcd kube-apiserver)'
-    await on('cp-2', `${record('etcd')}; ${stop}; ${change}; systemctl start kubelet`)
+    await runOn('cp-2', `${recordOldVersion('etcd')}; ${stop}; ${change}; systemctl start kubelet`)
     while ((await run(['check', file])).exit !== 0);
-    expect(await update('etcd')).toEqual(['cp-2 etcd v1.0.0'])
-    expect(await on('cp-2', `cat ${manifest}`)).not.toContain('v1.0.0')
+    expect(await updateComponent('etcd')).toEqual(['cp-2 etcd v1.0.0'])
+    expect(await runOn('cp-2', `cat ${manifest}`)).not.toContain('v1.0.0')
 
     // The next change of the whole cluster finds nothing to restart.
     const { changes } = JSON.parse((await ok(['up', file, '-o', 'json'])).out) as ApplyResult

@@ -51,20 +51,20 @@ it('builds the default cluster on Debian 13', async () => {
 })
 
 it('starts no load balancer on a worker, and applies no kernel setting of Debian to this computer', async () => {
-  const enabled = await ssh(
+  const unitStates = await ssh(
     file,
     'w-1',
     'systemctl is-enabled haproxy nginx keepalived nftables || true',
   )
 
-  expect(enabled).toBe('disabled\n'.repeat(4))
+  expect(unitStates).toBe('disabled\n'.repeat(4))
 
-  const applied =
+  const listUnmaskedFiles =
     'cd /usr/lib/sysctl.d; for name in *; do [ "$(readlink /etc/sysctl.d/$name)" = /dev/null ] || echo $name; done'
-  expect(await ssh(file, 'w-1', applied)).toBe('')
+  expect(await ssh(file, 'w-1', listUnmaskedFiles)).toBe('')
 })
 
-// The nft in the image of kube-proxy is older than that of Debian 13, and crashes on some sets that
+// The nft in the kube-proxy image is older than that of Debian 13, and crashes on some sets that
 // the newer one writes. The gate of an API server has a set.
 it('reaches a Service from every node, also when kube-proxy starts after the gates', async () => {
   expect(await ssh(file, 'cp-1', 'nft list sets')).toMatch(/table inet quorate_api_gate \{\s+set /)

@@ -27,20 +27,22 @@ const file = fileWithLimit('170Mi')
 const kubectl = async (...args) => (await lab.kubectl(file, ...args)).out
 const get = async (...args) => JSON.parse(await kubectl('get', ...args, '-o', 'json'))
 
-const dnsPods = async () => (await get('pods', '-n', 'kube-system', '-l', 'k8s-app=kube-dns')).items
-const serving = (pods) => pods.filter((pod) => isReady(pod) && !pod.metadata.deletionTimestamp)
+const listDnsPods = async () =>
+  (await get('pods', '-n', 'kube-system', '-l', 'k8s-app=kube-dns')).items
+const filterServing = (pods) =>
+  pods.filter((pod) => isReady(pod) && !pod.metadata.deletionTimestamp)
 
-const dnsNodes = async () =>
-  serving(await dnsPods())
+const listDnsNodes = async () =>
+  filterServing(await listDnsPods())
     .map(({ spec }) => spec.nodeName)
     .sort()
 
-const applications = async () =>
-  serving((await get('pods')).items).map(({ metadata }) => metadata.name)
+const listApplicationPods = async () =>
+  filterServing((await get('pods')).items).map(({ metadata }) => metadata.name)
 
 /** Starts a pod whose requests leave 50m of CPU on the node. */
 const fillNode = async (nodeName) => {
-  await expect.poll(dnsPods).toHaveLength(2)
+  await expect.poll(listDnsPods).toHaveLength(2)
 
   const { items: pods } = await get(
     'pods',
@@ -48,8 +50,9 @@ const fillNode = async (nodeName) => {
     `--field-selector=spec.nodeName=${nodeName},status.phase=Running`,
   )
 
-  const requested = pods.reduce((sum, pod) => sum + (getPodRequests(pod).get('cpu') ?? 0), 0)
-  const free = parseMilliValue((await get('node', nodeName)).status.allocatable.cpu) - requested
+  const requestedCpu = pods.reduce((sum, pod) => sum + (getPodRequests(pod).get('cpu') ?? 0), 0)
+  const freeCpu =
+    parseMilliValue((await get('node', nodeName)).status.allocatable.cpu) - requestedCpu
 
   const { image } = (await get('daemonset', 'probe', '-n', 'quorate-system')).spec.template.spec
     .containers[0]
@@ -57,7 +60,7 @@ const fillNode = async (nodeName) => {
     name: 'db',
     image,
     args: ['pause'],
-    resources: { requests: { cpu: `${free - 50}m` } },
+    resources: { requests: { cpu: `${freeCpu - 50}m` } },
   }
 
   const pod = {
@@ -68,34 +71,34 @@ const fillNode = async (nodeName) => {
   }
 
   await kubectl('apply', '-f', lab.write('pod', JSON.stringify(pod)))
-  await expect.poll(applications).toContain(pod.metadata.name)
+  await expect.poll(listApplicationPods).toContain(pod.metadata.name)
 }
 
 it('a new cluster has CoreDNS on its workers', async () => {
   await lab.upTwice(file)
 
-  expect(await dnsNodes()).toEqual(workers)
+  expect(await listDnsNodes()).toEqual(workers)
 })
 
 it('a replica runs on the control plane while a worker is drained', async () => {
   await lab.ok(['machine', 'drain', 'w-1', file])
-  await expect.poll(dnsNodes).toEqual(['cp-1', 'w-2'])
+  await expect.poll(listDnsNodes).toEqual(['cp-1', 'w-2'])
 
   await lab.ok(['machine', 'uncordon', 'w-1', file])
-  expect(await dnsNodes()).toEqual(workers)
+  expect(await listDnsNodes()).toEqual(workers)
 })
 
 it('it returns to a worker that has rebooted', async () => {
   await lab.ok(['machine', 'reboot', 'w-2', file])
 
-  expect(await dnsNodes()).toEqual(workers)
+  expect(await listDnsNodes()).toEqual(workers)
 })
 
 it('both replicas run on the control plane while the workers are tainted, and check says so', async () => {
   await kubectl('taint', 'node', ...workers, 'gpu=yes:NoSchedule')
   for (const worker of workers) await lab.ok(['machine', 'reboot', worker, file])
 
-  expect(await dnsNodes()).toEqual(['cp-1', 'cp-1'])
+  expect(await listDnsNodes()).toEqual(['cp-1', 'cp-1'])
   expect((await lab.ok(['check', file])).out).toContain('CoreDNS runs on cp-1')
 
   await lab.settled(file)
@@ -105,17 +108,19 @@ it('up moves them back when the taints are gone', async () => {
   await kubectl('taint', 'node', ...workers, 'gpu-')
   await lab.upTwice(file)
 
-  expect(await dnsNodes()).toEqual(workers)
+  expect(await listDnsNodes()).toEqual(workers)
 })
 
 it('a change of CoreDNS preempts no pod on full workers', async () => {
   for (const worker of workers) await fillNode(worker)
   await lab.upTwice(fileWithLimit('200Mi'))
 
-  expect(await applications()).toEqual(['db-w-1', 'db-w-2'])
-  expect(await dnsNodes()).toEqual(workers)
+  expect(await listApplicationPods()).toEqual(['db-w-1', 'db-w-2'])
+  expect(await listDnsNodes()).toEqual(workers)
   expect(
-    serving(await dnsPods()).map(({ spec }) => spec.containers[0].resources.limits.memory),
+    filterServing(await listDnsPods()).map(
+      ({ spec }) => spec.containers[0].resources.limits.memory,
+    ),
   ).toEqual(['200Mi', '200Mi'])
 })
 
@@ -124,5 +129,5 @@ it('it is refused if no node has room', async () => {
   const { exit, err } = await lab.run(['up', fileWithLimit('220Mi')])
 
   expect([exit, err]).toEqual([1, expect.stringContaining('Q4513')])
-  expect(await applications()).toEqual(['db-cp-1', 'db-w-1', 'db-w-2'])
+  expect(await listApplicationPods()).toEqual(['db-cp-1', 'db-w-1', 'db-w-2'])
 })

@@ -5,7 +5,7 @@ import { clusters, machine } from '../e2e/clusters.js'
 /** Each test needs the one before. */
 const name = 't-dual'
 const lab = clusters(name)
-const second = 'fd00:10:99::10'
+const secondVirtualIp = 'fd00:10:99::10'
 
 const machines = [
   ...[1, 2, 3].map((n) => machine(`cp-${n}`, 20 + n, ['control-plane', 'etcd', 'balancer'])),
@@ -17,8 +17,8 @@ const fileWith = (ipv6Address?: string, network: object = { ipv6: {} }) =>
 
 const file = fileWith()
 
-const get = async (...words: string[]) =>
-  JSON.parse((await lab.kubectl(file, 'get', ...words, '-o', 'json')).out)
+const get = async (...args: string[]) =>
+  JSON.parse((await lab.kubectl(file, 'get', ...args, '-o', 'json')).out)
 
 beforeAll(() => lab.upTwice(file))
 
@@ -39,11 +39,13 @@ it('nodes, pods and Services have addresses of both families', async () => {
 
   // Pods see each other's addresses, and a machine sees that of the node.
   const { items } = await get('pods', '-n', 'quorate-system', '--sort-by=.spec.nodeName')
-  const [own, other] = items.map((pod) => pod.status.podIPs[1].ip)
+  const [sourceIp, targetIp] = items.map((pod) => pod.status.podIPs[1].ip)
   const fromPod = (command: string) =>
     lab.ssh(file, 'w-1', `nsenter --net -t $(pgrep -f '^/agnhost netexec') ${command}`)
 
-  expect(await fromPod(`curl -sm 5 'http://[${other}]:8080/clientip'`)).toContain(`[${own}]`)
+  expect(await fromPod(`curl -sm 5 'http://[${targetIp}]:8080/clientip'`)).toContain(
+    `[${sourceIp}]`,
+  )
 
   await lab.ssh(
     file,
@@ -66,7 +68,7 @@ it('check notices a failure of IPv6 alone', async () => {
   expect([exit, out]).toEqual([4, expect.stringMatching(/w-2 \(fd00:10:244:20::/)])
 })
 
-it('routes and forwarding return after another program has removed them', async () => {
+it('routes and forwarding return after another tool has removed them', async () => {
   await lab.ssh(
     file,
     'w-2',
@@ -85,37 +87,37 @@ it('another subnet is refused, and so is a second virtual IP that a machine has'
     (await lab.run(['up', fileWith(undefined, { ipv6: { podSubnet: 'fd01::/48' } })])).err,
   ).toContain(problemCodes['field-cannot-change'])
 
-  await lab.ssh(fileWith(), 'w-1', `ip address add ${second}/128 dev host0 nodad`)
-  const { err } = await lab.run(['up', fileWith(second)])
-  await lab.ssh(fileWith(), 'w-1', `ip address del ${second}/128 dev host0`)
+  await lab.ssh(fileWith(), 'w-1', `ip address add ${secondVirtualIp}/128 dev host0 nodad`)
+  const { err } = await lab.run(['up', fileWith(secondVirtualIp)])
+  await lab.ssh(fileWith(), 'w-1', `ip address del ${secondVirtualIp}/128 dev host0`)
   expect(err).toContain(problemCodes['virtual-ip-in-use'])
 })
 
 it('a second virtual IP is added, with a valid certificate', async () => {
-  const checks = await lab.upTwice(fileWith(second))
+  const checks = await lab.upTwice(fileWith(secondVirtualIp))
   expect(checks.find(({ id }) => id === 'virtual-ip/other-addresses').evidence).toContain(
-    `holds ${second}`,
+    `holds ${secondVirtualIp}`,
   )
   expect(
     await lab.ssh(
       file,
       'w-1',
-      `curl -sm 5 --cacert /etc/kubernetes/pki/ca.crt 'https://[${second}]:6443/readyz'`,
+      `curl -sm 5 --cacert /etc/kubernetes/pki/ca.crt 'https://[${secondVirtualIp}]:6443/readyz'`,
     ),
   ).toBe('ok')
 })
 
 it('a drill measures both families', async () => {
-  const only = 'holder-power,holder-deaf,keepalived-kill,worker-power'
-  const { exit, out, err } = await lab.run(['drill', file, '--only', only, '-o', 'json'])
+  const faults = 'holder-power,holder-deaf,keepalived-kill,worker-power'
+  const { exit, out, err } = await lab.run(['drill', file, '--only', faults, '-o', 'json'])
   console.log(err)
   expect(exit, err).toBe(0)
 
-  const measured = (id: string, probe: string) =>
+  const findMeasurement = (id: string, probe: string) =>
     JSON.parse(out)
       .faults.find((fault) => fault.id === id)
       .measured.find((result) => result.probe === probe)
 
-  expect(measured('holder-deaf', 'new connection, IPv6').failed).toBeGreaterThan(0)
-  expect(measured('worker-power', 'pod to Service to pod, IPv6').failed).toBeGreaterThan(0)
+  expect(findMeasurement('holder-deaf', 'new connection, IPv6').failed).toBeGreaterThan(0)
+  expect(findMeasurement('worker-power', 'pod to Service to pod, IPv6').failed).toBeGreaterThan(0)
 })

@@ -19,7 +19,7 @@ const file = lab.file(name, { machines })
 const kubelet = '/var/lib/kubelet/config.yaml'
 const haproxy = '/etc/haproxy/haproxy.cfg'
 
-const corefile = async () =>
+const readCorefile = async () =>
   (
     await kubectl(
       file,
@@ -33,11 +33,11 @@ const corefile = async () =>
     )
   ).out
 
-describe('the edits of an owner', () => {
+describe('manual edits', () => {
   it('are kept by a change that has nothing new for them', async () => {
     await ok(['up', file])
     const data = {
-      Corefile: `${await corefile()}corp.example:53 {\n    forward . 10.99.0.254\n}\n`,
+      Corefile: `${await readCorefile()}corp.example:53 {\n    forward . 10.99.0.254\n}\n`,
     }
 
     await kubectl(
@@ -54,7 +54,7 @@ describe('the edits of an owner', () => {
     await ssh(file, 'w-1', `echo 'maxPods: 77' >> ${kubelet}`)
     await ssh(file, 'cp-1', `sed -i 1d ${haproxy}`)
     await ok(['machine', 'add', 'w-3', '--file', file])
-    expect(await corefile()).toBe(data.Corefile)
+    expect(await readCorefile()).toBe(data.Corefile)
     expect(await ssh(file, 'w-1', `cat ${kubelet}`)).toContain('maxPods: 77')
 
     const { out } = await ok(['plan', file, '--exit-code'])
@@ -63,19 +63,16 @@ describe('the edits of an owner', () => {
   })
 
   it('stop a change that would overwrite them', async () => {
-    const other = lab.write(
+    const otherFile = lab.write(
       'other',
       readFileSync(file, 'utf8').replace('spec:\n', 'spec:\n  timing: wide-area\n'),
     )
-    const { out } = await run(['plan', other])
+    const { out } = await run(['plan', otherFile])
 
     expect(out).toMatch(/config.yaml on w-1 {2}\[lost; requires --overwrite\]/)
 
-    const refused = await run(['up', other])
-    expect([refused.exit === 0, refused.err]).toEqual([
-      false,
-      expect.stringContaining('--overwrite'),
-    ])
+    const result = await run(['up', otherFile])
+    expect([result.exit === 0, result.err]).toEqual([false, expect.stringContaining('--overwrite')])
     expect(await ssh(file, 'w-1', `cat ${kubelet}`)).toContain('maxPods: 77')
 
     await ok(['plan', file, '--exit-code'])
@@ -88,7 +85,7 @@ describe('the edits of an owner', () => {
 
   it('are set aside by --overwrite', async () => {
     await ok(['up', file, '--overwrite'])
-    expect(await corefile()).not.toContain('corp.example')
+    expect(await readCorefile()).not.toContain('corp.example')
     expect(await ssh(file, 'w-1', `cat ${kubelet}`)).not.toContain('maxPods: 77')
     expect(await ssh(file, 'w-1', `cat /var/lib/quorate/set-aside/*${kubelet}`)).toContain(
       'maxPods: 77',
@@ -115,7 +112,7 @@ describe('a configuration that does not become healthy', () => {
       '/etc/systemd/system/keepalived.service.d/quorate.conf',
       'ExecStartPre=/bin/false\n',
     ],
-  ])('is rolled back: %s', async (unit, host, path, wrong) => {
+  ])('is rolled back: %s', async (unit, host, path, invalidText) => {
     vi.stubEnv('QUORATE_STATE', lab.state)
     const before = await ssh(file, host, `cat ${path}`)
     const session = await openSession(await findTarget(file, () => {}), {
@@ -125,8 +122,10 @@ describe('a configuration that does not become healthy', () => {
     })
 
     try {
-      const files = (await session.ctx.desired(host)).map((one) =>
-        one.path === path ? { ...one, content: one.content + wrong } : one,
+      const files = (await session.ctx.desired(host)).map((managedFile) =>
+        managedFile.path === path
+          ? { ...managedFile, content: managedFile.content + invalidText }
+          : managedFile,
       )
       const error = await configureMachine
         .run({ ...session.ctx, desired: async () => files }, host)

@@ -10,32 +10,35 @@ const name = 't-etcd-versions'
 const lab = clusters(name)
 const { ok, run, ssh, kubectl } = lab
 
-const planes = [1, 2, 3].map((n) =>
+const controlPlanes = [1, 2, 3].map((n) =>
   machine(`cp-${n}`, 20 + n, ['control-plane', 'etcd', 'balancer']),
 )
 
 const withEtcd = (version: string) =>
-  lab.file(name, { etcd: { version }, machines: [...planes, machine('w-1', 31, ['worker'])] })
+  lab.file(name, {
+    etcd: { version },
+    machines: [...controlPlanes, machine('w-1', 31, ['worker'])],
+  })
 
 const path = withEtcd('3.6')
 
-const versions = () =>
+const readVersions = () =>
   Promise.all(
-    planes.map(
-      async (host) => /etcd_cluster_version.*"(.+)"} 1/.exec(await metricsOf(host.name))?.[1],
+    controlPlanes.map(
+      async (host) => /etcd_cluster_version.*"(.+)"} 1/.exec(await readMetrics(host.name))?.[1],
     ),
   )
 
-const metricsOf = (host: string) => ssh(path, host, 'curl -sf http://127.0.0.1:2381/metrics')
+const readMetrics = (host: string) => ssh(path, host, 'curl -sf http://127.0.0.1:2381/metrics')
 
-const marks = async () =>
+const listMarks = async () =>
   (await kubectl(path, 'get', 'configmaps', '-o', 'name')).out.match(/(?<=mark-).*/g)
 
-const mark = (label: string) => kubectl(path, 'create', 'configmap', `mark-${label}`)
+const createMark = (label: string) => kubectl(path, 'create', 'configmap', `mark-${label}`)
 
 beforeAll(async () => {
   await ok(['up', path])
-  await mark('before')
+  await createMark('before')
 })
 
 it('goes from 3.6 to 3.7 without a failed write, also if it is killed between its members', async () => {
@@ -46,48 +49,48 @@ it('goes from 3.6 to 3.7 without a failed write, also if it is killed between it
   await lab.upTwice(path)
 
   expect((await writer.stop()).filter((line) => line.startsWith('failed'))).toEqual([])
-  await expect.poll(versions, { timeout: 30_000 }).toEqual(['3.7', '3.7', '3.7'])
+  await expect.poll(readVersions, { timeout: 30_000 }).toEqual(['3.7', '3.7', '3.7'])
 })
 
-it('does not go back, also not in a restore', async () => {
+it('is not downgraded, not even by a restore', async () => {
   const backup = JSON.parse(
     (await ok(['backup', 'create', path, '--to', lab.cwd, '-o', 'json'])).out,
   )
   expect(backup.manifest.versions.etcd).toMatch(/^3\.7\./)
 
-  const [before] = readdirSync(lab.state, { recursive: true }).filter((file) =>
+  const [preUpgradeBackup] = readdirSync(lab.state, { recursive: true }).filter((file) =>
     /before-etcd-3\.7.*age$/.test(file),
   )
-  for (const args of [['up'], ['restore', join(lab.state, before), '--yes', name]]) {
+  for (const args of [['up'], ['restore', join(lab.state, preUpgradeBackup), '--yes', name]]) {
     expect((await run([...args, withEtcd('3.6')])).err).toContain(
       problemCodes['etcd-version-not-possible'],
     )
   }
 
-  await mark('later')
-  await ok(['restore', join(lab.state, before), '--yes', name])
-  expect(await marks()).toEqual(['before'])
+  await createMark('later')
+  await ok(['restore', join(lab.state, preUpgradeBackup), '--yes', name])
+  expect(await listMarks()).toEqual(['before'])
 
   await lab.settled(withEtcd('3.7'))
 })
 
 it('recovers from the last member, and is restored from a backup of its own', async () => {
-  await mark('recovered')
-  const lose =
+  await createMark('recovered')
+  const wipeMember =
     'systemctl stop kubelet; kill -KILL $(pidof etcd); rm -rf /var/lib/etcd/member; systemctl start kubelet'
-  await Promise.all(['cp-2', 'cp-3'].map((host) => ssh(path, host, lose)))
+  await Promise.all(['cp-2', 'cp-3'].map((host) => ssh(path, host, wipeMember)))
   await ok(['recover', path, '--yes', name])
 
-  expect(await marks()).toEqual(['before', 'recovered'])
+  expect(await listMarks()).toEqual(['before', 'recovered'])
 
   const backup = JSON.parse(
     (await ok(['backup', 'create', path, '--to', lab.cwd, '-o', 'json'])).out,
   )
-  await mark('later')
+  await createMark('later')
   await ok(['restore', join(lab.cwd, backup.name), '--yes', name])
 
-  expect(await marks()).toEqual(['before', 'recovered'])
+  expect(await listMarks()).toEqual(['before', 'recovered'])
 
   await ok(['check', path])
-  await expect.poll(versions, { timeout: 30_000 }).toEqual(['3.7', '3.7', '3.7'])
+  await expect.poll(readVersions, { timeout: 30_000 }).toEqual(['3.7', '3.7', '3.7'])
 })

@@ -10,7 +10,7 @@ import { startBalancer, userEtcd } from './strangers.js'
 const name = 't-external-parts'
 const { state, cwd, file, run, ok, ssh, upTwice, down } = clusters(name)
 
-describe("etcd and balancer of the user's own", () => {
+describe("the user's own etcd and load balancer", () => {
   const { namespace } = labPaths(state, name)
   const addresses = ['10.99.0.15', '10.99.0.16', '10.99.0.17']
 
@@ -23,7 +23,7 @@ describe("etcd and balancer of the user's own", () => {
 
     const etcd = await userEtcd(join(cwd, 'etcd'), bundle.binaries.etcd ?? '', addresses)
     const { caFile, certFile, keyFile } = etcd
-    const endpoints = addresses.map((a) => `https://${a}:2379`)
+    const endpoints = addresses.map((address) => `https://${address}:2379`)
 
     const path = file(name, {
       endpoint: { address: '10.99.0.5' },
@@ -33,22 +33,26 @@ describe("etcd and balancer of the user's own", () => {
     })
 
     // Nothing listens there yet, so the check fails before a machine is changed.
-    const early = await run(['up', path])
-    expect([early.exit, early.err + early.out]).toEqual([
+    const firstRun = await run(['up', path])
+    expect([firstRun.exit, firstRun.err + firstRun.out]).toEqual([
       expect.any(Number),
       expect.stringContaining('Q4024'),
     ])
-    expect(early.exit).not.toBe(0)
+    expect(firstRun.exit).not.toBe(0)
 
     etcd.start(namespace)
     const notes: string[] = []
-    let started = false
+    let isBalancerStarted = false
 
     const onEvent = (event: Event): void => {
       if (event.type === 'note') notes.push(event.text)
       // The load balancer is started only when quorate has printed its required settings.
-      if (event.type === 'note' && event.text.includes('your load balancer') && !started) {
-        started = true
+      if (
+        event.type === 'note' &&
+        event.text.includes('your load balancer') &&
+        !isBalancerStarted
+      ) {
+        isBalancerStarted = true
         startBalancer(namespace, join(cwd, 'balancer.log'), '10.99.0.5', [
           '10.99.0.21',
           '10.99.0.22',

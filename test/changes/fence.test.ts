@@ -11,12 +11,12 @@ const path = file(name, {
   machines: [machine('cp-1', 21, ['control-plane', 'etcd', 'balancer']), ...workers],
 })
 
-const patience = { timeout: 120_000, interval: 1000 }
+const waitOptions = { timeout: 120_000, interval: 1000 }
 const labels = { app: 'db' }
 const containers = [{ name: 'db', image: agnhostImage(defaultCluster()), args: ['netexec'] }]
 const template = { metadata: { labels }, spec: { containers, terminationGracePeriodSeconds: 1 } }
 
-const set = {
+const statefulSet = {
   apiVersion: 'apps/v1',
   kind: 'StatefulSet',
   metadata: { name: 'db' },
@@ -25,44 +25,44 @@ const set = {
 
 const get = async (...args) => (await ok(['kubectl', '--file', path, '--', 'get', ...args])).out
 
-const runningOn = () =>
+const waitForPodNode = () =>
   vi.waitFor(async () => {
     const { spec, status } = JSON.parse(await get('pod', 'db-0', '-o', 'json'))
     expect(status.phase).toBe('Running')
     return spec.nodeName
-  }, patience)
+  }, waitOptions)
 
-const taintsOf = (node) => get('node', node, '-o', 'jsonpath={.spec.taints[*].key}')
+const readTaints = (node) => get('node', node, '-o', 'jsonpath={.spec.taints[*].key}')
 
-it('moves the pod of a StatefulSet away from a dead worker, and takes the worker back', async () => {
+it('moves the pod of a StatefulSet away from a dead worker, and returns the worker to service', async () => {
   await ok(['up', path])
-  await kubectl(path, 'create', '-f', write('db', JSON.stringify(set)))
+  await kubectl(path, 'create', '-f', write('db', JSON.stringify(statefulSet)))
 
-  const first = await runningOn()
-  const other = first === 'w-1' ? 'w-2' : 'w-1'
-  expect((await run(['machine', 'fence', first, path])).err).toContain('Q4310')
+  const firstNode = await waitForPodNode()
+  const otherNode = firstNode === 'w-1' ? 'w-2' : 'w-1'
+  expect((await run(['machine', 'fence', firstNode, path])).err).toContain('Q4310')
 
-  await kubectl(path, 'cordon', other)
-  expect((await run(['machine', 'drain', first, path])).err).toContain(
+  await kubectl(path, 'cordon', otherNode)
+  expect((await run(['machine', 'drain', firstNode, path])).err).toContain(
     'StatefulSet default/db would lose its last ready replica',
   )
 
-  await kubectl(path, 'uncordon', other)
+  await kubectl(path, 'uncordon', otherNode)
 
-  await ssh(path, first, 'systemctl stop kubelet')
+  await ssh(path, firstNode, 'systemctl stop kubelet')
   await vi.waitFor(
     async () =>
-      expect((await run(['status', path])).out).toContain(`quorate machine fence ${first}`),
-    patience,
+      expect((await run(['status', path])).out).toContain(`quorate machine fence ${firstNode}`),
+    waitOptions,
   )
 
-  const fenced = JSON.parse((await ok(['machine', 'fence', first, path, '-o', 'json'])).out)
-  expect(fenced.pods).toContain('default/db-0')
-  expect(await runningOn()).toBe(other)
-  expect(await taintsOf(first)).toContain('out-of-service')
+  const result = JSON.parse((await ok(['machine', 'fence', firstNode, path, '-o', 'json'])).out)
+  expect(result.pods).toContain('default/db-0')
+  expect(await waitForPodNode()).toBe(otherNode)
+  expect(await readTaints(firstNode)).toContain('out-of-service')
 
   await ok(['up', path])
-  expect(await taintsOf(first)).toBe('')
+  expect(await readTaints(firstNode)).toBe('')
 
   await down(name)
 })

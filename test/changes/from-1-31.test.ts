@@ -20,7 +20,7 @@ it('is taken over without a restart of the application', async () => {
   await expectServing(owner)
 })
 
-it('names the next step of its upgrade, and the end of the pods under the old containerd', async () => {
+it('names the next step of its upgrade, and warns that the pods under the old containerd stop', async () => {
   const { err } = await owner.run(['upgrade', file, '--to', unpinned.version])
   expect(err).toContain('quorate upgrade --to v1.32.')
   expect(await owner.ok('upgrade', file, '--dry-run', '--accept-loss', '-o', 'json')).toMatch(

@@ -11,13 +11,13 @@ const machines = [1, 2, 3].map((n) =>
   machine(`m-${n}`, 20 + n, ['control-plane', 'etcd', 'worker', 'balancer']),
 )
 
-describe('one machine that becomes three, with a pool of addresses', () => {
+describe('one machine that becomes three, with an address pool', () => {
   const pool = { loadBalancer: { addressPool: ['10.99.0.200-10.99.0.205'] } }
-  const one = file(name, { ...pool, machines: machines.slice(0, 1) }, 'one')
-  const all = file(name, { ...pool, machines }, 'all')
+  const singleFile = file(name, { ...pool, machines: machines.slice(0, 1) }, 'one')
+  const grownFile = file(name, { ...pool, machines }, 'all')
   const { namespace } = labPaths(state, name)
 
-  const web = (): string => {
+  const requestWeb = (): string => {
     try {
       return execFileSync(
         'nsenter',
@@ -32,31 +32,31 @@ describe('one machine that becomes three, with a pool of addresses', () => {
   }
 
   it('starts alone', async () => {
-    expect(ids(await upTwice(one))).toContain('load-balancer/reached')
+    expect(ids(await upTwice(singleFile))).toContain('load-balancer/reached')
   })
 
   it('adds two members one after another, and keeps its data', async () => {
-    await ok(['kubectl', '--file', one, '--', 'create', 'namespace', 'kept'])
-    await upTwice(all)
-    await ok(['kubectl', '--file', all, '--', 'get', 'namespace', 'kept'])
+    await ok(['kubectl', '--file', singleFile, '--', 'create', 'namespace', 'kept'])
+    await upTwice(grownFile)
+    await ok(['kubectl', '--file', grownFile, '--', 'get', 'namespace', 'kept'])
 
-    const list = await ssh(
-      all,
+    const members = await ssh(
+      grownFile,
       'm-3',
       'cd /etc/kubernetes/pki/etcd; ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 etcdctl --cacert ca.crt --cert server.crt --key server.key member list',
     )
 
-    expect(list.match(/, started, /g)).toHaveLength(3)
-    expect(list).not.toContain(', true')
+    expect(members.match(/, started, /g)).toHaveLength(3)
+    expect(members).not.toContain(', true')
   })
 
   it('keeps the address reachable after the node that announced it has failed', async () => {
-    expect(web()).toMatch(/^web-/)
+    expect(requestWeb()).toMatch(/^web-/)
 
-    const status = [
+    const statusArgs = [
       'kubectl',
       '--file',
-      all,
+      grownFile,
       '--',
       '-n',
       'metallb-system',
@@ -69,21 +69,21 @@ describe('one machine that becomes three, with a pool of addresses', () => {
     // The record is updated whenever another node announces the address, as after adding machines.
     let announcer = ''
     for (let i = 0; i < 60 && announcer === ''; i++) {
-      announcer = (await run(status)).out.trim()
+      announcer = (await run(statusArgs)).out.trim()
       if (announcer === '') await sleep(500)
     }
 
     expect(announcer).not.toBe('')
 
-    await run(['ssh', '--file', all, announcer, 'systemctl poweroff -ff'])
+    await run(['ssh', '--file', grownFile, announcer, 'systemctl poweroff -ff'])
     const endMs = performance.now() + 60_000
-    let inARow = 0
-    while (inARow < 5 && performance.now() < endMs) {
-      inARow = web().startsWith('web-') ? inARow + 1 : 0
+    let consecutiveSuccesses = 0
+    while (consecutiveSuccesses < 5 && performance.now() < endMs) {
+      consecutiveSuccesses = requestWeb().startsWith('web-') ? consecutiveSuccesses + 1 : 0
       await sleep(200)
     }
 
-    expect(inARow).toBe(5)
+    expect(consecutiveSuccesses).toBe(5)
   })
 
   it('is removed', () => down(name))

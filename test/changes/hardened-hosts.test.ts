@@ -20,7 +20,7 @@ const machines = [
   machine('w-1', 31, ['worker']),
 ]
 
-const textOf = (spec: object): string =>
+const renderClusterFile = (spec: object): string =>
   stringify({
     apiVersion: 'quorate.dev/v1alpha1',
     kind: 'Cluster',
@@ -43,36 +43,36 @@ afterAll(async () => {
 })
 
 const ok = async (...args: string[]): Promise<string> => {
-  const ended = await quorate(args, {
+  const result = await quorate(args, {
     state: join(cwd, 'state'),
     cwd,
     prefix: buildNsenterPrefix(lab.paths),
     limitMs: 400_000,
   }).ended
 
-  expect(ended.exit, `${args.join(' ')}\n${ended.out}${ended.err}`).toBe(0)
+  expect(result.exit, `${args.join(' ')}\n${result.out}${result.err}`).toBe(0)
 
-  return ended.out
+  return result.out
 }
 
 it('builds a cluster on hosts with a proxy, a strict umask, a banner, noexec on /tmp and a read-only /etc/hosts', async () => {
-  const { cluster } = loadCluster(textOf({}), file)
+  const { cluster } = loadCluster(renderClusterFile({}), file)
   const empty = join(cwd, 'empty')
   mkdirSync(empty)
 
-  const bare = { ...(await labImage()), layer: empty, containerd: empty, digest: 'nothing' }
+  const bareImage = { ...(await labImage()), layer: empty, containerd: empty, digest: 'nothing' }
   lab = openLab(cluster, root)
   await lab.prepare()
 
   await Promise.all(
     machines.map((host) =>
-      lab.boot(host.name, bare).then(() => lab.fleet.machine(host.name).sh(harden)),
+      lab.boot(host.name, bareImage).then(() => lab.fleet.machine(host.name).sh(harden)),
     ),
   )
 
   writeFileSync(
     file,
-    textOf({
+    renderClusterFile({
       ssh: { user: 'root', identityFile: lab.paths.identity, knownHostsFile: lab.paths.knownHosts },
     }),
   )

@@ -9,12 +9,12 @@ import { trialOf } from './settings/trial.js'
 
 const name = 't-keys'
 
-const trial = trialOf(name, [hardened], {
+const lab = trialOf(name, [hardened], {
   machines: [machine('cp-1', 21, ['control-plane', 'etcd', 'balancer', 'worker'])],
 })
 
-const { file, cwd, change } = trial
-const keysPath = join(getStateDir(name, 'lab', trial.state).pki, 'encryption-keys.json')
+const { file, cwd, change } = lab
+const keysPath = join(getStateDir(name, 'lab', lab.state).pki, 'encryption-keys.json')
 
 const backUp = async (): Promise<string> =>
   join(
@@ -27,15 +27,15 @@ const backups = { plain: '', firstKey: '' }
 let firstKeys = ''
 
 beforeAll(async () => {
-  await trial.prepare()
+  await lab.prepare()
   backups.plain = await backUp()
-  await trial.apply([hardened])
+  await lab.apply([hardened])
   backups.firstKey = await backUp()
   firstKeys = readFileSync(keysPath, 'utf8')
 })
 
 it('replaces the key in the rounds that its dry run shows', async () => {
-  const expectAsPreviewed = await previewed(getJournalPath(name, 'lab', trial.state), trial.run, [
+  const expectAsPreviewed = await previewed(getJournalPath(name, 'lab', lab.state), lab.run, [
     'secrets',
     'rotate-key',
     file,
@@ -51,30 +51,30 @@ it('refuses a computer with outdated keys', async () => {
   const current = readFileSync(keysPath, 'utf8')
   writeFileSync(keysPath, firstKeys)
 
-  const { err } = await trial.run(['up', file])
+  const { err } = await lab.run(['up', file])
   writeFileSync(keysPath, current)
   expect(err).toContain('Q7101')
 })
 
 it.each(['firstKey', 'plain'])(
   'restores the backup %s, and encrypts its Secrets with the current key',
-  async (which) => {
-    const current = await storedForms(trial)
-    await restore(backups[which])
-    expect(await storedForms(trial)).toEqual(current)
-    await hardened.expectOn(trial)
+  async (backupName) => {
+    const current = await storedForms(lab)
+    await restore(backups[backupName])
+    expect(await storedForms(lab)).toEqual(current)
+    await hardened.expectOn(lab)
   },
 )
 
 it('decrypts the Secrets before it removes the profile', async () => {
-  await trial.apply([])
-  await hardened.expectOff(trial)
+  await lab.apply([])
+  await hardened.expectOff(lab)
 })
 
 it('restores an encrypted backup on a computer that has nothing else', async () => {
-  await trial.down(name)
+  await lab.down(name)
   await change('restore', backups.firstKey, '--yes', name)
-  trial.write(name, `${readFileSync(file, 'utf8')}  security: { profile: hardened }\n`)
-  await hardened.expectOn(trial)
-  await trial.settled(file)
+  lab.write(name, `${readFileSync(file, 'utf8')}  security: { profile: hardened }\n`)
+  await hardened.expectOn(lab)
+  await lab.settled(file)
 })

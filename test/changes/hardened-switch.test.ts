@@ -10,22 +10,22 @@ import { trialOf } from './settings/trial.js'
 
 const name = 't-switch'
 
-const planes = [21, 22, 23].map((last, i) =>
-  machine(`cp-${i + 1}`, last, ['control-plane', 'etcd']),
+const controlPlanes = [21, 22, 23].map((lastOctet, i) =>
+  machine(`cp-${i + 1}`, lastOctet, ['control-plane', 'etcd']),
 )
 
 const base = {
-  machines: [machine('lb-1', 11, ['balancer']), ...planes, machine('w-1', 31, ['worker'])],
+  machines: [machine('lb-1', 11, ['balancer']), ...controlPlanes, machine('w-1', 31, ['worker'])],
 }
 
-const trial = trialOf(name, [hardened], base)
-const { file, ok, change, killedAt } = trial
+const lab = trialOf(name, [hardened], base)
+const { file, ok, change, killedAt } = lab
 
 /**
  * Writes a Secret and reads it, each time over a new connection, so that one API server reads what
  * another has written.
  */
-const failuresDuring = async (work: () => Promise<unknown>): Promise<string[]> => {
+const collectFailuresDuring = async (work: () => Promise<unknown>): Promise<string[]> => {
   const { clusters, users } = parse(
     readFileSync(JSON.parse((await ok(['up', file, '-o', 'json'])).out).kubeconfigPath, 'utf8'),
   )
@@ -56,7 +56,7 @@ const failuresDuring = async (work: () => Promise<unknown>): Promise<string[]> =
   }
 
   let [count, isWorking] = [0, true]
-  const asking = (async () => {
+  const requestLoop = (async () => {
     for (; isWorking; await sleep(200)) {
       const metadata = { name: `busy-${count++ % 5}`, namespace: 'default' }
       await query((client) =>
@@ -74,7 +74,7 @@ const failuresDuring = async (work: () => Promise<unknown>): Promise<string[]> =
 
   await work().finally(() => {
     isWorking = false
-    return asking
+    return requestLoop
   })
   console.log(`${count * 2} requests, ${failures.length} failed`)
 
@@ -82,8 +82,8 @@ const failuresDuring = async (work: () => Promise<unknown>): Promise<string[]> =
 }
 
 /**
- * The step of this machine in the second restart of the API servers, when only some of them write
- * with the new key.
+ * Matches the first API server that completes its second restart, when only some of them write with
+ * the new key.
  */
 const inSecondRestart = () => {
   let isSecond = false
@@ -98,12 +98,12 @@ const inSecondRestart = () => {
   }
 }
 
-beforeAll(trial.prepare)
+beforeAll(lab.prepare)
 
 it('switches a running cluster without a failed request, also if the command is killed', async () => {
-  const failures = await failuresDuring(async () => {
-    trial.write(name, `${readFileSync(file, 'utf8')}  security: { profile: hardened }\n`)
-    const { out } = await trial.run(['plan', file])
+  const failures = await collectFailuresDuring(async () => {
+    lab.write(name, `${readFileSync(file, 'utf8')}  security: { profile: hardened }\n`)
+    const { out } = await lab.run(['plan', file])
     console.log(out)
     expect(out).toContain('Deployment monitoring/agent (host namespaces)')
     expect(out).toContain('all Secrets are encrypted with the current key')
@@ -112,24 +112,24 @@ it('switches a running cluster without a failed request, also if the command is 
     await change('up', file)
   })
 
-  await hardened.expectOn(trial)
+  await hardened.expectOn(lab)
   expect(failures).toEqual([])
 })
 
 it('replaces the key without a failed request, also if the command is killed', async () => {
-  const before = await storedForms(trial)
+  const before = await storedForms(lab)
   let key = ''
-  const failures = await failuresDuring(async () => {
+  const failures = await collectFailuresDuring(async () => {
     await killedAt(['secrets', 'rotate-key', file], started('control-plane/start/'))
     const { out } = await change('secrets', 'rotate-key', file, '-o', 'json')
     console.log(JSON.stringify({ ...JSON.parse(out), checks: 0 }))
     key = JSON.parse(out).key
   })
 
-  expect(await storedForms(trial)).toEqual([`k8s:enc:secretbox:v1:${key}`])
+  expect(await storedForms(lab)).toEqual([`k8s:enc:secretbox:v1:${key}`])
   expect(
-    await trial.ssh('cp-2', 'grep -rhoE "quorate-[0-9a-f]{12}\\b" /etc/kubernetes | sort -u'),
+    await lab.ssh('cp-2', 'grep -rhoE "quorate-[0-9a-f]{12}\\b" /etc/kubernetes | sort -u'),
   ).toBe(`${key}\n`)
-  expect(before).not.toEqual(await storedForms(trial))
+  expect(before).not.toEqual(await storedForms(lab))
   expect(failures).toEqual([])
 })

@@ -4,7 +4,7 @@ import { ownersCluster } from '../foreign/owner.js'
 import { bundled } from '../foreign/releases.js'
 import { pluginOf } from '../plugins/plugins.js'
 
-/** Cilium without kube-proxy, and a virtual IP from static pods, which stay the owner's. */
+/** Cilium without kube-proxy, and a virtual IP from static pods, which the user keeps managing. */
 const owner = ownersCluster('colocated', 't-home-lab', bundled, {
   plugin: await pluginOf('cilium'),
   entry: 'static pods',

@@ -48,15 +48,15 @@ const guest = file(guestName, {
   ],
 })
 
-const checks = (text: string): string[] =>
+const parseCheckIds = (text: string): string[] =>
   ids((JSON.parse(text) as { checks: CheckResult[] }).checks)
 
 /** A webhook that rejects all config maps of one namespace. */
-const hook = async (): Promise<string> => {
+const writeWebhookManifest = async (): Promise<string> => {
   const ca = await generateCa('hook', Date.now())
   const names = ['hook.default.svc']
   const pair = await issueLeaf({ commonName: 'hook', usages: ['server'], names }, ca, Date.now())
-  const encoded = (text: string): string => Buffer.from(text).toString('base64')
+  const toBase64 = (text: string): string => Buffer.from(text).toString('base64')
   const labels = { app: 'hook' }
   const tls = '/etc/hook'
 
@@ -66,7 +66,7 @@ const hook = async (): Promise<string> => {
       apiVersion: 'v1',
       kind: 'Secret',
       metadata: { name: 'hook' },
-      data: { crt: encoded(pair.cert), key: encoded(pair.key) },
+      data: { crt: toBase64(pair.cert), key: toBase64(pair.key) },
     },
     {
       apiVersion: 'v1',
@@ -113,7 +113,7 @@ const hook = async (): Promise<string> => {
           timeoutSeconds: 5,
           clientConfig: {
             service: { name: 'hook', namespace: 'default', path: '/always-deny', port: 443 },
-            caBundle: encoded(ca.cert),
+            caBundle: toBase64(ca.cert),
           },
           rules: [
             {
@@ -139,7 +139,7 @@ const hook = async (): Promise<string> => {
  * Returns the longest time without a successful response in ms, and the failed requests with curl's
  * exit status.
  */
-const asking = async (
+const measureRequests = async (
   node: string,
   seconds: number,
   work: () => Promise<void>,
@@ -158,12 +158,12 @@ systemd-run --quiet --unit=ask --property=StandardOutput=file:/root/asked sh /ro
   await sleep(seconds * 1000)
 
   const text = await ssh(guest, node, 'systemctl stop ask; cat /root/asked; rm -f /root/ask*')
-  const good = text
+  const successTimes = text
     .split('\n')
     .filter((line) => line.startsWith('200/'))
     .map((line) => Number(line.split(' ')[1]))
 
-  expect(good.length).toBeGreaterThan(seconds)
+  expect(successTimes.length).toBeGreaterThan(seconds)
 
   // The end counts as a failed request, so that a permanent outage is detected.
   const end = Number(text.trim().split(' ').at(-1))
@@ -171,13 +171,16 @@ systemd-run --quiet --unit=ask --property=StandardOutput=file:/root/asked sh /ro
     .split('\n')
     .flatMap((line) => (line === '' || line.startsWith('200/') ? [] : [line.split(' ')[0] ?? '']))
 
-  return { gap: Math.max(...[...good.slice(1), end].map((at, i) => at - (good[i] ?? at))), failed }
+  return {
+    gap: Math.max(...[...successTimes.slice(1), end].map((at, i) => at - (successTimes[i] ?? at))),
+    failed,
+  }
 }
 
 describe('a control plane in another cluster', () => {
   it('fails without its host cluster, and leaves nothing behind', async () => {
-    const early = await run(['up', guest])
-    expect([early.exit !== 0, early.err + early.out]).toEqual([
+    const result = await run(['up', guest])
+    expect([result.exit !== 0, result.err + result.out]).toEqual([
       true,
       expect.stringContaining('Q3509'),
     ])
@@ -189,7 +192,7 @@ describe('a control plane in another cluster', () => {
   it('starts in its host cluster, and has nothing to do the second time', async () => {
     await ok(['up', host])
     const first = await ok(['up', guest, '-o', 'json'])
-    const desired = [
+    const expectedChecks = [
       'hosted/replicas',
       'hosted/reached',
       'endpoint/from-pods',
@@ -198,8 +201,8 @@ describe('a control plane in another cluster', () => {
       'endpoint/from-nodes',
     ]
 
-    expect(checks(first.out)).toEqual(expect.arrayContaining(desired))
-    expect(checks(first.out)).not.toContain('control-plane/ready')
+    expect(parseCheckIds(first.out)).toEqual(expect.arrayContaining(expectedChecks))
+    expect(parseCheckIds(first.out)).not.toContain('control-plane/ready')
 
     await settled(guest)
     await settled(host)
@@ -221,9 +224,9 @@ describe('a control plane in another cluster', () => {
     expect(existsSync(snapshot)).toBe(true)
 
     const lines = await writer.stop()
-    const repeated = lines.filter((line) => line !== 'ok')
-    console.log(`an upgrade: ${lines.length} writes, repeated or failed:`, repeated)
-    expect(repeated.filter((line) => line.startsWith('failed'))).toEqual([])
+    const retriedWrites = lines.filter((line) => line !== 'ok')
+    console.log(`an upgrade: ${lines.length} writes, repeated or failed:`, retriedWrites)
+    expect(retriedWrites.filter((line) => line.startsWith('failed'))).toEqual([])
     expect((await kubectl(guest, ...kubelets)).out).toBe(`${to} ${to}`)
 
     const images = [
@@ -260,7 +263,7 @@ describe('a control plane in another cluster', () => {
   })
 
   it('can reach its kubelets for logs and exec', async () => {
-    const find = await kubectl(
+    const lookup = await kubectl(
       guest,
       '-n',
       'quorate-system',
@@ -270,7 +273,7 @@ describe('a control plane in another cluster', () => {
       'jsonpath={.items[0].metadata.name}',
     )
 
-    const pod = find.out.trim()
+    const pod = lookup.out.trim()
     expect(
       (await kubectl(guest, '-n', 'quorate-system', 'exec', pod, '--', '/agnhost', '--version'))
         .out,
@@ -281,7 +284,7 @@ describe('a control plane in another cluster', () => {
   })
 
   it('can reach a webhook in a pod from every API server', async () => {
-    await kubectl(guest, 'apply', '-f', await hook())
+    await kubectl(guest, 'apply', '-f', await writeWebhookManifest())
     await kubectl(guest, 'wait', '--for=condition=Ready', 'pod/hook', '--timeout=60s')
 
     const bundle = await ensureBundle({
@@ -292,7 +295,7 @@ describe('a control plane in another cluster', () => {
 
     const kubeconfig = (await ok(['kubeconfig', guest, '--path'])).out.trim()
     const { namespace } = labPaths(state, guestName, hostName)
-    const told = ['10.99.0.21', '10.99.0.22', '10.99.0.23'].map((address) => {
+    const outputs = ['10.99.0.21', '10.99.0.22', '10.99.0.23'].map((address) => {
       const argv = [
         `--net=/run/netns/${namespace}`,
         bundle.binaries.kubectl ?? '',
@@ -310,7 +313,7 @@ describe('a control plane in another cluster', () => {
       }
     })
 
-    for (const text of told) expect(text).toMatch(/hook\.quorate\.dev.*denied the request/)
+    for (const text of outputs) expect(text).toMatch(/hook\.quorate\.dev.*denied the request/)
 
     await kubectl(guest, 'create', 'configmap', 'x', '--dry-run=server')
   })
@@ -328,7 +331,7 @@ describe('a control plane in another cluster', () => {
     const before = (await kubectl(guest, ...slice)).out
     expect(before).toMatch(/^\d+ 10\.99\.0\.40$/)
 
-    const { gap, failed } = await asking('g-1', 2, async () => {
+    const { gap, failed } = await measureRequests('g-1', 2, async () => {
       await kubectl(host, '-n', namespace, 'rollout', 'restart', 'deployment/kube-apiserver')
       await kubectl(
         host,
@@ -342,7 +345,7 @@ describe('a control plane in another cluster', () => {
     })
 
     console.log(
-      `a rolling restart: ${failed.length} requests failed (${failed.join(' ')}), at most ${gap} ms between two answers`,
+      `a rolling restart: ${failed.length} requests failed (${failed.join(' ')}), at most ${gap} ms between two responses`,
     )
     // A server that shuts down returns 500 until the proxy has detected it, and its sessions are
     // closed afterwards.
@@ -354,8 +357,8 @@ describe('a control plane in another cluster', () => {
 
   it('restores the addresses behind the Service kubernetes', async () => {
     await kubectl(guest, 'delete', 'endpointslice', 'kubernetes')
-    const mended = JSON.parse((await ok(['up', guest, '-o', 'json'])).out)
-    expect(mended.changes).toEqual([
+    const result = JSON.parse((await ok(['up', guest, '-o', 'json'])).out)
+    expect(result.changes).toEqual([
       { step: 'cluster/objects', reason: 'EndpointSlice default/kubernetes is missing' },
     ])
 
@@ -375,28 +378,30 @@ describe('a control plane in another cluster', () => {
       'json',
     ]
 
-    const ended = await run(args, { limitMs: 500_000 })
-    expect([0, 4], ended.err).toContain(ended.exit)
+    const result = await run(args, { limitMs: 500_000 })
+    expect([0, 4], result.err).toContain(result.exit)
 
-    const report = JSON.parse(ended.out) as DrillReport
+    const report = JSON.parse(result.out) as DrillReport
     expectProven(report, faults)
 
-    const drilled = report.faults.filter((fault) => faults.includes(fault.id))
-    for (const one of drilled) {
-      expect(one.victim.machines, one.id).toEqual([expect.stringMatching(/^m-[123]$/)])
+    const faultReports = report.faults.filter((fault) => faults.includes(fault.id))
+    for (const fault of faultReports) {
+      expect(fault.victim.machines, fault.id).toEqual([expect.stringMatching(/^m-[123]$/)])
     }
 
     // Only the API server of the hosted cluster was killed. Those of the host cluster have run
     // since its start, except on the machine that lost power.
-    const killed = drilled.find((one) => one.id === 'apiserver-kill')?.victim.machines[0]
-    const lost = drilled.find((one) => one.id === 'carrier-power')?.victim.machines[0]
+    const killVictim = faultReports.find((fault) => fault.id === 'apiserver-kill')?.victim
+      .machines[0]
+    const powerVictim = faultReports.find((fault) => fault.id === 'carrier-power')?.victim
+      .machines[0]
 
-    const restarts = async (path: string, pods: string): Promise<string> =>
+    const listRestarts = async (path: string, namespace: string): Promise<string> =>
       (
         await kubectl(
           path,
           '-n',
-          pods,
+          namespace,
           'get',
           'pods',
           '-o',
@@ -404,15 +409,15 @@ describe('a control plane in another cluster', () => {
         )
       ).out
 
-    const own = (await restarts(host, 'kube-system'))
+    const hostApiServers = (await listRestarts(host, 'kube-system'))
       .split('\n')
-      .filter((line) => line.includes('/kube-apiserver-') && !line.startsWith(`${lost}/`))
+      .filter((line) => line.includes('/kube-apiserver-') && !line.startsWith(`${powerVictim}/`))
     expect(
-      own.every((line) => line.endsWith('/0')),
-      own.join(' '),
+      hostApiServers.every((line) => line.endsWith('/0')),
+      hostApiServers.join(' '),
     ).toBe(true)
-    expect(await restarts(host, `quorate-${guestName}`)).toMatch(
-      new RegExp(`^${killed}/kube-apiserver-.*/[1-9]`, 'm'),
+    expect(await listRestarts(host, `quorate-${guestName}`)).toMatch(
+      new RegExp(`^${killVictim}/kube-apiserver-.*/[1-9]`, 'm'),
     )
   })
 
@@ -429,8 +434,8 @@ describe('a control plane in another cluster', () => {
   })
 
   it('prevents the removal of its host cluster', async () => {
-    const refused = await run(['down', host])
-    expect([refused.exit !== 0, refused.err + refused.out]).toEqual([
+    const result = await run(['down', host])
+    expect([result.exit !== 0, result.err + result.out]).toEqual([
       true,
       expect.stringContaining('Q3510'),
     ])

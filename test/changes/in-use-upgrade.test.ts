@@ -19,7 +19,7 @@ const { file, state, up, ok, run, killedAt, ssh, kubectl, shop, expectWorking, s
 
 const get = async (...args) => (await kubectl(file, ...args)).out.trim()
 
-const versions = async () => [
+const listKubeletVersions = async () => [
   ...new Set(
     (await get('get', 'nodes', '-o', 'jsonpath={.items[*].status.nodeInfo.kubeletVersion}')).split(
       ' ',
@@ -27,10 +27,10 @@ const versions = async () => [
   ),
 ]
 
-const corefile = () =>
+const readCorefile = () =>
   get('-n', 'kube-system', 'get', 'cm', 'coredns', '-o', 'jsonpath={.data.Corefile}')
 
-const ca = () => shop('get', 'cm', 'kube-root-ca.crt', '-o', 'jsonpath={.data.ca\\.crt}')
+const readRootCA = () => shop('get', 'cm', 'kube-root-ca.crt', '-o', 'jsonpath={.data.ca\\.crt}')
 
 const kubeletConfig = '/var/lib/kubelet/config.yaml'
 let token = ''
@@ -38,7 +38,7 @@ let token = ''
 beforeAll(async () => {
   await up()
   const data = {
-    Corefile: `${await corefile()}\ncorp.example:53 {\n    forward . 10.99.0.254\n}\n`,
+    Corefile: `${await readCorefile()}\ncorp.example:53 {\n    forward . 10.99.0.254\n}\n`,
   }
   await kubectl(file, '-n', 'kube-system', 'patch', 'cm', 'coredns', '-p', JSON.stringify({ data }))
   await ssh(file, 'w-1', `echo 'maxPods: 77' >> ${kubeletConfig}; systemctl restart kubelet`)
@@ -57,14 +57,14 @@ beforeAll(async () => {
 })
 
 const expectEdits = async () => {
-  expect(await corefile()).toContain('corp.example')
+  expect(await readCorefile()).toContain('corp.example')
   expect(await ssh(file, 'w-1', `cat ${kubeletConfig}`)).toContain('maxPods: 77')
   expect(await get('get', 'node', 'w-3', '-o', 'jsonpath={.spec.taints[*].key}')).toBe('dedicated')
 }
 
 /**
- * Asks the Service `web` until `stop`, with one retry. The client is a process on a control plane,
- * because a drain would end a pod.
+ * Queries the Service `web` until `stop`, with one retry. The client is a process on a control
+ * plane, because a drain would evict a pod.
  */
 const startVisitor = async () => {
   const query = `curl -sSf -m 5 -o /dev/null http://${await shop('get', 'service', 'web', '-o', 'jsonpath={.spec.clusterIP}')}/`
@@ -98,8 +98,8 @@ const withSteps = (events) => (report) => {
 }
 
 /**
- * Runs a command while clients use the application and write to the API. `before` runs while they
- * already do.
+ * Runs a command while clients use the application and write to the API. `before` runs after the
+ * clients have started.
  */
 const expectUnnoticed = async (args, before) => {
   const expectAsPreviewed = await previewed(journal, run, args)
@@ -110,13 +110,16 @@ const expectUnnoticed = async (args, before) => {
 
   await before()
   const { exit, out, err } = await run([...args, '-o', 'json'])
-  const [written, visits] = await Promise.all([writers.stop(), visitor.stop()])
+  const [writeStats, visits] = await Promise.all([writers.stop(), visitor.stop()])
   expect(exit, out.slice(-3000) + err).toBe(0)
-  expect(Math.min(written.writes, visits.length)).toBeGreaterThan(100)
+  expect(Math.min(writeStats.writes, visits.length)).toBeGreaterThan(100)
 
   const events = journalEvents(journal)
   expect
-    .soft(written.failed.map(withSteps(events)), written.retried.map(withSteps(events)).join('\n'))
+    .soft(
+      writeStats.failed.map(withSteps(events)),
+      writeStats.retried.map(withSteps(events)).join('\n'),
+    )
     .toEqual([])
   expect.soft(visits.filter((line) => line !== 'ok')).toEqual([])
   expectAsPreviewed()
@@ -126,24 +129,24 @@ const expectUnnoticed = async (args, before) => {
   const { checks, clients } = JSON.parse(out)
   expect(new Set(checks.map(({ verdict }) => verdict))).toEqual(new Set(['True']))
 
-  const withRetry = (figures) =>
-    figures.find((client) => client.name === 'new connection, one retry')
+  const findRetryingClient = (stats) =>
+    stats.find((client) => client.name === 'new connection, one retry')
 
-  const measured = withRetry(clients)
-  expect(measured.requests).toBeGreaterThan(100)
-  expect(measured.failed).toBeLessThan(measured.requests / 10)
+  const retryingClient = findRetryingClient(clients)
+  expect(retryingClient.requests).toBeGreaterThan(100)
+  expect(retryingClient.failed).toBeLessThan(retryingClient.requests / 10)
 
-  const reported = events.find(
+  const measuredEvent = events.find(
     ({ type, run }) => type === 'clients.measured' && run === events.at(-1).run,
   )
-  expect(withRetry(reported.clients).requests).toBeGreaterThan(100)
+  expect(findRetryingClient(measuredEvent.clients).requests).toBeGreaterThan(100)
 }
 
 describe('a cluster with an application, under load', () => {
   it('is not upgraded unless the pause of its database is accepted', async () => {
     const { exit, err } = await run(['upgrade', file])
     expect([exit, err]).toEqual([1, expect.stringContaining('StatefulSet shop/db')])
-    expect(await versions()).toEqual([from])
+    expect(await listKubeletVersions()).toEqual([from])
   })
 
   it('is upgraded, also if the command is killed while it changes the second control plane', async () => {
@@ -151,18 +154,18 @@ describe('a cluster with an application, under load', () => {
     await expectUnnoticed(upgrade, async () => {
       await killedAt(upgrade, atSecondControlPlane())
       expect(readFileSync(file, 'utf8')).toContain(`kubernetesVersion: ${to}`)
-      expect(await versions()).toContain(from)
+      expect(await listKubeletVersions()).toContain(from)
     })
-    expect(await versions()).toEqual([to])
+    expect(await listKubeletVersions()).toEqual([to])
 
     await ok(['check', file])
   })
 
-  it('gets new certificate authorities, also if the command is killed while the control planes have different ones', async () => {
-    const before = await ca()
+  it('gets new CAs, also if the command is killed while the control planes have different ones', async () => {
+    const before = await readRootCA()
     const rotate = ['certs', 'rotate-ca', file, '--yes', name]
     await expectUnnoticed(rotate, () => killedAt(rotate, whenNewCaSigns()))
-    expect(await ca()).not.toContain(before)
+    expect(await readRootCA()).not.toContain(before)
   })
 
   it('needs no change after that, and is removed', async () => {

@@ -7,8 +7,8 @@ import { ownersCluster } from '../foreign/owner.js'
 import { ofPast } from '../foreign/releases.js'
 
 /**
- * A cluster that quorate only observes, with a Kubernetes that it has no programs for. Each test
- * needs the one before.
+ * A cluster that quorate only observes, with a Kubernetes version that it has no binaries for. Each
+ * test needs the one before.
  */
 const owner = ownersCluster('colocated', 't-kubespray', ofPast('1.29.4'), {
   containerd: '1.7.32',
@@ -17,7 +17,7 @@ const owner = ownersCluster('colocated', 't-kubespray', ofPast('1.29.4'), {
 
 const { run, ok, ends, sh, hosts } = owner
 
-const filesOfHosts = () =>
+const hashHostFiles = () =>
   Promise.all(
     hosts.map(({ name }) =>
       sh(name, 'find /etc /usr/local /opt /root -xdev -type f -exec sha256sum {} + | sort -k2'),
@@ -30,10 +30,10 @@ inOrder()
 
 beforeAll(async () => {
   await buildLikeKubespray(owner)
-  files = await filesOfHosts()
+  files = await hashHostFiles()
 })
 
-it('doctor examines all of it, and knows that it needs no common address', async () => {
+it('doctor inspects all of it, and knows that it needs no common address', async () => {
   const { out, err } = await run(['doctor', '--ssh', 'root@cp-1', '-o', 'json'])
   const { findings, unexamined } = JSON.parse(out)
   expect(unexamined, err).toEqual([])
@@ -51,7 +51,7 @@ it('is not taken over, but observed', async () => {
   await ok('check', 'shop')
 })
 
-it('gets a backup that is proven', async () => {
+it('gets a backup that passes verification', async () => {
   const { name } = JSON.parse(await ok('backup', 'create', 'shop', '--to', owner.cwd, '-o', 'json'))
   await ends(0, ['backup', 'verify', name])
 })
@@ -73,5 +73,5 @@ it('is drilled, and keeps its files', async () => {
   expectProven(JSON.parse(out), faults, 'probe-path-cut')
 
   await waitForPods(owner)
-  expect(await filesOfHosts()).toEqual(files)
+  expect(await hashHostFiles()).toEqual(files)
 })

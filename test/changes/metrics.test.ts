@@ -13,84 +13,86 @@ import { startMonitoring } from '../features/metrics/monitoring/programs.js'
 const [from = '', to = ''] = knownVersions.slice(-2)
 const name = 't-metrics'
 const { cwd, state, file, ok, run, ssh, kubectl, down } = clusters(name)
-const folder = '/var/backups/cluster'
-const planes = ['cp-1', 'cp-2', 'cp-3']
+const backupDirectory = '/var/backups/cluster'
+const controlPlanes = ['cp-1', 'cp-2', 'cp-3']
 
 const path = file(name, {
   kubernetesVersion: from,
   timing: 'fast',
   metrics: { enabled: true },
   backup: {
-    folder,
+    folder: backupDirectory,
     recipients: ['age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p'],
   },
   machines: [
-    ...['lb-1', 'lb-2'].map((one, i) => machine(one, 11 + i, ['balancer'])),
-    ...planes.map((one, i) => machine(one, 21 + i, ['control-plane', 'etcd', 'worker'])),
+    ...['lb-1', 'lb-2'].map((host, i) => machine(host, 11 + i, ['balancer'])),
+    ...controlPlanes.map((host, i) => machine(host, 21 + i, ['control-plane', 'etcd', 'worker'])),
   ],
 })
 
 const out = join(cwd, 'monitoring')
-const patiently = { timeout: 180_000, interval: 1000 }
+const waitOptions = { timeout: 180_000, interval: 1000 }
 
 let monitoring: ReturnType<typeof startMonitoring>
 afterAll(() => monitoring?.stop())
 
-const values = async (expr: string, label: string): Promise<Record<string, number>> =>
+const queryByLabel = async (expr: string, label: string): Promise<Record<string, number>> =>
   Object.fromEntries(
     (await monitoring.query(expr)).map(({ labels, value }) => [labels[label], value]),
   )
 
-const survived = () => values('quorate:failures_survived', 'layer')
+const queryFailuresSurvived = () => queryByLabel('quorate:failures_survived', 'layer')
 const healthy = { etcd: 1, 'api-server': 2, balancer: 1 }
 
-const quiet = async (): Promise<void> => {
-  await expect.poll(survived, patiently).toEqual(healthy)
-  await expect.poll(() => monitoring.query('ALERTS'), patiently).toEqual([])
+const waitUntilQuiet = async (): Promise<void> => {
+  await expect.poll(queryFailuresSurvived, waitOptions).toEqual(healthy)
+  await expect.poll(() => monitoring.query('ALERTS'), waitOptions).toEqual([])
 }
 
 /**
- * Between the cause and the end of the repair, the receiver gets this alert, its end, and nothing
- * else.
+ * Between the cause and the end of the repair, the receiver gets this alert, its resolution, and
+ * nothing else.
  */
-const raisesOnly = async (
+const expectOnlyAlert = async (
   alert: string,
-  left: object,
+  remainingTolerance: object,
   cause: () => Promise<unknown>,
   repair: (next: string) => Promise<unknown>,
 ) => {
-  await quiet()
+  await waitUntilQuiet()
   const before = monitoring.received().length
-  const news = () => monitoring.received().slice(before)
+  const listNewAlerts = () => monitoring.received().slice(before)
 
-  const lines = () =>
-    news().map(
+  const formatNewAlerts = () =>
+    listNewAlerts().map(
       ({ status, labels }) => `${status} ${labels.alertname} ${labels.machine ?? labels.cluster}`,
     )
 
   await cause()
-  await expect.poll(lines, patiently).toContain(`firing ${alert}`)
-  await expect.poll(survived).toEqual({ ...healthy, ...left })
-  // No other alert is on its way.
+  await expect.poll(formatNewAlerts, waitOptions).toContain(`firing ${alert}`)
+  await expect.poll(queryFailuresSurvived).toEqual({ ...healthy, ...remainingTolerance })
+  // No other alert is pending.
   await expect.poll(() => monitoring.query('ALERTS{copy=""}')).toHaveLength(1)
 
-  await repair(/^Next: (.*)/.exec(news()[0]?.annotations.description ?? '')?.[1] ?? '')
-  await expect.poll(lines, patiently).toContain(`resolved ${alert}`)
+  await repair(/^Next: (.*)/.exec(listNewAlerts()[0]?.annotations.description ?? '')?.[1] ?? '')
+  await expect.poll(formatNewAlerts, waitOptions).toContain(`resolved ${alert}`)
 
-  await quiet()
-  expect(lines()).toEqual([`firing ${alert}`, `resolved ${alert}`])
+  await waitUntilQuiet()
+  expect(formatNewAlerts()).toEqual([`firing ${alert}`, `resolved ${alert}`])
 }
 
 describe('Prometheus and Alertmanager with the files of quorate metrics config', () => {
   it('scrape all targets', async () => {
     await ok(['up', path])
-    await Promise.all(planes.map((machine) => ssh(path, machine, `mkdir -p ${folder}`)))
+    await Promise.all(
+      controlPlanes.map((machine) => ssh(path, machine, `mkdir -p ${backupDirectory}`)),
+    )
     await ok(['metrics', 'config', path, '--out', out])
     expect(statSync(join(out, `quorate-${name}.token`)).mode & 0o777).toBe(0o600)
 
     monitoring = startMonitoring(labPaths(state, name).namespace, out, '30s')
     await expect
-      .poll(() => values('sum by (job) (up)', 'job'), patiently)
+      .poll(() => queryByLabel('sum by (job) (up)', 'job'), waitOptions)
       .toEqual({
         'quorate-apiserver': 3,
         'quorate-etcd': 3,
@@ -100,9 +102,9 @@ describe('Prometheus and Alertmanager with the files of quorate metrics config',
   })
 
   it('report a dead standby balancer once', async () => {
-    await quiet()
+    await waitUntilQuiet()
     const [standby = ''] = Object.keys(
-      await values('quorate_balancer_holds_virtual_ip == 0', 'machine'),
+      await queryByLabel('quorate_balancer_holds_virtual_ip == 0', 'machine'),
     )
 
     const powerOff = async (): Promise<void> => {
@@ -110,57 +112,59 @@ describe('Prometheus and Alertmanager with the files of quorate metrics config',
       await lab.powerOff(standby).finally(() => lab.fleet.close())
     }
 
-    await raisesOnly(`QuorateMachineDown ${standby}`, { balancer: 0 }, powerOff, () =>
+    await expectOnlyAlert(`QuorateMachineDown ${standby}`, { balancer: 0 }, powerOff, () =>
       ok(['up', path]),
     )
   })
 
   it('report a lost etcd member once, and not its API server', () =>
-    raisesOnly(
+    expectOnlyAlert(
       'QuorateEtcdMemberDown cp-2',
       { etcd: 0, 'api-server': 1 },
       () => ssh(path, 'cp-2', 'systemctl stop kubelet; kill -KILL $(pidof etcd)'),
       () => ok(['up', path]),
     ))
 
-  it('report once that the backups of all control planes fail, with the commands that end the alert', () =>
-    raisesOnly(
+  it('report once that the backups of all control planes fail, with the commands that resolve the alert', () =>
+    expectOnlyAlert(
       `QuorateBackupFailed ${name}`,
       {},
       () =>
         Promise.all(
-          planes.map((machine) =>
-            ssh(path, machine, `rm -r ${folder} && ! systemctl start quorate-backup`),
+          controlPlanes.map((machine) =>
+            ssh(path, machine, `rm -r ${backupDirectory} && ! systemctl start quorate-backup`),
           ),
         ),
       async (next) => {
-        await Promise.all(planes.map((machine) => ssh(path, machine, `mkdir ${folder}`)))
+        await Promise.all(
+          controlPlanes.map((machine) => ssh(path, machine, `mkdir ${backupDirectory}`)),
+        )
         for (const command of next.split('; ')) await ok(command.split(' ').slice(1))
       },
     ))
 
   it('have data for each query of the dashboard', async () => {
     // The mark that quorate backup verify --restore leaves. That would need a second lab.
-    const mark = `cd ${folder}; for one in *.age; do touch "$one.proven-$(date -u +%Y%m%dT%H%M%SZ)"; done; systemctl start quorate-backup`
+    const mark = `cd ${backupDirectory}; for one in *.age; do touch "$one.proven-$(date -u +%Y%m%dT%H%M%SZ)"; done; systemctl start quorate-backup`
     await ssh(path, 'cp-1', mark)
     for (const { expr } of grafanaDashboard.panels.flatMap(({ targets }) => targets)) {
       const query = expr.replaceAll('$cluster', name).replaceAll('$__rate_interval', '2m')
-      const numbers = async () =>
+      const queryNumbers = async () =>
         (await monitoring.query(query)).filter(({ value }) => Number.isFinite(value))
 
       await expect
-        .poll(numbers, { timeout: 60_000, interval: 1000, message: query })
+        .poll(queryNumbers, { timeout: 60_000, interval: 1000, message: query })
         .not.toEqual([])
     }
   })
 
   it('page nobody during a rolling upgrade', async () => {
-    await quiet()
+    await waitUntilQuiet()
     const [before, startedMs] = [monitoring.received().length, Date.now()]
     await ok(['upgrade', path, '--to', to])
     expect((await kubectl(path, 'version')).out).toContain(`Server Version: ${to}`)
 
-    await quiet()
+    await waitUntilQuiet()
     const range = `[${Math.ceil((Date.now() - startedMs) / 1000)}s]`
     const pending = await monitoring.query(`count_over_time(ALERTS{copy=""}${range}) * 2`)
 
@@ -174,16 +178,16 @@ describe('Prometheus and Alertmanager with the files of quorate metrics config',
 
     console.log(
       'fewest failures survived',
-      await values(`min_over_time(quorate:failures_survived${range})`, 'layer'),
+      await queryByLabel(`min_over_time(quorate:failures_survived${range})`, 'layer'),
     )
 
     // Prometheus has seen the upgrade.
-    const restarts = await values(
+    const restarts = await queryByLabel(
       `changes(process_start_time_seconds{job="quorate-apiserver"}${range}) > 0`,
       'machine',
     )
 
-    expect(Object.keys(restarts).sort()).toEqual(planes)
+    expect(Object.keys(restarts).sort()).toEqual(controlPlanes)
     expect(
       monitoring
         .received()
@@ -207,8 +211,8 @@ describe('Prometheus and Alertmanager with the files of quorate metrics config',
 describe('the upgraded cluster', () => {
   it('refuses the older minor version without --back, and returns to it with that flag', async () => {
     await monitoring.stop()
-    const refused = await run(['upgrade', path, '--to', from])
-    expect([refused.exit, refused.err]).toEqual([2, expect.stringContaining('Q4151')])
+    const result = await run(['upgrade', path, '--to', from])
+    expect([result.exit, result.err]).toEqual([2, expect.stringContaining('Q4151')])
 
     await ok(['upgrade', path, '--back'])
     const { out: kubelets } = await kubectl(
@@ -219,7 +223,7 @@ describe('the upgraded cluster', () => {
       'jsonpath={.items[*].status.nodeInfo.kubeletVersion}',
     )
 
-    expect(kubelets.split(' ')).toEqual(planes.map(() => from))
+    expect(kubelets.split(' ')).toEqual(controlPlanes.map(() => from))
     expect(readFileSync(path, 'utf8')).toContain(`kubernetesVersion: ${from}`)
   })
 

@@ -3,15 +3,15 @@ import { clusters, machine } from '../e2e/clusters.js'
 import { settings } from './settings/names.setting.js'
 import { trialOf } from './settings/trial.js'
 
-const planes = [1, 2, 3].map((n) =>
+const controlPlanes = [1, 2, 3].map((n) =>
   machine(`cp-${n}.corp.example`, 20 + n, ['control-plane', 'etcd']),
 )
 
 describe('a cluster with dots in the names of its machines', () => {
-  const trial = trialOf('t-names', settings, {
+  const lab = trialOf('t-names', settings, {
     machines: [
       machine('lb-1.corp.example', 11, ['balancer']),
-      ...planes,
+      ...controlPlanes,
       machine('w-1', 31, ['worker']),
     ],
   })
@@ -22,45 +22,47 @@ describe('a cluster with dots in the names of its machines', () => {
    * The status of each request that a client sent to the endpoint during `work`, over a new
    * connection and without a retry.
    */
-  const answersDuring = async (work: () => Promise<void>): Promise<string[]> => {
+  const collectStatusesDuring = async (work: () => Promise<void>): Promise<string[]> => {
     const query =
       'curl -s -m 30 -o /dev/null -w "%{http_code}\\n" --cacert /etc/kubernetes/pki/ca.crt https://10.99.0.10:6443/version'
-    await trial.ssh(
+    await lab.ssh(
       'w-1',
       `: > /run/answers; systemd-run -q -u asking sh -c 'while sleep 0.2; do ${query}; done >> /run/answers'`,
     )
     await work()
 
-    return (await trial.ssh('w-1', 'systemctl stop asking; cat /run/answers')).trim().split('\n')
+    return (await lab.ssh('w-1', 'systemctl stop asking; cat /run/answers')).trim().split('\n')
   }
 
   it('gets names for its API without a failed request', async () => {
-    await trial.prepare()
-    await setting.expectOff(trial)
-    expect(new Set(await answersDuring(() => trial.apply(settings)))).toEqual(new Set(['200']))
-    await setting.expectOn(trial)
+    await lab.prepare()
+    await setting.expectOff(lab)
+    expect(new Set(await collectStatusesDuring(() => lab.apply(settings)))).toEqual(
+      new Set(['200']),
+    )
+    await setting.expectOn(lab)
   })
 
   it('works without DNS', async () => {
-    const { out } = await trial.change('drill', trial.file, '--only', 'dns-lost')
+    const { out } = await lab.change('drill', lab.file, '--only', 'dns-lost')
     expect(out).toContain('1 of 1 fault passed')
   })
 
   it('loses the name in kubeconfigs only with --accept-loss', async () => {
-    await expect(trial.apply([])).rejects.toThrow('Q4501')
-    expect(new Set(await answersDuring(() => trial.apply([], '--accept-loss')))).toEqual(
+    await expect(lab.apply([])).rejects.toThrow('Q4501')
+    expect(new Set(await collectStatusesDuring(() => lab.apply([], '--accept-loss')))).toEqual(
       new Set(['200']),
     )
 
-    await setting.expectOff(trial)
-    await trial.down(trial.name)
+    await setting.expectOff(lab)
+    await lab.down(lab.name)
   })
 })
 
 describe('a cluster whose endpoint has only a name, which does not resolve', () => {
   const name = 't-only-name'
   const { file, upTwice, ok, kubectl } = clusters(name)
-  const machines = [planes[0], machine('w-1.corp.example', 31, ['worker'])]
+  const machines = [controlPlanes[0], machine('w-1.corp.example', 31, ['worker'])]
 
   const path = file(name, {
     endpoint: { name: 'api.corp.example', port: 443 },

@@ -13,9 +13,9 @@ import { withDefaultEtcd } from '../foreign/releases.js'
  * One control plane from `kubeadm init` with its defaults: etcd 3.7, and no
  * --control-plane-endpoint. kubeadm itself cannot add others to it.
  */
-const on = ownersCluster('single', 't-one-into-three', withDefaultEtcd)
-const { start, run, ok, expectUndisturbed } = on
-const file = join(on.cwd, 'shop.yaml')
+const cluster = ownersCluster('single', 't-one-into-three', withDefaultEtcd)
+const { start, run, ok, expectUndisturbed } = cluster
+const file = join(cluster.cwd, 'shop.yaml')
 const controlPlanes = ['cp-1', 'cp-2', 'cp-3']
 
 inOrder()
@@ -27,9 +27,9 @@ it('turns one control plane without an endpoint into three', async () => {
   document.setIn(['spec', 'endpoint', 'address'], virtualIp)
   document.setIn(['spec', 'balancer'], 'haproxy-keepalived')
 
-  const first = document.toJS().spec.machines.findIndex(({ name }) => name === 'cp-1')
-  document.addIn(['spec', 'machines', first, 'roles'], 'balancer')
-  for (const { name, address } of on.hosts.filter(({ kind }) => kind === 'spare')) {
+  const firstIndex = document.toJS().spec.machines.findIndex(({ name }) => name === 'cp-1')
+  document.addIn(['spec', 'machines', firstIndex, 'roles'], 'balancer')
+  for (const { name, address } of cluster.hosts.filter(({ kind }) => kind === 'spare')) {
     document.addIn(['spec', 'machines'], {
       name,
       address,
@@ -39,10 +39,10 @@ it('turns one control plane without an endpoint into three', async () => {
 
   writeFileSync(file, String(document))
 
-  const stopWatching = watchHolders(on, controlPlanes)
+  const stopWatching = watchHolders(cluster, controlPlanes)
   const { exit, out, err } = await run(['apply', file])
   expect(exit, out + err).toBe(0)
-  // The kubeconfig of the owner still names cp-1.
+  // The user's kubeconfig still names cp-1.
   expect(out + err).toContain('/root/.kube/config')
 
   const holders = stopWatching()
@@ -50,7 +50,9 @@ it('turns one control plane without an endpoint into three', async () => {
   expect(holders.filter((names) => names.includes('+'))).toEqual([])
   await expectUndisturbed()
   for (const name of controlPlanes) {
-    expect(await on.sh(name, '/proc/$(pgrep -x etcd)/exe --version')).toContain('Version: 3.7.')
+    expect(await cluster.sh(name, '/proc/$(pgrep -x etcd)/exe --version')).toContain(
+      'Version: 3.7.',
+    )
   }
   expect(JSON.parse(await ok('apply', file, '-o', 'json'))).toMatchObject({ changed: 0 })
 })
@@ -59,7 +61,7 @@ it('no longer needs the first one', async () => {
   const kubectl = (...args: string[]): Promise<string> =>
     ok('kubectl', '--file', file, '--', '--namespace', 'shop', '--request-timeout', '10s', ...args)
 
-  await on.lab.powerOff('cp-1')
+  await cluster.lab.powerOff('cp-1')
   // A new pod needs etcd, the controller manager, the scheduler and the worker's kubelet. Its
   // Service needs kube-proxy and CoreDNS.
   await vi.waitFor(() => kubectl('scale', 'deployment/web', '--replicas', '3'), patience)
@@ -85,17 +87,17 @@ it('no longer needs the first one', async () => {
     patience,
   )
 
-  expect(await on.sh('w-1', 'cat /etc/kubernetes/kubelet.conf')).toContain(
+  expect(await cluster.sh('w-1', 'cat /etc/kubernetes/kubelet.conf')).toContain(
     `server: https://${virtualIp}:`,
   )
 
   await kubectl('scale', 'deployment/web', '--replicas', '2')
-  await on.withRestarts(vi.waitFor(() => ok('check', file), patience))
+  await cluster.withRestarts(vi.waitFor(() => ok('check', file), patience))
 })
 
-lifeGoesOn(on)
+lifeGoesOn(cluster)
 
 it('gets the containerd and the kubelet of quorate, and keeps etcd 3.7', async () => {
-  await upgradeTo(on, withDefaultEtcd)
-  expect(await etcdVersionsOf(on)).toEqual(['3.7'])
+  await upgradeTo(cluster, withDefaultEtcd)
+  expect(await etcdVersionsOf(cluster)).toEqual(['3.7'])
 })

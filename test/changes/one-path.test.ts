@@ -11,7 +11,7 @@ const path = file(name, {
   machines: [...balancers, machine('cp-1', 21, ['control-plane', 'etcd']), ...workers],
 })
 
-const bootIds = (...names) =>
+const readBootIds = (...names) =>
   Promise.all(names.map((host) => ssh(path, host, 'cat /proc/sys/kernel/random/boot_id')))
 
 const expectRefused = async (args, code) => {
@@ -21,10 +21,10 @@ const expectRefused = async (args, code) => {
 
 it('refuses to reboot a machine whose address in the file belongs to another one', async () => {
   await ok(['up', path])
-  const before = await bootIds('w-1', 'w-2')
+  const before = await readBootIds('w-1', 'w-2')
   const text = readFileSync(path, 'utf8').replace(/0\.3([12])\b/g, (_, last) => `0.3${3 - last}`)
   await expectRefused(['machine', 'reboot', 'w-1', write('swapped', text)], 'Q4441')
-  expect(await bootIds('w-1', 'w-2')).toEqual(before)
+  expect(await readBootIds('w-1', 'w-2')).toEqual(before)
 })
 
 it('refuses to reboot a node that would come back without Services or kubelet, until up has repaired it', async () => {
@@ -61,8 +61,8 @@ it('repairs the other machines and adds one while a worker does not respond', as
     .poll(async () => (await run(['ssh', '--file', path, 'w-2', 'true'])).exit, { timeout: 60_000 })
     .not.toBe(0)
 
-  const added = await ok(['machine', 'add', 'w-4', '--file', path, '-o', 'json'])
-  expect(JSON.parse(added.out).leftOut).toEqual(['w-2'])
+  const result = await ok(['machine', 'add', 'w-4', '--file', path, '-o', 'json'])
+  expect(JSON.parse(result.out).leftOut).toEqual(['w-2'])
 
   const { exit, out } = await run(['up', path])
   expect([exit, out]).toEqual([5, expect.stringContaining('without w-2')])

@@ -15,12 +15,12 @@ const machines = [
   },
 ]
 
-const fileWith = (more: object = {}): string =>
-  lab.file(name, { cloudProvider: 'external', machines, ...more })
+const fileWith = (overrides: object = {}): string =>
+  lab.file(name, { cloudProvider: 'external', machines, ...overrides })
 
 const file = fileWith()
 const kubectl = async (...args: string[]): Promise<string> => (await lab.kubectl(file, ...args)).out
-const get = async (...what: string[]) => JSON.parse(await kubectl('get', ...what, '-o', 'json'))
+const get = async (...args: string[]) => JSON.parse(await kubectl('get', ...args, '-o', 'json'))
 const uninitialized = 'node.cloudprovider.kubernetes.io/uninitialized'
 
 it('is up before its cloud controller, says so, and leaves the nodes to it', async () => {
@@ -49,7 +49,7 @@ it('is up before its cloud controller, says so, and leaves the nodes to it', asy
   expect((await lab.run(['check', file])).out).not.toContain('Q5620')
 })
 
-it('refuses an unknown field of the kubelet with its line', async () => {
+it('refuses an unknown kubelet field with its line', async () => {
   const { exit, err } = await lab.run(['up', fileWith({ kubelet: { config: { maxpods: 200 } } })])
   expect(exit).not.toBe(0)
   expect(err).toMatch(/owncomp\.yaml:\d+:\d+/)
@@ -59,11 +59,11 @@ it('refuses an unknown field of the kubelet with its line', async () => {
 it('removes CoreDNS and kube-proxy with its rules, and waits for a replacement', async () => {
   const { spec } = await get('-n', 'kube-system', 'daemonset', 'kube-proxy')
   const { data } = await get('-n', 'kube-system', 'configmap', 'kube-proxy')
-  const off = fileWith({ dns: { enabled: false }, kubeProxy: { enabled: false } })
-  expect((await lab.run(['up', off])).err).toMatch(/Q4512[\s\S]*Q4512/)
+  const disabledFile = fileWith({ dns: { enabled: false }, kubeProxy: { enabled: false } })
+  expect((await lab.run(['up', disabledFile])).err).toMatch(/Q4512[\s\S]*Q4512/)
 
-  const change = lab.run(['up', off, '--accept-loss'])
-  const patience = { timeout: 240_000, interval: 1000 }
+  const change = lab.run(['up', disabledFile, '--accept-loss'])
+  const waitOptions = { timeout: 240_000, interval: 1000 }
   await expect
     .poll(
       () =>
@@ -75,7 +75,7 @@ it('removes CoreDNS and kube-proxy with its rules, and waits for a replacement',
           '-o',
           'name',
         ),
-      patience,
+      waitOptions,
     )
     .not.toMatch(/dns|proxy/)
   expect.soft(await lab.ssh(file, 'w-1', 'nft list tables')).not.toContain('kube-proxy')
@@ -111,7 +111,7 @@ it('removes CoreDNS and kube-proxy with its rules, and waits for a replacement',
   const { exit, out, err } = await change
   expect(exit, out + err).toBe(0)
 
-  await lab.settled(off)
+  await lab.settled(disabledFile)
 })
 
 it('installs both again', async () => {

@@ -39,9 +39,9 @@ const firewall = `nft 'add table inet filter; add chain inet filter input { type
   add rule inet filter input iif != lo udp dport 5405 drop'`
 
 const config = '/etc/corosync/corosync.conf'
-const ownersState = `find /etc/corosync -type f -exec sha256sum {} +; systemctl is-enabled corosync pacemaker; systemctl is-active corosync pacemaker`
+const printCorosyncState = `find /etc/corosync -type f -exec sha256sum {} +; systemctl is-enabled corosync pacemaker; systemctl is-active corosync pacemaker`
 
-const on = async (host: string, script: string): Promise<string> =>
+const runOn = async (host: string, script: string): Promise<string> =>
   (await lab.fleet.machine(host).sh(`${script}\ntrue`, { timeoutMs: 300_000 })).stdout
 
 const run = (args: readonly string[]): Promise<Ended> =>
@@ -53,9 +53,9 @@ const run = (args: readonly string[]): Promise<Ended> =>
   }).ended
 
 const ok = async (args: readonly string[]): Promise<Ended> => {
-  const ended = await run(args)
-  expect(ended.exit, `${args.join(' ')}\n${ended.out}${ended.err}`).toBe(0)
-  return ended
+  const result = await run(args)
+  expect(result.exit, `${args.join(' ')}\n${result.out}${result.err}`).toBe(0)
+  return result
 }
 
 beforeAll(async () => {
@@ -72,11 +72,11 @@ beforeAll(async () => {
   for (const host of hosts) {
     await lab.boot(host, { ...image, layer: empty, containerd: empty, digest: 'nothing' })
     await lab.fleet.machine(host).upload(packages, '/srv/packages.tar')
-    await on(host, repository)
+    await runOn(host, repository)
   }
 
-  await on('cp-2', `set -e; ${firewall}`)
-  await on(
+  await runOn('cp-2', `set -e; ${firewall}`)
+  await runOn(
     'cp-3',
     `set -e; apt-get update -qq; apt-get install -y -qq --no-install-recommends -o DPkg::Options::=--force-unsafe-io pacemaker`,
   )
@@ -103,31 +103,31 @@ describe('Pacemaker on existing hosts', () => {
   let before = ''
 
   it('is refused on a host where it has another purpose, and no host changes', async () => {
-    await on(
+    await runOn(
       'cp-3',
       `cp -p ${config} /srv/default.conf; sed -i 's/cluster_name: debian/cluster_name: database/' ${config}`,
     )
 
-    const state = await on('cp-3', ownersState)
+    const state = await runOn('cp-3', printCorosyncState)
     const { exit, err } = await run(['apply', file])
     expect([exit === 0, err]).toEqual([false, expect.stringContaining('Q4640')])
-    expect(await on('cp-3', ownersState)).toBe(state)
+    expect(await runOn('cp-3', printCorosyncState)).toBe(state)
     for (const host of hosts) {
-      expect(await on(host, 'ls -d /var/lib/quorate/before /etc/quorate'), host).toBe('')
+      expect(await runOn(host, 'ls -d /var/lib/quorate/before /etc/quorate'), host).toBe('')
     }
-    expect(await on('cp-1', 'command -v corosync')).toBe('')
+    expect(await runOn('cp-1', 'command -v corosync')).toBe('')
   })
 
-  it("is installed, and replaces the cluster of one node from Debian's package", async () => {
-    await on('cp-3', `cp -p /srv/default.conf ${config}`)
-    before = await on('cp-3', ownersState)
+  it("is installed, and replaces the single-node cluster from Debian's package", async () => {
+    await runOn('cp-3', `cp -p /srv/default.conf ${config}`)
+    before = await runOn('cp-3', printCorosyncState)
     expect(before).toContain('enabled\nenabled\nactive\nactive\n')
 
     await ok(['apply', file])
     await ok(['check', file])
-    expect(await on('cp-3', 'cibadmin --query --scope nodes')).not.toContain('node1')
+    expect(await runOn('cp-3', 'cibadmin --query --scope nodes')).not.toContain('node1')
     expect(
-      await on(
+      await runOn(
         'cp-1',
         'journalctl -u corosync | grep node1; ls /var/log/corosync; systemctl is-active logd',
       ),
@@ -136,7 +136,7 @@ describe('Pacemaker on existing hosts', () => {
 
   it('is updated on one balancer after another, with its libraries', async () => {
     const script = `packages='corosync libknet1 pacemaker'\n${readFileSync('test/changes/newer-packages.sh', 'utf8')}`
-    await Promise.all(hosts.map((host) => on(host, script)))
+    await Promise.all(hosts.map((host) => runOn(host, script)))
 
     const command = ['upgrade', '--only', 'balancers', file]
     const { updates, checks } = JSON.parse(
@@ -146,21 +146,21 @@ describe('Pacemaker on existing hosts', () => {
     expect(checks.filter((check) => check.verdict !== 'True')).toEqual([])
     for (const host of hosts) {
       expect(
-        (await on(host, 'dpkg-query -W corosync libknet1 pacemaker')).match(/\+newer$/gm),
+        (await runOn(host, 'dpkg-query -W corosync libknet1 pacemaker')).match(/\+newer$/gm),
         host,
       ).toHaveLength(3)
     }
     expect((await ok(command)).out).toContain('nothing to do')
   })
 
-  it('is removed with its key and CIB, and the owner gets the previous one back', async () => {
+  it('is removed with its key and CIB, and the user gets the previous one back', async () => {
     await ok(['leave', file, '--yes', name])
     const address = `ip -o address | grep -F ${cluster.endpoint.address}/`
-    const everywhere = `ls -d /etc/corosync/authkey /usr/lib/ocf/resource.d/quorate; grep -rl quorate /var/lib/pacemaker; ${address}`
-    for (const host of hosts) expect(await on(host, everywhere), host).toBe('')
-    expect(await on('cp-3', ownersState)).toBe(before)
+    const findLeftovers = `ls -d /etc/corosync/authkey /usr/lib/ocf/resource.d/quorate; grep -rl quorate /var/lib/pacemaker; ${address}`
+    for (const host of hosts) expect(await runOn(host, findLeftovers), host).toBe('')
+    expect(await runOn('cp-3', printCorosyncState)).toBe(before)
     expect(
-      await on(
+      await runOn(
         'cp-2',
         `ls -d /usr/sbin/corosync /usr/sbin/pacemakerd /etc/corosync; nft list ruleset | grep quorate`,
       ),

@@ -21,38 +21,38 @@ const path = file(name, {
 
 /** Commands edit the file too. */
 const edit = (change): void => {
-  const whole = parse(readFileSync(path, 'utf8'))
-  change(whole.spec)
-  writeFileSync(path, stringify(whole))
+  const document = parse(readFileSync(path, 'utf8'))
+  change(document.spec)
+  writeFileSync(path, stringify(document))
 }
 
-const setBalancer = (kind: string, rolesOfPlane: string[]): void =>
+const setBalancer = (kind: string, extraRoles: string[]): void =>
   edit((spec) => {
     spec.balancer = kind
     spec.machines.find((machine) => machine.name === 'cp-1').roles = [
       'control-plane',
       'etcd',
-      ...rolesOfPlane,
+      ...extraRoles,
     ]
   })
 
-const holders = async (): Promise<string[]> =>
+const listHolders = async (): Promise<string[]> =>
   JSON.parse((await run(['status', path, '-o', 'json'])).out).observed.virtualIpHolders
 
-const linesOn = async (host: string, script: string): Promise<string[]> =>
+const readLines = async (host: string, script: string): Promise<string[]> =>
   (await ssh(path, host, script)).split('\n').filter(Boolean)
 
 /** Corosync's members with their votes, and the nodes that Pacemaker knows. */
 const expectMembers = async (...names: string[]): Promise<void> => {
   expect(
-    (await linesOn('cp-1', "corosync-quorumtool -l | awk '$1 + 0 { print $3, $2 }'")).sort(),
+    (await readLines('cp-1', "corosync-quorumtool -l | awk '$1 + 0 { print $3, $2 }'")).sort(),
   ).toEqual(names.map((name) => `${name} 1`))
-  expect((await linesOn('cp-1', "crm_node -l | awk '{ print $2, $3 }'")).sort()).toEqual(
+  expect((await readLines('cp-1', "crm_node -l | awk '{ print $2, $3 }'")).sort()).toEqual(
     names.map((name) => `${name} member`),
   )
 }
 
-const application = async (): Promise<string> =>
+const readContainerIds = async (): Promise<string> =>
   (
     await kubectl(
       path,
@@ -70,14 +70,14 @@ const application = async (): Promise<string> =>
  * restart.
  */
 const whileWriting = async (work: () => Promise<unknown>): Promise<string[]> => {
-  const before = await application()
+  const before = await readContainerIds()
   const writer = await startWriter(lab, path, virtualIp)
   await work()
 
   const lines = await writer.stop()
   expect(lines.length).toBeGreaterThan(10)
   expect(lines.filter((line) => line.startsWith('failed'))).toEqual([])
-  expect(await application()).toBe(before)
+  expect(await readContainerIds()).toBe(before)
 
   await settled(path)
   return lines.filter((line) => line !== 'ok')
@@ -125,21 +125,21 @@ it('changes from two balancers with keepalived to three with Pacemaker, although
   )
 
   await kubectl(path, 'rollout', 'status', 'deployment/shop', '--timeout=120s')
-  const before = await holders()
+  const before = await listHolders()
   setBalancer('haproxy-pacemaker', ['balancer'])
   expect((await ok(['plan', path])).out).toContain(
     'keepalived hands the virtual IP over to Pacemaker',
   )
 
-  const retried = await whileWriting(async () => {
+  const retriedWrites = await whileWriting(async () => {
     await killUpWhen('lb-1', 'systemctl is-active --quiet pacemaker')
     await ok(['up', path])
   })
 
-  expect([retried, await holders()]).toEqual([[], before])
+  expect([retriedWrites, await listHolders()]).toEqual([[], before])
   await expectMembers('cp-1', 'lb-1', 'lb-2')
   expect(
-    await linesOn(
+    await readLines(
       'lb-1',
       'systemctl is-enabled keepalived; pidof keepalived; stat -c %a /etc/corosync/authkey',
     ),
@@ -147,18 +147,18 @@ it('changes from two balancers with keepalived to three with Pacemaker, although
 })
 
 it('adds a balancer, and removes the one with the address', async () => {
-  const [holder] = await holders()
+  const [holder] = await listHolders()
   await whileWriting(async () => {
     await ok(['machine', 'add', 'lb-3', '--roles', 'balancer', '--file', path])
     await expectMembers('cp-1', 'lb-1', 'lb-2', 'lb-3')
     await ok(['machine', 'remove', holder, '--file', path])
   })
 
-  await expectMembers(...['cp-1', 'lb-1', 'lb-2', 'lb-3'].filter((one) => one !== holder))
+  await expectMembers(...['cp-1', 'lb-1', 'lb-2', 'lb-3'].filter((host) => host !== holder))
 })
 
 /** The balancer that has been there from the start. */
-const oldest = (): string => parse(readFileSync(path, 'utf8')).spec.machines[0].name
+const getOldestBalancer = (): string => parse(readFileSync(path, 'utf8')).spec.machines[0].name
 
 it('refuses to reboot a balancer while another one is dead, and replaces that one', async () => {
   await ssh(
@@ -171,14 +171,14 @@ it('refuses to reboot a balancer while another one is dead, and replaces that on
     async () => expect(await ssh(path, 'cp-1', 'crm_node -l')).toContain('lb-3 lost'),
     { timeout: 60_000, interval: 1000 },
   )
-  await vi.waitFor(async () => expect(await holders()).toHaveLength(1), { timeout: 60_000 })
+  await vi.waitFor(async () => expect(await listHolders()).toHaveLength(1), { timeout: 60_000 })
 
-  const { exit, err } = await run(['machine', 'reboot', oldest(), path])
+  const { exit, err } = await run(['machine', 'reboot', getOldestBalancer(), path])
   expect([exit, err]).toEqual([1, expect.stringContaining('Q4442')])
   expect(
     await whileWriting(() => ok(['machine', 'replace', 'lb-3', path, '--address', '10.99.0.14'])),
   ).toEqual([])
-  await expectMembers('cp-1', oldest(), 'lb-3')
+  await expectMembers('cp-1', getOldestBalancer(), 'lb-3')
 })
 
 it('reboots the balancer with the address', async () => {
@@ -188,10 +188,10 @@ it('reboots the balancer with the address', async () => {
     `crm_resource -r quorate-turn --move -N lb-3; crm_resource --wait; crm_resource -r quorate-turn --clear`,
   )
 
-  expect(await holders()).toEqual(['lb-3'])
+  expect(await listHolders()).toEqual(['lb-3'])
 
   await whileWriting(() => ok(['machine', 'reboot', 'lb-3', path]))
-  expect(await holders()).not.toContain('lb-3')
+  expect(await listHolders()).not.toContain('lb-3')
 })
 
 it('gets another timing and a further address, and repairs a balancer that has lost its key', async () => {
@@ -222,7 +222,7 @@ it('is restored', async () => {
   expect((await kubectl(path, 'get', 'configmaps,deployments', '-o', 'name')).out).toMatch(
     /^(?!.*later).*shop/s,
   )
-  await expectMembers('cp-1', oldest(), 'lb-3')
+  await expectMembers('cp-1', getOldestBalancer(), 'lb-3')
 })
 
 it('changes back to two balancers with keepalived, although it is killed', async () => {
@@ -232,9 +232,9 @@ it('changes back to two balancers with keepalived, although it is killed', async
     await ok(['up', path])
   })
 
-  for (const host of ['cp-1', oldest(), 'lb-3']) {
+  for (const host of ['cp-1', getOldestBalancer(), 'lb-3']) {
     expect(
-      await linesOn(
+      await readLines(
         host,
         'pidof corosync pacemakerd; systemctl is-enabled corosync pacemaker; ls /etc/corosync/authkey; true',
       ),

@@ -31,7 +31,7 @@ const options = {
 
 const ok = (...args: string[]) => operator.ok(args, options)
 
-const onHosts = (script: string): Promise<string[]> =>
+const runOnHosts = (script: string): Promise<string[]> =>
   Promise.all(machines.map(async ({ name }) => (await lab.fleet.machine(name).sh(script)).stdout))
 
 const firewall = `nft -f - <<END
@@ -54,15 +54,15 @@ beforeAll(async () => {
   const empty = join(operator.cwd, 'empty')
   mkdirSync(empty)
 
-  const bare = { ...(await labImage()), layer: empty, containerd: empty, digest: 'nothing' }
+  const bareImage = { ...(await labImage()), layer: empty, containerd: empty, digest: 'nothing' }
   await lab.prepare(undefined, { pulls: false })
-  await Promise.all(machines.map((host) => lab.boot(host.name, bare)))
+  await Promise.all(machines.map((host) => lab.boot(host.name, bareImage)))
 
   // A host gets no image if its disk is nearly full, and that of this computer may be.
-  await onHosts(
+  await runOnHosts(
     `mkdir -p /var/lib/containerd; mount -t tmpfs -o size=6g images /var/lib/containerd\n${firewall}`,
   )
-  before = await onHosts(hostState)
+  before = await runOnHosts(hostState)
 })
 
 afterAll(async () => {
@@ -88,7 +88,7 @@ describe.each([await pluginOf('cilium'), await pluginOf('flannel')])(
 
     it('is removed by leave', async () => {
       await ok('leave', file, '--yes', name)
-      expect(await onHosts(hostState)).toEqual(before)
+      expect(await runOnHosts(hostState)).toEqual(before)
     })
   },
 )

@@ -25,7 +25,7 @@ const fileWith = (mode: string) =>
   })
 
 const file = fileWith('iptables')
-const modeOn = (host: string) => lab.ssh(file, host, 'curl -s 127.0.0.1:10249/proxyMode')
+const readProxyMode = (host: string) => lab.ssh(file, host, 'curl -s 127.0.0.1:10249/proxyMode')
 
 const fromPod = (command: string) =>
   lab.ssh(file, 'w-1', `nsenter --net -t $(pgrep -f '^/agnhost netexec') ${command}`)
@@ -33,7 +33,7 @@ const fromPod = (command: string) =>
 beforeAll(() => lab.upTwice(file))
 
 it('kube-proxy serves with iptables', async () => {
-  for (const host of machines) expect(await modeOn(host.name)).toBe('iptables')
+  for (const host of machines) expect(await readProxyMode(host.name)).toBe('iptables')
   expect(
     await lab.ssh(
       file,
@@ -44,9 +44,9 @@ it('kube-proxy serves with iptables', async () => {
 })
 
 it('behind a firewall, Services work, and one without pods rejects connections', async () => {
-  const close = 'for program in iptables ip6tables; do $program -P FORWARD DROP; done'
+  const dropForwarding = 'for program in iptables ip6tables; do $program -P FORWARD DROP; done'
   for (const host of ['w-1', 'w-2']) {
-    await lab.ssh(file, host, `${close}; systemctl restart quorate-network.service`)
+    await lab.ssh(file, host, `${dropForwarding}; systemctl restart quorate-network.service`)
   }
   await lab.ok(['check', file])
 
@@ -87,7 +87,7 @@ it('the mode changes only to nftables, which leaves no previous rule, and fails 
   expect(await lab.ssh(file, 'w-2', 'sort -u /run/results')).toBe('0\n')
 
   for (const host of machines) {
-    expect(await modeOn(host.name)).toBe('nftables')
+    expect(await readProxyMode(host.name)).toBe('nftables')
     expect(await lab.ssh(file, host.name, 'iptables-save; ip6tables-save')).not.toContain('KUBE-S')
   }
 

@@ -16,7 +16,7 @@ const lab = clusters(name)
 // A shallow or partial clone lacks the commit, and git must not fetch it.
 const gitEnv = { ...process.env, GIT_NO_LAZY_FETCH: '1' }
 
-const has = (release: string): boolean =>
+const hasCommit = (release: string): boolean =>
   spawnSync('git', ['cat-file', '-e', `${release}:package.json`], { cwd: repository, env: gitEnv })
     .status === 0
 
@@ -45,7 +45,7 @@ const buildRelease = (release: string): ((...args: string[]) => unknown) => {
 it.for(['91f987d', 'feb05c69', '18df0d12'])(
   'a running lab of %s is taken over without a failed request',
   async (release, { skip }) => {
-    skip(!has(release))
+    skip(!hasCommit(release))
     const file = lab.write(
       name,
       renderInitialClusterFile({ name, controlPlanes: 3, workers: 1, balancers: 0, zones: 3 }),
@@ -54,8 +54,8 @@ it.for(['91f987d', 'feb05c69', '18df0d12'])(
     buildRelease(release)('up', file, '--source', 'modules')
     await lab.ok(['bundle', 'build', '--source', 'modules'])
 
-    const programs = () => lab.ssh(file, 'w-1', 'stat -c %i /usr/local/bin/*')
-    const installed = await programs()
+    const readBinaryInodes = () => lab.ssh(file, 'w-1', 'stat -c %i /usr/local/bin/*')
+    const inodesBefore = await readBinaryInodes()
     const writer = await startWriter(lab, file, '10.99.0.10')
     await lab.upTwice(file)
 
@@ -78,20 +78,20 @@ it.for(['91f987d', 'feb05c69', '18df0d12'])(
       Array(3).fill(getComponentImage('etcd').reference),
     )
     expect(out.split(' ')).toContain(getComponentImage('coredns').reference)
-    expect(await programs()).toBe(installed)
+    expect(await readBinaryInodes()).toBe(inodesBefore)
 
     await lab.down(name)
   },
 )
 
-it.skipIf(!has('feb05c69'))(
-  'a hardened lab of feb05c69 keeps its Secrets, edits and images, and loses what leaves its file',
+it.skipIf(!hasCommit('feb05c69'))(
+  'a hardened lab of feb05c69 keeps its Secrets, edits and images, and loses objects that are removed from its manifest',
   async () => {
     const release = buildRelease('feb05c69')
     const object = (kind: string, name: string, rest: object = {}): string =>
       JSON.stringify({ apiVersion: 'v1', kind, metadata: { name, namespace: 'default' }, ...rest })
 
-    const staying = [
+    const keptObjects = [
       object('ConfigMap', 'settings', { data: { colour: 'blue' } }),
       object('Secret', 'login', { stringData: { word: 'sesame' } }),
     ]
@@ -101,7 +101,7 @@ it.skipIf(!has('feb05c69'))(
     const file = lab.file(name, {
       security: { profile: 'hardened' },
       metrics: { enabled: true },
-      addons: { manifests: [writeManifest([...staying, object('ConfigMap', 'leaving')])] },
+      addons: { manifests: [writeManifest([...keptObjects, object('ConfigMap', 'leaving')])] },
       machines: [machine('cp-1', 21, ['control-plane', 'etcd', 'balancer', 'worker'])],
     })
 
@@ -121,15 +121,15 @@ it.skipIf(!has('feb05c69'))(
     await lab.ssh(file, 'cp-1', "echo '# by hand' >> /etc/haproxy/haproxy.cfg")
     await lab.kubectl(file, 'patch', 'configmap', 'settings', '-p', '{"data":{"colour":"red"}}')
 
-    const keys = () =>
+    const hashKeys = () =>
       lab.ssh(
         file,
         'cp-1',
         'cd /etc/kubernetes; sha256sum encryption-keys.json pki/*.key pki/etcd/*.key',
       )
 
-    const before = await keys()
-    writeManifest(staying)
+    const before = await hashKeys()
+    writeManifest(keptObjects)
     await lab.upTwice(file)
     const get = async (...args: string[]): Promise<string> =>
       (await lab.kubectl(file, 'get', ...args)).out
@@ -141,20 +141,20 @@ it.skipIf(!has('feb05c69'))(
     expect(await lab.ssh(file, 'cp-1', 'ctr -n k8s.io images list -q')).toContain(
       'example.com/app:1',
     )
-    expect(await keys()).toBe(before)
+    expect(await hashKeys()).toBe(before)
 
     const events = eventsIn(getJournalPath(name, 'lab', lab.state))
-    const ups = events
+    const upRuns = events
       .filter(({ verb, type }) => type === 'run.started' && verb === 'up')
       .map(({ run }) => run)
 
     // The journal also has the runs of the tests before.
-    const [first, ...later] = ups.slice(-3)
-    const stepsIn = (runs: readonly string[]): string[] =>
+    const [firstRun, ...laterRuns] = upRuns.slice(-3)
+    const listSteps = (runs: readonly string[]): string[] =>
       events.flatMap(({ run, step }) => (step && runs.includes(run) ? [step] : []))
 
-    expect(stepsIn([first])).toContain('control-plane/start/cp-1')
-    expect(stepsIn([first]).filter((step) => !stepsIn(later).includes(step))).toEqual([])
+    expect(listSteps([firstRun])).toContain('control-plane/start/cp-1')
+    expect(listSteps([firstRun]).filter((step) => !listSteps(laterRuns).includes(step))).toEqual([])
 
     await lab.down(name)
   },

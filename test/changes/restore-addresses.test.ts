@@ -6,17 +6,21 @@ import { clusters, machine } from '../e2e/clusters.js'
 const name = 't-addresses'
 const { cwd, file, ok, kubectl, ssh, settled, down } = clusters(name)
 
-const at = (controlPlane: number, first: number, second: number): string =>
+const fileWithAddresses = (
+  controlPlane: number,
+  firstWorker: number,
+  secondWorker: number,
+): string =>
   file(name, {
     machines: [
       machine('cp-1', controlPlane, ['control-plane', 'etcd', 'balancer']),
-      machine('w-1', first, ['worker']),
-      machine('w-2', second, ['worker']),
+      machine('w-1', firstWorker, ['worker']),
+      machine('w-2', secondWorker, ['worker']),
     ],
   })
 
 it('restores a backup on machines with new and swapped addresses, with the settings and pods of their nodes', async () => {
-  const path = at(21, 31, 32)
+  const path = fileWithAddresses(21, 31, 32)
   const read = async (...object: string[]) =>
     JSON.parse((await kubectl(path, 'get', ...object, '-o', 'json')).out)
 
@@ -40,7 +44,7 @@ it('restores a backup on machines with new and swapped addresses, with the setti
   const backup = JSON.parse((await ok(['backup', 'create', path, '--to', cwd, '-o', 'json'])).out)
   await down(name)
 
-  await ok(['restore', join(cwd, backup.name), at(24, 32, 31), '--yes', name])
+  await ok(['restore', join(cwd, backup.name), fileWithAddresses(24, 32, 31), '--yes', name])
   expect(await read('node', 'w-2')).toMatchObject({
     metadata: {
       labels: { disk: 'ssd', 'kubernetes.io/arch': nodeInfo.architecture },
@@ -52,13 +56,13 @@ it('restores a backup on machines with new and swapped addresses, with the setti
     },
   })
 
-  const addressOfPod = async () => (await read('pod', 'alone')).status.podIP
-  await expect.poll(addressOfPod, { timeout: 120_000, interval: 1000 }).toMatch(/^10\.244\.31\./)
+  const readPodAddress = async () => (await read('pod', 'alone')).status.podIP
+  await expect.poll(readPodAddress, { timeout: 120_000, interval: 1000 }).toMatch(/^10\.244\.31\./)
   expect(
     await ssh(
       path,
       'w-1',
-      `curl -sSf -m 5 --retry 10 --retry-all-errors http://${await addressOfPod()}:8080/hostname`,
+      `curl -sSf -m 5 --retry 10 --retry-all-errors http://${await readPodAddress()}:8080/hostname`,
     ),
   ).toBe('alone')
 

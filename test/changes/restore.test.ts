@@ -8,18 +8,18 @@ import { clusters, machine, whenNewCaSigns } from '../e2e/clusters.js'
 
 const name = 't-restore'
 const { cwd, file, killedAt, ok, run, ssh, kubectl, settled } = clusters(name, `${name}-proof`)
-const folder = '/var/backups/cluster'
+const backupDirectory = '/var/backups/cluster'
 const secretKey = await generateX25519Identity()
 
 const path = file(name, {
-  backup: { folder, recipients: [await identityToRecipient(secretKey)] },
+  backup: { folder: backupDirectory, recipients: [await identityToRecipient(secretKey)] },
   machines: [machine('cp-1', 11, ['control-plane', 'etcd', 'balancer', 'worker'])],
 })
 
 const backups = join(cwd, 'backups')
 const write = (label: string): Promise<unknown> => kubectl(path, 'create', 'configmap', label)
 
-const written = async (): Promise<string[]> =>
+const listWrittenConfigMaps = async (): Promise<string[]> =>
   (await kubectl(path, 'get', 'configmaps', '-o', 'name')).out
     .split('\n')
     .filter((line) => line.includes('written-'))
@@ -37,17 +37,17 @@ describe('a cluster', () => {
 
     const { err } = await ok(['restore', snapshot, path, '--yes', name])
     expect(err).not.toContain('cannot tell whether')
-    expect(await written()).toEqual(['written-1'])
+    expect(await listWrittenConfigMaps()).toEqual(['written-1'])
     expect(
       await ssh(
         path,
         'cp-1',
-        `mkdir -p ${folder} && systemctl start quorate-backup && ls ${folder} && rm ${folder}/*`,
+        `mkdir -p ${backupDirectory} && systemctl start quorate-backup && ls ${backupDirectory} && rm ${backupDirectory}/*`,
       ),
     ).toMatch(/^(\S+\.age)\n\1\.scheduled\n$/)
   })
 
-  it('gets new certificate authorities, while its pods continue', async () => {
+  it('gets new CAs while its pods keep running', async () => {
     await write('written-2')
     // The backup contains an alarm, which a later restore must not bring back.
     const etcd =
@@ -67,10 +67,10 @@ describe('a cluster', () => {
     await ok(['etcd', 'defrag', path])
     await ok(['up', path])
 
-    const old = join(cwd, 'old.conf')
-    writeFileSync(old, (await ok(['kubeconfig', path])).out)
+    const oldKubeconfig = join(cwd, 'old.conf')
+    writeFileSync(oldKubeconfig, (await ok(['kubeconfig', path])).out)
 
-    const pods = async (): Promise<string> =>
+    const readDnsContainers = async (): Promise<string> =>
       (
         await kubectl(
           path,
@@ -84,33 +84,33 @@ describe('a cluster', () => {
         )
       ).out
 
-    const before = await pods()
+    const before = await readDnsContainers()
     const rotate = ['certs', 'rotate-ca', path, '--yes', name]
     await killedAt(rotate, whenNewCaSigns())
 
-    const meanwhile = await ok(['backup', 'create', path, '--to', join(cwd, 'meanwhile')])
-    expect(meanwhile.err).toContain(
+    const interimBackup = await ok(['backup', 'create', path, '--to', join(cwd, 'meanwhile')])
+    expect(interimBackup.err).toContain(
       'was not completed, so the backup has the cluster file from before it',
     )
 
     await ok(rotate)
-    const refused = await run([
+    const result = await run([
       'kubectl',
       '--file',
       path,
       '--',
       '--kubeconfig',
-      old,
+      oldKubeconfig,
       'get',
       'nodes',
     ])
 
-    expect([refused.exit, refused.err]).toEqual([
+    expect([result.exit, result.err]).toEqual([
       1,
       expect.stringMatching(/unknown authority|Unauthorized|provide credentials/),
     ])
     // CoreDNS was not restarted, and learns of a new Service.
-    expect(await pods()).toBe(before)
+    expect(await readDnsContainers()).toBe(before)
 
     await kubectl(
       path,
@@ -125,9 +125,10 @@ describe('a cluster', () => {
     const dial = `curl -s "http://$(kubectl -n quorate-system get pods -o jsonpath='{.items[0].status.podIP}'):8080/dial?host=later.default.svc.cluster.local&port=80&protocol=http&request=hostname&tries=1"`
     // Its watch broke when the last API server restarted, and connects again with increasing
     // delays.
-    const answer = () => ssh(path, 'cp-1', `export KUBECONFIG=/etc/kubernetes/admin.conf; ${dial}`)
-    const known = async () => ((await answer()).includes('probe-') ? true : undefined)
-    expect(await until({ everyMs: 1000, withinMs: 45_000 }, known, () => false)).toBe(true)
+    const queryService = () =>
+      ssh(path, 'cp-1', `export KUBECONFIG=/etc/kubernetes/admin.conf; ${dial}`)
+    const isResolved = async () => ((await queryService()).includes('probe-') ? true : undefined)
+    expect(await until({ everyMs: 1000, withinMs: 45_000 }, isResolved, () => false)).toBe(true)
 
     await settled(path)
   })
@@ -137,11 +138,11 @@ describe('a cluster', () => {
     const [backup] = JSON.parse((await ok(['backup', 'list', backups, '-o', 'json'])).out) as {
       name: string
     }[]
-    const saved = join(backups, backup?.name ?? '')
-    const cut = join(backups, `cut-${backup?.name}`)
+    const backupPath = join(backups, backup?.name ?? '')
+    const truncatedPath = join(backups, `cut-${backup?.name}`)
 
-    writeFileSync(cut, readFileSync(saved).subarray(0, -100))
-    expect((await run(['restore', cut, '--yes', name])).err).toContain(
+    writeFileSync(truncatedPath, readFileSync(backupPath).subarray(0, -100))
+    expect((await run(['restore', truncatedPath, '--yes', name])).err).toContain(
       problemCodes['backup-damaged'],
     )
 
@@ -149,7 +150,7 @@ describe('a cluster', () => {
     // first.
     const versions: number[] = []
     for (const label of ['first', 'second']) {
-      await ok(['restore', saved, '--yes', name])
+      await ok(['restore', backupPath, '--yes', name])
       versions.push(
         Number(
           (
@@ -167,43 +168,46 @@ describe('a cluster', () => {
     }
 
     expect(versions[1]).toBeGreaterThan(versions[0] ?? Number.NaN)
-    expect(await written()).toEqual(['written-1', 'written-2'])
+    expect(await listWrittenConfigMaps()).toEqual(['written-1', 'written-2'])
 
     await settled(path)
-    // A control plane makes the scheduled backups itself, in the same format.
-    const scheduled = join(cwd, 'scheduled.tar.gz.age')
-    const made = await ssh(
+
+    // A control plane creates the scheduled backups itself, in the same format.
+    const scheduledPath = join(cwd, 'scheduled.tar.gz.age')
+    const encodedBackup = await ssh(
       path,
       'cp-1',
-      `mkdir -p ${folder} && systemctl start quorate-backup && base64 ${folder}/*.age`,
+      `mkdir -p ${backupDirectory} && systemctl start quorate-backup && base64 ${backupDirectory}/*.age`,
     )
 
-    writeFileSync(scheduled, Buffer.from(made, 'base64'))
+    writeFileSync(scheduledPath, Buffer.from(encodedBackup, 'base64'))
     writeFileSync(join(cwd, 'key.txt'), secretKey)
 
     const { etcd } = JSON.parse(
-      (await ok(['backup', 'verify', scheduled, '--key', join(cwd, 'key.txt'), '-o', 'json'])).out,
+      (await ok(['backup', 'verify', scheduledPath, '--key', join(cwd, 'key.txt'), '-o', 'json']))
+        .out,
     )
     expect(etcd.objects).toBeGreaterThan(100)
 
     // A control plane renews its certificates itself. Here, they count as expiring soon.
-    const endOf = 'openssl x509 -noout -enddate -in /etc/kubernetes/pki/apiserver.crt'
-    const renewed = await ssh(
+    const printExpiry = 'openssl x509 -noout -enddate -in /etc/kubernetes/pki/apiserver.crt'
+    const expiryDates = await ssh(
       path,
       'cp-1',
-      `${endOf}; sleep 1; RENEW_SECONDS=34560000 LIFE_SECONDS=31536000 CONFIG=/etc/kubernetes/kubeadm.yaml /usr/local/libexec/quorate/renew-certificates >&2 && ${endOf}`,
+      `${printExpiry}; sleep 1; RENEW_SECONDS=34560000 LIFE_SECONDS=31536000 CONFIG=/etc/kubernetes/kubeadm.yaml /usr/local/libexec/quorate/renew-certificates >&2 && ${printExpiry}`,
     )
 
-    expect(new Set(renewed.trim().split('\n')).size).toBe(2)
+    expect(new Set(expiryDates.trim().split('\n')).size).toBe(2)
 
     await ok(['check', path])
-    // The proof creates its own lab.
+
+    // The test restore creates its own lab.
     await ok(['down', name])
 
-    const proof = JSON.parse(
-      (await ok(['backup', 'verify', '--restore', saved, '-o', 'json'])).out,
+    const testRestore = JSON.parse(
+      (await ok(['backup', 'verify', '--restore', backupPath, '-o', 'json'])).out,
     ) as { checks: number }
-    expect(proof.checks).toBeGreaterThan(20)
+    expect(testRestore.checks).toBeGreaterThan(20)
     expect(JSON.parse((await ok(['backup', 'list', backups, '-o', 'json'])).out)).toContainEqual(
       expect.objectContaining({ name: backup?.name, provenAt: expect.any(String) }),
     )

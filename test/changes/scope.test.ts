@@ -14,19 +14,24 @@ const env = { PATH: `${dirname(await findHelm())}:${process.env.PATH}` }
 const run = (...args) => lab.run(args, { env })
 const ok = (...args) => lab.ok(args, { env })
 
-const [plane, worker] = [
+const [controlPlane, worker] = [
   machine('cp-1', 21, ['control-plane', 'etcd', 'balancer']),
   machine('w-1', 31, ['worker']),
 ]
 
 const addons = { manifests: ['shop.yaml'], charts: [{ name: 'till', path: 'till' }] }
 
-const file = (more = {}) =>
-  lab.file(name, { machines: [plane, worker], security: { profile: 'hardened' }, addons, ...more })
+const fileWith = (overrides = {}) =>
+  lab.file(name, {
+    machines: [controlPlane, worker],
+    security: { profile: 'hardened' },
+    addons,
+    ...overrides,
+  })
 
-const path = file()
+const path = fileWith()
 const get = async (...args) => (await lab.kubectl(path, 'get', ...args)).out
-const kubeletOf = (host) => lab.ssh(path, host, 'cat /var/lib/kubelet/config.yaml')
+const readKubeletConfig = (host) => lab.ssh(path, host, 'cat /var/lib/kubelet/config.yaml')
 
 const deployment = (app, image = pauseImage) =>
   stringify({
@@ -51,7 +56,7 @@ const writeAddons = (manifest, template) => {
  * Changes if a Deployment of the applications is created, changed or deleted, or if one of their
  * containers restarts.
  */
-const applications = () =>
+const readApplicationState = () =>
   Promise.all([
     get(
       'deployments',
@@ -71,33 +76,35 @@ beforeAll(async () => {
   )
   writeAddons(deployment('web'), deployment('till'))
   await ok('up', path)
-  before = await applications()
+  before = await readApplicationState()
 
   expect(before[1].split(' ')).toHaveLength(2)
 })
 
 describe('a setting with which the kubelet runs', () => {
-  const configurations = () => Promise.all(['cp-1', 'w-1'].map(kubeletOf))
+  const readKubeletConfigs = () => Promise.all(['cp-1', 'w-1'].map(readKubeletConfig))
 
-  const expectRolledBack = async (working, cause) => {
+  const expectRolledBack = async (workingConfigs, cause) => {
     const { exit, err } = await run('up', path)
     expect([exit, err]).toEqual([1, expect.stringMatching(cause)])
     expect(err).toMatch(/runs\s+again\s+with\s+the\s+previous/)
-    expect(await configurations()).toEqual(working)
+    expect(await readKubeletConfigs()).toEqual(workingConfigs)
 
-    await ok('check', file())
-    expect(await applications()).toEqual(before)
+    await ok('check', fileWith())
+    expect(await readApplicationState()).toEqual(before)
   }
 
   it('is rolled back on the first node if no pod starts', async () => {
-    const working = await configurations()
-    file({ kubelet: { config: { resolvConf: '/absent' } } })
-    await expectRolledBack(working, /cp-1.*\/absent\s+is\s+missing/s)
+    const workingConfigs = await readKubeletConfigs()
+    fileWith({ kubelet: { config: { resolvConf: '/absent' } } })
+    await expectRolledBack(workingConfigs, /cp-1.*\/absent\s+is\s+missing/s)
   })
 
   it('is rolled back if new pods resolve no names, also by the run after a killed one', async () => {
-    const working = await configurations()
-    file({ machines: [plane, { ...worker, kubelet: { config: { clusterDNS: ['127.0.0.9'] } } }] })
+    const workingConfigs = await readKubeletConfigs()
+    fileWith({
+      machines: [controlPlane, { ...worker, kubelet: { config: { clusterDNS: ['127.0.0.9'] } } }],
+    })
 
     const { pid, ended } = quorate(['up', path], { state: lab.state, cwd: lab.cwd, env })
     // Then the machine has nothing left to do, and only the verdict is missing.
@@ -108,16 +115,16 @@ describe('a setting with which the kubelet runs', () => {
       `timeout 600 sh -c 'until ${isChanged}; do sleep 0.5; done'`,
     )
 
-    const early = await Promise.race([ended, changed.then(() => undefined)])
-    expect(early, 'up has ended before it was killed').toBeUndefined()
+    const earlyExit = await Promise.race([ended, changed.then(() => undefined)])
+    expect(earlyExit, 'up exited before it was killed').toBeUndefined()
 
     process.kill(pid, 'SIGKILL')
     await ended
-    await expectRolledBack(working, /w-1.*new\s+pod\s+does\s+not\s+reach/s)
+    await expectRolledBack(workingConfigs, /w-1.*new\s+pod\s+does\s+not\s+reach/s)
   })
 
   it('is forgotten with the corrected file', async () => {
-    await ok('up', file())
+    await ok('up', fileWith())
     await lab.settled(path)
     expect(await get('pods', '-n', 'quorate-system')).not.toContain('trial')
   })
@@ -126,7 +133,7 @@ describe('a setting with which the kubelet runs', () => {
 describe('with unfinished edits in all files', () => {
   beforeAll(() => {
     writeAddons(deployment('draft'), deployment('till', 'localhost/absent'))
-    file({ kubelet: { config: { maxPods: 77 } } })
+    fileWith({ kubelet: { config: { maxPods: 77 } } })
   })
 
   it.each(['certs renew', 'secrets rotate-key'])(
@@ -134,8 +141,8 @@ describe('with unfinished edits in all files', () => {
     async (command) => {
       const { err } = await ok(...command.split(' '), path)
       expect(err).toMatch(/leaves out.*spec\.kubelet.*left as they are.*till.*quorate up/s)
-      expect(await kubeletOf('w-1')).not.toContain('maxPods: 77')
-      expect(await applications()).toEqual(before)
+      expect(await readKubeletConfig('w-1')).not.toContain('maxPods: 77')
+      expect(await readApplicationState()).toEqual(before)
     },
   )
 
@@ -143,11 +150,11 @@ describe('with unfinished edits in all files', () => {
     const { err } = await ok('machine', 'add', 'w-2', path)
     expect(err).toMatch(/also applies.*spec\.kubelet.*left as they are/s)
     expect(err).not.toMatch(/spec\.machines|is not tested/)
-    expect(await kubeletOf('w-1')).toContain('maxPods: 77')
-    expect(await applications()).toEqual(before)
+    expect(await readKubeletConfig('w-1')).toContain('maxPods: 77')
+    expect(await readApplicationState()).toEqual(before)
   })
 
-  const deployments = async () =>
+  const listDeployments = async () =>
     (await get('deployments', '-A', '-o', 'jsonpath={.items[*].metadata.name}')).split(' ').sort()
 
   let backup = ''
@@ -160,12 +167,12 @@ describe('with unfinished edits in all files', () => {
     writeAddons(deployment('draft'), deployment('till'))
     await ok('up', path)
 
-    expect(await deployments()).toEqual(['coredns', 'draft', 'till'])
+    expect(await listDeployments()).toEqual(['coredns', 'draft', 'till'])
   })
 
   it('restore ends with the objects of the backup, and says that the files differ', async () => {
     const { err } = await ok('restore', backup, path, '--yes', name)
     expect(err).toMatch(/left as they are.*quorate up/s)
-    expect(await deployments()).toEqual(['coredns', 'till', 'web'])
+    expect(await listDeployments()).toEqual(['coredns', 'till', 'web'])
   })
 })

@@ -7,13 +7,13 @@ import { clusters, machine, started } from '../e2e/clusters.js'
 const name = 't-separate-etcd'
 const { cwd, file, killedAt, kubectl, ok, run, settled, ssh, down } = clusters(name)
 
-describe('etcd on machines of its own', () => {
-  const planes = (more: Role[]) =>
-    [1, 2, 3].map((n) => machine(`c-${n}`, 20 + n, ['control-plane', 'balancer', ...more]))
+describe('etcd on dedicated machines', () => {
+  const buildControlPlanes = (extraRoles: Role[]) =>
+    [1, 2, 3].map((n) => machine(`c-${n}`, 20 + n, ['control-plane', 'balancer', ...extraRoles]))
 
   const members = [1, 2, 3].map((n) => machine(`e-${n}`, 14 + n, ['etcd']))
-  const stacked = file(name, { machines: planes(['etcd']) }, 'stacked')
-  const path = file(name, { machines: [...members, ...planes([])] })
+  const stacked = file(name, { machines: buildControlPlanes(['etcd']) }, 'stacked')
+  const path = file(name, { machines: [...members, ...buildControlPlanes([])] })
 
   /**
    * Applies the file. Clients that repeat a failed request once must not notice it. Returns the
@@ -34,10 +34,10 @@ describe('etcd on machines of its own', () => {
     return rows.map((row) => row.member).sort()
   }
 
-  const leftOn = (plane: string): Promise<string> =>
+  const readEtcdState = (host: string): Promise<string> =>
     ssh(
       path,
-      plane,
+      host,
       'ls /etc/kubernetes/manifests /var/lib/etcd; systemctl is-active quorate-api-gate || true',
     )
 
@@ -51,8 +51,8 @@ describe('etcd on machines of its own', () => {
 
     await killedAt(['up', path], started('control-plane/start'))
     expect(await moveTo(path)).toEqual(['e-1', 'e-2', 'e-3'])
-    for (const { name: plane } of planes([])) {
-      expect(await leftOn(plane)).not.toMatch(/etcd\.yaml|member|^active/m)
+    for (const { name: host } of buildControlPlanes([])) {
+      expect(await readEtcdState(host)).not.toMatch(/etcd\.yaml|member|^active/m)
     }
   })
 
@@ -72,7 +72,7 @@ describe('etcd on machines of its own', () => {
   })
 
   it('recovers with the data of one member, and is restored to a backup, while the API servers are on other machines', async () => {
-    const written = async (): Promise<string> =>
+    const listConfigMaps = async (): Promise<string> =>
       (await kubectl(path, 'get', 'configmaps', '-o', 'name')).out.replaceAll('configmap/', '')
 
     const backups = join(cwd, 'backups')
@@ -80,20 +80,20 @@ describe('etcd on machines of its own', () => {
     await ok(['backup', 'create', path, '--to', backups])
     await kubectl(path, 'create', 'configmap', 'later')
 
-    const lose =
+    const wipeMember =
       'systemctl kill -s KILL etcd; systemctl stop etcd; rm -rf /var/lib/etcd/member; systemctl start --no-block etcd'
-    await Promise.all(['e-2', 'e-3'].map((one) => ssh(path, one, lose)))
+    await Promise.all(['e-2', 'e-3'].map((host) => ssh(path, host, wipeMember)))
     await ok(['recover', path, '--yes', name])
 
-    expect(await written()).toMatch(/before\n.*later/s)
+    expect(await listConfigMaps()).toMatch(/before\n.*later/s)
 
     const [backup] = JSON.parse((await ok(['backup', 'list', backups, '-o', 'json'])).out) as {
       name: string
     }[]
     await ok(['restore', join(backups, backup?.name ?? ''), '--yes', name])
 
-    expect(await written()).not.toContain('later')
-    expect(await written()).toContain('before')
+    expect(await listConfigMaps()).not.toContain('later')
+    expect(await listConfigMaps()).toContain('before')
 
     await settled(path)
   })
@@ -101,14 +101,14 @@ describe('etcd on machines of its own', () => {
   it('replaces a member with corrupt data, after which etcd serves again', async () => {
     // Raises the alarm as etcd does when the hashes of the members differ.
     const credentials = '--cacert ca.crt --cert server.crt --key server.key'
-    const raise = `cd /etc/kubernetes/pki/etcd
+    const raiseAlarm = `cd /etc/kubernetes/pki/etcd
 ask() { curl -sf ${credentials} "https://10.99.0.16:2379/v3/maintenance/$1" -d "$2"; }
 id=$(ask status '{}' | sed 's/.*"member_id":"\\([0-9]*\\)".*/\\1/')
 ask alarm "{\\"action\\":\\"ACTIVATE\\",\\"memberID\\":\\"$id\\",\\"alarm\\":\\"CORRUPT\\"}"`
 
-    await ssh(path, 'e-2', raise)
-    const checked = await run(['check', path])
-    expect(checked.out + checked.err).toContain('quorate machine replace e-2')
+    await ssh(path, 'e-2', raiseAlarm)
+    const result = await run(['check', path])
+    expect(result.out + result.err).toContain('quorate machine replace e-2')
 
     await ok(['machine', 'replace', 'e-2', path])
     await kubectl(path, 'create', 'configmap', 'after')
@@ -118,8 +118,8 @@ ask alarm "{\\"action\\":\\"ACTIVATE\\",\\"memberID\\":\\"$id\\",\\"alarm\\":\\"
   it('gives its members back to the control planes, also after an interruption', async () => {
     await killedAt(['up', stacked], started('etcd/initialise'))
     expect(await moveTo(stacked)).toEqual(['c-1', 'c-2', 'c-3'])
-    for (const { name: plane } of planes([])) {
-      expect(await leftOn(plane)).toMatch(/etcd\.yaml.*member.*^active/ms)
+    for (const { name: host } of buildControlPlanes([])) {
+      expect(await readEtcdState(host)).toMatch(/etcd\.yaml.*member.*^active/ms)
     }
     expect(await ssh(stacked, 'c-2', 'systemctl is-active quorate-etcd-checks || true')).toBe(
       'inactive\n',

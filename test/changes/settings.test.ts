@@ -6,21 +6,21 @@ import { smallMachines, trialOf } from './settings/trial.js'
 
 const name = 't-settings'
 
-const trial = trialOf(name, settings, {
+const lab = trialOf(name, settings, {
   kubernetesVersion: 'v1.36.3',
   machines: smallMachines,
   etcd: { allowEvenMembers: true },
 })
 
-const { file, cwd, change } = trial
+const { file, cwd, change } = lab
 
 const withMachines = (machines: readonly object[]): Promise<void> => {
-  trial.base.machines = machines
-  return trial.apply(settings)
+  lab.base.machines = machines
+  return lab.apply(settings)
 }
 
 const stages = {
-  'added to a running cluster': () => trial.apply(settings),
+  'added to a running cluster': () => lab.apply(settings),
   'on a new control plane and a replaced worker': async () => {
     await withMachines([...smallMachines, machine('cp-2', 22, ['control-plane', 'etcd'])])
     await change('machine', 'replace', 'w-2', file, '--accept-loss')
@@ -28,7 +28,7 @@ const stages = {
   'after an upgrade': async () => {
     await withMachines(smallMachines)
     await change('upgrade', file, '--to', 'v1.37.3', '--accept-loss')
-    trial.base.kubernetesVersion = 'v1.37.3'
+    lab.base.kubernetesVersion = 'v1.37.3'
   },
   'after a restore': async () => {
     const backup = JSON.parse(
@@ -38,16 +38,16 @@ const stages = {
   },
 }
 
-beforeAll(trial.prepare)
+beforeAll(lab.prepare)
 
-// The settings are examined at the same time, so they wait with vi.waitFor: expect.poll would not
+// The settings are tested concurrently, so they wait with vi.waitFor: expect.poll would not
 // know its test.
 describe.each(Object.entries(stages))('a setting, %s', (_, begin) => {
   beforeAll(begin)
-  it.concurrent.each(settings)('has its effect: $name', (setting) => setting.expectOn(trial))
+  it.concurrent.each(settings)('has its effect: $name', (setting) => setting.expectOn(lab))
 })
 
 describe('a setting, removed from a running cluster', () => {
-  beforeAll(() => trial.apply([], '--accept-loss'))
-  it.concurrent.each(settings)('has no effect: $name', (setting) => setting.expectOff(trial))
+  beforeAll(() => lab.apply([], '--accept-loss'))
+  it.concurrent.each(settings)('has no effect: $name', (setting) => setting.expectOff(lab))
 })

@@ -5,10 +5,10 @@ import { fileURLToPath } from 'node:url'
 import { TestCa } from '../client/support/certificates.js'
 
 /**
- * Starts a program that is not quorate's in a lab's network namespace. It ends with the namespace.
- * Returns its process ID.
+ * Starts a process that quorate does not manage in a lab's network namespace. It stops when the
+ * namespace is removed. Returns its process ID.
  */
-const inside = (namespace: string, log: string, argv: readonly string[]): number => {
+const spawnInNamespace = (namespace: string, log: string, argv: readonly string[]): number => {
   const out = openSync(log, 'a')
   const child = spawn('nsenter', [`--net=/run/netns/${namespace}`, ...argv], {
     detached: true,
@@ -19,7 +19,7 @@ const inside = (namespace: string, log: string, argv: readonly string[]): number
   return child.pid
 }
 
-const giveAddress = (namespace: string, address: string): void => {
+const addAddress = (namespace: string, address: string): void => {
   execFileSync('ip', ['-n', namespace, 'address', 'add', `${address}/32`, 'dev', 'br0'])
 }
 
@@ -30,8 +30,8 @@ export const startBalancer = (
   address: string,
   servers: readonly string[],
 ): void => {
-  giveAddress(namespace, address)
-  inside(namespace, log, [
+  addAddress(namespace, address)
+  spawnInNamespace(namespace, log, [
     process.execPath,
     fileURLToPath(new URL('./balancer-child.mjs', import.meta.url)),
     address,
@@ -57,34 +57,34 @@ export const userEtcd = async (
   addresses: readonly string[],
 ): Promise<UserEtcd> => {
   mkdirSync(dir, { recursive: true })
-  const authority = await TestCa.make()
-  const server = await authority.leaf('etcd', {
+  const issuer = await TestCa.make()
+  const server = await issuer.leaf('etcd', {
     dns: ['localhost'],
     ip: [...addresses, '127.0.0.1'],
   })
-  const client = await authority.leaf('a cluster')
+  const client = await issuer.leaf('a cluster')
 
-  const file = (name: string, content: string): string => {
+  const writePrivateFile = (name: string, content: string): string => {
     writeFileSync(join(dir, name), content, { mode: 0o600 })
     return join(dir, name)
   }
 
   const [ca, cert, key] = [
-    file('ca.crt', authority.ca),
-    file('server.crt', server.cert),
-    file('server.key', server.key),
+    writePrivateFile('ca.crt', issuer.ca),
+    writePrivateFile('server.crt', server.cert),
+    writePrivateFile('server.key', server.key),
   ]
 
-  const list = addresses.map((a, i) => `e${i}=https://${a}:2380`).join(',')
+  const initialCluster = addresses.map((address, i) => `e${i}=https://${address}:2380`).join(',')
   return {
     caFile: ca,
-    certFile: file('client.crt', client.cert),
-    keyFile: file('client.key', client.key),
+    certFile: writePrivateFile('client.crt', client.cert),
+    keyFile: writePrivateFile('client.key', client.key),
     start: (namespace) =>
       addresses.map((address, i) => {
-        giveAddress(namespace, address)
-        const [own, peer] = [`https://${address}:2379`, `https://${address}:2380`]
-        return inside(namespace, join(dir, `e${i}.log`), [
+        addAddress(namespace, address)
+        const [clientUrl, peerUrl] = [`https://${address}:2379`, `https://${address}:2380`]
+        return spawnInNamespace(namespace, join(dir, `e${i}.log`), [
           ...[
             binary,
             '--name',
@@ -92,19 +92,19 @@ export const userEtcd = async (
             '--data-dir',
             join(dir, `e${i}`),
             '--initial-cluster',
-            list,
+            initialCluster,
             '--initial-cluster-token',
             dir,
           ],
           ...[
             '--listen-client-urls',
-            own,
+            clientUrl,
             '--advertise-client-urls',
-            own,
+            clientUrl,
             '--listen-peer-urls',
-            peer,
+            peerUrl,
             '--initial-advertise-peer-urls',
-            peer,
+            peerUrl,
           ],
           ...[
             '--client-cert-auth',

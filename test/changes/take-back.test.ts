@@ -15,18 +15,18 @@ const manifest = '/etc/kubernetes/manifests/kube-scheduler.yaml'
 
 describe('the static pods of a control plane', () => {
   const path = withFlags({})
-  const onAll = (script: string): Promise<string[]> =>
+  const runOnAll = (script: string): Promise<string[]> =>
     Promise.all(machines.map((machine) => ssh(path, machine.name, script)))
 
-  it('do not restart with a flag that their program cannot parse', async () => {
+  it('do not restart with a flag that their component cannot parse', async () => {
     await ok(['up', path])
-    const before = await onAll('pidof kube-apiserver')
+    const before = await runOnAll('pidof kube-apiserver')
     const { exit, err } = await run(['up', withFlags({ apiServer: { 'event-ttl': 'soon' } })])
     expect([exit, err]).toEqual([2, expect.stringMatching(/Q4520.*invalid argument "soon"/s)])
-    expect(await onAll('pidof kube-apiserver')).toEqual(before)
+    expect(await runOnAll('pidof kube-apiserver')).toEqual(before)
   })
 
-  it('get their previous manifests back if a program ends with an error, and the change stops there', async () => {
+  it('are rolled back if a component exits with an error, and the change stops there', async () => {
     const { exit, err } = await run([
       'up',
       withFlags({ apiServer: { 'audit-policy-file': '/absent' } }),
@@ -40,28 +40,30 @@ describe('the static pods of a control plane', () => {
     await ok(['check', withFlags({})])
   })
 
-  it('get them back without quorate', async () => {
+  it('are rolled back without quorate', async () => {
     let target = ''
-    const begun = 'until systemctl is-active --quiet quorate-restart; do sleep 0.1; done'
-    const killed = await run(
+    const waitForRestartStart =
+      'until systemctl is-active --quiet quorate-restart; do sleep 0.1; done'
+    const killedRun = await run(
       ['up', withFlags({ scheduler: { config: '/absent' } }), '-o', 'events'],
       {
         onEvent: (event, { pid }) => {
           if (target || !started('control-plane/start/')(event)) return
           target = event.machine
-          void ssh(path, target, begun).then(() => process.kill(pid, 'SIGKILL'))
+          void ssh(path, target, waitForRestartStart).then(() => process.kill(pid, 'SIGKILL'))
         },
       },
     )
 
-    expect(killed.out).not.toContain('"run.finished"')
+    expect(killedRun.out).not.toContain('"run.finished"')
 
-    const ended = 'while systemctl is-active --quiet quorate-restart; do sleep 0.5; done; sleep 2'
+    const waitForRestartEnd =
+      'while systemctl is-active --quiet quorate-restart; do sleep 0.5; done; sleep 2'
     expect(
       await ssh(
         path,
         target,
-        `${ended}; tail -n 1 /var/lib/quorate/restart/failure; grep -c absent ${manifest}; pidof kube-scheduler`,
+        `${waitForRestartEnd}; tail -n 1 /var/lib/quorate/restart/failure; grep -c absent ${manifest}; pidof kube-scheduler`,
       ),
     ).toMatch(/^taken-back healthy\n0\n\d+\n$/)
   })

@@ -12,7 +12,7 @@ import { ownersCluster, patience } from '../foreign/owner.js'
  * The steps of docs/tutorials/existing-cluster.md, on a cluster that kubeadm built. Each test needs
  * the one before.
  */
-const { start, run, ends, ok, killedAt, expectUndisturbed, ...on } = ownersCluster(
+const { start, run, ends, ok, killedAt, expectUndisturbed, ...owner } = ownersCluster(
   'three',
   't-taken-over',
 )
@@ -28,7 +28,7 @@ beforeAll(start)
 const drill = async (
   cluster: string,
 ): Promise<FaultReport & { exit: number; outageMs: number }> => {
-  const directory = mkdtempSync(join(on.cwd, 'drill-'))
+  const directory = mkdtempSync(join(owner.cwd, 'drill-'))
   const { exit, out, err } = await run([
     'drill',
     cluster,
@@ -42,26 +42,26 @@ const drill = async (
 
   expect([0, 4], err).toContain(exit)
 
-  const drilled = (
+  const faultReport = (
     JSON.parse(readFileSync(join(directory, 'report.json'), 'utf8')) as DrillReport
   ).faults.find(({ id }) => id === fault)
-  expect(drilled, out).toMatchObject({
+  expect(faultReport, out).toMatchObject({
     effectProof: { proven: true },
     undoProof: { proven: true },
     safety: { verdict: 'valid' },
   })
 
   return {
-    ...drilled,
+    ...faultReport,
     exit,
-    outageMs: drilled.measured.find(({ probe }) => probe === 'new connection').spanMs,
+    outageMs: faultReport.measured.find(({ probe }) => probe === 'new connection').spanMs,
   }
 }
 
-const filesOfHosts = (): Promise<string[]> =>
+const hashHostFiles = (): Promise<string[]> =>
   Promise.all(
-    on.hosts.map((host) =>
-      on.sh(
+    owner.hosts.map((host) =>
+      owner.sh(
         host.name,
         'find /etc /usr/local /opt /root /var/lib/quorate -xdev -type f -exec sha256sum {} + 2>&1 | sort -k2',
       ),
@@ -69,24 +69,24 @@ const filesOfHosts = (): Promise<string[]> =>
   )
 
 let files: string[]
-let predicted: Finding[]
+let predictions: Finding[]
 let firstOutageMs: number
 
 it('doctor predicts the outage', async () => {
-  files = await filesOfHosts()
+  files = await hashHostFiles()
   const { findings } = JSON.parse(await ends(4, ['doctor', '--ssh', ...logins, '-o', 'json'])) as {
     findings: Finding[]
   }
-  predicted = findings.filter(({ outages }) => outages?.some((outage) => outage.fault === fault))
+  predictions = findings.filter(({ outages }) => outages?.some((outage) => outage.fault === fault))
 
-  expect(predicted).toContainEqual(
+  expect(predictions).toContainEqual(
     expect.objectContaining({
       severity: 'error',
       host: 'lb-1',
       at: expect.objectContaining({ file: '/etc/haproxy/haproxy.cfg' }),
     }),
   )
-  expect(Math.max(...predicted.map(getLongestOutageMs))).toBeGreaterThanOrEqual(seriousOutageMs)
+  expect(Math.max(...predictions.map(getLongestOutageMs))).toBeGreaterThanOrEqual(seriousOutageMs)
   expect(JSON.stringify(findings)).not.toContain('k8s-vip1')
 })
 
@@ -96,24 +96,24 @@ it('a drill measures it, and leaves nothing behind', async () => {
   firstOutageMs = outageMs
   expect(outageMs).toBeGreaterThanOrEqual(seriousOutageMs)
   expect(exit).toBe(4)
-  expect(predicted.map(({ rule }) => rule)).toContain(explainedBy[0].rule)
+  expect(predictions.map(({ rule }) => rule)).toContain(explainedBy[0].rule)
 
   await vi.waitFor(
-    async () => expect(await on.kubectl('get namespaces -o name')).not.toContain('quorate'),
+    async () => expect(await owner.kubectl('get namespaces -o name')).not.toContain('quorate'),
     patience,
   )
   await vi.waitFor(expectUndisturbed, patience)
 
-  expect(await filesOfHosts()).toEqual(files)
+  expect(await hashHostFiles()).toEqual(files)
 })
 
 it('adopt changes nothing on the hosts', async () => {
   await ok('adopt', ...logins, '--name', name)
-  expect(await filesOfHosts()).toEqual(files)
+  expect(await hashHostFiles()).toEqual(files)
 })
 
 it('apply takes it over, also if it is killed, without a restart of the application or two holders of the virtual IP', async () => {
-  const stopWatching = watchHolders(on, balancers)
+  const stopWatching = watchHolders(owner, balancers)
   for (const step of ['takeover/files/', 'takeover/balancers', 'control-plane/start/']) {
     await killedAt(['apply', file], started(step))
   }
@@ -127,14 +127,14 @@ it('apply takes it over, also if it is killed, without a restart of the applicat
 
   expect(dns.failed).toBeLessThan(dns.requests / 100)
 
-  const created = async (app: string): Promise<number[]> =>
-    JSON.parse(await on.kubectl(`-n kube-system get pods -l k8s-app=${app} -o json`))
+  const listCreationTimes = async (app: string): Promise<number[]> =>
+    JSON.parse(await owner.kubectl(`-n kube-system get pods -l k8s-app=${app} -o json`))
       .items.filter(({ metadata }) => !metadata.deletionTimestamp)
       .map(({ metadata }) => Date.parse(metadata.creationTimestamp))
 
-  // Both are replaced. A node without kube-proxy would not find the new pods of CoreDNS.
-  expect(Math.min(...(await created('kube-dns')))).toBeGreaterThanOrEqual(
-    Math.max(...(await created('kube-proxy'))),
+  // Both are replaced. A node without kube-proxy would not find the new CoreDNS pods.
+  expect(Math.min(...(await listCreationTimes('kube-dns')))).toBeGreaterThanOrEqual(
+    Math.max(...(await listCreationTimes('kube-proxy'))),
   )
   expect(holders[0]).toBe('lb-1')
   expect(holders).not.toContain('lb-1+lb-2')
@@ -151,7 +151,7 @@ it('a second drill shows an outage at least five times shorter', async () => {
   await vi.waitFor(expectUndisturbed, patience)
 })
 
-it('the owner can go on with plain kubeadm', async () => {
-  await goOnWithKubeadm(on.sh)
+it('the user can continue with plain kubeadm', async () => {
+  await goOnWithKubeadm(owner.sh)
   await vi.waitFor(expectUndisturbed, patience)
 })

@@ -4,17 +4,17 @@ import { clusters, ids, machine, started } from '../e2e/clusters.js'
 
 const name = 't-three-machines'
 const { file, killedAt, ok, ssh, upTwice, down } = clusters(name)
-const everything: Role[] = ['control-plane', 'etcd', 'worker', 'balancer']
-const three = (roles: Role[]) => [1, 2, 3].map((n) => machine(`m-${n}`, 20 + n, roles))
+const allRoles: Role[] = ['control-plane', 'etcd', 'worker', 'balancer']
+const buildMachines = (roles: Role[]) => [1, 2, 3].map((n) => machine(`m-${n}`, 20 + n, roles))
 
 describe('three machines for everything', () => {
-  const haproxy = file(name, { machines: three(everything) })
-  const local = file(
+  const haproxy = file(name, { machines: buildMachines(allRoles) })
+  const nodeLocal = file(
     name,
     {
       balancer: 'node-local',
       endpoint: { address: '10.99.0.21' },
-      machines: three(['control-plane', 'etcd', 'worker']),
+      machines: buildMachines(['control-plane', 'etcd', 'worker']),
     },
     'node-local',
   )
@@ -24,10 +24,10 @@ describe('three machines for everything', () => {
   })
 
   it('do not need the API server on the machine with the virtual IP', async () => {
-    const seen = JSON.parse((await ok(['status', haproxy, '-o', 'json'])).out) as {
+    const before = JSON.parse((await ok(['status', haproxy, '-o', 'json'])).out) as {
       observed: { virtualIpHolders: string[] }
     }
-    const holder = seen.observed.virtualIpHolders[0] ?? ''
+    const holder = before.observed.virtualIpHolders[0] ?? ''
     const manifest = '/etc/kubernetes/manifests/kube-apiserver.yaml'
 
     await ssh(
@@ -47,16 +47,20 @@ describe('three machines for everything', () => {
   })
 
   it('change to nginx, and to a proxy on every node', async () => {
-    const nginx = file(name, { balancer: 'nginx-keepalived', machines: three(everything) }, 'nginx')
+    const nginx = file(
+      name,
+      { balancer: 'nginx-keepalived', machines: buildMachines(allRoles) },
+      'nginx',
+    )
     expect(ids(await upTwice(nginx))).not.toContain('balancer/backends')
     expect(await ssh(nginx, 'm-1', 'systemctl is-active nginx keepalived haproxy; true')).toBe(
       'active\nactive\ninactive\n',
     )
 
-    const checks = ids(await upTwice(local))
+    const checks = ids(await upTwice(nodeLocal))
     expect(checks).toContain('endpoint/from-nodes')
     expect(checks).not.toContain('virtual-ip/one-holder')
-    expect(await ssh(local, 'm-1', 'systemctl is-active nginx keepalived haproxy; true')).toBe(
+    expect(await ssh(nodeLocal, 'm-1', 'systemctl is-active nginx keepalived haproxy; true')).toBe(
       'inactive\ninactive\nactive\n',
     )
   })
@@ -64,13 +68,13 @@ describe('three machines for everything', () => {
   it('change to a virtual IP and back while a pod requests the API, with only short failures', async () => {
     const query = 'curl -sk -m 1 -o /dev/null -w "%{http_code}\\n" https://10.96.0.1/readyz'
     await ssh(
-      local,
+      nodeLocal,
       'm-2',
       `setsid sh -c 'while :; do ${query}; sleep 0.05; done > /root/asked' > /dev/null 2>&1 < /dev/null & echo $! > /root/asking`,
     )
 
-    for (const next of [haproxy, local]) await ok(['up', next, '-o', 'json'])
-    const codes = (await ssh(local, 'm-2', 'kill -- -$(cat /root/asking); cat /root/asked'))
+    for (const next of [haproxy, nodeLocal]) await ok(['up', next, '-o', 'json'])
+    const codes = (await ssh(nodeLocal, 'm-2', 'kill -- -$(cat /root/asking); cat /root/asked'))
       .trim()
       .split('\n')
 
@@ -85,15 +89,15 @@ describe('three machines for everything', () => {
     const kubectl =
       'kubectl --kubeconfig /etc/kubernetes/admin.conf --server https://10.99.0.21:6443 -n quorate-system'
     const expose = `${kubectl} expose service probe --name ${service} --port 80 --target-port 8080 -o jsonpath={.spec.clusterIP}`
-    const address = (await ssh(local, 'm-1', expose)).trim()
+    const address = (await ssh(nodeLocal, 'm-1', expose)).trim()
     const query = `curl -sS -m 1 --retry 30 --retry-delay 1 --retry-all-errors http://${address}/hostname`
 
     for (const node of ['m-1', 'm-2', 'm-3']) {
-      expect(await ssh(local, node, query), node).toMatch(/^probe-/)
+      expect(await ssh(nodeLocal, node, query), node).toMatch(/^probe-/)
     }
   }
 
-  const interimProxies = (path) =>
+  const readInterimProxyStates = (path) =>
     Promise.all(
       ['m-1', 'm-2', 'm-3'].map(async (node) =>
         (await ssh(path, node, 'systemctl is-active quorate-interim-proxy; true')).trim(),
@@ -102,35 +106,35 @@ describe('three machines for everything', () => {
 
   it('keep kube-proxy up to date if the change to a virtual IP stops before it has moved', async () => {
     await killedAt(['up', haproxy], started('balancer/start'))
-    expect(await interimProxies(haproxy)).toContain('active')
+    expect(await readInterimProxyStates(haproxy)).toContain('active')
 
     await reachNewService('towards-virtual-ip')
     await upTwice(haproxy)
-    expect(await interimProxies(haproxy)).toEqual(['inactive', 'inactive', 'inactive'])
+    expect(await readInterimProxyStates(haproxy)).toEqual(['inactive', 'inactive', 'inactive'])
   })
 
   it('keep kube-proxy up to date if the change back stops before the proxies have moved', async () => {
-    await killedAt(['up', local], started('cluster/kubeadm'))
-    expect(await interimProxies(local)).toContain('active')
+    await killedAt(['up', nodeLocal], started('cluster/kubeadm'))
+    expect(await readInterimProxyStates(nodeLocal)).toContain('active')
 
     await reachNewService('towards-node-local')
-    await upTwice(local)
-    expect(await interimProxies(local)).toEqual(['inactive', 'inactive', 'inactive'])
+    await upTwice(nodeLocal)
+    expect(await readInterimProxyStates(nodeLocal)).toEqual(['inactive', 'inactive', 'inactive'])
   })
 
   it('are removed', () => down(name))
 })
 
 describe('one control plane, and two workers that are the balancers', () => {
-  const plane = machine('m-1', 21, ['control-plane', 'etcd'])
-  const withWorkers = (roles: Role[]) => [plane, ...three(roles).slice(1)]
+  const controlPlane = machine('m-1', 21, ['control-plane', 'etcd'])
+  const withWorkers = (roles: Role[]) => [controlPlane, ...buildMachines(roles).slice(1)]
   const haproxy = file(name, { machines: withWorkers(['worker', 'balancer']) }, 'workers-haproxy')
 
-  const local = file(
+  const nodeLocal = file(
     name,
     {
       balancer: 'node-local',
-      endpoint: { address: plane.address },
+      endpoint: { address: controlPlane.address },
       machines: withWorkers(['worker']),
     },
     'workers-local',
@@ -138,7 +142,7 @@ describe('one control plane, and two workers that are the balancers', () => {
 
   it('change to a proxy on every node and back', async () => {
     await ok(['up', haproxy])
-    expect(ids(await upTwice(local))).toContain('endpoint/from-nodes')
+    expect(ids(await upTwice(nodeLocal))).toContain('endpoint/from-nodes')
     expect(ids(await upTwice(haproxy))).toContain('virtual-ip/one-holder')
   })
 

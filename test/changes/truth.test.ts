@@ -14,23 +14,23 @@ const text = renderInitialClusterFile({
 const file = write(name, text)
 
 /** The evidence of the checks that do not pass, by id. */
-const failures = async () => {
+const readFailures = async () => {
   const results = JSON.parse((await run(['check', file, '-o', 'json'])).out)
   return Object.fromEntries(
     results.filter(({ verdict }) => verdict !== 'True').map(({ id, evidence }) => [id, evidence]),
   )
 }
 
-const patiently = { timeout: 40_000, interval: 500 }
+const waitOptions = { timeout: 40_000, interval: 500 }
 const manifests = '/etc/kubernetes/manifests'
 
 describe('check', () => {
   it('passes for a new cluster', async () => {
     await ok(['up', file])
-    expect(await failures()).toEqual({})
+    expect(await readFailures()).toEqual({})
   })
 
-  it('names the programs and images that somebody has removed, and passes after up has restored them', async () => {
+  it('names the binaries and images that somebody has removed, and passes after up has restored them', async () => {
     await ssh(
       file,
       'w-1',
@@ -38,12 +38,12 @@ describe('check', () => {
     )
 
     await ssh(file, 'w-2', 'rm /usr/local/bin/kubelet /opt/cni/bin/ptp')
-    expect((await failures())['machines/startup']).toMatch(
+    expect((await readFailures())['machines/startup']).toMatch(
       /w-1: the image of kube-proxy.*w-2: \S+kubelet is missing.*lacks ptp/,
     )
 
     await ok(['up', file])
-    expect(await failures()).toEqual({})
+    expect(await readFailures()).toEqual({})
   })
 
   it('passes after up has registered a deleted node again, with all that volumes need', async () => {
@@ -55,7 +55,7 @@ describe('check', () => {
     await expect
       .poll(async () => (await kubectl(file, 'get', 'node', 'w-2', '-o', 'yaml')).out)
       .toContain('controller-managed-attach-detach')
-    await expect.poll(failures, patiently).toEqual({})
+    await expect.poll(readFailures, waitOptions).toEqual({})
   })
 
   it('prevents the reboot of a machine whose data is on a disk that was mounted by hand', async () => {
@@ -87,8 +87,8 @@ describe('check', () => {
     await restore()
     await ok(['up', withTtl('1h')])
 
-    const running = await ssh(file, 'cp-1', `rm ${certificate}; pidof kube-apiserver`)
-    expect((await failures())['machines/startup']).toContain('login.crt is missing')
+    const apiServerPid = await ssh(file, 'cp-1', `rm ${certificate}; pidof kube-apiserver`)
+    expect((await readFailures())['machines/startup']).toContain('login.crt is missing')
     expect((await run(['up', withTtl('2h')])).err).toMatch(/Q4358.*login\.crt/s)
 
     await restore()
@@ -96,7 +96,7 @@ describe('check', () => {
     await ssh(file, 'cp-1', `sed -i.before s/none/static/g ${state}`)
     expect((await run(['up', file])).err).toMatch(/Q4358.*cpu_manager_state/s)
     expect(await ssh(file, 'cp-1', `mv ${state}.before ${state}; pidof kube-apiserver`)).toBe(
-      running,
+      apiServerPid,
     )
 
     await ok(['up', file])
@@ -107,20 +107,20 @@ describe('check', () => {
     const slow = '[Unit]\\nDefaultDependencies=no\\n[Service]\\nType=oneshot\\nExecStart=sleep 3\\n'
     const disk =
       '[Unit]\\nRequires=slow.service\\nAfter=slow.service\\n[Mount]\\nWhat=none\\nWhere=/var/lib/etcd\\nType=tmpfs\\nOptions=nofail\\n'
-    const startOf = (unit: string): string =>
+    const printStartTime = (unit: string): string =>
       `$(systemctl show -P ActiveEnterTimestampMonotonic ${unit})`
 
     // One transaction, as during a boot.
     const script = `set -e; printf '${slow}' > /run/systemd/system/slow.service
       printf '${disk}' > /run/systemd/system/var-lib-etcd.mount
       systemctl stop kubelet; umount /var/lib/etcd; systemctl daemon-reload; systemctl start var-lib-etcd.mount kubelet.service
-      echo $((${startOf('kubelet.service')} - ${startOf('var-lib-etcd.mount')}))`
+      echo $((${printStartTime('kubelet.service')} - ${printStartTime('var-lib-etcd.mount')}))`
 
     expect(Number(await ssh(file, 'w-2', script))).toBeGreaterThan(0)
-    await expect.poll(failures, patiently).toEqual({})
+    await expect.poll(readFailures, waitOptions).toEqual({})
   })
 
-  it('passes after what an owner may do', async () => {
+  it('passes after legitimate changes by the user', async () => {
     await kubectl(file, 'create', 'quota', 'none', '-n', 'quorate-system', '--hard=pods=0')
     // Admission ignores a quota until its controller has written the status.
     await kubectl(
@@ -137,7 +137,7 @@ describe('check', () => {
     await kubectl(file, 'taint', 'node', 'w-2', 'dedicated=db:NoExecute')
 
     // CoreDNS prefers workers.
-    const nodesOfDns = [
+    const dnsNodesArgs = [
       'get',
       'pods',
       '-n',
@@ -148,11 +148,13 @@ describe('check', () => {
       'jsonpath={..nodeName}',
     ]
 
-    await expect.poll(async () => (await kubectl(file, ...nodesOfDns)).out, patiently).toBe('w-1')
+    await expect
+      .poll(async () => (await kubectl(file, ...dnsNodesArgs)).out, waitOptions)
+      .toBe('w-1')
 
     await kubectl(file, 'cordon', 'w-1')
     await kubectl(file, 'delete', 'pods', '--all', '-n', 'quorate-system')
-    await expect.poll(failures, patiently).toEqual({})
+    await expect.poll(readFailures, waitOptions).toEqual({})
     expect((await ok(['check', file])).out).toMatch(
       /note: a policy refuses the test pod of w-1: exceeded quota/,
     )
@@ -174,12 +176,12 @@ describe('check', () => {
       `cp ${manifests}/kube-scheduler.yaml ${manifests}/kube-scheduler.yaml.bak`,
     )
 
-    const found = await failures()
-    expect(found['cluster/objects']).toBe('ConfigMap kube-system/kube-proxy')
-    expect(found['machines/startup']).toMatch(
+    const failures = await readFailures()
+    expect(failures['cluster/objects']).toBe('ConfigMap kube-system/kube-proxy')
+    expect(failures['machines/startup']).toMatch(
       /lb-1: haproxy rejects.*lb-2: keepalived rejects.*w-1: kubelet.service is disabled/,
     )
-    expect(found['machines/current']).toMatch(
+    expect(failures['machines/current']).toMatch(
       /cp-1: \S+yaml.bak also declares kube-scheduler.*w-1: kubelet has not read/,
     )
   })
@@ -197,7 +199,7 @@ describe('check', () => {
     )
 
     await expect
-      .poll(async () => (await failures())['nodes/services'], patiently)
+      .poll(async () => (await readFailures())['nodes/services'], waitOptions)
       .toBe('cp-1: kube-proxy is not running')
   })
 })

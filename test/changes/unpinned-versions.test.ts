@@ -6,7 +6,7 @@ import { getStateDir } from '../../src/operate/state/state.js'
 import { kubernetesOfConda } from '../conda.js'
 import { clusters, machine, started } from '../e2e/clusters.js'
 
-// To try other versions, name at least two directories with their programs, the oldest first,
+// To try other versions, name at least two directories with their binaries, the oldest first,
 // separated by colons. Neighbours differ by at most one minor version.
 const directories = process.env.QUORATE_TEST_KUBERNETES?.split(':') ?? [
   await kubernetesOfConda('1.34.0'),
@@ -20,7 +20,7 @@ const versions = directories.map((directory) =>
 const name = 't-unpinned'
 const { state, ok, run, file, upTwice, killedAt, kubectl, ssh, down } = clusters(name)
 
-describe('a cluster with programs from directories', () => {
+describe('a cluster with binaries from directories', () => {
   const machines = [
     machine('cp-1', 21, ['control-plane', 'etcd', 'balancer']),
     machine('w-1', 31, ['worker']),
@@ -29,27 +29,31 @@ describe('a cluster with programs from directories', () => {
 
   const path = file(name, { kubernetesVersion: versions[0], machines })
   const recordPath = getStateDir(name, 'lab', state).cluster
-  const recorded = () => JSON.parse(readFileSync(recordPath, 'utf8')).kubernetesDigests
+  const readRecordedDigests = () => JSON.parse(readFileSync(recordPath, 'utf8')).kubernetesDigests
 
-  const digests = (...desired: string[]) => {
+  const computeDigests = (...desired: string[]) => {
     const script =
       'sha256sum kube-apiserver kube-controller-manager kube-proxy kube-scheduler kubeadm kubectl kubelet | sha256sum'
-    const digestIn = (cwd: string) =>
+    const hashBinaries = (cwd: string) =>
       `sha256:${execFileSync('sh', ['-c', script], { cwd, encoding: 'utf8' }).slice(0, 64)}`
 
     return Object.fromEntries(
-      desired.map((version) => [version, digestIn(directories[versions.indexOf(version)])]),
+      desired.map((version) => [version, hashBinaries(directories[versions.indexOf(version)])]),
     )
   }
 
-  const nodes = async (field: string) =>
+  const readNodeFields = async (field: string) =>
     (await kubectl(path, 'get', 'nodes', '-o', `jsonpath={range .items[*]}{.${field}},{end}`)).out
       .split(',')
       .slice(0, -1)
 
   const expectRunning = async (version: string): Promise<void> => {
-    expect(await nodes('status.nodeInfo.kubeletVersion')).toEqual([version, version, version])
-    expect(await nodes('spec.unschedulable')).toEqual(['', '', ''])
+    expect(await readNodeFields('status.nodeInfo.kubeletVersion')).toEqual([
+      version,
+      version,
+      version,
+    ])
+    expect(await readNodeFields('spec.unschedulable')).toEqual(['', '', ''])
     expect(
       JSON.parse((await kubectl(path, 'version', '-o', 'json')).out).serverVersion.gitVersion,
     ).toBe(version)
@@ -59,39 +63,45 @@ describe('a cluster with programs from directories', () => {
     )
   }
 
-  it('comes up, and records the digest of its programs', async () => {
+  it('comes up, and records the digest of its binaries', async () => {
     for (const [n, directory] of directories.entries()) {
       await ok(['bundle', 'build', versions[n], '--from', directory, '--source', 'modules'])
     }
     await upTwice(path)
     await expectRunning(versions[0])
-    expect(recorded()).toEqual(digests(versions[0]))
+    expect(readRecordedDigests()).toEqual(computeDigests(versions[0]))
   })
 
-  it('refuses programs with another digest than the recorded one', async () => {
+  it('refuses binaries with another digest than the recorded one', async () => {
     const text = readFileSync(recordPath, 'utf8')
-    writeFileSync(recordPath, text.replace(recorded()[versions[0]], `sha256:${'0'.repeat(64)}`))
+    writeFileSync(
+      recordPath,
+      text.replace(readRecordedDigests()[versions[0]], `sha256:${'0'.repeat(64)}`),
+    )
 
-    const refused = await run(['up', path])
+    const result = await run(['up', path])
     writeFileSync(recordPath, text)
-    expect([refused.exit, refused.err]).toEqual([1, expect.stringContaining('Q2016')])
+    expect([result.exit, result.err]).toEqual([1, expect.stringContaining('Q2016')])
   })
 
   it('stops an upgrade at a worker on which new pods fail, and cordons it', async () => {
-    const broken = { ...machines[1], kubelet: { config: { clusterDNS: ['127.0.0.9'] } } }
-    file(name, { kubernetesVersion: versions[0], machines: [machines[0], broken, machines[2]] })
+    const brokenWorker = { ...machines[1], kubelet: { config: { clusterDNS: ['127.0.0.9'] } } }
+    file(name, {
+      kubernetesVersion: versions[0],
+      machines: [machines[0], brokenWorker, machines[2]],
+    })
 
     const { exit, err } = await run(['upgrade', path, '--to', versions[1]])
     expect([exit, err]).toEqual([
       1,
       expect.stringMatching(/Q4338.*new\s+pod\s+does\s+not\s+reach/s),
     ])
-    expect(await nodes('status.nodeInfo.kubeletVersion')).toEqual([
+    expect(await readNodeFields('status.nodeInfo.kubeletVersion')).toEqual([
       versions[1],
       versions[1],
       versions[0],
     ])
-    expect(await nodes('spec.unschedulable')).toEqual(['', 'true', ''])
+    expect(await readNodeFields('spec.unschedulable')).toEqual(['', 'true', ''])
 
     file(name, { kubernetesVersion: versions[1], machines })
   })
@@ -103,14 +113,16 @@ describe('a cluster with programs from directories', () => {
       await killedAt(upgrade, started('machines/install/w-2'))
       await ok(upgrade)
       await expectRunning(version)
-      expect(recorded()).toEqual(digests(versions[versions.indexOf(version) - 1], version))
+      expect(readRecordedDigests()).toEqual(
+        computeDigests(versions[versions.indexOf(version) - 1], version),
+      )
     },
   )
 
-  it('returns to the version before', async () => {
+  it('returns to the previous version', async () => {
     await ok(['upgrade', path, '--back'])
     await expectRunning(versions.at(-2))
-    expect(recorded()).toEqual(digests(versions.at(-2)))
+    expect(readRecordedDigests()).toEqual(computeDigests(versions.at(-2)))
   })
 
   it('leaves nothing behind', () => down(name))

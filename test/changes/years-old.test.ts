@@ -5,35 +5,36 @@ import { waitForPods } from '../foreign/build.js'
 import { ownersCluster, patience } from '../foreign/owner.js'
 import { bundled } from '../foreign/releases.js'
 
-/** A cluster of kubeadm with what years of use leave behind. Each test needs the one before. */
-const { start, ok, expectUndisturbed, ...on } = ownersCluster('pair', 't-years-old', bundled)
+/** A kubeadm cluster with what years of use leave behind. Each test needs the one before. */
+const { start, ok, expectUndisturbed, ...cluster } = ownersCluster('pair', 't-years-old', bundled)
 const file = 'shop.yaml'
 
 const expire = (from: string, key: string, to: string) =>
   `openssl x509 -in ${from} -signkey ${key} -days 0 -out ended && mv ended ${to}`
 
-const kubeletOf = async (node: string) =>
-  JSON.parse(await on.kubectl(`get --raw /api/v1/nodes/${node}/proxy/configz`)).kubeletconfig
+const readKubeletConfig = async (node: string) =>
+  JSON.parse(await cluster.kubectl(`get --raw /api/v1/nodes/${node}/proxy/configz`)).kubeletconfig
 
-const bursts = () =>
-  Promise.all(['cp-1', 'w-1'].map(async (node) => (await kubeletOf(node)).eventBurst))
+const readEventBursts = () =>
+  Promise.all(['cp-1', 'w-1'].map(async (node) => (await readKubeletConfig(node)).eventBurst))
 
-const ownersFiles = () =>
-  on.sh(
+const hashUserFiles = () =>
+  cluster.sh(
     'cp-1',
     'cd /etc/kubernetes; sha256sum super-admin.conf pki/old/* tmp/*/* /etc/default/kubelet',
   )
 
-const hasMetrics = () => on.sh('w-1', 'curl -sf -m 5 -o /dev/null http://10.99.0.21:2381/metrics')
+const fetchEtcdMetrics = () =>
+  cluster.sh('w-1', 'curl -sf -m 5 -o /dev/null http://10.99.0.21:2381/metrics')
 let before: string
 
 beforeAll(async () => {
   await start()
-  await on.kubectl(
+  await cluster.kubectl(
     `-n kube-system get configmap kube-proxy -o yaml | sed 's/metricsBindAddress: ""/metricsBindAddress: 0.0.0.0:10249/' | kubectl replace -f -`,
   )
 
-  await on.sh(
+  await cluster.sh(
     'w-1',
     `cd /var/lib/kubelet/pki; ${expire('kubelet.crt', 'kubelet.key', 'kubelet.crt')}
     rm /etc/default/kubelet; mkdir -p /etc/systemd/system/kubelet.service.d
@@ -41,7 +42,7 @@ beforeAll(async () => {
     systemctl daemon-reload; systemctl restart kubelet`,
   )
 
-  await on.sh(
+  await cluster.sh(
     'cp-1',
     `cd /etc/kubernetes; mkdir -p pki/old tmp/kubeadm-backup-etcd-2024; echo data > tmp/kubeadm-backup-etcd-2024/db
     ${expire('pki/apiserver.crt', 'pki/apiserver.key', 'pki/old/apiserver.crt')}
@@ -49,21 +50,21 @@ beforeAll(async () => {
     sed 's#--listen-metrics-urls=.*#&,http://10.99.0.21:2381#' manifests/etcd.yaml > etcd.new; mv etcd.new manifests/etcd.yaml`,
   )
 
-  await vi.waitFor(hasMetrics, patience)
-  // The controllers end when their only etcd member restarts.
+  await vi.waitFor(fetchEtcdMetrics, patience)
+  // The controllers exit when their only etcd member restarts.
   const sinceMs = Date.now()
   for (const name of ['kube-scheduler', 'kube-controller-manager']) {
-    const renewal = async () =>
+    const readRenewTime = async () =>
       Date.parse(
-        await on.kubectl(`-n kube-system get lease ${name} -o jsonpath='{.spec.renewTime}'`),
+        await cluster.kubectl(`-n kube-system get lease ${name} -o jsonpath='{.spec.renewTime}'`),
       )
 
-    await vi.waitFor(async () => expect(await renewal()).toBeGreaterThan(sinceMs), patience)
+    await vi.waitFor(async () => expect(await readRenewTime()).toBeGreaterThan(sinceMs), patience)
   }
 
-  await waitForPods(on)
-  await vi.waitFor(async () => expect(await bursts()).toEqual([120, 120]), patience)
-  before = await ownersFiles()
+  await waitForPods(cluster)
+  await vi.waitFor(async () => expect(await readEventBursts()).toEqual([120, 120]), patience)
+  before = await hashUserFiles()
 })
 
 it('passes its checks while it is observed', async () => {
@@ -71,17 +72,17 @@ it('passes its checks while it is observed', async () => {
   await ok('check', 'shop')
 })
 
-it("is taken over with the owner's files and metrics, and then the flags in the cluster file count", async () => {
+it("is taken over with the user's files and metrics, and then the flags in the cluster file apply", async () => {
   await ok('adopt', 'root@cp-1', '--name', 'shop')
-  const path = join(on.cwd, file)
+  const path = join(cluster.cwd, file)
   writeFileSync(path, readFileSync(path, 'utf8').replace(/(event-burst: .?)120/, '$1130'))
   await ok('apply', file)
   await ok('check', file)
 
-  expect(await bursts()).toEqual([130, 130])
-  expect(await ownersFiles()).toBe(before)
+  expect(await readEventBursts()).toEqual([130, 130])
+  expect(await hashUserFiles()).toBe(before)
 
-  await hasMetrics()
+  await fetchEtcdMetrics()
   await expectUndisturbed()
   expect(JSON.parse(await ok('apply', file, '-o', 'json'))).toMatchObject({
     alreadyUp: true,
@@ -91,25 +92,25 @@ it("is taken over with the owner's files and metrics, and then the flags in the 
 
 it('renews its certificates', async () => {
   await ok('certs', 'renew', file)
-  expect(await ownersFiles()).toBe(before)
+  expect(await hashUserFiles()).toBe(before)
   await vi.waitFor(expectUndisturbed, patience)
 })
 
-it('goes back to the backup from before the takeover, which has an edit of the owner', async () => {
-  const state = join(on.cwd, 'state')
+it('goes back to the backup from before the takeover, which has a manual edit', async () => {
+  const state = join(cluster.cwd, 'state')
   const backup = readdirSync(state, { recursive: true }).find((path) =>
     /before-takeover.*\.age$/.test(path),
   )
-  await on.kubectl('-n shop create configmap later')
+  await cluster.kubectl('-n shop create configmap later')
 
-  const { exit, err } = await on.run(['restore', join(state, backup), '--yes', 'shop'])
+  const { exit, err } = await cluster.run(['restore', join(state, backup), '--yes', 'shop'])
   // The backup is older than spec.metrics.
   expect([exit, err]).toEqual([
     0,
     expect.stringMatching(/differ from the files.*quorate-metrics.*quorate apply/s),
   ])
-  expect(await on.kubectl('-n shop get configmaps -o name')).not.toContain('later')
-  expect(await on.kubectl('-n kube-system get configmap kube-proxy -o yaml')).toContain(
+  expect(await cluster.kubectl('-n shop get configmaps -o name')).not.toContain('later')
+  expect(await cluster.kubectl('-n kube-system get configmap kube-proxy -o yaml')).toContain(
     '0.0.0.0:10249',
   )
 

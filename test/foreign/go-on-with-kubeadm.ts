@@ -10,9 +10,9 @@ const [onEveryNode, once, renew, upgradeFirst, upgradeOthers, token, pack, join]
   ...page.matchAll(/^```sh\n(.*?)\n```$/gms),
 ].map(([, commands]) => commands)
 
-const patience = { timeout: 240_000, interval: 2000 }
-/** Machines that share a kernel fail checks of kubeadm that real ones pass. */
-const anyway = '--ignore-preflight-errors=all'
+const waitOptions = { timeout: 240_000, interval: 2000 }
+/** Machines that share a kernel fail kubeadm preflight checks that real ones pass. */
+const ignorePreflightErrors = '--ignore-preflight-errors=all'
 
 /**
  * Runs the commands of docs/how-to/go-on-with-kubeadm.md on a cluster that quorate has taken over.
@@ -21,12 +21,12 @@ const anyway = '--ignore-preflight-errors=all'
  */
 export const goOnWithKubeadm = async (
   sh: Shell,
-  planes = ['cp-1', 'cp-2', 'cp-3'],
+  controlPlanes = ['cp-1', 'cp-2', 'cp-3'],
   workers = ['w-1'],
 ): Promise<void> => {
-  const [first, last] = [planes[0], planes.at(-1)]
-  const kubectl = (words: string) =>
-    sh(first, `kubectl --kubeconfig /etc/kubernetes/admin.conf --request-timeout 20s ${words}`)
+  const [first, last] = [controlPlanes[0], controlPlanes.at(-1)]
+  const kubectl = (args: string) =>
+    sh(first, `kubectl --kubeconfig /etc/kubernetes/admin.conf --request-timeout 20s ${args}`)
 
   const waitForControlPlanes = () =>
     vi.waitFor(async () => {
@@ -35,25 +35,25 @@ export const goOnWithKubeadm = async (
         '-n kube-system wait pods -l tier=control-plane --for condition=Ready --timeout 0',
       )
 
-      expect(ready.trim().split('\n')).toHaveLength(4 * planes.length)
-    }, patience)
+      expect(ready.trim().split('\n')).toHaveLength(4 * controlPlanes.length)
+    }, waitOptions)
 
-  for (const node of [...planes, ...workers]) await sh(node, onEveryNode)
+  for (const node of [...controlPlanes, ...workers]) await sh(node, onEveryNode)
   await sh(first, `cd /root\n${once}`)
 
-  const serial = () =>
+  const readSerial = () =>
     sh(first, 'openssl x509 -noout -serial -in /etc/kubernetes/pki/apiserver.crt')
 
-  const before = await serial()
+  const before = await readSerial()
   await sh(first, renew)
-  expect(await serial()).not.toBe(before)
+  expect(await readSerial()).not.toBe(before)
 
   expect(
     await sh(first, upgradeFirst.replace('CoreDNSMigration', '$&,SystemVerification')),
   ).toContain('SUCCESS')
 
   await waitForControlPlanes()
-  await sh(planes[1], `${upgradeOthers} ${anyway}`)
+  await sh(controlPlanes[1], `${upgradeOthers} ${ignorePreflightErrors}`)
   await waitForControlPlanes()
 
   const address = await kubectl(`get pod -n kube-system etcd-${last} -o jsonpath={.status.hostIP}`)
@@ -61,7 +61,7 @@ export const goOnWithKubeadm = async (
   await kubectl(`delete node ${last}`)
 
   const archive = await sh(first, `${pack}\nbase64 /root/shared.tar.gz\nrm /root/shared.tar.gz`)
-  const command = `${(await sh(first, token)).trim()} ${anyway}`
+  const command = `${(await sh(first, token)).trim()} ${ignorePreflightErrors}`
   await sh(
     last,
     `echo '${archive}' | base64 -d > /root/shared.tar.gz\naddress=${address}\njoin='${command}'\n${join}\nrm /root/shared.tar.gz`,
@@ -73,6 +73,6 @@ export const goOnWithKubeadm = async (
       expect(await kubectl(`-n kube-system logs etcd-${last}`)).toContain(
         'ready to serve client requests',
       ),
-    patience,
+    waitOptions,
   )
 }

@@ -1,16 +1,14 @@
 import type { Plugin } from '../plugins/plugins.js'
 
-/** What the owner of a cluster has chosen, apart from its machines and its Kubernetes. */
+/** How the user has set up a cluster, apart from its machines and its Kubernetes version. */
 export interface Habits {
   /** Absent = files/network.yaml. Cilium replaces kube-proxy. */
   plugin?: Plugin
   /** How haproxy and keepalived run on the control planes, with port 8443. */
   entry?: 'services' | 'static pods'
-  /** Absent = that of kubeadm. */
+  /** Absent = kubeadm's layout. */
   layout?: 'kubespray'
-  /**
-   * A version of containerd 1, with its format of the configuration. Absent = that of the bundle.
-   */
+  /** A containerd 1.x version, with its configuration format. Absent = the bundled version. */
   containerd?: string
   cgroupDriver?: 'systemd'
   /** A user with sudo, in place of the login as root. */

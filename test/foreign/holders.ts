@@ -3,7 +3,7 @@ import { detectCgroups } from '../../src/lab/detect-cgroups.js'
 import { type Hosts, virtualIp } from './hosts.js'
 
 /** The process id of a machine's systemd on this computer. */
-const initOf = ({ lab }: Hosts, machine: string): number => {
+const findInitPid = ({ lab }: Hosts, machine: string): number => {
   const isInit = (pid: number): boolean => {
     try {
       return /^Name:\tsystemd\n[\s\S]*^NSpid:.*\t1$/m.test(
@@ -21,30 +21,34 @@ const initOf = ({ lab }: Hosts, machine: string): number => {
 }
 
 /**
- * Watches which machines have the virtual IP, from outside of them. The returned function ends this
- * and returns each change, such as ['lb-1', '', 'lb-2']; two holders at once are 'lb-1+lb-2'.
+ * Watches which machines have the virtual IP, from outside of them. The returned function stops
+ * watching and returns each change, such as ['lb-1', '', 'lb-2']; two holders at once are
+ * 'lb-1+lb-2'.
  */
-export const watchHolders = (on: Hosts, machines: readonly string[]): (() => string[]) => {
-  const tables = machines.map((name) => ({ name, path: `/proc/${initOf(on, name)}/net/fib_trie` }))
+export const watchHolders = (cluster: Hosts, machines: readonly string[]): (() => string[]) => {
+  const tables = machines.map((name) => ({
+    name,
+    path: `/proc/${findInitPid(cluster, name)}/net/fib_trie`,
+  }))
 
-  const holders = (): string =>
+  const readHolders = (): string =>
     tables
       .filter(({ path }) => readFileSync(path, 'utf8').includes(` ${virtualIp}\n`))
       .map(({ name }) => name)
       .join('+')
 
-  const changes = [holders()]
+  const changes = [readHolders()]
 
-  const look = (): void => {
+  const poll = (): void => {
     // The address can move between the reads of two machines, but not twice.
-    const now = holders()
-    if (now !== changes.at(-1) && now === holders()) changes.push(now)
+    const holders = readHolders()
+    if (holders !== changes.at(-1) && holders === readHolders()) changes.push(holders)
   }
 
-  const timer = setInterval(look, 20).unref()
+  const timer = setInterval(poll, 20).unref()
   return () => {
     clearInterval(timer)
-    look()
+    poll()
     return changes
   }
 }

@@ -16,9 +16,9 @@ export interface Host extends MachineSpec {
   kind: 'node' | 'spare' | 'balancer'
 }
 
-const host = (name: string, last: number, kind: Host['kind'], role: Role): Host => ({
+const host = (name: string, lastOctet: number, kind: Host['kind'], role: Role): Host => ({
   name,
-  address: `10.99.0.${last}`,
+  address: `10.99.0.${lastOctet}`,
   kind,
   roles: [role],
 })
@@ -49,7 +49,7 @@ export const openHosts = (
 ) => {
   const hosts = shapes[shape]
   const lab = openLab({ ...machinesOnly(name, 0, '10.99.0.0/24'), machines: hosts }, stateRoot)
-  const [sshConfig, names] = [join(lab.paths.dir, 'ssh_config'), join(lab.paths.dir, 'hosts')]
+  const [sshConfig, hostsFile] = [join(lab.paths.dir, 'ssh_config'), join(lab.paths.dir, 'hosts')]
 
   const sh = async (machine: string, script: string): Promise<string> =>
     (await lab.fleet.machine(machine).sh(`set -e\n${script}`, { timeoutMs: 300_000 })).stdout
@@ -64,7 +64,7 @@ export const openHosts = (
     const login = `User ${habits.user ?? 'root'}\n  IdentityFile ${lab.paths.identity}\n  UserKnownHostsFile ${lab.paths.knownHosts}`
     await writeFile(sshConfig, `${aliases}Host *\n  ${login}\n  KexAlgorithms curve25519-sha256\n`)
     await writeFile(
-      names,
+      hostsFile,
       `127.0.0.1 localhost\n${hosts.map((host) => `${host.address} ${host.name}\n`).join('')}`,
     )
 
@@ -73,7 +73,7 @@ export const openHosts = (
         const isNew = !existsSync(lab.paths.machine(host.name).written)
         await lab.boot(host.name, images[host.kind])
 
-        // A lab notes its bundle there.
+        // A lab records its bundle in /var/lib/quorate, which a user's host would not have.
         if (!isNew) return
 
         await sh(host.name, 'rm -r /var/lib/quorate')
@@ -82,7 +82,7 @@ export const openHosts = (
     )
   }
 
-  /** Replaces a host by one with Debian alone. */
+  /** Replaces a host with a plain Debian one. */
   const reinstall = async (machine: string): Promise<void> => {
     await lab.remove(machine)
     await lab.boot(machine, (await machineImages(release, habits)).spare)
@@ -102,11 +102,11 @@ install -D -o ${user} -m 600 /root/.ssh/authorized_keys /home/${user}/.ssh/autho
     )
   }
 
-  /** A container that reboots only ends. This starts it again while `work` runs. */
+  /** A container that reboots just exits. This starts it again while `work` runs. */
   const withRestarts = async <T>(work: Promise<T>): Promise<T> => {
     const images = await machineImages(release, habits)
-    const ended = work.then(Boolean, Boolean).then(() => true)
-    while (!(await Promise.race([ended, sleep(500, false)]))) {
+    const completion = work.then(Boolean, Boolean).then(() => true)
+    while (!(await Promise.race([completion, sleep(500, false)]))) {
       for (const { name, kind } of hosts) {
         if (!(await lab.isRunning(name))) await lab.boot(name, images[kind])
       }
@@ -127,11 +127,11 @@ install -D -o ${user} -m 600 /root/.ssh/authorized_keys /home/${user}/.ssh/autho
     reinstall,
     withRestarts,
     sh,
-    /** Runs the owner's kubectl on cp-1. `words` is shell text. */
-    kubectl: (words: string): Promise<string> =>
-      sh('cp-1', `kubectl --kubeconfig /root/.kube/config ${words}`),
+    /** Runs the user's kubectl on cp-1. `args` is shell text. */
+    kubectl: (args: string): Promise<string> =>
+      sh('cp-1', `kubectl --kubeconfig /root/.kube/config ${args}`),
     /**
-     * Words before a command that runs as on the owner's computer: in the network of the hosts,
+     * The prefix that runs a command as if on the user's computer: in the network of the hosts,
      * where `ssh cp-1` works.
      */
     prefix: [
@@ -143,7 +143,7 @@ install -D -o ${user} -m 600 /root/.ssh/authorized_keys /home/${user}/.ssh/autho
       mounts,
       'sh',
       sshConfig,
-      names,
+      hostsFile,
     ],
   }
 }

@@ -8,7 +8,7 @@ import type { Release } from './releases.js'
 export const file = 'shop.yaml'
 
 /**
- * The application answers through its Service, all checks pass, and the cluster needs no change.
+ * The application responds through its Service, all checks pass, and the cluster needs no change.
  */
 export const expectServing = async ({ ok }: Owner): Promise<void> => {
   const kubectl = (...args: string[]) => ok('kubectl', '--file', file, '--', '-n', 'shop', ...args)
@@ -57,7 +57,7 @@ export const etcdVersionsOf = async ({ ok }: Owner): Promise<string[]> => [
   ...new Set((await ok('etcd', 'status', file, '-o', 'json')).match(/(?<="version": ?")3\.\d+/g)),
 ]
 
-/** Adds the test of a takeover, and those of the life after it. */
+/** Adds the test of a takeover, and those of the day-two operations after it. */
 export const takeoverAndLife = (owner: Owner): void => {
   inOrder()
   beforeAll(owner.start)
@@ -78,7 +78,7 @@ export const takeoverAndLife = (owner: Owner): void => {
  */
 export const lifeGoesOn = (owner: Owner): void => {
   const { ok, kubectl, expectUndisturbed } = owner
-  const configMaps = () => kubectl('-n shop get configmaps -o name')
+  const listConfigMaps = () => kubectl('-n shop get configmaps -o name')
 
   it('renews its certificates', async () => {
     await ok('certs', 'renew', file)
@@ -96,18 +96,18 @@ export const lifeGoesOn = (owner: Owner): void => {
     await kubectl('-n shop create configmap later')
     const { name } = JSON.parse(await ok('backup', 'create', file, '--to', owner.cwd, '-o', 'json'))
     const state = join(owner.cwd, 'state')
-    const first = readdirSync(state, { recursive: true, encoding: 'utf8' }).find((path) =>
+    const takeoverBackup = readdirSync(state, { recursive: true, encoding: 'utf8' }).find((path) =>
       basename(path).includes('before-takeover'),
     )
 
-    const subnets = () => kubectl("get nodes -o jsonpath='{..podCIDR}'")
-    const before = await subnets()
-    await ok('restore', join(state, first), '--yes', 'shop')
-    expect(await subnets()).toBe(before)
-    expect(await configMaps()).not.toContain('later')
+    const readPodSubnets = () => kubectl("get nodes -o jsonpath='{..podCIDR}'")
+    const before = await readPodSubnets()
+    await ok('restore', join(state, takeoverBackup), '--yes', 'shop')
+    expect(await readPodSubnets()).toBe(before)
+    expect(await listConfigMaps()).not.toContain('later')
 
     await ok('restore', name, '--yes', 'shop')
-    expect(await configMaps()).toContain('later')
+    expect(await listConfigMaps()).toContain('later')
     await expectServing(owner)
   })
 

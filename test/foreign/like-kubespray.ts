@@ -7,10 +7,10 @@ import { ownersFile } from './programs.js'
 const ssl = '/etc/ssl/etcd/ssl'
 
 /**
- * A CA, and for each member a certificate as a server and one as a client. Prints them as an
- * archive.
+ * A script that generates a CA, and a server and a client certificate for each member. It prints
+ * them as an archive.
  */
-const certificates = (members: readonly Host[]): string => `mkdir -p ${ssl}; cd ${ssl}
+const renderCertificateScript = (members: readonly Host[]): string => `mkdir -p ${ssl}; cd ${ssl}
 new='openssl req -x509 -days 3650 -newkey rsa:2048 -nodes'
 $new -subj /CN=etcd-ca -keyout ca-key.pem -out ca.pem
 for name in ${members.flatMap(({ name }) => [`member-${name}`, `node-${name}`]).join(' ')}; do
@@ -19,7 +19,10 @@ for name in ${members.flatMap(({ name }) => [`member-${name}`, `node-${name}`]).
 done
 tar -c . | base64`
 
-const etcdFiles = ({ name, address }: Host, members: readonly Host[]): Record<string, string> => ({
+const renderEtcdFiles = (
+  { name, address }: Host,
+  members: readonly Host[],
+): Record<string, string> => ({
   '/etc/etcd.env': `ETCD_NAME=etcd${name.at(-1)}
 ETCD_DATA_DIR=/var/lib/etcd
 ETCD_INITIAL_CLUSTER=${members.map((member) => `etcd${member.name.at(-1)}=https://${member.address}:2380`).join(',')}
@@ -50,7 +53,7 @@ WantedBy=multi-user.target
 `,
 })
 
-const nginxOf = (
+const renderNginxConfig = (
   servers: readonly Host[],
 ): string => `load_module /usr/lib/nginx/modules/ngx_stream_module.so;
 events {}
@@ -75,68 +78,74 @@ const toLoopback = "sed 's#server: .*#server: https://127.0.0.1:6443#'"
  * environment, certificates in other directories than kubeadm's, and no common address. A control
  * plane uses its own API server, and a worker has nginx in a static pod.
  */
-export const buildLikeKubespray = async (on: Hosts): Promise<void> => {
-  await on.boot()
-  const planes = on.hosts.filter(({ roles }) => roles.includes('control-plane'))
-  const archive = await on.sh('cp-1', certificates(planes))
+export const buildLikeKubespray = async (cluster: Hosts): Promise<void> => {
+  await cluster.boot()
+  const controlPlanes = cluster.hosts.filter(({ roles }) => roles.includes('control-plane'))
+  const archive = await cluster.sh('cp-1', renderCertificateScript(controlPlanes))
 
   await Promise.all(
-    on.hosts.map(async (host) => {
-      await setUpNode(on, host.name)
+    cluster.hosts.map(async (host) => {
+      await setUpNode(cluster, host.name)
       // kubeadm before 1.31 uses crictl to pull images, which these machines have.
-      await on.sh(
+      await cluster.sh(
         host.name,
         'ln -s /bin/true /usr/bin/crictl; mkdir -p /etc/kubernetes/ssl; ln -s ssl /etc/kubernetes/pki',
       )
-      if (!planes.includes(host)) return
+      if (!controlPlanes.includes(host)) return
 
       await copyFile(
-        join(await on.release.etcd(), 'etcd'),
-        join(on.lab.paths.machine(host.name).root, 'usr/local/bin/etcd'),
+        join(await cluster.release.etcd(), 'etcd'),
+        join(cluster.lab.paths.machine(host.name).root, 'usr/local/bin/etcd'),
       )
-      await put(on, host.name, { ...etcdFiles(host, planes), '/root/ssl': archive })
-      await on.sh(
+      await put(cluster, host.name, {
+        ...renderEtcdFiles(host, controlPlanes),
+        '/root/ssl': archive,
+      })
+      await cluster.sh(
         host.name,
         `mkdir -p ${ssl}; base64 -d /root/ssl | tar -x -C ${ssl}; systemctl enable -q --now etcd`,
       )
     }),
   )
 
-  const own = ownersFile('kubespray.yaml')
-    .replace('VERSION', on.release.version)
-    .replace('COREDNS', on.release.tags.coredns)
-  await put(on, 'cp-1', {
-    '/root/kubeadm.yaml': ownersFile('kubeadm.yaml').replace(/^.*?(?=^---)/ms, own),
+  const clusterConfig = ownersFile('kubespray.yaml')
+    .replace('VERSION', cluster.release.version)
+    .replace('COREDNS', cluster.release.tags.coredns)
+  await put(cluster, 'cp-1', {
+    '/root/kubeadm.yaml': ownersFile('kubeadm.yaml').replace(/^.*?(?=^---)/ms, clusterConfig),
   })
 
-  const printed = await on.sh(
+  const initOutput = await cluster.sh(
     'cp-1',
     `kubeadm init --config /root/kubeadm.yaml --upload-certs ${anyway}`,
   )
-  const joins = printed.replaceAll('\\\n', ' ').match(/kubeadm join .*/g) ?? []
+  const joinCommands = initOutput.replaceAll('\\\n', ' ').match(/kubeadm join .*/g) ?? []
 
-  await on.sh('cp-1', 'install -D -m 600 /etc/kubernetes/admin.conf /root/.kube/config')
-  await on.kubectl(
+  await cluster.sh('cp-1', 'install -D -m 600 /etc/kubernetes/admin.conf /root/.kube/config')
+  await cluster.kubectl(
     `-n kube-system get configmap kube-proxy -o yaml | ${toLoopback} | kubectl replace -f -`,
   )
-  await put(on, 'w-1', {
-    '/etc/nginx/nginx.conf': nginxOf(planes),
+  await put(cluster, 'w-1', {
+    '/etc/nginx/nginx.conf': renderNginxConfig(controlPlanes),
     '/etc/kubernetes/manifests/nginx-proxy.yml': ownersFile('nginx-proxy.yaml'),
   })
 
-  for (const host of on.hosts) {
+  for (const host of cluster.hosts) {
     if (host.name !== 'cp-1') {
-      await on.sh(host.name, `${joins.at(planes.includes(host) ? 0 : -1)} ${anyway}`)
+      await cluster.sh(
+        host.name,
+        `${joinCommands.at(controlPlanes.includes(host) ? 0 : -1)} ${anyway}`,
+      )
     }
-    await on.sh(
+    await cluster.sh(
       host.name,
       `cd /etc/kubernetes; ${toLoopback} -i *.conf; cp /var/lib/kubelet/config.yaml kubelet-config.yaml
       echo KUBELET_EXTRA_ARGS=--config=/etc/kubernetes/kubelet-config.yaml > /etc/default/kubelet; systemctl restart kubelet`,
     )
   }
 
-  await put(on, 'cp-1', { '/root/network.yaml': ownersFile('network.yaml') })
-  await on.kubectl('apply -f /root/network.yaml')
-  await on.kubectl('-n kube-system delete pods -l k8s-app=kube-proxy')
-  await startShop(on)
+  await put(cluster, 'cp-1', { '/root/network.yaml': ownersFile('network.yaml') })
+  await cluster.kubectl('apply -f /root/network.yaml')
+  await cluster.kubectl('-n kube-system delete pods -l k8s-app=kube-proxy')
+  await startShop(cluster)
 }

@@ -13,7 +13,7 @@ import { startCluster } from './saved.js'
 export const patience = { timeout: 180_000, interval: 1000 }
 
 /**
- * A cluster that kubeadm built, and the computer of its owner, for a test file. Call `start` first.
+ * A cluster that kubeadm built, and its user's computer, for a test file. Call `start` first.
  * It is removed at the end of the file.
  */
 export const ownersCluster = (
@@ -24,29 +24,29 @@ export const ownersCluster = (
 ) => {
   const { root, clean } = labState(labName)
   const cwd = mkdtempSync(join(root, 'owner-'))
-  const on = openHosts(shape, release, labName, root, habits)
+  const cluster = openHosts(shape, release, labName, root, habits)
   afterAll(async () => {
-    await on.lab.fleet.close()
+    await cluster.lab.fleet.close()
     await clean()
   })
 
-  const run = (args: readonly string[], more: Partial<RunOptions> = {}): Promise<Ended> =>
-    quorate(args, { state: join(cwd, 'state'), cwd, prefix: on.prefix, ...more }).ended
+  const run = (args: readonly string[], options: Partial<RunOptions> = {}): Promise<Ended> =>
+    quorate(args, { state: join(cwd, 'state'), cwd, prefix: cluster.prefix, ...options }).ended
 
-  /** Runs quorate and returns its output. Fails unless it ends with this status. */
+  /** Runs quorate and returns its output. Fails unless it exits with this status. */
   const ends = async (
     exit: number,
     args: readonly string[],
-    more: Partial<RunOptions> = {},
+    options: Partial<RunOptions> = {},
   ): Promise<string> => {
-    const ended = await run(args, more)
-    expect(ended.exit, `${args.join(' ')}\n${ended.out.slice(-8000)}\n${ended.err}`).toBe(exit)
-    return ended.out
+    const result = await run(args, options)
+    expect(result.exit, `${args.join(' ')}\n${result.out.slice(-8000)}\n${result.err}`).toBe(exit)
+    return result.out
   }
 
   const ok = (...args: string[]): Promise<string> => ends(0, args)
 
-  /** Kills a command when an event matches. Fails if it ends before. */
+  /** Kills a command when an event matches. Fails if it exits first. */
   const killedAt = async (
     args: readonly string[],
     matches: (event: Event) => boolean,
@@ -63,65 +63,67 @@ export const ownersCluster = (
   }
 
   /** What a takeover must not change. A restarted container has another id. */
-  const lasting = async () => {
+  const readInvariants = async () => {
     const pod = '{.metadata.name} {.metadata.uid} {.status.podIP} {..containerID} {..restartCount}'
     return {
-      pods: await on.kubectl(`-n shop get pods -o jsonpath='{range .items[*]}${pod}{"\\n"}{end}'`),
-      keys: await on.sh(
+      pods: await cluster.kubectl(
+        `-n shop get pods -o jsonpath='{range .items[*]}${pod}{"\\n"}{end}'`,
+      ),
+      keys: await cluster.sh(
         'cp-1',
         'cd /etc/kubernetes/pki; sha256sum ca.* sa.* etcd/ca.* front-proxy-ca.*',
       ),
-      worker: await on.kubectl(
+      worker: await cluster.kubectl(
         `get node w-1 -o jsonpath='{.metadata.uid} {.spec.podCIDR} {.metadata.labels.shop\\.example/tier}'`,
       ),
-      programs: await on.sh(
+      binaries: await cluster.sh(
         'w-1',
         'for name in kubelet containerd; do readlink "/proc/$(pgrep -x $name)/exe"; done; ls /etc/cni/net.d',
       ),
     }
   }
 
-  let before: Awaited<ReturnType<typeof lasting>>
+  let before: Awaited<ReturnType<typeof readInvariants>>
 
   /**
-   * Fails unless the application works and was never restarted, and the owner's settings apply. It
+   * Fails unless the application works and was never restarted, and the user's settings apply. It
    * uses the kubeconfig from `kubeadm init`.
    */
   const expectUndisturbed = async (): Promise<void> => {
-    expect(await lasting()).toEqual(before)
-    expect(await on.kubectl('-n shop logs till')).toContain('the till is open')
+    expect(await readInvariants()).toEqual(before)
+    expect(await cluster.kubectl('-n shop logs till')).toContain('the till is open')
 
-    const curl = (words: string): Promise<string> =>
-      on.kubectl(`-n shop exec till -- sh -c 'curl -sS -m 20 ${words} 2>&1 || :'`)
+    const curl = (args: string): Promise<string> =>
+      cluster.kubectl(`-n shop exec till -- sh -c 'curl -sS -m 20 ${args} 2>&1 || :'`)
 
     expect(await curl('http://web.shop/hostname')).toMatch(/^web-/)
     expect(await curl('-v --connect-timeout 2 http://db.shop.example:1')).toContain(
       'Trying 10.99.0.99',
     )
     expect(
-      JSON.parse(await on.kubectl('get --raw /api/v1/nodes/w-1/proxy/configz')).kubeletconfig
+      JSON.parse(await cluster.kubectl('get --raw /api/v1/nodes/w-1/proxy/configz')).kubeletconfig
         .maxPods,
     ).toBe(150)
 
     for (const name of (
-      await on.kubectl('get nodes -l node-role.kubernetes.io/control-plane -o name')
+      await cluster.kubectl('get nodes -l node-role.kubernetes.io/control-plane -o name')
     ).match(/cp-\d/g) ?? []) {
-      expect(await on.sh(name, 'pgrep -a kube-apiserver'), name).toContain('--event-ttl=2h')
+      expect(await cluster.sh(name, 'pgrep -a kube-apiserver'), name).toContain('--event-ttl=2h')
 
-      const { address } = on.lab.fleet.machine(name)
-      const asOwner = `--server https://${address}:6443 --tls-server-name api.shop.example -n shop logs till`
-      expect(await on.kubectl(asOwner), name).toContain('the till is open')
+      const { address } = cluster.lab.fleet.machine(name)
+      const logsArgs = `--server https://${address}:6443 --tls-server-name api.shop.example -n shop logs till`
+      expect(await cluster.kubectl(logsArgs), name).toContain('the till is open')
 
       await vi.waitFor(
-        () => on.sh(name, 'grep -q pods/till/log /var/log/kubernetes/*audit*.log'),
+        () => cluster.sh(name, 'grep -q pods/till/log /var/log/kubernetes/*audit*.log'),
         patience,
       )
     }
   }
 
   /**
-   * Gives quorate the programs of a version and of its etcd. The owner's computer has no way out of
-   * the lab to download them.
+   * Gives quorate the binaries of a Kubernetes version and of its etcd. The user's computer has no
+   * route out of the lab to download them.
    */
   const provide = async ({ version, programs, tags }: Release): Promise<void> => {
     const etcd = `etcd-${tags.etcd.split('.', 2).join('.')}`
@@ -134,12 +136,12 @@ export const ownersCluster = (
 
   const start = async (): Promise<void> => {
     await provide(release)
-    await startCluster(on)
-    before = await lasting()
+    await startCluster(cluster)
+    before = await readInvariants()
     await vi.waitFor(expectUndisturbed, patience)
   }
 
-  return { ...on, cwd, provide, start, run, ends, ok, killedAt, expectUndisturbed }
+  return { ...cluster, cwd, provide, start, run, ends, ok, killedAt, expectUndisturbed }
 }
 
 export type Owner = ReturnType<typeof ownersCluster>

@@ -16,14 +16,14 @@ import { testCache } from '../in-use/images.js'
 import type { Habits } from './habits.js'
 import type { Release } from './releases.js'
 
-const minutes = { timeoutMs: 300_000 }
+const processOptions = { timeoutMs: 300_000 }
 
-/** Path of Debian's package of sudo, which the machines lack. */
+/** Path of Debian's sudo package, which the machines do not have. */
 export const sudoPackage = async (): Promise<string> => {
   const download = (out: string) =>
     runProcess(
       ['sh', '-c', 'cd "$0" && apt-get download sudo && mv sudo_*.deb sudo.deb', out],
-      minutes,
+      processOptions,
     )
 
   return join(
@@ -41,7 +41,7 @@ export const ownersFile = (name: string): string =>
  * bundle, so they can be newer than their tags say. Like the official image, that of kube-proxy has
  * iptables and nft.
  */
-const imagesOf = async (
+const listImageSpecs = async (
   release: Release,
   { entry, layout }: Habits,
   kubernetes: string,
@@ -57,9 +57,9 @@ const imagesOf = async (
     mode: 0o755,
   })
 
-  const program = (name: string) => file(`/usr/local/bin/${name}`, join(kubernetes, name))
+  const kubernetesBinary = (name: string) => file(`/usr/local/bin/${name}`, join(kubernetes, name))
 
-  const debian = async (...paths: string[]) => {
+  const listDebianFiles = async (...paths: string[]) => {
     const files = (await Promise.all(paths.map((path) => libraryClosure(rootfs, path)))).flat()
     return [...new Map(files.map(({ path, source }) => [path, file(path, source)])).values()]
   }
@@ -69,12 +69,12 @@ const imagesOf = async (
     (name) => `${libraries}/xtables/${name}`,
   )
 
-  // conda-forge's programs need the dynamic loader, although they load no library.
-  const loader = (await debian('/bin/sh')).filter(({ path }) => path.includes('/ld-linux'))
+  // conda-forge's binaries need the dynamic loader, although they load no library.
+  const loader = (await listDebianFiles('/bin/sh')).filter(({ path }) => path.includes('/ld-linux'))
   const multi = '/usr/sbin/xtables-nft-multi'
   const xtables = await realpath(join(rootfs, multi))
   const iptables = ['iptables', 'ip6tables'].flatMap((name) =>
-    ['', '-save', '-restore'].map((end) => file(`/usr/sbin/${name}${end}`, xtables)),
+    ['', '-save', '-restore'].map((suffix) => file(`/usr/sbin/${name}${suffix}`, xtables)),
   )
 
   const tools = [
@@ -86,15 +86,19 @@ const imagesOf = async (
     `${libraries}/libm.so.6`,
   ]
 
-  const ofNginx = ['/usr/lib/nginx/modules/ngx_stream_module.so', '/etc/passwd', '/etc/group']
+  const nginxFiles = ['/usr/lib/nginx/modules/ngx_stream_module.so', '/etc/passwd', '/etc/group']
   return [
     ...['kube-apiserver', 'kube-controller-manager', 'kube-scheduler'].map((name) => ({
       reference: `registry.k8s.io/${name}:${version}`,
-      files: [program(name), ...loader],
+      files: [kubernetesBinary(name), ...loader],
     })),
     {
       reference: `registry.k8s.io/kube-proxy:${version}`,
-      files: [program('kube-proxy'), ...iptables, ...(await debian(...tools, ...extensions))],
+      files: [
+        kubernetesBinary('kube-proxy'),
+        ...iptables,
+        ...(await listDebianFiles(...tools, ...extensions)),
+      ],
     },
     {
       reference: `registry.k8s.io/etcd:${tags.etcd}`,
@@ -115,14 +119,20 @@ const imagesOf = async (
     },
     {
       reference: 'registry.example/podnet:1.0',
-      files: [program('kubectl'), ...(await debian('/bin/sh', '/bin/ip', '/bin/mv', '/bin/sleep'))],
+      files: [
+        kubernetesBinary('kubectl'),
+        ...(await listDebianFiles('/bin/sh', '/bin/ip', '/bin/mv', '/bin/sleep')),
+      ],
     },
     ...(entry === 'static pods'
       ? [
-          { reference: 'registry.example/haproxy:1.0', files: await debian('/usr/sbin/haproxy') },
+          {
+            reference: 'registry.example/haproxy:1.0',
+            files: await listDebianFiles('/usr/sbin/haproxy'),
+          },
           {
             reference: 'registry.example/keepalived:1.0',
-            files: await debian('/usr/sbin/keepalived', '/bin/sh', '/usr/bin/curl'),
+            files: await listDebianFiles('/usr/sbin/keepalived', '/bin/sh', '/usr/bin/curl'),
           },
         ]
       : []),
@@ -130,13 +140,13 @@ const imagesOf = async (
       ? [
           {
             reference: 'registry.example/nginx:1.0',
-            files: await debian('/usr/sbin/nginx', ...ofNginx),
+            files: await listDebianFiles('/usr/sbin/nginx', ...nginxFiles),
           },
         ]
       : []),
     {
       reference: 'registry.example/shop:1.0',
-      files: [file('/agnhost'), ...(await debian('/bin/sh', '/usr/bin/curl'))],
+      files: [file('/agnhost'), ...(await listDebianFiles('/bin/sh', '/usr/bin/curl'))],
     },
   ]
 }
@@ -151,7 +161,7 @@ const installPackages = async (
   const containerd = habits.containerd
     ? await containerdOf(habits.containerd)
     : dirname(binaries.containerd)
-  const own = (name: string): string => packageFile(`test/foreign/files/${name}`)
+  const getFixturePath = (name: string): string => packageFile(`test/foreign/files/${name}`)
 
   const files = [
     ...['kubeadm', 'kubelet', 'kubectl'].map((name) => [`usr/bin/${name}`, join(kubernetes, name)]),
@@ -166,9 +176,9 @@ const installPackages = async (
     ]),
     ...['kubelet.service', 'containerd.service'].map((name) => [
       `usr/lib/systemd/system/${name}`,
-      own(name),
+      getFixturePath(name),
     ]),
-    ['usr/lib/systemd/system/kubelet.service.d/10-kubeadm.conf', own('10-kubeadm.conf')],
+    ['usr/lib/systemd/system/kubelet.service.d/10-kubeadm.conf', getFixturePath('10-kubeadm.conf')],
   ]
 
   for (const [path = '', source = ''] of files) {
@@ -178,7 +188,7 @@ const installPackages = async (
 }
 
 /**
- * What machines boot from: a `node` has the packages, the others have Debian alone. No machine can
+ * What machines boot from: a `node` has the packages, the others have plain Debian. No machine can
  * pull, so a `node` and a `spare` one have all images in /var/lib/containerd, also that of a
  * drill's probe.
  */
@@ -194,9 +204,10 @@ export const machineImages = async (
 
   const { rootfs = '', binaries } = bundle
   const kubernetes = await release.programs()
-  const recipe = ['../programs.ts', 'kubelet.service', 'containerd.service', '10-kubeadm.conf'].map(
-    ownersFile,
-  )
+  const recipe = [
+    readFileSync(import.meta.filename, 'utf8'),
+    ...['kubelet.service', 'containerd.service', '10-kubeadm.conf'].map(ownersFile),
+  ]
 
   const dir = await testCache.produce(
     `kubeadm-${computeCacheKey(recipe, release.version, release.tags, habits.containerd, habits.entry, habits.layout, habits.plugin?.images, rootfs, binaries)}`,
@@ -211,7 +222,7 @@ export const machineImages = async (
         (name) => binaries[name] ?? '',
         signal,
         async (add) => {
-          for (const image of await imagesOf(release, habits, kubernetes, bundle, rootfs)) {
+          for (const image of await listImageSpecs(release, habits, kubernetes, bundle, rootfs)) {
             await writeImage(archive, image)
             await add(archive, signal)
           }
@@ -225,7 +236,7 @@ export const machineImages = async (
                 `oci-archive:${image.archive}`,
                 `docker-archive:${archive}:${image.reference}`,
               ],
-              minutes,
+              processOptions,
             )
 
             await add(archive, signal)

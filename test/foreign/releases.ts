@@ -6,25 +6,25 @@ import { pauseImage } from '../../src/render/containerd.js'
 import { kubernetesOfConda } from '../conda.js'
 import { etcdOf } from '../go-programs.js'
 
-/** The Kubernetes that the owner of a cluster has installed. */
+/** The Kubernetes release that the user has installed. */
 export interface Release {
   version: string
-  /** Returns the directory with its programs. */
+  /** Returns the directory with its binaries. */
   programs(): Promise<string>
-  /** Returns the directory with the programs of its etcd. Absent = those of the bundle. */
+  /** Returns the directory with its etcd binaries. Absent = those of the bundle. */
   etcd?(): Promise<string>
-  /** Of the other images that its kubeadm uses. */
+  /** The tags of the other images that its kubeadm uses. */
   tags: Record<'etcd' | 'coredns' | 'pause', string>
   /** Further lines of the ClusterConfiguration. */
   settings: string[]
 }
 
-const older = '1.34.3'
+const unpinnedVersion = '1.34.3'
 
 /** conda-forge's build of a version that quorate does not pin. */
 export const unpinned: Release = {
-  version: `v${older}`,
-  programs: () => kubernetesOfConda(older),
+  version: `v${unpinnedVersion}`,
+  programs: () => kubernetesOfConda(unpinnedVersion),
   tags: { etcd: '3.6.5-0', coredns: 'v1.12.1', pause: '3.10.1' },
   settings: [],
 }
@@ -36,7 +36,7 @@ const tags = {
 }
 
 /**
- * The programs of quorate's default bundle, which need no download. Their kubeadm would choose
+ * The binaries of quorate's default bundle, which need no download. Their kubeadm would choose
  * other versions of etcd and CoreDNS.
  */
 export const bundled: Release = {
@@ -54,7 +54,7 @@ export const bundled: Release = {
   settings: [`etcd: { local: { imageTag: ${tags.etcd} } }`, `dns: { imageTag: ${tags.coredns} }`],
 }
 
-/** The same with the etcd that its kubeadm chooses. */
+/** The bundled release with the etcd that its kubeadm chooses. */
 export const withDefaultEtcd: Release = {
   ...bundled,
   etcd: () => etcdOf('3.7.0'),

@@ -6,8 +6,8 @@ import { buildWithKubeadm, waitForPods } from './build.js'
 import type { Hosts } from './hosts.js'
 
 /**
- * Without the state of containerd: a machine gets the images again when it boots, and has no
- * containers.
+ * Copies the disks without containerd's state: a machine gets the images again when it boots, and
+ * has no containers.
  */
 const copyDisks = `set -e
 rm -rf "$2.new"; mkdir -p "$2.new"; cd "$1"
@@ -20,23 +20,26 @@ mv -T "$2.new" "$2"`
  * and later calls boot a copy, which is faster while you work on a test. Delete the directory after
  * a change in test/foreign/.
  */
-export const startCluster = async (on: Hosts): Promise<void> => {
+export const startCluster = async (cluster: Hosts): Promise<void> => {
   const directory = process.env.QUORATE_TEST_SAVED
-  if (!directory) return buildWithKubeadm(on)
+  if (!directory) return buildWithKubeadm(cluster)
 
-  const saved = join(directory, `${on.shape}-${on.release.version}-${computeCacheKey(on.habits)}`)
+  const savedDisks = join(
+    directory,
+    `${cluster.shape}-${cluster.release.version}-${computeCacheKey(cluster.habits)}`,
+  )
   const copy = (from: string, to: string) =>
     runProcess(['sh', '-c', copyDisks, 'sh', from, to], { timeoutMs: 120_000 })
 
-  if (existsSync(saved)) {
-    await copy(saved, on.lab.paths.dir)
+  if (existsSync(savedDisks)) {
+    await copy(savedDisks, cluster.lab.paths.dir)
   } else {
-    await buildWithKubeadm(on)
-    await Promise.all(on.hosts.map(({ name }) => on.lab.powerOff(name)))
-    await copy(on.lab.paths.dir, saved)
+    await buildWithKubeadm(cluster)
+    await Promise.all(cluster.hosts.map(({ name }) => cluster.lab.powerOff(name)))
+    await copy(cluster.lab.paths.dir, savedDisks)
   }
 
   const bootMs = Date.now()
-  await on.boot()
-  await waitForPods(on, bootMs)
+  await cluster.boot()
+  await waitForPods(cluster, bootMs)
 }

@@ -13,8 +13,8 @@ const lab = clusters(name)
 const options = { env: { PATH: `${dirname(await findHelm())}:${process.env.PATH}` } }
 const machines = [machine('cp-1', 21, ['control-plane', 'etcd', 'balancer', 'worker'])]
 
-const fileWith = (addons = {}, more = {}): string =>
-  lab.file(name, { machines, addons: { timeoutSeconds: 60, ...addons }, ...more })
+const fileWith = (addons = {}, overrides = {}): string =>
+  lab.file(name, { machines, addons: { timeoutSeconds: 60, ...addons }, ...overrides })
 
 const file = fileWith()
 
@@ -49,12 +49,13 @@ it('the password that a chart has generated is deleted with the chart, unless he
     'db/templates/logins',
     documents(secret('lost'), secret('kept', { 'helm.sh/resource-policy': 'keep' })),
   )
-  const secrets = () => kubectl('get', 'secret', 'lost', 'kept', '--ignore-not-found', '-o', 'name')
+  const listSecrets = () =>
+    kubectl('get', 'secret', 'lost', 'kept', '--ignore-not-found', '-o', 'name')
   await up(fileWith({ charts: [{ name: 'db', path: 'db' }] }))
 
   const copy = lab.write('copy', await kubectl('get', 'secret', 'lost', '-o', 'yaml'))
   await up(fileWith())
-  expect(await secrets()).toBe('secret/kept\n')
+  expect(await listSecrets()).toBe('secret/kept\n')
 
   await kubectl('create', '-f', copy)
 })
@@ -67,7 +68,7 @@ it('a Job that has deleted itself unseen runs again when its events have expired
   }
   const job = { apiVersion: 'batch/v1', kind: 'Job', metadata: { name: 'seed' }, spec }
 
-  const runs = () =>
+  const listCompletions = () =>
     kubectl(
       'get',
       'events',
@@ -81,47 +82,47 @@ it('a Job that has deleted itself unseen runs again when its events have expired
   )
 
   await kubectl('label', 'node', 'cp-1', 'seed=now')
-  await expect.poll(runs, patience).not.toBe('')
+  await expect.poll(listCompletions, patience).not.toBe('')
   await expect.poll(() => kubectl('get', 'jobs', '-o', 'name'), patience).toBe('')
 
   await kubectl('delete', 'events', '--all')
   await up(fileWith(manifest(job)))
-  expect(await runs()).not.toBe('')
+  expect(await listCompletions()).not.toBe('')
 
   await kubectl('delete', 'events', '--all')
   await up(fileWith())
-  expect(await runs()).toBe('')
+  expect(await listCompletions()).toBe('')
 })
 
-it('a node that joins after a built-in add-on was switched off in the file lacks its image', async () => {
+it('a node that joins after a built-in add-on was switched off in the file is missing its image', async () => {
   const hasImage = async (node: string) =>
     (await lab.ssh(file, node, 'ctr -n k8s.io images ls -q')).includes('local-path-provisioner')
 
   await up(fileWith({ localStorage: true }))
   await lab.ok(['machine', 'add', 'w-1', '--file', fileWith()])
-  const provisioner = () => kubectl('get', 'deployments', '-A', '-o', 'name')
-  expect([await provisioner(), await hasImage('cp-1'), await hasImage('w-1')]).toEqual([
+  const listDeployments = () => kubectl('get', 'deployments', '-A', '-o', 'name')
+  expect([await listDeployments(), await hasImage('cp-1'), await hasImage('w-1')]).toEqual([
     expect.stringContaining('local-path'),
     true,
     false,
   ])
 
   await up(file)
-  expect(await provisioner()).not.toContain('local-path')
+  expect(await listDeployments()).not.toContain('local-path')
 
   await lab.ok(['machine', 'remove', 'w-1', '--file', file])
 })
 
 it('CoreDNS is deleted before its replacement is ready; in a change of its own, the replacement fails without harm', async () => {
-  const broken = deployment('dns', { nodeSelector: { absent: 'yes' } })
-  const coredns = () =>
+  const brokenDeployment = deployment('dns', { nodeSelector: { absent: 'yes' } })
+  const findCoreDns = () =>
     kubectl('-n', 'kube-system', 'get', 'deployment', 'coredns', '--ignore-not-found', '-o', 'name')
 
-  const addons = { ...manifest(broken), timeoutSeconds: 5 }
+  const addons = { ...manifest(brokenDeployment), timeoutSeconds: 5 }
   expect((await lab.run(['up', fileWith(addons)])).err).toContain('Q4541')
-  expect(await coredns()).not.toBe('')
+  expect(await findCoreDns()).not.toBe('')
   expect(
     (await lab.run(['up', fileWith(addons, { dns: { enabled: false } }), '--accept-loss'])).err,
   ).toContain('Q4541')
-  expect(await coredns()).toBe('')
+  expect(await findCoreDns()).toBe('')
 })

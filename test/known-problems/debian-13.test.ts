@@ -12,12 +12,12 @@ const file = lab.file(name, {
 
 const ssh = (script: string): Promise<string> => lab.ssh(file, 'cp-1', script)
 
-/** Loads the owner's table with a set, and starts kube-proxy as after a reboot. */
+/** Loads the user's table with a set, and starts kube-proxy as after a reboot. */
 const startWith = (declaration: string): Promise<string> =>
   ssh(`nft 'destroy table inet owner; add table inet owner; add set inet owner friends { ${declaration}; }; destroy table ip kube-proxy'
   kill $(pidof kube-proxy)`)
 
-const reachesService = () => ssh('curl -sk -m 2 https://10.96.0.1/livez || true')
+const queryService = () => ssh('curl -sk -m 2 https://10.96.0.1/livez || true')
 
 it("kube-proxy fails beside a set that the host's nft has written with type, and works with typeof", async () => {
   await lab.ok(['up', file])
@@ -25,8 +25,8 @@ it("kube-proxy fails beside a set that the host's nft has written with type, and
   await expect
     .poll(() => ssh('cat /var/log/pods/*kube-proxy*/*/*.log | cut -c 1-300 | tail -n 20'), patience)
     .toContain('segmentation fault')
-  expect(await reachesService()).toBe('')
+  expect(await queryService()).toBe('')
 
   await startWith('typeof ip saddr')
-  await expect.poll(reachesService, patience).toBe('ok')
+  await expect.poll(queryService, patience).toBe('ok')
 })

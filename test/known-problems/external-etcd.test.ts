@@ -30,7 +30,7 @@ const file = lab.file(name, {
   machines: [machine('cp-1', 21, ['control-plane', 'balancer', 'worker'])],
 })
 
-let members: number[]
+let memberPids: number[]
 
 beforeAll(async () => {
   for (const version of ['1.34.0', '1.34.3']) {
@@ -48,7 +48,7 @@ beforeAll(async () => {
   // This creates the network, in which the members can then start.
   expect((await lab.run(['up', file])).err).toContain('Q4024')
 
-  members = start(labPaths(lab.state, name).namespace)
+  memberPids = start(labPaths(lab.state, name).namespace)
   await lab.ok(['up', file])
 })
 
@@ -56,31 +56,31 @@ it('restore refuses the backup of an upgrade, and etcdutl restores its snapshot'
   await lab.kubectl(file, 'create', 'configmap', 'before-the-upgrade')
   await lab.ok(['upgrade', file, '--to', '1.34.3', '--accept-loss'])
 
-  const find = (pattern: RegExp) =>
+  const findStateFile = (pattern: RegExp) =>
     join(
       lab.state,
       readdirSync(lab.state, { recursive: true }).find((path) => pattern.test(path)),
     )
 
-  const backup = find(/\.tar\.gz\.age$/)
+  const backup = findStateFile(/\.tar\.gz\.age$/)
   expect((await lab.run(['restore', backup, file, '--yes', name])).err).toContain('Q4105')
 
-  const byHand =
+  const manualRestore =
     'age --decrypt -i "$1" "$2" | tar xz && "$3" snapshot restore etcd.db --data-dir data 2> log && grep -rl before-the-upgrade data'
-  const found = execFileSync(
+  const output = execFileSync(
     'sh',
-    ['-c', byHand, 'sh', find(/backup-key/), backup, binaries.etcdutl],
+    ['-c', manualRestore, 'sh', findStateFile(/backup-key/), backup, binaries.etcdutl],
     { cwd: lab.cwd, encoding: 'utf8' },
   )
 
-  expect(found).toContain('member/snap/db')
+  expect(output).toContain('member/snap/db')
 })
 
 it('a member that hangs makes requests hang, until it is stopped', async () => {
   const request =
     'kubectl --kubeconfig /etc/kubernetes/admin.conf --request-timeout 2s get --raw /api/v1/namespaces/default'
 
-  const failures = async () =>
+  const countFailures = async () =>
     Number(
       await lab.ssh(
         file,
@@ -89,15 +89,15 @@ it('a member that hangs makes requests hang, until it is stopped', async () => {
       ),
     )
 
-  expect(await failures()).toBe(0)
+  expect(await countFailures()).toBe(0)
 
-  process.kill(members[0], 'SIGSTOP')
+  process.kill(memberPids[0], 'SIGSTOP')
   // The first requests can also fail because the others elect a leader.
-  await failures()
+  await countFailures()
 
-  const whileHanging = await failures()
-  process.kill(members[0], 'SIGKILL')
+  const whileHanging = await countFailures()
+  process.kill(memberPids[0], 'SIGKILL')
   expect(whileHanging).toBeGreaterThan(0)
 
-  await vi.waitFor(async () => expect(await failures()).toBe(0), patience)
+  await vi.waitFor(async () => expect(await countFailures()).toBe(0), patience)
 })

@@ -10,8 +10,8 @@ const machines = [
   machine('cp-1', 21, ['control-plane', 'etcd', 'balancer']),
 ]
 
-const fileWith = (balancer: string, more = {}): string =>
-  lab.file(name, { machines, balancer, ...more })
+const fileWith = (balancer: string, overrides = {}): string =>
+  lab.file(name, { machines, balancer, ...overrides })
 
 const file = fileWith('haproxy-keepalived')
 
@@ -24,21 +24,21 @@ beforeAll(async () => {
 })
 
 /**
- * Changes to Pacemaker and back. Returns whether the port of Corosync was closed on a balancer
+ * Changes to Pacemaker and back. Returns whether the Corosync port was closed on a balancer
  * while Pacemaker ran there.
  */
-const closesEarly = async (more = {}): Promise<boolean> => {
-  await lab.ok(['up', fileWith('haproxy-pacemaker', more)])
+const closesEarly = async (overrides = {}): Promise<boolean> => {
+  await lab.ok(['up', fileWith('haproxy-pacemaker', overrides)])
   const watch = `while systemctl is-active -q pacemaker; do nft list ruleset | grep -q 'dport 5405 accept' || echo closed; sleep 0.1; done`
-  const [seen] = await Promise.all([
+  const [output] = await Promise.all([
     lab.ssh(file, 'lb-1', watch),
-    lab.ok(['up', fileWith('haproxy-keepalived', more)]),
+    lab.ok(['up', fileWith('haproxy-keepalived', overrides)]),
   ])
 
-  return seen.includes('closed')
+  return output.includes('closed')
 }
 
-it('a change from Pacemaker to keepalived closes the port of Corosync before keepalived has the virtual IP', async () => {
+it('a change from Pacemaker to keepalived closes the Corosync port before keepalived has the virtual IP', async () => {
   expect(await closesEarly()).toBe(true)
 })
 

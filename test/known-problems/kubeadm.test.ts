@@ -20,10 +20,10 @@ const edit = (change): void => {
   writeFileSync(file, stringify(cluster))
 }
 
-const kubectl = (words: string): Promise<string> =>
-  sh('cp-1', `kubectl --kubeconfig /etc/kubernetes/admin.conf ${words}`)
+const kubectl = (args: string): Promise<string> =>
+  sh('cp-1', `kubectl --kubeconfig /etc/kubernetes/admin.conf ${args}`)
 
-const proxyOfWorker = (field: string) =>
+const readWorkerProxyField = (field: string) =>
   kubectl(
     `-n kube-system get pods -l k8s-app=kube-proxy --field-selector spec.nodeName=w-1 -o jsonpath='{..${field}}'`,
   )
@@ -48,11 +48,11 @@ it('with node-local, the kube-proxy of a node that was left out does not reach t
     .poll(() => sh('w-1', 'tail -qn 1 /var/log/pods/*kube-proxy*/*/*.log || true'), patience)
     .toContain('Waiting for caches')
 
-  const service = () => sh('w-1', 'curl -sk -m 10 https://10.32.0.1/livez || true')
-  expect(await service()).toBe('')
+  const queryService = () => sh('w-1', 'curl -sk -m 10 https://10.32.0.1/livez || true')
+  expect(await queryService()).toBe('')
 
   await ok('apply', file)
-  await expect.poll(service, patience).toBe('ok')
+  await expect.poll(queryService, patience).toBe('ok')
 })
 
 it('an edit of the original audit policy has no effect, and one of the copy beside the cluster file has', async () => {
@@ -62,9 +62,11 @@ it('an edit of the original audit policy has no effect, and one of the copy besi
     rules: [{ level: 'None' }],
   })
 
-  const isLogged = async (word: string): Promise<boolean> => {
-    await kubectl(`get --raw /api/v1/namespaces/shop/pods/${word}/log || sleep 2`)
-    return (await sh('cp-1', `grep -l pods/${word} /var/log/kubernetes/*audit*.log || true`)) !== ''
+  const isLogged = async (podName: string): Promise<boolean> => {
+    await kubectl(`get --raw /api/v1/namespaces/shop/pods/${podName}/log || sleep 2`)
+    return (
+      (await sh('cp-1', `grep -l pods/${podName} /var/log/kubernetes/*audit*.log || true`)) !== ''
+    )
   }
 
   await put(owner, 'cp-1', { '/etc/kubernetes/audit-policy.yaml': policy })
@@ -95,29 +97,33 @@ it('nothing tests that nodes can pull the image of a kept kube-proxy', async () 
     await sh(node, `ctr -n k8s.io images tag ${previous} ${image}`)
   }
   await ok('apply', file)
-  expect(await proxyOfWorker('ready')).toBe('true')
+  expect(await readWorkerProxyField('ready')).toBe('true')
 })
 
-it("the first upgrade lets the traffic of pods pass the owner's rules in the hook forward, but not those in prerouting", async () => {
+it("the first upgrade lets pod traffic bypass the user's rules in the forward hook, but not those in prerouting", async () => {
   const rule = (hook: string, port: number) =>
     `nft 'add table inet owner; add chain inet owner ${hook} { type filter hook ${hook} priority 0; }
     add rule inet owner ${hook} ip saddr 192.168.0.0/16 ip daddr 10.99.0.21 tcp dport ${port} drop'`
 
   await sh('w-1', `${rule('forward', 22)}; ${rule('prerouting', 10250)}`)
 
-  const connects = async (port: number): Promise<boolean> =>
+  const canConnect = async (port: number): Promise<boolean> =>
     (
       await kubectl(
         `-n shop exec deployment/web -- curl -v -m 2 http://10.99.0.21:${port} 2>&1 || true`,
       )
     ).includes('Connected to')
 
-  const open = async () => [await connects(6443), await connects(22), await connects(10250)]
-  const before = await open()
+  const probePorts = async () => [
+    await canConnect(6443),
+    await canConnect(22),
+    await canConnect(10250),
+  ]
+  const before = await probePorts()
   await ok('upgrade', file, '--to', bundled.version, '--accept-loss')
   await kubectl('-n shop rollout status deployment/web --timeout=120s')
 
-  expect([before, await open()]).toEqual([
+  expect([before, await probePorts()]).toEqual([
     [true, false, false],
     [true, true, false],
   ])

@@ -6,11 +6,11 @@ import { deployment, documents, fromPod, patience } from './support.js'
 
 const name = 't-known-network'
 const lab = clusters(name)
-const lasts = [21, 22, 23]
+const lastOctets = [21, 22, 23]
 
 const nodesWith = (...roles) =>
-  lasts.map((last) =>
-    machine(`cp-${last - 20}`, last, ['control-plane', 'etcd', 'worker', ...roles]),
+  lastOctets.map((octet) =>
+    machine(`cp-${octet - 20}`, octet, ['control-plane', 'etcd', 'worker', ...roles]),
   )
 
 const base = {
@@ -23,10 +23,10 @@ const file = lab.file(name, base)
 const kubectl = async (...args: string[]): Promise<string> => (await lab.kubectl(file, ...args)).out
 
 /** A network plugin that routes, and does not masquerade. */
-const setUpNetwork = (node: string, own: number): Promise<string> => {
+const setUpNetwork = (node: string, nodeOctet: number): Promise<string> => {
   const ipam = {
     type: 'host-local',
-    ranges: [[{ subnet: `10.244.${own}.0/24` }]],
+    ranges: [[{ subnet: `10.244.${nodeOctet}.0/24` }]],
     routes: [{ dst: '0.0.0.0/0' }],
   }
 
@@ -36,9 +36,9 @@ const setUpNetwork = (node: string, own: number): Promise<string> => {
     plugins: [{ type: 'ptp', ipam }],
   })
 
-  const routes = lasts
-    .filter((last) => last !== own)
-    .map((last) => `ip route add 10.244.${last}.0/24 via 10.99.0.${last}`)
+  const routes = lastOctets
+    .filter((octet) => octet !== nodeOctet)
+    .map((octet) => `ip route add 10.244.${octet}.0/24 via 10.99.0.${octet}`)
 
   return lab.ssh(
     file,
@@ -49,20 +49,22 @@ const setUpNetwork = (node: string, own: number): Promise<string> => {
 
 beforeAll(async () => {
   await lab.killedAt(['up', file], started('cluster/objects'))
-  await Promise.all(lasts.map((last) => setUpNetwork(`cp-${last - 20}`, last)))
+  await Promise.all(lastOctets.map((octet) => setUpNetwork(`cp-${octet - 20}`, octet)))
   await lab.ok(['up', file])
 })
 
-it('the one endpoint of the Service kubernetes answers with the metrics of different API servers', async () => {
+it('the one endpoint of the Service kubernetes responds with the metrics of different API servers', async () => {
   expect(
     await kubectl('get', 'endpointslice', 'kubernetes', '-o', 'jsonpath={..addresses[*]}'),
   ).toBe('10.99.0.10')
 
-  const starts = new Set()
+  const startTimes = new Set()
   for (let n = 0; n < 9; n++) {
-    starts.add(/^process_start_time_seconds .*/m.exec(await kubectl('get', '--raw', '/metrics'))[0])
+    startTimes.add(
+      /^process_start_time_seconds .*/m.exec(await kubectl('get', '--raw', '/metrics'))[0],
+    )
   }
-  expect(starts.size).toBeGreaterThan(1)
+  expect(startTimes.size).toBeGreaterThan(1)
 })
 
 it('a network fault of a drill interrupts the Services that a control plane announces, and a fault of its API server does not', async () => {
@@ -96,34 +98,34 @@ it('a network fault of a drill interrupts the Services that a control plane anno
     return addresses.map((address) => `http://${address}:8080/healthz`)
   }, patience)
 
-  const answer = async () =>
+  const areServicesUp = async () =>
     (await lab.inNetwork(['curl', '-sS', '--noproxy', '*', '-m', '3', '--fail-early', ...urls]))
       .exit === 0
 
-  const failuresIn = async (fault: string): Promise<number> => {
-    await expect.poll(answer, patience).toBe(true)
+  const countFailuresDuring = async (fault: string): Promise<number> => {
+    await expect.poll(areServicesUp, patience).toBe(true)
 
-    let [ended, failures] = [undefined, 0]
+    let [drillResult, failures] = [undefined, 0]
     lab.run(['drill', file, '--only', fault]).then((result) => {
-      ended = result
+      drillResult = result
     })
-    while (!ended) if (!(await answer())) failures++
+    while (!drillResult) if (!(await areServicesUp())) failures++
 
     // The length of an outage depends on the load of this computer.
-    expect([0, 4], ended.err).toContain(ended.exit)
+    expect([0, 4], drillResult.err).toContain(drillResult.exit)
 
     return failures
   }
 
-  expect(await failuresIn('apiserver-kill')).toBe(0)
-  expect(await failuresIn('control-plane-isolated')).toBeGreaterThan(0)
+  expect(await countFailuresDuring('apiserver-kill')).toBe(0)
+  expect(await countFailuresDuring('control-plane-isolated')).toBeGreaterThan(0)
 })
 
 it('pods lose the API behind new load balancers that have no route to them, until they bypass these', async () => {
-  const reach = () =>
+  const queryApiFromPod = () =>
     lab.ssh(file, 'cp-1', `${fromPod('curl -sk -m 3 https://10.96.0.1/livez')} || true`)
 
-  expect(await reach()).toBe('ok')
+  expect(await queryApiFromPod()).toBe('ok')
 
   const machines = [
     ...nodesWith(),
@@ -144,8 +146,8 @@ it('pods lose the API behind new load balancers that have no route to them, unti
   }
 
   await lab.killedAt(['up', lab.file(name, { ...base, machines })], failsAfterMove, 'SIGINT')
-  await expect.poll(reach, patience).toBe('')
+  await expect.poll(queryApiFromPod, patience).toBe('')
 
   await lab.ok(['up', lab.file(name, { ...base, machines, keep: { podsBypassBalancer: true } })])
-  expect(await reach()).toBe('ok')
+  expect(await queryApiFromPod()).toBe('ok')
 })

@@ -12,19 +12,20 @@ const machines = [
   machine('w-2', 32, ['worker']),
 ]
 
-const fileWith = (more = {}): string => lab.file(name, { machines, ...more })
+const fileWith = (overrides = {}): string => lab.file(name, { machines, ...overrides })
 const file = fileWith()
 const kubectl = async (...args: string[]): Promise<string> => (await lab.kubectl(file, ...args)).out
 
 const create = (...objects: object[]) =>
   kubectl('create', '-f', lab.write('objects', documents(...objects)))
 
-const ready = (app: string) => kubectl('rollout', 'status', `deployment/${app}`, '--timeout=120s')
+const waitForRollout = (app: string) =>
+  kubectl('rollout', 'status', `deployment/${app}`, '--timeout=120s')
 
-const podsOf = (app: string, field: string) =>
+const readPodField = (app: string, field: string) =>
   kubectl('get', 'pods', '-l', `app=${app}`, '-o', `jsonpath={.items[*].${field}}`)
 
-it('plan accepts a patch of Kubernetes that does not exist, and the download fails', async () => {
+it('plan accepts a Kubernetes patch version that does not exist, and the download fails', async () => {
   fileWith({ kubernetesVersion: 'v1.37.99' })
   await lab.ok(['plan', file])
   const { exit, err } = await lab.run(['up', file, '--source', 'releases'])
@@ -32,7 +33,7 @@ it('plan accepts a patch of Kubernetes that does not exist, and the download fai
 })
 
 it('no API server of a new cluster starts with a wrong field in its audit policy, until it is corrected', async () => {
-  const policy = (stage: string) =>
+  const writePolicy = (stage: string) =>
     lab.write(
       'audit',
       documents({
@@ -43,7 +44,7 @@ it('no API server of a new cluster starts with a wrong field in its audit policy
     )
 
   const controlPlane = {
-    files: { apiServer: { 'audit-policy-file': policy('Never') } },
+    files: { apiServer: { 'audit-policy-file': writePolicy('Never') } },
     extraArgs: { apiServer: { 'audit-log-path': '-' } },
   }
   fileWith({ controlPlane })
@@ -54,16 +55,16 @@ it('no API server of a new cluster starts with a wrong field in its audit policy
     'SIGINT',
   )
 
-  const log = () =>
+  const readLog = () =>
     lab.ssh(file, 'cp-1', 'tail -n 5 /var/log/pods/kube-system_kube-apiserver-*/*/*.log || true')
 
-  await expect.poll(log, patience).toContain('allowed stages are')
+  await expect.poll(readLog, patience).toContain('allowed stages are')
 
-  policy('Panic')
+  writePolicy('Panic')
   await lab.ok(['up', file])
 })
 
-it('a kubelet that reserves more ends a pod without a warning in the plan; a drain names the pod first', async () => {
+it('a kubelet that reserves more memory terminates a pod without a warning in the plan; a drain names the pod first', async () => {
   await lab.ok(['up', fileWith()])
   const containers = [
     { name: 'large', image: pauseImage, resources: { requests: { memory: '2Gi' } } },
@@ -110,15 +111,15 @@ it('a drain leaves a pod Pending that has a topology spread constraint, until a 
   await create(
     ...apps.map((app) => deployment(app, { topologySpreadConstraints }, { app, shop: 'one' })),
   )
-  for (const app of apps) await ready(app)
+  for (const app of apps) await waitForRollout(app)
 
-  const node = await podsOf('cart', 'spec.nodeName')
+  const node = await readPodField('cart', 'spec.nodeName')
   await lab.ok(['machine', 'drain', node, file])
   await expect
-    .poll(() => podsOf('cart', 'status.conditions[0].message'), patience)
+    .poll(() => readPodField('cart', 'status.conditions[0].message'), patience)
     .toContain('topology spread')
 
   await lab.ok(['machine', 'add', 'w-3', '--file', file])
-  await ready('cart')
+  await waitForRollout('cart')
   await lab.ok(['machine', 'uncordon', node, file])
 })

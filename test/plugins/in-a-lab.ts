@@ -64,7 +64,7 @@ export const exampleInLab = async (plugin: Plugin) => {
 
   const run = (...args: string[]) => lab.run(args, options)
   const ok = (...args: string[]) => lab.ok(args, options)
-  const fileWith = (more = {}): string => lab.file(name, { ...plugin.spec, ...more })
+  const fileWith = (overrides = {}): string => lab.file(name, { ...plugin.spec, ...overrides })
   const file = fileWith()
   const kubectl = async (...args: string[]): Promise<string> =>
     (await lab.kubectl(file, ...args)).out
@@ -87,19 +87,19 @@ export const exampleInLab = async (plugin: Plugin) => {
     }))
 
   /**
-   * The name of the pod that answers when `from` connects to a host. Needs no API. Undefined if
+   * The name of the pod that responds when `from` connects to a host. Needs no API. Undefined if
    * none does.
    */
-  const answerOf = async (from, host: string, port: number): Promise<string | undefined> => {
+  const queryHostname = async (from, host: string, port: number): Promise<string | undefined> => {
     const url = `http://${from.address}:8080/dial?request=hostname&protocol=http&tries=1&host=${host}&port=${port}`
     return JSON.parse(await lab.ssh(file, from.node, `curl -sS -m 60 --noproxy '*' '${url}'`))
       .responses?.[0]
   }
 
-  const expectConnected = async ([one, other]): Promise<void> => {
-    expect(await answerOf(one, other.address, 8080)).toBe(other.name)
-    expect(await answerOf(other, one.address, 8080)).toBe(one.name)
-    expect(await answerOf(one, 'web.default.svc', 80)).toMatch(/^web-/)
+  const expectConnected = async ([first, second]): Promise<void> => {
+    expect(await queryHostname(first, second.address, 8080)).toBe(second.name)
+    expect(await queryHostname(second, first.address, 8080)).toBe(first.name)
+    expect(await queryHostname(first, 'web.default.svc', 80)).toMatch(/^web-/)
   }
 
   const expectWorking = async (): Promise<void> => {
@@ -129,7 +129,7 @@ export const exampleInLab = async (plugin: Plugin) => {
     expect(JSON.parse((await ok('up', file, '-o', 'json')).out)).toMatchObject({ changed: 0 })
   })
 
-  it('survives the quick drill, and the application keeps answering', async () => {
+  it('survives the quick drill, and the application keeps responding', async () => {
     const { exit, out, err } = await run(
       'drill',
       file,
@@ -152,8 +152,8 @@ export const exampleInLab = async (plugin: Plugin) => {
     await expectWorking()
   })
 
-  it('keeps the network of the pods while all control planes are away', async () => {
-    const running = await pods()
+  it('keeps the pod network while all control planes are down', async () => {
+    const runningPods = await pods()
     const machines = openLab(await loadClusterOrDefault(file, () => {}), lab.state)
     await Promise.all(['cp-1', 'cp-2', 'cp-3'].map((machine) => machines.powerOff(machine)))
 
@@ -163,7 +163,7 @@ export const exampleInLab = async (plugin: Plugin) => {
       Date.now() < endMs;
       await new Promise((resolve) => setTimeout(resolve, 2000))
     ) {
-      await expectConnected(running)
+      await expectConnected(runningPods)
     }
 
     await ok('up', file)
@@ -192,5 +192,5 @@ export const exampleInLab = async (plugin: Plugin) => {
     await expectWorking()
   })
 
-  return { ...lab, name, file, run, ok, kubectl, pods, answerOf, expectWorking }
+  return { ...lab, name, file, run, ok, kubectl, pods, queryHostname, expectWorking }
 }

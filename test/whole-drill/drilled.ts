@@ -31,11 +31,11 @@ export const drilledLab = (name: string, spec) => {
     await lab.kubectl(file, 'rollout', 'status', 'deployment/web', '--timeout=180s')
   })
 
-  return async (...only: string[]) => {
+  return async (...faultIds: string[]) => {
     const args = [
       'drill',
       file,
-      ...(only.length > 0 ? ['--only', only.join()] : []),
+      ...(faultIds.length > 0 ? ['--only', faultIds.join()] : []),
       '--probe',
       'http://web.default.svc/',
       '-o',
@@ -47,7 +47,7 @@ export const drilledLab = (name: string, spec) => {
     expect(exit, err).toBe(0)
 
     const report = JSON.parse(out)
-    expect(report.faults.map(({ id }) => id)).toEqual(expect.arrayContaining(only))
+    expect(report.faults.map(({ id }) => id)).toEqual(expect.arrayContaining(faultIds))
 
     return report
   }

@@ -3,7 +3,7 @@ import { drilledLab, exampleSpec, ofReach } from './drilled.js'
 
 const drill = drilledLab('t-whole-nginx', exampleSpec('nginx'))
 
-it('a cluster with nginx passes the faults that the proxy must notice or that meet it', async () => {
+it('a cluster with nginx passes the faults that the proxy must notice or that target it', async () => {
   await drill(
     ...ofReach,
     'apiserver-kill',

@@ -3,7 +3,7 @@ import { drilledLab, exampleSpec } from './drilled.js'
 
 const drill = drilledLab('t-whole-separate-etcd', exampleSpec('separate-etcd'))
 
-it('a cluster with separate etcd passes the faults that meet etcd', async () => {
+it('a cluster with separate etcd passes the faults that affect etcd', async () => {
   await drill(
     'etcd-leader-kill',
     'etcd-leader-freeze',

@@ -5,7 +5,7 @@ import { parse } from 'yaml'
 import { clusters, machine } from '../e2e/clusters.js'
 import { etcdWarnings } from '../e2e/etcd-warnings.js'
 
-/** Life of a certificate: the year of this test. */
+/** The certificate lifetime in seconds, which stands for a year in this test. */
 const yearS = 240
 process.env.QUORATE_CERTIFICATE_LIFE = String(yearS)
 const years = Number(process.env.QUORATE_TEST_YEARS ?? 10)
@@ -24,7 +24,7 @@ const path = file(name, {
  * A client that writes and reads, each time over a new connection. Its token has no certificate
  * that could expire.
  */
-const clientOf = async (): Promise<() => Promise<number>> => {
+const createClient = async (): Promise<() => Promise<number>> => {
   await kubectl(path, 'create', 'configmap', 'years')
   await kubectl(path, 'create', 'role', 'years', '--verb=get,patch', '--resource=configmaps')
   await kubectl(
@@ -58,7 +58,7 @@ const clientOf = async (): Promise<() => Promise<number>> => {
         headers,
       }
 
-      const sent = request(
+      const patchRequest = request(
         `${server}/api/v1/namespaces/default/configmaps/years`,
         options,
         (response) => {
@@ -66,8 +66,10 @@ const clientOf = async (): Promise<() => Promise<number>> => {
         },
       )
 
-      sent.on('error', reject).on('timeout', () => sent.destroy(new Error('no answer within 5 s')))
-      sent.end(JSON.stringify({ data: { count: String(++count) } }))
+      patchRequest
+        .on('error', reject)
+        .on('timeout', () => patchRequest.destroy(new Error('no answer within 5 s')))
+      patchRequest.end(JSON.stringify({ data: { count: String(++count) } }))
     })
 }
 
@@ -75,7 +77,7 @@ it(
   `lives through ${years} years without an operator, and its users notice nothing`,
   async () => {
     await ok(['up', path])
-    const write = await clientOf()
+    const write = await createClient()
 
     const attempt = (): Promise<string> =>
       write().then(
@@ -85,19 +87,20 @@ it(
 
     const endMs = Date.now() + years * yearS * 1000
     const failures: string[] = []
-    const checks: string[] = []
-    const goesOn = (): boolean => Date.now() < endMs && failures.length + checks.length === 0
+    const failedChecks: string[] = []
+    const shouldContinue = (): boolean =>
+      Date.now() < endMs && failures.length + failedChecks.length === 0
     let [requests, retried] = [0, 0]
 
-    const use = async (): Promise<void> => {
-      while (goesOn()) {
+    const keepWriting = async (): Promise<void> => {
+      while (shouldContinue()) {
         requests++
-        const first = await attempt()
-        const second = first && (await attempt())
-        if (first) retried++
-        if (second) {
+        const firstError = await attempt()
+        const secondError = firstError && (await attempt())
+        if (firstError) retried++
+        if (secondError) {
           failures.push(
-            `${new Date().toISOString()} ${first}, then ${second}\n${etcdWarnings(state)}`,
+            `${new Date().toISOString()} ${firstError}, then ${secondError}\n${etcdWarnings(state)}`,
           )
         }
 
@@ -105,26 +108,27 @@ it(
       }
     }
 
-    const look = async (): Promise<void> => {
-      while (goesOn()) {
+    const keepChecking = async (): Promise<void> => {
+      while (shouldContinue()) {
         const { exit, out } = await run(['check', path])
-        if (exit !== 0) checks.push(`${new Date().toISOString()}\n${out}${etcdWarnings(state)}`)
+        if (exit !== 0)
+          failedChecks.push(`${new Date().toISOString()}\n${out}${etcdWarnings(state)}`)
         await sleep(20_000)
       }
     }
 
-    await Promise.all([use(), look()])
+    await Promise.all([keepWriting(), keepChecking()])
     console.log(`${requests} requests, ${retried} of them sent twice`)
     expect.soft(failures).toEqual([])
-    expect(checks).toEqual([])
+    expect(failedChecks).toEqual([])
   },
   (years * yearS + 600) * 1000,
 )
 
 it('starts again after a year without power', async () => {
   await ok(['up', path])
-  for (const one of ['w-1', 'm-1', 'm-2', 'm-3']) {
-    await run(['ssh', '--file', path, one, 'systemctl poweroff -ff'])
+  for (const host of ['w-1', 'm-1', 'm-2', 'm-3']) {
+    await run(['ssh', '--file', path, host, 'systemctl poweroff -ff'])
   }
   await sleep(yearS * 1000)
 

@@ -20,10 +20,10 @@ const path = file(name, {
  * What is left of the ten years when the cluster is created. With the usual renewal, quorate would
  * issue its CAs again at once.
  */
-const leftMs = 230_000
+const remainingMs = 230_000
 
-it('continues a cluster whose certificate authorities have expired', async () => {
-  const endMs = Date.now() + leftMs
+it('recovers a cluster whose CAs have expired', async () => {
+  const endMs = Date.now() + remainingMs
   await openPki(getStateDir(name, 'lab', state).pki, { now: () => endMs - lifetimes.caMs })
   process.env.QUORATE_CERTIFICATE_LIFE = '240'
   await ok(['up', path])
@@ -52,6 +52,7 @@ it('continues a cluster whose certificate authorities have expired', async () =>
   )
 
   const dial = `curl -s "http://$(kubectl -n quorate-system get pods -o jsonpath='{.items[0].status.podIP}'):8080/dial?host=later.default.svc.cluster.local&port=80&protocol=http&request=hostname&tries=1"`
-  const answer = () => ssh(path, 'cp-1', `export KUBECONFIG=/etc/kubernetes/admin.conf; ${dial}`)
-  await expect.poll(answer, { timeout: 60_000, interval: 1000 }).toContain('probe-')
+  const queryService = () =>
+    ssh(path, 'cp-1', `export KUBECONFIG=/etc/kubernetes/admin.conf; ${dial}`)
+  await expect.poll(queryService, { timeout: 60_000, interval: 1000 }).toContain('probe-')
 })

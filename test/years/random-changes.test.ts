@@ -15,9 +15,9 @@ const file = write(
   renderInitialClusterFile({ name, controlPlanes: 3, workers: 2, balancers: 0, zones: 3 }),
 )
 
-const clusterNow = (): Promise<Cluster> => loadClusterOrDefault(file, () => {})
+const loadCurrentCluster = (): Promise<Cluster> => loadClusterOrDefault(file, () => {})
 
-type Kind = 'replace' | 'power' | 'reboot' | 'resize' | 'end etcd'
+type Kind = 'replace' | 'power' | 'reboot' | 'resize' | 'kill etcd'
 
 /**
  * `on` selects a control plane. The command is killed after `killedAfter` events and then repeated;
@@ -29,14 +29,14 @@ interface Change {
   killedAfter: number
 }
 
-const change: fc.Arbitrary<Change> = fc.record({
-  kind: fc.constantFrom<Kind[]>('replace', 'power', 'reboot', 'resize', 'end etcd'),
+const anyChange: fc.Arbitrary<Change> = fc.record({
+  kind: fc.constantFrom<Kind[]>('replace', 'power', 'reboot', 'resize', 'kill etcd'),
   on: fc.nat(20),
   killedAfter: fc.oneof(fc.constant(0), fc.integer({ min: 1, max: 150 })),
 })
 
 /** Runs a command that an earlier interruption may have completed already. */
-const twice = async (args: readonly string[], killedAfter: number): Promise<void> => {
+const runWithInterruption = async (args: readonly string[], killedAfter: number): Promise<void> => {
   if (killedAfter > 0) {
     let events = 0
     await run([...args, '-o', 'events'], {
@@ -48,26 +48,26 @@ const twice = async (args: readonly string[], killedAfter: number): Promise<void
 }
 
 const apply = async ({ kind, on, killedAfter }: Change): Promise<string> => {
-  const cluster = await clusterNow()
-  const planes = controlPlanes(cluster)
-  const target = planes[on % planes.length]?.name ?? ''
+  const cluster = await loadCurrentCluster()
+  const hosts = controlPlanes(cluster)
+  const target = hosts[on % hosts.length]?.name ?? ''
 
   if (kind === 'resize') {
-    const last = planes.slice(-2).map((machine) => machine.name)
-    const args = planes.length > 3 ? ['remove', ...last] : ['add', 'cp-4', 'cp-5']
-    await twice(['machine', ...args, '--file', file], killedAfter)
+    const lastTwo = hosts.slice(-2).map((machine) => machine.name)
+    const args = hosts.length > 3 ? ['remove', ...lastTwo] : ['add', 'cp-4', 'cp-5']
+    await runWithInterruption(['machine', ...args, '--file', file], killedAfter)
     return args.join(' ')
   }
 
   if (kind === 'replace') {
     await openLab(cluster, state).remove(target)
-    await twice(['machine', 'replace', target, file], killedAfter)
+    await runWithInterruption(['machine', 'replace', target, file], killedAfter)
   } else if (kind === 'reboot') {
-    await twice(['machine', 'reboot', target, file], killedAfter)
+    await runWithInterruption(['machine', 'reboot', target, file], killedAfter)
   } else {
     if (kind === 'power') await openLab(cluster, state).powerOff(target)
     else await lab.ssh(file, target, 'kill -KILL $(pidof etcd)')
-    await twice(['up', file], killedAfter)
+    await runWithInterruption(['up', file], killedAfter)
   }
 
   return `${kind} ${target}`
@@ -86,16 +86,16 @@ it('random sequences of failures and changes lose neither the quorum nor a write
   console.log(`QUORATE_SEED=${seed}`)
   await ok(['up', file])
 
-  const writer = await startWriter(lab, file, (await clusterNow()).endpoint.address)
-  for (const sequence of fc.sample(fc.array(change, { minLength: 3, maxLength: 5 }), {
+  const writer = await startWriter(lab, file, (await loadCurrentCluster()).endpoint.address)
+  for (const sequence of fc.sample(fc.array(anyChange, { minLength: 3, maxLength: 5 }), {
     seed,
     numRuns: sequences,
   })) {
     const startedMs = Date.now()
-    for (const one of sequence) {
-      const at = new Date().toISOString().slice(11, 19)
+    for (const change of sequence) {
+      const time = new Date().toISOString().slice(11, 19)
       console.log(
-        `${at} ${await apply(one)}${one.killedAfter > 0 ? ` (killed after ${one.killedAfter} events)` : ''}`,
+        `${time} ${await apply(change)}${change.killedAfter > 0 ? ` (killed after ${change.killedAfter} events)` : ''}`,
       )
     }
 
@@ -104,8 +104,8 @@ it('random sequences of failures and changes lose neither the quorum nor a write
   }
 
   const lines = await writer.stop()
-  const notAtOnce = lines.filter((line) => line !== 'ok')
-  console.log(`${lines.length} writes. Repeated or failed:\n${notAtOnce.join('\n')}`)
+  const retriedWrites = lines.filter((line) => line !== 'ok')
+  console.log(`${lines.length} writes. Repeated or failed:\n${retriedWrites.join('\n')}`)
   expect(lines.length).toBeGreaterThan(100 * sequences)
 
   await down(name)

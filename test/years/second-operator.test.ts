@@ -67,48 +67,48 @@ afterAll(async () => {
 })
 
 describe('two operators with different computers', () => {
-  const as = (
+  const runAs = (
     operator: string,
     args: readonly string[],
-    more: Partial<RunOptions> = {},
+    options: Partial<RunOptions> = {},
   ): Promise<Ended> => {
-    const desk = join(cwd, operator)
-    mkdirSync(desk, { recursive: true })
+    const home = join(cwd, operator)
+    mkdirSync(home, { recursive: true })
     return quorate(args, {
-      state: join(desk, 'state'),
-      cwd: desk,
+      state: join(home, 'state'),
+      cwd: home,
       prefix: buildNsenterPrefix(lab.paths),
       limitMs: 600_000,
-      ...more,
+      ...options,
     }).ended
   }
 
   const ok = async (operator: string, ...args: string[]): Promise<Ended> => {
-    const ended = await as(operator, args)
-    expect(ended.exit, `${args.join(' ')}\n${ended.out}${ended.err}`).toBe(0)
-    return ended
+    const outcome = await runAs(operator, args)
+    expect(outcome.exit, `${args.join(' ')}\n${outcome.out}${outcome.err}`).toBe(0)
+    return outcome
   }
 
   it('one begins an upgrade, and the other one completes it', async () => {
     await ok('first', 'apply', file)
-    let started = 0
-    await as('first', ['upgrade', file, '-o', 'events'], {
+    let startCount = 0
+    await runAs('first', ['upgrade', file, '-o', 'events'], {
       onEvent: (event, { pid }) => {
         if (
           event.type === 'step.started' &&
           event.step.startsWith('control-plane/start/') &&
-          ++started === 2
+          ++startCount === 2
         ) {
           process.kill(pid, 'SIGKILL')
         }
       },
     })
 
-    expect(started).toBe(2)
+    expect(startCount).toBe(2)
 
     const { identity, knownHosts } = lab.paths
     const login = ['--identity', identity, '--known-hosts', knownHosts]
-    const adopted = await ok(
+    const adoption = await ok(
       'second',
       'adopt',
       `root@${cluster.machines[0]?.address}`,
@@ -117,24 +117,24 @@ describe('two operators with different computers', () => {
       'json',
     )
 
-    const fetched = (JSON.parse(adopted.out) as { file: string }).file
-    const upgrade = (): Promise<Ended> => as('second', ['upgrade', fetched, '-o', 'json'])
-    let ended = await upgrade()
+    const fetchedFile = (JSON.parse(adoption.out) as { file: string }).file
+    const upgrade = (): Promise<Ended> => runAs('second', ['upgrade', fetchedFile, '-o', 'json'])
+    let outcome = await upgrade()
 
     // The lock of the first one expires after 90 seconds.
-    for (let n = 0; n < 30 && ended.err.includes('Q4002'); n++) {
+    for (let n = 0; n < 30 && outcome.err.includes('Q4002'); n++) {
       await sleep(5000)
-      ended = await upgrade()
+      outcome = await upgrade()
     }
 
-    expect(ended.exit, ended.out + ended.err).toBe(0)
+    expect(outcome.exit, outcome.out + outcome.err).toBe(0)
 
-    const result = JSON.parse(ended.out) as UpgradeResult
+    const result = JSON.parse(outcome.out) as UpgradeResult
     expect([result.from, result.to]).toEqual([from, to])
     expect(result.checks.filter((check) => check.verdict !== 'True')).toEqual([])
 
     const writes = result.clients.find((client) => client.name === 'writes')
-    expect(writes, ended.out + ended.err).toMatchObject({ failed: 0 })
+    expect(writes, outcome.out + outcome.err).toMatchObject({ failed: 0 })
 
     // The first one has the same file, so nothing is left to do.
     expect(JSON.parse((await ok('first', 'apply', file, '-o', 'json')).out)).toMatchObject({

@@ -7,16 +7,15 @@ import { findHelm } from '../../in-use/helm.js'
 import { objects } from '../../steps/support/addons.js'
 import type { Setting } from './trial.js'
 
-const patiently = { timeout: 180_000, interval: 2000 }
+const waitOptions = { timeout: 180_000, interval: 2000 }
 
-const namesOf = (trial, ...args) =>
-  trial.kubectl('get', ...args, '-o', 'name', '--ignore-not-found')
+const listNames = (lab, ...args) => lab.kubectl('get', ...args, '-o', 'name', '--ignore-not-found')
 
-const add = (spec, fields) => Object.assign(spec, { addons: { ...spec.addons, ...fields } })
+const addAddons = (spec, fields) => Object.assign(spec, { addons: { ...spec.addons, ...fields } })
 
 /** An image that every node has. */
-const imageIn = (trial) =>
-  trial.kubectl(
+const readProbeImage = (lab) =>
+  lab.kubectl(
     '-n',
     'quorate-system',
     'get',
@@ -28,15 +27,15 @@ const imageIn = (trial) =>
 
 const metricsServer: Setting = {
   name: 'addons.metricsServer',
-  addTo: (spec) => void add(spec, { metricsServer: true }),
-  expectOn: async (trial) => {
-    const top = () => trial.kubectl('top', 'node', 'w-2', '--no-headers').catch(String)
-    await vi.waitFor(async () => expect(await top()).toMatch(/^w-2 +\d+m .* \d+Mi/), patiently)
+  addTo: (spec) => void addAddons(spec, { metricsServer: true }),
+  expectOn: async (lab) => {
+    const top = () => lab.kubectl('top', 'node', 'w-2', '--no-headers').catch(String)
+    await vi.waitFor(async () => expect(await top()).toMatch(/^w-2 +\d+m .* \d+Mi/), waitOptions)
 
     const ready = 'jsonpath={.items[*].endpoints[?(@.conditions.ready==true)].nodeName}'
 
-    const nodes = () =>
-      trial.kubectl(
+    const listReadyNodes = () =>
+      lab.kubectl(
         '-n',
         'kube-system',
         'get',
@@ -48,14 +47,14 @@ const metricsServer: Setting = {
       )
 
     await vi.waitFor(
-      async () => expect(new Set((await nodes()).split(' ')).size).toBe(2),
-      patiently,
+      async () => expect(new Set((await listReadyNodes()).split(' ')).size).toBe(2),
+      waitOptions,
     )
   },
-  expectOff: async (trial) => {
+  expectOff: async (lab) => {
     expect(
-      await namesOf(
-        trial,
+      await listNames(
+        lab,
         'apiservice/v1beta1.metrics.k8s.io',
         'deployment/metrics-server',
         '-n',
@@ -67,8 +66,8 @@ const metricsServer: Setting = {
 
 const localStorage: Setting = {
   name: 'addons.localStorage',
-  addTo: (spec) => void add(spec, { localStorage: true }),
-  expectOn: async (trial) => {
+  addTo: (spec) => void addAddons(spec, { localStorage: true }),
+  expectOn: async (lab) => {
     const metadata = { name: 'local-volume', namespace: 'default' }
     const command = ['/agnhost', 'mounttest', '--new_file_0644=/data/written']
     const items = [
@@ -90,7 +89,7 @@ const localStorage: Setting = {
           containers: [
             {
               name: 'writer',
-              image: await imageIn(trial),
+              image: await readProbeImage(lab),
               command,
               volumeMounts: [{ name: 'data', mountPath: '/data' }],
             },
@@ -100,23 +99,26 @@ const localStorage: Setting = {
       },
     ]
 
-    const file = join(trial.cwd, 'local-volume.json')
+    const file = join(lab.cwd, 'local-volume.json')
     writeFileSync(file, JSON.stringify({ apiVersion: 'v1', kind: 'List', items }))
-    await trial.kubectl('apply', '-f', file)
-    const files = () =>
-      trial.ssh('w-2', 'find /opt/local-path-provisioner -mindepth 1 2>/dev/null; true')
+    await lab.kubectl('apply', '-f', file)
+    const listVolumeFiles = () =>
+      lab.ssh('w-2', 'find /opt/local-path-provisioner -mindepth 1 2>/dev/null; true')
 
     await vi.waitFor(
-      async () => expect(await files()).toMatch(/_default_local-volume\/written/),
-      patiently,
+      async () => expect(await listVolumeFiles()).toMatch(/_default_local-volume\/written/),
+      waitOptions,
     )
-    await trial.kubectl('delete', '-f', file)
-    await vi.waitFor(async () => expect(await files()).not.toContain('local-volume'), patiently)
+    await lab.kubectl('delete', '-f', file)
+    await vi.waitFor(
+      async () => expect(await listVolumeFiles()).not.toContain('local-volume'),
+      waitOptions,
+    )
   },
-  expectOff: async (trial) => {
+  expectOff: async (lab) => {
     expect(
-      await namesOf(
-        trial,
+      await listNames(
+        lab,
         'storageclass/local-path',
         'deployment/local-path-provisioner',
         '-n',
@@ -127,13 +129,13 @@ const localStorage: Setting = {
 }
 
 /** The manifest has the namespace and a Secret of the chart, and an object of the chart's kind. */
-const ownAddons: Setting = {
+const userAddons: Setting = {
   name: 'addons.manifests and addons.charts',
-  addTo: async (spec, trial) => {
+  addTo: async (spec, lab) => {
     const labels = { app: 'greeter' }
     const container = {
       name: 'greeter',
-      image: await imageIn(trial),
+      image: await readProbeImage(lab),
       args: ['pause'],
       envFrom: [{ secretRef: { name: 'own' } }],
     }
@@ -168,13 +170,13 @@ const ownAddons: Setting = {
     }
 
     for (const [name, content] of Object.entries(files)) {
-      mkdirSync(dirname(join(trial.cwd, name)), { recursive: true })
-      writeFileSync(join(trial.cwd, name), stringify(content))
+      mkdirSync(dirname(join(lab.cwd, name)), { recursive: true })
+      writeFileSync(join(lab.cwd, name), stringify(content))
     }
 
-    Object.assign(trial.env, {
+    Object.assign(lab.env, {
       GREETER_WORD: 'from-the-environment',
-      PATH: `${dirname(await findHelm())}:${trial.env.PATH ?? process.env.PATH}`,
+      PATH: `${dirname(await findHelm())}:${lab.env.PATH ?? process.env.PATH}`,
     })
 
     const chart = {
@@ -184,16 +186,16 @@ const ownAddons: Setting = {
       secretValues: { word: { env: 'GREETER_WORD' } },
     }
 
-    add(spec, { manifests: ['own.yaml'], charts: [chart] })
+    addAddons(spec, { manifests: ['own.yaml'], charts: [chart] })
   },
-  expectOn: async (trial) => {
-    const get = (...args) => trial.kubectl('-n', 'greeter', 'get', ...args)
+  expectOn: async (lab) => {
+    const get = (...args) => lab.kubectl('-n', 'greeter', 'get', ...args)
     await vi.waitFor(
       async () =>
         expect(await get('deployment', 'greeter', '-o', 'jsonpath={.status.readyReplicas}')).toBe(
           '1',
         ),
-      patiently,
+      waitOptions,
     )
 
     expect(atob(await get('secret', 'word', '-o', 'jsonpath={.data.word}'))).toBe(
@@ -204,20 +206,20 @@ const ownAddons: Setting = {
       spawnSync('grep', [
         '-rlE',
         'from-the-environment|in-a-manifest',
-        trial.state,
+        lab.state,
         '--include=*.json*',
       ]).stdout.toString(),
     ).toBe('')
   },
-  expectOff: async (trial) => {
+  expectOff: async (lab) => {
     await vi.waitFor(
-      async () => expect(await namesOf(trial, 'namespace/greeter')).toBe(''),
-      patiently,
+      async () => expect(await listNames(lab, 'namespace/greeter')).toBe(''),
+      waitOptions,
     )
 
-    // helm never deletes the kinds of the directory crds.
-    expect(await namesOf(trial, 'crd/widgets.example.com')).not.toBe('')
+    // helm never deletes the CRDs in a chart's crds directory.
+    expect(await listNames(lab, 'crd/widgets.example.com')).not.toBe('')
   },
 }
 
-export const settings: Setting[] = [metricsServer, localStorage, ownAddons]
+export const settings: Setting[] = [metricsServer, localStorage, userAddons]

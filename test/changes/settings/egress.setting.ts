@@ -14,23 +14,23 @@ const behindProxy = 'behind.test:5443'
 const proxyPassword = 'through-the-wall'
 let caFile = ''
 
-const prepare = async (trial: Trial) => {
-  const made = await privateRegistry(
-    mkdtempSync(join(trial.cwd, 'registry-')),
+const prepare = async (lab: Trial) => {
+  const registry = await privateRegistry(
+    mkdtempSync(join(lab.cwd, 'registry-')),
     `IP:${server},DNS:behind.test`,
     ['web:1'],
   )
 
-  caFile = made.caFile
+  caFile = registry.caFile
   const files = {
-    ...made.files,
+    ...registry.files,
     'registry.json': registryConfig(':5443', undefined, { debug: { addr: ':5444' } }),
     'tinyproxy.conf': `Port 3128\nBasicAuth puller ${proxyPassword}\nConnectPort 5443\nLogLevel Connect\nLogFile "/srv/proxy.log"\n`,
     registry: readFileSync('/usr/bin/docker-registry'),
     tinyproxy: readFileSync('/usr/bin/tinyproxy'),
   }
 
-  const { fleet } = openLab((await loadClusterFile(trial.file)).cluster, trial.state)
+  const { fleet } = openLab((await loadClusterFile(lab.file)).cluster, lab.state)
   await fleet.machine('lb-1').write(
     Object.entries(files).map(([name, content]) => ({
       path: `/srv/${name}`,
@@ -40,7 +40,7 @@ const prepare = async (trial: Trial) => {
   )
 
   await fleet.close()
-  await trial.ssh(
+  await lab.ssh(
     'lb-1',
     `set -e; tar -xf /srv/data.tar -C /srv; echo '${server} behind.test' >> /etc/hosts
 systemd-run -q /srv/registry serve /srv/registry.json; systemd-run -q /srv/tinyproxy -d -c /srv/tinyproxy.conf
@@ -48,8 +48,8 @@ nft 'table inet owner { chain input { type filter hook input priority 0; tcp dpo
   )
 }
 
-/** Whether the kubelet of a machine that tests replace can pull an image. */
-const pulls = async ({ kubectl }: Trial, image: string): Promise<boolean> => {
+/** Whether the kubelet of w-2, the machine that tests replace, can pull an image. */
+const canPull = async ({ kubectl }: Trial, image: string): Promise<boolean> => {
   const pod = `pull-${randomUUID()}`
   const overrides = JSON.stringify({ spec: { nodeName: 'w-2', terminationGracePeriodSeconds: 0 } })
   await kubectl(
@@ -70,12 +70,12 @@ const pulls = async ({ kubectl }: Trial, image: string): Promise<boolean> => {
     },
   )
 
-  const last = await status()
+  const finalStatus = await status()
   await kubectl('delete', 'pod', pod, '--force')
-  return /"imageID":"[^"]/.test(last)
+  return /"imageID":"[^"]/.test(finalStatus)
 }
 
-const connects = async ({ ssh }: Trial, host: string) =>
+const probePort = async ({ ssh }: Trial, host: string) =>
   (
     await ssh(
       host,
@@ -85,17 +85,21 @@ const connects = async ({ ssh }: Trial, host: string) =>
 
 export const settings: Setting[] = [
   {
-    name: 'a mirror and a proxy with logins, and a further port',
+    name: 'a mirror and a proxy with credentials, and an extra port',
     prepare,
-    addTo: (spec, trial) => {
-      trial.env.REGISTRY_PASSWORD = login.password
-      writeFileSync(join(trial.cwd, 'proxy-password'), `${proxyPassword}\n`, { mode: 0o600 })
+    addTo: (spec, lab) => {
+      lab.env.REGISTRY_PASSWORD = login.password
+      writeFileSync(join(lab.cwd, 'proxy-password'), `${proxyPassword}\n`, { mode: 0o600 })
 
-      const own = { caFile, username: login.username, password: { env: 'REGISTRY_PASSWORD' } }
+      const credentials = {
+        caFile,
+        username: login.username,
+        password: { env: 'REGISTRY_PASSWORD' },
+      }
       spec.registries = {
         'images.test': { mirrors: [`https://${server}:5443`], fallback: false },
-        [`${server}:5443`]: own,
-        [behindProxy]: own,
+        [`${server}:5443`]: credentials,
+        [behindProxy]: credentials,
       }
 
       spec.proxy = {
@@ -106,26 +110,26 @@ export const settings: Setting[] = [
 
       spec.firewall = { ports: [{ port: 5444, from: ['10.99.0.31'], roles: ['balancer'] }] }
     },
-    expectOn: async (trial) => {
+    expectOn: async (lab) => {
       expect(
         await Promise.all([
-          pulls(trial, 'images.test/web:1'),
-          pulls(trial, `${behindProxy}/web:1`),
+          canPull(lab, 'images.test/web:1'),
+          canPull(lab, `${behindProxy}/web:1`),
         ]),
       ).toEqual([true, true])
 
-      const requests = (await trial.ssh('lb-1', 'cat /srv/proxy.log')).match(
+      const requests = (await lab.ssh('lb-1', 'cat /srv/proxy.log')).match(
         /(?<=Request \(file descriptor \d+\): )\S+ \S+/g,
       )
       expect(new Set(requests)).toEqual(new Set([`CONNECT ${behindProxy}`]))
-      expect(await Promise.all([connects(trial, 'w-1'), connects(trial, 'w-2')])).toEqual([
+      expect(await Promise.all([probePort(lab, 'w-1'), probePort(lab, 'w-2')])).toEqual([
         'open',
         'closed',
       ])
 
       const header = Buffer.from(`${login.username}:${login.password}`).toString('base64')
       const search = `grep -rlsF -e ${header} -e ${proxyPassword} /etc /var/lib/quorate /var/log | sort | xargs stat -c '%a %n'`
-      expect((await trial.ssh('w-2', search)).trim().split('\n')).toEqual(
+      expect((await lab.ssh('w-2', search)).trim().split('\n')).toEqual(
         [
           'proxy/environment',
           ...[`${server}_5443_`, 'behind.test_5443_', 'images.test'].map(
@@ -142,14 +146,15 @@ export const settings: Setting[] = [
       ]
 
       await expect(
-        run('grep', '-rlsF', ...records, '-e', header, '-e', proxyPassword, trial.state),
+        run('grep', '-rlsF', ...records, '-e', header, '-e', proxyPassword, lab.state),
       ).rejects.toMatchObject({ stdout: '' })
     },
-    expectOff: async (trial) => {
-      expect(await pulls(trial, 'images.test/web:1')).toBe(false)
-      const left = 'ls /etc/quorate; cat /proc/$(systemctl show -P MainPID containerd)/environ'
-      expect(await trial.ssh('w-2', left)).not.toMatch(/registries|proxy/i)
-      expect(await connects(trial, 'w-1')).toBe('closed')
+    expectOff: async (lab) => {
+      expect(await canPull(lab, 'images.test/web:1')).toBe(false)
+      const findLeftovers =
+        'ls /etc/quorate; cat /proc/$(systemctl show -P MainPID containerd)/environ'
+      expect(await lab.ssh('w-2', findLeftovers)).not.toMatch(/registries|proxy/i)
+      expect(await probePort(lab, 'w-1')).toBe('closed')
     },
   },
 ]

@@ -7,8 +7,8 @@ const etcdctl =
 const auditLog = '/var/log/kubernetes/audit/audit.log'
 
 /**
- * The beginnings of all stored Secrets: `k8s` if they are not encrypted, or the provider and the
- * name of the key.
+ * The distinct prefixes of all stored Secrets: `k8s` if they are not encrypted, or the provider and
+ * the name of the key.
  */
 export const storedForms = async ({ ssh }: Trial): Promise<string[]> => {
   const { kvs } = JSON.parse(
@@ -51,13 +51,13 @@ const tryHostPod = ({ run, file }: Trial, namespace: string) =>
     '--dry-run=server',
   ])
 
-const anonymousStatus = ({ ssh }: Trial, path: string) =>
+const readAnonymousStatus = ({ ssh }: Trial, path: string) =>
   ssh(
     'cp-1',
     `curl -sk --noproxy '*' -o /dev/null -w '%{http_code}' https://10.99.0.21:6443${path}`,
   )
 
-const oldSecret = async ({ kubectl }: Trial) =>
+const readOldSecret = async ({ kubectl }: Trial) =>
   atob(await kubectl('get', 'secret', 'from-before', '-o', 'jsonpath={.data.word}'))
 
 export const hardened: Setting = {
@@ -70,39 +70,40 @@ export const hardened: Setting = {
   addTo: (spec) => {
     spec.security = { ...spec.security, profile: 'hardened' }
   },
-  expectOn: async (trial) => {
-    const { kubectl, ssh, machines } = trial
+  expectOn: async (lab) => {
+    const { kubectl, ssh, machines } = lab
     const [name, word] = [`later-${Date.now()}`, `unreadable-${Date.now()}`]
     await kubectl('create', 'secret', 'generic', name, `--from-literal=word=${word}`)
-    expect(await storedForms(trial)).toEqual([
+    expect(await storedForms(lab)).toEqual([
       expect.stringContaining('k8s:enc:secretbox:v1:quorate-'),
     ])
-    expect(await oldSecret(trial)).toBe('sesame')
+    expect(await readOldSecret(lab)).toBe('sesame')
 
-    const inFiles = (text: string) => ssh('cp-1', `grep -rlF ${text} /var/lib/etcd/member || true`)
-    await vi.waitFor(async () => expect(await inFiles(name)).not.toBe(''), { timeout: 60_000 })
-    expect(await inFiles(word)).toBe('')
+    const grepEtcdData = (text: string) =>
+      ssh('cp-1', `grep -rlF ${text} /var/lib/etcd/member || true`)
+    await vi.waitFor(async () => expect(await grepEtcdData(name)).not.toBe(''), { timeout: 60_000 })
+    expect(await grepEtcdData(word)).toBe('')
 
     // Another setting replaces the policy with one for ConfigMaps.
     await kubectl('create', 'configmap', name)
 
-    const audited = async () =>
+    const grepAuditLogs = async () =>
       (
         await Promise.all(
           machines('control-plane').map((host) => ssh(host, `grep -F ${name} ${auditLog} || true`)),
         )
       ).join('')
 
-    await vi.waitFor(async () => expect(await audited()).toContain('"verb":"create"'), {
+    await vi.waitFor(async () => expect(await grepAuditLogs()).toContain('"verb":"create"'), {
       timeout: 60_000,
     })
-    expect(await audited()).not.toContain(btoa(word))
+    expect(await grepAuditLogs()).not.toContain(btoa(word))
 
-    expect((await tryHostPod(trial, 'default')).err).toContain('violates PodSecurity "baseline')
-    expect(await tryHostPod(trial, 'monitoring')).toMatchObject({ exit: 0 })
+    expect((await tryHostPod(lab, 'default')).err).toContain('violates PodSecurity "baseline')
+    expect(await tryHostPod(lab, 'monitoring')).toMatchObject({ exit: 0 })
     expect([
-      await anonymousStatus(trial, '/readyz'),
-      await anonymousStatus(trial, '/version'),
+      await readAnonymousStatus(lab, '/readyz'),
+      await readAnonymousStatus(lab, '/version'),
     ]).toEqual(['200', '401'])
 
     const kubelet = JSON.parse(
@@ -118,19 +119,16 @@ export const hardened: Setting = {
       ).toBe('600\n600\n')
     }
   },
-  expectOff: async (trial) => {
-    expect(await storedForms(trial)).toEqual(['k8s'])
-    expect(await oldSecret(trial)).toBe('sesame')
-    expect(await tryHostPod(trial, 'default')).toMatchObject({ exit: 0 })
-    expect(await anonymousStatus(trial, '/version')).toBe('200')
+  expectOff: async (lab) => {
+    expect(await storedForms(lab)).toEqual(['k8s'])
+    expect(await readOldSecret(lab)).toBe('sesame')
+    expect(await tryHostPod(lab, 'default')).toMatchObject({ exit: 0 })
+    expect(await readAnonymousStatus(lab, '/version')).toBe('200')
     expect(
-      await trial.kubectl('get', 'namespace', 'monitoring', 'kube-system', '-o', 'json'),
+      await lab.kubectl('get', 'namespace', 'monitoring', 'kube-system', '-o', 'json'),
     ).not.toContain('pod-security')
     expect(
-      await trial.ssh(
-        'cp-1',
-        "find /etc/kubernetes -name 'encryption-keys*' -o -name 'hardened-*'",
-      ),
+      await lab.ssh('cp-1', "find /etc/kubernetes -name 'encryption-keys*' -o -name 'hardened-*'"),
     ).toBe('')
   },
 }

@@ -7,10 +7,10 @@ const names = ['api.corp.example', 'k8s.corp.example']
  * curl's status for each name at each API server, and at the endpoint. 60 = the certificate is not
  * valid for the name.
  */
-const statuses = async (trial: Trial): Promise<string[]> => {
+const collectCurlStatuses = async (lab: Trial): Promise<string[]> => {
   const addresses = [
     '10.99.0.10',
-    ...trial.base.machines.flatMap(({ roles, address }) =>
+    ...lab.base.machines.flatMap(({ roles, address }) =>
       roles.includes('control-plane') ? [address] : [],
     ),
   ]
@@ -21,7 +21,7 @@ const statuses = async (trial: Trial): Promise<string[]> => {
   const script = names
     .flatMap((name) => addresses.map((address) => query(name, address)))
     .join('\n')
-  return [...new Set((await trial.ssh('w-1', script)).trim().split('\n'))]
+  return [...new Set((await lab.ssh('w-1', script)).trim().split('\n'))]
 }
 
 export const settings: Setting[] = [
@@ -35,7 +35,7 @@ export const settings: Setting[] = [
         extraNames: names.slice(1),
       }
     },
-    expectOn: async (trial) => expect(await statuses(trial)).toEqual(['0']),
-    expectOff: async (trial) => expect(await statuses(trial)).toEqual(['60']),
+    expectOn: async (lab) => expect(await collectCurlStatuses(lab)).toEqual(['0']),
+    expectOff: async (lab) => expect(await collectCurlStatuses(lab)).toEqual(['60']),
   },
 ]

@@ -11,15 +11,15 @@ export interface Setting {
    * Runs once, while the cluster runs without the setting: starts servers on its machines, loads
    * images, creates objects.
    */
-  prepare?: (trial: Trial) => Promise<void>
-  /** Adds the fields. Other settings use the same mappings. Files go to `trial.cwd`. */
-  addTo: (spec, trial: Trial) => void | Promise<void>
+  prepare?: (lab: Trial) => Promise<void>
+  /** Adds the fields. Other settings use the same mappings. Files go to `lab.cwd`. */
+  addTo: (spec, lab: Trial) => void | Promise<void>
   /**
    * Runs after the setting was added, and again after a replacement of machines, an upgrade and a
    * restore.
    */
-  expectOn: (trial: Trial) => Promise<void>
-  expectOff: (trial: Trial) => Promise<void>
+  expectOn: (lab: Trial) => Promise<void>
+  expectOff: (lab: Trial) => Promise<void>
 }
 
 export const smallMachines = [
@@ -30,8 +30,8 @@ export const smallMachines = [
 ]
 
 /**
- * Every trial has the machines of `smallMachines`. Tests replace w-2, but never lb-1, so servers
- * for a setting run there.
+ * Creates a lab for testing settings. By default, it has the machines of `smallMachines`. Tests
+ * replace w-2, but never lb-1, so servers for a setting run there.
  */
 export const trialOf = (
   name: string,
@@ -40,34 +40,34 @@ export const trialOf = (
 ) => {
   const lab = clusters(name)
   const file = lab.file(name, base)
-  const trial = {
+  const settingsLab = {
     ...lab,
     name,
     file,
     /** The file without settings. A test changes it together with the cluster. */
     base,
-    /** Variables for each change, such as secrets. */
+    /** Environment variables for each change, such as secrets. */
     env: {} as Record<string, string>,
     machines: (role: string): string[] =>
       base.machines.filter(({ roles }) => roles.includes(role)).map((host) => host.name),
     kubectl: async (...args: string[]): Promise<string> => (await lab.kubectl(file, ...args)).out,
     ssh: (host: string, script: string): Promise<string> => lab.ssh(file, host, script),
-    change: (...args: string[]) => lab.ok(args, { env: trial.env, limitMs: 1_200_000 }),
+    change: (...args: string[]) => lab.ok(args, { env: settingsLab.env, limitMs: 1_200_000 }),
     prepare: async (): Promise<void> => {
-      await trial.change('up', file)
-      for (const setting of settings) await setting.prepare?.(trial)
+      await settingsLab.change('up', file)
+      for (const setting of settings) await setting.prepare?.(settingsLab)
     },
     /** Applies the file with these settings. A second `up` must have nothing to do. */
     apply: async (desired: readonly Setting[], ...flags: string[]): Promise<void> => {
       const spec = structuredClone(base)
-      for (const setting of desired) await setting.addTo(spec, trial)
+      for (const setting of desired) await setting.addTo(spec, settingsLab)
       lab.file(name, spec)
-      await trial.change('up', file, ...flags)
+      await settingsLab.change('up', file, ...flags)
 
-      const { out, err } = await trial.change('up', file, '-o', 'json')
+      const { out, err } = await settingsLab.change('up', file, '-o', 'json')
       expect(JSON.parse(out), err).toMatchObject({ alreadyUp: true, changes: [] })
     },
   }
 
-  return trial
+  return settingsLab
 }

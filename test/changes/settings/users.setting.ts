@@ -4,7 +4,7 @@ import type { CisReport } from '../../../src/check/cis/benchmark.js'
 import { type OidcProvider, startProvider } from '../../oidc/provider.js'
 import type { Setting, Trial } from './trial.js'
 
-const soon = { timeout: 90_000, interval: 1000 }
+const waitOptions = { timeout: 90_000, interval: 1000 }
 
 let provider: OidcProvider
 afterAll(() => provider?.stop())
@@ -23,7 +23,7 @@ const whoIs = async ({ run, write, file }: Trial, kubeconfig: string): Promise<s
   return out || err
 }
 
-const withToken = async ({ ok, file }: Trial): Promise<string> => {
+const buildTokenKubeconfig = async ({ ok, file }: Trial): Promise<string> => {
   const config = parse((await ok(['kubeconfig', file])).out)
   config.users[0].user = { token: await provider.logIn('alice') }
   return stringify(config)
@@ -44,16 +44,16 @@ const oidc: Setting = {
 
     spec.controlPlane = { ...spec.controlPlane, files: { ...files, apiServer } }
   },
-  expectOn: async (trial) => {
-    const alice = await withToken(trial)
+  expectOn: async (lab) => {
+    const alice = await buildTokenKubeconfig(lab)
     await vi.waitFor(
-      async () => expect(await whoIs(trial, alice)).toBe('oidc:alice@corp.example oidc:dev'),
-      soon,
+      async () => expect(await whoIs(lab, alice)).toBe('oidc:alice@corp.example oidc:dev'),
+      waitOptions,
     )
 
-    const bob = await trial.ok([
+    const bob = await lab.ok([
       'kubeconfig',
-      trial.file,
+      lab.file,
       '--user',
       'bob',
       '--group',
@@ -63,13 +63,13 @@ const oidc: Setting = {
     ])
 
     expect(bob.err).toContain('cannot be revoked')
-    expect(await whoIs(trial, bob.out)).toBe('bob ops')
+    expect(await whoIs(lab, bob.out)).toBe('bob ops')
   },
-  expectOff: async (trial) =>
-    expect(await whoIs(trial, await withToken(trial))).toContain('Unauthorized'),
+  expectOff: async (lab) =>
+    expect(await whoIs(lab, await buildTokenKubeconfig(lab))).toContain('Unauthorized'),
 }
 
-const reportOf = async ({ run, file }: Trial): Promise<CisReport> =>
+const readCisReport = async ({ run, file }: Trial): Promise<CisReport> =>
   JSON.parse((await run(['check', file, '--cis', '-o', 'json'])).out)
 
 const cis: Setting = {
@@ -77,21 +77,26 @@ const cis: Setting = {
   addTo: (spec) => {
     spec.security = { ...spec.security, profile: 'hardened' }
   },
-  expectOn: async (trial) => {
+  expectOn: async (lab) => {
     // Another setting adds static tokens, which the benchmark forbids.
-    const open = async () =>
-      (await reportOf(trial)).controls.filter(
+    const listOpenControls = async () =>
+      (await readCisReport(lab)).controls.filter(
         ({ id, status }) => id !== '1.2.2' && (status === 'fail' || status === 'unknown'),
       )
 
-    await vi.waitFor(async () => expect(await open()).toEqual([]), { ...soon, timeout: 30_000 })
+    await vi.waitFor(async () => expect(await listOpenControls()).toEqual([]), {
+      ...waitOptions,
+      timeout: 30_000,
+    })
   },
-  expectOff: async (trial) => {
-    const failed = (await reportOf(trial)).controls.filter(({ status }) => status === 'fail')
-    expect(failed.map(({ id }) => id)).toEqual(
+  expectOff: async (lab) => {
+    const failedControls = (await readCisReport(lab)).controls.filter(
+      ({ status }) => status === 'fail',
+    )
+    expect(failedControls.map(({ id }) => id)).toEqual(
       expect.arrayContaining(['1.2.1', '1.2.15', '1.2.28', '4.2.14', '5.2.2']),
     )
-    expect(failed.filter(({ field }) => field !== 'spec.security.profile')).toEqual([])
+    expect(failedControls.filter(({ field }) => field !== 'spec.security.profile')).toEqual([])
   },
 }
 
