@@ -16,7 +16,7 @@ const valueBytes = 1_400_000
 const limitMs = 1_800_000
 const name = 'backup-size'
 
-const text = `apiVersion: quorate.dev/v1alpha1
+const clusterText = `apiVersion: quorate.dev/v1alpha1
 kind: Cluster
 metadata: { name: ${name} }
 spec:
@@ -24,7 +24,7 @@ spec:
   machines: [{ name: cp-1, address: 10.99.0.11, roles: [control-plane, etcd, balancer, worker] }]
 `
 
-const access = `cd /etc/kubernetes/pki/etcd; export ETCDCTL_CACERT=ca.crt ETCDCTL_CERT=healthcheck-client.crt ETCDCTL_KEY=healthcheck-client.key
+const etcdctlEnv = `cd /etc/kubernetes/pki/etcd; export ETCDCTL_CACERT=ca.crt ETCDCTL_CERT=healthcheck-client.crt ETCDCTL_KEY=healthcheck-client.key
 export ETCDCTL_ENDPOINTS=https://127.0.0.1:2379`
 
 const timeSnapshot = `s=$(date +%s%3N); etcdctl snapshot save /var/lib/bench.db >&2; echo $(($(date +%s%3N) - s)); rm /var/lib/bench.db`
@@ -35,7 +35,7 @@ const { values, note } = collect()
  * Returns the milliseconds of a command. After a failure, the benchmark continues, because filling
  * etcd again takes long.
  */
-const noteCommand = async (
+const measureCommand = async (
   size: number,
   label: string,
   args: readonly string[],
@@ -51,19 +51,30 @@ const noteCommand = async (
 }
 
 await withScratch(name, ({ root, withCluster }) =>
-  withCluster(text, async (file) => {
+  withCluster(clusterText, async (file) => {
     await measure(['up', file])
 
-    const onMember = async (commands: string): Promise<string> =>
-      (await measure(['ssh', '--file', file, 'cp-1', `set -e; ${access}\n${commands}`], limitMs))
-        .out
+    const runOnMember = async (commands: string): Promise<string> =>
+      (
+        await measure(
+          ['ssh', '--file', file, 'cp-1', `set -e; ${etcdctlEnv}\n${commands}`],
+          limitMs,
+        )
+      ).out
 
     const [directory, passphrase] = [join(root, 'backups'), join(root, 'passphrase')]
     writeFileSync(passphrase, 'only for this benchmark\n')
 
-    const create = (size: number, label: string, ...more: string[]): Promise<number> => {
+    const create = (size: number, label: string, ...extraArgs: string[]): Promise<number> => {
       rmSync(directory, { recursive: true, force: true })
-      return noteCommand(size, label, ['backup', 'create', file, '--to', directory, ...more])
+      return measureCommand(size, label, [
+        'backup',
+        'create',
+        file,
+        '--to',
+        directory,
+        ...extraArgs,
+      ])
     }
 
     let keys = 0
@@ -72,7 +83,7 @@ await withScratch(name, ({ root, withCluster }) =>
       keys = Math.ceil((size * 1e6) / valueBytes)
 
       // Otherwise the first measurement would share the disk with these writes.
-      await onMember(
+      await runOnMember(
         `${script('fill-etcd', { first, last: keys, bytes: valueBytes })}\nsync -f /var/lib/etcd`,
       )
 
@@ -81,7 +92,7 @@ await withScratch(name, ({ root, withCluster }) =>
         await create(size, 'backup create --passphrase-file', '--passphrase-file', passphrase)
       }
       for (let round = 0; round < (size === 200 ? rounds : Math.ceil(rounds / 3)); round++) {
-        const etcdctlMs = Number.parseFloat(await onMember(timeSnapshot))
+        const etcdctlMs = Number.parseFloat(await runOnMember(timeSnapshot))
         note(`etcdctl snapshot save: ${size} MB`, etcdctlMs / 1000)
         note(
           `backup create / etcdctl: ${size} MB`,
@@ -90,25 +101,25 @@ await withScratch(name, ({ root, withCluster }) =>
       }
 
       const backup = join(directory, readdirSync(directory)[0] ?? '')
-      await noteCommand(size, 'backup verify', ['backup', 'verify', backup])
-      await noteCommand(size, 'status', ['status', file])
-      await noteCommand(size, 'check', ['check', file])
-      await noteCommand(size, 'etcd defrag --always', ['etcd', 'defrag', '--always', file])
-      await noteCommand(size, 'restore', ['restore', backup, '--yes', name])
+      await measureCommand(size, 'backup verify', ['backup', 'verify', backup])
+      await measureCommand(size, 'status', ['status', file])
+      await measureCommand(size, 'check', ['check', file])
+      await measureCommand(size, 'etcd defrag --always', ['etcd', 'defrag', '--always', file])
+      await measureCommand(size, 'restore', ['restore', backup, '--yes', name])
 
-      const counted = await onMember('etcdctl get --prefix /fill/ --count-only -w fields')
-      if (!counted.includes(`"Count" : ${keys}\n`)) {
-        throw new Error(`etcd does not have ${keys} keys after the restore: ${counted}`)
+      const countOutput = await runOnMember('etcdctl get --prefix /fill/ --count-only -w fields')
+      if (!countOutput.includes(`"Count" : ${keys}\n`)) {
+        throw new Error(`etcd does not have ${keys} keys after the restore: ${countOutput}`)
       }
     }
   }),
 )
 
-const figureOf = ([name, all]: [string, number[]]): Figure => {
-  if (name.includes('/')) return { name, values: all, unit: '', goal: { at: 'most', value: 3 } }
+const toFigure = ([name, samples]: [string, number[]]): Figure => {
+  if (name.includes('/')) return { name, values: samples, unit: '', goal: { at: 'most', value: 3 } }
   return name.includes('memory')
-    ? { name, values: all, unit: 'MiB', goal: { at: 'most', value: 300 } }
-    : { name, values: all, unit: 's' }
+    ? { name, values: samples, unit: 'MiB', goal: { at: 'most', value: 300 } }
+    : { name, values: samples, unit: 's' }
 }
 
-report('Commands with a large etcd: 1 machine', Object.entries(values).map(figureOf))
+report('Commands with a large etcd: 1 machine', Object.entries(values).map(toFigure))

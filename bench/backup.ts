@@ -13,8 +13,8 @@ import { countFrom } from './support/settings.js'
 
 // Backup and restore of a cluster with 10,000 objects of 1 KB each. Clients measure the backup.
 const rounds = countFrom('QUORATE_BENCH_ROUNDS', 3)
-const objects = 10_000
-const atOnce = 32
+const objectCount = 10_000
+const concurrency = 32
 const name = 'backup'
 
 const { values, note } = collect()
@@ -27,7 +27,7 @@ const fill = async ({ connections }: Session): Promise<void> => {
   let next = 0
 
   const create = async (): Promise<void> => {
-    while (next < objects) {
+    while (next < objectCount) {
       const object: KubernetesObject = {
         apiVersion: 'v1',
         kind: 'ConfigMap',
@@ -39,7 +39,7 @@ const fill = async ({ connections }: Session): Promise<void> => {
     }
   }
 
-  await Promise.all(Array.from({ length: atOnce }, create))
+  await Promise.all(Array.from({ length: concurrency }, create))
 }
 
 await withScratch(name, async ({ root, withCluster }) => {
@@ -66,8 +66,8 @@ await withScratch(name, async ({ root, withCluster }) => {
 
         note(
           'backup create: requests that failed',
-          felt.some((one) => one.total > 0)
-            ? felt.reduce((sum, one) => sum + one.failed, 0)
+          felt.some((client) => client.total > 0)
+            ? felt.reduce((sum, client) => sum + client.failed, 0)
             : Number.NaN,
         )
       }

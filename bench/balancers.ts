@@ -22,7 +22,7 @@ const faults = [
   'zone-power',
 ]
 
-const found = new Map<BalancerKind, Map<string, Row>>()
+const rowsByKind = new Map<BalancerKind, Map<string, Row>>()
 
 await withScratch('balancers', async ({ root, withCluster }) => {
   for (const kind of kinds) {
@@ -36,14 +36,14 @@ await withScratch('balancers', async ({ root, withCluster }) => {
       return await drill(file, faults, repeat, join(root, `${kind}-drill`))
     })
 
-    found.set(
+    rowsByKind.set(
       kind,
       new Map(faults.flatMap((id) => rowOf(id, runs) ?? []).map((row) => [row.fault, row])),
     )
   }
 })
 
-const cell = (row: Row | undefined): string =>
+const formatCell = (row: Row | undefined): string =>
   row ? `${inWords(row.span)} / ${inWords(row.longest)}` : '-'
 
 console.error(
@@ -52,7 +52,7 @@ console.error(
 
 columns([
   ['fault', ...kinds],
-  ...faults.map((id) => [id, ...kinds.map((kind) => cell(found.get(kind)?.get(id)))]),
+  ...faults.map((id) => [id, ...kinds.map((kind) => formatCell(rowsByKind.get(kind)?.get(id)))]),
 ])
 
 /** With a proxy on each node, no machine holds a virtual IP. */
@@ -61,12 +61,12 @@ const applies = (kind: BalancerKind, id: string): boolean =>
 
 for (const kind of kinds) {
   for (const id of faults) {
-    if (applies(kind, id) && !found.get(kind)?.has(id)) notMeasured(`${id} with ${kind}`)
+    if (applies(kind, id) && !rowsByKind.get(kind)?.has(id)) notMeasured(`${id} with ${kind}`)
   }
 }
 
 const rows = kinds.flatMap((kind) =>
-  [...(found.get(kind)?.values() ?? [])].map((row) => ({ balancer: kind, ...row })),
+  [...(rowsByKind.get(kind)?.values() ?? [])].map((row) => ({ balancer: kind, ...row })),
 )
 
 console.log(

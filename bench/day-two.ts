@@ -15,24 +15,24 @@ import { chosenFrom, countFrom } from './support/settings.js'
 // Changes of a cluster that serves users: an upgrade to the next minor version, a reboot of all
 // machines, a new machine for a control plane that was lost with its disk, and new certificate
 // authorities. Clients measure each one. Then a recovery without a quorum.
-//   QUORATE_BENCH_ROUNDS=3   so often each
+//   QUORATE_BENCH_ROUNDS=3   runs of each change
 //   QUORATE_BENCH_ONLY=upgrade,reboot,replace   only these
-//   QUORATE_BENCH_WORKERS=12   so many workers
+//   QUORATE_BENCH_WORKERS=12   number of workers
 const rounds = countFrom('QUORATE_BENCH_ROUNDS', 1)
 const only = chosenFrom(['replace', 'reboot', 'upgrade', 'rotate-ca', 'recover'])
-const isDesired = (name: string): boolean => only.includes(name)
+const isSelected = (name: string): boolean => only.includes(name)
 const workers = countFrom('QUORATE_BENCH_WORKERS', 2)
-const from = knownVersions.at(-2)
+const initialVersion = knownVersions.at(-2)
 
-const text = renderInitialClusterFile({
+const clusterText = renderInitialClusterFile({
   name: 'day-two',
   controlPlanes: 3,
   workers,
   balancers: 2,
   zones: 3,
-}).replace(/kubernetesVersion: .*/, `kubernetesVersion: ${from}`)
+}).replace(/kubernetesVersion: .*/, `kubernetesVersion: ${initialVersion}`)
 
-const lost = 'cp-2'
+const lostMachine = 'cp-2'
 
 const { values, note } = collect()
 
@@ -65,65 +65,70 @@ const withClients = async (
   const clients = sumClientFigures(
     events.flatMap((event) => (event.type === 'clients.measured' ? event.clients : [])),
   )
-  const of = (name: string): ClientStats | undefined =>
+  const findClient = (name: string): ClientStats | undefined =>
     clients.find((client) => client.name === name && client.requests > 0)
 
   note(
     `${change}: requests that failed twice`,
-    of('new connection, one retry')?.failed ?? Number.NaN,
+    findClient('new connection, one retry')?.failed ?? Number.NaN,
   )
-  note(`${change}: longest time without a write`, (of('writes')?.longestMs ?? Number.NaN) / 1000)
+  note(
+    `${change}: longest time without a write`,
+    (findClient('writes')?.longestMs ?? Number.NaN) / 1000,
+  )
 
   return { ms, events }
 }
 
-const changed = async (verb: string, args: readonly string[]): Promise<void> =>
-  note(verb, (await withClients(verb, args)).ms / 1000)
+const measureChange = async (command: string, args: readonly string[]): Promise<void> =>
+  note(command, (await withClients(command, args)).ms / 1000)
 
 /**
  * Deletes a machine with its disk, and replaces it. The time starts when the new machine responds
  * over SSH.
  */
-const replaced = async (file: string): Promise<void> => {
-  const { cluster } = loadCluster(text, file)
+const measureReplacement = async (file: string): Promise<void> => {
+  const { cluster } = loadCluster(clusterText, file)
   if (!cluster) throw new Error('the file does not load')
 
   const lab = openLab(cluster, getStateRoot())
-  await lab.remove(lost)
+  await lab.remove(lostMachine)
   await lab.fleet.close()
 
-  const { events } = await withClients('machine replace', ['machine', 'replace', lost, file])
-  const atMs = (matches: (event: Event) => boolean): number =>
+  const { events } = await withClients('machine replace', ['machine', 'replace', lostMachine, file])
+  const findEventTime = (matches: (event: Event) => boolean): number =>
     Date.parse(events.find(matches)?.at ?? '')
 
-  const responds = atMs(
-    (event) => event.type === 'step.done' && event.step === `machines/reach/${lost}`,
+  const reachedAtMs = findEventTime(
+    (event) => event.type === 'step.done' && event.step === `machines/reach/${lostMachine}`,
   )
-  const holds = atMs((event) => event.type === 'step.done' && event.step === 'claims/hold')
-  note('machine replace', (holds - responds) / 1000)
+  const healthyAtMs = findEventTime(
+    (event) => event.type === 'step.done' && event.step === 'claims/hold',
+  )
+  note('machine replace', (healthyAtMs - reachedAtMs) / 1000)
 }
 
-const recovered = async (file: string): Promise<void> => {
-  const lose =
+const measureRecovery = async (file: string): Promise<void> => {
+  const wipeEtcd =
     'systemctl stop kubelet; kill -KILL $(pidof etcd); rm -rf /var/lib/etcd/member; systemctl start kubelet'
-  await onMachinesOf(file)(['cp-2', 'cp-3'], lose)
+  await onMachinesOf(file)(['cp-2', 'cp-3'], wipeEtcd)
   note('recover', (await measure(['recover', file, '--yes', 'day-two'])).ms / 1000)
 }
 
 await withScratch('day-two', async ({ withCluster }) => {
   await buildUpgradeBundles()
   for (let round = 0; round < rounds; round++) {
-    await withCluster(text, async (file) => {
+    await withCluster(clusterText, async (file) => {
       await measure(['up', file, '-o', 'json'])
-      if (isDesired('replace')) await replaced(file)
-      if (isDesired('reboot')) {
-        await changed('machine reboot --all', ['machine', 'reboot', '--all', file])
+      if (isSelected('replace')) await measureReplacement(file)
+      if (isSelected('reboot')) {
+        await measureChange('machine reboot --all', ['machine', 'reboot', '--all', file])
       }
-      if (isDesired('upgrade')) await changed('upgrade', ['upgrade', file])
-      if (isDesired('rotate-ca')) {
-        await changed('certs rotate-ca', ['certs', 'rotate-ca', file, '--yes', 'day-two'])
+      if (isSelected('upgrade')) await measureChange('upgrade', ['upgrade', file])
+      if (isSelected('rotate-ca')) {
+        await measureChange('certs rotate-ca', ['certs', 'rotate-ca', file, '--yes', 'day-two'])
       }
-      if (isDesired('recover')) await recovered(file)
+      if (isSelected('recover')) await measureRecovery(file)
     })
   }
 })

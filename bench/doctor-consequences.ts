@@ -5,7 +5,7 @@ import { keepalivedComparisons } from './consequences/keepalived.js'
 import { proxyComparisons } from './consequences/proxies.js'
 import { columns, notMeasured, report } from './support/figures.js'
 
-// Runs frequent mistakes, and the corrections of doctor, with the real programs, and compares the
+// Runs frequent mistakes, and doctor's corrections, with the real components, and compares the
 // result with the predicted consequence. Needs root, nft, haproxy, and nginx with its stream
 // module. The cases mostly wait, so they all run at the same time.
 if (process.argv[2] !== 'isolated') {
@@ -35,17 +35,20 @@ for (const result of await Promise.allSettled([
 // This process plays all clients and API servers, so its own delays would count as outages.
 if (delay.max > 1500e6) notMeasured('the computer was too busy')
 
-const shown = (ms: number): string =>
+const formatSeconds = (ms: number): string =>
   Number.isFinite(ms) ? `${(ms / 1000).toFixed(1)} s` : 'no end'
 
 const rows = comparisons.map((comparison) => {
   const { lowMs, highMs } = comparison.predicted
   return {
     rule: comparison.rule,
-    measured: comparison.what,
-    predicted: lowMs === highMs ? shown(highMs) : `${shown(lowMs)} to ${shown(highMs)}`,
-    mistake: shown(comparison.mistakeMs),
-    corrected: shown(comparison.correctedMs),
+    measured: comparison.description,
+    predicted:
+      lowMs === highMs
+        ? formatSeconds(highMs)
+        : `${formatSeconds(lowMs)} to ${formatSeconds(highMs)}`,
+    mistake: formatSeconds(comparison.mistakeMs),
+    corrected: formatSeconds(comparison.correctedMs),
     verdict:
       [!agrees(comparison) && 'NOT AS PREDICTED', !improves(comparison) && 'NOT CORRECTED']
         .filter(Boolean)
@@ -54,7 +57,7 @@ const rows = comparisons.map((comparison) => {
 })
 
 columns([Object.keys(rows[0] ?? {}), ...rows.map((row) => Object.values(row))])
-const all = { at: 'least', value: comparisons.length } as const
+const goal = { at: 'least', value: comparisons.length } as const
 
 report(
   'Consequences that doctor predicts',
@@ -63,13 +66,13 @@ report(
       name: 'mistakes with the predicted consequence',
       unit: '',
       values: [comparisons.filter(agrees).length],
-      goal: all,
+      goal,
     },
     {
       name: 'corrections that help',
       unit: '',
       values: [comparisons.filter(improves).length],
-      goal: all,
+      goal,
     },
   ],
   { cases: rows },

@@ -30,8 +30,8 @@ await withScratch('doctor', async ({ root }) => {
   const [directory, file] = [join(root, 'hosts'), join(root, 'cluster.yaml')]
   for (const [host, files] of Object.entries(hosts)) {
     mkdirSync(join(directory, host), { recursive: true })
-    for (const one of files) {
-      cpSync(join('test', one), join(directory, host, basename(one, '.golden')))
+    for (const fixture of files) {
+      cpSync(join('test', fixture), join(directory, host, basename(fixture, '.golden')))
     }
   }
 
@@ -49,19 +49,19 @@ await withScratch('doctor', async ({ root }) => {
   for (let round = 0; round < rounds; round++) {
     const validate = await measure(['config', 'validate', file])
     const doctor = await attempt(['doctor', directory])
-    const isWhole = [0, 4].includes(doctor.exit) && doctor.out.includes('in 10 files')
-    if (!isWhole) notMeasured(`doctor did not examine ten files\n${doctor.out}${doctor.err}`)
+    const isComplete = [0, 4].includes(doctor.exit) && doctor.out.includes('in 10 files')
+    if (!isComplete) notMeasured(`doctor did not inspect ten files\n${doctor.out}${doctor.err}`)
     note('config validate', validate.ms / 1000)
-    note('doctor', isWhole ? doctor.ms / 1000 : Number.NaN)
-    note(ratio, isWhole ? doctor.ms / validate.ms : Number.NaN)
+    note('doctor', isComplete ? doctor.ms / 1000 : Number.NaN)
+    note(ratio, isComplete ? doctor.ms / validate.ms : Number.NaN)
   }
 })
 
 report(
-  'doctor with a directory of ten files',
-  Object.entries(values).map(([name, all]) =>
+  'doctor with a folder of ten files',
+  Object.entries(values).map(([name, samples]) =>
     name === ratio
-      ? { name, values: all, unit: 'x', goal: { at: 'most', value: 2 } }
-      : { name, values: all, unit: 's' },
+      ? { name, values: samples, unit: 'x', goal: { at: 'most', value: 2 } }
+      : { name, values: samples, unit: 's' },
   ),
 )

@@ -22,10 +22,10 @@ import { deadNodesOf } from './support/needless.js'
 import { withScratch } from './support/scratch.js'
 
 // The outage of each single fault, with the timing profiles and with the settings of common guides
-// (support/guide.ts). Unlike a drill, it sends only reads on new connections, so that two CPUs bear
-// a rate with a fine resolution.
+// (support/guide.ts). Unlike a drill, it sends only reads on new connections, so that two CPUs
+// sustain a rate with a fine resolution.
 //   --settings a,b   default guide,standard,fast      --repeat N   runs of each fault; default 3      --faults a,b   other faults
-const usualFaults = [
+const defaultFaults = [
   ...['proxy-kill', 'proxy-freeze', 'keepalived-kill', 'holder-power', 'holder-deaf'],
   ...[
     'apiserver-kill',
@@ -37,18 +37,18 @@ const usualFaults = [
   ...['control-plane-power', 'control-plane-isolated', 'control-plane-freeze'],
 ]
 
-const { values: given } = parseArgs({
+const { values: flags } = parseArgs({
   options: {
     settings: { type: 'string', default: 'guide,standard,fast' },
     repeat: { type: 'string', default: '3' },
-    faults: { type: 'string', default: usualFaults.join() },
+    faults: { type: 'string', default: defaultFaults.join() },
   },
 })
 
-const faults = given.faults.split(',').map((id) => {
-  const found = faultTable.find((fault) => fault.id === id)
-  if (!found) throw new Error(`there is no fault ${id}`)
-  return found
+const faults = flags.faults.split(',').map((id) => {
+  const spec = faultTable.find((fault) => fault.id === id)
+  if (!spec) throw new Error(`there is no fault ${id}`)
+  return spec
 })
 
 const rates = {
@@ -73,19 +73,19 @@ interface Outage {
   isLasting: boolean
 }
 
-interface Measured {
+interface SettingsResult {
   /** The runs of each fault. */
   runs: Outage[][]
-  /** No fault meets a worker, so this counts mistakes. */
+  /** No fault targets a worker, so this counts false alarms. */
   deadWorkers: number
 }
 
-const victimsOf = async (access: MeasuredCluster, { victim }: FaultSpec) => {
-  const over = new AbortController()
-  const samplers = startSamplers({ ...access, signal: over.signal })
+const chooseVictims = async (access: MeasuredCluster, { victim }: FaultSpec) => {
+  const controller = new AbortController()
+  const samplers = startSamplers({ ...access, signal: controller.signal })
   await samplers.ready(20_000)
 
-  const roles = await samplers.roles().finally(() => over.abort())
+  const roles = await samplers.roles().finally(() => controller.abort())
   const { machines } = findVictims(victim, access.cluster, roles, Math.random)
   if (machines.length === 0) throw new Error(`could not measure: nobody is ${victim}`)
 
@@ -103,7 +103,7 @@ const waitForOutage = async (clients: Clients, fromMs: number): Promise<Outage |
     const nowMs = monotonicMs()
     const samples = clients
       .series(fromMs, nowMs)
-      .flatMap((one) => (one.probe === 'new connection' ? one.samples : []))
+      .flatMap((series) => (series.probe === 'new connection' ? series.samples : []))
     if (samples.filter((sample) => sample.void).length > 0.2 * samples.length) return undefined
 
     const windows = findOutageWindows(samples.sort((a, b) => a.atMs - b.atMs))
@@ -116,20 +116,20 @@ const waitForOutage = async (clients: Clients, fromMs: number): Promise<Outage |
   }
 }
 
-const measureSettings = (file: string, settings: Settings): Promise<Measured> =>
+const measureSettings = (file: string, settings: Settings): Promise<SettingsResult> =>
   withReadOnlySession(
     file,
     { emit: tell, signal: new AbortController().signal },
     async (session, { provider }) => {
       const access = await toMeasuredCluster(session, provider)
-      const looking = await getObserveOptions(session)
+      const observeOptions = await getObserveOptions(session)
       const { cluster, fleet } = access
       const clients = await startClients(access, { rates })
 
-      const once = async (spec: FaultSpec, attemptsLeft = 2): Promise<Outage> => {
+      const measureFault = async (spec: FaultSpec, attemptsLeft = 2): Promise<Outage> => {
         if (settings === 'guide') await settleGuide(cluster, fleet)
         const scope = { cluster, fleet, ...provider.faultAccess, id: spec.id, undoAfterMs: 90_000 }
-        const fault = await openFault(spec, await victimsOf(access, spec), scope)
+        const fault = await openFault(spec, await chooseVictims(access, spec), scope)
         await fault.prepare()
         await clients.setRates(rates)
         await pause(500 + 1000 * Math.random())
@@ -143,12 +143,12 @@ const measureSettings = (file: string, settings: Settings): Promise<Measured> =>
           if (!proven) throw new Error(`${spec.id}: ${says}`)
         }
 
-        const { ok } = await waitForChecks(looking, { deadlineMs: 180_000, everyMs: 500 })
+        const { ok } = await waitForChecks(observeOptions, { deadlineMs: 180_000, everyMs: 500 })
         if (!ok) throw new Error(`could not measure: checks still fail after ${spec.id}`)
         if (!outage && attemptsLeft === 0) {
           throw new Error(`could not measure ${spec.id}: the load client has stalled`)
         }
-        if (!outage) return once(spec, attemptsLeft - 1)
+        if (!outage) return measureFault(spec, attemptsLeft - 1)
 
         console.error(
           `  ${spec.id}: ${Math.round(outage.ms)} ms${outage.isLasting ? ', until the revert' : ''}`,
@@ -158,93 +158,95 @@ const measureSettings = (file: string, settings: Settings): Promise<Measured> =>
 
       try {
         await clients.beginSet('outages')
-        const all = faults.map((): Outage[] => [])
-        for (let round = 0; round < Number(given.repeat); round++) {
-          for (const [i, spec] of faults.entries()) all[i]?.push(await once(spec))
+        const runs = faults.map((): Outage[] => [])
+        for (let round = 0; round < Number(flags.repeat); round++) {
+          for (const [i, spec] of faults.entries()) runs[i]?.push(await measureFault(spec))
         }
 
-        return { runs: all, deadWorkers: await deadNodesOf(access, workers(cluster)) }
+        return { runs, deadWorkers: await deadNodesOf(access, workers(cluster)) }
       } finally {
         await clients.stop()
       }
     },
   )
 
-const seconds = (ms: number): string => (ms / 1000).toFixed(ms < 10_000 ? 2 : 0)
+const formatSeconds = (ms: number): string => (ms / 1000).toFixed(ms < 10_000 ? 2 : 0)
 
-const summaryOf = (runs: readonly Outage[]) => {
-  const all = runs.map(({ ms }) => Math.round(ms))
+const summariseRuns = (runs: readonly Outage[]) => {
+  const durations = runs.map(({ ms }) => Math.round(ms))
   const isLasting = 2 * runs.filter((run) => run.isLasting).length > runs.length
   const range =
-    Math.max(...all) - Math.min(...all) > resolutionMs
-      ? ` (${seconds(Math.min(...all))} to ${seconds(Math.max(...all))})`
+    Math.max(...durations) - Math.min(...durations) > resolutionMs
+      ? ` (${formatSeconds(Math.min(...durations))} to ${formatSeconds(Math.max(...durations))})`
       : ''
 
   return {
-    ms: median(all),
+    ms: median(durations),
     isLasting,
-    all,
-    words: isLasting ? 'until repaired' : `${seconds(median(all))}${range}`,
+    all: durations,
+    words: isLasting ? 'until repaired' : `${formatSeconds(median(durations))}${range}`,
   }
 }
 
-type Summary = ReturnType<typeof summaryOf>
+type Summary = ReturnType<typeof summariseRuns>
 
 /**
  * Only where the tutorials' outage exceeds two seconds. An outage below the resolution counts as
  * that long.
  */
-const ratioOf = (tutorials?: Summary, own?: Summary): string => {
-  if (!tutorials || !own || tutorials.ms <= 2000) return ''
-  const isLeast = tutorials.isLasting || own.ms < resolutionMs
-  return `${isLeast ? 'over ' : ''}${(tutorials.ms / Math.max(own.ms, resolutionMs)).toFixed(1)}`
+const formatRatio = (tutorials?: Summary, profile?: Summary): string => {
+  if (!tutorials || !profile || tutorials.ms <= 2000) return ''
+  const isLowerBound = tutorials.isLasting || profile.ms < resolutionMs
+  return `${isLowerBound ? 'over ' : ''}${(tutorials.ms / Math.max(profile.ms, resolutionMs)).toFixed(1)}`
 }
 
 // As in a drill.
 raisePriority()
 
 await withScratch('drill', async (scratch) => {
-  const settings = given.settings.split(',') as Settings[]
-  const measured: Measured[] = []
+  const settings = flags.settings.split(',') as Settings[]
+  const results: SettingsResult[] = []
   for (const setting of settings) {
-    measured.push(await withSettings(scratch, setting, (file) => measureSettings(file, setting)))
+    results.push(await withSettings(scratch, setting, (file) => measureSettings(file, setting)))
   }
 
   const outages = faults.map(({ title }, i) => ({
     title,
-    each: measured.map(({ runs }) => summaryOf(runs[i] ?? [])),
+    each: results.map(({ runs }) => summariseRuns(runs[i] ?? [])),
   }))
   const profiles = settings.includes('guide')
     ? settings.filter((setting) => setting !== 'guide')
     : []
 
-  const heads = [
+  const headers = [
     'Fault',
     ...settings.map((setting) => (setting === 'guide' ? 'Tutorials, s' : `${setting}, s`)),
     ...profiles.map((profile) => `Tutorials / ${profile}`),
   ]
 
-  const rows = outages.map(({ title, each }) => [
+  const rows = outages.map(({ title, each: summaries }) => [
     title,
-    ...each.map(({ words }) => words),
+    ...summaries.map(({ words }) => words),
     ...profiles.map((profile) =>
-      ratioOf(each[settings.indexOf('guide')], each[settings.indexOf(profile)]),
+      formatRatio(summaries[settings.indexOf('guide')], summaries[settings.indexOf(profile)]),
     ),
   ])
 
   rows.push([
     'Times that a worker became NotReady',
-    ...measured.map(({ deadWorkers }) => String(deadWorkers)),
+    ...results.map(({ deadWorkers }) => String(deadWorkers)),
     ...profiles.map(() => ''),
   ])
 
-  columns([heads, ...rows])
-  const about = {
+  columns([headers, ...rows])
+  const metadata = {
     title: 'Outage of each single fault',
     at: new Date().toISOString(),
     cpus: cpus().length,
     cpu: cpus()[0]?.model,
   }
 
-  console.log(JSON.stringify({ ...about, settings, resolutionMs, columns: heads, rows, outages }))
+  console.log(
+    JSON.stringify({ ...metadata, settings, resolutionMs, columns: headers, rows, outages }),
+  )
 })

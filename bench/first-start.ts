@@ -11,10 +11,10 @@ import { withScratch } from './support/scratch.js'
 import { countFrom } from './support/settings.js'
 
 // The first cluster on a computer with an empty cache and a fast network. A mirror on loopback
-// serves the programs as releases.
+// serves the binaries as releases.
 const rounds = countFrom('QUORATE_BENCH_ROUNDS', 3)
 
-const desired = {
+const bundleOptions = {
   kubernetesVersion: defaults.kubernetesVersion,
   source: 'auto',
   emit: () => undefined,
@@ -23,7 +23,7 @@ const desired = {
 const { values, note } = collect()
 
 await withScratch('first-start', async ({ root, withCluster }) => {
-  const { files, pinsDir } = await mirrorOf([await ensureBundle(desired)], root, {
+  const { files, pinsDir } = await mirrorOf([await ensureBundle(bundleOptions)], root, {
     isCompressed: true,
   })
   const server = await releaseServer(files)
@@ -33,7 +33,7 @@ await withScratch('first-start', async ({ root, withCluster }) => {
   try {
     for (let round = 0; round < rounds; round++) {
       const startedMs = performance.now()
-      await ensureBundle({ ...desired, pinsDir })
+      await ensureBundle({ ...bundleOptions, pinsDir })
       note('bundle from releases', (performance.now() - startedMs) / 1000)
 
       await withCluster(

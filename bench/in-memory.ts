@@ -12,13 +12,13 @@ import { countFrom } from './support/settings.js'
 const rounds = countFrom('QUORATE_BENCH_ROUNDS', 3)
 const { values, note } = collect()
 
-const secondsOf = async (work: () => unknown): Promise<number> => {
+const measureSeconds = async (work: () => unknown): Promise<number> => {
   const startedMs = performance.now()
   await work()
   return (performance.now() - startedMs) / 1000
 }
 
-const judging = (revisions: boolean) => (operations: number) => {
+const timeEvaluation = (revisions: boolean) => (operations: number) => {
   const history = simulate({
     seed: 1,
     operations,
@@ -29,7 +29,7 @@ const judging = (revisions: boolean) => (operations: number) => {
     refused: 0.01,
   })
 
-  return secondsOf(() => {
+  return measureSeconds(() => {
     const verdict = evaluateHistory(history).properties.find(
       (property) => property.property === 'register-linearizable',
     )?.verdict
@@ -37,7 +37,7 @@ const judging = (revisions: boolean) => (operations: number) => {
   })
 }
 
-const planning = async (machines: number): Promise<number> => {
+const timePlanning = async (machines: number): Promise<number> => {
   const { cluster } = loadCluster(
     renderInitialClusterFile({
       name: 'fake',
@@ -53,7 +53,7 @@ const planning = async (machines: number): Promise<number> => {
   const world = fakeWorld(cluster)
   try {
     const session = await world.session(true)
-    return await secondsOf(() => planTree(session, world.tree))
+    return await measureSeconds(() => planTree(session, world.tree))
   } finally {
     world.remove()
   }
@@ -63,27 +63,32 @@ const subjects = [
   {
     name: 'judge 100,000 operations with revisions',
     size: 100_000,
-    seconds: judging(true),
-    mostS: 3,
+    seconds: timeEvaluation(true),
+    maxSeconds: 3,
   },
-  { name: 'judge 100,000 operations by search', size: 100_000, seconds: judging(false), mostS: 3 },
-  { name: 'plan 500 machines', size: 500, seconds: planning, mostS: 2 },
+  {
+    name: 'judge 100,000 operations by search',
+    size: 100_000,
+    seconds: timeEvaluation(false),
+    maxSeconds: 3,
+  },
+  { name: 'plan 500 machines', size: 500, seconds: timePlanning, maxSeconds: 2 },
 ]
 
-const ratioOf = (name: string): string => `${name}, times a tenth of them`
+const getRatioLabel = (name: string): string => `${name}, times a tenth of them`
 
 for (let round = 0; round < rounds; round++) {
   for (const { name, size, seconds } of subjects) {
     const large = await seconds(size)
     note(name, large)
-    note(ratioOf(name), large / (await seconds(size / 10)))
+    note(getRatioLabel(name), large / (await seconds(size / 10)))
   }
 }
 
 report(
   'Work without machines',
-  subjects.flatMap(({ name, mostS }): Figure[] => [
-    { name, unit: 's', values: values[name] ?? [], goal: { at: 'most', value: mostS } },
-    { name: ratioOf(name), unit: 'x', values: values[ratioOf(name)] ?? [] },
+  subjects.flatMap(({ name, maxSeconds }): Figure[] => [
+    { name, unit: 's', values: values[name] ?? [], goal: { at: 'most', value: maxSeconds } },
+    { name: getRatioLabel(name), unit: 'x', values: values[getRatioLabel(name)] ?? [] },
   ]),
 )

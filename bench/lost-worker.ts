@@ -9,9 +9,9 @@ import { type Settings, withSettings } from './support/guide.js'
 import { withScratch } from './support/scratch.js'
 import { chosenFrom, countFrom } from './support/settings.js'
 
-// What the grace period of nodes costs an application: a long one if a worker is lost, and a short
-// one if workers only cannot reach the API.
-//   QUORATE_BENCH_ROUNDS=1   so often each      QUORATE_BENCH_ONLY=eager,fast,standard   only these settings (support/guide.ts)
+// What the node grace period costs an application. A long one hurts when a worker is lost, and a
+// short one when workers merely cannot reach the API.
+//   QUORATE_BENCH_ROUNDS=1   runs of each fault      QUORATE_BENCH_ONLY=eager,fast,standard   only these settings (support/guide.ts)
 const faults = {
   'worker-power': 'a worker loses power',
   'workers-cut': 'workers are cut off from the API',
@@ -20,7 +20,7 @@ const faults = {
 const { values, note } = collect()
 
 /** Seconds from the first to the last failed request of the application. */
-const outageOf = ({ applications = [], effectProof }: FaultReport): number => {
+const getOutageSeconds = ({ applications = [], effectProof }: FaultReport): number => {
   const spans = applications.flatMap(({ measured }) => measured.map(({ spanMs }) => spanMs))
   return effectProof.proven && spans.length > 0 ? Math.max(...spans) / 1000 : Number.NaN
 }
@@ -45,9 +45,9 @@ await withScratch('lost-worker', async (scratch) => {
         probe,
       )
 
-      for (const [id, words] of Object.entries(faults)) {
+      for (const [id, label] of Object.entries(faults)) {
         for (const run of runs.filter((candidate) => candidate.id === id)) {
-          note(`${settings}: ${words}`, outageOf(run))
+          note(`${settings}: ${label}`, getOutageSeconds(run))
         }
       }
     })

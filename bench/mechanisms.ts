@@ -69,8 +69,8 @@ const mechanisms: Record<string, Mechanism> = {
   },
 }
 
-const others = ['watches', 'etcd-gate', 'network-watch', 'processor']
-const only = chosenFrom([...Object.keys(mechanisms), ...others])
+const otherMeasurements = ['watches', 'etcd-gate', 'network-watch', 'processor']
+const only = chosenFrom([...Object.keys(mechanisms), ...otherMeasurements])
 const rounds = countFrom('QUORATE_BENCH_REPEAT', 3)
 
 const probes = [
@@ -90,30 +90,30 @@ await withScratch('mechanisms', async ({ root, withCluster }) => {
 
   await withCluster(text, async (file) => {
     await quorate(['up', file])
-    const on = onMachinesOf(file)
-    if (only.includes('processor')) await processorShare(on, ['cp-1', 'lb-1', 'lb-2', 'w-1'])
-    if (only.includes('network-watch')) await restoredRoutes(on, controlPlanes)
+    const runOn = onMachinesOf(file)
+    if (only.includes('processor')) await processorShare(runOn, ['cp-1', 'lb-1', 'lb-2', 'w-1'])
+    if (only.includes('network-watch')) await restoredRoutes(runOn, controlPlanes)
 
     for (let round = 1; only.includes('watches') && round <= rounds; round++) {
-      const kept = await endedWatches(on, endpoint)
-      await on(balancers, sessions.off)
+      const withSessions = await endedWatches(runOn, endpoint)
+      await runOn(balancers, sessions.off)
 
-      const lost = await endedWatches(on, endpoint)
-      await on(balancers, sessions.on)
-      if (kept.length === 0) {
+      const withoutSessions = await endedWatches(runOn, endpoint)
+      await runOn(balancers, sessions.on)
+      if (withSessions.length === 0) {
         notMeasured('watches: none ended, so none may have reached the frozen server')
       }
       console.error(
-        `watches that ended, of 24: with sessions ${kept.length} after ${kept.join(' ')} ms, without ${lost.length} ${lost.join(' ')}`,
+        `watches that ended, of 24: with sessions ${withSessions.length} after ${withSessions.join(' ')} ms, without ${withoutSessions.length} ${withoutSessions.join(' ')}`,
       )
     }
 
-    if (only.includes('etcd-gate')) await coldStart(on, controlPlanes, rounds)
+    if (only.includes('etcd-gate')) await coldStart(runOn, controlPlanes, rounds)
 
-    const chosen = Object.entries(mechanisms).filter(([name]) => only.includes(name))
-    const found = new Map<string, FaultReport[]>()
+    const selected = Object.entries(mechanisms).filter(([name]) => only.includes(name))
+    const runsByVariant = new Map<string, FaultReport[]>()
 
-    const drillAs = async (
+    const drillVariant = async (
       name: string,
       faults: readonly string[],
       round: number,
@@ -125,24 +125,26 @@ await withScratch('mechanisms', async ({ root, withCluster }) => {
       for (const fault of faults) {
         if (!rowOf(fault, runs)) notMeasured(`${fault} in round ${round} of ${name}`)
       }
-      found.set(name, [...(found.get(name) ?? []), ...runs])
+      runsByVariant.set(name, [...(runsByVariant.get(name) ?? []), ...runs])
     }
 
-    for (let round = 1; chosen.length > 0 && round <= rounds; round++) {
-      await drillAs('all', [...new Set(chosen.flatMap(([, { faults }]) => faults))], round)
-      for (const [name, one] of chosen) {
-        await on(one.machines, one.off)
-        await drillAs(name, one.faults, round)
-        await on(one.machines, one.on)
+    for (let round = 1; selected.length > 0 && round <= rounds; round++) {
+      await drillVariant('all', [...new Set(selected.flatMap(([, { faults }]) => faults))], round)
+      for (const [name, mechanism] of selected) {
+        await runOn(mechanism.machines, mechanism.off)
+        await drillVariant(name, mechanism.faults, round)
+        await runOn(mechanism.machines, mechanism.on)
       }
 
-      const rows = chosen.flatMap(([name, { faults }]) =>
+      const rows = selected.flatMap(([name, { faults }]) =>
         faults.flatMap((fault) =>
-          ['all', name].map((which) => {
-            const cells = probes.map((probe) => rowOf(fault, found.get(which) ?? [], probe))
+          ['all', name].map((variant) => {
+            const cells = probes.map((probe) =>
+              rowOf(fault, runsByVariant.get(variant) ?? [], probe),
+            )
             return [
               fault,
-              which === 'all' ? `with ${name}` : `without ${name}`,
+              variant === 'all' ? `with ${name}` : `without ${name}`,
               ...cells.map((row) => (row ? inWords(row.span) : '-')),
             ]
           }),

@@ -23,7 +23,7 @@ import { withScratch } from './support/scratch.js'
 //   --faults a,b     default: all faults of the category overload
 //   --mild           less overload than in a drill
 //   --repeat N       runs of each fault; a cell has the worst of them
-const { values: given } = parseArgs({
+const { values: flags } = parseArgs({
   options: {
     settings: { type: 'string', default: 'fast,standard,guide' },
     faults: { type: 'string' },
@@ -35,7 +35,7 @@ const { values: given } = parseArgs({
 /** Replaces parameters of the scripts. */
 const mild = { percent: 80, writes_per_second: 25, parallel: 15 }
 
-const milder = ({ mechanism, ...spec }: FaultSpec): FaultSpec => ({
+const toMildFault = ({ mechanism, ...spec }: FaultSpec): FaultSpec => ({
   ...spec,
   mechanism:
     mechanism.kind === 'script'
@@ -43,15 +43,15 @@ const milder = ({ mechanism, ...spec }: FaultSpec): FaultSpec => ({
       : mechanism,
 })
 
-const faults = (given.faults?.split(',') ?? overloadFaults.map(({ id }) => id)).map((id) => {
-  const found = overloadFaults.find((fault) => fault.id === id)
-  if (!found) {
+const faults = (flags.faults?.split(',') ?? overloadFaults.map(({ id }) => id)).map((id) => {
+  const spec = overloadFaults.find((fault) => fault.id === id)
+  if (!spec) {
     throw new Error(`${id} is not one of ${overloadFaults.map((fault) => fault.id).join(', ')}`)
   }
-  return given.mild ? milder(found) : found
+  return flags.mild ? toMildFault(spec) : spec
 })
 
-/** Fixed, unlike the load of a drill, so that all settings bear the same. */
+/** Fixed, unlike the load of a drill, so that all settings get the same load. */
 const rates = {
   newHz: 10,
   writeHz: 5,
@@ -67,7 +67,7 @@ const watches = 12
 const calmMs = 2500
 const recoveredWithinMs = 90_000
 
-const heads = [
+const headers = [
   'Overload',
   'etcd leader changes',
   'Controller leader changes',
@@ -81,16 +81,18 @@ const heads = [
   'Recovered, s',
 ]
 
-type Samples = (fromMs: number, toMs: number) => Series[]
+type ReadSeries = (fromMs: number, toMs: number) => Series[]
 
 /**
  * Waits until no request has failed for `calmMs`. Returns the time at which the last failed request
  * ended, at least `sinceMs`.
  */
-const waitForCalm = async (series: Samples, sinceMs: number): Promise<number> => {
+const waitForCalm = async (series: ReadSeries, sinceMs: number): Promise<number> => {
   while (monotonicMs() < sinceMs + recoveredWithinMs) {
     await pause(500)
-    const samples = series(sinceMs - 2000, monotonicMs()).flatMap((one) => one.samples)
+    const samples = series(sinceMs - 2000, monotonicMs()).flatMap(
+      (probeSeries) => probeSeries.samples,
+    )
     const lastMs = Math.max(
       sinceMs,
       ...samples.filter((sample) => !sample.ok).map((sample) => sample.atMs + sample.tookMs),
@@ -107,12 +109,12 @@ const isRejected = ({ why = '' }: Sample): boolean => /refused|reset|closed|no r
 
 const unknown = '?'
 
-const worstOf = (cells: readonly string[]): string =>
+const findWorstCell = (cells: readonly string[]): string =>
   cells.filter((cell) => cell !== unknown).sort((a, b) => Number(b) - Number(a))[0] ?? unknown
 
 const measureFault = async (
   access: MeasuredCluster,
-  series: Samples,
+  series: ReadSeries,
   spec: FaultSpec,
 ): Promise<string[]> => {
   const { cluster, fleet } = access
@@ -125,7 +127,7 @@ const measureFault = async (
 
   await fault.prepare()
   const before = await readCounters(access)
-  const endWatches = await openWatches(access, watches)
+  const closeWatches = await openWatches(access, watches)
   const { atMs: fromMs } = await fault.inject()
   const effect = await fault.awaitEffect(spec.holdMs)
 
@@ -138,12 +140,12 @@ const measureFault = async (
   }
 
   const calmAtMs = await waitForCalm(series, toMs)
-  const cut = endWatches()
+  const cutWatches = closeWatches()
   await waitForLeaders(access, revertedAt)
 
   const after = await readCounters(access)
-  const reads = series(fromMs, toMs).flatMap((one) =>
-    one.probe === 'new connection' ? one.samples : [],
+  const reads = series(fromMs, toMs).flatMap((probeSeries) =>
+    probeSeries.probe === 'new connection' ? probeSeries.samples : [],
   )
   const valid = reads.filter((read) => !read.void)
 
@@ -152,16 +154,16 @@ const measureFault = async (
   const share = (count: number): string =>
     isOnTime ? String(Math.ceil((100 * count) / valid.length)) : unknown
 
-  const failed = valid.filter((one) => !one.ok)
+  const failed = valid.filter((read) => !read.ok)
   const rejected = failed.filter(isRejected).length
-  const counted = (
+  const increases = (
     ['etcdLeader', 'controllers', 'virtualIp', 'restarts', 'gates', 'deadNodes'] as const
   ).map((name) => after[name] - before[name])
 
   return [
-    ...counted.map(String),
+    ...increases.map(String),
     share(rejected),
-    String(cut),
+    String(cutWatches),
     share(failed.length - rejected),
     ((calmAtMs - toMs) / 1000).toFixed(1),
   ]
@@ -175,12 +177,12 @@ const measureSettings = (file: string): Promise<string[][]> =>
       const access = await toMeasuredCluster(session, provider)
       const clients = await startClients(access, { rates })
       try {
-        const series: Samples = (fromMs, toMs) => clients.series(fromMs, toMs)
+        const series: ReadSeries = (fromMs, toMs) => clients.series(fromMs, toMs)
         await clients.beginSet('overload')
         await waitForCalm(series, monotonicMs())
 
         const runs = faults.map((): string[][] => [])
-        for (let round = 0; round < Number(given.repeat); round++) {
+        for (let round = 0; round < Number(flags.repeat); round++) {
           for (const [i, spec] of faults.entries()) {
             const cells = await measureFault(access, series, spec)
             runs[i]?.push(cells)
@@ -189,7 +191,9 @@ const measureSettings = (file: string): Promise<string[][]> =>
         }
 
         return runs.map((rows) =>
-          heads.slice(1).map((_, column) => worstOf(rows.map((row) => row[column] ?? unknown))),
+          headers
+            .slice(1)
+            .map((_, column) => findWorstCell(rows.map((row) => row[column] ?? unknown))),
         )
       } finally {
         await clients.stop()
@@ -201,16 +205,16 @@ const measureSettings = (file: string): Promise<string[][]> =>
 raisePriority()
 
 await withScratch('overload', async (scratch) => {
-  const all: string[][][] = []
-  const settings = given.settings.split(',') as Settings[]
-  for (const setting of settings) all.push(await withSettings(scratch, setting, measureSettings))
+  const tables: string[][][] = []
+  const settings = flags.settings.split(',') as Settings[]
+  for (const setting of settings) tables.push(await withSettings(scratch, setting, measureSettings))
 
   const rows = faults.map(({ id }, row) => [
-    `${id.replace('overload-', '')}${given.mild ? ', mild' : ''}`,
-    ...heads.slice(1).map((_, column) => all.map((table) => table[row]?.[column]).join(' / ')),
+    `${id.replace('overload-', '')}${flags.mild ? ', mild' : ''}`,
+    ...headers.slice(1).map((_, column) => tables.map((table) => table[row]?.[column]).join(' / ')),
   ])
   console.error(`\nEach cell: ${settings.join(' / ')}`)
-  columns([heads, ...rows])
+  columns([headers, ...rows])
 
   const computer = { cpus: cpus().length, cpu: cpus()[0]?.model }
   console.log(
@@ -219,7 +223,7 @@ await withScratch('overload', async (scratch) => {
       at: new Date().toISOString(),
       ...computer,
       settings,
-      columns: heads,
+      columns: headers,
       rows,
     }),
   )

@@ -14,7 +14,7 @@ import { chosenFrom, countFrom } from './support/settings.js'
 
 // Whether planned work loses a request. A client writes 50 times a second through the endpoint, and
 // repeats a failed write once, at once.
-//   QUORATE_BENCH_ROUNDS=3   so often each      QUORATE_BENCH_ONLY=upgrade,reboot,renew   only these
+//   QUORATE_BENCH_ROUNDS=3   runs of each command      QUORATE_BENCH_ONLY=upgrade,reboot,renew   only these
 const commands: Readonly<Record<string, string[]>> = {
   upgrade: ['upgrade'],
   reboot: ['machine', 'reboot', '--all'],
@@ -33,43 +33,43 @@ const text = renderInitialClusterFile({
 
 const everyMs = 20
 /** Writes to one object would wait for each other. */
-const objects = 100
+const objectCount = 100
 const { values, note } = collect()
 
-const writeOnce = (api: KubernetesClient, n: number): Promise<string | undefined> => {
-  const name = `written-${n % objects}`
+const writeOnce = (api: KubernetesClient, sequence: number): Promise<string | undefined> => {
+  const name = `written-${sequence % objectCount}`
   const body = {
     apiVersion: 'v1',
     kind: 'ConfigMap',
     metadata: { name, namespace: 'default' },
-    data: { n: String(n) },
+    data: { n: String(sequence) },
   }
 
   return api.apply(body, { deadlineMs: 5000 }).then(() => undefined, describeError)
 }
 
-const during = async (
+const measureWritesDuring = async (
   api: KubernetesClient,
   args: readonly string[],
   file: string,
 ): Promise<void> => {
-  const verb = args.join(' ')
+  const label = args.join(' ')
   const refusal = await writeOnce(api, 0)
   if (refusal !== undefined) {
-    throw new Error(`could not measure: a write fails before ${verb}: ${refusal}`)
+    throw new Error(`could not measure: a write fails before ${label}: ${refusal}`)
   }
 
-  let [isOver, once, twice] = [false, 0, 0]
+  let [isOver, failedOnce, failedTwice] = [false, 0, 0]
 
-  const write = async (n: number): Promise<void> => {
-    const first = await writeOnce(api, n)
-    if (first === undefined) return
+  const write = async (sequence: number): Promise<void> => {
+    const firstError = await writeOnce(api, sequence)
+    if (firstError === undefined) return
 
-    const second = await writeOnce(api, n)
-    once++
-    if (second !== undefined) twice++
-    if (second !== undefined) {
-      console.error(`  ${new Date().toISOString()} ${first}; then ${second}`)
+    const secondError = await writeOnce(api, sequence)
+    failedOnce++
+    if (secondError !== undefined) failedTwice++
+    if (secondError !== undefined) {
+      console.error(`  ${new Date().toISOString()} ${firstError}; then ${secondError}`)
     }
   }
 
@@ -88,10 +88,10 @@ const during = async (
   }
 
   await Promise.all(writes)
-  note(verb, (await command).ms / 1000)
-  note(`${verb}: requests`, writes.length)
-  note(`${verb}: requests that failed once`, once)
-  note(`${verb}: requests that failed twice`, twice)
+  note(label, (await command).ms / 1000)
+  note(`${label}: requests`, writes.length)
+  note(`${label}: requests that failed once`, failedOnce)
+  note(`${label}: requests that failed twice`, failedTwice)
 }
 
 await withScratch('planned', async ({ withCluster }) => {
@@ -104,7 +104,8 @@ await withScratch('planned', async ({ withCluster }) => {
         { emit: tell, signal: new AbortController().signal },
         async (session, { provider }) => {
           const { connections } = await toMeasuredCluster(session, provider)
-          for (const name of only) await during(connections.endpoint, commands[name] ?? [], file)
+          for (const name of only)
+            await measureWritesDuring(connections.endpoint, commands[name] ?? [], file)
         },
       )
     })

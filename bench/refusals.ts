@@ -12,7 +12,7 @@ import { onMachinesOf, script } from './support/on-machines.js'
 import { withScratch } from './support/scratch.js'
 import { chosenFrom, countFrom } from './support/settings.js'
 
-// The time until a command is refused. A lab knows which machines are off. For a silent one,
+// The time until a command is refused. A lab knows which machines are off. For an unresponsive one,
 // quorate has to wait, as for a host.
 const states = chosenFrom(['all machines respond', 'one is silent', 'one is off'])
 const rounds = countFrom('QUORATE_BENCH_ROUNDS', 3)
@@ -30,12 +30,12 @@ const { values, note } = collect()
 
 await withScratch(name, ({ root, withCluster }) =>
   withCluster(text, async (file) => {
-    const write = (called: string, content: string): string => {
-      writeFileSync(join(root, called), content)
-      return join(root, called)
+    const write = (fileName: string, content: string): string => {
+      writeFileSync(join(root, fileName), content)
+      return join(root, fileName)
     }
 
-    const on = onMachinesOf(file)
+    const runOn = onMachinesOf(file)
     const kubectl = (...args: string[]) => measure(['kubectl', '--file', file, '--', ...args])
     await measure(['up', file])
 
@@ -58,32 +58,32 @@ await withScratch(name, ({ root, withCluster }) =>
 
     await kubectl('apply', '-f', write('pinned.json', JSON.stringify(deployment)))
     await kubectl('rollout', 'status', 'deployment/pinned')
-    await on(
+    await runOn(
       ['w-2'],
       `systemctl disable kubelet; echo 'maxPods: 77' >> /var/lib/kubelet/config.yaml`,
     )
 
-    const swapped = write(
+    const swappedFile = write(
       'swapped.yaml',
       text.replace(/0\.3([12])\b/g, (_, last) => `0.3${3 - Number(last)}`),
     )
-    const retimed = write('retimed.yaml', text.replace(/timing: \S+/, 'timing: wide-area'))
+    const retimedFile = write('retimed.yaml', text.replace(/timing: \S+/, 'timing: wide-area'))
 
     const refusals: [label: string, problem: keyof typeof problemCodes, args: string[]][] = [
       [
         'reboot of a machine with a wrong address',
         'machine-at-other-address',
-        ['machine', 'reboot', 'w-1', swapped],
+        ['machine', 'reboot', 'w-1', swappedFile],
       ],
       ['reboot of the only balancer', 'reboot-stops-service', ['machine', 'reboot', 'lb-1', file]],
       ['reboot with a disabled kubelet', 'reboot-not-survived', ['machine', 'reboot', 'w-2', file]],
       ['drain of a last replica', 'last-replica-without-place', ['machine', 'drain', 'w-1', file]],
-      ['up that would overwrite an edit', 'edit-in-the-way', ['up', retimed]],
+      ['up that would overwrite an edit', 'edit-in-the-way', ['up', retimedFile]],
     ]
 
     const { provider, fleet } = await findRunningTarget(file, () => {})
     for (const state of states) {
-      if (state === 'one is silent') await on(['cp-3'], script('fall-silent'))
+      if (state === 'one is silent') await runOn(['cp-3'], script('fall-silent'))
       if (state === 'one is off') await provider.power?.powerOff('cp-3')
       if (state !== 'all machines respond') {
         // Unlike with hosts, the connections to a lab stay open between commands.
@@ -111,12 +111,12 @@ await withScratch(name, ({ root, withCluster }) =>
   }),
 )
 
-const figureOf = ([name, all]: [string, number[]]): Figure => {
+const toFigure = ([name, samples]: [string, number[]]): Figure => {
   const value = 10 + (name.endsWith('respond') ? 0 : connectSeconds)
-  return { name, values: all, unit: 's', goal: { at: 'most', value } }
+  return { name, values: samples, unit: 's', goal: { at: 'most', value } }
 }
 
 report(
   'Time until a refusal: 3 control planes, 1 balancer, 2 workers',
-  Object.entries(values).map(figureOf),
+  Object.entries(values).map(toFigure),
 )

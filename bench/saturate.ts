@@ -9,9 +9,9 @@ import { type Scratch, withScratch } from './support/scratch.js'
 import { countFrom } from './support/settings.js'
 
 // Whether the profile `fast` causes failovers while all CPUs are busy.
-//   QUORATE_BENCH_MINUTES=10   for so long
+//   QUORATE_BENCH_MINUTES=10   duration
 
-const computer = (): Record<string, unknown> => ({
+const describeComputer = (): Record<string, unknown> => ({
   cpus: cpus().length,
   cpuModel: cpus()[0]?.model ?? '',
   kernel: release(),
@@ -25,8 +25,8 @@ const saturate = (): ChildProcess[] =>
   )
 
 /** How often each control plane has rejected connections to its API server since its boot. */
-const rejections = async (file: string): Promise<number> => {
-  const told = await Promise.all(
+const countRejections = async (file: string): Promise<number> => {
+  const results = await Promise.all(
     ['cp-1', 'cp-2', 'cp-3'].map((name) =>
       measure([
         'ssh',
@@ -38,13 +38,13 @@ const rejections = async (file: string): Promise<number> => {
     ),
   )
 
-  return told.reduce((sum, { out }) => sum + Number(out), 0)
+  return results.reduce((sum, { out }) => sum + Number(out), 0)
 }
 
-const still = (scratch: Scratch, minutes: number): Promise<void> =>
+const measureFailovers = (scratch: Scratch, minutes: number): Promise<void> =>
   withSettings(scratch, 'fast', async (file) => {
     console.error(`fast: ${cpus().length} cores saturated for ${minutes} minutes`)
-    const before = await rejections(file)
+    const before = await countRejections(file)
     const loops = saturate()
     let moves: FailoverCounts
 
@@ -57,7 +57,7 @@ const still = (scratch: Scratch, minutes: number): Promise<void> =>
       for (const loop of loops) loop.kill('SIGKILL')
     }
 
-    const one = (name: string, value: number) => ({
+    const toFigure = (name: string, value: number) => ({
       name,
       unit: '',
       values: [value],
@@ -67,12 +67,17 @@ const still = (scratch: Scratch, minutes: number): Promise<void> =>
     report(
       `Moves of the profile fast within ${minutes} minutes of saturated cores`,
       [
-        one('moves of the virtual IP', moves.virtualIp),
-        one('elections of etcd', moves.etcdLeader),
-        one('rejections by health gates of API servers', (await rejections(file)) - before),
+        toFigure('moves of the virtual IP', moves.virtualIp),
+        toFigure('elections of etcd', moves.etcdLeader),
+        toFigure(
+          'rejections by health gates of API servers',
+          (await countRejections(file)) - before,
+        ),
       ],
-      { ...moves, ...computer() },
+      { ...moves, ...describeComputer() },
     )
   })
 
-await withScratch('saturate', (scratch) => still(scratch, countFrom('QUORATE_BENCH_MINUTES', 10)))
+await withScratch('saturate', (scratch) =>
+  measureFailovers(scratch, countFrom('QUORATE_BENCH_MINUTES', 10)),
+)

@@ -14,25 +14,25 @@ import { countFrom } from './support/settings.js'
 // passes, and what its probes cost.
 const repeat = countFrom('QUORATE_BENCH_REPEAT', 5)
 const name = 'one-processor'
-const processor = 0
+const cpu = 0
 
-/** Deepest groups first, because version 1 refuses a group with fewer CPUs than its subgroups. */
+/** Deepest groups first, because cgroup v1 refuses a group with fewer CPUs than its subgroups. */
 const confine = (group: string): void => {
   const entries = readdirSync(group, { withFileTypes: true })
   for (const entry of entries) if (entry.isDirectory()) confine(join(group, entry.name))
   if (entries.some((entry) => entry.name === 'cpuset.cpus')) {
-    writeFileSync(join(group, 'cpuset.cpus'), String(processor))
+    writeFileSync(join(group, 'cpuset.cpus'), String(cpu))
   }
 }
 
 /**
  * The drill itself, its load client, the relay into the lab, the agents on machines, and the SSH
- * programs that carry their results.
+ * processes that carry their results.
  */
 const isProbe = (commandLine: string): boolean =>
   /cli\/main\.js drill |probes\/clients\/main|relay-main|^perl - |^sshd?\b/.test(commandLine)
 
-const probeTimes = (): Map<number, number> => {
+const readProbeTimes = (): Map<number, number> => {
   const times = new Map<number, number>()
   for (const pid of readdirSync('/proc').map(Number).filter(Number.isInteger)) {
     try {
@@ -40,7 +40,7 @@ const probeTimes = (): Map<number, number> => {
         times.set(pid, readProcessCpuMs(pid))
       }
     } catch {
-      // The process has ended. Its last reading counts.
+      // The process has exited. Its last reading counts.
     }
   }
 
@@ -50,13 +50,13 @@ const probeTimes = (): Map<number, number> => {
 const drillOnce = async (
   file: string,
   out: string,
-): Promise<{ drilled: DrillReport; passed: boolean; probes: number; busy: number }> => {
-  const processorNow = () => parseCpuTimes(readFileSync('/proc/stat', 'utf8'), [processor])
-  const [start, before, latest] = [processorNow(), probeTimes(), new Map<number, number>()]
+): Promise<{ drillReport: DrillReport; passed: boolean; probes: number; busy: number }> => {
+  const readCpuTimes = () => parseCpuTimes(readFileSync('/proc/stat', 'utf8'), [cpu])
+  const [start, before, latest] = [readCpuTimes(), readProbeTimes(), new Map<number, number>()]
   const argv = [
     'taskset',
     '-c',
-    String(processor),
+    String(cpu),
     process.execPath,
     main,
     'drill',
@@ -69,19 +69,19 @@ const drillOnce = async (
 
   const running = runProcess(argv, { timeoutMs: 900_000, allowFailure: true })
   while ((await Promise.race([running, sleep(1000)])) === undefined) {
-    for (const [pid, ms] of probeTimes()) latest.set(pid, ms)
+    for (const [pid, ms] of readProbeTimes()) latest.set(pid, ms)
   }
 
   const { exit, stdout, stderr } = await running
   console.error(exit === 0 ? stdout.split('\n', 2).join('\n') : `${stderr}${stdout}`)
 
-  const end = processorNow()
+  const end = readCpuTimes()
   const percent = (ms: number): number => (100 * ms) / (end.totalMs - start.totalMs)
   const probesMs = [...latest].reduce((sum, [pid, ms]) => sum + ms - (before.get(pid) ?? 0), 0)
-  const drilled = JSON.parse(readFileSync(join(out, 'report.json'), 'utf8')) as DrillReport
+  const drillReport = JSON.parse(readFileSync(join(out, 'report.json'), 'utf8')) as DrillReport
 
   return {
-    drilled,
+    drillReport,
     passed: exit === 0,
     probes: percent(probesMs),
     busy: percent(end.busyMs - start.busyMs),
@@ -103,15 +103,17 @@ await withScratch(name, ({ root, withCluster }) =>
     async (file) => {
       await measure(['up', file])
       for (let run = 1; run <= repeat; run++) {
-        // A machine that boots during a drill gets all CPUs again. This benchmark needs version 1
-        // of control groups.
+        // A machine that boots during a drill gets all CPUs again. This benchmark needs cgroup v1.
         confine(`/sys/fs/cgroup/cpuset/quorate-${name}`)
-        const { drilled, passed, probes, busy } = await drillOnce(file, join(root, `drill-${run}`))
+        const { drillReport, passed, probes, busy } = await drillOnce(
+          file,
+          join(root, `drill-${run}`),
+        )
         if (passed) passes++
         note('probes', probes)
         note('busy', busy)
-        note('requests', drilled.load?.requestsPerSecond ?? Number.NaN)
-        note('resolution', drilled.load?.resolutionMs ?? Number.NaN)
+        note('requests', drillReport.load?.requestsPerSecond ?? Number.NaN)
+        note('resolution', drillReport.load?.resolutionMs ?? Number.NaN)
       }
     },
   ),
@@ -125,14 +127,14 @@ const figures: Figure[] = [
     goal: { at: 'least', value: repeat },
   },
   {
-    name: 'CPU time of the probes',
+    name: 'processor time of the probes',
     unit: '%',
     values: values.probes ?? [],
     goal: { at: 'most', value: 25 },
   },
-  { name: 'CPU time of everything', unit: '%', values: values.busy ?? [] },
+  { name: 'processor time of everything', unit: '%', values: values.busy ?? [] },
   { name: 'requests per second', unit: '', values: values.requests ?? [] },
   { name: 'resolution', unit: 'ms', values: values.resolution ?? [] },
 ]
 
-report('The quick drill on one CPU', figures)
+report('The quick drill on one processor', figures)

@@ -11,7 +11,7 @@ import { labImage, labState, machinesOnly } from '../test/e2e/support.js'
 import { collect, report } from './support/figures.js'
 import { countFrom } from './support/settings.js'
 
-// How many round trips longer the commands take that change nothing, with 100 ms between the
+// How many network round trips a command costs when it changes nothing, with 100 ms between the
 // operator and the hosts.
 //   scripts/bench slow-link --hosts=7,20   with these numbers of hosts. Twenty saturate two CPUs, and the noise then exceeds the delay
 const roundTripMs = 100
@@ -22,23 +22,26 @@ const sizes = (/--hosts=([\d,]+)/.exec(process.argv.join(' '))?.[1] ?? '7').spli
 const [name, subnet] = ['bench-link', '10.99.0.0/24']
 const { values, note } = collect()
 
-const rolesOf = (index: number): Role[] =>
+const getRoles = (index: number): Role[] =>
   index < 2 ? ['balancer'] : index < 5 ? ['control-plane', 'etcd'] : ['worker']
 
-const hosts = (count: number): MachineSpec[] =>
+const buildHosts = (count: number): MachineSpec[] =>
   Array.from({ length: count }, (_, i) => ({
     name: `m-${i + 1}`,
     address: `10.99.0.${11 + i}`,
-    roles: rolesOf(i),
+    roles: getRoles(i),
   }))
 
 const { root, clean } = labState(name)
-const lab = openLab({ ...machinesOnly(name, 0, subnet), machines: hosts(Math.max(...sizes)) }, root)
+const lab = openLab(
+  { ...machinesOnly(name, 0, subnet), machines: buildHosts(Math.max(...sizes)) },
+  root,
+)
 const [file, state] = [join(root, 'cluster.yaml'), join(root, 'operator')]
 
-const msOf = async (verb: string, prefix: readonly string[]): Promise<number> => {
-  const { exit, out, err, ms } = await quorate([verb, file], { state, cwd: root, prefix }).ended
-  if (exit !== 0) throw new Error(`${verb} ended with ${exit}\n${out}\n${err}`)
+const timeCommand = async (command: string, prefix: readonly string[]): Promise<number> => {
+  const { exit, out, err, ms } = await quorate([command, file], { state, cwd: root, prefix }).ended
+  if (exit !== 0) throw new Error(`${command} ended with ${exit}\n${out}\n${err}`)
   return ms
 }
 
@@ -48,7 +51,7 @@ try {
   await lab.prepare(undefined, { pulls: false })
   const image = await labImage()
   for (const [i, size] of sizes.entries()) {
-    const machines = hosts(size)
+    const machines = buildHosts(size)
     await Promise.all(
       machines.slice(sizes[i - 1] ?? 0).map((machine) => lab.boot(machine.name, image)),
     )
@@ -64,18 +67,18 @@ try {
       file,
       stringify({ apiVersion: 'quorate.dev/v1alpha1', kind: 'Cluster', metadata: { name }, spec }),
     )
-    await msOf('apply', buildNsenterPrefix(lab.paths))
+    await timeCommand('apply', buildNsenterPrefix(lab.paths))
     await sleep(settleMs)
 
     for (let round = 0; round < rounds; round++) {
-      for (const verb of ['status', 'plan', 'apply']) {
+      for (const command of ['status', 'plan', 'apply']) {
         link.roundTripMs = 0
-        const nearMs = await msOf(verb, link.prefix)
+        const nearMs = await timeCommand(command, link.prefix)
         link.roundTripMs = roundTripMs
 
-        const farMs = await msOf(verb, link.prefix)
-        note(`${verb}, ${size} hosts: without delay`, nearMs / 1000)
-        note(`${verb}, ${size} hosts: round trips more`, (farMs - nearMs) / roundTripMs)
+        const farMs = await timeCommand(command, link.prefix)
+        note(`${command}, ${size} hosts: without delay`, nearMs / 1000)
+        note(`${command}, ${size} hosts: round trips more`, (farMs - nearMs) / roundTripMs)
       }
     }
   }
@@ -87,9 +90,9 @@ try {
 
 report(
   'A slow link',
-  Object.entries(values).map(([figure, all]) =>
+  Object.entries(values).map(([figure, samples]) =>
     figure.endsWith('more')
-      ? { name: figure, unit: '', values: all, goal: { at: 'most', value: 20 } }
-      : { name: figure, unit: 's', values: all },
+      ? { name: figure, unit: '', values: samples, goal: { at: 'most', value: 20 } }
+      : { name: figure, unit: 's', values: samples },
   ),
 )

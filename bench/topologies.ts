@@ -5,11 +5,11 @@ import { type Figure, median, report } from './support/figures.js'
 import { withScratch } from './support/scratch.js'
 import { chosenFrom, countFrom } from './support/settings.js'
 
-// How long every topology takes next to the default, all checks of each included. What needs
-// something of the user's (an etcd, a balancer) or another cluster (a hosted control plane) is
-// timed in the tests that bring those.
-//   QUORATE_BENCH_ROUNDS=3            so often each
-//   QUORATE_BENCH_ONLY=default,five   only those whose name is here
+// How long each topology takes to build and pass its checks, compared with the default. Those that
+// need the user's own etcd or balancer, or another cluster (a hosted control plane), are timed in
+// the tests that provide these.
+//   QUORATE_BENCH_ROUNDS=3            runs of each topology
+//   QUORATE_BENCH_ONLY=default,five   only these topologies
 const rounds = countFrom('QUORATE_BENCH_ROUNDS', 1)
 
 const examples = [
@@ -38,7 +38,7 @@ const five = renderInitialClusterFile({
   zones: 3,
 })
 
-const all: [name: string, text: string][] = [
+const topologies: [name: string, text: string][] = [
   ['default', three],
   ['five', five],
   ...examples.map((name): [string, string] => [
@@ -47,8 +47,8 @@ const all: [name: string, text: string][] = [
   ]),
 ]
 
-const only = chosenFrom(all.map(([name]) => name))
-const files = all.filter(([name]) => only.includes(name))
+const only = chosenFrom(topologies.map(([name]) => name))
+const files = topologies.filter(([name]) => only.includes(name))
 
 const times: Record<string, number[]> = {}
 
@@ -63,21 +63,23 @@ await withScratch('topologies', async ({ withCluster }) => {
   }
 })
 
-const against = (name: string): number[] =>
-  times.default ? (times[name] ?? []).map((one, i) => one / (times.default?.[i] ?? Number.NaN)) : []
+const getRatiosToDefault = (name: string): number[] =>
+  times.default
+    ? (times[name] ?? []).map((seconds, i) => seconds / (times.default?.[i] ?? Number.NaN))
+    : []
 
 const figures: Figure[] = [
   ...files.map(([name]) => ({ name, unit: 's', values: times[name] ?? [] })),
   {
     name: 'five control planes instead of three, times',
     unit: 'x',
-    values: against('five'),
+    values: getRatiosToDefault('five'),
     goal: { at: 'most', value: 1.7 },
   },
   {
     name: 'five control planes and five workers, times the default',
     unit: 'x',
-    values: against('five-control-planes'),
+    values: getRatiosToDefault('five-control-planes'),
   },
 ]
 

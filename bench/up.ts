@@ -13,7 +13,7 @@ import { countFrom } from './support/settings.js'
 // the same machines, following the common guides, in pairs.
 const rounds = countFrom('QUORATE_BENCH_ROUNDS', 3)
 
-const text = (name: string): string =>
+const renderClusterFile = (name: string): string =>
   renderInitialClusterFile({ name, controlPlanes: 3, workers: 2, balancers: 2, zones: 3 })
 
 const { values, note } = collect()
@@ -31,7 +31,7 @@ const quorateRound = async (file: string): Promise<void> => {
 }
 
 const byHandRound = async ({ root }: Scratch): Promise<void> => {
-  const { cluster } = loadCluster(text('byhand'), 'byhand.yaml')
+  const { cluster } = loadCluster(renderClusterFile('byhand'), 'byhand.yaml')
   if (!cluster) throw new Error('the file does not load')
 
   const { rootfs, layer, containerd, digest } = await ensureBundle({
@@ -58,10 +58,11 @@ const byHandRound = async ({ root }: Scratch): Promise<void> => {
 await withScratch('up', async (scratch) => {
   for (let n = 0; n < 20; n++) note('--help', (await measure(['--help'])).ms)
   for (let round = 0; round < rounds; round++) {
-    const ours = () => scratch.withCluster(text('bench'), (file) => quorateRound(file))
+    const withQuorate = () =>
+      scratch.withCluster(renderClusterFile('bench'), (file) => quorateRound(file))
     const byHand = () => byHandRound(scratch)
     // Each one is first as often as the other, so that filled caches favour neither.
-    for (const part of round % 2 === 0 ? [ours, byHand] : [byHand, ours]) await part()
+    for (const part of round % 2 === 0 ? [withQuorate, byHand] : [byHand, withQuorate]) await part()
   }
 })
 
@@ -72,7 +73,7 @@ const figure = (key: string, name: string, unit: string, goal?: Figure['goal']):
   ...(goal ? { goal } : {}),
 })
 
-const pairs = (values['kubeadm one after another'] ?? []).map(
+const ratios = (values['kubeadm one after another'] ?? []).map(
   (ms, i) => ms / (values.up?.[i] ?? Number.NaN),
 )
 
@@ -87,7 +88,7 @@ report(
     {
       name: 'quorate compared with kubeadm by hand',
       unit: 'times faster',
-      values: pairs,
+      values: ratios,
       goal: { at: 'least', value: 5 },
     },
     figure('second up', 'quorate up without changes', 's', { at: 'most', value: 3 }),

@@ -12,49 +12,52 @@ import { countFrom } from './support/settings.js'
 const repeat = countFrom('QUORATE_BENCH_REPEAT', 1)
 const kinds = ['haproxy-keepalived', 'haproxy-pacemaker'] as const
 
-/** The words for a row, and its fault with each kind. */
-const both = (words: string, id: string): [string, string, string] => [words, id, id]
+/** A row whose fault has the same id with both kinds of balancer. */
+const sharedFault = (label: string, id: string): [string, string, string] => [label, id, id]
 
-const faults: [words: string, keepalived: string | undefined, pacemaker: string][] = [
-  both('haproxy killed', 'proxy-kill'),
-  both('haproxy frozen', 'proxy-freeze'),
-  both('haproxy stopped', 'proxy-stop'),
+const faults: [label: string, keepalived: string | undefined, pacemaker: string][] = [
+  sharedFault('haproxy killed', 'proxy-kill'),
+  sharedFault('haproxy frozen', 'proxy-freeze'),
+  sharedFault('haproxy stopped', 'proxy-stop'),
   ['keepalived or Pacemaker killed', 'keepalived-kill', 'pacemaker-kill'],
   ['keepalived or Pacemaker frozen', 'keepalived-freeze', 'pacemaker-freeze'],
   ['keepalived or Pacemaker stopped', 'keepalived-stop', 'pacemaker-stop'],
   ['Corosync killed', undefined, 'corosync-kill'],
   ['Corosync frozen', undefined, 'corosync-freeze'],
   ['Corosync stopped', undefined, 'corosync-stop'],
-  both('holder reboots', 'holder-reboot'),
-  both('holder loses power', 'holder-power'),
-  both('holder frozen, then thawed', 'holder-freeze'),
-  both('holder cut off', 'holder-isolated'),
-  both('holder sends no packets', 'holder-mute'),
-  both('holder receives no packets', 'holder-deaf'),
+  sharedFault('holder reboots', 'holder-reboot'),
+  sharedFault('holder loses power', 'holder-power'),
+  sharedFault('holder frozen, then thawed', 'holder-freeze'),
+  sharedFault('holder cut off', 'holder-isolated'),
+  sharedFault('holder sends no packets', 'holder-mute'),
+  sharedFault('holder receives no packets', 'holder-deaf'),
   ["Corosync's traffic lost at the holder", undefined, 'corosync-holder-cut'],
   ["Corosync's traffic lost between the holder and one other", undefined, 'corosync-pair-cut'],
   ["VRRP or Corosync's traffic lost between all", 'vrrp-cut', 'corosync-all-cut'],
-  both('another machine claims the address', 'rogue-virtual-ip'),
+  sharedFault('another machine claims the address', 'rogue-virtual-ip'),
 ]
 
-const seconds = (ms: number): string =>
+const formatSeconds = (ms: number): string =>
   ms > 0 && ms < 10 ? 'under 0.01 s' : `${(ms / 1000).toFixed(ms < 995 ? 2 : 1)} s`
 
-const outageOf = (id: string, all: readonly FaultReport[]): string => {
-  const { span, longest, untilRevert } = requireRow(id, all, repeat)
-  if (untilRevert > 0 || all.some((one) => one.id === id && one.apiExpected === 'unreachable')) {
+const describeOutage = (id: string, reports: readonly FaultReport[]): string => {
+  const { span, longest, untilRevert } = requireRow(id, reports, repeat)
+  if (
+    untilRevert > 0 ||
+    reports.some((run) => run.id === id && run.apiExpected === 'unreachable')
+  ) {
     return 'until the repair'
   }
   if (
     span.median > 2 * longest.median &&
-    all.some((one) => one.id === id && one.predicted.repeats)
+    reports.some((run) => run.id === id && run.predicted.repeats)
   ) {
-    return `${seconds(longest.median)}, repeatedly`
+    return `${formatSeconds(longest.median)}, repeatedly`
   }
 
   return span.max === 0
     ? 'none'
-    : `${seconds(span.median)}${span.min < span.max ? ` (${seconds(span.min)} to ${seconds(span.max)})` : ''}`
+    : `${formatSeconds(span.median)}${span.min < span.max ? ` (${formatSeconds(span.min)} to ${formatSeconds(span.max)})` : ''}`
 }
 
 /** The second holder needs a moment to take the address, and the revert takes one too. */
@@ -62,19 +65,21 @@ const splitLasted = ({ virtualIp, times }: FaultReport): boolean =>
   (virtualIp?.splitMs ?? 0) >
   0.75 * ((times.healedMs ?? Infinity) - (times.effectiveMs ?? times.armedMs ?? times.plannedMs))
 
-const holdersOf = (id: string, all: readonly FaultReport[]): string => {
-  const seen = all.flatMap((one) => (one.id === id && one.virtualIp ? [one.virtualIp] : []))
-  const thaws = seen.flatMap(({ afterThawMs }) => afterThawMs ?? [])
-  if (thaws.length > 0) return `${seconds(median(thaws))} after the thaw`
+const describeTwoHolders = (id: string, reports: readonly FaultReport[]): string => {
+  const observations = reports.flatMap((run) =>
+    run.id === id && run.virtualIp ? [run.virtualIp] : [],
+  )
+  const thaws = observations.flatMap(({ afterThawMs }) => afterThawMs ?? [])
+  if (thaws.length > 0) return `${formatSeconds(median(thaws))} after the thaw`
 
-  const longestMs = Math.max(...seen.map(({ splitMs }) => splitMs))
+  const longestMs = Math.max(...observations.map(({ splitMs }) => splitMs))
   if (longestMs === 0) {
-    return seen.some(({ possibleSplitMs }) => possibleSplitMs) ? 'not known' : 'never'
+    return observations.some(({ possibleSplitMs }) => possibleSplitMs) ? 'not known' : 'never'
   }
 
-  return all.some((one) => one.id === id && splitLasted(one))
+  return reports.some((run) => run.id === id && splitLasted(run))
     ? 'until the repair'
-    : seconds(longestMs)
+    : formatSeconds(longestMs)
 }
 
 const runs: FaultReport[][] = []
@@ -97,32 +102,32 @@ await withScratch('virtual-ip', async ({ root, withCluster }) => {
   }
 })
 
-const accuracyOf = (all: readonly FaultReport[] = []): string =>
-  seconds(
+const formatAccuracy = (reports: readonly FaultReport[] = []): string =>
+  formatSeconds(
     median(
-      all.flatMap(
+      reports.flatMap(
         ({ measured }) =>
           measured.find(({ probe }) => probe === 'new connection')?.uncertaintyMs ?? [],
       ),
     ),
   )
 
-const head = [
+const headers = [
   'Fault',
   ...['keepalived', 'Pacemaker'].flatMap((name, i) => [
-    `${name}: outage, ±${accuracyOf(runs[i])}`,
+    `${name}: outage, ±${formatAccuracy(runs[i])}`,
     'two holders',
   ]),
 ]
 
-const rows = faults.map(([words, ...ids]) => [
-  words,
+const rows = faults.map(([label, ...ids]) => [
+  label,
   ...ids.flatMap((id, i) =>
-    id ? [outageOf(id, runs[i] ?? []), holdersOf(id, runs[i] ?? [])] : ['', ''],
+    id ? [describeOutage(id, runs[i] ?? []), describeTwoHolders(id, runs[i] ?? [])] : ['', ''],
   ),
 ])
 
-columns([head, ...rows])
+columns([headers, ...rows])
 
 const figures = kinds.flatMap((balancer, i) =>
   (runs[i] ?? []).map(({ id, verdict, reasons, predicted, measured, virtualIp }) => {
@@ -140,16 +145,16 @@ const figures = kinds.flatMap((balancer, i) =>
   }),
 )
 
-const rounded = (_: string, value: unknown): unknown =>
+const roundNumbers = (_: string, value: unknown): unknown =>
   typeof value === 'number' ? Math.round(value) : value
 
 const result = {
   title: 'Outages with keepalived and with Pacemaker',
   at: new Date().toISOString(),
   repeat,
-  columns: head,
+  columns: headers,
   rows,
   runs: figures,
 }
 
-console.log(JSON.stringify(result, rounded, 2))
+console.log(JSON.stringify(result, roundNumbers, 2))

@@ -27,10 +27,10 @@ const rounds = countFrom('QUORATE_BENCH_ROUNDS', 3)
 const { signal } = new AbortController()
 
 /**
- * Milliseconds of CPU time in each second: on the machines, in their programs that no watcher asks,
- * and on this computer.
+ * Milliseconds of CPU time per second: on the machines, in their components that no watcher
+ * queries, and on this computer.
  */
-type Rates = { machines: number; unasked: number; here: number }
+type Rates = { machines: number; unqueried: number; here: number }
 
 const serve = async (args: readonly string[]): Promise<{ url: string; pid: number }> => {
   const child = start(args)
@@ -41,12 +41,12 @@ const serve = async (args: readonly string[]): Promise<{ url: string; pid: numbe
   return { url, pid: child.pid ?? 0 }
 }
 
-/** Resolves with the time at which the page shows one holder, and it is another one. */
-const showsOther = (page: Page, previous: string): Promise<number> =>
+/** Resolves with the time at which the page shows a single holder other than `previous`. */
+const waitForNewHolder = (page: Page, previous: string): Promise<number> =>
   page.evaluate(`new Promise((resolve, reject) => {
     setTimeout(() => reject(new Error('the page shows no other holder')), 20000)
     new MutationObserver(() => {
-      const holders = [...document.querySelectorAll('svg.map [data-holds]')].map((one) => one.dataset.machine)
+      const holders = [...document.querySelectorAll('svg.map [data-holds]')].map((tile) => tile.dataset.machine)
       if (holders.length === 1 && holders[0] !== ${JSON.stringify(previous)}) resolve(Date.now())
     }).observe(document.body, { subtree: true, childList: true, attributes: true })
   })`)
@@ -55,12 +55,13 @@ const watch = (file: string): Promise<void> =>
   withReadOnlySession(
     file,
     { emit: () => {}, signal },
-    async (session, { cluster, lab, fleet, state }) => {
+    async (session, { cluster, provider, fleet, state }) => {
+      const { lab } = provider.faultAccess
       if (!lab) throw new Error(`${file} is no lab`)
 
-      const during = async (
+      const measureRates = async (
         work: () => Promise<unknown>,
-        own = (): number => 0,
+        readOwnCpuMs = (): number => 0,
       ): Promise<Rates & { seconds: number }> => {
         const read = () => ({
           ...machinesTime(lab, cluster),
@@ -68,61 +69,67 @@ const watch = (file: string): Promise<void> =>
           atMs: performance.now(),
         })
 
-        const [before, ownBefore] = [read(), own()]
+        const [before, ownBefore] = [read(), readOwnCpuMs()]
         await work()
 
-        const [ownAfter, after] = [own(), read()]
+        const [ownAfter, after] = [readOwnCpuMs(), read()]
         const seconds = (after.atMs - before.atMs) / 1000
         const here = after.here - before.here + ownAfter - ownBefore
-        const [machines, unasked] = [
+        const [machines, unqueried] = [
           (after.machines - before.machines) / seconds,
-          (after.unasked - before.unasked) / seconds,
+          (after.unqueried - before.unqueried) / seconds,
         ]
 
-        return { machines, unasked, here: here / seconds, seconds }
+        return { machines, unqueried, here: here / seconds, seconds }
       }
 
-      const rests: Rates[] = []
-      const rest = async (): Promise<unknown> => rests.push(await during(() => sleep(restMs)))
+      const idleRates: Rates[] = []
+      const measureIdle = async (): Promise<unknown> =>
+        idleRates.push(await measureRates(() => sleep(restMs)))
 
-      const steady = async (pid: number): Promise<Rates> => {
+      const measureSteadyState = async (pid: number): Promise<Rates> => {
         await sleep(startMs)
-        return during(
+        return measureRates(
           () => sleep(windowMs),
           () => timeOf([pid]),
         )
       }
 
-      // These looks are too rare for the window. Each is measured by itself, and spread over its
+      // These polls are too rare for the window. Each is measured by itself, and spread over its
       // interval.
-      const looking = await getObserveOptions(session)
-      await observeParts(looking, listWatchedParts(cluster))
+      const observeOptions = await getObserveOptions(session)
+      await observeParts(observeOptions, listWatchedParts(cluster))
 
       const rareParts = groupBy(
         listWatchedParts(cluster).filter((part) => pollIntervalsMs[part] > windowMs),
         (part) => pollIntervalsMs[part],
       )
-      const rare: (Rates & { seconds: number; everyMs: number })[] = []
+      const rarePolls: (Rates & { seconds: number; everyMs: number })[] = []
 
-      const self = (): number => timeOf([process.pid])
+      const readBenchmarkCpuMs = (): number => timeOf([process.pid])
       for (const [everyMs, parts] of rareParts) {
-        rare.push({ everyMs, ...(await during(() => observeParts(looking, parts), self)) })
+        rarePolls.push({
+          everyMs,
+          ...(await measureRates(() => observeParts(observeOptions, parts), readBenchmarkCpuMs)),
+        })
       }
-      rare.push({
+      rarePolls.push({
         everyMs: 3_600_000,
-        ...(await during(() => findDrift(file, state, signal), self)),
+        ...(await measureRates(() => findDrift(file, state, signal), readBenchmarkCpuMs)),
       })
 
-      await rest()
+      await measureIdle()
       const exporter = await serve(['exporter', file, '--listen', '127.0.0.1:0'])
       const scrapes = setInterval(async () => (await fetch(exporter.url)).text(), 15_000)
-      const withExporter = await steady(exporter.pid).finally(() => clearInterval(scrapes))
+      const withExporter = await measureSteadyState(exporter.pid).finally(() =>
+        clearInterval(scrapes),
+      )
       if (!/^quorate_virtual_ip_holders\S* 1$/m.test(await (await fetch(exporter.url)).text())) {
         throw new Error('the exporter sees no holder')
       }
 
       await stopAll()
-      await rest()
+      await measureIdle()
 
       const browser = await startBrowser()
       try {
@@ -134,33 +141,37 @@ const watch = (file: string): Promise<void> =>
         )
         await page.goto(dashboard.url)
 
-        const withDashboard = await steady(dashboard.pid)
+        const withDashboard = await measureSteadyState(dashboard.pid)
         note(
           'page, compressed',
           (await Promise.all(sizes)).reduce((sum, bytes) => sum + bytes, 0) / 1000,
         )
 
         const mean = (side: keyof Rates): number =>
-          rests.reduce((sum, one) => sum + one[side], 0) / rests.length
+          idleRates.reduce((sum, rates) => sum + rates[side], 0) / idleRates.length
 
         const added = (rates: Rates, side: keyof Rates): number => rates[side] - mean(side)
 
         const share = (rates: Rates, side: keyof Rates): number =>
-          rare.reduce(
-            (sum, one) => sum + (added(one, side) * one.seconds * 1000) / one.everyMs,
+          rarePolls.reduce(
+            (sum, poll) => sum + (added(poll, side) * poll.seconds * 1000) / poll.everyMs,
             added(rates, side),
           ) / mean('machines')
 
-        for (const { machines } of rests) note('cluster at rest', machines / 1000)
-        for (const [name, seen] of Object.entries({
+        for (const { machines } of idleRates) note('cluster at rest', machines / 1000)
+        for (const [name, rawRates] of Object.entries({
           exporter: withExporter,
           dashboard: withDashboard,
         })) {
-          // Other work on this computer makes the same work take more CPU time. The programs that no
-          // watcher asks show by how much.
-          const slower = seen.unasked / mean('unasked')
-          const rates = { ...seen, machines: seen.machines / slower, here: seen.here / slower }
-          note(`correction for other load during the ${name}`, slower)
+          // Other work on this computer makes the same work take more CPU time. The components that
+          // no watcher queries show by how much.
+          const slowdown = rawRates.unqueried / mean('unqueried')
+          const rates = {
+            ...rawRates,
+            machines: rawRates.machines / slowdown,
+            here: rawRates.here / slowdown,
+          }
+          note(`correction for other load during the ${name}`, slowdown)
           note(`${name} adds`, 100 * (share(rates, 'machines') + share(rates, 'here')))
           note(`${name} adds on the machines alone`, 100 * share(rates, 'machines'))
         }
@@ -171,17 +182,17 @@ const watch = (file: string): Promise<void> =>
           'the holder loses power': (name: string) => lab.powerOff(name),
         }
 
-        for (const [words, stop] of Object.entries(faults)) {
+        for (const [label, stop] of Object.entries(faults)) {
           for (let round = 0; round < rounds; round++) {
             const [holder] = await drawnWith(page, 'data-holds')
             if (!holder) throw new Error('the page shows no holder')
 
-            const shown = showsOther(page, holder)
+            const newHolderShown = waitForNewHolder(page, holder)
             await sleep(100)
 
             const stoppedMs = Date.now()
-            const [shownMs] = await Promise.all([shown, stop(holder)])
-            note(`new holder on the page after ${words}`, (shownMs - stoppedMs) / 1000)
+            const [shownMs] = await Promise.all([newHolderShown, stop(holder)])
+            note(`new holder on the page after ${label}`, (shownMs - stoppedMs) / 1000)
             await measure(['up', file])
 
             // The dashboard opens new connections after a change, and to a machine that was off.
@@ -196,10 +207,10 @@ const watch = (file: string): Promise<void> =>
   )
 
 const compareHelp = (before: string): void => {
-  const msOf = (program: string): number => {
+  const timeHelp = (entryPoint: string): number => {
     const startedMs = performance.now()
-    if (spawnSync(process.execPath, [program, '--help']).status !== 0) {
-      throw new Error(`${program} --help has failed`)
+    if (spawnSync(process.execPath, [entryPoint, '--help']).status !== 0) {
+      throw new Error(`${entryPoint} --help has failed`)
     }
     return performance.now() - startedMs
   }
@@ -207,7 +218,7 @@ const compareHelp = (before: string): void => {
   for (let round = 0; round < 3; round++) {
     note(
       'quorate --help, compared with before',
-      median(Array.from({ length: 9 }, () => msOf(main) / msOf(before))),
+      median(Array.from({ length: 9 }, () => timeHelp(main) / timeHelp(before))),
     )
   }
 }
@@ -244,9 +255,9 @@ const kinds: [RegExp, string, number?][] = [
   [/holder/, 's', 2],
 ]
 
-const figures = Object.entries(values).map(([name, all]): Figure => {
-  const [, unit = 'times', most] = kinds.find(([pattern]) => pattern.test(name)) ?? []
-  return { name, unit, values: all, ...(most ? { goal: { at: 'most', value: most } } : {}) }
+const figures = Object.entries(values).map(([name, samples]): Figure => {
+  const [, unit = 'times', limit] = kinds.find(([pattern]) => pattern.test(name)) ?? []
+  return { name, unit, values: samples, ...(limit ? { goal: { at: 'most', value: limit } } : {}) }
 })
 
 report('Cost and speed', figures)

@@ -11,7 +11,7 @@ export type Fault =
 
 let pem: string | undefined
 
-const keyAndCertificate = (): string => {
+const getKeyAndCertificate = (): string => {
   const request =
     'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=kubernetes -keyout -'
   pem ??= execFileSync('openssl', request.split(' '), {
@@ -23,20 +23,20 @@ const keyAndCertificate = (): string => {
 }
 
 /**
- * What a proxy sees of an API server on port 6443: TLS, /readyz, requests, and a watch without
- * events. The fault `control-plane-power` adds a rule to the firewall, so use this only in a
- * network namespace of its own.
+ * Simulates an API server on port 6443, as a proxy sees it: TLS, /readyz, requests, and a watch
+ * without events. The fault `control-plane-power` adds a rule to the firewall, so use this only in
+ * a network namespace of its own.
  */
 export const startApiServer = async (
   address: string,
-): Promise<{ suffer(fault: Fault): void; close(): void }> => {
-  let state: Fault | undefined
+): Promise<{ inject(fault: Fault): void; close(): void }> => {
+  let activeFault: Fault | undefined
   const sockets = new Set<Socket>()
   const https = createHttps(
-    { key: keyAndCertificate(), cert: keyAndCertificate() },
+    { key: getKeyAndCertificate(), cert: getKeyAndCertificate() },
     ({ url }, response) => {
-      if (state === 'apiserver-freeze') return
-      response.writeHead(state === 'apiserver-etcd-cut' ? 500 : 200)
+      if (activeFault === 'apiserver-freeze') return
+      response.writeHead(activeFault === 'apiserver-etcd-cut' ? 500 : 200)
       if (url === '/watch') response.flushHeaders()
       else response.end()
     },
@@ -45,7 +45,7 @@ export const startApiServer = async (
   const server = createServer((socket) => {
     sockets.add(socket)
     socket.on('error', () => socket.destroy()).on('close', () => sockets.delete(socket))
-    if (state !== 'apiserver-freeze') https.emit('connection', socket)
+    if (activeFault !== 'apiserver-freeze') https.emit('connection', socket)
   })
 
   await once(server.listen(6443, address), 'listening')
@@ -55,8 +55,8 @@ export const startApiServer = async (
     for (const socket of sockets) socket.destroy()
   }
 
-  const suffer = (fault: Fault): void => {
-    state = fault
+  const inject = (fault: Fault): void => {
+    activeFault = fault
     if (fault === 'apiserver-kill') close()
     if (fault === 'control-plane-power') {
       execFileSync('nft', [
@@ -65,5 +65,5 @@ export const startApiServer = async (
     }
   }
 
-  return { suffer, close }
+  return { inject, close }
 }

@@ -74,13 +74,13 @@ export const watch = async (
   const start = performance.now()
 
   const closedMs = new Promise<number>((resolve) => {
-    const ended = (): void =>
+    const onClosed = (): void =>
       resolve(
         performance.now() - start > forMs ? Number.POSITIVE_INFINITY : performance.now() - start,
       )
 
-    request.on('error', ended)
-    response.resume().on('error', ended)
+    request.on('error', onClosed)
+    response.resume().on('error', onClosed)
   })
 
   return { closedMs }

@@ -1,11 +1,11 @@
 /**
- * One mistake, run with the real program before and after the correction of doctor. Infinity means
- * "still at the end of the run".
+ * One configuration mistake, measured with the real component before and after doctor's correction.
+ * Infinity means that the effect lasted until the end of the run.
  */
 export interface Comparison {
   rule: string
   /** What was measured, such as "outage after apiserver-freeze". */
-  what: string
+  description: string
   predicted: { lowMs: number; highMs: number }
   mistakeMs: number
   correctedMs: number
@@ -13,7 +13,7 @@ export interface Comparison {
   longerIsBetter?: boolean
 }
 
-/** The distance between two probes of one server, and the delays of a busy computer. */
+/** Allows for the interval between two probes of one server, and the delays of a busy computer. */
 const toleranceMs = 1500
 
 export const agrees = ({ predicted, mistakeMs }: Comparison): boolean =>

@@ -2,15 +2,16 @@ import { type CorrectionStep, parseCorrection } from '../../src/doctor/correctio
 import { applyCorrectionSteps, contradicts } from '../../src/doctor/patch/apply.js'
 
 /**
- * Follows corrections of doctor as a user would who has passed their tests. Of two that change one
- * line, the first counts.
+ * Applies doctor's corrections as a user would after passing their tests. If two change the same
+ * line, the first wins.
  */
 export const corrected = (text: string, ...corrections: (readonly string[])[]): string => {
-  const all: CorrectionStep[] = []
+  const acceptedSteps: CorrectionStep[] = []
   for (const correction of corrections) {
     const { steps } = parseCorrection(correction, '')
-    if (!steps.some((step) => all.some((other) => contradicts(step, other)))) all.push(...steps)
+    if (!steps.some((step) => acceptedSteps.some((other) => contradicts(step, other))))
+      acceptedSteps.push(...steps)
   }
 
-  return applyCorrectionSteps(text, all)
+  return applyCorrectionSteps(text, acceptedSteps)
 }

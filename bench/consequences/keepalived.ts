@@ -10,11 +10,11 @@ import { runInside } from '../../test/real/inside.js'
 import { findPrograms } from '../../test/real/programs.js'
 import type { Comparison } from './comparison.js'
 
-const patienceS = 45
+const timeoutS = 45
 const endless = Number.POSITIVE_INFINITY
 
 /** Two hosts in network namespaces, with the keepalived and haproxy of the bundle. */
-const outageMs = async (
+const measureOutageMs = async (
   root: string,
   [first, second]: readonly [string, string],
   fault: string,
@@ -25,7 +25,7 @@ const outageMs = async (
     '/pair': readFileSync('bench/on-machine/vrrp-pair.sh', 'utf8'),
   }
 
-  const { exit, output } = await runInside(root, files, ['/pair', fault, String(patienceS)], {
+  const { exit, output } = await runInside(root, files, ['/pair', fault, String(timeoutS)], {
     address: '10.99.0.2',
     timeoutMs: 120_000,
   })
@@ -40,21 +40,23 @@ const compare = async (
 ): Promise<Comparison> => {
   const rule = `keepalived/${name}`
   const pair = pairOf(parts, holder)
-  const finding = findingsOfPair(pair).find((one) => one.rule === rule && one.host === 'lb-1')
+  const finding = findingsOfPair(pair).find(
+    (candidate) => candidate.rule === rule && candidate.host === 'lb-1',
+  )
   if (!finding) throw new Error(`doctor does not find ${rule}`)
 
   const predicted =
     finding.outages?.find((outage) => outage.fault === fault)?.span ?? 'until repaired'
   return {
     rule,
-    what: fault ? `outage after ${fault}` : 'outage without a fault',
+    description: fault ? `outage after ${fault}` : 'outage without a fault',
     predicted: predicted === 'until repaired' ? { lowMs: endless, highMs: endless } : predicted,
-    mistakeMs: await outageMs(root, pair, fault),
-    correctedMs: await outageMs(root, correctedPair(pair), fault),
+    mistakeMs: await measureOutageMs(root, pair, fault),
+    correctedMs: await measureOutageMs(root, correctedPair(pair), fault),
   }
 }
 
 export const keepalivedComparisons = (): Promise<Comparison>[] => {
-  const programs = findPrograms()
-  return cases.map(async (one) => compare((await programs).root, one))
+  const binaries = findPrograms()
+  return cases.map(async (testCase) => compare((await binaries).root, testCase))
 }

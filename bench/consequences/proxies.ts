@@ -13,8 +13,8 @@ import { corrected } from './corrected.js'
 
 const streamModule = '/usr/lib/nginx/modules/ngx_stream_module.so'
 
-/** Sound files. Each run replaces 192.0.2 with a network of its own. */
-const sound = {
+/** Correct configurations. Each run replaces 192.0.2 with a network of its own. */
+const correctConfigs = {
   haproxy: `global
   maxconn 200
   nbthread 1
@@ -57,8 +57,8 @@ stream {
 }
 
 interface Case {
-  rule: `${keyof typeof sound}/${string}`
-  /** Replacements that turn the sound file into one with the mistake. */
+  rule: `${keyof typeof correctConfigs}/${string}`
+  /** Replacements that turn the correct configuration into one with the mistake. */
   edits: [string | RegExp, string][]
   /** What happens to the first API server. */
   fault?: Fault
@@ -135,11 +135,11 @@ const cases: readonly Case[] = [
 const runMs = 65_000
 const forever = { lowMs: Number.POSITIVE_INFINITY, highMs: Number.POSITIVE_INFINITY }
 
-const programOf = ({ rule }: Case): keyof typeof sound =>
+const getProxyName = ({ rule }: Case): keyof typeof correctConfigs =>
   rule.startsWith('nginx') ? 'nginx' : 'haproxy'
 
 /** The time that the finding states: as an outage, or in the text of its consequence. */
-const predictedBy = (finding: Finding, { fault }: Case): Comparison['predicted'] => {
+const getPrediction = (finding: Finding, { fault }: Case): Comparison['predicted'] => {
   const span = finding.outages?.find((outage) => outage.fault === fault)?.span
   if (span) return span === 'until repaired' ? forever : span
 
@@ -150,17 +150,17 @@ const predictedBy = (finding: Finding, { fault }: Case): Comparison['predicted']
   throw new Error(`${finding.rule} predicts nothing for ${fault}`)
 }
 
-const run = async (one: Case, text: string, network: string): Promise<number> => {
+const run = async (testCase: Case, text: string, network: string): Promise<number> => {
   const directory = await mkdtemp(join(tmpdir(), 'quorate-consequences-'))
   const file = join(directory, 'proxy.conf')
   await writeFile(file, text.replace(/ADDRESS-/g, '192.0.2.').replaceAll('192.0.2.', `${network}.`))
 
   const servers = await Promise.all([1, 2, 3].map((n) => startApiServer(`${network}.${n}`)))
   const args =
-    programOf(one) === 'nginx'
+    getProxyName(testCase) === 'nginx'
       ? ['-e', '/dev/null', '-p', directory, '-c', file]
       : ['-db', '-f', file]
-  const proxy = spawn(programOf(one), args, { stdio: 'ignore' })
+  const proxy = spawn(getProxyName(testCase), args, { stdio: 'ignore' })
   const host = `${network}.10`
 
   try {
@@ -168,15 +168,15 @@ const run = async (one: Case, text: string, network: string): Promise<number> =>
     // Until its first check has succeeded, haproxy marks a server as down after one failure.
     await sleep(12_000 + Math.random() * 2000)
 
-    const watching = one.measure === 'life of a watch' ? await watch(host, runMs) : undefined
-    if (one.fault && !watching && !(await succeeds(host))) {
-      throw new Error(`${one.rule}: the proxy does not work before the fault`)
+    const openWatch = testCase.measure === 'life of a watch' ? await watch(host, runMs) : undefined
+    if (testCase.fault && !openWatch && !(await succeeds(host))) {
+      throw new Error(`${testCase.rule}: the proxy does not work before the fault`)
     }
 
-    if (one.fault) servers[0]?.suffer(one.fault)
-    return await (watching?.closedMs ??
-      (one.measure === 'outage'
-        ? outageMs(host, one.fault ? runMs : 10_000)
+    if (testCase.fault) servers[0]?.inject(testCase.fault)
+    return await (openWatch?.closedMs ??
+      (testCase.measure === 'outage'
+        ? outageMs(host, testCase.fault ? runMs : 10_000)
         : longestWaitMs(host, runMs)))
   } finally {
     proxy.kill('SIGKILL')
@@ -185,30 +185,30 @@ const run = async (one: Case, text: string, network: string): Promise<number> =>
   }
 }
 
-const compare = async (one: Case, index: number): Promise<Comparison> => {
-  const text = one.edits.reduce(
+const compare = async (testCase: Case, index: number): Promise<Comparison> => {
+  const text = testCase.edits.reduce(
     (before, [from, to]) => before.replace(from, to),
-    sound[programOf(one)],
+    correctConfigs[getProxyName(testCase)],
   )
   const { findings } = diagnoseDiscovery({
     hosts: [{ name: '', files: [{ path: 'proxy.conf', text }] }],
     unexamined: [],
   })
-  const finding = findings.find(({ rule }) => rule === one.rule)
-  if (!finding) throw new Error(`doctor does not report ${one.rule}`)
+  const finding = findings.find(({ rule }) => rule === testCase.rule)
+  if (!finding) throw new Error(`doctor does not report ${testCase.rule}`)
 
   const [mistakeMs, correctedMs] = await Promise.all([
-    run(one, text, `198.18.${index}`),
-    run(one, corrected(text, finding.correction), `198.19.${index}`),
+    run(testCase, text, `198.18.${index}`),
+    run(testCase, corrected(text, finding.correction), `198.19.${index}`),
   ])
 
   return {
-    rule: one.rule,
-    what: one.fault ? `${one.measure} after ${one.fault}` : one.measure,
-    predicted: predictedBy(finding, one),
+    rule: testCase.rule,
+    description: testCase.fault ? `${testCase.measure} after ${testCase.fault}` : testCase.measure,
+    predicted: getPrediction(finding, testCase),
     mistakeMs,
     correctedMs,
-    longerIsBetter: one.measure === 'life of a watch' && !one.fault,
+    longerIsBetter: testCase.measure === 'life of a watch' && !testCase.fault,
   }
 }
 

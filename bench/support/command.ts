@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises'
 import type { Readable } from 'node:stream'
 import { packageProgram } from '../../src/package.js'
 
-/** The program as published, built by scripts/prepare. */
+/** The CLI as published, built by scripts/prepare. */
 export const main = packageProgram('cli/main')
 
 const running = new Set<ChildProcess>()
@@ -17,8 +17,8 @@ export const start = (args: readonly string[]): ChildProcessByStdio<null, Readab
 }
 
 /**
- * Interrupts all running quorate processes and waits for their end, because a drill must revert its
- * fault.
+ * Interrupts all running quorate processes and waits for them to exit, because a drill must revert
+ * its fault.
  */
 export const stopAll = (): Promise<unknown> =>
   Promise.all(
@@ -34,13 +34,13 @@ export interface Measured {
   err: string
   ms: number
   /**
-   * Largest resident memory of the process itself, without its children. NaN if it ended before the
-   * first look.
+   * Largest resident memory of the process itself, without its children. NaN if it exited before
+   * the first poll.
    */
   peakMiB: number
 }
 
-const peakOf = async (pid: number): Promise<number> => {
+const readPeakMiB = async (pid: number): Promise<number> => {
   const status = await readFile(`/proc/${pid}/status`, 'utf8').catch(() => '')
   return Number(/VmHWM:\s+(\d+)/.exec(status)?.[1] ?? 0) / 1024
 }
@@ -57,27 +57,29 @@ export const attempt = async (args: readonly string[], limitMs = 300_000): Promi
     err += chunk.toString('utf8')
   })
 
-  const look = setInterval(() => {
-    void peakOf(child.pid ?? 0).then((value) => {
+  const memoryPoll = setInterval(() => {
+    void readPeakMiB(child.pid ?? 0).then((value) => {
       peakMiB = Math.max(peakMiB, value)
     })
   }, 100)
 
-  const limit = setTimeout(() => child.kill('SIGKILL'), limitMs)
+  const killTimer = setTimeout(() => child.kill('SIGKILL'), limitMs)
   const exit = await new Promise<number>((resolve) =>
     child.once('close', (code) => resolve(code ?? 137)),
   )
-  clearInterval(look)
-  clearTimeout(limit)
+  clearInterval(memoryPoll)
+  clearTimeout(killTimer)
 
   const ms = performance.now() - startedMs
   return { exit, out, err, ms, peakMiB: peakMiB || Number.NaN }
 }
 
-/** The same, but throws if quorate fails, because the figures of a failed run mean nothing. */
+/**
+ * Like `attempt`, but throws if quorate fails, because the figures of a failed run mean nothing.
+ */
 export const measure = async (args: readonly string[], limitMs?: number): Promise<Measured> => {
-  const measured = await attempt(args, limitMs)
-  const { exit, out, err } = measured
+  const result = await attempt(args, limitMs)
+  const { exit, out, err } = result
   if (exit !== 0) throw new Error(`quorate ${args.join(' ')} ended with ${exit}\n${out}\n${err}`)
-  return measured
+  return result
 }

@@ -64,9 +64,9 @@ export const drill = async (
   faults: readonly string[],
   repeat: number,
   out: string,
-  more: readonly string[] = [],
+  extraArgs: readonly string[] = [],
 ): Promise<FaultReport[]> => {
-  const words = [
+  const args = [
     'drill',
     file,
     '--only',
@@ -79,25 +79,25 @@ export const drill = async (
     '1',
     '--out',
     out,
-    ...more,
+    ...extraArgs,
   ]
 
   // 4 = a limit was exceeded, which is what this measures.
-  await quorate([...words, '-o', 'events'], [0, 4])
-  const found = await readRun(out)
-  const evaluated: FaultReport[] = []
-  for (const one of found.faults) {
-    const fault = await evaluateRecordedFault(one)
-    if (fault) evaluated.push(fault)
+  await quorate([...args, '-o', 'events'], [0, 4])
+  const records = await readRun(out)
+  const reports: FaultReport[] = []
+  for (const record of records.faults) {
+    const fault = await evaluateRecordedFault(record)
+    if (fault) reports.push(fault)
   }
 
-  requireControls(evaluated)
-  return evaluated
+  requireControls(reports)
+  return reports
 }
 
-const worstOf = (fault: FaultReport, probe: string): ProbeResult | undefined =>
+const findWorstResult = (fault: FaultReport, probe: string): ProbeResult | undefined =>
   fault.measured
-    .filter((one) => one.probe === probe || one.probe.startsWith(`${probe}: `))
+    .filter((result) => result.probe === probe || result.probe.startsWith(`${probe}: `))
     .sort((a, b) => b.spanMs - a.spanMs)[0]
 
 /** Outages of one class of clients over all runs of one fault, in milliseconds. */
@@ -133,38 +133,40 @@ export const rowOf = (
   runs: readonly FaultReport[],
   probe = 'new connection',
 ): Row | undefined => {
-  // A fault without a proven effect, or without enough requests, measured nothing.
-  const own = runs.filter(
+  // A fault without a verified effect, or without enough requests, measured nothing.
+  const validRuns = runs.filter(
     (run) =>
       run.id === fault &&
       run.effectProof.proven &&
       !run.reasons.some(({ kind }) => kind === 'not-run' || kind === 'too-few-samples'),
   )
 
-  const seen = own.flatMap((one) => worstOf(one, probe) ?? []).filter((one) => one.total > 0)
-  if (seen.length === 0) return undefined
+  const results = validRuns
+    .flatMap((run) => findWorstResult(run, probe) ?? [])
+    .filter((result) => result.total > 0)
+  if (results.length === 0) return undefined
 
   const verdicts: Record<string, number> = {}
-  for (const { verdict } of own) verdicts[verdict] = (verdicts[verdict] ?? 0) + 1
+  for (const { verdict } of validRuns) verdicts[verdict] = (verdicts[verdict] ?? 0) + 1
   return {
     fault,
     probe,
-    n: seen.length,
-    span: spread(seen.map((one) => one.spanMs)),
-    longest: spread(seen.map((one) => one.longestMs)),
-    failedAfterRetry: own.reduce(
-      (sum, one) => sum + (worstOf(one, 'new connection, one retry')?.failed ?? 0),
+    n: results.length,
+    span: spread(results.map((result) => result.spanMs)),
+    longest: spread(results.map((result) => result.longestMs)),
+    failedAfterRetry: validRuns.reduce(
+      (sum, run) => sum + (findWorstResult(run, 'new connection, one retry')?.failed ?? 0),
       0,
     ),
-    untilRevert: own.filter((one) =>
-      one.reasons.some(({ kind }) => kind === 'service-never-returned'),
+    untilRevert: validRuns.filter((run) =>
+      run.reasons.some(({ kind }) => kind === 'service-never-returned'),
     ).length,
-    resolutionMs: Math.max(...seen.map((one) => one.uncertaintyMs)),
+    resolutionMs: Math.max(...results.map((result) => result.uncertaintyMs)),
     verdicts,
   }
 }
 
-/** Like `rowOf`, but throws unless the fault has `repeat` valid runs. */
+/** Like `buildOutageRow`, but throws unless the fault has `repeat` valid runs. */
 export const requireRow = (
   fault: string,
   runs: readonly FaultReport[],
@@ -178,8 +180,10 @@ export const requireRow = (
   return row
 }
 
-/** `1060 (880..2360)`. */
-export const inWords = (one: Row['span']): string => {
+/** Formats a median with its range, such as `1060 (880..2360)`. */
+export const inWords = (range: Row['span']): string => {
   const ms = (value: number): string => `${Math.round(value)}`
-  return one.min === one.max ? ms(one.median) : `${ms(one.median)} (${ms(one.min)}..${ms(one.max)})`
+  return range.min === range.max
+    ? ms(range.median)
+    : `${ms(range.median)} (${ms(range.min)}..${ms(range.max)})`
 }

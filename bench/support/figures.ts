@@ -1,8 +1,8 @@
 import { cpus, release } from 'node:os'
 
-/** Says what a benchmark could not measure. It continues with the rest, and exits with 1. */
-export const notMeasured = (what: string): void => {
-  console.error(`NOT MEASURED: ${what}`)
+/** Reports what a benchmark could not measure. It continues with the rest, and exits with 1. */
+export const notMeasured = (subject: string): void => {
+  console.error(`NOT MEASURED: ${subject}`)
   process.exitCode = 1
 }
 
@@ -33,28 +33,28 @@ export interface Figure {
   goal?: { at: 'most' | 'least'; value: number }
 }
 
-/** Collected seconds and numbers of requests, with the most that each may be. */
+/** Converts collected seconds and request counts to figures, with their upper limits as goals. */
 export const figuresOf = (
   values: Readonly<Record<string, number[]>>,
-  most: Readonly<Record<string, number>>,
+  limits: Readonly<Record<string, number>>,
 ): Figure[] =>
-  Object.entries(values).map(([name, all]) => {
-    const value = most[name]
+  Object.entries(values).map(([name, samples]) => {
+    const value = limits[name]
     const goal = value === undefined ? {} : { goal: { at: 'most' as const, value } }
-    return { name, unit: name.includes('requests') ? '' : 's', values: all, ...goal }
+    return { name, unit: name.includes('requests') ? '' : 's', values: samples, ...goal }
   })
 
 const sorted = (values: readonly number[]): number[] => [...values].sort((a, b) => a - b)
 
 export const median = (values: readonly number[]): number => {
-  const all = sorted(values)
-  const middle = Math.floor(all.length / 2)
-  return all.length % 2 === 1
-    ? (all[middle] ?? Number.NaN)
-    : ((all[middle - 1] ?? Number.NaN) + (all[middle] ?? Number.NaN)) / 2
+  const ascending = sorted(values)
+  const middle = Math.floor(ascending.length / 2)
+  return ascending.length % 2 === 1
+    ? (ascending[middle] ?? Number.NaN)
+    : ((ascending[middle - 1] ?? Number.NaN) + (ascending[middle] ?? Number.NaN)) / 2
 }
 
-const shown = (value: number): string =>
+const formatNumber = (value: number): string =>
   Math.abs(value) < 10 ? value.toFixed(2) : value.toFixed(1)
 
 /** Prints aligned columns on standard error. */
@@ -82,19 +82,25 @@ export const report = (
   const rows = figures.map((figure) => {
     if (!isMeasured(figure.values)) return [figure.name, 'not measured']
 
-    const all = sorted(figure.values)
-    const holds =
+    const ascending = sorted(figure.values)
+    const isMet =
       figure.goal &&
       (figure.goal.at === 'most'
-        ? median(all) <= figure.goal.value
-        : median(all) >= figure.goal.value)
+        ? median(ascending) <= figure.goal.value
+        : median(ascending) >= figure.goal.value)
 
     const goal = figure.goal
-      ? `${figure.goal.at === 'most' ? '<=' : '>='} ${figure.goal.value}  ${holds ? 'met' : 'MISSED'}`
+      ? `${figure.goal.at === 'most' ? '<=' : '>='} ${figure.goal.value}  ${isMet ? 'met' : 'MISSED'}`
       : ''
-    const spread = `${shown(all[0] ?? Number.NaN)} .. ${shown(all.at(-1) ?? Number.NaN)}`
+    const spread = `${formatNumber(ascending[0] ?? Number.NaN)} .. ${formatNumber(ascending.at(-1) ?? Number.NaN)}`
 
-    return [figure.name, `${shown(median(all))} ${figure.unit}`, spread, String(all.length), goal]
+    return [
+      figure.name,
+      `${formatNumber(median(ascending))} ${figure.unit}`,
+      spread,
+      String(ascending.length),
+      goal,
+    ]
   })
 
   const table = [['figure', 'median', 'min .. max', 'n', 'goal'], ...rows]

@@ -24,26 +24,27 @@ const guideFlags = `  controlPlane:
       scheduler: { leader-elect-lease-duration: 15s, leader-elect-renew-deadline: 10s, leader-elect-retry-period: 2s }
 `
 
-/** The longest grace period of nodes with which Services exclude a lost worker within 8 s. */
+/** The longest node grace period with which Services exclude a lost worker within 8 s. */
 const eagerFlags = `  controlPlane:
     extraArgs:
       controllerManager: { node-monitor-grace-period: 7s }
 `
 
-const template = (name: string): string => readFileSync(packageFile(`bench/guide/${name}`), 'utf8')
+const readTemplate = (name: string): string =>
+  readFileSync(packageFile(`bench/guide/${name}`), 'utf8')
 
-const on = (file: string, machine: string, script: string): Promise<unknown> =>
+const runOn = (file: string, machine: string, script: string): Promise<unknown> =>
   measure(['ssh', '--file', file, machine, '--', 'sh', '-c', script])
 
-const write = (path: string, content: string): string =>
+const renderWriteCommand = (path: string, content: string): string =>
   `echo ${Buffer.from(content).toString('base64')} | base64 -d > ${path}\n`
 
 /**
  * Changes a running cluster to the configuration of common guides: their haproxy.cfg and
- * keepalived.conf, both services with Debian's units, and none of quorate's additional programs.
+ * keepalived.conf, both services with Debian's units, and none of quorate's additional services.
  * `quorate up` would revert it.
  */
-const asInTheGuides = async (file: string): Promise<void> => {
+const applyGuideConfiguration = async (file: string): Promise<void> => {
   const { cluster } = await loadClusterFile(file)
   if (!cluster) throw new Error(`${file} does not load`)
 
@@ -51,27 +52,27 @@ const asInTheGuides = async (file: string): Promise<void> => {
   const servers = controlPlanes(cluster).map(
     (machine) => `  server ${machine.name} ${machine.address}:${apiServerPort} check\n`,
   )
-  const haproxy = template('haproxy.cfg')
+  const haproxy = readTemplate('haproxy.cfg')
     .replace('ENDPOINT', `${address}:${port}`)
     .replace('SERVERS', servers.join(''))
   const pair = balancers(cluster)
 
-  for (const [i, { name, address: own }] of pair.entries()) {
-    const words = {
+  for (const [i, { name, address: ownAddress }] of pair.entries()) {
+    const placeholders = {
       NAME: name,
       STATE: i === 0 ? 'MASTER' : 'BACKUP',
       PRIORITY: String(101 - i),
-      OWN: own,
+      OWN: ownAddress,
       PEER: pair[1 - i]?.address ?? '',
       ADDRESS: address,
     }
 
-    const keepalived = Object.entries(words).reduce(
-      (text, [word, value]) => text.replace(word, value),
-      template('keepalived.conf'),
+    const keepalived = Object.entries(placeholders).reduce(
+      (text, [placeholder, value]) => text.replace(placeholder, value),
+      readTemplate('keepalived.conf'),
     )
 
-    await on(
+    await runOn(
       file,
       name,
       `systemctl stop keepalived haproxy quorate-api.socket quorate-reach-watch.service
@@ -79,18 +80,18 @@ const asInTheGuides = async (file: string): Promise<void> => {
 rm -f /run/keepalived-check
 rm -rf /etc/systemd/system/haproxy.service.d /etc/systemd/system/keepalived.service.d
 systemctl daemon-reload
-${write('/etc/haproxy/haproxy.cfg', haproxy)}${write('/etc/keepalived/keepalived.conf', keepalived)}systemctl start haproxy keepalived`,
+${renderWriteCommand('/etc/haproxy/haproxy.cfg', haproxy)}${renderWriteCommand('/etc/keepalived/keepalived.conf', keepalived)}systemctl start haproxy keepalived`,
     )
   }
 
   for (const { name } of controlPlanes(cluster)) {
-    await on(file, name, 'systemctl disable --now quorate-api-gate.service')
+    await runOn(file, name, 'systemctl disable --now quorate-api-gate.service')
   }
 }
 
 /**
  * After a fault, the guides' first balancer takes the address back, and haproxy gives a server that
- * has returned its share only within a minute. The next fault would miss the holder, or meet an
+ * has returned its share only within a minute. The next fault would miss the holder, or hit an
  * idle server. A new haproxy uses all servers alike.
  */
 export const settleGuide = async (cluster: Cluster, fleet: Fleet): Promise<void> => {
@@ -103,10 +104,10 @@ export const settleGuide = async (cluster: Cluster, fleet: Fleet): Promise<void>
     ),
   )
 
-  const holds = `ip -o address | grep -qF ' ${cluster.endpoint.address}/'`
-  await first.sh(`until ${holds}; do sleep 0.1; done`, { timeoutMs: 30_000 })
+  const holdsVirtualIp = `ip -o address | grep -qF ' ${cluster.endpoint.address}/'`
+  await first.sh(`until ${holdsVirtualIp}; do sleep 0.1; done`, { timeoutMs: 30_000 })
   for (const machine of others) {
-    await machine.sh(`while ${holds}; do sleep 0.1; done`, { timeoutMs: 30_000 })
+    await machine.sh(`while ${holdsVirtualIp}; do sleep 0.1; done`, { timeoutMs: 30_000 })
   }
 }
 
@@ -145,7 +146,7 @@ export const withSettings = <T>(
   return withCluster(text.replace('spec:\n', `spec:\n${flags}`), async (file) => {
     console.error(`${settings}: building the cluster`)
     await quorate(['up', file])
-    if (settings === 'guide') await asInTheGuides(file)
+    if (settings === 'guide') await applyGuideConfiguration(file)
     return await work(file)
   })
 }

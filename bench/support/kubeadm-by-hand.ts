@@ -27,7 +27,7 @@ RestartSec=1s
 WantedBy=multi-user.target
 `
 
-const registration = (machine: MachineSpec): string => `nodeRegistration:
+const renderRegistration = (machine: MachineSpec): string => `nodeRegistration:
   name: ${machine.name}
   criSocket: unix:///run/containerd/containerd.sock
   imagePullPolicy: Never
@@ -35,8 +35,8 @@ const registration = (machine: MachineSpec): string => `nodeRegistration:
     - { name: node-ip, value: ${machine.address} }
 `
 
-const initConfig = (
-  c: Cluster,
+const renderInitConfig = (
+  cluster: Cluster,
   machine: MachineSpec,
   key: string,
 ): string => `apiVersion: kubeadm.k8s.io/v1beta4
@@ -45,15 +45,15 @@ certificateKey: ${key}
 bootstrapTokens:
   - token: abcdef.0123456789abcdef
 localAPIEndpoint: { advertiseAddress: ${machine.address}, bindPort: 6443 }
-${registration(machine)}---
+${renderRegistration(machine)}---
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
-kubernetesVersion: ${c.kubernetesVersion}
-controlPlaneEndpoint: ${c.endpoint.address}:${c.endpoint.port}
+kubernetesVersion: ${cluster.kubernetesVersion}
+controlPlaneEndpoint: ${cluster.endpoint.address}:${cluster.endpoint.port}
 # The images of the bundle. kubeadm's defaults can be other versions.
 etcd: { local: { imageTag: ${getComponentImage('etcd').tag} } }
 dns: { imageTag: ${getComponentImage('coredns').tag} }
-networking: { podSubnet: ${c.network.podSubnet}, serviceSubnet: ${c.network.serviceSubnet} }
+networking: { podSubnet: ${cluster.network.podSubnet}, serviceSubnet: ${cluster.network.serviceSubnet} }
 ---
 apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
@@ -68,18 +68,18 @@ mode: nftables
 conntrack: { maxPerCore: 0, min: 0, tcpCloseWaitTimeout: 0s, tcpEstablishedTimeout: 0s }
 `
 
-const joinConfig = (
-  c: Cluster,
+const renderJoinConfig = (
+  cluster: Cluster,
   machine: MachineSpec,
   key: string,
 ): string => `apiVersion: kubeadm.k8s.io/v1beta4
 kind: JoinConfiguration
 discovery:
   bootstrapToken:
-    apiServerEndpoint: ${c.endpoint.address}:${c.endpoint.port}
+    apiServerEndpoint: ${cluster.endpoint.address}:${cluster.endpoint.port}
     token: abcdef.0123456789abcdef
     unsafeSkipCAVerification: true
-${registration(machine)}${machine.roles.includes('control-plane') ? `controlPlane:\n  certificateKey: ${key}\n  localAPIEndpoint: { advertiseAddress: ${machine.address}, bindPort: 6443 }\n` : ''}`
+${renderRegistration(machine)}${machine.roles.includes('control-plane') ? `controlPlane:\n  certificateKey: ${key}\n  localAPIEndpoint: { advertiseAddress: ${machine.address}, bindPort: 6443 }\n` : ''}`
 
 const kubectl = 'kubectl --kubeconfig /etc/kubernetes/admin.conf'
 
@@ -106,9 +106,9 @@ export const kubeadmByHand = async (
 
   const lab = openLab(cluster, stateRoot)
   await lab.prepare()
-  const on = (machine: MachineSpec): Machine => lab.fleet.machine(machine.name)
+  const getMachine = (machine: MachineSpec): Machine => lab.fleet.machine(machine.name)
   const key = 'e6a2eb8581237ab72a4f494f30285ec12a9694d750b9785706a83bfcbbbd2204'
-  const left = new Set([
+  const excludedPaths = new Set([
     '/etc/systemd/system/kubelet.service',
     '/etc/systemd/system/quorate-etcd-gate.service',
   ])
@@ -120,27 +120,29 @@ export const kubeadmByHand = async (
   await timed('configuration', () =>
     Promise.all(
       cluster.machines.map(async (machine) => {
-        const all = machineFiles(cluster, machine, getTiming(cluster), {
+        const allFiles = machineFiles(cluster, machine, getTiming(cluster), {
           lab: true,
           iface: 'host0',
         })
 
-        const files = all.filter(
-          (f) =>
-            !left.has(f.path) &&
-            !f.path.startsWith('/etc/kubernetes/patches') &&
-            !f.path.startsWith('/var/lib/kubelet'),
+        const files = allFiles.filter(
+          (file) =>
+            !excludedPaths.has(file.path) &&
+            !file.path.startsWith('/etc/kubernetes/patches') &&
+            !file.path.startsWith('/var/lib/kubelet'),
         )
 
         const unit = machine.roles.includes('balancer')
           ? []
           : [{ path: '/etc/systemd/system/kubelet.service', content: kubeletUnit }]
-        await on(machine).write([...files, ...unit])
+        await getMachine(machine).write([...files, ...unit])
 
-        const ca = machine.roles.includes('balancer')
+        const startServices = machine.roles.includes('balancer')
           ? ''
           : 'systemctl enable -q kubelet; systemctl start containerd'
-        await on(machine).sh(`systemctl daemon-reload; ${ca}`, { timeoutMs: 60_000 })
+        await getMachine(machine).sh(`systemctl daemon-reload; ${startServices}`, {
+          timeoutMs: 60_000,
+        })
       }),
     ),
   )
@@ -149,50 +151,55 @@ export const kubeadmByHand = async (
   if (!first) throw new Error('no control plane')
 
   await timed('init', async () => {
-    await on(first).write([
-      { path: '/root/kubeadm.yaml', content: initConfig(cluster, first, key) },
+    await getMachine(first).write([
+      { path: '/root/kubeadm.yaml', content: renderInitConfig(cluster, first, key) },
     ])
 
     // The balancers verify API servers with the CA that kubeadm creates, so it is created first.
-    await on(first).sh('kubeadm init phase certs ca --config /root/kubeadm.yaml', {
+    await getMachine(first).sh('kubeadm init phase certs ca --config /root/kubeadm.yaml', {
       timeoutMs: 60_000,
     })
 
-    const ca = await on(first).read('/etc/kubernetes/pki/ca.crt')
+    const ca = await getMachine(first).read('/etc/kubernetes/pki/ca.crt')
     await Promise.all(
       balancers(cluster).map(async (balancer) => {
         const paths = ['/etc/haproxy/ca.crt', '/etc/quorate/ca.crt', '/etc/kubernetes/pki/ca.crt']
-        const used = machineFiles(cluster, balancer, getTiming(cluster), {
+        const referencedPaths = machineFiles(cluster, balancer, getTiming(cluster), {
           lab: true,
           iface: 'host0',
         }).flatMap((file) =>
-          [...String(file.content).matchAll(/ca-file (\S+)/g)].map((found) => found[1] ?? ''),
+          [...String(file.content).matchAll(/ca-file (\S+)/g)].map((match) => match[1] ?? ''),
         )
 
-        await on(balancer).write(
-          [...new Set([...paths, ...used])].map((path) => ({ path, content: ca ?? '' })),
+        await getMachine(balancer).write(
+          [...new Set([...paths, ...referencedPaths])].map((path) => ({ path, content: ca ?? '' })),
         )
-        await on(balancer).sh('systemctl start haproxy keepalived', { timeoutMs: 60_000 })
+        await getMachine(balancer).sh('systemctl start haproxy keepalived', { timeoutMs: 60_000 })
       }),
     )
 
-    await on(first).sh(
+    await getMachine(first).sh(
       'kubeadm init --config /root/kubeadm.yaml --upload-certs --ignore-preflight-errors=all',
       { timeoutMs: 240_000 },
     )
   })
 
-  for (const m of [...others, ...workers(cluster)]) {
-    await timed(`join ${m.name}`, async () => {
-      await on(m).write([{ path: '/root/kubeadm.yaml', content: joinConfig(cluster, m, key) }])
-      await on(m).sh('kubeadm join --config /root/kubeadm.yaml --ignore-preflight-errors=all', {
-        timeoutMs: 240_000,
-      })
+  for (const machine of [...others, ...workers(cluster)]) {
+    await timed(`join ${machine.name}`, async () => {
+      await getMachine(machine).write([
+        { path: '/root/kubeadm.yaml', content: renderJoinConfig(cluster, machine, key) },
+      ])
+      await getMachine(machine).sh(
+        'kubeadm join --config /root/kubeadm.yaml --ignore-preflight-errors=all',
+        {
+          timeoutMs: 240_000,
+        },
+      )
     })
   }
 
   await timed('ready', () =>
-    on(first).sh(
+    getMachine(first).sh(
       `for n in $(seq 240); do
   ready=$(${kubectl} get nodes --no-headers | grep -cw Ready)
   open=$(${kubectl} -n kube-system get pods --no-headers | awk '{ split($2, r, "/"); if (r[1] != r[2]) n++ } END { print n + 0 }')

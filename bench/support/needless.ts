@@ -17,7 +17,7 @@ const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b
 
 type Lease = KubernetesObject & { spec: { renewTime: string; leaseTransitions: number } }
 
-const leasesOf = async ({ connections }: MeasuredCluster): Promise<Lease['spec'][]> => {
+const listLeases = async ({ connections }: MeasuredCluster): Promise<Lease['spec'][]> => {
   const path = '/apis/coordination.k8s.io/v1/namespaces/kube-system/leases'
   const { items } = await connections.anyServer.request((client, signal) =>
     client.list<Lease>(path, { signal, deadlineMs: 10_000 }),
@@ -36,7 +36,7 @@ export const waitForLeaders = (access: MeasuredCluster, after: number): Promise<
   until(
     { everyMs: 300, withinMs: 60_000 },
     async () =>
-      (await leasesOf(access)).filter(({ renewTime }) => Date.parse(renewTime) > after).length ===
+      (await listLeases(access)).filter(({ renewTime }) => Date.parse(renewTime) > after).length ===
         2 || undefined,
     () => {
       throw new Error('could not measure: a controller has no leader a minute after the overload')
@@ -46,7 +46,7 @@ export const waitForLeaders = (access: MeasuredCluster, after: number): Promise<
 /** How often one of these nodes has become NotReady. */
 export const deadNodesOf = async (
   { connections }: MeasuredCluster,
-  among: readonly MachineSpec[],
+  machines: readonly MachineSpec[],
 ): Promise<number> => {
   const path = '/api/v1/namespaces/default/events'
   type Event = KubernetesObject & {
@@ -58,50 +58,50 @@ export const deadNodesOf = async (
   const { items } = await connections.anyServer.request((client, signal) =>
     client.list<Event>(path, { signal, deadlineMs: 10_000 }),
   )
-  const own = items.filter(({ involvedObject }) =>
-    among.some(({ name }) => name === involvedObject.name),
+  const nodeEvents = items.filter(({ involvedObject }) =>
+    machines.some(({ name }) => name === involvedObject.name),
   )
 
-  return sum(own.map(({ reason, count = 1 }) => (reason === 'NodeNotReady' ? count : 0)))
+  return sum(nodeEvents.map(({ reason, count = 1 }) => (reason === 'NodeNotReady' ? count : 0)))
 }
 
 /** Throws if a counter cannot be read. */
 export const readCounters = async (access: MeasuredCluster): Promise<Counters> => {
   const { cluster, fleet } = access
 
-  const numbers = (text: string, what: string): number[] => {
+  const parseNumbers = (text: string, source: string): number[] => {
     if (!/^\d+(\s+\d+)*$/.test(text.trim())) {
-      throw new Error(`could not measure: ${what} printed ${JSON.stringify(text)}`)
+      throw new Error(`could not measure: ${source} printed ${JSON.stringify(text)}`)
     }
     return text.trim().split(/\s+/).map(Number)
   }
 
-  const on = async (machines: readonly MachineSpec[], script: string): Promise<number[]> =>
+  const readNumbers = async (machines: readonly MachineSpec[], script: string): Promise<number[]> =>
     (
       await Promise.all(
         machines.map(async ({ name }) =>
-          numbers((await fleet.machine(name).sh(script)).stdout, script),
+          parseNumbers((await fleet.machine(name).sh(script)).stdout, script),
         ),
       )
     ).flat()
 
-  const logged = (unit: string, text: string): string =>
+  const renderLogCount = (unit: string, text: string): string =>
     `journalctl -u ${unit} -o cat | awk '/${text}/ { n++ } END { print n + 0 }'`
 
-  const planes = controlPlanes(cluster)
+  const controlPlaneMachines = controlPlanes(cluster)
   const [leaders, transitions, holders, restarts, gates] = await Promise.all([
-    on(
-      planes,
+    readNumbers(
+      controlPlaneMachines,
       `curl -s -m 10 http://127.0.0.1:2381/metrics | sed -n 's/^etcd_server_leader_changes_seen_total //p'`,
     ),
-    leasesOf(access).then((all) => all.map(({ leaseTransitions }) => leaseTransitions)),
-    on(balancers(cluster), logged('keepalived', 'Entering MASTER STATE')),
-    // The log of a container has the number of its restart as its name.
-    on(
-      planes,
+    listLeases(access).then((leases) => leases.map(({ leaseTransitions }) => leaseTransitions)),
+    readNumbers(balancers(cluster), renderLogCount('keepalived', 'Entering MASTER STATE')),
+    // A container log is named after the restart count.
+    readNumbers(
+      controlPlaneMachines,
       `for logs in /var/log/pods/kube-system_*/*/; do ls "$logs" | sort -n | tail -n 1 | cut -d. -f1; done`,
     ),
-    on(planes, logged('quorate-api-gate', '^rejecting')),
+    readNumbers(controlPlaneMachines, renderLogCount('quorate-api-gate', '^rejecting')),
   ])
 
   return {
@@ -115,8 +115,8 @@ export const readCounters = async (access: MeasuredCluster): Promise<Counters> =
 }
 
 /**
- * Opens watches through the endpoint, each on its own connection. Returns a function that ends them
- * and counts those that had been cut.
+ * Opens watches through the endpoint, each on its own connection. Returns a function that closes
+ * them and counts those that had been cut.
  */
 export const openWatches = async (
   { cluster, fleet, adminTls }: MeasuredCluster,

@@ -26,7 +26,7 @@ export const script = (
   return variables.join('') + readFileSync(packageFile(`bench/on-machine/${name}.sh`), 'utf8')
 }
 
-const rowOf = (name: string, values: readonly number[]): string[] => {
+const buildRow = (name: string, values: readonly number[]): string[] => {
   if (isMeasured(values)) {
     return [name, `${median(values)} (${Math.min(...values)}..${Math.max(...values)})`]
   }
@@ -35,26 +35,26 @@ const rowOf = (name: string, values: readonly number[]): string[] => {
 }
 
 /** Unlike Number, it does not read an empty output as 0. */
-const numberIn = (text: string): number => Number.parseFloat(text)
+const parseNumber = (text: string): number => Number.parseFloat(text)
 
 /**
  * Removes pod routes and masquerading, and measures the time until they are restored, with and
  * without the watcher.
  */
 export const restoredRoutes = async (
-  on: OnMachines,
+  runOn: OnMachines,
   machines: readonly string[],
 ): Promise<void> => {
   const remove = script('restored-routes')
-  const kept = await on(machines, remove)
-  const lost = await on(machines, `systemctl stop quorate-network-watch\n${remove}`)
-  await on(machines, 'systemctl restart quorate-network quorate-network-watch')
+  const withWatcher = await runOn(machines, remove)
+  const withoutWatcher = await runOn(machines, `systemctl stop quorate-network-watch\n${remove}`)
+  await runOn(machines, 'systemctl restart quorate-network quorate-network-watch')
   console.error(
     '\nPod routes removed: milliseconds until they are back (15,000 or more: not at all)',
   )
   columns([
-    rowOf('with network-watch', kept.map(numberIn)),
-    rowOf('without network-watch', lost.map(numberIn)),
+    buildRow('with network-watch', withWatcher.map(parseNumber)),
+    buildRow('without network-watch', withoutWatcher.map(parseNumber)),
   ])
 }
 
@@ -63,26 +63,26 @@ export const restoredRoutes = async (
  * start until the last member serves.
  */
 export const coldStart = async (
-  on: OnMachines,
+  runOn: OnMachines,
   machines: readonly string[],
   rounds: number,
 ): Promise<void> => {
-  const found = { with: [] as number[], without: [] as number[] }
+  const durations = { with: [] as number[], without: [] as number[] }
   for (let round = 1; round <= rounds; round++) {
     for (const gate of ['with', 'without'] as const) {
-      await on(machines, 'systemctl stop kubelet; pkill -KILL -x etcd')
-      const times = (await on(machines, script('cold-start', { gate, at: Date.now() + 3000 }))).map(
-        (line) => line.split(' ').map(numberIn),
-      )
+      await runOn(machines, 'systemctl stop kubelet; pkill -KILL -x etcd')
+      const times = (
+        await runOn(machines, script('cold-start', { gate, at: Date.now() + 3000 }))
+      ).map((line) => line.split(' ').map(parseNumber))
       const last = (i: number): number => Math.max(...times.map((time) => time[i] ?? Number.NaN))
-      found[gate].push(last(1) - last(0))
+      durations[gate].push(last(1) - last(0))
       console.error(`all members start, ${gate} etcd-gate: ${last(1) - last(0)} ms`)
       await new Promise((resolve) => setTimeout(resolve, 5000))
     }
   }
 
   console.error('\nAll etcd members start at once: milliseconds until every member serves')
-  columns(Object.entries(found).map(([gate, values]) => rowOf(`${gate} etcd-gate`, values)))
+  columns(Object.entries(durations).map(([gate, values]) => buildRow(`${gate} etcd-gate`, values)))
 }
 
 /**
@@ -90,12 +90,12 @@ export const coldStart = async (
  * Returns the milliseconds until each lost watch has ended, so that its client can connect to
  * another server.
  */
-export const endedWatches = async (on: OnMachines, endpoint: string): Promise<number[]> => {
+export const endedWatches = async (runOn: OnMachines, endpoint: string): Promise<number[]> => {
   const at = Date.now() + 5000
   const end = at + 8000
   const [[out = '']] = await Promise.all([
-    on(['cp-1'], script('watches', { endpoint, at, end })),
-    on(['cp-2'], script('freeze-api-server', { at, end })),
+    runOn(['cp-1'], script('watches', { endpoint, at, end })),
+    runOn(['cp-2'], script('freeze-api-server', { at, end })),
   ])
 
   return out.split('\n').filter(Boolean).map(Number)
@@ -103,20 +103,27 @@ export const endedWatches = async (on: OnMachines, endpoint: string): Promise<nu
 
 /** Number of processes of each unit and their share of one CPU while the cluster is idle. */
 export const processorShare = async (
-  on: OnMachines,
+  runOn: OnMachines,
   machines: readonly string[],
 ): Promise<void> => {
   const seconds = 30
-  const printed = await on(machines, script('processor-time', { seconds }))
-  const rows = printed.flatMap((text, m) => {
+  const outputs = await runOn(machines, script('processor-time', { seconds }))
+  const rows = outputs.flatMap((text, machineIndex) => {
     const lines = text.split('\n').map((line) => line.split(' '))
     const after = lines.slice(lines.length / 2)
     return lines.slice(0, lines.length / 2).flatMap(([unit = '', processes = '0', used], i) => {
       const percent = (Number(after[i]?.[2]) - Number(used)) / seconds
-      if (!Number.isFinite(percent)) notMeasured(`CPU time of ${unit} on ${machines[m]}`)
+      if (!Number.isFinite(percent)) notMeasured(`CPU time of ${unit} on ${machines[machineIndex]}`)
       return processes === '0'
         ? []
-        : [[machines[m] ?? '', unit, `${processes} processes`, `${percent.toFixed(2)} %`]]
+        : [
+            [
+              machines[machineIndex] ?? '',
+              unit,
+              `${processes} processes`,
+              `${percent.toFixed(2)} %`,
+            ],
+          ]
     })
   })
 

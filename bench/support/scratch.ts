@@ -23,35 +23,35 @@ export const withScratch = async (
   const root = mkdtempSync(`/var/tmp/quorate-bench-${title}-`)
   process.env.QUORATE_STATE = join(root, 'state')
 
-  const up = new Set<string>()
+  const runningClusters = new Set<string>()
 
   const down = (name: string): void => {
     spawnSync(process.execPath, [main, 'down', name], { stdio: 'ignore' })
-    up.delete(name)
+    runningClusters.delete(name)
   }
 
   const clean = (): void => {
-    for (const name of up) down(name)
+    for (const name of runningClusters) down(name)
     rmSync(root, { recursive: true, force: true })
   }
 
-  const ended = (): void => {
+  const onSignal = (): void => {
     void stopAll().finally(() => {
       clean()
       process.exit(130)
     })
   }
 
-  process.once('SIGINT', ended).once('SIGTERM', ended)
+  process.once('SIGINT', onSignal).once('SIGTERM', onSignal)
 
-  const withCluster: Scratch['withCluster'] = async (text, inside) => {
+  const withCluster: Scratch['withCluster'] = async (text, useCluster) => {
     const { name } = (parse(text) as { metadata: { name: string } }).metadata
     const file = join(root, `${name}.yaml`)
     writeFileSync(file, text)
-    up.add(name)
+    runningClusters.add(name)
 
     try {
-      return await inside(file)
+      return await useCluster(file)
     } finally {
       down(name)
     }
@@ -60,7 +60,7 @@ export const withScratch = async (
   try {
     await work({ root, withCluster })
   } finally {
-    process.off('SIGINT', ended).off('SIGTERM', ended)
+    process.off('SIGINT', onSignal).off('SIGTERM', onSignal)
     clean()
   }
 }

@@ -1,9 +1,9 @@
 /**
- * A number from the environment, such as that of rounds. Throws for one with which nothing would be
- * measured.
+ * Reads a count, such as the number of rounds, from the environment. Throws for a value with which
+ * nothing would be measured.
  */
-export const countFrom = (variable: string, usual: number): number => {
-  const count = Number(process.env[variable] ?? usual)
+export const countFrom = (variable: string, defaultCount: number): number => {
+  const count = Number(process.env[variable] ?? defaultCount)
   if (!Number.isInteger(count) || count < 1) {
     throw new Error(`${variable} must be a whole number of at least 1`)
   }
@@ -11,12 +11,12 @@ export const countFrom = (variable: string, usual: number): number => {
 }
 
 /** The names in QUORATE_BENCH_ONLY, or all. Throws for a name that the benchmark does not have. */
-export const chosenFrom = (all: readonly string[]): readonly string[] => {
-  const chosen = process.env.QUORATE_BENCH_ONLY?.split(',') ?? all
-  const unknown = chosen.find((name) => !all.includes(name))
+export const chosenFrom = (names: readonly string[]): readonly string[] => {
+  const selected = process.env.QUORATE_BENCH_ONLY?.split(',') ?? names
+  const unknown = selected.find((name) => !names.includes(name))
   if (unknown !== undefined) {
-    throw new Error(`QUORATE_BENCH_ONLY has "${unknown}", which is not one of: ${all.join(', ')}`)
+    throw new Error(`QUORATE_BENCH_ONLY has "${unknown}", which is not one of: ${names.join(', ')}`)
   }
 
-  return chosen
+  return selected
 }

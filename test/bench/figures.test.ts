@@ -8,14 +8,14 @@ afterEach(() => {
   process.exitCode = undefined
 })
 
-const reported = (...all: number[][]) => {
+const captureReport = (...series: number[][]) => {
   const [table, json] = [
     vi.spyOn(console, 'error').mockReturnValue(),
     vi.spyOn(console, 'log').mockReturnValue(),
   ]
   report(
     'title',
-    all.map((values) => ({ name: 'up', unit: 's', values, goal: { at: 'most', value: 5 } })),
+    series.map((values) => ({ name: 'up', unit: 's', values, goal: { at: 'most', value: 5 } })),
   )
 
   return {
@@ -26,7 +26,7 @@ const reported = (...all: number[][]) => {
 }
 
 it('a benchmark reports what it measured', () => {
-  expect(reported([1, 2, 9])).toMatchObject({
+  expect(captureReport([1, 2, 9])).toMatchObject({
     table: expect.stringMatching(/ met$/),
     json: { figures: [{ median: 2 }] },
     exit: 0,
@@ -36,7 +36,8 @@ it('a benchmark reports what it measured', () => {
 it.each([[[]], [[1, Number.NaN, 1]], [[Number.POSITIVE_INFINITY]]])(
   'a benchmark fails and meets no goal with the values %j',
   (values) => {
-    const { table, json, exit } = reported(values)
+    const { table, json, exit } = captureReport(values)
+
     expect(table).toContain('NOT MEASURED: up')
     expect(table).not.toMatch(/ met\b/)
     expect([exit, json.figures, json.notMeasured]).toEqual([1, [], ['up']])
@@ -44,7 +45,7 @@ it.each([[[]], [[1, Number.NaN, 1]], [[Number.POSITIVE_INFINITY]]])(
 )
 
 it('a benchmark without figures fails', () => {
-  expect(reported().exit).toBe(1)
+  expect(captureReport().exit).toBe(1)
 })
 
 it('settings with which nothing would be measured are refused', () => {

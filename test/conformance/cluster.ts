@@ -14,15 +14,15 @@ const workers = ['w-1', 'w-2']
  */
 export const registry = { host: 'localhost:5100', port: 5100 }
 
-/** Without settings for this registry, a lab machine would ask the mirror on this computer. */
-const settings = `/etc/containerd/certs.d/${registry.host}`
+/** Without settings for this registry, a lab machine would query the mirror on this computer. */
+const settingsDirectory = `/etc/containerd/certs.d/${registry.host}`
 
 const startRegistry = `rm -rf /var/registry && mkdir /var/registry && tar -x -C /var/registry &&
-mkdir -p ${settings} && echo 'server = "http://${registry.host}"' >${settings}/hosts.toml &&
+mkdir -p ${settingsDirectory} && echo 'server = "http://${registry.host}"' >${settingsDirectory}/hosts.toml &&
 systemd-run --quiet --unit=test-registry /var/registry/server fake-registry-server --port ${registry.port}`
 
 export interface TestCluster {
-  /** Words before a command that run it in the network of the cluster. */
+  /** The prefix that runs a command in the cluster's network. */
   inside: readonly string[]
   kubeconfig: string
   remove(): Promise<void>
@@ -31,7 +31,7 @@ export interface TestCluster {
 /**
  * Creates the default cluster with one version of Kubernetes, or upgrades it to this version `from`
  * another, and starts the registry on its workers. `images` is the directory that the registry
- * serves. Removes the cluster if this fails, and the remains of a killed run before.
+ * serves. First removes the remains of a killed run. If it fails, it removes the new cluster.
  */
 export const startCluster = async (
   { dir, images, etcdImage, bundle }: Pick<Suite, 'dir' | 'images' | 'etcdImage' | 'bundle'>,
@@ -65,8 +65,8 @@ export const startCluster = async (
     const onWorkers = (source: string, path: string, command: string): Promise<unknown> =>
       Promise.all(
         workers.map((worker) => {
-          const words = [path, ...quorate, 'ssh', '--file', file, worker, command]
-          return runProcess(['sh', '-c', `${source} | "$@"`, ...words], {
+          const args = [path, ...quorate, 'ssh', '--file', file, worker, command]
+          return runProcess(['sh', '-c', `${source} | "$@"`, ...args], {
             timeoutMs: 300_000,
             signal,
           })

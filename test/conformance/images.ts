@@ -20,7 +20,7 @@ interface TestImage {
 
 const fileServer = { entrypoint: ['/agnhost'], command: ['test-webserver'] }
 
-/** Kubernetes' test images by name. All of them contain the programs of all others. */
+/** Kubernetes' test images by name. All of them contain the binaries of all others. */
 const images: Readonly<Record<string, TestImage>> = {
   agnhost: { entrypoint: ['/agnhost'], command: ['pause'] },
   busybox: { command: ['sh'] },
@@ -62,9 +62,9 @@ const packages = [
 
 const fillRoot = packageFile('test/conformance/fill-root.sh')
 
-const makeRoot = async (
+const buildRootFilesystem = async (
   out: string,
-  programs: Readonly<Record<string, string>>,
+  binaries: Readonly<Record<string, string>>,
   sources: string,
   signal: AbortSignal,
 ): Promise<void> => {
@@ -72,7 +72,7 @@ const makeRoot = async (
   await mkdir(directory)
 
   const names = ['agnhost', 'coredns', 'nonewprivs', 'regression-issue-74839', 'sample-apiserver']
-  for (const name of names) await symlink(programs[name] ?? '', join(directory, name))
+  for (const name of names) await symlink(binaries[name] ?? '', join(directory, name))
 
   const argv: [string, ...string[]] = [
     'mmdebstrap',
@@ -92,7 +92,7 @@ const makeRoot = async (
   await rm(directory, { recursive: true })
 }
 
-const layerOf = async (files: Readonly<Record<string, string>>): Promise<Buffer> => {
+const buildLayer = async (files: Readonly<Record<string, string>>): Promise<Buffer> => {
   const chunks: Buffer[] = []
   const write = async (chunk: Buffer) => void chunks.push(chunk)
   for (const [path, content] of Object.entries(files)) {
@@ -104,7 +104,7 @@ const layerOf = async (files: Readonly<Record<string, string>>): Promise<Buffer>
   return Buffer.concat(chunks)
 }
 
-/** Writes an object to the place where the registry in agnhost looks for it. */
+/** Writes an object to the path where the registry in agnhost looks for it. */
 const store = async (
   directory: string,
   content: Buffer | string,
@@ -130,7 +130,7 @@ const writeImage = async (
   const { entrypoint, command, user, files } = images[name] ?? {}
   const blobs = join(root, 'blobs')
   const manifests = join(root, name, 'manifests')
-  const layers = [base, ...(files ? [await store(blobs, await layerOf(files))] : [])]
+  const layers = [base, ...(files ? [await store(blobs, await buildLayer(files))] : [])]
   const Env = ['PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin']
 
   const config = {
@@ -159,15 +159,15 @@ const writeImage = async (
 }
 
 /**
- * Creates a directory with the test images, from Debian packages and `programs`, in the layout that
+ * Creates a directory with the test images, from Debian packages and `binaries`, in the layout that
  * the registry in agnhost serves. `references` are the images that the tests name; those of other
  * names are for tests that do not run here. `sources` is the directory with the sources of
- * Kubernetes. Returns the path of the directory. The registry is its program `server`.
+ * Kubernetes. Returns the path of the directory. The registry is its binary `server`.
  */
 export const testImages = async (
   cache: Cache,
   references: readonly string[],
-  programs: Readonly<Record<string, string>>,
+  binaries: Readonly<Record<string, string>>,
   sources: string,
   signal: AbortSignal,
 ): Promise<string> => {
@@ -177,22 +177,22 @@ export const testImages = async (
     if (name in images) tags.set(name, [...(tags.get(name) ?? []), tag])
   }
 
-  const label = `images-${computeCacheKey([...tags], images, packages, programs, await readFile(fillRoot, 'utf8'))}`
+  const label = `images-${computeCacheKey([...tags], images, packages, binaries, await readFile(fillRoot, 'utf8'))}`
   return cache.produce(
     label,
     async (dir) => {
-      await copyFile(programs.agnhost ?? '', join(dir, 'server'))
+      await copyFile(binaries.agnhost ?? '', join(dir, 'server'))
       const tar = join(dir, 'base.tar')
-      await makeRoot(tar, programs, sources, signal)
+      await buildRootFilesystem(tar, binaries, sources, signal)
 
       const digest = await computeFileDigest(tar, signal)
-      const place = objectPath(join(dir, 'blobs'), digest)
-      await mkdir(dirname(place), { recursive: true })
-      await rename(tar, place)
+      const blobPath = objectPath(join(dir, 'blobs'), digest)
+      await mkdir(dirname(blobPath), { recursive: true })
+      await rename(tar, blobPath)
 
-      const { size } = await stat(place)
-      for (const [name, list] of tags) {
-        await writeImage(dir, name, list, { digest: `sha256:${digest}`, size })
+      const { size } = await stat(blobPath)
+      for (const [name, imageTags] of tags) {
+        await writeImage(dir, name, imageTags, { digest: `sha256:${digest}`, size })
       }
     },
     { signal },

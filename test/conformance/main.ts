@@ -22,8 +22,8 @@ import { prepare, type Suite } from './suite.js'
 // [after-upgrade] [hardened] [FOCUS].
 
 /** In the repository, so that another computer continues with the tests that have not passed. */
-const saved = packageFile('test/conformance/results')
-const resultsOf = (tested: Tested): string => join(saved, `${nameOf(tested)}.jsonl`)
+const resultsDirectory = packageFile('test/conformance/results')
+const getResultsPath = (tested: Tested): string => join(resultsDirectory, `${nameOf(tested)}.jsonl`)
 const hour = 3_600_000
 
 const stop = new AbortController()
@@ -33,33 +33,33 @@ for (const name of ['SIGINT', 'SIGTERM']) {
   process.on(name, () => stop.abort(new Error('interrupted')))
 }
 
-let shownMs = 0
+let lastProgressMs = 0
 
 const emit: Emit = (event) => {
   if (event.type === 'note') console.log(event.text)
-  if (event.type !== 'step.progress' || performance.now() - shownMs < 20_000) return
-  shownMs = performance.now()
+  if (event.type !== 'step.progress' || performance.now() - lastProgressMs < 20_000) return
+  lastProgressMs = performance.now()
   console.log(`${event.note ?? event.step}: ${event.done} of ${event.total} ${event.unit}`)
 }
 
 /** Calls `onResult` for each new line of the file until `work` ends. */
-const following = async (
+const followResults = async (
   file: string,
   onResult: (result: Result) => void,
   work: () => Promise<unknown>,
 ): Promise<void> => {
   const before = new Map(readResults(file))
 
-  const look = (): void => {
+  const poll = (): void => {
     for (const [name, result] of readResults(file)) {
       if (JSON.stringify(before.get(name)) !== JSON.stringify(result)) onResult(result)
       before.set(name, result)
     }
   }
 
-  const timer = setInterval(look, 1000)
+  const timer = setInterval(poll, 1000)
   await work().finally(() => clearInterval(timer))
-  look()
+  poll()
 }
 
 /**
@@ -70,8 +70,8 @@ const runTests = async (
   tested: Tested,
   names: readonly string[],
 ): Promise<boolean> => {
-  const { dir, program, ginkgo, env, bundle } = suite
-  const file = resultsOf(tested)
+  const { dir, binary, ginkgo, env, bundle } = suite
+  const file = getResultsPath(tested)
   const log = join(dir, 'ginkgo.log')
   const cluster = await startCluster(suite, tested, signal)
   const escaped = names.map((name) => name.replace(/[.*+?^${}()|[\]\\]/g, '\\$&'))
@@ -88,7 +88,7 @@ const runTests = async (
     ],
     ...[
       `--focus=(${escaped.join('|')})$`,
-      program,
+      binary,
       '--',
       `--results=${file}`,
       `--kubeconfig=${cluster.kubeconfig}`,
@@ -116,7 +116,7 @@ const runTests = async (
         allowFailure: true,
       })
 
-    await following(file, show, work)
+    await followResults(file, show, work)
   } finally {
     await cluster.remove()
   }
@@ -128,17 +128,20 @@ const runTests = async (
 
 /** Saves the results of this version, and writes the page from those of all versions. */
 const save = ({ tests }: Suite, tested: Tested): Summary => {
-  const results = readResults(resultsOf(tested))
-  writeFileSync(resultsOf(tested), linesOf(results))
+  const results = readResults(getResultsPath(tested))
+  writeFileSync(getResultsPath(tested), linesOf(results))
 
   const summary = summarise(tested, new Date().toISOString().slice(0, 10), tests, results)
-  writeFileSync(join(saved, `${nameOf(tested)}.json`), `${JSON.stringify(summary, undefined, 2)}\n`)
+  writeFileSync(
+    join(resultsDirectory, `${nameOf(tested)}.json`),
+    `${JSON.stringify(summary, undefined, 2)}\n`,
+  )
 
-  const all = readdirSync(saved)
+  const summaries = readdirSync(resultsDirectory)
     .filter((name) => name.endsWith('.json'))
     .sort()
-    .map((name) => JSON.parse(readFileSync(join(saved, name), 'utf8')) as Summary)
-  writeFileSync(packageFile('docs/reference/conformance.md'), page(all))
+    .map((name) => JSON.parse(readFileSync(join(resultsDirectory, name), 'utf8')) as Summary)
+  writeFileSync(packageFile('docs/reference/conformance.md'), page(summaries))
 
   return summary
 }
@@ -146,21 +149,21 @@ const save = ({ tests }: Suite, tested: Tested): Summary => {
 const test = async (tested: Tested, focus: string | undefined): Promise<boolean> => {
   console.log(`== Kubernetes ${nameOf(tested)}`)
   const suite = await prepare(tested.version, emit, signal)
-  const results = readResults(resultsOf(tested))
+  const results = readResults(getResultsPath(tested))
   const pattern = new RegExp(focus ?? '')
 
   // Without a focus, tests that passed before are not repeated, so that an interrupted run
   // continues.
-  const desired = suite.tests.filter(
+  const selectedTests = suite.tests.filter(
     (name) => pattern.test(name) && (focus !== undefined || results.get(name)?.state !== 'passed'),
   )
   console.log(
-    `${desired.length} of ${suite.tests.length} tests; to repeat those that passed, delete ${resultsOf(tested)}`,
+    `${selectedTests.length} of ${suite.tests.length} tests; to repeat those that passed, delete ${getResultsPath(tested)}`,
   )
-  if (desired.length === 0) return focus === undefined
+  if (selectedTests.length === 0) return focus === undefined
 
   try {
-    return await runTests(suite, tested, desired)
+    return await runTests(suite, tested, selectedTests)
   } finally {
     const { passed, failed, skipped, notRun, repeated } = save(suite, tested)
     console.log(
@@ -169,22 +172,24 @@ const test = async (tested: Tested, focus: string | undefined): Promise<boolean>
   }
 }
 
-const words = process.argv.slice(2)
-const afterUpgrade = words.includes('after-upgrade')
-const profile = words.includes('hardened') ? { hardened: true as const } : {}
-const named = words.filter((word) => knownVersions.includes(word))
-const focus = words.find((word) => !['after-upgrade', 'hardened', ...knownVersions].includes(word))
+const args = process.argv.slice(2)
+const afterUpgrade = args.includes('after-upgrade')
+const profile = args.includes('hardened') ? { hardened: true as const } : {}
+const requestedVersions = args.filter((arg) => knownVersions.includes(arg))
+const focus = args.find((arg) => !['after-upgrade', 'hardened', ...knownVersions].includes(arg))
 
-const tested = (named.length > 0 ? named : knownVersions).flatMap((version): Tested[] => {
-  const from = knownVersions[knownVersions.indexOf(version) - 1]
-  if (!afterUpgrade) return [{ version, ...profile }]
-  return from ? [{ version, from, ...profile }] : []
-})
+const variants = (requestedVersions.length > 0 ? requestedVersions : knownVersions).flatMap(
+  (version): Tested[] => {
+    const from = knownVersions[knownVersions.indexOf(version) - 1]
+    if (!afterUpgrade) return [{ version, ...profile }]
+    return from ? [{ version, from, ...profile }] : []
+  },
+)
 
 let ok = true
 
 try {
-  for (const one of tested) ok = (await test(one, focus)) && ok
+  for (const variant of variants) ok = (await test(variant, focus)) && ok
 } catch (error) {
   ok = false
   console.error(error instanceof Error ? error.message : error)

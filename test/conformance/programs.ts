@@ -11,7 +11,7 @@ import type { Emit } from '../../src/model/event.js'
 import { packageFile } from '../../src/package.js'
 
 /**
- * Programs of Kubernetes' test images that the bundle does not have, and the runner that starts
+ * Binaries of Kubernetes' test images that the bundle does not have, and the runner that starts
  * tests in parallel.
  */
 const tools = {
@@ -28,29 +28,29 @@ const main = packageFile('test/conformance/suite/main.go')
  * adds the digests of further sources from its checksum database. Returns the name of the directory
  * in `dir`.
  */
-const makeModule = async (dir: string, version: string): Promise<string> => {
+const createModule = async (dir: string, version: string): Promise<string> => {
   const bundle = join(pinsDir, getVersionDetails(version).module)
   const [mod, suite] = await Promise.all([
     readFile(join(bundle, 'go.mod'), 'utf8'),
     readFile(main, 'utf8'),
   ])
-  const own = mod
+  const baseMod = mod
     .replace(/^module .*/m, 'module quorate.dev/conformance')
     .replace(/^tool \([^)]*\)/m, '')
-  const text = `${own}\ntool (\n${Object.values(tools).join('\n')}\n)\n`
+  const text = `${baseMod}\ntool (\n${Object.values(tools).join('\n')}\n)\n`
 
   const name = `module-${version}-${computeCacheKey(text, suite)}`
-  const at = join(dir, name)
-  const complete = join(at, 'complete')
+  const moduleDirectory = join(dir, name)
+  const complete = join(moduleDirectory, 'complete')
   if ((await readFile(complete, 'utf8').catch(() => '')) !== '') return name
 
-  await mkdir(at, { recursive: true })
+  await mkdir(moduleDirectory, { recursive: true })
   await Promise.all([
-    copyFile(join(bundle, 'go.sum'), join(at, 'go.sum')),
-    copyFile(main, join(at, 'main.go')),
+    copyFile(join(bundle, 'go.sum'), join(moduleDirectory, 'go.sum')),
+    copyFile(main, join(moduleDirectory, 'main.go')),
   ])
-  await writeFile(join(at, 'go.mod'), text)
-  await runProcess(['env', '-C', at, 'GOWORK=off', 'GOFLAGS=', 'go', 'mod', 'tidy'], {
+  await writeFile(join(moduleDirectory, 'go.mod'), text)
+  await runProcess(['env', '-C', moduleDirectory, 'GOWORK=off', 'GOFLAGS=', 'go', 'mod', 'tidy'], {
     timeoutMs: 600_000,
   })
 
@@ -59,8 +59,8 @@ const makeModule = async (dir: string, version: string): Promise<string> => {
 }
 
 export interface TestPrograms {
-  /** Path of each program. */
-  programs: Record<string, string>
+  /** Path of each binary. */
+  binaries: Record<string, string>
   /** Directory with the sources of Kubernetes. */
   sources: string
 }
@@ -76,21 +76,21 @@ export const testPrograms = async (
 ): Promise<TestPrograms> => {
   const { modules } = await readPins(version)
   const ldflags = modules.find(({ name }) => name === 'kubernetes')?.ldflags ?? []
-  const module = await makeModule(cache.root, version)
+  const module = await createModule(cache.root, version)
 
   const pin: ModulePin = {
     name: 'conformance',
     module,
     ldflags,
     programs: [
-      // ginkgo accepts a compiled program only if its name ends in .test.
+      // ginkgo accepts a compiled binary only if its name ends in .test.
       { tool: 'quorate.dev/conformance', as: 'conformance.test', output: 'conformance', version },
       ...Object.entries(tools).map(([as, tool]) => ({ tool, as, version })),
     ],
   }
 
-  const programs = await compileModules(cache, cache.root, [pin], emit, { signal })
-  const where = [
+  const binaries = await compileModules(cache, cache.root, [pin], emit, { signal })
+  const listSourcesCommand = [
     'env',
     '-C',
     join(cache.root, module),
@@ -103,6 +103,6 @@ export const testPrograms = async (
     'k8s.io/kubernetes',
   ] as const
 
-  const { stdout } = await runProcess(where, { timeoutMs: 60_000, signal })
-  return { programs, sources: stdout.trim() }
+  const { stdout } = await runProcess(listSourcesCommand, { timeoutMs: 60_000, signal })
+  return { binaries, sources: stdout.trim() }
 }

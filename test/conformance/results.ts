@@ -12,7 +12,7 @@ export interface Result {
   attempts?: number | null
 }
 
-/** The version of Kubernetes of the cluster, and the one `from` which it was upgraded. */
+/** The cluster's Kubernetes version, and the version `from` which it was upgraded. */
 export interface Tested {
   version: string
   from?: string
@@ -24,7 +24,7 @@ export interface Tested {
 export const nameOf = ({ version, from, hardened }: Tested): string =>
   `${version}${from ? `-from-${from}` : ''}${hardened ? '-hardened' : ''}`
 
-/** Results of one cluster. The page in docs/ is made from these files. */
+/** Results of one cluster. The page in docs/ is generated from these files. */
 export interface Summary extends Tested {
   /** Day of the last result, for example 2026-12-17. */
   date: string
@@ -50,11 +50,11 @@ export const readResults = (file: string): Map<string, Result> => {
   for (const line of readFileSync(file, 'utf8').split('\n')) {
     try {
       const result = JSON.parse(line) as Result
-      const before = results.get(result.name)
-      const counted = before?.attempts === null ? null : (before?.attempts ?? 0) + 1
+      const previous = results.get(result.name)
+      const attemptCount = previous?.attempts === null ? null : (previous?.attempts ?? 0) + 1
       results.set(result.name, {
         ...result,
-        attempts: result.attempts === undefined ? counted : result.attempts,
+        attempts: result.attempts === undefined ? attemptCount : result.attempts,
       })
     } catch {
       // The file ends with an empty line.
@@ -73,7 +73,7 @@ export const linesOf = (results: ReadonlyMap<string, Result>): string =>
     .sort((a, b) => (a.name < b.name ? -1 : 1))
     .map((result) => {
       const { name, state, seconds, attempts } = result
-      return `${JSON.stringify({ name, state, seconds: Math.round(seconds), attempts, ...(state === 'passed' ? {} : { reason: describeError(result) }) })}\n`
+      return `${JSON.stringify({ name, state, seconds: Math.round(seconds), attempts, ...(state === 'passed' ? {} : { reason: getFailureReason(result) }) })}\n`
     })
     .join('')
 
@@ -81,7 +81,7 @@ export const linesOf = (results: ReadonlyMap<string, Result>): string =>
  * The first line of a failure names its cause. It can contain random names of objects, but no
  * secrets.
  */
-const describeError = ({ reason = '' }: Result): string =>
+const getFailureReason = ({ reason = '' }: Result): string =>
   (reason.split('\n').find((line) => line.trim() !== '') ?? '').trim().slice(0, 200)
 
 export const summarise = (
@@ -90,43 +90,45 @@ export const summarise = (
   tests: readonly string[],
   results: ReadonlyMap<string, Result>,
 ): Summary => {
-  const known = tests.flatMap((name) => results.get(name) ?? [])
-  const list = (desired: (result: Result) => boolean) =>
-    known.filter(desired).map((result) => ({ name: result.name, reason: describeError(result) }))
+  const testResults = tests.flatMap((name) => results.get(name) ?? [])
+  const list = (matches: (result: Result) => boolean) =>
+    testResults
+      .filter(matches)
+      .map((result) => ({ name: result.name, reason: getFailureReason(result) }))
 
   return {
     ...tested,
     date,
-    passed: known.filter(({ state }) => state === 'passed').length,
+    passed: testResults.filter(({ state }) => state === 'passed').length,
     failed: list(({ state }) => state !== 'passed' && state !== 'skipped'),
     skipped: list(({ state }) => state === 'skipped'),
-    notRun: tests.length - known.length,
-    repeated: known.flatMap(({ name, attempts }) =>
+    notRun: tests.length - testResults.length,
+    repeated: testResults.flatMap(({ name, attempts }) =>
       attempts && attempts > 1 ? [{ name, attempts }] : [],
     ),
-    uncounted: known.filter(({ attempts }) => attempts === null).length,
+    uncounted: testResults.filter(({ attempts }) => attempts === null).length,
   }
 }
 
-const cell = (text: string): string =>
+const escapeCell = (text: string): string =>
   text.replaceAll('|', '\\|').replaceAll('<', '&lt;').replaceAll('`', "'")
 
-const table = (title: string, rows: Summary['failed'], column = 'Reason'): string[] =>
+const renderTable = (title: string, rows: Summary['failed'], column = 'Reason'): string[] =>
   rows.length === 0
     ? []
     : [
         [
           `| ${title} | ${column} |`,
           '| --- | --- |',
-          ...rows.map((row) => `| ${cell(row.name)} | ${cell(row.reason)} |`),
+          ...rows.map((row) => `| ${escapeCell(row.name)} | ${escapeCell(row.reason)} |`),
         ].join('\n'),
       ]
 
-const section = (summary: Summary): string => {
+const renderSection = (summary: Summary): string => {
   const { version, from, hardened, date, passed, failed, skipped, notRun, repeated, uncounted } =
     summary
-  const all = passed + failed.length + skipped.length + notRun
-  const counts = `${date}: ${passed} of ${all} tests passed, ${failed.length} failed, ${skipped.length} were skipped, ${notRun} were not run.`
+  const total = passed + failed.length + skipped.length + notRun
+  const counts = `${date}: ${passed} of ${total} tests passed, ${failed.length} failed, ${skipped.length} were skipped, ${notRun} were not run.`
 
   return [
     `## Kubernetes ${version}${from ? `, after an upgrade from ${from}` : ''}${hardened ? ', with the hardened profile' : ''}`,
@@ -136,13 +138,13 @@ const section = (summary: Summary): string => {
           `The attempts of ${uncounted} tests were not recorded, so some of them may have passed only when they ran again.`,
         ]
       : []),
-    ...table('Failed', failed),
-    ...table(
+    ...renderTable('Failed', failed),
+    ...renderTable(
       'Ran more than once',
       repeated.map(({ name, attempts }) => ({ name, reason: String(attempts) })),
       'Attempts',
     ),
-    ...table('Skipped', skipped),
+    ...renderTable('Skipped', skipped),
   ].join('\n\n')
 }
 
@@ -155,5 +157,5 @@ export const page = (summaries: readonly Summary[]): string =>
 default cluster of \`quorate up\`: three control planes, two balancers, two workers. The machines have no connection to other networks. The test images are made
 of Debian packages and Go modules, so these results are not a certification.`,
     'To repeat them, run `scripts/test conformance`. It needs root, 15 to 30 minutes to compile the tests, and about an hour to run them.',
-    ...summaries.map(section),
+    ...summaries.map(renderSection),
   ].join('\n\n')}\n`

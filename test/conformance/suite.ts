@@ -18,13 +18,13 @@ const alsoSelected = ['KubeProxy should set TCP CLOSE_WAIT timeout']
 export interface Suite {
   /** Directory for the results and the cluster. */
   dir: string
-  program: string
+  binary: string
   ginkgo: string
-  /** `env` and the variables of the test program. */
+  /** `env` and the variables of the test binary. */
   env: readonly [string, ...string[]]
   tests: string[]
   images: string
-  /** The name of the image of etcd that one test runs. */
+  /** The etcd image that one test runs. */
   etcdImage: string
   bundle: Bundle
 }
@@ -36,8 +36,8 @@ export const prepare = async (version: string, emit: Emit, signal: AbortSignal):
 
   const cache = openCache(root)
   const bundle = await ensureBundle({ kubernetesVersion: version, source: 'auto', emit, signal })
-  const { programs, sources } = await testPrograms(cache, version, emit, signal)
-  const program = programs['conformance.test'] ?? ''
+  const { binaries, sources } = await testPrograms(cache, version, emit, signal)
+  const binary = binaries['conformance.test'] ?? ''
   const registries = join(dir, 'registries.yaml')
 
   writeFileSync(
@@ -52,26 +52,26 @@ export const prepare = async (version: string, emit: Emit, signal: AbortSignal):
     `TMPDIR=${join(dir, 'tmp')}`,
   ] as const
 
-  const list = async (what: string): Promise<string[]> =>
-    (await runProcess([...env, program, `--list-${what}`], { timeoutMs: 120_000, signal })).stdout
+  const list = async (kind: string): Promise<string[]> =>
+    (await runProcess([...env, binary, `--list-${kind}`], { timeoutMs: 120_000, signal })).stdout
       .split('\n')
       .map((line) => line.trim())
 
-  const named = (await list('tests')).map((line) => line.replace(/^\S+:\d+: /, ''))
-  const tests = named.filter(
+  const allTests = (await list('tests')).map((line) => line.replace(/^\S+:\d+: /, ''))
+  const tests = allTests.filter(
     (name) => name.includes('[Conformance]') || alsoSelected.some((other) => name.includes(other)),
   )
-  const listed = await list('images')
-  const references = listed.filter((reference) => reference.startsWith(registry.host))
-  const etcdImage = listed.find((reference) => reference.includes('/etcd:')) ?? ''
+  const allImages = await list('images')
+  const references = allImages.filter((reference) => reference.startsWith(registry.host))
+  const etcdImage = allImages.find((reference) => reference.includes('/etcd:')) ?? ''
 
   const images = await testImages(
     cache,
     references,
-    { ...bundle.binaries, ...programs },
+    { ...bundle.binaries, ...binaries },
     sources,
     signal,
   )
 
-  return { dir, program, ginkgo: programs.ginkgo ?? '', env, tests, images, etcdImage, bundle }
+  return { dir, binary, ginkgo: binaries.ginkgo ?? '', env, tests, images, etcdImage, bundle }
 }

@@ -13,12 +13,13 @@ const host = `root@${cluster.machines[0]?.address}`
 const mebibyte = 1024 ** 2
 const content = randomBytes(12 * mebibyte + 7)
 
-async function* pieces(fail = false): AsyncGenerator<Uint8Array> {
-  for (let at = 0; at < content.length; at += mebibyte) yield content.subarray(at, at + mebibyte)
+async function* streamChunks(fail = false): AsyncGenerator<Uint8Array> {
+  for (let offset = 0; offset < content.length; offset += mebibyte)
+    yield content.subarray(offset, offset + mebibyte)
   if (fail) throw new Error('the source ended early')
 }
 
-const describeError = (work: Promise<unknown>): Promise<string> =>
+const getFailureReason = (work: Promise<unknown>): Promise<string> =>
   work.then(
     () => 'no error',
     (error) => error.problem?.data.reason ?? String(error),
@@ -47,12 +48,12 @@ describe('a directory for backups on another host', () => {
       `UserKnownHostsFile=${knownHosts}`,
     ]
 
-    const programs = join(state.root, 'programs')
-    mkdirSync(programs)
-    writeFileSync(join(programs, 'ssh'), `#!/bin/sh\nexec ${formatShellCommand(ssh)} "$@"\n`, {
+    const binDirectory = join(state.root, 'programs')
+    mkdirSync(binDirectory)
+    writeFileSync(join(binDirectory, 'ssh'), `#!/bin/sh\nexec ${formatShellCommand(ssh)} "$@"\n`, {
       mode: 0o755,
     })
-    vi.stubEnv('PATH', `${programs}:${process.env.PATH}`)
+    vi.stubEnv('PATH', `${binDirectory}:${process.env.PATH}`)
   })
 
   afterAll(async () => {
@@ -62,46 +63,46 @@ describe('a directory for backups on another host', () => {
   })
 
   it('keeps complete backups, which only their owner can read', async () => {
-    const place = openBackupLocation(`${host}:/srv/it's here`)
-    await place.prepare()
-    expect(await place.list()).toEqual([])
-    expect(await place.write('one.age', pieces())).toBe(content.length)
-    expect(await place.list()).toEqual([{ name: 'one.age', bytes: content.length }])
+    const location = openBackupLocation(`${host}:/srv/it's here`)
+    await location.prepare()
+    expect(await location.list()).toEqual([])
+    expect(await location.write('one.age', streamChunks())).toBe(content.length)
+    expect(await location.list()).toEqual([{ name: 'one.age', bytes: content.length }])
     expect(await sh(`stat -c %a "/srv/it's here" "/srv/it's here/one.age"`)).toBe('700\n600\n')
 
-    const read: Uint8Array[] = []
-    for await (const part of place.read('one.age')) read.push(part)
-    expect(Buffer.concat(read).equals(content)).toBe(true)
+    const chunks: Uint8Array[] = []
+    for await (const part of location.read('one.age')) chunks.push(part)
+    expect(Buffer.concat(chunks).equals(content)).toBe(true)
 
-    await place.remove('one.age')
-    expect(await place.list()).toEqual([])
+    await location.remove('one.age')
+    expect(await location.list()).toEqual([])
   })
 
-  it('has no part of a backup that failed', async () => {
+  it('leaves no partial file after a failed backup', async () => {
     await sh('mkdir /srv/small && mount -t tmpfs -o size=5m tmpfs /srv/small')
     const small = openBackupLocation(`${host}:/srv/small`)
-    expect(await describeError(small.write('two.age', pieces()))).toContain(
+    expect(await getFailureReason(small.write('two.age', streamChunks()))).toContain(
       'No space left on device',
     )
     expect(await small.list()).toEqual([])
 
-    const place = openBackupLocation(`${host}:copies`)
-    await place.prepare()
-    expect(await describeError(place.write('three.age', pieces(true)))).toBe(
+    const location = openBackupLocation(`${host}:copies`)
+    await location.prepare()
+    expect(await getFailureReason(location.write('three.age', streamChunks(true)))).toBe(
       'the source ended early',
     )
     expect(await sh('ls /root/copies')).toBe('')
   })
 
-  it('names the reason if it cannot be used', async () => {
-    expect(await describeError(openBackupLocation(`${host}:/proc/none`).prepare())).toMatch(
+  it('reports the reason if it cannot be used', async () => {
+    expect(await getFailureReason(openBackupLocation(`${host}:/proc/none`).prepare())).toMatch(
       /cannot create directory/,
     )
     expect(
-      await describeError(openBackupLocation(`${host.replace('root', 'nobody')}:x`).prepare()),
+      await getFailureReason(openBackupLocation(`${host.replace('root', 'nobody')}:x`).prepare()),
     ).toMatch(/Permission denied/)
     expect(
-      await describeError(
+      await getFailureReason(
         openBackupLocation(`${host}:/srv`).read('none.age')[Symbol.asyncIterator]().next(),
       ),
     ).toMatch(/No such file/)

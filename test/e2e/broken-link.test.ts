@@ -19,7 +19,7 @@ const lab = openLab({ ...machinesOnly(name, 0, '10.99.0.0/24'), machines }, root
 const operator = clusters()
 const ssh = { user: 'root', identityFile: lab.paths.identity, knownHostsFile: lab.paths.knownHosts }
 
-const fileWith = (fields: object = {}) =>
+const writeClusterFile = (fields: object = {}) =>
   operator.file(name, { ssh, machines, timing: 'standard', ...fields })
 
 let link: Link
@@ -27,16 +27,16 @@ let link: Link
 const sh = async (host: string, script: string) =>
   (await lab.fleet.machine(host).sh(script)).stdout.trim()
 
-const kubectl = (words: string) =>
+const kubectl = (args: string) =>
   sh(
     'cp-1',
-    `kubectl --kubeconfig /etc/kubernetes/admin.conf --server https://10.99.0.10:6443 ${words}`,
+    `kubectl --kubeconfig /etc/kubernetes/admin.conf --server https://10.99.0.10:6443 ${args}`,
   )
 
-/** Returns the errors of an `apply` whose link breaks `afterMs` after the first matching one. */
+/** Returns the stderr of an `apply` whose link breaks `afterMs` after the first matching event. */
 const applyUntil = async (
   file: string,
-  how: 'silent' | 'reset',
+  mode: 'silent' | 'reset',
   matches: (event: Event) => boolean,
   afterMs = 0,
 ) => {
@@ -45,7 +45,7 @@ const applyUntil = async (
   const onEvent = (event: Event) => {
     if (isCut || !matches(event)) return
     isCut = true
-    setTimeout(() => link.cut(how), afterMs)
+    setTimeout(() => link.cut(mode), afterMs)
   }
 
   const { exit, out, err } = await operator.run(['apply', file, '-o', 'events'], {
@@ -84,19 +84,21 @@ afterAll(async () => {
   await clean()
 })
 
-it('falls silent during the upload, and the same command builds the cluster', async () => {
-  expect(await applyUntil(fileWith(), 'silent', () => link.sent > 50e6)).toMatch(
+it('drops all packets during the upload, and the same command builds the cluster', async () => {
+  expect(await applyUntil(writeClusterFile(), 'silent', () => link.sent > 50e6)).toMatch(
     /was lost during "upload.*same command again/s,
   )
   for (const host of machines) expect(await sh(host.name, 'ls /usr/local/bin')).toBe('')
-  await expectCompleted(fileWith())
+  await expectCompleted(writeClusterFile())
 })
 
 it('is reset while an API server restarts, the cluster serves meanwhile, and the same command completes the change', async () => {
   await kubectl('create configmap kept --from-literal=a=b')
-  const file = fileWith({ controlPlane: { extraArgs: { apiServer: { 'event-ttl': '2h' } } } })
+  const file = writeClusterFile({
+    controlPlane: { extraArgs: { apiServer: { 'event-ttl': '2h' } } },
+  })
 
-  const changedOnes = async () =>
+  const countChangedServers = async () =>
     (
       await Promise.all(
         machines.map((host) =>
@@ -108,10 +110,10 @@ it('is reset while an API server restarts, the cluster serves meanwhile, and the
   expect(await applyUntil(file, 'reset', started('control-plane/start'), 4000)).toContain(
     'not changed; previous configuration',
   )
-  expect(await changedOnes()).toMatch(/^0*1?0*$/)
+  expect(await countChangedServers()).toMatch(/^0*1?0*$/)
   expect(await kubectl('get configmap kept -o jsonpath={.data.a}')).toBe('b')
 
   await expectCompleted(file)
-  expect(await changedOnes()).toBe('111')
+  expect(await countChangedServers()).toBe('111')
   expect(await kubectl('get configmap kept -o jsonpath={.data.a}')).toBe('b')
 })

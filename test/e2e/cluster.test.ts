@@ -43,11 +43,11 @@ describe('the default cluster', () => {
 
   it('is checked, displayed and listed by read-only commands', async () => {
     await ok(['check', file])
-    const seen = JSON.parse((await ok(['status', file, '-o', 'json'])).out) as {
+    const status = JSON.parse((await ok(['status', file, '-o', 'json'])).out) as {
       observed: { virtualIpHolders: string[] }
     }
 
-    expect(seen.observed.virtualIpHolders).toHaveLength(1)
+    expect(status.observed.virtualIpHolders).toHaveLength(1)
 
     const rows = JSON.parse((await ok(['machines', file, '-o', 'json'])).out) as {
       status: string
@@ -68,23 +68,24 @@ describe('the default cluster', () => {
 
   it('lists its etcd members, moves their leader, defragments them and saves their data', async () => {
     type Row = { member: string; role: string }
-    const members = async (): Promise<Row[]> =>
+    const listMembers = async (): Promise<Row[]> =>
       JSON.parse((await ok(['etcd', 'status', file, '-o', 'json'])).out)
 
-    const leader = (await members()).find((member) => member.role === 'leader')?.member ?? 'none'
+    const leader =
+      (await listMembers()).find((member) => member.role === 'leader')?.member ?? 'none'
     await ok(['etcd', 'move-leader', leader, file])
 
-    const after = await members()
-    expect(after.map((one) => one.role).sort()).toEqual(['follower', 'follower', 'leader'])
-    expect(after.find((one) => one.member === leader)?.role).toBe('follower')
+    const after = await listMembers()
+    expect(after.map((row) => row.role).sort()).toEqual(['follower', 'follower', 'leader'])
+    expect(after.find((row) => row.member === leader)?.role).toBe('follower')
     expect(
       JSON.parse((await ok(['etcd', 'defrag', '--always', file, '-o', 'json'])).out),
     ).toHaveLength(3)
 
-    const saved = JSON.parse(
+    const snapshot = JSON.parse(
       (await ok(['etcd', 'snapshot', join(cwd, 'data.db'), file, '-o', 'json'])).out,
     ) as { bytes: number }
-    expect(readFileSync(join(cwd, 'data.db')).length).toBeGreaterThanOrEqual(saved.bytes)
+    expect(readFileSync(join(cwd, 'data.db')).length).toBeGreaterThanOrEqual(snapshot.bytes)
 
     await ok(['check', file])
   })
@@ -177,25 +178,25 @@ describe('the default cluster', () => {
     await ok(['ssh', '--file', file, 'lb-2', ': > /etc/keepalived/keepalived.conf'])
     await ok(['ssh', '--file', file, 'cp-2', 'rm /etc/kubernetes/manifests/etcd.yaml'])
 
-    const look = await run(['check', file])
-    expect(look.exit).toBe(4)
-    expect(look.out + look.err).toContain('lb-1')
+    const check = await run(['check', file])
+    expect(check.exit).toBe(4)
+    expect(check.out + check.err).toContain('lb-1')
 
     const plan = JSON.parse((await ok(['plan', file, '-o', 'json'])).out) as {
       steps: { id: string; state: string }[]
     }
-    const open = plan.steps.filter((step) => step.state !== 'done').map((step) => step.id)
+    const pendingSteps = plan.steps.filter((step) => step.state !== 'done').map((step) => step.id)
 
-    expect(open).toContain('balancer/start/lb-1')
-    expect(open).toContain('machines/configure/lb-2')
-    expect(open).toContain('cluster/objects')
-    expect(open).toContain('control-plane/start/cp-2')
+    expect(pendingSteps).toContain('balancer/start/lb-1')
+    expect(pendingSteps).toContain('machines/configure/lb-2')
+    expect(pendingSteps).toContain('cluster/objects')
+    expect(pendingSteps).toContain('control-plane/start/cp-2')
 
     await ok(['up', file])
     await ok(['check', file])
   })
 
-  it('gets an etcd member without its data back when its machine is replaced', async () => {
+  it('rebuilds an etcd member that lost its data when its machine is replaced', async () => {
     await ok(['ssh', '--file', file, 'cp-2', 'rm -rf /var/lib/etcd/member; kill -9 $(pidof etcd)'])
     await ok(['machine', 'replace', 'cp-2', file])
     await ok(['check', file])
@@ -228,9 +229,9 @@ describe('the default cluster', () => {
     const before = (await ok(['ssh', '--file', file, 'w-1', rules])).out
     expect(before).toContain('goto service-')
 
-    const again = `old=$(pidof kube-proxy); kill -9 $old; while p=$(pidof kube-proxy); [ -z "$p" ] || [ "$p" = "$old" ]; do sleep 0.2; done`
+    const restartProxy = `old=$(pidof kube-proxy); kill -9 $old; while p=$(pidof kube-proxy); [ -z "$p" ] || [ "$p" = "$old" ]; do sleep 0.2; done`
     // Enough time for its first comparison with the kernel's rules.
-    await ok(['ssh', '--file', file, 'w-1', `${again}; sleep 5`])
+    await ok(['ssh', '--file', file, 'w-1', `${restartProxy}; sleep 5`])
     expect((await ok(['ssh', '--file', file, 'w-1', rules])).out.match(/goto/g)).toHaveLength(
       before.match(/goto/g)?.length ?? 0,
     )

@@ -13,9 +13,9 @@ import { type Ended, quorate, type RunOptions, startProgram } from './quorate.js
 import { labState } from './support.js'
 import { tracesOf } from './traces.js'
 
-export const machine = (name: string, last: number, roles: Role[]) => ({
+export const machine = (name: string, lastOctet: number, roles: Role[]) => ({
   name,
-  address: `10.99.0.${last}`,
+  address: `10.99.0.${lastOctet}`,
   roles,
 })
 
@@ -43,14 +43,14 @@ export const whenNewCaSigns = (): ((event: Event) => boolean) => {
 
 export const ids = (checks: readonly CheckResult[]): string[] => checks.map((check) => check.id)
 
-const succeeded = (args: readonly string[], ended: Ended, state: string): Ended => {
-  const output = `${args.join(' ')}\n${ended.out}\n${ended.err}`
+const expectSuccess = (args: readonly string[], result: Ended, state: string): Ended => {
+  const output = `${args.join(' ')}\n${result.out}\n${result.err}`
   expect(
-    ended.exit,
-    ended.exit !== 0 && output.includes('etcd') ? `${output}\n${etcdWarnings(state)}` : output,
+    result.exit,
+    result.exit !== 0 && output.includes('etcd') ? `${output}\n${etcdWarnings(state)}` : output,
   ).toBe(0)
 
-  return ended
+  return result
 }
 
 /**
@@ -61,14 +61,14 @@ const succeeded = (args: readonly string[], ended: Ended, state: string): Ended 
 export const clusters = (...names: string[]) => {
   const { root: state, clean } = labState(...names)
   const cwd = mkdtempSync(join(state, 'files-'))
-  const run = (args: readonly string[], more: Partial<RunOptions> = {}): Promise<Ended> =>
-    quorate(args, { state, cwd, ...more }).ended
+  const run = (args: readonly string[], options: Partial<RunOptions> = {}): Promise<Ended> =>
+    quorate(args, { state, cwd, ...options }).ended
 
-  const ok = async (args: readonly string[], more: Partial<RunOptions> = {}): Promise<Ended> =>
-    succeeded(args, await run(args, more), state)
+  const ok = async (args: readonly string[], options: Partial<RunOptions> = {}): Promise<Ended> =>
+    expectSuccess(args, await run(args, options), state)
 
-  const direct = async (command: readonly string[], args: readonly string[]): Promise<Ended> =>
-    succeeded(args, await startProgram([...command, ...args], { state, cwd }).ended, state)
+  const runDirectly = async (command: readonly string[], args: readonly string[]): Promise<Ended> =>
+    expectSuccess(args, await startProgram([...command, ...args], { state, cwd }).ended, state)
 
   afterAll(async () => {
     for (const name of names) await run(['down', name])
@@ -83,24 +83,24 @@ export const clusters = (...names: string[]) => {
     expect(JSON.parse(out), err).toMatchObject({ alreadyUp: true, changed: 0, changes: [] })
   }
 
-  /** Sends a signal to a command when an event matches. Fails if the command has ended before. */
+  /** Sends a signal to a command when an event matches. Fails if the command exits first. */
   const killedAt = async (
     args: readonly string[],
     matches: (event: Event) => boolean,
     signal: NodeJS.Signals = 'SIGKILL',
   ) => {
-    let hit = false
-    const ended = await run([...args, '-o', 'events'], {
+    let hasMatched = false
+    const result = await run([...args, '-o', 'events'], {
       onEvent: (event, { pid }) => {
-        if (hit || !matches(event)) return
-        hit = true
+        if (hasMatched || !matches(event)) return
+        hasMatched = true
         process.kill(pid, signal)
       },
     })
 
-    expect(hit, ended.out.slice(-2000) + ended.err).toBe(true)
+    expect(hasMatched, result.out.slice(-2000) + result.err).toBe(true)
 
-    return ended
+    return result
   }
 
   return {
@@ -116,24 +116,24 @@ export const clusters = (...names: string[]) => {
       writeFileSync(path, text)
       return path
     },
-    /** The same for a spec; the rest of the file is the same for all clusters. */
-    file: (name: string, spec: Record<string, unknown>, called = name): string => {
-      const path = join(cwd, `${called}.yaml`)
-      const whole = { endpoint: { address: '10.99.0.10' }, ...spec }
+    /** Writes a cluster file with this spec. The rest of the file is the same for all clusters. */
+    file: (name: string, spec: Record<string, unknown>, fileName = name): string => {
+      const path = join(cwd, `${fileName}.yaml`)
+      const fullSpec = { endpoint: { address: '10.99.0.10' }, ...spec }
       writeFileSync(
         path,
         stringify({
           apiVersion: 'quorate.dev/v1alpha1',
           kind: 'Cluster',
           metadata: { name },
-          spec: whole,
+          spec: fullSpec,
         }),
       )
 
       return path
     },
     /**
-     * Runs `up` twice. The second run must have nothing to do. Returns the checks, which all hold.
+     * Runs `up` twice. The second run must have nothing to do. Returns the checks, which all pass.
      */
     upTwice: async (path: string): Promise<CheckResult[]> => {
       const { checks } = JSON.parse((await ok(['up', path, '-o', 'json'])).out) as {
@@ -145,10 +145,10 @@ export const clusters = (...names: string[]) => {
       return checks
     },
     kubectl: async (path: string, ...args: string[]): Promise<Ended> =>
-      direct(await kubectlCommand(state, path), args),
+      runDirectly(await kubectlCommand(state, path), args),
     ssh: async (path: string, name: string, script: string): Promise<string> =>
-      (await direct(await sshCommand(state, path, name), [script])).out,
-    /** Runs a program of this computer in the network of the first cluster. */
+      (await runDirectly(await sshCommand(state, path, name), [script])).out,
+    /** Runs a local command in the network of the first cluster. */
     inNetwork: (argv: readonly string[]): Promise<Ended> =>
       startProgram(argv, { state, cwd, prefix: buildNsenterPrefix(labPaths(state, names[0])) })
         .ended,

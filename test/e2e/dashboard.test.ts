@@ -16,9 +16,9 @@ const file = write(
   name,
   renderInitialClusterFile({ name, controlPlanes: 3, workers: 1, balancers: 2, zones: 3 }),
 )
-const patiently = { timeout: 240_000 }
+const longTimeout = { timeout: 240_000 }
 
-it('shows how the virtual IP leaves a machine without power, the remedy, and the repair', async () => {
+it('shows how the virtual IP leaves a machine without power, the suggested command, and the repair', async () => {
   await ok(['up', file])
   const server = spawn(
     process.execPath,
@@ -32,20 +32,20 @@ it('shows how the virtual IP leaves a machine without power, the remedy, and the
 
   onTestFinished(() => endChild(server))
   const [url] = await once(createInterface({ input: server.stdout }), 'line', {
-    signal: AbortSignal.timeout(patiently.timeout),
+    signal: AbortSignal.timeout(longTimeout.timeout),
   })
   const browser = await startBrowser()
 
   onTestFinished(() => browser.close())
   const { page, complaints } = await openPage(browser, url)
-  const headline = () => page.locator('h1').textContent()
-  const spare = () => page.locator('.layer .figure b').allTextContents()
+  const readHeadline = () => page.locator('h1').textContent()
+  const readSpareCounts = () => page.locator('.layer .figure b').allTextContents()
   const hasAddress = async (machine: string): Promise<boolean> =>
     (await ssh(file, machine, 'ip -o addr')).includes(' 10.99.0.10/')
 
-  await expect.poll(headline, patiently).toBe(`${name} is redundant`)
-  await expect.poll(() => drawnWith(page, 'data-holds'), patiently).toHaveLength(1)
-  expect(await spare()).toEqual(['1', '2', '1'])
+  await expect.poll(readHeadline, longTimeout).toBe(`${name} is redundant`)
+  await expect.poll(() => drawnWith(page, 'data-holds'), longTimeout).toHaveLength(1)
+  expect(await readSpareCounts()).toEqual(['1', '2', '1'])
 
   const [holder, standby] = (await hasAddress('lb-1')) ? ['lb-1', 'lb-2'] : ['lb-2', 'lb-1']
   expect(await drawnWith(page, 'data-holds')).toEqual([holder])
@@ -55,24 +55,24 @@ it('shows how the virtual IP leaves a machine without power, the remedy, and the
   await lab.powerOff(holder)
 
   const stoppedMs = performance.now()
-  await page.locator(`[data-machine=${standby}][data-holds]`).waitFor(patiently)
+  await page.locator(`[data-machine=${standby}][data-holds]`).waitFor(longTimeout)
   console.log(
     `The page showed the new holder ${Math.round(performance.now() - stoppedMs)} ms after the power loss.`,
   )
 
   expect(await hasAddress(standby)).toBe(true)
-  await expect.poll(() => drawnWith(page, 'data-holds'), patiently).toEqual([standby])
-  await expect.poll(() => drawnWith(page, 'data-mark=bad'), patiently).toEqual([holder])
-  await expect.poll(spare, patiently).toEqual(['0', '2', '1'])
-  expect(await headline()).toBe(`${name} serves, but one more failure can stop it`)
+  await expect.poll(() => drawnWith(page, 'data-holds'), longTimeout).toEqual([standby])
+  await expect.poll(() => drawnWith(page, 'data-mark=bad'), longTimeout).toEqual([holder])
+  await expect.poll(readSpareCounts, longTimeout).toEqual(['0', '2', '1'])
+  expect(await readHeadline()).toBe(`${name} serves, but one more failure can stop it`)
 
-  const remedy = page.locator('.hero .command code').first()
-  await expect.poll(() => remedy.textContent(), patiently).toMatch(/^quorate up /)
+  const suggestedCommand = page.locator('.hero .command code').first()
+  await expect.poll(() => suggestedCommand.textContent(), longTimeout).toMatch(/^quorate up /)
 
-  await ok(((await remedy.textContent()) ?? '').split(' ').slice(1))
-  await expect.poll(headline, patiently).toBe(`${name} is redundant`)
+  await ok(((await suggestedCommand.textContent()) ?? '').split(' ').slice(1))
+  await expect.poll(readHeadline, longTimeout).toBe(`${name} is redundant`)
   await expect
-    .poll(() => page.getByRole('region', { name: 'quorate up' }).textContent(), patiently)
+    .poll(() => page.getByRole('region', { name: 'quorate up' }).textContent(), longTimeout)
     .toContain('done')
   expect(complaints).toEqual([])
 

@@ -13,7 +13,7 @@ const file = write(
   name,
   renderInitialClusterFile({ name, controlPlanes: 3, workers: 1, balancers: 2, zones: 3 }),
 )
-const at = (directory: string): string => join(cwd, directory)
+const resolvePath = (directory: string): string => join(cwd, directory)
 
 beforeAll(async () => {
   await ok(['up', file])
@@ -33,79 +33,87 @@ describe('a short drill of a real cluster', () => {
   let report: DrillReport
   /** Each attempt needs a new directory. */
   let attempts = 0
-  const records = (): string => at(`run-${attempts}`)
+  const getRecordsPath = (): string => resolvePath(`run-${attempts}`)
 
-  const fault = (id: string): FaultReport => {
-    const found = report.faults.find((candidate) => candidate.id === id)
-    if (!found) throw new Error(`${id} is not in the report`)
-    return found
+  const getFault = (id: string): FaultReport => {
+    const match = report.faults.find((candidate) => candidate.id === id)
+    if (!match) throw new Error(`${id} is not in the report`)
+    return match
   }
 
-  it('injects, measures, proves and reverts one fault after another, with both controls', async () => {
+  it('injects, measures, verifies and reverts one fault after another, with both controls', async () => {
     attempts++
-    const ended = await run(
-      ['drill', file, '--only', faults.join(','), '--out', records(), '-o', 'json'],
+    const result = await run(
+      ['drill', file, '--only', faults.join(','), '--out', getRecordsPath(), '-o', 'json'],
       { limitMs: 600_000 },
     )
 
-    expect([0, 4], ended.err).toContain(ended.exit)
+    expect([0, 4], result.err).toContain(result.exit)
 
-    report = JSON.parse(ended.out) as DrillReport
+    report = JSON.parse(result.out) as DrillReport
     expectProven(report, faults)
   })
 
   it('detects a permanent outage', () => {
-    expect(fault('quorum-lost').verdict, JSON.stringify(fault('quorum-lost').reasons)).toBe('pass')
+    expect(getFault('quorum-lost').verdict, JSON.stringify(getFault('quorum-lost').reasons)).toBe(
+      'pass',
+    )
   })
 
   it('selects machines by role', () => {
-    const { victim, timeline } = fault('holder-power')
-    const held = timeline.lanes.find((lane) => lane.name === `VIP on ${victim.machines[0]}`)
-    expect(held?.segments.length).toBeGreaterThan(0)
+    const { victim, timeline } = getFault('holder-power')
+    const victimLane = timeline.lanes.find((lane) => lane.name === `VIP on ${victim.machines[0]}`)
+    expect(victimLane?.segments.length).toBeGreaterThan(0)
 
-    const other = timeline.lanes.filter(
+    const otherLanes = timeline.lanes.filter(
       (lane) => lane.group === 'virtual-ip' && !lane.name.endsWith(victim.machines[0] ?? ''),
     )
-    expect(other.flatMap((one) => one.segments).length).toBeGreaterThan(0)
+    expect(otherLanes.flatMap((lane) => lane.segments).length).toBeGreaterThan(0)
   })
 
   it('writes reports, and the records give the same verdicts again', async () => {
-    for (const one of ['report.html', 'report.md', 'junit.xml', 'report.json']) {
-      expect(existsSync(join(records(), one)), one).toBe(true)
+    for (const fileName of ['report.html', 'report.md', 'junit.xml', 'report.json']) {
+      expect(existsSync(join(getRecordsPath(), fileName)), fileName).toBe(true)
     }
 
-    const again = JSON.parse((await run(['judge', records(), '-o', 'json'])).out) as DrillReport
-    expect(again.faults.map((one) => [one.id, one.verdict])).toEqual(
-      report.faults.map((one) => [one.id, one.verdict]),
+    const secondReport = JSON.parse(
+      (await run(['judge', getRecordsPath(), '-o', 'json'])).out,
+    ) as DrillReport
+    expect(secondReport.faults.map((entry) => [entry.id, entry.verdict])).toEqual(
+      report.faults.map((entry) => [entry.id, entry.verdict]),
     )
   })
 })
 
 describe('a drill of overload', () => {
-  const planes = ['cp-1', 'cp-2', 'cp-3']
+  const controlPlanes = ['cp-1', 'cp-2', 'cp-3']
   let report: DrillReport
   beforeAll(async () => {
-    const ended = await run([
+    const result = await run([
       'drill',
       file,
       '--only',
       'overload',
       '--out',
-      at('overload'),
+      resolvePath('overload'),
       '-o',
       'json',
     ])
 
-    expect([0, 4], ended.err).toContain(ended.exit)
+    expect([0, 4], result.err).toContain(result.exit)
 
-    report = JSON.parse(ended.out) as DrillReport
+    report = JSON.parse(result.out) as DrillReport
   })
 
   it.each(['overload-processor', 'overload-disk', 'overload-lists'])(
     '%s slows the API down, rejects nothing, and is reverted',
     (id) => {
       const fault = report.faults.find((candidate) => candidate.id === id)
-      expect(fault).toMatchObject({ verdict: 'pass', reasons: [], victim: { machines: planes } })
+      expect(fault).toMatchObject({
+        verdict: 'pass',
+        reasons: [],
+        victim: { machines: controlPlanes },
+      })
 
       const { failed, latency } = fault.measured.find(({ probe }) => probe === 'writes')
       expect(
@@ -115,7 +123,7 @@ describe('a drill of overload', () => {
     },
   )
 
-  it.each(planes)('leaves no client and no credential on %s', async (machine) => {
+  it.each(controlPlanes)('leaves no client and no credential on %s', async (machine) => {
     expect(
       await ssh(
         file,
@@ -128,33 +136,33 @@ describe('a drill of overload', () => {
 
 describe('a drill that is killed while a fault is active', () => {
   it('leaves a fault that heal reverts, and records that are reported as incomplete', async () => {
-    const inForce = (event: Event): boolean =>
+    const isFaultActive = (event: Event): boolean =>
       event.type === 'drill.fault.phase' &&
       event.fault === 'apiserver-freeze' &&
       event.phase === 'hold'
 
     const killed = await run(
-      ['drill', file, '--only', 'apiserver-freeze', '--out', at('killed'), '-o', 'events'],
+      ['drill', file, '--only', 'apiserver-freeze', '--out', resolvePath('killed'), '-o', 'events'],
       {
         onEvent: (event, running) => {
-          if (inForce(event)) process.kill(running.pid, 'SIGKILL')
+          if (isFaultActive(event)) process.kill(running.pid, 'SIGKILL')
         },
       },
     )
 
     expect(killed.exit, killed.err).toBe(137)
 
-    const evaluated = await run(['judge', at('killed')])
-    expect(evaluated.exit).toBe(4)
-    expect(evaluated.out).toContain('incomplete')
+    const evaluation = await run(['judge', resolvePath('killed')])
+    expect(evaluation.exit).toBe(4)
+    expect(evaluation.out).toContain('incomplete')
 
     const healed = await run(['heal', file, '-o', 'json'])
     expect(healed.exit, healed.err).toBe(0)
 
-    const { healed: found } = JSON.parse(healed.out) as { healed: { what: string }[] }
-    expect(found.some((one) => one.what.includes('API server behind the endpoint frozen'))).toBe(
-      true,
-    )
+    const { healed: revertedFaults } = JSON.parse(healed.out) as { healed: { what: string }[] }
+    expect(
+      revertedFaults.some((entry) => entry.what.includes('API server behind the endpoint frozen')),
+    ).toBe(true)
 
     const namespaces = await kubectl(
       file,
@@ -167,12 +175,12 @@ describe('a drill that is killed while a fault is active', () => {
     expect(namespaces.out).not.toContain('quorate-drill-')
     expect((await run(['heal', file])).out).toContain('nothing to undo')
 
-    const text = readFileSync(join(at('killed'), 'run.json'), 'utf8')
+    const text = readFileSync(join(resolvePath('killed'), 'run.json'), 'utf8')
     expect((JSON.parse(text) as { state: string }).state).toBe('open')
   })
 
   it('and the cluster recovers', async () => {
-    // The frozen programs first need to catch up.
+    // The frozen processes first need to catch up.
     for (let i = 0; i < 20; i++) if ((await run(['check', file])).exit === 0) return
     expect((await run(['check', file])).out).toBe('')
   })

@@ -9,14 +9,14 @@ import { openLab } from '../../dist/lab/lab.js'
 const [json, stateRoot, undoAfterMs, ...pairs] = process.argv.slice(2)
 const cluster = JSON.parse(json)
 const lab = openLab(cluster, stateRoot)
-const open = []
+const faults = []
 
 for (const pair of pairs) {
   const [id, name] = pair.split('=')
   const spec = faultTable.find((fault) => fault.id === id)
   const victims = cluster.machines.filter((machine) => machine.name === name)
 
-  const one = await openFault(spec, victims, {
+  const fault = await openFault(spec, victims, {
     cluster,
     fleet: lab.fleet,
     lab,
@@ -24,11 +24,11 @@ for (const pair of pairs) {
     undoAfterMs: Number(undoAfterMs),
   })
 
-  await one.prepare()
-  open.push(one)
+  await fault.prepare()
+  faults.push(fault)
 }
 
-await Promise.all(open.map((one) => one.inject()))
+await Promise.all(faults.map((fault) => fault.inject()))
 
 for (const machine of cluster.machines) {
   ;(
@@ -36,9 +36,9 @@ for (const machine of cluster.machines) {
   )?.destroy()
 }
 
-for (const one of open) {
-  const seen = await one.awaitEffect(10_000)
-  if (!seen.proven) throw new Error(seen.says)
+for (const fault of faults) {
+  const effect = await fault.awaitEffect(10_000)
+  if (!effect.proven) throw new Error(effect.says)
 }
 
 console.log('broken')

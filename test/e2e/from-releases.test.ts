@@ -9,7 +9,7 @@ import { defaults } from '../../src/config/defaults.js'
 import { mirrorOf } from '../bundle/mirror.js'
 import { releaseServer } from '../bundle/release-server.js'
 
-const desired = {
+const bundleOptions = {
   kubernetesVersion: defaults.kubernetesVersion,
   source: 'auto',
   emit: () => undefined,
@@ -25,45 +25,46 @@ afterAll(async () => {
 it('prepares the disks of machines during a download, and continues after its failure', async ({
   onTestFinished,
 }) => {
-  const original = await ensureBundle(desired)
+  const original = await ensureBundle(bundleOptions)
   const { files, pinsDir } = await mirrorOf([original], dir, { isCompressed: false })
   const cache = openCache(join(dir, 'cache'))
 
-  const namesIn = async (directory: string): Promise<string[]> =>
+  const listNames = async (directory: string): Promise<string[]> =>
     (await readdir(join(cache.root, directory)).catch(() => [])).map((label) =>
       label.replace(/-[^-]*$/, ''),
     )
 
-  // The root file system does not depend on the source of the programs.
+  // The root file system does not depend on the source of the binaries.
   await mkdir(join(cache.root, 'objects'), { recursive: true })
   await symlink(
     dirname(original.rootfs),
-    cache.getPath(rootfsLabel((await readPins(desired.kubernetesVersion)).debian)),
+    cache.getPath(rootfsLabel((await readPins(bundleOptions.kubernetesVersion)).debian)),
   )
 
-  const early = expect.arrayContaining([
+  const earlyImages = expect.arrayContaining([
     'image-etcd',
     'image-coredns',
     'image-pause',
     'image-agnhost',
   ])
 
-  const expectEarly = async (): Promise<void> => expect(await namesIn('objects')).toEqual(early)
+  const expectEarlyImages = async (): Promise<void> =>
+    expect(await listNames('objects')).toEqual(earlyImages)
   let isDamaged = true
   const server = await releaseServer(files, async ({ method, url = '' }, response) => {
     if (!isDamaged || method !== 'GET' || !url.includes('kubernetes-server')) return false
-    await vi.waitFor(expectEarly, 60_000).catch(() => undefined)
+    await vi.waitFor(expectEarlyImages, 60_000).catch(() => undefined)
     response.end('something else')
     return true
   })
 
   onTestFinished(server.close)
   vi.stubEnv('QUORATE_RELEASES_URL', server.url)
-  const build = () => prepareBundle({ ...desired, source: 'releases', cache, pinsDir })
+  const build = () => prepareBundle({ ...bundleOptions, source: 'releases', cache, pinsDir })
 
   await expect(build()).rejects.toMatchObject({ problem: { code: 'Q2006' } })
-  await expectEarly()
-  expect(await namesIn('tmp')).toEqual([])
+  await expectEarlyImages()
+  expect(await listNames('tmp')).toEqual([])
 
   isDamaged = false
   const [first, second] = await Promise.all([build(), build()])

@@ -23,7 +23,7 @@ const cwd = mkdtempSync(join(tmpdir(), 'quorate-hosts-'))
 const state = join(cwd, 'state')
 const file = join(cwd, 'cluster.yaml')
 
-const plain = renderInitialClusterFile({
+const clusterText = renderInitialClusterFile({
   name,
   controlPlanes: 3,
   workers: 0,
@@ -32,11 +32,11 @@ const plain = renderInitialClusterFile({
   hardened: true,
 }).replaceAll('[control-plane, etcd, balancer]', '[control-plane, etcd, worker, balancer]')
 
-const { cluster } = loadCluster(plain, file)
+const { cluster } = loadCluster(clusterText, file)
 if (!cluster) throw new Error('the file of this test does not load')
 
 /** Two more hosts for a second cluster. */
-const more: MachineSpec[] = [1, 2].map((n) => ({
+const extraHosts: MachineSpec[] = [1, 2].map((n) => ({
   name: `g-${n}`,
   address: `10.99.0.${50 + n}`,
   roles: ['worker'],
@@ -82,7 +82,7 @@ const administrator = `useradd --create-home --password '*' admin
 cp -r /root/.ssh /home/admin/ && chown -R admin /home/admin/.ssh`
 
 /** What must be the same after the cluster has left. */
-const ownersState = `find /etc /usr/local /opt /var/www -xdev -type f -exec sha256sum {} + | sort -k2
+const hostStateScript = `find /etc /usr/local /opt /var/www -xdev -type f -exec sha256sum {} + | sort -k2
 nft list ruleset; ip -4 route; sysctl net.ipv4.tcp_retries2; curl -s http://127.0.0.1/`
 
 let before = ''
@@ -104,9 +104,9 @@ const run = (args: readonly string[], onEvent?: RunOptions['onEvent']): Promise<
 
 /** Fails with the output of the command. */
 const ok = async (args: readonly string[]): Promise<Ended> => {
-  const ended = await run(args)
-  expect(ended.exit, `${args.join(' ')}\n${ended.out}${ended.err}`).toBe(0)
-  return ended
+  const result = await run(args)
+  expect(result.exit, `${args.join(' ')}\n${result.out}${result.err}`).toBe(0)
+  return result
 }
 
 beforeAll(async () => {
@@ -114,21 +114,21 @@ beforeAll(async () => {
   const empty = join(cwd, 'empty')
   mkdirSync(empty)
 
-  const all = { ...cluster, machines: [...cluster.machines, ...more] }
-  lab = openLab(all, labRoot)
+  const labCluster = { ...cluster, machines: [...cluster.machines, ...extraHosts] }
+  lab = openLab(labCluster, labRoot)
   await lab.prepare()
 
   await Promise.all(
-    all.machines.map((machine) =>
+    labCluster.machines.map((machine) =>
       lab.boot(machine.name, { ...image, layer: empty, containerd: empty, digest: 'nothing' }),
     ),
   )
 
   await lab.fleet.machine('g-1').sh(inService)
-  before = (await lab.fleet.machine('g-1').sh(ownersState)).stdout
+  before = (await lab.fleet.machine('g-1').sh(hostStateScript)).stdout
   writeFileSync(
     file,
-    plain.replace('  machines:\n', `  ssh: ${JSON.stringify(login())}\n  machines:\n`),
+    clusterText.replace('  machines:\n', `  ssh: ${JSON.stringify(login())}\n  machines:\n`),
   )
 })
 
@@ -140,19 +140,19 @@ afterAll(async () => {
 
 describe('hosts over SSH', () => {
   it('rejects a host whose key is not in known_hosts, and changes nothing', async () => {
-    const strange = join(cwd, 'strange.yaml')
+    const unknownKeyFile = join(cwd, 'strange.yaml')
     writeFileSync(join(cwd, 'nobody'), '')
     writeFileSync(
-      strange,
-      plain.replace(
+      unknownKeyFile,
+      clusterText.replace(
         '  machines:\n',
         `  ssh: { user: root, identityFile: ${lab.paths.identity}, knownHostsFile: nobody }\n  machines:\n`,
       ),
     )
 
-    const ended = await run(['apply', strange])
-    expect(ended.exit).not.toBe(0)
-    expect(ended.err).toContain('Q3007')
+    const result = await run(['apply', unknownKeyFile])
+    expect(result.exit).not.toBe(0)
+    expect(result.err).toContain('Q3007')
     expect(
       (
         await lab.fleet
@@ -193,14 +193,14 @@ describe('hosts over SSH', () => {
     )
 
     // Without the page of g-1, the last command fails.
-    const state = async (): Promise<string> =>
-      (await host.sh(ownersState, { allowFailure: true })).stdout
+    const readHostState = async (): Promise<string> =>
+      (await host.sh(hostStateScript, { allowFailure: true })).stdout
 
-    const had = await state()
+    const stateBefore = await readHostState()
     const refused = await run(['apply', unready])
     expect(refused.exit).not.toBe(0)
     expect(refused.err).toContain(`error ${code}: g-2`)
-    expect(await state()).toBe(had)
+    expect(await readHostState()).toBe(stateBefore)
 
     await host.sh('systemctl stop t-listener 2>/dev/null; userdel -r admin 2>/dev/null; true')
   })
@@ -233,15 +233,18 @@ describe('hosts over SSH', () => {
     ).toEqual([])
   })
 
-  const desk = mkdtempSync(join(cwd, 'desk-'))
+  const secondCwd = mkdtempSync(join(cwd, 'desk-'))
   /** The second computer has no Kubernetes components, and needs none. */
   const cache = join(cwd, 'cache-2')
 
-  const second = (args: readonly string[], onEvent?: RunOptions['onEvent']): Promise<Ended> =>
+  const runOnSecondComputer = (
+    args: readonly string[],
+    onEvent?: RunOptions['onEvent'],
+  ): Promise<Ended> =>
     quorate(args, {
       ...{
         state: join(cwd, 'state-2'),
-        cwd: desk,
+        cwd: secondCwd,
         prefix: buildNsenterPrefix(lab.paths),
         limitMs: 400_000,
       },
@@ -249,29 +252,31 @@ describe('hosts over SSH', () => {
       ...(onEvent ? { onEvent } : {}),
     }).ended
 
-  const adopt = (): string[] => {
+  const buildAdoptArgs = (): string[] => {
     // Usually ssh_config contains the host keys and the login key.
     const access = ['--identity', lab.paths.identity, '--known-hosts', lab.paths.knownHosts]
     return ['adopt', `root@${cluster.machines[0]?.address}`, ...access, '-o', 'json']
   }
 
-  let fetched = ''
+  let adoptedFile = ''
 
   it('cannot be changed from another computer until its operator has adopted it', async () => {
     const before = (await lab.fleet.machine('cp-1').sh('cat /etc/kubernetes/pki/*.crt | sha256sum'))
       .stdout
-    const refused = await second(['apply', file])
+    const refused = await runOnSecondComputer(['apply', file])
     expect([refused.exit, refused.err]).toEqual([1, expect.stringContaining('quorate adopt root@')])
     expect(
       (await lab.fleet.machine('cp-1').sh('cat /etc/kubernetes/pki/*.crt | sha256sum')).stdout,
     ).toBe(before)
 
-    const adopted = await second(adopt())
+    const adopted = await runOnSecondComputer(buildAdoptArgs())
     expect(adopted.exit, adopted.err).toBe(0)
 
-    fetched = (JSON.parse(adopted.out) as { file: string }).file
-    expect((await second(['check', fetched])).exit).toBe(0)
-    expect(JSON.parse((await second(['apply', fetched, '-o', 'json'])).out)).toMatchObject({
+    adoptedFile = (JSON.parse(adopted.out) as { file: string }).file
+    expect((await runOnSecondComputer(['check', adoptedFile])).exit).toBe(0)
+    expect(
+      JSON.parse((await runOnSecondComputer(['apply', adoptedFile, '-o', 'json'])).out),
+    ).toMatchObject({
       alreadyUp: true,
       changes: [],
     })
@@ -283,8 +288,8 @@ describe('hosts over SSH', () => {
   })
 
   it('cannot be changed with previous keys while another operator replaces them', async () => {
-    await second(
-      ['certs', 'rotate-ca', fetched, '--only', 'front-proxy', '--yes', name, '-o', 'events'],
+    await runOnSecondComputer(
+      ['certs', 'rotate-ca', adoptedFile, '--only', 'front-proxy', '--yes', name, '-o', 'events'],
       ({ type }, { pid }) => {
         if (type === 'steps.planned') process.kill(pid, 'SIGINT')
       },
@@ -293,7 +298,7 @@ describe('hosts over SSH', () => {
     const refused = await run(['apply', file])
     expect([refused.exit, refused.err]).toEqual([1, expect.stringContaining('Q4050')])
 
-    await ok(adopt())
+    await ok(buildAdoptArgs())
     await run(['apply', file, '-o', 'events'], ({ type }, { pid }) => {
       if (type === 'steps.planned') process.kill(pid, 'SIGKILL')
     })
@@ -321,24 +326,24 @@ describe('hosts over SSH', () => {
       'json',
     ]
 
-    const ended = await run(args)
-    expect([0, 4], ended.err).toContain(ended.exit)
+    const result = await run(args)
+    expect([0, 4], result.err).toContain(result.exit)
 
-    const { faults } = JSON.parse(ended.out) as DrillReport
+    const { faults } = JSON.parse(result.out) as DrillReport
     expect(faults.map((fault) => fault.id)).toEqual([
       'no-fault',
       'etcd-follower-kill',
       'probe-path-cut',
     ])
     expect(readFileSync(join(cwd, 'drill', 'run.json'), 'utf8')).toContain(
-      'only machines made by quorate can be acted on from outside',
+      'only machines created by quorate can be acted on from outside',
     )
 
-    const [drilled] = faults.filter((fault) => fault.id === 'etcd-follower-kill')
-    const output = JSON.stringify(drilled?.reasons)
+    const [faultReport] = faults.filter((fault) => fault.id === 'etcd-follower-kill')
+    const reasons = JSON.stringify(faultReport?.reasons)
     expect(
-      [drilled?.effectProof.proven, drilled?.undoProof.proven, drilled?.safety.verdict],
-      output,
+      [faultReport?.effectProof.proven, faultReport?.undoProof.proven, faultReport?.safety.verdict],
+      reasons,
     ).toEqual([true, true, 'valid'])
     expect(
       (await lab.fleet.machine('cp-1').sh('ls /run/quorate/operator', { allowFailure: true })).exit,
@@ -347,14 +352,14 @@ describe('hosts over SSH', () => {
 
   it('run the control plane of a second cluster, with an existing etcd', async () => {
     const { machine } = lab.fleet
-    for (const [own, there] of Object.entries({
+    for (const [localName, remotePath] of Object.entries({
       'ca.crt': 'etcd/ca.crt',
       'etcd.crt': 'apiserver-etcd-client.crt',
       'etcd.key': 'apiserver-etcd-client.key',
     })) {
       writeFileSync(
-        join(cwd, own),
-        (await machine('cp-1').sh(`cat /etc/kubernetes/pki/${there}`)).stdout,
+        join(cwd, localName),
+        (await machine('cp-1').sh(`cat /etc/kubernetes/pki/${remotePath}`)).stdout,
         { mode: 0o600 },
       )
     }
@@ -367,13 +372,13 @@ describe('hosts over SSH', () => {
       },
       etcd: {
         external: {
-          endpoints: cluster.machines.map((m) => `https://${m.address}:2379`),
+          endpoints: cluster.machines.map((host) => `https://${host.address}:2379`),
           ...{ caFile: 'ca.crt', certFile: 'etcd.crt', keyFile: 'etcd.key', prefix: '/guest' },
         },
       },
       network: { podSubnet: '10.245.0.0/16', serviceSubnet: '10.97.0.0/16' },
       ssh: login(),
-      machines: more,
+      machines: extraHosts,
     }
 
     writeFileSync(
@@ -407,10 +412,10 @@ describe('hosts over SSH', () => {
       'hello from the owner\n',
     )
 
-    const used = await machine('g-1').sh(
+    const configDump = await machine('g-1').sh(
       'containerd --config /run/quorate-containerd/config.toml config dump',
     )
-    expect(used.stdout).toContain("endpoint = ['https://mirror.example']")
+    expect(configDump.stdout).toContain("endpoint = ['https://mirror.example']")
   })
 
   it('are restored when the cluster leaves them', async () => {
@@ -421,17 +426,17 @@ describe('hosts over SSH', () => {
     })
     expect((await run(['leave', file, '--yes', name])).err).toContain('t-hosted')
 
-    const left = await ok(['leave', guest, '--yes', 't-hosted', '-o', 'json'])
-    expect(JSON.parse(left.out)).toMatchObject({ removed: ['g-1', 'g-2'] })
-    expect((await lab.fleet.machine('g-1').sh(ownersState)).stdout).toBe(before)
+    const leaveResult = await ok(['leave', guest, '--yes', 't-hosted', '-o', 'json'])
+    expect(JSON.parse(leaveResult.out)).toMatchObject({ removed: ['g-1', 'g-2'] })
+    expect((await lab.fleet.machine('g-1').sh(hostStateScript)).stdout).toBe(before)
     expect(
       JSON.parse((await run(['leave', guest, '--yes', 't-hosted', '-o', 'json'])).out),
     ).toMatchObject({ removed: [] })
   })
 
   it('never removes hosts', async () => {
-    const ended = await run(['down', file])
-    expect(ended.out).not.toContain('removed')
+    const result = await run(['down', file])
+    expect(result.out).not.toContain('removed')
     expect((await lab.fleet.machine('cp-1').sh('systemctl is-active kubelet')).stdout).toBe(
       'active\n',
     )

@@ -28,7 +28,7 @@ const ok = async (...args: string[]) => (await lab.ok(args, { env })).out
 const registry = await startRegistry(directory())
 afterAll(registry.stop)
 
-let program = ''
+let pauseBinary = ''
 
 beforeAll(async () => {
   const bundle = await ensureBundle({
@@ -37,11 +37,11 @@ beforeAll(async () => {
     emit: () => undefined,
   })
 
-  program = String(bundle.binaries.pause)
+  pauseBinary = String(bundle.binaries.pause)
   await ok('up')
 })
 
-const start = (pod: string, image: string, nodeName: string, policy = 'Always') => {
+const startPod = (pod: string, image: string, nodeName: string, policy = 'Always') => {
   const overrides = JSON.stringify({
     spec: { nodeName, terminationGracePeriodSeconds: 0, tolerations: [{ operator: 'Exists' }] },
   })
@@ -56,18 +56,20 @@ const start = (pod: string, image: string, nodeName: string, policy = 'Always') 
   )
 }
 
-const eventsOf = (pod: string) =>
+const getPodEvents = (pod: string) =>
   ok('kubectl', 'get', 'events', `--field-selector=involvedObject.name=${pod}`)
 
 /** Returns the digest of the image that the pod runs. */
-const runs = async (pod: string, image: string, node: string, policy?: string) => {
-  await start(pod, image, node, policy)
+const runPod = async (pod: string, image: string, node: string, policy?: string) => {
+  await startPod(pod, image, node, policy)
   const { exit } = await lab.run(
     ['kubectl', 'wait', '--for=condition=Ready', `pod/${pod}`, '--timeout=90s'],
     { env },
   )
   if (exit !== 0) {
-    expect.fail(`${await eventsOf(pod)}\n${readFileSync(join(paths.dir, 'registry.log'), 'utf8')}`)
+    expect.fail(
+      `${await getPodEvents(pod)}\n${readFileSync(join(paths.dir, 'registry.log'), 'utf8')}`,
+    )
   }
 
   return (
@@ -79,24 +81,24 @@ const runs = async (pod: string, image: string, node: string, policy?: string) =
 
 it('machines pull through this computer, once for all, and see why a pull fails', async () => {
   const web = makeImage(directory(), {
-    program,
+    program: pauseBinary,
     processors: [otherProcessor, '386', getLocalArch()],
   })
   await registry.push(web.archive, 'web:1')
 
-  const closed = `localhost:${await freePort()}`
-  await start('unreachable', `${closed}/web`, 'm-2')
+  const closedAddress = `localhost:${await freePort()}`
+  await startPod('unreachable', `${closedAddress}/web`, 'm-2')
 
   const digests = await Promise.all([
-    runs('by-tag', `${registry.host}/web:1`, 'm-1'),
-    runs('by-digest', `${registry.host}/web@${web.digest}`, 'm-2'),
+    runPod('by-tag', `${registry.host}/web:1`, 'm-1'),
+    runPod('by-digest', `${registry.host}/web@${web.digest}`, 'm-2'),
   ])
 
   expect(digests).toEqual([web.digest, web.digest])
   expect(Object.values(web.layers).map(registry.downloads)).toEqual([0, 0, 1])
   await expect
-    .poll(() => eventsOf('unreachable'), { timeout: 60_000 })
-    .toContain(`${closed} is unreachable: connection refused`)
+    .poll(() => getPodEvents('unreachable'), { timeout: 60_000 })
+    .toContain(`${closedAddress} is unreachable: connection refused`)
 
   const direct = await lab.run(
     ['ssh', 'm-2', 'curl', '-sS', `http://10.99.0.254:${registry.port}/v2/`],
@@ -115,20 +117,20 @@ it('machines pull through this computer, once for all, and see why a pull fails'
       { timeout: 30_000 },
     )
     .toBe(0)
-  expect(await runs('offline', `${registry.host}/web:1`, 'm-2')).toBe(web.digest)
+  expect(await runPod('offline', `${registry.host}/web:1`, 'm-2')).toBe(web.digest)
 })
 
 it('loaded images reach every node, also one that was off or joins later', async () => {
   const app = makeImage(directory(), {
-    program,
+    program: pauseBinary,
     name: 'app:latest',
     processors: ['386', getLocalArch()],
   })
 
   await cutPower(paths, name, 'm-2')
-  const partly = await lab.run(['image', 'load', app.archive, '-o', 'json'], { env })
-  expect(partly.exit, partly.err).toBe(5)
-  expect(JSON.parse(partly.out).machines).toMatchObject([
+  const partialLoad = await lab.run(['image', 'load', app.archive, '-o', 'json'], { env })
+  expect(partialLoad.exit, partialLoad.err).toBe(5)
+  expect(JSON.parse(partialLoad.out).machines).toMatchObject([
     { name: 'm-1', changed: true },
     { name: 'm-2', problem: { code: 'Q4012' } },
   ])
@@ -145,9 +147,9 @@ it('loaded images reach every node, also one that was off or joins later', async
   expect(await ok('image', 'load', app.archive)).toContain('is already on 3 nodes')
 
   const digests = await Promise.all([
-    runs('never', 'app', 'm-3', 'Never'),
-    runs('always', 'app', 'm-2'),
-    runs('exact', `app@${app.digest}`, 'm-1', 'Never'),
+    runPod('never', 'app', 'm-3', 'Never'),
+    runPod('always', 'app', 'm-2'),
+    runPod('exact', `app@${app.digest}`, 'm-1', 'Never'),
   ])
 
   expect(digests).toEqual([app.digest, app.digest, app.digest])

@@ -22,9 +22,9 @@ const limitMs = 30_000
  * The API server repeats a patch after each conflict. So a backlog of patches for one object would
  * overload the cluster.
  */
-const mostRunning = 6
+const maxInFlight = 6
 
-const headersOf = ({ token }: Access) => ({
+const buildHeaders = ({ token }: Access) => ({
   'content-type': 'application/merge-patch+json',
   authorization: `Bearer ${token}`,
 })
@@ -38,8 +38,8 @@ const requireOk = (status: number | undefined, body: string): void => {
 }
 
 /**
- * A pool of HTTP/1.1 connections. A server that ends closes all idle ones at once, and Node notices
- * that only when it uses the next one.
+ * A pool of HTTP/1.1 connections. A server that shuts down closes all idle ones at once, and Node
+ * notices that only when it uses the next one.
  */
 const http1 = (access: Access): Client => {
   const agent = new Agent({ keepAlive: true })
@@ -50,21 +50,21 @@ const http1 = (access: Access): Client => {
       const options = {
         agent,
         method: 'PATCH',
-        headers: headersOf(access),
+        headers: buildHeaders(access),
         signal: AbortSignal.timeout(limitMs),
       }
 
-      const sent = request(access.server + path, options, (response) => {
+      const outgoing = request(access.server + path, options, (response) => {
         text(response)
-          .then((answer) => requireOk(response.statusCode, answer))
+          .then((responseBody) => requireOk(response.statusCode, responseBody))
           .then(resolve, reject)
       })
 
-      sent.on('error', ({ message }) => {
+      outgoing.on('error', ({ message }) => {
         for (const idle of Object.values(agent.freeSockets).flat()) idle.destroy()
-        reject(new Error(`${message} on a ${sent.reusedSocket ? 'kept' : 'new'} connection`))
+        reject(new Error(`${message} on a ${outgoing.reusedSocket ? 'kept' : 'new'} connection`))
       })
-      sent.end(body)
+      outgoing.end(body)
     })
 
   return { patch, close: () => agent.destroy() }
@@ -81,7 +81,7 @@ const http2 = (access: Access): Client => {
     }
 
     const stream = session.request(
-      { ':method': 'PATCH', ':path': path, ...headersOf(access) },
+      { ':method': 'PATCH', ':path': path, ...buildHeaders(access) },
       { signal: AbortSignal.timeout(limitMs) },
     )
     let status: number | undefined
@@ -115,16 +115,16 @@ export const accessOf = (kubeconfig: string, token: string): Access => {
 }
 
 /**
- * Writes ten times a second with each client until `stop`, unless `mostRunning` writes have not
- * ended. A write that fails is repeated once, without a pause. `retried` and `failed` have a line
- * for each write that failed once or twice, with the times and the reasons.
+ * Writes ten times a second with each client until `stop`, unless `maxInFlight` writes have not
+ * finished. A write that fails is repeated once, without a pause. `retried` and `failed` have a
+ * line for each write that failed once or twice, with the times and the reasons.
  */
 export const startKeptWriters = (access: Access) => {
   const result = { writes: 0, retried: [] as string[], failed: [] as string[] }
   const running = new Set<Promise<void>>()
-  const opened = Object.entries(clients).map(([name, open]) => ({ name, ...open(access) }))
+  const writers = Object.entries(clients).map(([name, open]) => ({ name, ...open(access) }))
 
-  const write = async ({ name, patch }: (typeof opened)[number]): Promise<void> => {
+  const write = async ({ name, patch }: (typeof writers)[number]): Promise<void> => {
     const body = JSON.stringify({ data: { n: String(++result.writes) } })
 
     const attempt = (): Promise<string | undefined> => {
@@ -135,21 +135,21 @@ export const startKeptWriters = (access: Access) => {
       )
     }
 
-    const first = await attempt()
-    if (first === undefined) return
+    const firstError = await attempt()
+    if (firstError === undefined) return
 
-    const second = await attempt()
-    result[second === undefined ? 'retried' : 'failed'].push(
-      [name, first, second].filter(Boolean).join(' | '),
+    const secondError = await attempt()
+    result[secondError === undefined ? 'retried' : 'failed'].push(
+      [name, firstError, secondError].filter(Boolean).join(' | '),
     )
   }
 
   const timer = setInterval(() => {
-    if (running.size >= mostRunning) return
+    if (running.size >= maxInFlight) return
 
-    for (const client of opened) {
-      const one = write(client).finally(() => running.delete(one))
-      running.add(one)
+    for (const client of writers) {
+      const pendingWrite = write(client).finally(() => running.delete(pendingWrite))
+      running.add(pendingWrite)
     }
   }, 100)
 
@@ -157,7 +157,7 @@ export const startKeptWriters = (access: Access) => {
     stop: async () => {
       clearInterval(timer)
       await Promise.all(running)
-      for (const { close } of opened) close()
+      for (const { close } of writers) close()
       return result
     },
   }

@@ -30,8 +30,8 @@ describe('a quorate process that is killed', () => {
     ['while etcd gets its members', started('etcd/initialise')],
     ['while static pods are written', started('control-plane/start')],
     ['while objects are declared', started('cluster/objects')],
-    ['while claims are awaited', (event: Event) => event.type === 'check.changed'],
-  ] as const)('%s, leaves nothing that the next run cannot take up', async (_, matches) => {
+    ['while checks are awaited', (event: Event) => event.type === 'check.changed'],
+  ] as const)('%s, leaves nothing that the next run cannot resume', async (_, matches) => {
     expect((await killedAt(['up', file], matches)).exit).toBe(137)
   })
 
@@ -46,8 +46,8 @@ describe('a quorate process that is killed', () => {
 
   it('stops at the next safe point after Ctrl-C, and continues in the next run', async () => {
     await ok(['ssh', '--file', file, 'cp-1', 'rm /etc/haproxy/haproxy.cfg'])
-    const ended = await killedAt(['up', file], started('machines/configure'), 'SIGINT')
-    expect(ended.exit).toBe(130)
+    const result = await killedAt(['up', file], started('machines/configure'), 'SIGINT')
+    expect(result.exit).toBe(130)
     await ok(['up', file])
   })
 

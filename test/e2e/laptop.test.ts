@@ -15,7 +15,7 @@ import { machine } from './clusters.js'
 import { labImage, labState, machinesOnly } from './support.js'
 
 /**
- * The life of a cluster on three hosts, from a computer that can run none of its programs. Each
+ * The life of a cluster on three hosts, from a computer that can run none of its binaries. Each
  * test needs the one before.
  */
 const name = 't-laptop'
@@ -30,14 +30,14 @@ const lab = openLab({ ...machinesOnly(name, 0, '10.99.0.0/24'), machines }, root
 let laptop: Awaited<ReturnType<typeof openLaptop>>
 
 const ok = async (...args: string[]) => {
-  const ended = await laptop.run(args)
-  expect(ended.exit, `${args.join(' ')}\n${ended.out}\n${ended.err}`).toBe(0)
-  return ended
+  const result = await laptop.run(args)
+  expect(result.exit, `${args.join(' ')}\n${result.out}\n${result.err}`).toBe(0)
+  return result
 }
 
 const sh = async (host: string, script: string) => (await lab.fleet.machine(host).sh(script)).stdout
 
-const write = (fields: object = {}) => {
+const writeClusterFile = (fields: object = {}) => {
   const spec = {
     endpoint: { address: '10.99.0.10' },
     timing: 'standard',
@@ -52,7 +52,7 @@ const write = (fields: object = {}) => {
   )
 }
 
-const expectNoTrials = async () => {
+const expectNoScratchLeftovers = async () => {
   for (const host of machines) {
     expect(await sh(host.name, 'ls /usr/local; pgrep -lu 65533 || true')).not.toMatch(
       /quorate-try|^\d/m,
@@ -84,7 +84,7 @@ afterAll(async () => {
   await clean()
 })
 
-it('up names the container, and elect names Linux', async () => {
+it('up suggests a container, and elect says that it needs Linux', async () => {
   const { exit, err } = await laptop.run(['up'])
   expect([exit, err]).toEqual([
     2,
@@ -95,8 +95,8 @@ it('up names the container, and elect names Linux', async () => {
   ).toContain('needs Linux')
 })
 
-it('apply downloads the programs for the hosts, and lets a host read the settings first', async () => {
-  write({
+it('apply downloads the binaries for the hosts, and lets a host validate the settings first', async () => {
+  writeClusterFile({
     kubelet: { config: { maxPodz: 5 } },
     controlPlane: { extraArgs: { scheduler: { 'no-such': 'flag' } } },
   })
@@ -104,7 +104,7 @@ it('apply downloads the programs for the hosts, and lets a host read the setting
   const { exit, err } = await laptop.run(['apply', 'cluster.yaml'])
   expect([exit, err]).toEqual([2, expect.stringContaining('unknown field maxPodz')])
   expect(err).toContain('unknown flag: --no-such')
-  await expectNoTrials()
+  await expectNoScratchLeftovers()
 })
 
 it('the bundle goes through an archive, and builds the cluster without the mirror', async () => {
@@ -114,7 +114,7 @@ it('the bundle goes through an archive, and builds the cluster without the mirro
   await ok('bundle', 'verify')
 
   // The hosts share the disk of this computer, which may be nearly full.
-  write({
+  writeClusterFile({
     kubelet: {
       config: {
         maxPods: 50,
@@ -123,11 +123,11 @@ it('the bundle goes through an archive, and builds the cluster without the mirro
     },
   })
 
-  const built = await laptop.run(['apply', 'cluster.yaml'], {
+  const result = await laptop.run(['apply', 'cluster.yaml'], {
     env: { QUORATE_RELEASES_URL: 'http://127.0.0.1:1' },
   })
-  expect(built.exit, built.err).toBe(0)
-  expect(built.err).not.toContain('not checked')
+  expect(result.exit, result.err).toBe(0)
+  expect(result.err).not.toContain('not checked')
   expect(JSON.parse((await ok('apply', 'cluster.yaml', '-o', 'json')).out)).toMatchObject({
     alreadyUp: true,
   })
@@ -199,7 +199,7 @@ it('image load takes the image for the hosts, and not that for this computer', a
   await ok('image', 'load', '--file', 'cluster.yaml', archive)
 
   const content = await sh('cp-2', '/usr/local/bin/ctr --namespace k8s.io content ls -q')
-  expect([getLocalArch(), otherProcessor].map((one) => content.includes(layers[one]))).toEqual([
+  expect([getLocalArch(), otherProcessor].map((arch) => content.includes(layers[arch]))).toEqual([
     true,
     false,
   ])
@@ -224,11 +224,13 @@ it('restore reads a snapshot of etcd on a host, and brings its data back', async
   await ok('restore', 'raw.db', 'cluster.yaml', '--yes', name)
   await kubectl('get', 'configmap', 'kept')
 
-  await expectNoTrials()
+  await expectNoScratchLeftovers()
 })
 
 it('leave removes the cluster', async () => {
   await ok('leave', 'cluster.yaml', '--yes', name)
   expect(await sh('cp-1', 'ls /usr/local/bin')).toBe('')
-  expect(readdirSync(laptop.at('tmp')).filter((one) => one.startsWith('quorate-try'))).toEqual([])
+  expect(readdirSync(laptop.at('tmp')).filter((entry) => entry.startsWith('quorate-try'))).toEqual(
+    [],
+  )
 })

@@ -13,9 +13,9 @@ afterAll(() => rmSync(dir, { recursive: true }))
 describe('a test file that creates machines', () => {
   it.each(['fails', 'killed', 'orphaned'])(
     'leaves nothing on this computer if the process ends this way: %s',
-    async (how) => {
+    async (failureMode) => {
       const before = hostNetwork()
-      const [name, found] = [`t-left-${how}`, join(dir, how)]
+      const [name, tracesFile] = [`t-left-${failureMode}`, join(dir, failureMode)]
 
       // Without the variables that vitest sets for its workers, because this process is one of
       // them.
@@ -27,14 +27,14 @@ describe('a test file that creates machines', () => {
         packageFile('node_modules/.bin/vitest'),
         ['run', '--root', join(import.meta.dirname, 'failing')],
         {
-          env: { ...env, HOW: how, NAME: name, FOUND: found },
+          env: { ...env, HOW: failureMode, NAME: name, FOUND: tracesFile },
           encoding: 'utf8',
         },
       )
 
       expect(vitest.status, vitest.stdout + vitest.stderr).toBe(1)
 
-      const { root, traces } = JSON.parse(readFileSync(found, 'utf8')) as {
+      const { root, traces } = JSON.parse(readFileSync(tracesFile, 'utf8')) as {
         root: string
         traces: string[]
       }
@@ -44,7 +44,7 @@ describe('a test file that creates machines', () => {
       )
 
       // Its cleanup process is dead too, so the next test cleans up.
-      if (how === 'orphaned') await labState().clean()
+      if (failureMode === 'orphaned') await labState().clean()
       await expect
         .poll(() => [...tracesOf(name, root), ...(existsSync(root) ? [root] : [])], {
           timeout: 20_000,

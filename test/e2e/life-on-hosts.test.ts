@@ -29,16 +29,16 @@ const operator = clusters()
 
 const ssh = { user: 'root', identityFile: lab.paths.identity, knownHostsFile: lab.paths.knownHosts }
 
-const fileWith = (fields: object, called: string): string =>
-  operator.file(name, { ssh, machines, ...fields }, called)
+const writeClusterFile = (fields: object, fileName: string): string =>
+  operator.file(name, { ssh, machines, ...fields }, fileName)
 
-const file = fileWith(
+const file = writeClusterFile(
   { addons: { manifests: ['shop.yaml'], charts: [{ name: 'till', path: 'till' }] } },
   'cluster',
 )
 
-const withoutAddons = fileWith({}, 'without-addons')
-const withoutDns = fileWith({ dns: { enabled: false } }, 'without-dns')
+const withoutAddons = writeClusterFile({}, 'without-addons')
+const withoutDns = writeClusterFile({ dns: { enabled: false } }, 'without-dns')
 
 const options = {
   prefix: buildNsenterPrefix(lab.paths),
@@ -52,14 +52,14 @@ const ok = (...args: string[]): Promise<Ended> => operator.ok(args, options)
 const okAsPreviewed = async (...args: string[]): Promise<Ended> => {
   const expectAsPreviewed = await previewed(
     getJournalPath(name, 'hosts', operator.state),
-    (words) => run(...words),
+    (previewArgs) => run(...previewArgs),
     args,
   )
 
-  const ended = await ok(...args)
+  const result = await ok(...args)
   expectAsPreviewed()
 
-  return ended
+  return result
 }
 
 const kubectl = async (...args: string[]): Promise<string> =>
@@ -69,15 +69,17 @@ const sh = async (host: string, script: string): Promise<string> =>
   (await lab.fleet.machine(host).sh(script)).stdout
 
 /** The names of those objects that exist and are not being deleted. */
-const living = async (...words: string[]): Promise<string[]> => {
+const listLiveObjects = async (...args: string[]): Promise<string[]> => {
   const fields =
     'jsonpath={range .items[*]}{.metadata.name}{.metadata.deletionTimestamp}{"\\n"}{end}'
-  return (await kubectl('get', ...words, '-o', fields)).split('\n')
+  return (await kubectl('get', ...args, '-o', fields)).split('\n')
 }
 
 const expectData = async (): Promise<void> => {
-  expect(await living('namespaces')).toContain('shop')
-  expect(await living('secrets,persistentvolumeclaims,deployments', '--all-namespaces')).toEqual(
+  expect(await listLiveObjects('namespaces')).toContain('shop')
+  expect(
+    await listLiveObjects('secrets,persistentvolumeclaims,deployments', '--all-namespaces'),
+  ).toEqual(
     expect.arrayContaining([
       'by-hand',
       'of-manifest',
@@ -92,22 +94,22 @@ const hostState = `find /etc /usr/local /opt /var/lib/etcd /var/lib/kubelet -xde
 nft list ruleset; ip -4 route; ip -4 -brief address; ss -Hltn | awk '{ print $4 }' | sort
 pgrep -l 'kube|etcd|containerd|coredns|haproxy|keepalived' || true`
 
-const stateOfHosts = (): Promise<string[]> =>
+const readHostStates = (): Promise<string[]> =>
   Promise.all(machines.map((host) => sh(host.name, hostState)))
 
 let before: string[]
 
 beforeAll(async () => {
-  const check = (called: string, namespace?: string) => ({
-    ...objects.claim(called),
-    metadata: { name: called, namespace },
+  const buildVolumeClaim = (claimName: string, namespace?: string) => ({
+    ...objects.claim(claimName),
+    metadata: { name: claimName, namespace },
   })
 
   const files = {
     'shop.yaml': {
       apiVersion: 'v1',
       kind: 'List',
-      items: [objects.namespace('shop'), check('of-manifest', 'shop')],
+      items: [objects.namespace('shop'), buildVolumeClaim('of-manifest', 'shop')],
     },
     'till/Chart.yaml': { apiVersion: 'v2', name: 'till', version: '1.0.0' },
     'till/templates/secret.yaml': { ...objects.secret('open'), metadata: { name: 'of-chart' } },
@@ -124,7 +126,7 @@ beforeAll(async () => {
   const bare = { ...(await labImage()), layer: empty, containerd: empty, digest: 'nothing' }
   await lab.prepare(undefined, { pulls: false })
   await Promise.all(machines.map((host) => lab.boot(host.name, bare)))
-  before = await stateOfHosts()
+  before = await readHostStates()
 })
 
 afterAll(async () => {
@@ -143,9 +145,9 @@ it('apply builds the cluster with its add-ons, and has nothing to do the second 
 })
 
 it('recover continues with the data of the last member, and leaves the add-ons alone', async () => {
-  const lose =
+  const wipeEtcd =
     'systemctl stop kubelet; kill -KILL $(pidof etcd); rm -rf /var/lib/etcd/member; systemctl start kubelet'
-  await Promise.all(['cp-2', 'cp-3'].map((host) => sh(host, lose)))
+  await Promise.all(['cp-2', 'cp-3'].map((host) => sh(host, wipeEtcd)))
   expect((await run('recover', file)).err).toContain(problemCodes['name-not-confirmed'])
 
   const { err } = await okAsPreviewed('recover', withoutAddons, '--yes', name)
@@ -159,9 +161,9 @@ it('restore brings back the add-ons that were removed by mistake, and the next a
   )
   await okAsPreviewed('apply', withoutDns, '--accept-loss')
 
-  expect(await living('namespaces')).not.toContain('shop')
+  expect(await listLiveObjects('namespaces')).not.toContain('shop')
   await expect
-    .poll(() => living('secrets,deployments', '--all-namespaces'))
+    .poll(() => listLiveObjects('secrets,deployments', '--all-namespaces'))
     .not.toContainEqual(expect.stringMatching(/of-chart|coredns/))
 
   const { err } = await okAsPreviewed('restore', join(operator.cwd, backup.name), '--yes', name)
@@ -186,8 +188,8 @@ it('restore brings back the add-ons that were removed by mistake, and the next a
   await ok('check', file)
 })
 
-it('leave returns the hosts as they were', async () => {
+it('leave restores the hosts to their original state', async () => {
   const { out } = await okAsPreviewed('leave', file, '--yes', name, '-o', 'json')
   expect(JSON.parse(out)).toMatchObject({ removed: ['cp-1', 'cp-2', 'cp-3'] })
-  expect(await stateOfHosts()).toEqual(before)
+  expect(await readHostStates()).toEqual(before)
 })

@@ -1,5 +1,5 @@
 // Runs in a new network namespace. Makes every address of a subnet local there, and hands a
-// listener for each port to its parent. Ends with its parent, and the namespace with it.
+// listener for each port to its parent. Exits with its parent, which removes the namespace.
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { createServer } from 'node:net'

@@ -6,11 +6,11 @@ import type { Fleet } from '../../src/machine/fleet.js'
 import { packageFile } from '../../src/package.js'
 
 /**
- * The way from an operator's computer to the machines of a lab: a relay on loopback for SSH, the
- * API and etcd.
+ * The network path from an operator's computer to the machines of a lab: a relay on loopback for
+ * SSH, the API and etcd.
  */
 export interface Link {
-  /** Words before a command that runs on that computer. */
+  /** The prefix that runs a command on that computer. */
   prefix: string[]
   roundTripMs: number
   /** Bytes that the operator has sent. */
@@ -19,13 +19,13 @@ export interface Link {
    * `silent`: nothing arrives any more, as without a radio signal. `reset`: connections end at
    * once, as when a VPN stops.
    */
-  cut(how: 'silent' | 'reset'): void
+  cut(mode: 'silent' | 'reset'): void
   /** New connections work again. The previous ones stay lost. */
   mend(): void
   close(): void
 }
 
-const mostWaitingBytes = 4 << 20
+const maxBufferedBytes = 4 << 20
 
 export const openLink = async (fleet: Pick<Fleet, 'dial'>, subnet: string): Promise<Link> => {
   const argv = [
@@ -39,73 +39,80 @@ export const openLink = async (fleet: Pick<Fleet, 'dial'>, subnet: string): Prom
   ]
 
   const holder = spawn('unshare', argv, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
-  const [servers, open, lost] = [[] as Server[], new Set<Duplex>(), new WeakSet<Duplex>()]
+  const [servers, openSockets, lostSockets] = [
+    [] as Server[],
+    new Set<Duplex>(),
+    new WeakSet<Duplex>(),
+  ]
   let state: 'up' | 'silent' | 'reset' = 'up'
 
-  const keep = (socket: Duplex): void => {
-    open.add(socket.on('error', () => undefined).once('close', () => open.delete(socket)))
-    if (state !== 'up') lost.add(socket)
+  const track = (socket: Duplex): void => {
+    openSockets.add(
+      socket.on('error', () => undefined).once('close', () => openSockets.delete(socket)),
+    )
+    if (state !== 'up') lostSockets.add(socket)
   }
 
-  const carry = (from: Duplex, to: Duplex, onBytes = (_: number): void => {}): void => {
-    let [last, waiting] = [Promise.resolve(), 0]
+  const forward = (from: Duplex, to: Duplex, onBytes = (_: number): void => {}): void => {
+    let [lastDelivery, bufferedBytes] = [Promise.resolve(), 0]
 
-    const later = (deliver: () => unknown): void => {
+    const deliverLater = (deliver: () => unknown): void => {
       const dueMs = performance.now() + link.roundTripMs / 2
-      last = last.then(async () => {
+      lastDelivery = lastDelivery.then(async () => {
         if (dueMs > performance.now()) await sleep(dueMs - performance.now())
-        if (!lost.has(from)) await deliver()
+        if (!lostSockets.has(from)) await deliver()
       })
     }
 
     from.on('data', (chunk: Buffer) => {
       onBytes(chunk.length)
-      waiting += chunk.length
-      if (waiting > mostWaitingBytes) from.pause()
+      bufferedBytes += chunk.length
+      if (bufferedBytes > maxBufferedBytes) from.pause()
 
-      later(async () => {
+      deliverLater(async () => {
         await new Promise((resolve) => to.write(chunk, resolve))
-        waiting -= chunk.length
+        bufferedBytes -= chunk.length
         from.resume()
       })
     })
 
-    from.once('close', () => later(() => to.end())).resume()
+    from.once('close', () => deliverLater(() => to.end())).resume()
   }
 
   const accept = async (client: Socket): Promise<void> => {
-    keep(client.setNoDelay())
+    track(client.setNoDelay())
     if (state === 'reset') return void client.resetAndDestroy()
     if (state === 'silent') return
 
-    // The handshake of TCP with the relay has taken no time.
+    // The TCP handshake with the relay has taken no time.
     const handshake = sleep(link.roundTripMs)
     const server = await fleet
       .dial(client.localAddress ?? '', client.localPort ?? 0, { timeoutMs: 5000 })
       .catch(() => undefined)
-    if (server) keep(server)
+    if (server) track(server)
     await handshake
     if (!server || client.destroyed) return void [client, server].map((socket) => socket?.destroy())
 
-    carry(client, server, (bytes) => {
+    forward(client, server, (bytes) => {
       link.sent += bytes
     })
-    carry(server, client)
+    forward(server, client)
   }
 
   const link: Link = {
     prefix: ['nsenter', `--net=/proc/${holder.pid}/ns/net`, '--'],
     roundTripMs: 0,
     sent: 0,
-    cut: (how) => {
-      state = how
-      for (const socket of open) how === 'silent' ? lost.add(socket) : socket.destroy()
+    cut: (mode) => {
+      state = mode
+      for (const socket of openSockets)
+        mode === 'silent' ? lostSockets.add(socket) : socket.destroy()
     },
     mend: () => {
       state = 'up'
     },
     close: () => {
-      for (const socket of open) socket.destroy()
+      for (const socket of openSockets) socket.destroy()
       for (const server of servers) server.close()
       holder.disconnect()
     },

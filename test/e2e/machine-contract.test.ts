@@ -36,7 +36,7 @@ install -d -o admin -m 700 /home/admin/.ssh; install -o admin -m 600 /root/.ssh/
 
     const { knownHosts, identity } = lab.paths
     const [machine] = cluster.machines
-    const rest = {
+    const sshOptions = {
       controlDir,
       knownHostsFile: knownHosts,
       identityFile: identity,
@@ -48,7 +48,7 @@ install -d -o admin -m 700 /home/admin/.ssh; install -o admin -m 600 /root/.ssh/
       address: machine?.address ?? '',
       user: 'admin',
       port: 22,
-      ...rest,
+      ...sshOptions,
     })
   })
 

@@ -23,7 +23,7 @@ const killed = machinesOnly('t-killed', 2, '10.97.6.0/24')
 const foreign = machinesOnly('t-foreign', 1, '10.97.7.0/24')
 const removed = machinesOnly('t-removed', 2, '10.97.9.0/24')
 const broken = machinesOnly('t-broken', 1, '10.97.8.0/24')
-const all = [three, twin, killed, foreign, removed, broken]
+const allClusters = [three, twin, killed, foreign, removed, broken]
 
 let state: ReturnType<typeof labState>
 let image: LabImage
@@ -35,11 +35,11 @@ const up = async (cluster: Cluster): Promise<Lab> => {
   return lab
 }
 
-const launchers = (cluster: Cluster, machine: string): number =>
+const countLaunchers = (cluster: Cluster, machine: string): number =>
   processesNaming(`--machine=${containerName(cluster.name, machine)}`).length
 
 beforeAll(async () => {
-  state = labState(...all.map((c) => c.name))
+  state = labState(...allClusters.map((cluster) => cluster.name))
   image = await labImage()
 })
 
@@ -54,14 +54,14 @@ describe('three machines', () => {
   })
 
   it('are reachable by name over SSH, each with its own host key', async () => {
-    const output = await Promise.all(
+    const results = await Promise.all(
       three.machines.map((machine) =>
         lab.fleet.machine(machine.name).sh('hostname; cat /etc/ssh/ssh_host_ed25519_key.pub'),
       ),
     )
 
-    expect(output.map((r) => r.stdout.split('\n')[0])).toEqual(['m-1', 'm-2', 'm-3'])
-    expect(new Set(output.map((r) => r.stdout.split('\n')[1])).size).toBe(3)
+    expect(results.map((result) => result.stdout.split('\n')[0])).toEqual(['m-1', 'm-2', 'm-3'])
+    expect(new Set(results.map((result) => result.stdout.split('\n')[1])).size).toBe(3)
   })
 
   it("run systemd and resolve each other's names", async () => {
@@ -83,27 +83,29 @@ describe('three machines', () => {
     )
 
     // 198.51.100.1 belongs to no one (RFC 5737). Each connection must be rejected: a timeout would
-    // make programs hang.
+    // make clients hang.
     const targets = [
       '198.51.100.1/80',
       `127.0.0.1/${port}`,
       '10.97.5.254/22',
-      ...hostAddresses().map((a) => `${a}/22`),
+      ...hostAddresses().map((address) => `${address}/22`),
     ]
 
-    const tries = targets
-      .map((t) => `timeout 5 bash -c ': < /dev/tcp/${t}' 2>/dev/null; echo "$? ${t}"`)
+    const connectScript = targets
+      .map(
+        (target) => `timeout 5 bash -c ': < /dev/tcp/${target}' 2>/dev/null; echo "$? ${target}"`,
+      )
       .join('\n')
     const machine = lab.fleet.machine('m-2')
-    const { stdout } = await machine.sh(tries)
+    const { stdout } = await machine.sh(connectScript)
 
     onLoopback.close()
-    expect(stdout).toBe(targets.map((t) => `1 ${t}\n`).join(''))
+    expect(stdout).toBe(targets.map((target) => `1 ${target}\n`).join(''))
     expect((await machine.sh('ping -c 1 -W 1 198.51.100.1', { allowFailure: true })).exit).not.toBe(
       0,
     )
 
-    // With these options, a name server that stays silent takes longer than the command may.
+    // With these options, an unresponsive name server would exceed the command's timeout.
     const lookUp = 'RES_OPTIONS="timeout:30 attempts:5" getent hosts quorate.invalid'
     expect((await machine.sh(lookUp, { allowFailure: true, timeoutMs: 25_000 })).exit).not.toBe(0)
 
@@ -139,18 +141,18 @@ describe('three machines', () => {
   it('are reachable through the relay, whose port forwards to the endpoint', async () => {
     const port = (await lab.relayPort()) ?? 0
     expect(port).toBeGreaterThan(0)
-    expect(await answerOf(port)).toBe('')
+    expect(await readFromPort(port)).toBe('')
 
     const machine = lab.fleet.machine('m-3')
     const { address } = three.endpoint
-    await machine.write([{ path: '/root/answer.pl', content: response }])
+    await machine.write([{ path: '/root/answer.pl', content: serverScript }])
     await machine.sh(
       `ip addr add ${address}/32 dev host0; systemd-run --quiet --unit=t-answer perl /root/answer.pl ${three.endpoint.port}`,
     )
 
     const endMs = performance.now() + 60_000
     let output = ''
-    while (output === '' && performance.now() < endMs) output = await answerOf(port)
+    while (output === '' && performance.now() < endMs) output = await readFromPort(port)
     // The server closes the connection right after writing. No data may be lost.
     expect(output.length).toBe(3_000_003)
 
@@ -171,7 +173,7 @@ describe('three machines', () => {
   })
 
   it('keep running, with their connections, when the lab is opened again', async () => {
-    const bootIds = (): Promise<string[]> =>
+    const readBootIds = (): Promise<string[]> =>
       Promise.all(
         three.machines.map(
           async (machine) =>
@@ -183,23 +185,24 @@ describe('three machines', () => {
         ),
       )
 
-    const first = await bootIds()
+    const first = await readBootIds()
     await lab.fleet.close()
 
     const relay = await lab.relayPort()
     lab = await up(three)
-    expect((await bootIds()).map((text) => text.split('\n').at(-2))).toEqual(
+    expect((await readBootIds()).map((text) => text.split('\n').at(-2))).toEqual(
       first.map((text) => text.split('\n').at(-2)),
     )
     expect(await lab.relayPort()).toBe(relay)
-    expect(three.machines.map((machine) => launchers(three, machine.name))).toEqual([1, 1, 1])
+    expect(three.machines.map((machine) => countLaunchers(three, machine.name))).toEqual([1, 1, 1])
   })
 
   it('are not affected by another lab with the same addresses', async () => {
     const other = await up(twin)
     const names = await Promise.all(
       [other, lab].map(
-        async (l) => (await l.fleet.machine('m-1').sh('hostname; cat /etc/machine-id')).stdout,
+        async (currentLab) =>
+          (await currentLab.fleet.machine('m-1').sh('hostname; cat /etc/machine-id')).stdout,
       ),
     )
 
@@ -224,7 +227,7 @@ describe('three machines', () => {
   it('are started only once, even if their recorded process id is lost', async () => {
     rmSync(lab.paths.machine('m-3').pid)
     await lab.boot('m-3', image)
-    expect(launchers(three, 'm-3')).toBe(1)
+    expect(countLaunchers(three, 'm-3')).toBe(1)
     expect((await lab.fleet.machine('m-3').sh('hostname')).stdout).toBe('m-3\n')
   })
 
@@ -245,11 +248,11 @@ describe('three machines', () => {
 describe('the removal of a lab', () => {
   it('unmounts what newer versions of systemd-nspawn mount', async () => {
     const lab = await up(twin)
-    const at = `/run/systemd/nspawn/unix-export/${containerName(twin.name, 'm-1')}`
+    const mountPoint = `/run/systemd/nspawn/unix-export/${containerName(twin.name, 'm-1')}`
     await runProcess([
       'sh',
       '-c',
-      `mkdir -p ${at}; mountpoint -q ${at} || mount -t tmpfs tmpfs ${at}`,
+      `mkdir -p ${mountPoint}; mountpoint -q ${mountPoint} || mount -t tmpfs tmpfs ${mountPoint}`,
     ])
 
     expect(await removeLab(twin.name, state.root)).toEqual(['m-1'])
@@ -262,19 +265,19 @@ describe('the removal of a lab', () => {
     const lab = await up(removed)
     await lab.fleet.close()
 
-    const held = join(lab.paths.machine('m-1').upper, 'held')
-    await runProcess(['sh', '-c', `touch ${held}; chattr +i ${held}`])
+    const immutableFile = join(lab.paths.machine('m-1').upper, 'held')
+    await runProcess(['sh', '-c', `touch ${immutableFile}; chattr +i ${immutableFile}`])
 
     const error = await removeLab(removed.name, state.root).catch(
       (thrown: AggregateError) => thrown,
     )
-    expect((error as AggregateError).errors.map((one: ProblemError) => one.problem)).toMatchObject([
-      { code: 'Q3511', data: { cluster: removed.name, what: 'machine m-1' } },
-    ])
+    expect(
+      (error as AggregateError).errors.map((cause: ProblemError) => cause.problem),
+    ).toMatchObject([{ code: 'Q3511', data: { cluster: removed.name, what: 'machine m-1' } }])
     expect(existsSync(lab.paths.machine('m-2').dir)).toBe(false)
     expect(existsSync(`/run/netns/${lab.paths.namespace}`)).toBe(false)
 
-    await runProcess(['chattr', '-i', held])
+    await runProcess(['chattr', '-i', immutableFile])
     expect(await removeLab(removed.name, state.root)).toEqual(['m-1'])
     expect(tracesOf(removed.name, state.root)).toEqual([])
   })
@@ -319,7 +322,7 @@ describe('a lab whose process is killed', () => {
     )
 
     expect(names.map((name) => name.stdout)).toEqual(['m-1\nactive\n', 'm-2\nactive\n'])
-    expect(killed.machines.map((machine) => launchers(killed, machine.name))).toEqual([1, 1])
+    expect(killed.machines.map((machine) => countLaunchers(killed, machine.name))).toEqual([1, 1])
 
     await lab.fleet.close()
     const namespace = await readNamespaceId(`/run/netns/${lab.paths.namespace}`)
@@ -393,13 +396,13 @@ describe('errors', () => {
 })
 
 /** A server that sends a lot of data and closes the connection. */
-const response = `use IO::Socket::INET;
+const serverScript = `use IO::Socket::INET;
 my $s = IO::Socket::INET->new(LocalPort => $ARGV[0], Listen => 5, ReuseAddr => 1) or die;
 while (my $c = $s->accept) { print $c "x" x 3000000, "end"; close $c }
 `
 
 /** All data from a port of 127.0.0.1 until the connection is closed. */
-const answerOf = async (port: number): Promise<string> => {
+const readFromPort = async (port: number): Promise<string> => {
   const { connect } = await import('node:net')
   return await new Promise((resolve) => {
     const chunks: Buffer[] = []

@@ -17,21 +17,23 @@ export const journalEvents = (journal: string): Event[] =>
     })
 
 /**
- * Previews a command. The result is to be called after the command: it must have changed nothing
- * but what the preview showed as open.
+ * Runs a command with --dry-run. Call the returned function after the real command: it asserts that
+ * only steps which the preview showed as pending have changed anything.
  */
 export const previewed = async (
   journal: string,
   run: (args: string[]) => Promise<Ended>,
   args: readonly string[],
 ): Promise<() => void> => {
-  const known = journalEvents(journal).length
+  const earlierEventCount = journalEvents(journal).length
   const { exit, out, err } = await run([...args, '--dry-run', '-o', 'json'])
   expect(out, err).toMatch(/^\{/)
 
-  const shown = JSON.parse(out)
-  const plan = shown.plan ?? shown
-  const open = listPlannedSteps(plan).flatMap(({ id, state }) => (state === 'done' ? [] : [id]))
+  const preview = JSON.parse(out)
+  const plan = preview.plan ?? preview
+  const pendingSteps = listPlannedSteps(plan).flatMap(({ id, state }) =>
+    state === 'done' ? [] : [id],
+  )
   expect
     .soft(
       exit,
@@ -40,19 +42,20 @@ export const previewed = async (
     .toBe(0)
 
   return () => {
-    const events = journalEvents(journal).slice(known)
-    const changed = events.flatMap((event) =>
+    const events = journalEvents(journal).slice(earlierEventCount)
+    const changedSteps = events.flatMap((event) =>
       event.type === 'step.done' && event.changed ? [event.step] : [],
     )
-    const unnamed = events.filter(
-      ({ type, step }) => type === 'step.started' && changed.includes(step) && !open.includes(step),
+    const unannouncedSteps = events.filter(
+      ({ type, step }) =>
+        type === 'step.started' && changedSteps.includes(step) && !pendingSteps.includes(step),
     )
 
-    expect(changed).not.toEqual([])
+    expect(changedSteps).not.toEqual([])
 
-    const report = `${args.join(' ')} ran steps that were done in its preview`
+    const message = `${args.join(' ')} ran steps that were done in its preview`
     expect
-      .soft([...new Set(unnamed.map(({ step, reason }) => `${step}: ${reason}`))], report)
+      .soft([...new Set(unannouncedSteps.map(({ step, reason }) => `${step}: ${reason}`))], message)
       .toEqual([])
   }
 }

@@ -1,7 +1,10 @@
 import { expect } from 'vitest'
 import type { DrillReport } from '../../src/drill/report/drill-report.js'
 
-/** These faults and both controls had their effect and were reverted, and the cluster recovered. */
+/**
+ * Asserts that these faults and both controls had their effect and were reverted, and the cluster
+ * recovered.
+ */
 export const expectProven = (
   report: DrillReport,
   faults: readonly string[],
@@ -12,11 +15,11 @@ export const expectProven = (
   )
 
   for (const fault of report.faults) {
-    const output = `${fault.id}: ${JSON.stringify(fault.reasons)}`
-    expect(fault.effectProof.proven, output).toBe(true)
-    expect(fault.undoProof.proven, output).toBe(true)
-    expect(fault.redundancy.back, output).toBe(true)
+    const message = `${fault.id}: ${JSON.stringify(fault.reasons)}`
+    expect(fault.effectProof.proven, message).toBe(true)
+    expect(fault.undoProof.proven, message).toBe(true)
+    expect(fault.redundancy.back, message).toBe(true)
     // The length of an outage depends on the load of this computer, but a write must never be lost.
-    expect(fault.safety.verdict, output).toBe('valid')
+    expect(fault.safety.verdict, message).toBe('valid')
   }
 }

@@ -23,23 +23,23 @@ export interface RunOptions {
   /** With `--output events`: called for each event. */
   onEvent?: (event: Event, running: Running) => void
   limitMs?: number
-  /** Words before the command, for example to run it in a network namespace. */
+  /** A prefix for the command, for example to run it in a network namespace. */
   prefix?: readonly string[]
-  /** More variables. */
+  /** Extra environment variables. */
   env?: Readonly<Record<string, string>>
 }
 
 /**
- * Runs a program in a separate directory. It is killed after the time limit (default 15 minutes).
+ * Runs a command in a separate directory. It is killed after the time limit (default 15 minutes).
  */
 export const startProgram = (
   argv: readonly string[],
-  { state, cwd, onEvent, limitMs = 900_000, prefix = [], env: more = {} }: RunOptions,
+  { state, cwd, onEvent, limitMs = 900_000, prefix = [], env: extraEnv = {} }: RunOptions,
 ): Running => {
   const startedMs = performance.now()
-  const env = { ...process.env, QUORATE_STATE: state, NO_COLOR: '1', ...more }
-  const [program = '', ...rest] = [...prefix, ...argv]
-  const child = spawn(program, rest, { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] })
+  const env = { ...process.env, QUORATE_STATE: state, NO_COLOR: '1', ...extraEnv }
+  const [command = '', ...args] = [...prefix, ...argv]
+  const child = spawn(command, args, { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] })
   let [out, err] = ['', '']
 
   child.stderr.on('data', (chunk: Buffer) => {

@@ -46,7 +46,7 @@ export const labImage = async (): Promise<LabImage> => {
 
 /**
  * Creates a state directory on a real disk, and a cleanup process that removes it and these labs
- * even if the tests are killed. Call the function at the end.
+ * even if the tests are killed. Call `clean` at the end.
  */
 export const labState = (...labs: string[]): { root: string; clean: () => Promise<void> } => {
   const rootPrefix = '/var/tmp/quorate-lab-'
@@ -59,12 +59,12 @@ export const labState = (...labs: string[]): { root: string; clean: () => Promis
   })
 
   recordJanitor(root, janitor.pid, labs)
-  const ended = new Promise<void>((resolve) => janitor.once('exit', () => resolve()))
+  const janitorExit = new Promise<void>((resolve) => janitor.once('exit', () => resolve()))
   return {
     root,
     clean: async () => {
       janitor.stdin.end()
-      await ended
+      await janitorExit
     },
   }
 }

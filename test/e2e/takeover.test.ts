@@ -11,18 +11,18 @@ const file = 'shop.yaml'
 
 beforeAll(start)
 
-it('takes over a cluster of kubeadm without a restart of its application', async () => {
-  const apiServer = (): Promise<string> => sh('cp-1', 'pgrep -x kube-apiserver')
-  const owners = await apiServer()
+it('takes over a kubeadm cluster without a restart of its application', async () => {
+  const readApiServerPid = (): Promise<string> => sh('cp-1', 'pgrep -x kube-apiserver')
+  const originalPid = await readApiServerPid()
   await ok('adopt', 'root@cp-1', '--name', 'shop')
-  expect(await apiServer()).toBe(owners)
+  expect(await readApiServerPid()).toBe(originalPid)
 
   const { clients } = JSON.parse(await ok('apply', file, '-o', 'json'))
-  // The API is away while its only server restarts. The proxy of the worker exists only at the end,
-  // and no client misses it before.
+  // The API is unavailable while its only server restarts. The worker's proxy exists only at the
+  // end, and no client needs it earlier.
   const { requests, failed } = clients.find(({ name }) => name === 'new connection')
   expect(failed).toBeLessThan(requests / 2)
-  expect(await apiServer()).not.toBe(owners)
+  expect(await readApiServerPid()).not.toBe(originalPid)
   await expectUndisturbed()
 
   await ok('check', file)

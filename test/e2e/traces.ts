@@ -4,11 +4,11 @@ import { networkInterfaces } from 'node:os'
 import { containerName, labPaths } from '../../src/lab/paths.js'
 import { getControlDir } from '../../src/machine/control-dir.js'
 
-const quiet = <T>(read: () => T, otherwise: T): T => {
+const readOr = <T>(read: () => T, fallback: T): T => {
   try {
     return read()
   } catch {
-    return otherwise
+    return fallback
   }
 }
 
@@ -17,18 +17,18 @@ export const processesNaming = (text: string): number[] =>
   readdirSync('/proc')
     .filter((pid) => /^\d+$/.test(pid) && Number(pid) !== process.pid)
     .filter((pid) =>
-      quiet(() => readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes(text), false),
+      readOr(() => readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes(text), false),
     )
     .map(Number)
 
-const below = (dir: string, name: string, depth: number): string[] =>
-  quiet(() => readdirSync(dir, { withFileTypes: true }), [])
-    .filter((e) => e.isDirectory())
-    .flatMap((e) =>
-      e.name.startsWith(name)
-        ? [`${dir}/${e.name}`]
+const findDirectories = (dir: string, name: string, depth: number): string[] =>
+  readOr(() => readdirSync(dir, { withFileTypes: true }), [])
+    .filter((entry) => entry.isDirectory())
+    .flatMap((entry) =>
+      entry.name.startsWith(name)
+        ? [`${dir}/${entry.name}`]
         : depth > 0
-          ? below(`${dir}/${e.name}`, name, depth - 1)
+          ? findDirectories(`${dir}/${entry.name}`, name, depth - 1)
           : [],
     )
 
@@ -46,7 +46,7 @@ export const tracesOf = (cluster: string, stateRoot: string, namespace?: string)
         (pid) =>
           /^\d+$/.test(pid) &&
           namespace !== undefined &&
-          quiet(() => readlinkSync(`/proc/${pid}/ns/net`), '') === namespace,
+          readOr(() => readlinkSync(`/proc/${pid}/ns/net`), '') === namespace,
       )
       .map((pid) => `process ${pid} in ${namespace}`),
     ...mounts
@@ -54,12 +54,12 @@ export const tracesOf = (cluster: string, stateRoot: string, namespace?: string)
       .map((line) => `mount ${line}`),
     // The name of the systemd slice has underscores.
     ...[paths.cgroup, paths.cgroup.replaceAll('-', '_')].flatMap((name) =>
-      below('/sys/fs/cgroup', name, 2).map((dir) => `cgroup ${dir}`),
+      findDirectories('/sys/fs/cgroup', name, 2).map((dir) => `cgroup ${dir}`),
     ),
     ...['m-1', 'm-2', 'm-3']
-      .flatMap((m) =>
+      .flatMap((machine) =>
         ['propagate', 'unix-export'].map(
-          (kind) => `/run/systemd/nspawn/${kind}/${containerName(cluster, m)}`,
+          (kind) => `/run/systemd/nspawn/${kind}/${containerName(cluster, machine)}`,
         ),
       )
       .filter((path) => existsSync(path)),
@@ -75,11 +75,13 @@ export const tracesOf = (cluster: string, stateRoot: string, namespace?: string)
 /** The computer's own links, addresses and routes. A lab must not change them. */
 export const hostNetwork = (): string =>
   ['link', 'address', 'route']
-    .map((what) => execFileSync('ip', ['-br', what], { encoding: 'utf8' }))
+    .map((kind) => execFileSync('ip', ['-br', kind], { encoding: 'utf8' }))
     .join('\n')
 
 /** The computer's own addresses besides loopback. */
 export const hostAddresses = (): string[] =>
   Object.values(networkInterfaces()).flatMap((list) =>
-    (list ?? []).filter((a) => a.family === 'IPv4' && !a.internal).map((a) => a.address),
+    (list ?? [])
+      .filter((entry) => entry.family === 'IPv4' && !entry.internal)
+      .map((entry) => entry.address),
   )

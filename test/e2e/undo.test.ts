@@ -13,13 +13,15 @@ import { processesNaming } from './traces.js'
 
 const cluster = machinesOnly('t-undo', 3, '10.97.11.0/24')
 
-const [cut, frozen, dark] = cluster.machines.map((machine) => machine.name) as [
-  string,
-  string,
-  string,
-]
+const [isolatedMachine, frozenMachine, poweredOffMachine] = cluster.machines.map(
+  (machine) => machine.name,
+) as [string, string, string]
 
-const pairs = [`holder-isolated=${cut}`, `worker-freeze=${frozen}`, `worker-power=${dark}`]
+const pairs = [
+  `holder-isolated=${isolatedMachine}`,
+  `worker-freeze=${frozenMachine}`,
+  `worker-power=${poweredOffMachine}`,
+]
 
 let state: ReturnType<typeof labState>
 let lab: Lab
@@ -37,13 +39,13 @@ afterAll(async () => {
   await state?.clean()
 })
 
-const address = (name: string): string =>
+const getAddress = (name: string): string =>
   cluster.machines.find((machine) => machine.name === name)?.address ?? ''
 
-const bootIds = (): Promise<(string | undefined)[]> =>
+const readBootIds = (): Promise<(string | undefined)[]> =>
   Promise.all(cluster.machines.map((machine) => readBootId(lab.fleet.machine(machine.name), 3000)))
 
-const traces = async (name: string): Promise<string> =>
+const readLeftovers = async (name: string): Promise<string> =>
   (
     await lab.fleet
       .machine(name)
@@ -53,11 +55,11 @@ const traces = async (name: string): Promise<string> =>
   ).stdout.trim()
 
 /** Injects all three faults and is killed before it can revert them. */
-const breakAndDie = async (undoAfterMs: number): Promise<number> => {
-  const program = fileURLToPath(new URL('./fault-child.mjs', import.meta.url))
+const injectAndKill = async (undoAfterMs: number): Promise<number> => {
+  const script = fileURLToPath(new URL('./fault-child.mjs', import.meta.url))
   const child = spawn(
     process.execPath,
-    [program, JSON.stringify(cluster), state.root, String(undoAfterMs), ...pairs],
+    [script, JSON.stringify(cluster), state.root, String(undoAfterMs), ...pairs],
     {
       stdio: ['ignore', 'pipe', 'pipe'],
     },
@@ -76,49 +78,57 @@ const breakAndDie = async (undoAfterMs: number): Promise<number> => {
   return performance.now()
 }
 
-const areBroken = async (): Promise<void> => {
+const expectFaultsActive = async (): Promise<void> => {
   // Cut off, except for SSH.
-  expect(await probeSshPort(lab.fleet, address(cut), 22, 2000)).toBe('greets')
-  await expect(lab.fleet.dial(address(cut), 9999, { timeoutMs: 300 })).rejects.toMatchObject({
+  expect(await probeSshPort(lab.fleet, getAddress(isolatedMachine), 22, 2000)).toBe('greets')
+  await expect(
+    lab.fleet.dial(getAddress(isolatedMachine), 9999, { timeoutMs: 300 }),
+  ).rejects.toMatchObject({
     problem: { data: { reason: /no answer/ } },
   })
-  expect(await probeSshPort(lab.fleet, address(frozen), 22, 500)).toBe('silent')
-  expect(await probeSshPort(lab.fleet, address(dark), 22, 300)).toBe('none')
-  expect(await lab.isRunning(dark)).toBe(false)
+  expect(await probeSshPort(lab.fleet, getAddress(frozenMachine), 22, 500)).toBe('silent')
+  expect(await probeSshPort(lab.fleet, getAddress(poweredOffMachine), 22, 300)).toBe('none')
+  expect(await lab.isRunning(poweredOffMachine)).toBe(false)
 }
 
-const areWhole = async (before: readonly (string | undefined)[]): Promise<void> => {
-  const after = await bootIds()
+const expectFaultsReverted = async (before: readonly (string | undefined)[]): Promise<void> => {
+  const after = await readBootIds()
   expect(after.slice(0, 2)).toEqual(before.slice(0, 2))
   expect(after[2]).toBeTruthy()
   expect(after[2]).not.toBe(before[2])
-  await expect(lab.fleet.dial(address(cut), 9999, { timeoutMs: 1000 })).rejects.toMatchObject({
+  await expect(
+    lab.fleet.dial(getAddress(isolatedMachine), 9999, { timeoutMs: 1000 }),
+  ).rejects.toMatchObject({
     problem: { data: { reason: /refused/ } },
   })
-  expect(await traces(cut)).toBe('')
+  expect(await readLeftovers(isolatedMachine)).toBe('')
   expect(await listFaultRecordPaths(lab.paths)).toEqual([])
   expect(processesNaming(`${lab.paths.dir}/faults/`)).toEqual([])
 }
 
-it('revert themselves on time and completely if quorate is killed', async () => {
-  const before = await bootIds()
-  const killedMs = await breakAndDie(12_000)
-  await areBroken()
+it('faults revert themselves on time and completely if quorate is killed', async () => {
+  const before = await readBootIds()
+  const killedMs = await injectAndKill(12_000)
+  await expectFaultsActive()
 
   const endMs = killedMs + 60_000
   while (performance.now() < endMs) {
-    if ((await listFaultRecordPaths(lab.paths)).length === 0 && (await traces(cut)) === '') break
+    if (
+      (await listFaultRecordPaths(lab.paths)).length === 0 &&
+      (await readLeftovers(isolatedMachine)) === ''
+    )
+      break
     await sleep(300)
   }
 
   await sleep(500)
-  await areWhole(before)
+  await expectFaultsReverted(before)
 }, 120_000)
 
-it('are reverted by quorate heal, which reports them and finds nothing the second time', async () => {
-  const before = await bootIds()
-  await breakAndDie(600_000)
-  await areBroken()
+it('faults are reverted by quorate heal, which reports them and finds nothing the second time', async () => {
+  const before = await readBootIds()
+  await injectAndKill(600_000)
+  await expectFaultsActive()
 
   const healed = await undoOpenFaults({ cluster, fleet: lab.fleet, lab })
   expect(healed.map(({ machine, id, ok }) => `${machine} ${id} ${ok}`).sort()).toEqual(
@@ -126,6 +136,6 @@ it('are reverted by quorate heal, which reports them and finds nothing the secon
   )
 
   await sleep(1000)
-  await areWhole(before)
+  await expectFaultsReverted(before)
   expect(await undoOpenFaults({ cluster, fleet: lab.fleet, lab })).toEqual([])
 }, 120_000)

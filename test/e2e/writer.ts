@@ -15,8 +15,8 @@ export const startWriter = async (
   address: string,
   client = 'w-1',
 ): Promise<{ stop: () => Promise<string[]> }> => {
-  const map = `written-${++count}`
-  await kubectl(file, 'create', 'configmap', map)
+  const configMap = `written-${++count}`
+  await kubectl(file, 'create', 'configmap', configMap)
 
   const { out: kubeconfig } = await kubectl(file, 'config', 'view', '--raw')
   const credentials = [...kubeconfig.matchAll(/client-(\w+)-data: (\S+)/g)].map(
@@ -25,7 +25,7 @@ export const startWriter = async (
 
   const loop = `write() {
   curl -sSf -m 5 -o /dev/null --cacert /etc/kubernetes/pki/ca.crt --cert certificate --key key -X PATCH -d '{"data":{"n":"'$n'"}}' \\
-    -H 'Content-Type: application/merge-patch+json' https://${address}:6443/api/v1/namespaces/default/configmaps/${map}
+    -H 'Content-Type: application/merge-patch+json' https://${address}:6443/api/v1/namespaces/default/configmaps/${configMap}
 }
 n=0
 while sleep 0.05; do
@@ -37,7 +37,7 @@ done`
   await ssh(
     file,
     client,
-    `umask 077; mkdir ${map}; cd ${map}; ${credentials.join('\n')}
+    `umask 077; mkdir ${configMap}; cd ${configMap}; ${credentials.join('\n')}
 cat > loop <<'end'
 ${loop}
 end
@@ -46,10 +46,10 @@ setsid sh loop > lines 2> errors < /dev/null & echo $! > pid`,
 
   return {
     stop: async () => {
-      const lines = (await ssh(file, client, `cd ${map}; kill -- -$(cat pid); cat lines`))
+      const lines = (await ssh(file, client, `cd ${configMap}; kill -- -$(cat pid); cat lines`))
         .trim()
         .split('\n')
-      const { out } = await kubectl(file, 'get', 'configmap', map, '-o', 'jsonpath={.data.n}')
+      const { out } = await kubectl(file, 'get', 'configmap', configMap, '-o', 'jsonpath={.data.n}')
 
       // The write that was running at the end may have succeeded.
       expect([lines.length, lines.length + 1]).toContain(Number(out))

@@ -4,18 +4,18 @@ import { pauseImage } from '../../src/render/containerd.js'
 
 export const extras = 'extras'
 
-const object = (apiVersion: string, kind: string, name: string, rest: object) => ({
+const buildObject = (apiVersion: string, kind: string, name: string, fields: object) => ({
   apiVersion,
   kind,
   metadata: { name, namespace: extras },
-  ...rest,
+  ...fields,
 })
 
 const configMap = (name: string, text: string) =>
-  object('v1', 'ConfigMap', name, { data: { text } })
+  buildObject('v1', 'ConfigMap', name, { data: { text } })
 
 const deployment = (app: string, replicas: number) =>
-  object('apps/v1', 'Deployment', app, {
+  buildObject('apps/v1', 'Deployment', app, {
     spec: {
       replicas,
       selector: { matchLabels: { app } },
@@ -26,7 +26,7 @@ const deployment = (app: string, replicas: number) =>
     },
   })
 
-/** The documents of each file by a name. */
+/** The YAML documents of a file, by name. */
 type Documents = Record<string, object | string | undefined>
 
 /** An unfinished edit. `up` succeeds with it only if it `isValid`. */
@@ -72,7 +72,7 @@ export const drafts: readonly Draft[] = [
 ]
 
 /**
- * A manifest and a chart in `folder`. The manifest has the custom resource `data`, and each
+ * A manifest and a chart in `directory`. The manifest has the custom resource `data`, and each
  * workload has `replicas`.
  */
 export const addonFiles = (directory: string, data: object, replicas: number) => {

@@ -4,17 +4,16 @@ import { testCache } from './images.js'
 
 const version = '4.2.0'
 
-const isOnPath = async (program: string): Promise<boolean> =>
+const isOnPath = async (command: string): Promise<boolean> =>
   (
-    await runProcess(['sh', '-c', 'command -v "$0"', program], {
+    await runProcess(['sh', '-c', 'command -v "$0"', command], {
       timeoutMs: 10_000,
       allowFailure: true,
     })
   ).exit === 0
 
 /**
- * Path of helm: that of this computer, or one that is installed once into the cache, because Debian
- * has no package of it.
+ * Returns the local helm, or installs it once into the cache, because Debian does not package it.
  */
 export const findHelm = async (): Promise<string> => {
   if (await isOnPath('helm')) return 'helm'

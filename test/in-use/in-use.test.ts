@@ -13,23 +13,23 @@ const inUse = clusterInUse(name)
 const { file, state, cwd, write, ok, run, kubectl, settled, down } = inUse
 const { up, image, shop, helm, product, sql, acknowledgedRows, lostRows, expectWorking } = inUse
 
-const slow = { limitMs: 900_000 }
+const longTimeout = { limitMs: 900_000 }
 
-const addressOf = (node) =>
+const getNodeAddress = (node) =>
   shop('get', 'node', node, '-o', 'jsonpath={.status.addresses[?(@.type=="InternalIP")].address}')
 
-const nodesOf = async (app) =>
+const listAppNodes = async (app) =>
   (await shop('get', 'pods', '-l', `app=${app}`, '-o', 'jsonpath={.items[*].spec.nodeName}'))
     .split(' ')
     .sort()
 
-const kinds = (causes) => causes.map(({ kind }) => kind)
+const listKinds = (causes) => causes.map(({ kind }) => kind)
 
 /** Status 4 is allowed, because the length of an outage depends on the load of this computer. */
 const drill = async (...selection) => {
   const { exit, out, err } = await run(
     ['drill', file, ...selection, '--probe', probes.web, '--probe', probes.db, '-o', 'json'],
-    slow,
+    longTimeout,
   )
 
   expect([0, 4], err).toContain(exit)
@@ -42,7 +42,7 @@ beforeAll(up)
 describe('a cluster with an application', () => {
   it('serves it from a registry, passes its checks, and needs no change', async () => {
     await expectWorking()
-    expect([await nodesOf('web'), await nodesOf('db')]).toEqual([['w-1', 'w-2'], ['w-3']])
+    expect([await listAppNodes('web'), await listAppNodes('db')]).toEqual([['w-1', 'w-2'], ['w-3']])
     await ok(['check', file])
     await settled(file)
   })
@@ -60,14 +60,14 @@ describe('a cluster with an application', () => {
     await kubectl(file, 'rollout', 'status', 'deployment/web', '--timeout=180s')
 
     const port = await freePort()
-    const page = async () => (await fetch(`http://127.0.0.1:${port}`)).text()
+    const fetchPage = async () => (await fetch(`http://127.0.0.1:${port}`)).text()
     const forward = quorate(
       ['kubectl', '--file', file, 'port-forward', 'service/web', `${port}:80`],
       { state, cwd },
     )
 
     try {
-      expect(await vi.waitFor(page, { timeout: 60_000, interval: 500 })).toContain(
+      expect(await vi.waitFor(fetchPage, { timeout: 60_000, interval: 500 })).toContain(
         'Welcome to nginx!',
       )
     } finally {
@@ -75,7 +75,7 @@ describe('a cluster with an application', () => {
       await forward.ended
     }
 
-    await expect(page()).rejects.toThrow()
+    await expect(fetchPage()).rejects.toThrow()
 
     await kubectl(file, 'delete', '-f', example)
   })
@@ -87,7 +87,7 @@ describe('a cluster with an application', () => {
     await sql(`insert into orders values ('${id}')`)
   })
 
-  it('survives the quick drill, and the application keeps answering', async () => {
+  it('survives the quick drill, and the application keeps responding', async () => {
     const report = await drill('--quick')
     expectProven(
       report,
@@ -97,17 +97,17 @@ describe('a cluster with an application', () => {
     const [web, db] = report.applications
     expect(web, web.says).toMatchObject({ service: 'shop/web', verdict: 'pass', weaknesses: [] })
     expect(db, db.says).toMatchObject({ service: 'shop/db', verdict: 'pass' })
-    expect(kinds(db.weaknesses)).toEqual(['one-replica', 'local-volume'])
+    expect(listKinds(db.weaknesses)).toEqual(['one-replica', 'local-volume'])
     await expectWorking()
   })
 
-  it('learns why its database is gone with zone c, and loses no row with the power', async () => {
+  it('reports why the database fails when zone c loses power, and loses no row', async () => {
     const report = await drill('--only', 'zone-power', '--zone', 'c')
     expectProven(report, ['zone-power'])
 
     const [web, db] = report.faults.find(({ id }) => id === 'zone-power').applications
     expect(web.verdict, web.says).toBe('pass')
-    expect([db.verdict, kinds(db.causes)], db.says).toEqual([
+    expect([db.verdict, listKinds(db.causes)], db.says).toEqual([
       'fail',
       ['one-replica', 'local-volume'],
     ])
@@ -119,7 +119,7 @@ describe('a cluster with an application', () => {
     const refused = await run(reboot)
     expect([refused.exit, refused.err]).toEqual([1, expect.stringContaining('StatefulSet shop/db')])
 
-    const { clients } = JSON.parse((await ok([...reboot, '--accept-loss'], slow)).out)
+    const { clients } = JSON.parse((await ok([...reboot, '--accept-loss'], longTimeout)).out)
     expect(
       clients.find((client) => client.name === new URL(probes.web).href)?.requests,
     ).toBeGreaterThan(0)
@@ -129,22 +129,22 @@ describe('a cluster with an application', () => {
   it('refuses to replace the worker that has the local volume', async () => {
     const refused = await run(['machine', 'replace', 'w-3', file, '--address', '10.99.0.39'])
     expect([refused.exit, refused.err]).toEqual([1, expect.stringContaining('data-db-0')])
-    expect(await addressOf('w-3')).toBe('10.99.0.33')
+    expect(await getNodeAddress('w-3')).toBe('10.99.0.33')
   })
 
   it('replaces another worker, and the new one runs the application', async () => {
-    await ok(['machine', 'replace', 'w-2', file, '--address', '10.99.0.34'], slow)
-    expect(await addressOf('w-2')).toBe('10.99.0.34')
+    await ok(['machine', 'replace', 'w-2', file, '--address', '10.99.0.34'], longTimeout)
+    expect(await getNodeAddress('w-2')).toBe('10.99.0.34')
 
     await shop('rollout', 'restart', 'deployment/web')
     await shop('rollout', 'status', 'deployment/web', '--timeout=180s')
-    expect(await nodesOf('web')).toContain('w-2')
+    expect(await listAppNodes('web')).toContain('w-2')
     await expectWorking()
   })
 
   it('replaces a control plane', async () => {
-    await ok(['machine', 'replace', 'cp-2', file, '--address', '10.99.0.24'], slow)
-    expect(await addressOf('cp-2')).toBe('10.99.0.24')
+    await ok(['machine', 'replace', 'cp-2', file, '--address', '10.99.0.24'], longTimeout)
+    expect(await getNodeAddress('cp-2')).toBe('10.99.0.24')
     await expectWorking()
   })
 
@@ -152,7 +152,7 @@ describe('a cluster with an application', () => {
     const backup = JSON.parse((await ok(['backup', 'create', file, '--to', cwd, '-o', 'json'])).out)
     await shop('delete', 'product', 'tea')
     await shop(...product('cake', 5))
-    await ok(['restore', join(cwd, backup.name), file, '--yes', name], slow)
+    await ok(['restore', join(cwd, backup.name), file, '--yes', name], longTimeout)
 
     expect(await shop('get', 'products', '-o', 'jsonpath={.items[*].metadata.name}')).toBe('tea')
     expect(JSON.parse(await helm('status', 'shop', '-o', 'json')).info.status).toBe('deployed')

@@ -12,20 +12,20 @@ import { imageArchives, installPackages } from './images.js'
 export const probes = { web: 'http://web.shop.svc:80/', db: 'tcp://db.shop.svc:5432' }
 
 /** As in chart/values.yaml. */
-const database = { node: 'w-3', folder: '/var/lib/shop' }
+const database = { node: 'w-3', directory: '/var/lib/shop' }
 
 const zones = ['a', 'b', 'c']
 
-const machines = (kind: string, first: number, roles: string[]) =>
-  zones.map((zone, n) => ({
-    name: `${kind}-${n + 1}`,
-    address: `10.99.0.${first + n}`,
+const buildMachines = (kind: string, first: number, roles: string[]) =>
+  zones.map((zone, i) => ({
+    name: `${kind}-${i + 1}`,
+    address: `10.99.0.${first + i}`,
     zone,
     roles,
   }))
 
-const patience = { timeout: 180_000, interval: 1000 }
-const linesOf = (text: string): string[] => text.split('\n').filter(Boolean)
+const retryOptions = { timeout: 180_000, interval: 1000 }
+const splitLines = (text: string): string[] => text.split('\n').filter(Boolean)
 
 /**
  * A cluster in use, for a test file: three control planes, three workers, and the chart in this
@@ -40,8 +40,8 @@ export const clusterInUse = (name: string, spec: Record<string, unknown> = {}) =
   const lab = clusters(name)
   const file = lab.file(name, {
     machines: [
-      ...machines('cp', 21, ['control-plane', 'etcd', 'balancer']),
-      ...machines('w', 31, ['worker']),
+      ...buildMachines('cp', 21, ['control-plane', 'etcd', 'balancer']),
+      ...buildMachines('w', 31, ['worker']),
     ],
     ...spec,
   })
@@ -49,7 +49,7 @@ export const clusterInUse = (name: string, spec: Record<string, unknown> = {}) =
   let registry: Awaited<ReturnType<typeof startRegistry>> | undefined
   afterAll(() => registry?.stop())
 
-  const inShop = (...args: string[]): string[] => [
+  const buildKubectlArgs = (...args: string[]): string[] => [
     'kubectl',
     '--file',
     file,
@@ -76,20 +76,20 @@ export const clusterInUse = (name: string, spec: Record<string, unknown> = {}) =
   }
 
   /** Arguments of kubectl that create a product. */
-  const product = (called: string, price: number): string[] => {
+  const product = (productName: string, price: number): string[] => {
     const object = {
       apiVersion: 'shop.example/v1',
       kind: 'Product',
-      metadata: { name: called },
+      metadata: { name: productName },
       spec: { price },
     }
 
-    return ['create', '--filename', lab.write(`product-${called}`, JSON.stringify(object))]
+    return ['create', '--filename', lab.write(`product-${productName}`, JSON.stringify(object))]
   }
 
   /** The rows that the database has acknowledged to the writer, since the installation. */
   const acknowledgedRows = async (): Promise<string[]> =>
-    linesOf(await lab.ssh(file, database.node, `cat ${database.folder}/notes/acknowledged`))
+    splitLines(await lab.ssh(file, database.node, `cat ${database.directory}/notes/acknowledged`))
 
   const sql = (statement: string): Promise<string> =>
     shop('exec', 'db-0', '--', 'psql', '-Atc', statement)
@@ -99,19 +99,19 @@ export const clusterInUse = (name: string, spec: Record<string, unknown> = {}) =
    * does not have.
    */
   const lostRows = async (): Promise<string[]> => {
-    const { length } = await vi.waitFor(acknowledgedRows, patience)
+    const { length } = await vi.waitFor(acknowledgedRows, retryOptions)
     await vi.waitFor(
       async () =>
         expect((await acknowledgedRows()).length, 'acknowledged rows').toBeGreaterThan(length),
-      patience,
+      retryOptions,
     )
 
     const acknowledged = await acknowledgedRows()
-    const stored = new Set(linesOf(await sql('select id from orders')))
+    const stored = new Set(splitLines(await sql('select id from orders')))
     return acknowledged.filter((id) => !stored.has(id))
   }
 
-  const allReplicasReady = async (): Promise<void> => {
+  const expectReplicasReady = async (): Promise<void> => {
     const template = '{range .items[*]}{.metadata.name}={.status.readyReplicas} {end}'
     expect(await shop('get', 'deployments,statefulsets', '-o', `jsonpath=${template}`)).toBe(
       'web=2 webhook=2 writer=1 db=1 ',
@@ -123,7 +123,7 @@ export const clusterInUse = (name: string, spec: Record<string, unknown> = {}) =
    * pods, but each request has one try.
    */
   const expectWorking = async (): Promise<void> => {
-    await vi.waitFor(allReplicasReady, patience)
+    await vi.waitFor(expectReplicasReady, retryOptions)
     expect(await lostRows()).toEqual([])
     expect(await shop('exec', 'db-0', '--', 'timeout', '10', 'wget', '-qO-', probes.web)).toContain(
       'Welcome to nginx',
@@ -131,7 +131,7 @@ export const clusterInUse = (name: string, spec: Record<string, unknown> = {}) =
     expect(await shop('get', 'product', 'tea', '-o', 'jsonpath={.spec.price}')).toBe('3')
 
     await shop(...product('coffee', 4), '--dry-run=server')
-    expect((await lab.run(inShop(...product('gift', 0)))).err).toContain(
+    expect((await lab.run(buildKubectlArgs(...product('gift', 0)))).err).toContain(
       'denied the request: the price must be positive',
     )
   }
@@ -143,8 +143,8 @@ export const clusterInUse = (name: string, spec: Record<string, unknown> = {}) =
     await findHelm()
     await installPackages('docker-registry', 'skopeo')
     registry = await startRegistry(lab.cwd)
-    for (const [called, archive] of Object.entries(await imageArchives())) {
-      await registry.push(archive, `${called}:1`)
+    for (const [imageName, archive] of Object.entries(await imageArchives())) {
+      await registry.push(archive, `${imageName}:1`)
     }
     await lab.ok(['up', file])
     await shop('taint', 'node', database.node, 'dedicated=db:NoSchedule')
@@ -152,7 +152,7 @@ export const clusterInUse = (name: string, spec: Record<string, unknown> = {}) =
     await lab.ssh(
       file,
       database.node,
-      `install -d -o 999 -g 999 ${database.folder}/volume ${database.folder}/notes`,
+      `install -d -o 999 -g 999 ${database.directory}/volume ${database.directory}/notes`,
     )
 
     await helm(
@@ -164,13 +164,13 @@ export const clusterInUse = (name: string, spec: Record<string, unknown> = {}) =
       `registry=${registry.host}`,
     )
 
-    await vi.waitFor(allReplicasReady, patience)
+    await vi.waitFor(expectReplicasReady, retryOptions)
     // The API servers reach the webhook a moment after its pods are ready.
-    await vi.waitFor(() => shop(...product('tea', 3)), patience)
+    await vi.waitFor(() => shop(...product('tea', 3)), retryOptions)
   }
 
   /** The reference of `nginx` or `postgres` in the registry, after `up`. */
-  const image = (called: string): string => `${registry?.host}/${called}:1`
+  const image = (imageName: string): string => `${registry?.host}/${imageName}:1`
 
   return {
     ...lab,

@@ -3,7 +3,7 @@ import { sha256 } from '../../src/base/sha256.js'
 import { formatObjectName } from '../../src/client/kubernetes-object.js'
 import { diffLines } from '../../src/steps/edits/compare.js'
 
-/** The content of things by their names. */
+/** The content of objects or files, by name. */
 export type Snapshot = Map<string, string>
 
 /** Kubernetes changes these by itself. */
@@ -14,7 +14,7 @@ const isDerived = ({ metadata: { ownerReferences = [], labels = {} } }): boolean
   ownerReferences.some(({ controller }) => controller) ||
   'kube-aggregator.kubernetes.io/automanaged' in labels
 
-const declaredIn = ({
+const renderDeclaredState = ({
   status: _,
   metadata: { resourceVersion: __, managedFields: ___, ...metadata },
   ...rest
@@ -27,7 +27,7 @@ const declaredIn = ({
 
 /**
  * The objects of every kind that the cluster has, without their status. `kubectl` returns the
- * output of that program.
+ * output of that command.
  */
 export const objectsOf = async (
   kubectl: (...args: string[]) => Promise<string>,
@@ -40,11 +40,11 @@ export const objectsOf = async (
   return new Map(
     items
       .filter((object) => !isDerived(object))
-      .map((object) => [formatObjectName(object), declaredIn(object)]),
+      .map((object) => [formatObjectName(object), renderDeclaredState(object)]),
   )
 }
 
-/** Each change of something that is not allowed to change, with its differences. */
+/** Describes each change that is not allowed, with its diff. */
 export const changesOutside = (
   isAllowed: (name: string) => boolean,
   before: Snapshot,
@@ -60,11 +60,11 @@ export const changesOutside = (
     return [`${name} has changed:\n${diffLines(from, to).slice(0, 30).join('\n')}`]
   })
 
-/** What quorate notes about its own objects, and what it stores for kubeadm. */
+/** What quorate records about its own objects, and what it stores for kubeadm. */
 export const ownRecords =
   /^\w+ kube-(system|public)\/(quorate-written(-kubeadm)?|quorate-addons-built-in|kubeadm-config|kubelet-config|cluster-info)$/
 
-/** What quorate and helm note about the add-ons of `addonFiles`. */
+/** What quorate and helm record about the add-ons of `addonFiles`. */
 export const addonRecords =
   /^Secret (kube-system\/quorate-addons-(manifests|charts)|extras\/sh\.helm\.release\.v1\.till\.v\d+)$/
 

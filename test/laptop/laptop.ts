@@ -21,16 +21,16 @@ import { likeAMac } from './like-a-mac.js'
 const nobody = 65_534
 
 /**
- * An installed quorate for a user without rights, on a computer that reports macOS and the other
- * architecture. It has no /proc, and its PATH has only Node, ssh and the tar of BSD. It reaches the
- * network of a lab, and a mirror of the releases on the loopback there. That also has the files in
- * `more`, and the programs of `others`.
+ * Installs quorate for an unprivileged user, on a computer that reports macOS and the other
+ * architecture. It has no /proc, and its PATH has only Node, ssh and BSD tar. It reaches a lab's
+ * network, and a release mirror on the loopback there. The mirror also serves `extraFiles` and the
+ * binaries of `otherBundles`.
  */
 export const openLaptop = async (
   lab: LabPaths,
   bundle: Bundle,
-  more: Record<string, Buffer>,
-  others: readonly Mirrored[] = [],
+  extraFiles: Record<string, Buffer>,
+  otherBundles: readonly Mirrored[] = [],
 ) => {
   const home = mkdtempSync('/var/tmp/quorate-laptop-')
 
@@ -44,16 +44,18 @@ export const openLaptop = async (
   }
 
   const { archive } = bundle.images.find(({ reference }) => reference.includes('kube-proxy'))
-  const inImage = (path: string) =>
+  const readFromImage = (path: string) =>
     execFileSync('tar', ['-xOf', archive, path], { maxBuffer: 2 ** 30 })
 
-  const bases = { kubernetes: inImage(JSON.parse(String(inImage('manifest.json')))[0].Layers[0]) }
-  const { files, pinsDir } = await mirrorOf([{ ...bundle, bases }, ...others], at('work'), {
+  const bases = {
+    kubernetes: readFromImage(JSON.parse(String(readFromImage('manifest.json')))[0].Layers[0]),
+  }
+  const { files, pinsDir } = await mirrorOf([{ ...bundle, bases }, ...otherBundles], at('work'), {
     isCompressed: false,
   })
   cpSync(join(pinsDir, 'releases.sum'), at('quorate/bundle/releases.sum'))
   rmSync(at('work'), { recursive: true })
-  for (const [path, content] of Object.entries({ ...files, ...more })) {
+  for (const [path, content] of Object.entries({ ...files, ...extraFiles })) {
     writeFileSync(at(`mirror${path}`), content)
   }
 
@@ -81,11 +83,11 @@ export const openLaptop = async (
   execFileSync('chown', ['-R', `${nobody}`, home])
   chmodSync(home, 0o755)
 
-  const [enter = '', ...words] = buildNsenterPrefix(lab)
+  const [nsenter = '', ...nsenterArgs] = buildNsenterPrefix(lab)
   const mirror = spawn(
-    enter,
+    nsenter,
     [
-      ...words,
+      ...nsenterArgs,
       'python3',
       '-m',
       'http.server',
@@ -112,12 +114,14 @@ export const openLaptop = async (
   ]
 
   const run = (args: readonly string[], { env, ...options }: Partial<RunOptions> = {}) => {
-    const set = Object.entries({ ...variables, ...env }).map(([name, value]) => `${name}=${value}`)
+    const assignments = Object.entries({ ...variables, ...env }).map(
+      ([name, value]) => `${name}=${value}`,
+    )
     const argv = [
       ...buildNsenterPrefix(lab),
       ...withoutProc,
       ...asUser,
-      ...set,
+      ...assignments,
       'node',
       at('quorate/dist/cli/main.js'),
       ...args,

@@ -11,7 +11,7 @@ import { likeAMac } from './like-a-mac.js'
 const env = { ...process.env, ...likeAMac(directories()()) }
 const key = randomUUID()
 
-/** A process that answers each line with the result of that call. */
+/** Starts a process that runs the call named by each input line, and prints its result. */
 const start = () => {
   const script = `const { tryProcessLock, isProcessLockHeld } = await import(${JSON.stringify(new URL('../../dist/machine/process-lock.js', import.meta.url))})
 let lock
@@ -36,6 +36,7 @@ for await (const line of (await import('node:readline')).createInterface(process
 it('on macOS, one process holds a lock until it releases it or is killed', async () => {
   onTestFinished(() => rmSync(`/tmp/quorate-lock-${sha256(key).slice(0, 40)}`))
   const [first, second] = [start(), start()]
+
   expect([await second.call('ask'), await first.call('take')]).toEqual(['false', 'true'])
   expect([await second.call('ask'), await second.call('take')]).toEqual(['true', 'false'])
 

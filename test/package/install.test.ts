@@ -4,17 +4,17 @@ import { beforeAll, expect, it } from 'vitest'
 import { packageFile, packageVersion } from '../../src/package.js'
 import { installations, run } from './installations.js'
 
-const { dir, ...ways } = installations()
+const { dir, ...installers } = installations()
 let [archive, gitUrl] = ['', '']
 
 beforeAll(() => {
-  archive = ways.archive()
-  gitUrl = ways.gitUrl()
+  archive = installers.archive()
+  gitUrl = installers.gitUrl()
 })
 
 /**
  * A plan reads the scripts for machines and the pins of the bundle, so it needs more of the package
- * than the program.
+ * than the compiled code.
  */
 const expectCommand = (quorate: string): void => {
   expect(realpathSync(quorate)).toContain(realpathSync(dir))
@@ -48,11 +48,11 @@ it('the archive has everything that quorate reads, and no sources or tests', () 
     .trim()
     .split('\n')
     .map((path) => path.replace(/^package\//, ''))
-  const read = ['guest', 'bundle'].flatMap((directory) =>
+  const runtimeFiles = ['guest', 'bundle'].flatMap((directory) =>
     run(packageFile('.'), ['find', directory, '-type', 'f']).trim().split('\n'),
   )
 
-  const desired = [
+  const requiredFiles = [
     'dist/cli/main.js',
     'dist/page/app.js',
     'dist/page/app.css',
@@ -60,26 +60,26 @@ it('the archive has everything that quorate reads, and no sources or tests', () 
     'README.md',
     'LICENSE',
     'CHANGELOG.md',
-    ...read,
+    ...runtimeFiles,
   ]
 
-  expect(desired.filter((path) => !files.includes(path))).toEqual([])
+  expect(requiredFiles.filter((path) => !files.includes(path))).toEqual([])
   expect(files.filter((path) => /^(src|test|node_modules|\.quorate)\//.test(path))).toEqual([])
 })
 
-it('the archive installs the command', () => expectCommand(ways.globally(archive, 'global')))
+it('the archive installs the command', () => expectCommand(installers.globally(archive, 'global')))
 
 it('the archive installs the command and the library in a project', () => {
-  expectCommand(ways.asDependency(archive, 'packed'))
+  expectCommand(installers.asDependency(archive, 'packed'))
   expectLibrary('packed')
 })
 
 it('a git URL installs the command, also over an earlier installation', () => {
-  expectCommand(ways.globally(gitUrl, 'global'))
+  expectCommand(installers.globally(gitUrl, 'global'))
   expect(readdirSync(join(dir, 'global/lib/node_modules'))).toEqual(['quorate'])
 })
 
 it('a git URL installs the command and the library in a project', () => {
-  expectCommand(ways.asDependency(gitUrl, 'cloned'))
+  expectCommand(installers.asDependency(gitUrl, 'cloned'))
   expectLibrary('cloned')
 })

@@ -6,8 +6,8 @@ import { afterAll } from 'vitest'
 import { packageFile } from '../../src/package.js'
 
 /**
- * Without what `npm test` tells its scripts, such as the directory of this clone. A user's shell
- * has none of it.
+ * The environment without the variables that `npm test` sets, such as the directory of this clone.
+ * A user's shell has none of them.
  */
 const env = Object.fromEntries(
   Object.entries(process.env).filter(
@@ -15,11 +15,11 @@ const env = Object.fromEntries(
   ),
 )
 
-/** Returns standard output. The error of a failed program contains its standard error. */
-export const run = (cwd: string, [program = '', ...args]: string[], more = {}): string =>
-  execFileSync(program, args, {
+/** Returns standard output. The error of a failed command contains its standard error. */
+export const run = (cwd: string, [command = '', ...args]: string[], extraEnv = {}): string =>
+  execFileSync(command, args, {
     cwd,
-    env: { ...env, ...more },
+    env: { ...env, ...extraEnv },
     encoding: 'utf8',
     stdio: ['ignore', 'pipe', 'pipe'],
     timeout: 540_000,
@@ -28,8 +28,8 @@ export const run = (cwd: string, [program = '', ...args]: string[], more = {}): 
 const ignored = ['.git', '.quorate', 'node_modules', 'dist']
 
 /**
- * The ways to install quorate outside of its clone. Each returns the path of the command. All is
- * removed at the end of the file.
+ * The ways to install quorate outside of its clone. Each returns the path of the command.
+ * Everything is removed at the end of the file.
  */
 export const installations = () => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-installed-'))

@@ -27,7 +27,7 @@ describe('a drill on a computer with systemd and cgroup v2', () => {
     )
   })
 
-  it('injects, proves and reverts each fault, and no write is lost', async () => {
+  it('injects, verifies and reverts each fault, and no write is lost', async () => {
     // Exit status 4: an outage was too long, which depends on the load of this computer.
     await sh(
       `./quorate drill --only ${faults.join()} --out /srv/quorate/drill --plain || [ $? = 4 ]`,

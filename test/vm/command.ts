@@ -14,20 +14,20 @@ export type Machine =
   | { use: 'lab'; slowdown: number }
   | { use: 'host' | 'worker'; card: number; network?: readonly string[] }
 
-/** Parameters of the kernel. SELinux only warns by default. */
+/** Kernel parameters. SELinux only warns by default. */
 const securityParameters = [
   `security=${security}`,
   ...(security === 'selinux' ? ['selinux=1', 'enforcing=1'] : []),
 ]
 
-const macOf = (card: number): string => `52:54:00:00:00:0${card}`
-const memoryOf = ({ use }: Machine): string => (use === 'lab' ? '6G' : '4G')
+const getMacAddress = (card: number): string => `52:54:00:00:00:0${card}`
+const getMemorySize = ({ use }: Machine): string => (use === 'lab' ? '6G' : '4G')
 
 /**
  * Always uses the same single CPU, because each system call of a user mode kernel takes eight times
  * as long with more.
  */
-const userMode = (kernel: string, dir: string, machine: Machine): string[] => {
+const buildUserModeCommand = (kernel: string, dir: string, machine: Machine): string[] => {
   const card = machine.use === 'lab' ? 0 : machine.card
   return [
     ...[
@@ -35,7 +35,7 @@ const userMode = (kernel: string, dir: string, machine: Machine): string[] => {
       '-c',
       String(card % availableParallelism()),
       kernel,
-      `mem=${memoryOf(machine)}`,
+      `mem=${getMemorySize(machine)}`,
       'ncpus=1',
       'seccomp=on',
       'noreboot',
@@ -44,7 +44,7 @@ const userMode = (kernel: string, dir: string, machine: Machine): string[] => {
     ...['con=null', 'con0=null,fd:2', 'ssl=null', 'ssl0=fd:0,fd:1', ...securityParameters],
     machine.use === 'lab'
       ? `ubdb=${dir}/quorate`
-      : `vec0:transport=raw,ifname=card${card},depth=128,gro=0,mac=${macOf(card)}`,
+      : `vec0:transport=raw,ifname=card${card},depth=128,gro=0,mac=${getMacAddress(card)}`,
   ]
 }
 
@@ -67,22 +67,22 @@ const boards = {
   },
 }
 
-const qemu = (
-  { kind, processor }: Kernel,
+const buildQemuCommand = (
+  { kind, arch }: Kernel,
   debian: string,
   dir: string,
   machine: Machine,
 ): string[] => {
-  if (processor !== 'amd64' && processor !== 'arm64') {
-    throw new Error(`virtual machines are amd64 or arm64, not ${processor}`)
+  if (arch !== 'amd64' && arch !== 'arm64') {
+    throw new Error(`virtual machines are amd64 or arm64, not ${arch}`)
   }
 
-  const board = boards[processor]
+  const board = boards[arch]
   installPackages(board.package, 'ipxe-qemu')
   return [
     ...board.argv,
     ...(kind === 'kvm' ? ['-enable-kvm', '-cpu', 'host'] : ['-cpu', board.model]),
-    ...['-smp', '2', '-m', memoryOf(machine), '-display', 'none', '-no-reboot'],
+    ...['-smp', '2', '-m', getMemorySize(machine), '-display', 'none', '-no-reboot'],
     ...['-kernel', `${debian}.vmlinuz`, '-initrd', `${debian}.initrd.img`, '-append'],
     [`root=LABEL=root rw console=${board.console} mitigations=off`, ...securityParameters].join(
       ' ',
@@ -94,11 +94,11 @@ const qemu = (
     '-nic',
     machine.use === 'lab'
       ? 'none'
-      : `tap,ifname=card${machine.card},script=no,downscript=no,model=virtio,mac=${macOf(machine.card)}`,
+      : `tap,ifname=card${machine.card},script=no,downscript=no,model=virtio,mac=${getMacAddress(machine.card)}`,
   ]
 }
 
-const slowClock = (slowdown: number, dir: string): string[] => {
+const buildSlowClockPrefix = (slowdown: number, dir: string): string[] => {
   if (slowdown === 1) return []
 
   installPackages('gcc', 'libc6-dev')
@@ -125,8 +125,10 @@ export const machineCommand = (
   dir: string,
   machine: Machine,
 ): string[] => [
-  ...(machine.use === 'lab' ? slowClock(machine.slowdown, dir) : (machine.network ?? inNetwork)),
+  ...(machine.use === 'lab'
+    ? buildSlowClockPrefix(machine.slowdown, dir)
+    : (machine.network ?? inNetwork)),
   ...(kernel.kind === 'user-mode'
-    ? userMode(kernel.path, dir, machine)
-    : qemu(kernel, debian, dir, machine)),
+    ? buildUserModeCommand(kernel.path, dir, machine)
+    : buildQemuCommand(kernel, debian, dir, machine)),
 ]

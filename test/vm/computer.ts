@@ -6,7 +6,7 @@ import { type Response, startMachine, type VirtualMachine } from './machine.js'
  * What typical computers have: swap, a firewall that neither accepts nor forwards packets, and
  * Docker with a container that serves a page.
  */
-const ordinary = `set -e
+const setupScript = `set -e
 fallocate -l 512M /srv/quorate/swap; chmod 600 /srv/quorate/swap; mkswap /srv/quorate/swap >/dev/null; swapon /srv/quorate/swap
 nft 'table inet owner { chain input { type filter hook input priority 0; policy drop; iif lo accept; ct state established accept; }; }'
 systemctl is-system-running --wait || true
@@ -43,7 +43,7 @@ ${script}`)
 
   beforeAll(async () => {
     if (kernel) vm = await startMachine(kernel, { use: 'lab', slowdown: slowdowns[kernel.kind] })
-    await sh(ordinary)
+    await sh(setupScript)
   })
   afterAll(() => vm?.remove())
 

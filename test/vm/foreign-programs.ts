@@ -13,18 +13,18 @@ import { installPackages, testCache } from '../in-use/images.js'
 const triplet = otherProcessor === 'arm64' ? 'aarch64-linux-gnu' : 'x86_64-linux-gnu'
 const servers = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler']
 
-/** `root` has the libraries for runc, and `root.tar` is the base of the image of kube-proxy. */
+/** `root` has the libraries for runc, and `root.tar` is the base layer of the kube-proxy image. */
 const unpackDebian = `mkdir "$1"
 mmdebstrap --quiet --variant=extract --architectures="$2" --include=nftables,conntrack,netbase,libseccomp-dev bookworm - | tar -x -C "$1" --exclude='./dev/*'
 tar -cf "$1.tar" -C "$1" --exclude=./usr/share --exclude=./usr/include --exclude=./var --exclude='*.a' .`
 
 /**
- * The programs of a worker with the other architecture, for a mirror. The first call on a computer
- * compiles them, which takes as long as a bundle. The servers of the control plane stay those of
- * `own`, because no worker starts them.
+ * The binaries of a worker with the other architecture, for a mirror. The first call on a computer
+ * compiles them, which takes as long as a bundle. The control plane components stay those of
+ * `localBundle`, because no worker starts them.
  */
-export const foreignPrograms = async (own: Bundle) => {
-  const { kubernetesVersion } = own
+export const foreignPrograms = async (localBundle: Bundle) => {
+  const { kubernetesVersion } = localBundle
   await installPackages(
     'mmdebstrap',
     `gcc-${triplet.replace('_', '-')}`,
@@ -63,7 +63,7 @@ export const foreignPrograms = async (own: Bundle) => {
   return {
     kubernetesVersion,
     processor: otherProcessor,
-    binaries: { ...own.binaries, ...compiled, pause: join(pause, 'pause') },
+    binaries: { ...localBundle.binaries, ...compiled, pause: join(pause, 'pause') },
     bases: { kubernetes: readFileSync(join(debian, 'root.tar')) },
   }
 }

@@ -12,7 +12,7 @@ import { inNetwork, makeNetwork, removeNetwork } from './network.js'
 
 const kernel = findKernel()
 
-/** Services of an owner who already uses the hosts. */
+/** The services that the user already runs on the hosts. */
 const inService = `set -e
 echo 'hello from the owner' >/var/www/html/index.html
 cat >/etc/containerd/config.toml <<END
@@ -26,7 +26,7 @@ echo '/swap none swap sw 0 0' >>/etc/fstab
 echo 'net.ipv4.tcp_retries2 = 12' >/etc/sysctl.d/90-owner.conf; sysctl -qp /etc/sysctl.d/90-owner.conf`
 
 /**
- * A container that answers at port 8080. Docker uses the containerd of the host. Docker 20 needs a
+ * A container that serves port 8080. Docker uses the containerd of the host. Docker 20 needs a
  * restart after a firewall has started.
  */
 const container = `systemctl restart docker
@@ -66,7 +66,7 @@ ip link set "$card" up; ip addr add "$address" dev "$card"; ip route add default
 }
 
 /** What must be the same after the cluster has left. */
-const ownersState = `find /etc /usr/local /opt /var/www -xdev -type f -exec sha256sum {} + | sort -k2
+const hostStateScript = `find /etc /usr/local /opt /var/www -xdev -type f -exec sha256sum {} + | sort -k2
 nft -s list ruleset; ip -4 route; sysctl net.ipv4.tcp_retries2 net.ipv4.ip_forward; swapon --show --noheadings; ls /sys/class/net | grep -c veth; docker ps --quiet
 systemctl is-active containerd nginx haproxy keepalived; containerd --version; curl -s http://127.0.0.1/`
 
@@ -105,8 +105,8 @@ describe.skipIf(!kernel || kernel.kind === 'emulated')('hosts with a kernel of t
     return output
   }
 
-  /** Users of the owner's hosts see these pages all the time. */
-  const page = async (): Promise<void> => {
+  /** Asserts that the hosts still serve their existing web pages. */
+  const expectPagesServed = async (): Promise<void> => {
     for (const { address } of hosts) {
       const read = async (port: number): Promise<string> =>
         (await runProcess([...inNetwork, 'curl', '-s', '-m', '5', `http://${address}:${port}/`]))
@@ -120,20 +120,20 @@ describe.skipIf(!kernel || kernel.kind === 'emulated')('hosts with a kernel of t
   }
 
   /** Returns the requests for these pages that failed while the work ran. */
-  const failuresWhile = async (work: () => Promise<unknown>): Promise<string[]> => {
+  const collectFailuresDuring = async (work: () => Promise<unknown>): Promise<string[]> => {
     const urls = hosts.flatMap(({ address }) => [`http://${address}/`, `http://${address}:8080/`])
     const loop = `while sleep 0.5; do for url in "$@"; do curl -s -m 5 "$url" | grep -q hello || echo "$(date +%T) $url" >&2; done; done`
     const stop = new AbortController()
     const lines: string[] = []
 
-    const asking = runProcess([...inNetwork, 'sh', '-c', loop, 'sh', ...urls], {
+    const polling = runProcess([...inNetwork, 'sh', '-c', loop, 'sh', ...urls], {
       signal: stop.signal,
       timeoutMs: 900_000,
       onLine: (line) => lines.push(line),
     }).catch(() => undefined)
 
     await work().finally(() => stop.abort())
-    await asking
+    await polling
     return lines
   }
 
@@ -144,12 +144,12 @@ describe.skipIf(!kernel || kernel.kind === 'emulated')('hosts with a kernel of t
     await runProcess(['ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', join(cwd, 'key')])
 
     const key = readFileSync(join(cwd, 'key.pub'), 'utf8')
-    const known: string[] = []
+    const knownHosts: string[] = []
     for (const [i, { name, address, firewall, network }] of hosts.entries()) {
       const machine = await startMachine(kernel, { use: 'host', card: i + 1 })
       machines.push(machine)
 
-      const set = `set -e
+      const setupScript = `set -e
 hostnamectl set-hostname ${name}; echo '127.0.1.1 ${name}' >>/etc/hosts
 card=$(basename "$(dirname "$(grep -l '^52:54' /sys/class/net/*/address)")")
 address=${address}/24
@@ -160,13 +160,13 @@ systemctl disable --now haproxy.service keepalived.service 2>/dev/null
 install -d -m 700 /root/.ssh; echo '${key.trim()}' >/root/.ssh/authorized_keys
 cat /etc/ssh/ssh_host_ed25519_key.pub`
 
-      known.push(`${address} ${await sh(machine, set)}`)
+      knownHosts.push(`${address} ${await sh(machine, setupScript)}`)
       await sh(machine, inService)
       await sh(machine, firewall)
       await sh(machine, container)
     }
 
-    writeFileSync(join(cwd, 'known_hosts'), known.join(''))
+    writeFileSync(join(cwd, 'known_hosts'), knownHosts.join(''))
     const single = readFileSync(packageFile('examples/single.yaml'), 'utf8')
     const ssh = '{ user: root, identityFile: key, knownHostsFile: known_hosts }'
     writeFileSync(
@@ -196,11 +196,11 @@ cat /etc/ssh/ssh_host_ed25519_key.pub`
     const [, w1] = machines
     if (w1) await sh(w1, command)
     await run('preflight', file, '--plain')
-    for (const machine of machines) before.push(await sh(machine, ownersState))
+    for (const machine of machines) before.push(await sh(machine, hostStateScript))
   })
 
   it('become a cluster', async () => {
-    const failures = await failuresWhile(async () =>
+    const failures = await collectFailuresDuring(async () =>
       expect(await run('apply', file, '--plain')).toMatch(/(\d+) of \1 necessary checks pass/),
     )
     expect(failures).toEqual([])
@@ -208,7 +208,7 @@ cat /etc/ssh/ssh_host_ed25519_key.pub`
     // Docker works with the containerd of the cluster.
     const [, w1] = machines
     if (w1) await sh(w1, restartContainers)
-    await page()
+    await expectPagesServed()
   }, 900_000)
 
   it('confine pods with their security module, which denies nothing else', async () => {
@@ -225,7 +225,7 @@ cat /etc/ssh/ssh_host_ed25519_key.pub`
   })
 
   it('are free again after the cluster has left', async () => {
-    const failures = await failuresWhile(async () =>
+    const failures = await collectFailuresDuring(async () =>
       // Debian's containerd cannot take over a container that started with the one of the cluster.
       expect(await run('leave', file, '--yes', 'single', '--plain')).toContain(
         'Docker containers restart, because your containerd cannot take them over: 1 on w-1.',
@@ -238,11 +238,11 @@ cat /etc/ssh/ssh_host_ed25519_key.pub`
 systemctl list-units --all --plain --no-legend --failed 'quorate*'; ls -d /etc/kubernetes /var/lib/kubelet /var/lib/etcd /etc/quorate 2>/dev/null; true`
     for (const machine of machines) expect(await sh(machine, traces)).toBe('')
     for (const [i, machine] of machines.entries()) {
-      expect(await sh(machine, ownersState)).toBe(before[i])
+      expect(await sh(machine, hostStateScript)).toBe(before[i])
     }
 
-    await page()
+    await expectPagesServed()
     for (const machine of machines) await sh(machine, restartContainers)
-    await page()
+    await expectPagesServed()
   })
 })

@@ -52,9 +52,9 @@ const docker = ['docker.io', 'busybox-static', ...(release === 'bookworm' ? [] :
  * What a machine is for. It has no network to install packages from, so its disk contains those
  * that quorate would install.
  */
-export type Use = keyof typeof packagesFor
+export type Use = keyof typeof packagesByUse
 
-const ofNodes = [
+const nodePackages = [
   'openssh-server',
   'ca-certificates',
   'haproxy',
@@ -65,18 +65,18 @@ const ofNodes = [
   'curl',
 ]
 
-const packagesFor = {
+const packagesByUse = {
   lab: ['systemd-container', 'openssh-client', ...(hasNode ? ['nodejs'] : []), ...docker],
-  worker: ofNodes,
+  worker: nodePackages,
   host: [
-    ...ofNodes,
+    ...nodePackages,
     'keepalived',
-    // Of an owner who already uses the host.
+    // What the user already runs on the host.
     ...['ufw', 'firewalld', 'netplan.io', 'systemd-resolved', 'nginx-light', ...docker],
   ],
 }
 
-const makeDebian = `
+const debianDiskScript = `
 root=$1.root
 rm -rf "$root"
 mkdir -p "$root"
@@ -104,11 +104,11 @@ rm -rf "$root"
 `
 
 /**
- * Lets this computer run the programs of another architecture until the script ends, unless it
+ * Lets this computer run the binaries of another architecture until the script ends, unless it
  * already does.
  */
-const emulating = (processor: string): string => `
-name=qemu-${processor === 'arm64' ? 'aarch64' : 'x86_64'} formats=/proc/sys/fs/binfmt_misc undo=
+const renderEmulationSetup = (arch: string): string => `
+name=qemu-${arch === 'arm64' ? 'aarch64' : 'x86_64'} formats=/proc/sys/fs/binfmt_misc undo=
 trap 'eval "$undo"' EXIT
 if [ ! -e $formats/register ]; then mount -t binfmt_misc none $formats; undo="umount $formats"; fi
 if [ ! -e $formats/$name ]; then cat /usr/lib/binfmt.d/$name.conf >$formats/register; undo="echo -1 >$formats/$name; $undo"; fi
@@ -118,13 +118,13 @@ if [ ! -e $formats/$name ]; then cat /usr/lib/binfmt.d/$name.conf >$formats/regi
  * The disk with Debian, created once. Returns its path without the extension; its kernel, if it has
  * one, is next to it.
  */
-export const debianDisk = (use: Use, { kind, processor }: Kernel): string => {
+export const debianDisk = (use: Use, { kind, arch }: Kernel): string => {
   const console = packageFile('test/vm/console.sh')
-  const kernel = kind === 'user-mode' ? [] : [`linux-image-cloud-${processor}`, 'initramfs-tools']
-  const include = [...system, ...packagesFor[use], ...kernel].join(',')
+  const kernel = kind === 'user-mode' ? [] : [`linux-image-cloud-${arch}`, 'initramfs-tools']
+  const include = [...system, ...packagesByUse[use], ...kernel].join(',')
 
   const key = createHash('sha256')
-    .update(makeDebian)
+    .update(debianDiskScript)
     .update(include)
     .update(readFileSync(console))
     .digest('hex')
@@ -135,15 +135,15 @@ export const debianDisk = (use: Use, { kind, processor }: Kernel): string => {
   if (existsSync(`${disk}.raw`)) return disk
 
   mkdirSync(dir, { recursive: true })
-  const isForeign = processor !== getLocalArch()
+  const isForeign = arch !== getLocalArch()
   installPackages('mmdebstrap', ...(isForeign ? ['arch-test', 'qemu-user-static'] : []))
 
-  run((isForeign ? emulating(processor) : '') + makeDebian, [
+  run((isForeign ? renderEmulationSetup(arch) : '') + debianDiskScript, [
     disk,
     include,
     console,
     release,
-    processor,
+    arch,
   ])
 
   renameSync(`${disk}.new`, `${disk}.raw`)
@@ -151,7 +151,7 @@ export const debianDisk = (use: Use, { kind, processor }: Kernel): string => {
 }
 
 /** Hard links if possible, because only mkfs reads the files. */
-const makeQuorate = `
+const quorateDiskScript = `
 rm -rf "$1.files"
 mkdir -p "$1.files/clone"
 copy() { cp -al "$1" "$2" 2>/dev/null || cp -a "$1" "$2"; }
@@ -166,25 +166,25 @@ mkfs.ext4 -q -L quorate -d "$1.files" "$1"
 rm -rf "$1.files"
 `
 
-/** A cache with the bundle for this CPU, and the paths in it that a lab needs. */
-const bundleFiles = async (processor: string): Promise<[cache: string, paths: string]> => {
-  if (processor !== getLocalArch()) {
+/** A cache with the bundle for this architecture, and the paths in it that a lab needs. */
+const findBundleFiles = async (arch: string): Promise<[cache: string, paths: string]> => {
+  if (arch !== getLocalArch()) {
     const cache = process.env.QUORATE_VM_CACHE
     if (!cache) {
       throw new Error(
-        `the bundle is missing: set QUORATE_VM_CACHE to a copy of ~/.cache/quorate from an ${processor} computer`,
+        `the bundle is missing: set QUORATE_VM_CACHE to a copy of ~/.cache/quorate from an ${arch} computer`,
       )
     }
 
     return [cache, 'ready-* objects/*']
   }
 
-  const desired = { kubernetesVersion: defaults.kubernetesVersion }
-  const bundle = await findBundle(desired)
+  const selection = { kubernetesVersion: defaults.kubernetesVersion }
+  const bundle = await findBundle(selection)
   if (!bundle) throw new Error('the bundle is missing: ./quorate bundle build')
 
   const paths = [
-    readyFileName(await readyKey(desired), bundle.source),
+    readyFileName(await readyKey(selection), bundle.source),
     ...Object.keys(bundle.objects).map((label) => `objects/${label}`),
   ]
 
@@ -195,8 +195,8 @@ const bundleFiles = async (processor: string): Promise<[cache: string, paths: st
  * Creates a disk with this clone and its bundle. The lab uses the same disk, so that images are
  * hard links there, too.
  */
-export const quorateDisk = async (path: string, processor: string): Promise<void> => {
+export const quorateDisk = async (path: string, arch: string): Promise<void> => {
   rmSync(path, { force: true })
-  const [cache, paths] = await bundleFiles(processor)
-  run(makeQuorate, [path, cache, packageFile('.'), paths, hasNode ? '' : process.execPath])
+  const [cache, paths] = await findBundleFiles(arch)
+  run(quorateDiskScript, [path, cache, packageFile('.'), paths, hasNode ? '' : process.execPath])
 }

@@ -8,16 +8,18 @@ const ipv6Address = 'fd00:10:99::21'
 const spec = { network: { ipv6: {} }, kubeProxy: { config: { mode: 'ipvs' } } }
 
 describe.skipIf(!kernel || kernel.kind === 'emulated')(
-  'kube-proxy in the mode ipvs, on a host with dual stack and a firewall',
+  'kube-proxy in IPVS mode, on a host with dual stack and a firewall',
   () => {
     const { run, sh } = singleHost(kernel, 'iptables', { ipv6Address })
     const card = `$(ip -o address show to 10.99.0.21 | cut -d ' ' -f 2)`
 
     it('is refused while the host lacks its IPv6 address', async () => {
-      expect((await run(spec, 'preflight')).said).toContain(problemCodes['address-on-no-interface'])
+      expect((await run(spec, 'preflight')).output).toContain(
+        problemCodes['address-on-no-interface'],
+      )
     })
 
-    it('serves both families, and the host still listens to its routers', async () => {
+    it('serves both families, and the host still accepts router advertisements', async () => {
       await sh(`set -e; ip address add ${ipv6Address}/64 dev ${card} nodad
 for program in iptables ip6tables; do
   for match in '-i lo' '-m conntrack --ctstate ESTABLISHED,RELATED' '-p icmpv6' '-p tcp -m multiport --dports 22,2379,6443'; do
@@ -26,8 +28,11 @@ for program in iptables ip6tables; do
   $program -P INPUT DROP; $program -P FORWARD DROP
 done`)
 
-      const { exit, said } = await run(spec, 'apply')
-      expect([exit, said]).toEqual([0, expect.stringMatching(/(\d+) of \1 necessary checks pass/)])
+      const { exit, output } = await run(spec, 'apply')
+      expect([exit, output]).toEqual([
+        0,
+        expect.stringMatching(/(\d+) of \1 necessary checks pass/),
+      ])
       expect(await sh('curl -s 127.0.0.1:10249/proxyMode')).toBe('ipvs')
       expect(await sh('cat /proc/net/ip_vs')).toMatch(/^TCP +\[fd00:0010:0096:/m)
       expect(await sh(`cat /proc/sys/net/ipv6/conf/${card}/accept_ra`)).toBe('2')

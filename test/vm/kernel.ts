@@ -8,7 +8,7 @@ import { packageFile } from '../../src/package.js'
  * What runs a virtual machine: a user mode kernel, or QEMU with the kernel of Debian, with hardware
  * support or as an emulator.
  */
-export type Kernel = { processor: string } & (
+export type Kernel = { arch: string } & (
   | { kind: 'user-mode'; path: string }
   | { kind: 'kvm' | 'emulated' }
 )
@@ -30,14 +30,14 @@ const hasQemu = (): boolean =>
  * Undefined if none is available.
  */
 export const findKernel = (): Kernel | undefined => {
-  const { QUORATE_VM_EMULATE: emulated, QUORATE_VM_KERNEL: named } = process.env
-  if (emulated) return { kind: 'emulated', processor: emulated }
+  const { QUORATE_VM_EMULATE: emulatedArch, QUORATE_VM_KERNEL: kernelPath } = process.env
+  if (emulatedArch) return { kind: 'emulated', arch: emulatedArch }
 
-  const processor = getLocalArch()
-  if (!named && hasKvm() && hasQemu()) return { kind: 'kvm', processor }
+  const arch = getLocalArch()
+  if (!kernelPath && hasKvm() && hasQemu()) return { kind: 'kvm', arch }
 
-  const path = resolve(packageFile('.'), named || '.quorate/vm/linux')
-  return named || existsSync(path) ? { kind: 'user-mode', processor, path } : undefined
+  const path = resolve(packageFile('.'), kernelPath || '.quorate/vm/linux')
+  return kernelPath || existsSync(path) ? { kind: 'user-mode', arch, path } : undefined
 }
 
 /** Builds a user mode kernel if there is no other. */

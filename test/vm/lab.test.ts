@@ -12,31 +12,31 @@ if (!kernel) {
 }
 
 /**
- * What a lab must not change: the page of the owner's container, the firewall, and kernel settings
+ * What a lab must not change: the page of the user's container, the firewall, and kernel settings
  * that a kubelet or Debian would set.
  */
-const ownersState = `busybox wget -qO- http://127.0.0.1:8080/ && nft -s list ruleset 2>/dev/null | sha256sum
+const computerStateScript = `busybox wget -qO- http://127.0.0.1:8080/ && nft -s list ruleset 2>/dev/null | sha256sum
 sysctl kernel.panic kernel.panic_on_oops vm.overcommit_memory fs.protected_regular`
 
 describe.skipIf(!kernel)('a lab on a computer with systemd and cgroup v2', () => {
   const { attempt, sh } = ordinaryComputer(kernel, { kvm: 1, 'user-mode': 5, emulated: 10 })
-  const power = (verb: 'freeze' | 'thaw' | 'powerOff', machine: string) =>
-    sh(`node test/vm/power.mjs single ${verb} ${machine}`)
+  const power = (operation: 'freeze' | 'thaw' | 'powerOff', machine: string) =>
+    sh(`node test/vm/power.mjs single ${operation} ${machine}`)
 
-  const answers = async (machine: string) =>
+  const isReachable = async (machine: string) =>
     (await attempt(`timeout 5 ./quorate ssh --file single ${machine} true`)).exit === 0
 
   /** Everything that a lab could leave behind. */
-  const traces = () =>
+  const listLeftovers = () =>
     sh(`find /run/netns /run/systemd/nspawn/* /run/systemd/transient /srv/quorate/state/labs -mindepth 1 2>/dev/null
 grep -e quorate_ -e /srv/quorate/state -e nspawn /proc/mounts; systemctl list-units --all --plain --no-legend 'quorate?s*'
 find /sys/fs/cgroup -name 'quorate?s*'; pgrep -af 'nspawn|relay-main|kubelet'; true`)
 
-  let before: string
-  let owners: string
+  let leftoversBefore: string
+  let stateBefore: string
   beforeAll(async () => {
-    before = await traces()
-    owners = await sh(`sysctl -qw fs.protected_regular=1\n${ownersState}`)
+    leftoversBefore = await listLeftovers()
+    stateBefore = await sh(`sysctl -qw fs.protected_regular=1\n${computerStateScript}`)
   })
 
   it('starts with swap, a firewall and Docker', async () => {
@@ -49,21 +49,21 @@ find /sys/fs/cgroup -name 'quorate?s*'; pgrep -af 'nspawn|relay-main|kubelet'; t
   })
 
   it('does not affect the computer', async () => {
-    expect(owners).toMatch(/^hello/)
-    expect(await sh(ownersState)).toBe(owners)
+    expect(stateBefore).toMatch(/^hello/)
+    expect(await sh(computerStateScript)).toBe(stateBefore)
   })
 
-  it('has a machine that can be frozen and continued', async () => {
+  it('has a machine that can be frozen and thawed', async () => {
     await power('freeze', 'w-1')
-    expect(await answers('w-1')).toBe(false)
+    expect(await isReachable('w-1')).toBe(false)
     await power('thaw', 'w-1')
-    expect(await answers('w-1')).toBe(true)
+    expect(await isReachable('w-1')).toBe(true)
   })
 
   it('has a machine that keeps its disk after a power loss', async () => {
     await sh('./quorate ssh --file single w-1 "echo kept > /root/kept; sync"')
     await power('powerOff', 'w-1')
-    expect(await answers('w-1')).toBe(false)
+    expect(await isReachable('w-1')).toBe(false)
 
     await sh('./quorate up examples/single.yaml --plain')
     expect(await sh('./quorate ssh --file single w-1 cat /root/kept')).toBe('kept\n')
@@ -71,7 +71,7 @@ find /sys/fs/cgroup -name 'quorate?s*'; pgrep -af 'nspawn|relay-main|kubelet'; t
 
   it('is removed completely', async () => {
     await sh('./quorate down examples/single.yaml --plain')
-    expect(await traces()).toBe(before)
+    expect(await listLeftovers()).toBe(leftoversBefore)
     expect(await sh(denials)).toBe('')
   })
 })

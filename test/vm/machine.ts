@@ -13,9 +13,9 @@ export interface Response {
 
 /** A virtual machine with Debian, systemd and cgroup v2. */
 export interface VirtualMachine {
-  /** Runs a shell script as root and waits for its end. */
+  /** Runs a shell script as root and waits for it to exit. */
   sh(script: string): Promise<Response>
-  /** Ends the machine and removes its disks. */
+  /** Stops the machine and removes its disks. */
   remove(): Promise<void>
 }
 
@@ -42,7 +42,7 @@ const prepare = async (kernel: Kernel, machine: Machine, dir: string): Promise<s
   const debian = debianDisk(machine.use, kernel)
   const argv = machineCommand(kernel, debian, dir, machine)
   execFileSync('cp', ['--sparse=always', '--reflink=auto', `${debian}.raw`, `${dir}/root`])
-  if (machine.use === 'lab') await quorateDisk(`${dir}/quorate`, kernel.processor)
+  if (machine.use === 'lab') await quorateDisk(`${dir}/quorate`, kernel.arch)
   if (kernel.kind === 'user-mode') raiseMappings()
 
   return argv
@@ -55,17 +55,19 @@ export const startMachine = async (kernel: Kernel, machine: Machine): Promise<Vi
     throw error
   })
 
-  // The kernel ends it if the tests are killed.
+  // The kernel kills it if the tests are killed.
   const child = spawn('setpriv', ['--pdeathsig', 'KILL', ...argv], {
     stdio: ['pipe', 'pipe', openSync(`${dir}/console.log`, 'w')],
     detached: true,
     env: { ...process.env, TMPDIR: existsSync('/dev/shm') ? '/dev/shm' : tmpdir() },
   })
 
-  const lines = linesOf(child, () => readFileSync(`${dir}/console.log`, 'utf8').slice(-2000))
+  const readLine = createLineReader(child, () =>
+    readFileSync(`${dir}/console.log`, 'utf8').slice(-2000),
+  )
 
   const remove = async (): Promise<void> => {
-    const ended =
+    const exited =
       child.exitCode === null && child.signalCode === null
         ? new Promise((done) => child.once('exit', done))
         : undefined
@@ -73,16 +75,16 @@ export const startMachine = async (kernel: Kernel, machine: Machine): Promise<Vi
     try {
       process.kill(-(child.pid ?? Number.NaN), 'SIGKILL')
     } catch {
-      // The machine has already ended.
+      // The machine has already stopped.
     }
 
-    await ended
+    await exited
     rmSync(dir, { recursive: true, force: true })
   }
 
   const timer = setTimeout(() => child.kill('SIGKILL'), bootMs)
   try {
-    while ((await lines()) !== 'ready');
+    while ((await readLine()) !== 'ready');
     // The machine has opened its disks. Without their names, tests that are killed leave none
     // behind.
     for (const disk of ['root', 'quorate']) rmSync(`${dir}/${disk}`, { force: true })
@@ -95,7 +97,7 @@ export const startMachine = async (kernel: Kernel, machine: Machine): Promise<Vi
 
   const sh = async (script: string): Promise<Response> => {
     child.stdin?.write(`${Buffer.from(script).toString('base64')}\n`)
-    const [exit, output = ''] = (await lines()).split(' ')
+    const [exit, output = ''] = (await readLine()).split(' ')
     return { exit: Number(exit), output: Buffer.from(output, 'base64').toString('utf8') }
   }
 
@@ -113,16 +115,19 @@ export const denials = `journalctl --output=cat | grep -E 'apparmor="DENIED"|avc
 
 /**
  * Returns the machine's responses line by line. Rejects with the end of its console output if the
- * machine ends.
+ * machine stops.
  */
-const linesOf = (child: ChildProcess, console: () => string): (() => Promise<string>) => {
+const createLineReader = (
+  child: ChildProcess,
+  readConsole: () => string,
+): (() => Promise<string>) => {
   const input = createInterface({ input: child.stdout as NodeJS.ReadableStream })[
     Symbol.asyncIterator
   ]()
 
   return async () => {
     const next = await input.next()
-    if (next.done) throw new Error(`the virtual machine has ended; its console:\n${console()}`)
+    if (next.done) throw new Error(`the virtual machine has ended; its console:\n${readConsole()}`)
     return String(next.value).trim()
   }
 }

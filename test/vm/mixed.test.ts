@@ -33,7 +33,7 @@ let worker: VirtualMachine
 const get = async (args: string) =>
   (await lab.fleet.machine('cp-1').sh(`${kubectl} get ${args}`)).stdout
 
-const slowly = { timeout: 900_000, interval: 5000 }
+const pollOptions = { timeout: 900_000, interval: 5000 }
 
 beforeAll(async () => {
   const bundle = await ensureBundle({
@@ -42,7 +42,7 @@ beforeAll(async () => {
     emit: () => undefined,
   })
 
-  const foreign = await foreignPrograms(bundle)
+  const foreignBundle = await foreignPrograms(bundle)
   const empty = join(root, 'empty')
   mkdirSync(empty)
   await lab.prepare(undefined, { pulls: false })
@@ -57,7 +57,7 @@ beforeAll(async () => {
   const network = buildNsenterPrefix(lab.paths)
   const card = `ip tuntap add card1 mode tap; ip link set card1 master ${lab.paths.bridge} up`
   execFileSync(network[0], [...network.slice(1), 'sh', '-ec', card])
-  laptop = await openLaptop(lab.paths, bundle, {}, [foreign])
+  laptop = await openLaptop(lab.paths, bundle, {}, [foreignBundle])
 
   const spec = {
     endpoint: { address: '10.99.0.10' },
@@ -74,7 +74,7 @@ beforeAll(async () => {
 
   const start = async () => {
     worker = await startMachine(
-      { kind: 'emulated', processor: otherProcessor },
+      { kind: 'emulated', arch: otherProcessor },
       { use: 'worker', card: 1, network },
     )
 
@@ -95,16 +95,16 @@ afterAll(async () => {
   await clean()
 })
 
-it('machine add gives the worker its own programs and images', async () => {
+it('machine add gives the worker its own binaries and images', async () => {
   // An emulator is too slow for the deadlines of the checks that use SSH. So the command is stopped
   // when its last checks begin.
-  const done: string[] = []
+  const changedSteps: string[] = []
   const { err } = await laptop.run(
     ['machine', 'add', `w-1=${address}`, '--file', 'cluster.yaml', '-o', 'events'],
     {
       limitMs: 3_600_000,
       onEvent: (event, { pid }) => {
-        if (event.type === 'step.done' && event.changed) done.push(event.step)
+        if (event.type === 'step.done' && event.changed) changedSteps.push(event.step)
         if (event.type === 'step.started' && event.step === 'claims/hold') {
           process.kill(pid, 'SIGINT')
         }
@@ -112,24 +112,24 @@ it('machine add gives the worker its own programs and images', async () => {
     },
   )
 
-  expect(done, err).toContain('worker/start/w-1')
+  expect(changedSteps, err).toContain('worker/start/w-1')
 
-  const processors = () => get(`nodes -o jsonpath='{.items[*].status.nodeInfo.architecture}'`)
-  await expect.poll(processors, slowly).toBe(`${getLocalArch()} ${otherProcessor}`)
+  const getArchitectures = () => get(`nodes -o jsonpath='{.items[*].status.nodeInfo.architecture}'`)
+  await expect.poll(getArchitectures, pollOptions).toBe(`${getLocalArch()} ${otherProcessor}`)
 })
 
-it('pods of both types reach each other, a Service and the API by its name', async () => {
-  const pods = async () =>
+it('pods of both architectures reach each other, a Service and the API by its name', async () => {
+  const listPods = async () =>
     JSON.parse(await get('pods --all-namespaces -o json')).items.map(toPodFacts)
 
   const readyOnWorker = async () =>
-    (await pods()).flatMap(({ name, node, ready }) =>
+    (await listPods()).flatMap(({ name, node, ready }) =>
       node === 'w-1' && ready ? [name.split('-')[0]] : [],
     )
 
-  await expect.poll(readyOnWorker, slowly).toEqual(['coredns', 'kube', 'probe'])
+  await expect.poll(readyOnWorker, pollOptions).toEqual(['coredns', 'kube', 'probe'])
 
-  const probes = (await pods()).filter(isProbePod)
+  const probes = (await listPods()).filter(isProbePod)
   expect(probes).toHaveLength(2)
 
   for (const [from, to] of [probes, probes.toReversed()]) {
@@ -138,8 +138,8 @@ it('pods of both types reach each other, a Service and the API by its name', asy
         `--raw '/api/v1/namespaces/${from.namespace}/pods/${from.name}:${probePort}/proxy/dial?request=hostname&host=${host}&port=${port}'`,
       )
 
-    await expect.poll(dial(to.ip, probePort), slowly).toContain(`"responses":["${to.name}"]`)
-    await expect.poll(dial(`${probeName}.${from.namespace}`, 80), slowly).toContain(to.name)
-    await expect.poll(dial('kubernetes.default', 443), slowly).toContain('HTTPS server')
+    await expect.poll(dial(to.ip, probePort), pollOptions).toContain(`"responses":["${to.name}"]`)
+    await expect.poll(dial(`${probeName}.${from.namespace}`, 80), pollOptions).toContain(to.name)
+    await expect.poll(dial('kubernetes.default', 443), pollOptions).toContain('HTTPS server')
   }
 })

@@ -20,17 +20,20 @@ describe.skipIf(!kernel || kernel.kind === 'emulated')(
   () => {
     const { sh, ...host } = singleHost(kernel, 'network-policies')
     let server: string
-    const run = (networkPolicies: boolean, verb: string, ...args: string[]) =>
-      host.run({ security: { profile: 'hardened' }, addons: { networkPolicies } }, verb, ...args)
+    const run = (networkPolicies: boolean, command: string, ...args: string[]) =>
+      host.run({ security: { profile: 'hardened' }, addons: { networkPolicies } }, command, ...args)
 
-    /** What the server answers to a pod. Status 28 of curl is a timeout. */
-    const answerTo = (pod: string): Promise<string> =>
+    /** The server's response to a pod. curl exits with 28 on a timeout. */
+    const requestFromPod = (pod: string): Promise<string> =>
       sh(`nsenter --net -t $(pgrep -f '^/agnhost netexec --http-port=${{ friend: 8081, stranger: 8082 }[pod]}') \
 curl -s -m 5 http://${server}:8080/hostname || echo "status $?"`)
 
-    const answers = async () => [await answerTo('friend'), await answerTo('stranger')]
+    const getResponses = async () => [
+      await requestFromPod('friend'),
+      await requestFromPod('stranger'),
+    ]
     const enforced = ['server', 'status 28']
-    const soon = { timeout: 240_000, interval: 1000 }
+    const pollOptions = { timeout: 240_000, interval: 1000 }
 
     beforeAll(async () => {
       expect((await run(false, 'apply')).exit).toBe(0)
@@ -48,26 +51,29 @@ ${kubectl} get pod server -o 'jsonpath={.status.podIP}'`)
     }, 900_000)
 
     it('is refused while a policy exists that has had no effect', async () => {
-      const { exit, said } = await run(true, 'apply')
-      expect(said).toMatch(/Q4546[\s\S]*NetworkPolicy default\/only-friends/)
+      const { exit, output } = await run(true, 'apply')
+      expect(output).toMatch(/Q4546[\s\S]*NetworkPolicy default\/only-friends/)
       expect(exit).not.toBe(0)
-      await expect.poll(answers, soon).toEqual(['server', 'server'])
+      await expect.poll(getResponses, pollOptions).toEqual(['server', 'server'])
     }, 900_000)
 
     it('drops the connection that the policy denies, and no other', async () => {
-      const { exit, said } = await run(true, 'apply', '--accept-loss')
-      expect([exit, said]).toEqual([0, expect.stringMatching(/(\d+) of \1 necessary checks pass/)])
-      expect(await answers()).toEqual(enforced)
+      const { exit, output } = await run(true, 'apply', '--accept-loss')
+      expect([exit, output]).toEqual([
+        0,
+        expect.stringMatching(/(\d+) of \1 necessary checks pass/),
+      ])
+      expect(await getResponses()).toEqual(enforced)
     }, 900_000)
 
     it('enforces the policy again after a firewall has removed its rules', async () => {
       await sh(`nft delete table ${table}`)
-      await expect.poll(answers, soon).toEqual(enforced)
+      await expect.poll(getResponses, pollOptions).toEqual(enforced)
     }, 900_000)
 
     it('leaves no rule behind when it is switched off', async () => {
       expect((await run(false, 'apply')).exit).toBe(0)
-      expect(await answers()).toEqual(['server', 'server'])
+      expect(await getResponses()).toEqual(['server', 'server'])
       expect(await sh('nft list tables')).not.toContain(table)
     }, 900_000)
   },

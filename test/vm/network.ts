@@ -2,10 +2,10 @@ import { execFileSync } from 'node:child_process'
 import { installPackages } from './image.js'
 import type { Kernel } from './kernel.js'
 
-/** Network of virtual machines, as a namespace of this computer. It has no way out. */
+/** Network of virtual machines, as a namespace of this computer. It has no route to the outside. */
 const namespace = 'quorate-test-vm'
 
-/** Words before a command of this computer that runs in the network of the machines. */
+/** The prefix that runs a local command in the machines' network. */
 export const inNetwork: readonly [string, ...string[]] = [
   'nsenter',
   `--net=/run/netns/${namespace}`,

@@ -2,7 +2,7 @@
 // | thaw | powerOff, name of the machine.
 import { findTarget } from '../../dist/operate/access/find-target.js'
 
-const [cluster, verb, machine] = process.argv.slice(2)
+const [cluster, operation, machine] = process.argv.slice(2)
 const { provider, fleet } = await findTarget(cluster, () => {})
-await provider.faultAccess.lab[verb](machine)
+await provider.faultAccess.lab[operation](machine)
 await fleet.close()

@@ -36,7 +36,7 @@ export const singleHost = (kernel: Kernel, part: string, fields: object = {}) =>
   const [file, state] = [join(cwd, 'cluster.yaml'), join(cwd, 'state')]
   let machine: VirtualMachine
 
-  const run = async (more: object, verb: string, ...args: string[]) => {
+  const run = async (specFields: object, command: string, ...args: string[]) => {
     const spec = {
       endpoint: { address: '10.99.0.10' },
       ssh: { user: 'root', identityFile: 'key', knownHostsFile: 'known_hosts' },
@@ -49,7 +49,7 @@ export const singleHost = (kernel: Kernel, part: string, fields: object = {}) =>
           ...fields,
         },
       ],
-      ...more,
+      ...specFields,
     }
 
     writeFileSync(
@@ -62,17 +62,17 @@ export const singleHost = (kernel: Kernel, part: string, fields: object = {}) =>
       }),
     )
 
-    const words = [
-      verb,
+    const argv = [
+      command,
       file,
       '--plain',
-      ...(verb === 'apply' ? ['--source', 'modules'] : []),
+      ...(command === 'apply' ? ['--source', 'modules'] : []),
       ...args,
     ]
 
-    const { exit, out, err } = await quorate(words, { state, cwd, prefix: inNetwork }).ended
-    console.log(`$ quorate ${verb} ${args.join(' ')}\n${out}${err}`)
-    return { exit, said: out + err }
+    const { exit, out, err } = await quorate(argv, { state, cwd, prefix: inNetwork }).ended
+    console.log(`$ quorate ${command} ${args.join(' ')}\n${out}${err}`)
+    return { exit, output: out + err }
   }
 
   const sh = async (script: string): Promise<string> => {
@@ -81,7 +81,7 @@ export const singleHost = (kernel: Kernel, part: string, fields: object = {}) =>
     return output.trim()
   }
 
-  // The network of the machine has no way to a Go proxy or to Debian, so the bundle is built
+  // The network of the machine has no route to a Go proxy or to Debian, so the bundle is built
   // outside of it.
   beforeAll(async () => {
     const build = ['bundle', 'build', '--with', part, '--source', 'modules', '--plain']
