@@ -1,8 +1,13 @@
 import type { Cluster, MachineSpec, Role } from '../src/model/cluster.js'
 
-export const machine = (name: string, last: number, zone: string, roles: Role[]): MachineSpec => ({
+export const machine = (
+  name: string,
+  lastOctet: number,
+  zone: string,
+  roles: Role[],
+): MachineSpec => ({
   name,
-  address: `10.99.0.${last}`,
+  address: `10.99.0.${lastOctet}`,
   zone,
   roles,
 })

@@ -20,7 +20,7 @@ it('every handler passes its error on, or uses fallBackTo or discardError of src
     (name) => name.endsWith('.ts') && !exempt.some((pattern) => pattern.test(name)),
   )
 
-  const silent = files.flatMap((file) => {
+  const violations = files.flatMap((file) => {
     const source = readFileSync(join(src, file), 'utf8')
     if (!/catch|\.then\(|'error'/.test(source)) return []
 
@@ -30,7 +30,7 @@ it('every handler passes its error on, or uses fallBackTo or discardError of src
   })
 
   expect(files).toContain('machine/ssh.ts')
-  expect(silent).toEqual([])
+  expect(violations).toEqual([])
 })
 
 it.each([

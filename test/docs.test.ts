@@ -23,14 +23,14 @@ const pages = [
     .map((name) => join('docs', name)),
 ].sort()
 
-const textOf = (page: string): string => readFileSync(join(root, page), 'utf8')
+const readPage = (page: string): string => readFileSync(join(root, page), 'utf8')
 
 const fences = /^ *```(\w*)\n([\s\S]*?)^ *```/gm
 
 /** The anchors of GitHub: lower case, without punctuation, with hyphens for spaces. */
-const anchorsOf = (page: string): string[] =>
+const listAnchors = (page: string): string[] =>
   [
-    ...textOf(page)
+    ...readPage(page)
       .replace(fences, '')
       .matchAll(/^#+ (.+)$/gm),
   ].map(([, title = '']) =>
@@ -41,9 +41,9 @@ const anchorsOf = (page: string): string[] =>
   )
 
 /** Links to files of this repository, relative to its root. */
-const linksOf = (page: string): { file: string; anchor: string }[] =>
+const listLinks = (page: string): { file: string; anchor: string }[] =>
   [
-    ...textOf(page)
+    ...readPage(page)
       .replace(fences, '')
       .matchAll(/\]\((?!\w+:)([^)#\s]*)#?([^)\s]*)\)/g),
   ].map(([, path = '', anchor = '']) => ({
@@ -53,10 +53,10 @@ const linksOf = (page: string): { file: string; anchor: string }[] =>
 
 describe('links', () => {
   it.each(pages)('of %s lead to files and headings that exist', (page) => {
-    const broken = linksOf(page).filter(
+    const broken = listLinks(page).filter(
       ({ file, anchor }) =>
         !existsSync(join(root, file)) ||
-        (anchor && isPage(file) && !anchorsOf(file).includes(anchor)),
+        (anchor && isPage(file) && !listAnchors(file).includes(anchor)),
     )
 
     expect(broken).toEqual([])
@@ -64,14 +64,14 @@ describe('links', () => {
 
   it('lead to every page', () => {
     const linked = new Set(
-      pages.flatMap((page) => linksOf(page).flatMap(({ file }) => (file === page ? [] : file))),
+      pages.flatMap((page) => listLinks(page).flatMap(({ file }) => (file === page ? [] : file))),
     )
     expect(pages.filter((page) => !linked.has(page) && page !== 'README.md')).toEqual([])
   })
 
   it('of the index lead to every page in docs/', () => {
     const index = 'docs/README.md'
-    const listed = linksOf(index).map(({ file }) => file)
+    const listed = listLinks(index).map(({ file }) => file)
     const expected = pages.filter((page) => page.startsWith('docs/') && page !== index)
 
     expect(expected.filter((page) => !listed.includes(page))).toEqual([])
@@ -79,12 +79,12 @@ describe('links', () => {
 })
 
 it('the README has at most 900 words', () => {
-  const words = textOf('README.md').trim().split(/\s+/)
+  const words = readPage('README.md').trim().split(/\s+/)
   expect(words.length).toBeLessThanOrEqual(900)
 })
 
 it('the changelog of each release after the first begins with what its next apply restarts', () => {
-  const sections = textOf('CHANGELOG.md').split(/^## /m).slice(1, -1)
+  const sections = readPage('CHANGELOG.md').split(/^## /m).slice(1, -1)
   const releases = sections.filter((section) => !section.startsWith('Unreleased'))
   expect(releases.length).toBeGreaterThan(0)
 
@@ -104,30 +104,32 @@ it('docs/reference/benchmarks.md shows the results in bench/results, in at most 
   expect({ stderr, status }).toEqual({ stderr: '', status: 0 })
 })
 
-const written = pages.filter((page) => !textOf(page).includes('<!-- Made by'))
+const handwrittenPages = pages.filter((page) => !readPage(page).includes('<!-- Made by'))
 /** The changelog also names what no longer exists. */
-const manual = written.filter((page) => page !== 'CHANGELOG.md')
+const manual = handwrittenPages.filter((page) => page !== 'CHANGELOG.md')
 
-const matchesIn = (text: string, pattern: RegExp): string[] => [
-  ...new Set([...text.matchAll(pattern)].map(([all, part]) => part ?? all)),
+const findMatches = (text: string, pattern: RegExp): string[] => [
+  ...new Set([...text.matchAll(pattern)].map(([match, part]) => part ?? match)),
 ]
 
-const proseOf = (page: string): string => textOf(page).replace(fences, '')
+const readProse = (page: string): string => readPage(page).replace(fences, '')
 
 describe('the manual', () => {
   it.each(manual)('describes the present in %s, without dates, goals and history', (page) => {
-    const diary =
+    const historyPattern =
       /\buntil now\b|\bgoal(?::| is| of)|\b20\d\d-\d\d-\d\d\b|\b\d+ [A-Z][a-z]+ 20\d\d\b|\bin a test\b/gi
-    expect(matchesIn(proseOf(page), diary)).toEqual([])
+    expect(findMatches(readProse(page), historyPattern)).toEqual([])
   })
 
   it.each(manual)('names only problem codes that exist in %s', (page) => {
-    expect(matchesIn(textOf(page), /\bQ\d{4}\b/g).filter((code) => !(code in codes))).toEqual([])
+    expect(findMatches(readPage(page), /\bQ\d{4}\b/g).filter((code) => !(code in codes))).toEqual(
+      [],
+    )
   })
 
   it.each(manual)('names only files of the repository that exist in %s', (page) => {
-    const paths = matchesIn(
-      proseOf(page),
+    const paths = findMatches(
+      readProse(page),
       /`((?:src|guest|test|bench|bundle|examples|scripts)\/[\w./-]*)[` ]/g,
     )
 
@@ -137,12 +139,13 @@ describe('the manual', () => {
   })
 
   it('has the figures of the benchmarks in the README', () => {
-    const quoted = matchesIn(textOf('README.md'), /^\|.*\| ([\d.]+) m?s \|$/gm)
-    const measured = matchesIn(textOf('docs/reference/benchmarks.md'), /\| (\d+(?:\.\d+)?)/g).map(
-      Number,
-    )
+    const quoted = findMatches(readPage('README.md'), /^\|.*\| ([\d.]+) m?s \|$/gm)
+    const measured = findMatches(
+      readPage('docs/reference/benchmarks.md'),
+      /\| (\d+(?:\.\d+)?)/g,
+    ).map(Number)
     const isMeasured = (figure: string) =>
-      measured.some((one) => one.toFixed(figure.split('.')[1]?.length ?? 0) === figure)
+      measured.some((value) => value.toFixed(figure.split('.')[1]?.length ?? 0) === figure)
 
     expect(quoted.length).toBeGreaterThan(0)
     expect(quoted.filter((figure) => !isMeasured(figure))).toEqual([])
@@ -150,7 +153,7 @@ describe('the manual', () => {
 
   it('has a cluster file in the README that loads without a warning', () => {
     const [, , text = ''] =
-      [...textOf('README.md').matchAll(fences)].find(([, language]) => language === 'yaml') ?? []
+      [...readPage('README.md').matchAll(fences)].find(([, language]) => language === 'yaml') ?? []
     expect(loadCluster(text, 'shop.yaml')).toMatchObject({
       cluster: { name: 'shop' },
       problems: [],
@@ -164,22 +167,22 @@ describe('the manual', () => {
       ),
     )
 
-    const units = matchesIn(
+    const units = findMatches(
       files.map(({ path }) => path).join('\n'),
       /\/(quorate-[\w-]+)\.(?:service|timer|socket)$/gm,
     )
-    const page = textOf('docs/explanation/why-this-shape.md')
+    const page = readPage('docs/explanation/why-this-shape.md')
 
     expect(units.length).toBeGreaterThan(5)
     expect(units.filter((unit) => !page.includes(`\`${unit}.`))).toEqual([])
   })
 
   it('explains every directory of the source and every dependency', () => {
-    const directories = readdirSync(join(root, 'src'), { withFileTypes: true }).flatMap((one) =>
-      one.isDirectory() ? one.name : [],
+    const directories = readdirSync(join(root, 'src'), { withFileTypes: true }).flatMap((entry) =>
+      entry.isDirectory() ? entry.name : [],
     )
-    const { dependencies, devDependencies } = JSON.parse(textOf('package.json'))
-    const page = textOf('docs/explanation/architecture.md')
+    const { dependencies, devDependencies } = JSON.parse(readPage('package.json'))
+    const page = readPage('docs/explanation/architecture.md')
 
     expect(directories.filter((name) => !page.includes(`\n| \`${name}\` |`))).toEqual([])
     expect(
@@ -191,15 +194,15 @@ describe('the manual', () => {
 })
 
 /** Splits a line as a shell does, up to a comment, a redirection or the next command. */
-const wordsOf = (line: string): string[] =>
+const splitArguments = (line: string): string[] =>
   [...line.replace(/ +(#|[<>|;)]|&&).*$/, '').matchAll(/"[^"]*"|'[^']*'|[^\s"']+/g)].map(([word]) =>
     word.replace(/^["']|["']$/g, ''),
   )
 
-const wrong = (line: string): string[] => {
+const findUsageErrors = (line: string): string[] => {
   try {
-    const [, ...words] = wordsOf(line)
-    const parsed = parseCommandLine(words, commands, groups)
+    const [, ...args] = splitArguments(line)
+    const parsed = parseCommandLine(args, commands, groups)
     if (parsed.kind === 'run') {
       validateCommandInput(parsed.spec, parsed)
       const index =
@@ -214,7 +217,7 @@ const wrong = (line: string): string[] => {
   }
 }
 
-/** In sentences of remedies, the name of quorate can also mean the program itself. */
+/** In a hint, "quorate" can also be the name of the tool instead of the start of a command. */
 const isProse = /^(command|on|that) /
 
 /**
@@ -222,22 +225,22 @@ const isProse = /^(command|on|that) /
  * machine add NAME=ADDRESS first". An argument is written in upper case, or has a character that
  * words do not have.
  */
-const commandsIn = (sentence: string): string[] =>
+const extractCommands = (sentence: string): string[] =>
   [...sentence.matchAll(/\bquorate (?=(.*))/g)].flatMap(([, rest = '']) => {
     if (isProse.test(rest)) return []
 
     const spec = commands.findLast(({ path }) => new RegExp(`^${path}\\b`).test(rest))
     const words = spec?.path.split(' ') ?? []
-    let takes = false
+    let expectsValue = false
 
     for (const word of rest.split(' ').slice(words.length)) {
       const bare = word.replace(/[.,;:)]+$/, '')
-      if (!takes && !/^-|[^a-z]/.test(bare)) break
+      if (!expectsValue && !/^-|[^a-z]/.test(bare)) break
 
       words.push(bare)
       if (bare !== word) break
 
-      takes =
+      expectsValue =
         bare === '--' ||
         spec?.flags?.some(
           (flag) => takesValue(flag) && [longFlag(flag), shortFlag(flag)].includes(bare),
@@ -259,7 +262,7 @@ const examples: Record<string, string> = {
   flags: '--back',
 }
 
-const filled = (text: string): string =>
+const fillPlaceholders = (text: string): string =>
   text
     .replace(/\{(\w+)\}/g, (_, name: string) => examples[name] ?? 'NAME')
     .replaceAll('quorate COMMAND ', 'quorate status ')
@@ -267,53 +270,57 @@ const filled = (text: string): string =>
 
 describe('command lines', () => {
   it.each(pages)('in %s are valid', (page) => {
-    const blocks = [...textOf(page).matchAll(fences)]
+    const blocks = [...readPage(page).matchAll(fences)]
       .filter(([, language]) => language === 'sh')
       .map(([, , text = '']) => text)
     const lines = blocks
       .flatMap((text) => text.replaceAll('\\\n', ' ').split('\n'))
       .map((line) => line.trim())
 
-    expect(lines.filter((line) => /^(\.\/)?quorate /.test(line)).flatMap(wrong)).toEqual([])
+    expect(lines.filter((line) => /^(\.\/)?quorate /.test(line)).flatMap(findUsageErrors)).toEqual(
+      [],
+    )
   })
 
   it.each(pages)('in sentences of %s are valid', (page) => {
-    const spans = textOf(page)
+    const spans = readPage(page)
       .replace(fences, '')
       .matchAll(/`((?:\.\/)?quorate [^`|]+)`/g)
-    const found = [...spans].flatMap(([, line = '']) =>
-      wrong(line.replace('VERSION', examples.to ?? '')),
+    const errors = [...spans].flatMap(([, line = '']) =>
+      findUsageErrors(line.replace('VERSION', examples.to ?? '')),
     )
 
     // A sentence about a command needs no arguments.
-    expect(found.filter((one) => !one.includes(' is missing'))).toEqual([])
+    expect(errors.filter((error) => !error.includes(' is missing'))).toEqual([])
   })
 
   it('in the examples of the help are valid', () => {
     const lines = commands.flatMap(({ examples }) => examples.map(({ run }) => run))
-    expect(lines.filter((line) => line.startsWith('quorate ')).flatMap(wrong)).toEqual([])
+    expect(lines.filter((line) => line.startsWith('quorate ')).flatMap(findUsageErrors)).toEqual([])
   })
 
-  it('in remedies of problems are valid', () => {
-    const found = Object.values(codes).flatMap(({ remedy }) => commandsIn(filled(remedy)))
-    expect(found.length).toBeGreaterThan(100)
-    expect(found.flatMap(wrong)).toEqual([])
+  it('in hints of problems are valid', () => {
+    const lines = Object.values(codes).flatMap(({ remedy }) =>
+      extractCommands(fillPlaceholders(remedy)),
+    )
+    expect(lines.length).toBeGreaterThan(100)
+    expect(lines.flatMap(findUsageErrors)).toEqual([])
   })
 
   it('in explanations of problems contain no placeholders, which only messages replace', () => {
-    const open = Object.values(codes).flatMap(
+    const unfilledLines = Object.values(codes).flatMap(
       ({ explain }) => fillGenericCommands(explain).match(/.*\{\w+\}.*/g) ?? [],
     )
-    expect(open).toEqual([])
+    expect(unfilledLines).toEqual([])
   })
 
   it('in explanations of problems are valid', () => {
     const lines = Object.values(codes).flatMap(({ explain }) =>
-      filled(explain)
+      fillPlaceholders(explain)
         .split('\n')
         .filter((line) => /^ +quorate /.test(line)),
     )
 
-    expect(lines.flatMap((line) => wrong(line.trim().replace(/ {2,}.*/, '')))).toEqual([])
+    expect(lines.flatMap((line) => findUsageErrors(line.trim().replace(/ {2,}.*/, '')))).toEqual([])
   })
 })

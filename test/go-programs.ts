@@ -5,7 +5,7 @@ import { runProcess } from '../src/machine/process.js'
 import { testCache } from './in-use/images.js'
 
 /**
- * Directory with programs by name, from their Go packages in one version. The first call on a
+ * Returns a directory with the binaries of these Go packages at one version. The first call on a
  * computer compiles them into the cache.
  */
 export const goPrograms = (
@@ -23,8 +23,8 @@ export const goPrograms = (
       await mkdir(module)
       await writeFile(join(module, 'go.mod'), 'module programs\n')
       await go('get', ...Object.values(packages).map((path) => `${path}@v${version}`))
-      for (const [program, path] of Object.entries(packages)) {
-        await go('build', '-mod=mod', '-trimpath', '-o', join(out, program), path)
+      for (const [binary, path] of Object.entries(packages)) {
+        await go('build', '-mod=mod', '-trimpath', '-o', join(out, binary), path)
       }
       await rm(module, { recursive: true })
     },

@@ -3,7 +3,7 @@ import { join, resolve } from 'node:path'
 import { expect, it } from 'vitest'
 
 const src = resolve(import.meta.dirname, '../src')
-const longest = 10
+const maxLines = 10
 
 const comment = /^\s*(\/\*\*|\* |\*\/|\/\/).*$/gm
 /**
@@ -15,32 +15,32 @@ const looksLikeScript = /^\s*(#!|set -e)|^\s*(fi|done|esac)\b|^use strict;/m
 
 /**
  * Finds scripts with more than ten lines in template strings. Short commands can be in the code;
- * programs belong in guest/, where shellcheck, perl and luac check them.
+ * longer scripts belong in guest/, where shellcheck, perl and luac check them.
  */
-const longScripts = (text: string): string[] =>
+const findLongScripts = (text: string): string[] =>
   [...text.replace(comment, '').matchAll(template)]
-    .filter(([, passed, body = '']) => passed !== undefined || looksLikeScript.test(body))
+    .filter(([, shCall, body = '']) => shCall !== undefined || looksLikeScript.test(body))
     .map(([, , body = '']) => body.trim())
-    .filter((body) => body.split('\n').length > longest)
+    .filter((body) => body.split('\n').length > maxLines)
 
 it('finds long scripts in template strings', () => {
-  const lines = 'echo\n'.repeat(longest + 1)
-  expect(longScripts(`const a = \`#!/bin/sh\n${lines}\``)).toHaveLength(1)
-  expect(longScripts(`const a = String.raw\`#!/usr/bin/perl\n${lines}\``)).toHaveLength(1)
+  const lines = 'echo\n'.repeat(maxLines + 1)
+  expect(findLongScripts(`const a = \`#!/bin/sh\n${lines}\``)).toHaveLength(1)
+  expect(findLongScripts(`const a = String.raw\`#!/usr/bin/perl\n${lines}\``)).toHaveLength(1)
   expect(
-    longScripts(`const a = \`\${b.map((c) => \`echo \${c}\`)}\nif true; then\n${lines}fi\``),
+    findLongScripts(`const a = \`\${b.map((c) => \`echo \${c}\`)}\nif true; then\n${lines}fi\``),
   ).toHaveLength(1)
-  expect(longScripts(`machine.sh(\`${lines}\`)`)).toHaveLength(1)
-  expect(longScripts(`const a = \`${lines}\``)).toHaveLength(0)
-  expect(longScripts('machine.sh(`set -e\nreboot`)')).toHaveLength(0)
+  expect(findLongScripts(`machine.sh(\`${lines}\`)`)).toHaveLength(1)
+  expect(findLongScripts(`const a = \`${lines}\``)).toHaveLength(0)
+  expect(findLongScripts('machine.sh(`set -e\nreboot`)')).toHaveLength(0)
 })
 
 /** Generated from the table of commands, for the user's shell. */
 const generated = ['cli/completion/bash.ts', 'cli/completion/zsh.ts']
 
 it('finds none outside of guest/', () => {
-  const found = readdirSync(src, { recursive: true, encoding: 'utf8' })
+  const violations = readdirSync(src, { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.ts') && !generated.includes(name))
-    .filter((name) => longScripts(readFileSync(join(src, name), 'utf8')).length > 0)
-  expect(found.sort()).toEqual([])
+    .filter((name) => findLongScripts(readFileSync(join(src, name), 'utf8')).length > 0)
+  expect(violations.sort()).toEqual([])
 })

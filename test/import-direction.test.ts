@@ -29,7 +29,7 @@ const ranks: readonly (readonly string[])[] = [
 /** Directories that can be used alone. They import only model/ and base/ of quorate. */
 const onlyModel = ['history']
 
-interface Arrow {
+interface ImportEdge {
   from: string
   to: string
   file: string
@@ -40,7 +40,7 @@ interface Arrow {
  * The parts of a feature have the names of the directories to whose rank they belong. The parts of
  * drill/ have ranks of their own.
  */
-const directoryOf = (file: string): string => {
+const getDirectory = (file: string): string => {
   const [first = ''] = relative(src, file)
     .replace(/^features\/[\w-]+\//, '')
     .replace(/^drill\/(?=(faults|history|probes|report)\/)/, '')
@@ -49,69 +49,71 @@ const directoryOf = (file: string): string => {
   return ['problems', 'settings'].includes(first) ? 'model' : first
 }
 
-const arrows = (): Arrow[] =>
+const listImportEdges = (): ImportEdge[] =>
   readdirSync(src, { recursive: true, encoding: 'utf8' })
     .filter((name) => /\.tsx?$/.test(name))
     .flatMap((name) => {
       const file = join(src, name)
       const text = readFileSync(file, 'utf8')
       return [...text.matchAll(/(?:from|import)\s*\(?\s*'(\.[^']*)'/g)].map((match) => ({
-        from: directoryOf(file),
-        to: directoryOf(resolve(dirname(file), match[1] ?? '')),
+        from: getDirectory(file),
+        to: getDirectory(resolve(dirname(file), match[1] ?? '')),
         file: name,
         line: text.slice(0, match.index).split('\n').length,
       }))
     })
     .filter(({ from, to }) => from !== to)
 
-const rankOf = (directory: string): number => ranks.findIndex((rank) => rank.includes(directory))
-const shown = ({ file, line, from, to }: Arrow) => `src/${file}:${line}: ${from} -> ${to}`
+const getRank = (directory: string): number => ranks.findIndex((rank) => rank.includes(directory))
+const formatEdge = ({ file, line, from, to }: ImportEdge) => `src/${file}:${line}: ${from} -> ${to}`
 
 describe('imports', () => {
-  const all = arrows()
+  const edges = listImportEdges()
 
-  it('are found', () => expect(all.length).toBeGreaterThan(20))
+  it('are found', () => expect(edges.length).toBeGreaterThan(20))
 
   it('come from directories that are listed here', () => {
-    const unknown = all
+    const unknown = edges
       .flatMap(({ from, to }) => [from, to])
-      .filter((directory) => rankOf(directory) < 0 && !onlyModel.includes(directory))
+      .filter((directory) => getRank(directory) < 0 && !onlyModel.includes(directory))
     expect([...new Set(unknown)]).toEqual([])
   })
 
   it('point one way', () => {
-    const back = all.filter(
+    const upwardEdges = edges.filter(
       ({ from, to }) =>
-        !onlyModel.includes(from) && !onlyModel.includes(to) && rankOf(to) < rankOf(from),
+        !onlyModel.includes(from) && !onlyModel.includes(to) && getRank(to) < getRank(from),
     )
 
-    expect(back.map(shown)).toEqual([])
+    expect(upwardEdges.map(formatEdge)).toEqual([])
   })
 
   it('have no cycle between directories of one rank', () => {
-    const next = new Map<string, Set<string>>()
-    for (const { from, to } of all) next.set(from, (next.get(from) ?? new Set()).add(to))
+    const dependencies = new Map<string, Set<string>>()
+    for (const { from, to } of edges)
+      dependencies.set(from, (dependencies.get(from) ?? new Set()).add(to))
 
-    const circles: string[] = []
+    const cycles: string[] = []
 
     const walk = (directory: string, path: readonly string[]): void => {
       if (path.includes(directory)) {
-        circles.push([...path.slice(path.indexOf(directory)), directory].join(' -> '))
+        cycles.push([...path.slice(path.indexOf(directory)), directory].join(' -> '))
         return
       }
 
-      for (const one of next.get(directory) ?? []) walk(one, [...path, directory])
+      for (const dependency of dependencies.get(directory) ?? [])
+        walk(dependency, [...path, directory])
     }
 
-    for (const directory of next.keys()) walk(directory, [])
-    expect([...new Set(circles)]).toEqual([])
+    for (const directory of dependencies.keys()) walk(directory, [])
+    expect([...new Set(cycles)]).toEqual([])
   })
 
   it('of history/ are only model/ and base/', () => {
     expect(
-      all
+      edges
         .filter(({ from, to }) => onlyModel.includes(from) && !['model', 'base'].includes(to))
-        .map(shown),
+        .map(formatEdge),
     ).toEqual([])
   })
 })

@@ -19,7 +19,7 @@ describe('the indexes in src/', () => {
     )
   })
 
-  it('leave the checks of a feature at the place that the list of checks gives them', () => {
+  it('leave the checks of a feature at the position that the list of checks gives them', () => {
     const areas = [...new Set(checks.map(({ id }) => id.split('/')[0]))]
     expect(areas.indexOf('hosted')).toBe(areas.indexOf('control-plane') + 1)
   })
@@ -34,7 +34,7 @@ describe('a new feature', () => {
     'features/motd/settings.ts': 'export const limit = 80\nexport const motdSettings = {}\n',
     'features/motd/config.ts': 'export const motdFits: Rule = () => []\n',
     'features/motd/observe/file.ts': 'export const motdParts = {}\n',
-    'features/motd/check.ts': 'export const motdChecks: readonly Claim[] = []\n',
+    'features/motd/check.ts': 'export const motdChecks: readonly Check[] = []\n',
     'features/motd/plan.ts':
       "phase(\n  'motd/write', 'has the message', nodes, [same('motd/misspelt')])\n",
   })
@@ -81,7 +81,7 @@ describe('a new feature', () => {
   it.each([
     ['problems', problems('Q4902 motd-differs').replace('motdCodes', 'texts'), 'NAMECodes'],
     ['settings', 'export const fields = {}\n', 'NAMESettings'],
-    ['check', 'export const shown = defineClaim({})\n', 'NAMEChecks'],
+    ['check', 'export const shown = defineCheck({})\n', 'NAMEChecks'],
   ])('is refused if its %s.ts has no export that an index would find', (part, text, message) => {
     expect(() => indexesOf({ [`features/motd/${part}.ts`]: text })).toThrow(message)
   })

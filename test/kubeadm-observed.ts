@@ -3,9 +3,12 @@ import { getTiming } from '../src/config/timing.js'
 import type { Cluster, MachineSpec } from '../src/model/cluster.js'
 import type { ObservedFinding, ObservedMachine } from '../src/model/observation.js'
 
-const built = defaultCluster()
+const baseCluster = defaultCluster()
 
-const programsOf = ({ roles }: MachineSpec, balancer: ObservedMachine): ObservedMachine =>
+const buildObservedMachine = (
+  { roles }: MachineSpec,
+  balancer: ObservedMachine,
+): ObservedMachine =>
   roles.includes('balancer')
     ? {
         proxy: {
@@ -24,48 +27,48 @@ const programsOf = ({ roles }: MachineSpec, balancer: ObservedMachine): Observed
       }
     : {}
 
-interface Differences {
+interface Overrides {
   findings?: ObservedFinding[]
-  /** Replaces programs of both balancers. */
+  /** Replaces components of both balancers. */
   balancer?: ObservedMachine
   noLogin?: string
   monitorGraceMs?: number
 }
 
 /**
- * The default cluster as if a guide had built it: haproxy needs 20 to 30 s to notice a silent API
- * server.
+ * The default cluster as if a guide had built it: haproxy needs 20 to 30 s to notice an
+ * unresponsive API server.
  */
 export const kubeadmObserved = ({
   findings = [],
   balancer = {},
   noLogin,
   monitorGraceMs = 50_000,
-}: Differences = {}): Cluster => {
-  const usual = getTiming(built)
+}: Overrides = {}): Cluster => {
+  const defaultTiming = getTiming(baseCluster)
   const backendCheck = {
-    ...usual.backendCheck,
+    ...defaultTiming.backendCheck,
     intervalMs: 10_000,
     fastIntervalMs: 10_000,
     timeoutMs: 5000,
     fall: 2,
   }
 
-  const machines = built.machines.map((machine) => [
+  const machines = baseCluster.machines.map((machine) => [
     machine.name,
-    machine.name === noLogin ? { noLogin: 'refused' } : programsOf(machine, balancer),
+    machine.name === noLogin ? { noLogin: 'refused' } : buildObservedMachine(machine, balancer),
   ])
 
   return {
-    ...built,
+    ...baseCluster,
     observed: {
       at: '2026-01-01T00:00:00Z',
       named: ['root@cp-1'],
       timing: {
-        ...usual,
+        ...defaultTiming,
         backendCheck,
-        node: { ...usual.node, monitorGraceMs, leaseDurationMs: 40_000 },
-        etcd: { ...usual.etcd, silentMs: 0 },
+        node: { ...defaultTiming.node, monitorGraceMs, leaseDurationMs: 40_000 },
+        etcd: { ...defaultTiming.etcd, silentMs: 0 },
       },
       machines: Object.fromEntries(machines),
       findings,

@@ -10,5 +10,5 @@ export const inPieces = (bytes, size) =>
     ),
   )
 
-export const through = (input, program, ...args) =>
-  execFileSync(program, args, { input, maxBuffer: 1 << 26 })
+export const through = (input, command, ...args) =>
+  execFileSync(command, args, { input, maxBuffer: 1 << 26 })

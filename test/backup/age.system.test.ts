@@ -11,21 +11,27 @@ import { chunk, inPieces, through } from './age-streams.js'
 const dir = mkdtempSync(join(tmpdir(), 'quorate-age-'))
 afterAll(() => rmSync(dir, { recursive: true, force: true }))
 
-const encrypted = async (plain) =>
+const encryptBuffer = async (plain) =>
   buffer(encrypt(inPieces(plain, 50_000), await (await createEncrypter({}, dir)).encrypter()))
 
-const decrypted = async (file, size = 77) =>
+const decryptBuffer = async (file, size = 77) =>
   buffer(decrypt(inPieces(file, size), await createDecrypter({}, dir)))
 
 it.each([0, 1, chunk - 1, chunk, chunk + 1, 2 * chunk, 300 * chunk + 5])(
-  '%i bytes pass to and from the program age',
+  '%i bytes are compatible with the age CLI in both directions',
   async (length) => {
     const plain = randomBytes(length)
     const { path, recipient } = await ensureLocalBackupKey(dir)
-    expect(through(await encrypted(plain), 'age', '--decrypt', '-i', path).equals(plain)).toBe(true)
+
+    expect(through(await encryptBuffer(plain), 'age', '--decrypt', '-i', path).equals(plain)).toBe(
+      true,
+    )
     expect(
       (
-        await decrypted(through(plain, 'age', '-r', recipient), length > 2 * chunk ? 1 << 20 : 77)
+        await decryptBuffer(
+          through(plain, 'age', '-r', recipient),
+          length > 2 * chunk ? 1 << 20 : 77,
+        )
       ).equals(plain),
     ).toBe(true)
   },

@@ -14,20 +14,22 @@ import { chunk, inPieces, through } from './age-streams.js'
 const dir = mkdtempSync(join(tmpdir(), 'quorate-age-'))
 afterAll(() => rmSync(dir, { recursive: true, force: true }))
 
-const encrypted = async (plain) =>
+const encryptBuffer = async (plain) =>
   buffer(encrypt(inPieces(plain, 50_000), await (await createEncrypter({}, dir)).encrypter()))
 
-const decrypted = async (file, size = 77) =>
+const decryptBuffer = async (file, size = 77) =>
   buffer(decrypt(inPieces(file, size), await createDecrypter({}, dir)))
 
-it('a file that lacks whole chunks at its end, or has more, is rejected', async () => {
-  const file = await encrypted(randomBytes(2 * chunk))
-  for (const changed of [
+it('rejects a file with missing or extra chunks at its end', async () => {
+  const file = await encryptBuffer(randomBytes(2 * chunk))
+  for (const tamperedFile of [
     file.subarray(0, -chunk - 16),
     file.subarray(0, -2 * chunk - 32),
     Buffer.concat([file, Buffer.alloc(16)]),
   ]) {
-    await expect(decrypted(changed, chunk)).rejects.toThrow('ends too early or was changed')
+    await expect(decryptBuffer(tamperedFile, chunk)).rejects.toThrow(
+      'ends too early or was changed',
+    )
   }
 })
 
@@ -48,8 +50,10 @@ it('text is compressed and random data is not, in one file that gzip and earlier
 
   // Earlier releases decrypt with the package, and decompress with one stream. A piece can end
   // exactly where a member ends.
-  const opened = Buffer.from(await (await createDecrypter({}, dir)).decrypt(await encrypted(file)))
-  for (const pieces of [inPieces(opened, chunk), Readable.from(members)]) {
+  const compressedFile = Buffer.from(
+    await (await createDecrypter({}, dir)).decrypt(await encryptBuffer(file)),
+  )
+  for (const pieces of [inPieces(compressedFile, chunk), Readable.from(members)]) {
     expect((await buffer(pieces.pipe(createGunzip()))).equals(plain)).toBe(true)
   }
 })

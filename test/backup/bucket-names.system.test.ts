@@ -8,7 +8,7 @@ import { runProcess } from '../../src/machine/process.js'
 import { guestFile } from '../../src/package.js'
 
 /** Lists two keys a page, like ListObjectsV2 of S3. */
-const listed = (keys: readonly string[], query: URLSearchParams): string => {
+const renderListPage = (keys: readonly string[], query: URLSearchParams): string => {
   const [prefix, after] = [
     query.get('prefix') ?? '',
     query.get('continuation-token') ?? query.get('start-after') ?? '',
@@ -16,23 +16,23 @@ const listed = (keys: readonly string[], query: URLSearchParams): string => {
   const isDirect = (key: string): boolean =>
     !query.has('delimiter') || !key.slice(prefix.length).includes('/')
 
-  const left = keys.filter((key) => key.startsWith(prefix) && isDirect(key) && key > after)
-  const page = left.slice(0, 2)
+  const remainingKeys = keys.filter((key) => key.startsWith(prefix) && isDirect(key) && key > after)
+  const page = remainingKeys.slice(0, 2)
   const next =
-    left.length > 2
+    remainingKeys.length > 2
       ? `<IsTruncated>true</IsTruncated><NextContinuationToken>${page[1]}</NextContinuationToken>`
       : ''
 
   return `<ListBucketResult>${page.map((key) => `<Contents><Key>${key}</Key></Contents>`).join('')}${next}</ListBucketResult>`
 }
 
-it('ends the list of backups in a bucket that also has directories with such names', async () => {
-  const own = ['prod-20261217T1', 'prod-20261218T1', 'prod-20261219T1']
-  const keys = [...own, 'prod-logs/a.gz', 'prod-logs/b.gz', 'prod-logs/c.gz']
+it('finishes listing backups in a bucket that has directories with the same prefix', async () => {
+  const backupNames = ['prod-20261217T1', 'prod-20261218T1', 'prod-20261219T1']
+  const keys = [...backupNames, 'prod-logs/a.gz', 'prod-logs/b.gz', 'prod-logs/c.gz']
   let requests = 0
   const server = createServer((request, response) => {
     response.statusCode = ++requests > 10 ? 403 : 200
-    response.end(listed(keys, new URL(request.url ?? '', 'http://s3').searchParams))
+    response.end(renderListPage(keys, new URL(request.url ?? '', 'http://s3').searchParams))
   })
 
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
@@ -53,5 +53,5 @@ it('ends the list of backups in a bucket that also has directories with such nam
     { allowFailure: true },
   )
 
-  expect(stdout + stderr).toBe(`${own.join('\n')}\n`)
+  expect(stdout + stderr).toBe(`${backupNames.join('\n')}\n`)
 })

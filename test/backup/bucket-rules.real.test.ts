@@ -16,7 +16,7 @@ import { backupServerFiles } from '../../src/pki/backup-server.js'
 import { demo } from '../demo.js'
 import { S3Server, s3Program } from './support/s3-server.js'
 
-const program = s3Program()
+const binary = s3Program()
 const content = randomBytes(11 * 1024 ** 2)
 const token = 'temporary/token+='
 
@@ -24,13 +24,13 @@ const token = 'temporary/token+='
  * Rules in the API reference of Amazon S3 that the real server of these tests does not enforce.
  * Returns the one that a request breaks.
  */
-const brokenRule = ({ method, url, headers }, body, wantsToken) => {
+const findViolation = ({ method, url, headers }, body, requiresToken) => {
   const signed = /SignedHeaders=([^,]*)/.exec(headers.authorization ?? '')?.[1].split(';') ?? []
   const unsigned = Object.keys(headers).find(
     (name) => /^(host|x-amz-.*|content-md5)$/.test(name) && !signed.includes(name),
   )
   if (unsigned) return `${unsigned} is not signed`
-  if (headers['x-amz-security-token'] !== (wantsToken ? token : undefined)) {
+  if (headers['x-amz-security-token'] !== (requiresToken ? token : undefined)) {
     return 'the session token is wrong'
   }
   if (headers['x-amz-content-sha256'] !== createHash('sha256').update(body).digest('hex')) {
@@ -52,24 +52,24 @@ const brokenRule = ({ method, url, headers }, body, wantsToken) => {
   return undefined
 }
 
-const listening = (server) =>
+const listen = (server) =>
   new Promise((resolve) => server.listen(0, '127.0.0.1', () => resolve(server.address().port)))
 
-describe.skipIf(!program)(
+describe.skipIf(!binary)(
   'a real server behind the rules of Amazon S3, which needs a TLS server name',
   () => {
     let server: S3Server
-    let [front, proxy, endpoint, proxyUrl] = []
-    let wantsToken = false
+    let [frontend, proxy, endpoint, proxyUrl] = []
+    let requiresToken = false
     const tunnels: string[] = []
 
     /**
      * The real server has no temporary credentials. So a request whose token was correct and signed
      * gets a new signature.
      */
-    const withoutToken = async ({ method, url, headers: given }) => {
+    const withoutToken = async ({ method, url, headers: originalHeaders }) => {
       const { accessKeyId, secretAccessKey } = server
-      const headers = { 'x-amz-content-sha256': given['x-amz-content-sha256'] }
+      const headers = { 'x-amz-content-sha256': originalHeaders['x-amz-content-sha256'] }
       const signed = await new AwsV4Signer({
         method,
         url: endpoint + url,
@@ -79,45 +79,49 @@ describe.skipIf(!program)(
         secretAccessKey,
       }).sign()
 
-      return { ...Object.fromEntries(signed.headers), host: given.host }
+      return { ...Object.fromEntries(signed.headers), host: originalHeaders.host }
     }
 
     beforeAll(async () => {
-      server = await S3Server.start(program ?? '')
-      const named = createSecureContext(await server.authority.leaf('s3', { dns: ['localhost'] }))
+      server = await S3Server.start(binary ?? '')
+      const secureContext = createSecureContext(
+        await server.issuer.leaf('s3', { dns: ['localhost'] }),
+      )
 
       // Without a name, there is no certificate.
-      front = createServer(
-        { SNICallback: (_, done) => done(null, named) },
-        async (asked, response) => {
-          const body = await buffer(asked)
-          const broken = brokenRule(asked, body, wantsToken)
-          if (broken) {
-            return response.writeHead(400).end(`<Error><Message>${broken}</Message></Error>`)
+      frontend = createServer(
+        { SNICallback: (_, done) => done(null, secureContext) },
+        async (incoming, response) => {
+          const body = await buffer(incoming)
+          const violation = findViolation(incoming, body, requiresToken)
+          if (violation) {
+            return response.writeHead(400).end(`<Error><Message>${violation}</Message></Error>`)
           }
 
-          const { expect: _, ...given } = asked.headers
-          const headers = wantsToken ? await withoutToken(asked) : given
+          const { expect: _, ...originalHeaders } = incoming.headers
+          const headers = requiresToken ? await withoutToken(incoming) : originalHeaders
           const { port } = new URL(server.endpoint)
 
-          const passed = {
+          const upstreamOptions = {
             host: '127.0.0.1',
             port,
-            path: asked.url,
-            method: asked.method,
+            path: incoming.url,
+            method: incoming.method,
             headers,
-            ca: server.authority.ca,
+            ca: server.issuer.ca,
           }
 
-          request(passed, (answer) =>
-            answer.pipe(response.writeHead(answer.statusCode, answer.headers)),
+          request(upstreamOptions, (upstreamResponse) =>
+            upstreamResponse.pipe(
+              response.writeHead(upstreamResponse.statusCode, upstreamResponse.headers),
+            ),
           )
             .on('error', () => response.writeHead(503).end())
             .end(body)
         },
       )
 
-      const port = await listening(front)
+      const port = await listen(frontend)
       endpoint = `https://localhost:${port}`
       proxy = createProxy().on('connect', ({ url, headers }, socket) => {
         socket.on('error', () => socket.destroy())
@@ -126,29 +130,30 @@ describe.skipIf(!program)(
         }
 
         tunnels.push(url)
-        const next = connect(port, '127.0.0.1', () =>
-          socket.write('HTTP/1.1 200 OK\r\n\r\n', () => socket.pipe(next).pipe(socket)),
+        const upstream = connect(port, '127.0.0.1', () =>
+          socket.write('HTTP/1.1 200 OK\r\n\r\n', () => socket.pipe(upstream).pipe(socket)),
         )
-        next.on('error', () => socket.destroy())
+        upstream.on('error', () => socket.destroy())
       })
 
-      proxyUrl = `http://ann:p%40ss@127.0.0.1:${await listening(proxy)}`
+      proxyUrl = `http://ann:p%40ss@127.0.0.1:${await listen(proxy)}`
     })
 
     afterEach(() => {
       vi.unstubAllEnvs()
-      wantsToken = false
+      requiresToken = false
       tunnels.length = 0
     })
 
     afterAll(async () => {
-      for (const one of [front, proxy]) one.close().closeAllConnections()
+      for (const listener of [frontend, proxy]) listener.close().closeAllConnections()
       await server.stop()
     })
-    const stored = (name) => readFile(join(server.directory, 'data', server.bucket, 'prod', name))
+    const readStoredFile = (name) =>
+      readFile(join(server.directory, 'data', server.bucket, 'prod', name))
 
-    const settings = (more) => {
-      const own = {
+    const stubEnvironment = (overrides) => {
+      const baseEnv = {
         https_proxy: '',
         HTTPS_PROXY: '',
         no_proxy: '',
@@ -157,41 +162,42 @@ describe.skipIf(!program)(
         AWS_ENDPOINT_URL: endpoint,
       }
 
-      for (const [name, value] of Object.entries({ ...own, ...more })) vi.stubEnv(name, value)
+      for (const [name, value] of Object.entries({ ...baseEnv, ...overrides }))
+        vi.stubEnv(name, value)
     }
 
-    const fromThisComputer = async (name, more) => {
-      settings(more)
-      const place = openBackupLocation('s3://backups/prod')
-      await place.prepare()
-      await place.write(name, Readable.from([content]))
+    const roundTripLocally = async (name, overrides) => {
+      stubEnvironment(overrides)
+      const location = openBackupLocation('s3://backups/prod')
+      await location.prepare()
+      await location.write(name, Readable.from([content]))
 
-      expect((await buffer(place.read(name))).equals(content)).toBe(true)
+      expect((await buffer(location.read(name))).equals(content)).toBe(true)
 
-      await place.remove(name)
+      await location.remove(name)
     }
 
-    const fromControlPlane = async (name, more) => {
-      settings({})
+    const roundTripFromControlPlane = async (name, overrides) => {
+      stubEnvironment({})
       const [credentialsFile, script, config, file] = ['credentials', 'script', 'config', name].map(
-        (one) => join(server.directory, one),
+        (fileName) => join(server.directory, fileName),
       )
 
       const profile = {
         aws_access_key_id: server.accessKeyId,
         aws_secret_access_key: server.secretAccessKey,
         endpoint_url: endpoint,
-        ...more,
+        ...overrides,
       }
 
       const lines = Object.entries(profile).map((pair) => pair.join(' = '))
       await writeFile(credentialsFile, `[default]\n${lines.join('\n')}\n`)
 
-      const [made] = await backupServerFiles({
+      const [serverFile] = await backupServerFiles({
         ...demo,
         backup: { folder: 's3://backups/prod', credentialsFile },
       })
-      await writeFile(config, `${made.content}cacert = "${server.authorityFile}"\n`)
+      await writeFile(config, `${serverFile.content}cacert = "${server.caFile}"\n`)
       await writeFile(file, content)
 
       const run = async (...args) =>
@@ -214,39 +220,39 @@ describe.skipIf(!program)(
         )
         await run('put', file)
 
-        expect((await stored(name)).equals(content)).toBe(true)
+        expect((await readStoredFile(name)).equals(content)).toBe(true)
         expect(await run('names', name)).toBe(`${name}\n`)
 
         await run('delete', name)
       }
     }
 
-    it('is used from this computer', () => fromThisComputer('a space.age', {}))
-    it('is used from a control plane', () => fromControlPlane('plain.age', {}))
+    it('is used from this computer', () => roundTripLocally('a space.age', {}))
+    it('is used from a control plane', () => roundTripFromControlPlane('plain.age', {}))
 
     it('accepts temporary credentials from both', async () => {
-      wantsToken = true
-      await fromThisComputer('token.age', { AWS_SESSION_TOKEN: token })
-      await fromControlPlane('token.age', { aws_session_token: token })
+      requiresToken = true
+      await roundTripLocally('token.age', { AWS_SESSION_TOKEN: token })
+      await roundTripFromControlPlane('token.age', { aws_session_token: token })
     })
 
     it('is reached through a proxy from both', async () => {
-      await fromThisComputer('proxy.age', { HTTPS_PROXY: proxyUrl })
+      await roundTripLocally('proxy.age', { HTTPS_PROXY: proxyUrl })
       expect(new Set(tunnels.splice(0))).toEqual(new Set([new URL(endpoint).host]))
 
-      await fromThisComputer('proxy.age', {
+      await roundTripLocally('proxy.age', {
         HTTPS_PROXY: proxyUrl,
         NO_PROXY: 'example.org,localhost',
       })
 
       expect(tunnels).toEqual([])
 
-      await fromControlPlane('proxy.age', { https_proxy: proxyUrl })
+      await roundTripFromControlPlane('proxy.age', { https_proxy: proxyUrl })
       expect(new Set(tunnels)).toEqual(new Set([new URL(endpoint).host]))
     })
 
     it('names a proxy that refuses, without its password', async () => {
-      settings({ HTTPS_PROXY: proxyUrl.replace('p%40ss', 'wrong') })
+      stubEnvironment({ HTTPS_PROXY: proxyUrl.replace('p%40ss', 'wrong') })
       const reason = expect.stringMatching(
         /^the proxy 127.0.0.1:\d+: 407 Proxy Authentication Required$/,
       )

@@ -15,23 +15,23 @@ import { demo } from '../demo.js'
 import { endChild } from '../end-child.js'
 import { S3Server, s3Program } from './support/s3-server.js'
 
-const program = s3Program()
+const binary = s3Program()
 const mebibyte = 1024 ** 2
 const content = randomBytes(20 * mebibyte + 7)
 
-/** In pieces that do not fit the parts of an upload. */
-async function* pieces(): AsyncGenerator<Uint8Array> {
-  for (let at = 0; at < content.length; at += 3 * mebibyte + 1) {
-    yield content.subarray(at, at + 3 * mebibyte + 1)
+/** Yields the content in pieces that do not align with the parts of an upload. */
+async function* streamContent(): AsyncGenerator<Uint8Array> {
+  for (let offset = 0; offset < content.length; offset += 3 * mebibyte + 1) {
+    yield content.subarray(offset, offset + 3 * mebibyte + 1)
   }
 }
 
-describe.skipIf(!program)('a bucket on a real server', () => {
+describe.skipIf(!binary)('a bucket on a real server', () => {
   let server: S3Server
-  let stored = ''
+  let storageDir = ''
   beforeAll(async () => {
-    server = await S3Server.start(program ?? '')
-    stored = join(server.directory, 'data', server.bucket, 'prod')
+    server = await S3Server.start(binary ?? '')
+    storageDir = join(server.directory, 'data', server.bucket, 'prod')
   })
   afterAll(() => server.stop())
   beforeEach(() => {
@@ -39,9 +39,9 @@ describe.skipIf(!program)('a bucket on a real server', () => {
     server.cut = { afterBytes: 0, times: 0 }
   })
 
-  const place = (directory = 's3://backups/prod') => openBackupLocation(directory)
+  const openLocation = (directory = 's3://backups/prod') => openBackupLocation(directory)
 
-  const messageOf = async (work: Promise<unknown>): Promise<string> => {
+  const describeFailure = async (work: Promise<unknown>): Promise<string> => {
     const { code, data } = await work.then(
       () => ({ code: 'no error', data: {} }),
       (error) => error.problem ?? { code: String(error), data: {} },
@@ -55,26 +55,26 @@ describe.skipIf(!program)('a bucket on a real server', () => {
     return work(client).finally(() => client.close())
   }
 
-  const uploads = async (): Promise<string[]> =>
+  const listUploads = async (): Promise<string[]> =>
     (await withClient((client) => client.uploads('prod/')))
       .map(({ key }) => key.replace('prod/', ''))
       .sort()
 
   /** Begins an upload. Call the returned function to end it. */
-  const unfinished = async (name: string): Promise<() => Promise<void>> => {
-    let [end, begun] = [(): void => {}, (): void => {}]
+  const startUpload = async (name: string): Promise<() => Promise<void>> => {
+    let [end, markStarted] = [(): void => {}, (): void => {}]
     const [ended, hasBegun] = [
       new Promise<void>((resolve) => (end = resolve)),
-      new Promise<void>((resolve) => (begun = resolve)),
+      new Promise<void>((resolve) => (markStarted = resolve)),
     ]
 
     // biome-ignore lint/correctness/useYield: it ends without a part.
-    async function* nothing(): AsyncGenerator<Uint8Array> {
-      begun()
+    async function* emptyBody(): AsyncGenerator<Uint8Array> {
+      markStarted()
       await ended
     }
 
-    const upload = withClient((client) => client.upload(`prod/${name}`, nothing())).catch(
+    const upload = withClient((client) => client.upload(`prod/${name}`, emptyBody())).catch(
       () => undefined,
     )
     await hasBegun
@@ -85,66 +85,68 @@ describe.skipIf(!program)('a bucket on a real server', () => {
     }
   }
 
-  /** The server shows the time of an upload's directory as its begin. */
-  const makeOld = async (): Promise<void> => {
-    const begun = join(server.directory, 'data', server.bucket, '.sgwtmp')
+  /** The server reports the modification time of an upload's directory as its start time. */
+  const backdateUploads = async (): Promise<void> => {
+    const uploadsDir = join(server.directory, 'data', server.bucket, '.sgwtmp')
     const weekAgo = Date.now() / 1000 - 7 * 86_400
-    for (const name of await readdir(begun, { recursive: true })) {
-      await utimes(join(begun, name), weekAgo, weekAgo)
+    for (const name of await readdir(uploadsDir, { recursive: true })) {
+      await utimes(join(uploadsDir, name), weekAgo, weekAgo)
     }
   }
 
   it('keeps a backup that was uploaded in parts', async () => {
-    expect(await place().list()).toEqual([])
-    expect(await place().write('one.age', pieces())).toBe(content.length)
-    expect(await place('s3://backups/prod/').list()).toEqual([
+    expect(await openLocation().list()).toEqual([])
+    expect(await openLocation().write('one.age', streamContent())).toBe(content.length)
+    expect(await openLocation('s3://backups/prod/').list()).toEqual([
       { name: 'one.age', bytes: content.length },
     ])
 
-    const read: Uint8Array[] = []
-    for await (const part of place().read('one.age')) read.push(part)
-    expect(Buffer.concat(read).equals(content)).toBe(true)
+    const parts: Uint8Array[] = []
+    for await (const part of openLocation().read('one.age')) parts.push(part)
+    expect(Buffer.concat(parts).equals(content)).toBe(true)
 
-    await place().remove('one.age')
-    expect(await place().list()).toEqual([])
+    await openLocation().remove('one.age')
+    expect(await openLocation().list()).toEqual([])
   })
 
-  it('continues after a cut connection, and has no part of a backup that failed', async () => {
+  it('retries after a dropped connection, and leaves no partial backup after a failure', async () => {
     // While the first connection is established.
     server.cut = { afterBytes: 1, times: 1 }
-    expect(await place().list()).toEqual([])
+    expect(await openLocation().list()).toEqual([])
 
     server.cut = { afterBytes: 5 * mebibyte, times: 1 }
-    expect(await place().write('two.age', pieces())).toBe(content.length)
+    expect(await openLocation().write('two.age', streamContent())).toBe(content.length)
 
-    await place().remove('two.age')
+    await openLocation().remove('two.age')
     server.cut = { afterBytes: 5 * mebibyte, times: 100 }
-    expect(await messageOf(place().write('three.age', pieces()))).toMatch(
+    expect(await describeFailure(openLocation().write('three.age', streamContent()))).toMatch(
       new RegExp(`^${problemCodes['backup-bucket-unusable']} connection `),
     )
-    expect(await place().list()).toEqual([])
+    expect(await openLocation().list()).toEqual([])
   })
 
   it('names the reason if it cannot be used', async () => {
     const code = problemCodes['backup-bucket-unusable']
-    expect(await messageOf(place('s3://other/prod').prepare())).toBe(
+    expect(await describeFailure(openLocation('s3://other/prod').prepare())).toBe(
       `${code} The specified bucket does not exist`,
     )
 
     process.env.AWS_SECRET_ACCESS_KEY = 'wrong'
-    expect(await messageOf(place().prepare())).toMatch(
+    expect(await describeFailure(openLocation().prepare())).toMatch(
       /request signature we calculated does not match/,
     )
 
     process.env.AWS_ACCESS_KEY_ID = 'stranger'
-    expect(await messageOf(place().prepare())).toMatch(/access key/)
+    expect(await describeFailure(openLocation().prepare())).toMatch(/access key/)
 
     process.env.AWS_CA_BUNDLE = '/etc/ssl/certs/ca-certificates.crt'
-    expect(await messageOf(place().prepare())).toMatch(/certificate/)
+    expect(await describeFailure(openLocation().prepare())).toMatch(/certificate/)
 
     delete process.env.AWS_ACCESS_KEY_ID
     process.env.AWS_SHARED_CREDENTIALS_FILE = '/nowhere'
-    expect(await messageOf(place().prepare())).toContain('no credentials: set AWS_ACCESS_KEY_ID')
+    expect(await describeFailure(openLocation().prepare())).toContain(
+      'no credentials: set AWS_ACCESS_KEY_ID',
+    )
 
     delete process.env.AWS_SHARED_CREDENTIALS_FILE
   })
@@ -155,7 +157,7 @@ describe.skipIf(!program)('a bucket on a real server', () => {
       aws_access_key_id: server.accessKeyId,
       aws_secret_access_key: server.secretAccessKey,
     }
-    const settings = { ...profile, endpoint_url: server.endpoint, ca_bundle: server.authorityFile }
+    const settings = { ...profile, endpoint_url: server.endpoint, ca_bundle: server.caFile }
 
     const write = (values: Record<string, string>): Promise<void> =>
       writeFile(
@@ -185,7 +187,7 @@ describe.skipIf(!program)('a bucket on a real server', () => {
       const files = await backupServerFiles(cluster)
       expect(files[0]).toMatchObject({ path: '/etc/quorate/backup-server', mode: 0o600 })
 
-      const ca = `cacert = "${server.authorityFile}"`
+      const ca = `cacert = "${server.caFile}"`
       await writeFile(config, String(files[0]?.content).replace(/cacert = .*/, ca))
 
       const environment = [`FOLDER=${backup.folder}`, `SERVER=${config}`]
@@ -201,56 +203,56 @@ describe.skipIf(!program)('a bucket on a real server', () => {
     expect(await run('put', file)).toBe('')
 
     const isStored = async (): Promise<boolean> =>
-      (await readFile(join(stored, basename(file)))).equals(content)
+      (await readFile(join(storageDir, basename(file)))).equals(content)
 
     expect(await isStored()).toBe(true)
 
     // In three parts. One of them is sent again.
-    await rm(join(stored, basename(file)))
+    await rm(join(storageDir, basename(file)))
     await writeFile(script, text.replace('part=$((64 * 1048576))', 'part=$((8 * 1048576))'))
     server.cut = { afterBytes: 5 * mebibyte, times: 1 }
     expect(await run('put', file)).toBe('')
     expect([server.cut.times, await isStored()]).toEqual([0, true])
 
-    await rm(join(stored, basename(file)))
+    await rm(join(storageDir, basename(file)))
     server.cut = { afterBytes: 5 * mebibyte, times: 100 }
     expect(await run('put', file)).toMatch(/^https:\/\/127.0.0.1:\d+: \w+/)
 
     server.cut = { afterBytes: 0, times: 0 }
-    expect([await readdir(stored), await uploads()]).toEqual([[], []])
+    expect([await readdir(storageDir), await listUploads()]).toEqual([[], []])
     expect((await readdir(server.directory)).filter((name) => name.includes('.part'))).toEqual([])
 
     // Left by machines that were killed a week ago, and one that is still running.
-    const [killed, running] = [
+    const [abandonedName, activeName] = [
       'prod-20261210T101502Z-1a2b3c4d.tar.gz.age',
       'prod-20261217T101501Z-1a2b3c4d.tar.gz.age',
     ]
-    const ends = [
-      await unfinished(killed),
-      await unfinished('prod-20261210T101502Z-deadbeef.tar.gz.age'),
+    const finishers = [
+      await startUpload(abandonedName),
+      await startUpload('prod-20261210T101502Z-deadbeef.tar.gz.age'),
     ]
 
-    await makeOld()
-    ends.push(await unfinished(running))
+    await backdateUploads()
+    finishers.push(await startUpload(activeName))
     expect(await run('put', file)).toBe('')
-    expect(await uploads()).toEqual(['prod-20261210T101502Z-deadbeef.tar.gz.age', running])
+    expect(await listUploads()).toEqual(['prod-20261210T101502Z-deadbeef.tar.gz.age', activeName])
 
-    await place().prepare()
-    expect(await uploads()).toEqual([running])
+    await openLocation().prepare()
+    expect(await listUploads()).toEqual([activeName])
 
-    for (const end of ends) await end()
+    for (const end of finishers) await end()
     // More than one page of names.
-    await mkdir(stored, { recursive: true })
+    await mkdir(storageDir, { recursive: true })
     await Promise.all(
-      Array.from({ length: 1100 }, (_, i) => writeFile(join(stored, `prod-${2000 + i}`), '')),
+      Array.from({ length: 1100 }, (_, i) => writeFile(join(storageDir, `prod-${2000 + i}`), '')),
     )
 
     const names = (await run('names', 'prod-')).trim().split('\n')
     expect(names).toHaveLength(1101)
-    expect(names).toEqual((await readdir(stored)).sort())
-    expect(await place().list()).toHaveLength(1101)
+    expect(names).toEqual((await readdir(storageDir)).sort())
+    expect(await openLocation().list()).toHaveLength(1101)
     expect(await run('delete', 'prod-2000')).toBe('')
-    expect(await readdir(stored)).not.toContain('prod-2000')
+    expect(await readdir(storageDir)).not.toContain('prod-2000')
 
     await write({ ...settings, aws_secret_access_key: 'wrong' })
     expect(await run('names', 'prod-')).toMatch(/request signature we calculated does not match/)

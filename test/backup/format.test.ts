@@ -49,10 +49,13 @@ const manifest: Manifest = {
 
 const name = backupName(manifest)
 
-const make = async (as = manifest, keys = {}): Promise<Buffer> => {
-  const place = openBackupLocation(dir)
+const createBackup = async (backupManifest = manifest, keys = {}): Promise<Buffer> => {
+  const location = openBackupLocation(dir)
   const { encrypter } = await createEncrypter(keys, dir)
-  const bytes = await place.write(name, await packBackup(as, texts, snapshotPath, encrypter))
+  const bytes = await location.write(
+    name,
+    await packBackup(backupManifest, texts, snapshotPath, encrypter),
+  )
   const file = readFileSync(join(dir, name))
 
   expect(file.length).toBe(bytes)
@@ -72,7 +75,7 @@ const open = async (
   })
 }
 
-const codeOf = (work: Promise<unknown>): Promise<string> =>
+const getErrorCode = (work: Promise<unknown>): Promise<string> =>
   work.then(
     () => 'no error',
     (error: ProblemError) => error.problem?.code ?? String(error),
@@ -80,9 +83,10 @@ const codeOf = (work: Promise<unknown>): Promise<string> =>
 
 describe('a backup', () => {
   it('can be restored completely with the key of this computer', async () => {
-    const { texts: found, manifest: described } = await open(await make())
-    expect(described).toEqual(manifest)
-    expect(found).toMatchObject(texts)
+    const { texts: unpackedTexts, manifest: unpackedManifest } = await open(await createBackup())
+
+    expect(unpackedManifest).toEqual(manifest)
+    expect(unpackedTexts).toMatchObject(texts)
     expect(readFileSync(join(dir, 'out.db')).equals(snapshot)).toBe(true)
     expect(await openBackupLocation(dir).list()).toContainEqual({
       name,
@@ -91,45 +95,50 @@ describe('a backup', () => {
   })
 
   it('is rejected if it is truncated, changed or does not match its manifest', async () => {
-    const file = await make()
-    const damaged = problemCodes['backup-damaged']
+    const file = await createBackup()
+    const damagedCode = problemCodes['backup-damaged']
     for (const length of [0, 100, 70_000, file.length - 1]) {
-      expect(await codeOf(open(file.subarray(0, length))), `${length}`).toBe(damaged)
+      expect(await getErrorCode(open(file.subarray(0, length))), `${length}`).toBe(damagedCode)
     }
 
     const flipped = Buffer.from(file)
     flipped[file.length >> 1] = (flipped[file.length >> 1] ?? 0) ^ 1
-    expect(await codeOf(open(flipped))).toBe(damaged)
+    expect(await getErrorCode(open(flipped))).toBe(damagedCode)
 
-    const other = {
+    const wrongDigest = {
       ...manifest,
       files: { ...manifest.files, 'applied.json': { bytes: 16, sha256: 'other' } },
     }
 
-    expect(await codeOf(open(await make(other)))).toBe(damaged)
+    expect(await getErrorCode(open(await createBackup(wrongDigest)))).toBe(damagedCode)
 
-    const more = { ...manifest, files: { ...manifest.files, 'sa.key': { bytes: 1, sha256: 'x' } } }
-    expect(await codeOf(open(await make(more)))).toBe(damaged)
-    expect(await codeOf(open(await make({ ...manifest, v: 2 as 1 })))).toBe(
+    const extraFile = {
+      ...manifest,
+      files: { ...manifest.files, 'sa.key': { bytes: 1, sha256: 'x' } },
+    }
+    expect(await getErrorCode(open(await createBackup(extraFile)))).toBe(damagedCode)
+    expect(await getErrorCode(open(await createBackup({ ...manifest, v: 2 as 1 })))).toBe(
       problemCodes['backup-too-new'],
     )
   })
 
-  it('is not called damaged if the disk of this computer is full, or if the connection to it breaks', async () => {
-    const file = await make()
-    const unusable = problemCodes['backup-place-unusable']
-    expect(await codeOf(open(file, {}, '/dev/full'))).toBe(unusable)
+  it('is not reported as damaged if the local disk is full or the connection breaks', async () => {
+    const file = await createBackup()
+    const unusableCode = problemCodes['backup-place-unusable']
+    expect(await getErrorCode(open(file, {}, '/dev/full'))).toBe(unusableCode)
 
     for (const length of [100, file.length >> 1]) {
-      async function* broken(): AsyncGenerator<Uint8Array> {
+      async function* interruptedStream(): AsyncGenerator<Uint8Array> {
         yield file.subarray(0, length)
         throw problemError('backup-place-unusable')
       }
 
       expect(
-        await codeOf(unpackBackup(broken(), await createDecrypter({}, dir), { name })),
+        await getErrorCode(
+          unpackBackup(interruptedStream(), await createDecrypter({}, dir), { name }),
+        ),
         `${length}`,
-      ).toBe(unusable)
+      ).toBe(unusableCode)
     }
   })
 
@@ -141,35 +150,38 @@ describe('a backup', () => {
     // The default makes guessing expensive, and this test slow. The file contains the value that
     // was used.
     const { setPassphrase } = Encrypter.prototype
-    const cheap = vi.spyOn(Encrypter.prototype, 'setPassphrase').mockImplementation(function (
-      this: Encrypter,
-      passphrase,
-    ) {
-      setPassphrase.call(this, passphrase)
-      this.setScryptWorkFactor(10)
-    })
+    const passphraseSpy = vi
+      .spyOn(Encrypter.prototype, 'setPassphrase')
+      .mockImplementation(function (this: Encrypter, passphrase) {
+        setPassphrase.call(this, passphrase)
+        this.setScryptWorkFactor(10)
+      })
 
-    const file = await make(manifest, { passphraseFile: right }).finally(() => cheap.mockRestore())
+    const file = await createBackup(manifest, { passphraseFile: right }).finally(() =>
+      passphraseSpy.mockRestore(),
+    )
     expect((await open(file, { passphraseFile: right })).manifest.cluster).toBe('prod')
-    expect(await codeOf(open(file, { passphraseFile: wrong }))).toBe(
+    expect(await getErrorCode(open(file, { passphraseFile: wrong }))).toBe(
       problemCodes['backup-key-wrong'],
     )
-    expect(await codeOf(make(manifest, { recipients: ['age1nonsense'] }))).toBe(
+    expect(await getErrorCode(createBackup(manifest, { recipients: ['age1nonsense'] }))).toBe(
       problemCodes['backup-key-unusable'],
     )
   })
 
-  it('deletes what killed computers left in a directory, but nothing that may still be written', async () => {
+  it('deletes abandoned temporary files, but none that may still be in use', async () => {
     const [old, running, other] = [
       `${name}.new-12-abcdef01`,
       `${name}.new-13-abcdef01`,
       'notes.new-12-abcdef01',
     ]
 
-    for (const one of [old, running, other]) writeFileSync(join(dir, one), '')
-    for (const one of [old, other]) utimesSync(join(dir, one), 0, 0)
+    for (const fileName of [old, running, other]) writeFileSync(join(dir, fileName), '')
+    for (const fileName of [old, other]) utimesSync(join(dir, fileName), 0, 0)
+
     await openBackupLocation(dir).prepare()
-    expect([old, running, other].map((one) => existsSync(join(dir, one)))).toEqual([
+
+    expect([old, running, other].map((fileName) => existsSync(join(dir, fileName)))).toEqual([
       false,
       true,
       true,
@@ -180,8 +192,8 @@ describe('a backup', () => {
     expect(name).toBe('prod-20261217T101502Z-1a2b3c4d.tar.gz.age')
     expect(parseBackupName(name)).toEqual({ cluster: 'prod', at: '2026-12-17T10:15:02.000Z' })
 
-    const proof = verificationMarkerName(name, '2026-12-18T01:02:03.456Z')
-    expect([parseVerificationMarkerName(proof), parseBackupName(proof)]).toEqual([
+    const marker = verificationMarkerName(name, '2026-12-18T01:02:03.456Z')
+    expect([parseVerificationMarkerName(marker), parseBackupName(marker)]).toEqual([
       { backup: name, at: '2026-12-18T01:02:03.000Z' },
       undefined,
     ])

@@ -12,16 +12,16 @@ afterAll(() => rmSync(dir, { recursive: true, force: true }))
 const file = join(dir, "the owner's key")
 writeFileSync(file, 'secret')
 
-/** Runs the script here, with the paths of this test and without a search for API servers. */
-const runHere = (script: string): string =>
+/** Runs the script locally, with the paths of this test and without a search for API servers. */
+const runLocally = (script: string): string =>
   execFileSync('sh', ['-c', script.replace(/^: "\$\{paths:\?\}"$/m, 'paths=$OWN; grep() { :; }')], {
     env: { ...process.env, OWN: `${file}\n${dir}/missing` },
     encoding: 'utf8',
   })
 
-const read = (response: (machine: string, script: string) => string, events: EventBody[] = []) => {
+const read = (respond: (machine: string, script: string) => string, events: EventBody[] = []) => {
   const machine = (name: string) => ({
-    sh: async (script: string) => ({ stdout: response(name, script), stderr: '', exit: 0 }),
+    sh: async (script: string) => ({ stdout: respond(name, script), stderr: '', exit: 0 }),
   })
 
   return readObservedFiles({
@@ -33,7 +33,7 @@ const read = (response: (machine: string, script: string) => string, events: Eve
 it('has an archive of each machine that responds completely, and names the others', async () => {
   const events: EventBody[] = []
   const files = await read(
-    (name, script) => runHere(script).slice(0, name === 'cp-2' ? 60 : undefined),
+    (name, script) => runLocally(script).slice(0, name === 'cp-2' ? 60 : undefined),
     events,
   )
 
@@ -52,10 +52,10 @@ it('has an archive of each machine that responds completely, and names the other
 })
 
 it('refuses a backup without the keys of any control plane', async () => {
-  const answer = (name: string, script: string): string => {
+  const respond = (name: string, script: string): string => {
     if (name.startsWith('cp-')) throw new Error('no route')
-    return runHere(script)
+    return runLocally(script)
   }
 
-  await expect(read(answer)).rejects.toMatchObject({ problem: { code: 'Q8402' } })
+  await expect(read(respond)).rejects.toMatchObject({ problem: { code: 'Q8402' } })
 })

@@ -26,23 +26,23 @@ import { getStateDir } from '../../src/operate/state/state.js'
 import { readCertificate } from '../../src/pki/cas.js'
 import { openPki } from '../../src/pki/pki.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
-import { demo as literal } from '../demo.js'
+import { demo as baseCluster } from '../demo.js'
 
 // A raw snapshot is read with the etcd of the cluster's bundle. That of another version would be
 // compiled first.
-const demo = { ...literal, kubernetesVersion: defaults.kubernetesVersion }
+const demo = { ...baseCluster, kubernetesVersion: defaults.kubernetesVersion }
 const binary = etcdBinary()
-const programs = dirname(binary ?? '')
+const binDir = dirname(binary ?? '')
 
 const withWorkplace = localScratchRunner({
-  etcd: join(programs, 'etcd'),
-  etcdutl: join(programs, 'etcdutl'),
+  etcd: join(binDir, 'etcd'),
+  etcdutl: join(binDir, 'etcdutl'),
 })
 
 const root = mkdtempSync(join(tmpdir(), 'quorate-restored-'))
 afterAll(() => rmSync(root, { recursive: true, force: true }))
 
-const codeOf = (work) =>
+const getErrorCode = (work) =>
   work.then(
     () => 'no error',
     (error) => error.problem?.code ?? String(error),
@@ -52,7 +52,7 @@ describe.skipIf(!binary)('the snapshot of a real member that is full', () => {
   const quota = 8 * 1024 ** 2
   const path = join(root, 'full.db')
 
-  const full = async (keyOf) => {
+  const startFullCluster = async (getKey) => {
     const cluster = await EtcdCluster.start(binary, 1, [
       '--quota-backend-bytes',
       String(quota),
@@ -63,7 +63,7 @@ describe.skipIf(!binary)('the snapshot of a real member that is full', () => {
     onTestFinished(() => cluster.stop())
 
     const write = async () => {
-      for (let n = 0; n < 2000; n++) await cluster.client(0).put(keyOf(n), randomBytes(50_000))
+      for (let n = 0; n < 2000; n++) await cluster.client(0).put(getKey(n), randomBytes(50_000))
     }
 
     await expect(write()).rejects.toMatchObject({ codeName: 'RESOURCE_EXHAUSTED' })
@@ -76,7 +76,7 @@ describe.skipIf(!binary)('the snapshot of a real member that is full', () => {
   const restore = async (cluster) => {
     await cluster.kill(0)
     const [{ name, peerUrl }] = cluster.members
-    const [data_dir, staging] = [name, 'staging'].map((one) => join(cluster.directory, one))
+    const [data_dir, staging] = [name, 'staging'].map((entry) => join(cluster.directory, entry))
     rmSync(data_dir, { recursive: true })
     for (const directory of [data_dir, staging]) mkdirSync(directory, { recursive: true })
     copyFileSync(path, join(staging, 'etcd.db'))
@@ -91,15 +91,16 @@ describe.skipIf(!binary)('the snapshot of a real member that is full', () => {
       staging,
     })
 
-    await runProcess(['sh'], { stdin: `PATH=${programs}:$PATH\n${script}` })
+    await runProcess(['sh'], { stdin: `PATH=${binDir}:$PATH\n${script}` })
     cluster.restart(0)
-    await expect.poll(() => codeOf(cluster.client(0).range('any'))).toBe('no error')
+    await expect.poll(() => getErrorCode(cluster.client(0).range('any'))).toBe('no error')
   }
 
-  it('gives a member that accepts writes from its start, if the history filled it', async () => {
-    const cluster = await full((n) => `/registry/${n % 10}`)
-    const objects = async () => (await cluster.client(0).range('/registry/', { prefix: true })).kvs
-    const before = await objects()
+  it('restores to a member that accepts writes at once, if old revisions filled the quota', async () => {
+    const cluster = await startFullCluster((n) => `/registry/${n % 10}`)
+    const listObjects = async () =>
+      (await cluster.client(0).range('/registry/', { prefix: true })).kvs
+    const before = await listObjects()
     await restore(cluster)
 
     await expect(cluster.client(0).put('new', 'x')).rejects.toMatchObject({
@@ -109,20 +110,20 @@ describe.skipIf(!binary)('the snapshot of a real member that is full', () => {
     await shrinkSnapshot({ name: 'full', path, withWorkplace }, quota)
     await restore(cluster)
     for (let n = 0; n < 20; n++) await cluster.client(0).put('new', randomBytes(50_000))
-    expect(await objects()).toEqual(before)
+    expect(await listObjects()).toEqual(before)
     expect((await cluster.client(0).status()).alarms).toEqual([])
   })
 
   it('is refused only if the objects leave no room without their free pages', async () => {
-    const cluster = await full((n) => `/registry/${n}`)
+    const cluster = await startFullCluster((n) => `/registry/${n}`)
     // Whether the free pages are enough differs between runs, so the first quota is certainly too
     // small.
-    expect(await codeOf(shrinkSnapshot({ name: 'full', path, withWorkplace }, quota / 2))).toBe(
-      problemCodes['snapshot-too-large'],
-    )
+    expect(
+      await getErrorCode(shrinkSnapshot({ name: 'full', path, withWorkplace }, quota / 2)),
+    ).toBe(problemCodes['snapshot-too-large'])
     expect(readdirSync(root)).toEqual(['full.db'])
 
-    const outcome = await codeOf(shrinkSnapshot({ name: 'full', path, withWorkplace }, quota))
+    const outcome = await getErrorCode(shrinkSnapshot({ name: 'full', path, withWorkplace }, quota))
     if (outcome === problemCodes['snapshot-too-large']) return
 
     expect(outcome).toBe('no error')
@@ -143,10 +144,10 @@ describe.skipIf(!binary)('restore opens', () => {
   const save = async (path) => (await cluster.client(0).snapshot(path)).path
 
   const open = async (path, file) => {
-    const opened = await openBackup(path, file, options)
-    const data = readFileSync(opened.snapshotPath)
-    await opened.discard()
-    return { ...opened, data }
+    const backup = await openBackup(path, file, options)
+    const data = readFileSync(backup.snapshotPath)
+    await backup.discard()
+    return { ...backup, data }
   }
 
   beforeAll(async () => {
@@ -158,7 +159,7 @@ describe.skipIf(!binary)('restore opens', () => {
     }))
     const [version] = /3\.\d+/.exec((await runProcess([binary, '--version'])).stdout)
 
-    const described = {
+    const appliedCluster = {
       ...demo,
       etcd: { version },
       machines,
@@ -175,7 +176,7 @@ describe.skipIf(!binary)('restore opens', () => {
       at: '',
       by: '',
       certificates: '',
-      cluster: described,
+      cluster: appliedCluster,
     })
 
     cluster = await EtcdCluster.start(binary, 1)
@@ -198,8 +199,8 @@ describe.skipIf(!binary)('restore opens', () => {
     ])
     expect(readdirSync(state().dir).filter((name) => name.startsWith('backup'))).toEqual([])
 
-    const opened = await open(path)
-    expect([opened.cluster, opened.manifest.etcd.objects, opened.data.includes(secret)]).toEqual([
+    const backup = await open(path)
+    expect([backup.cluster, backup.manifest.etcd.objects, backup.data.includes(secret)]).toEqual([
       'demo',
       2,
       true,
@@ -208,13 +209,13 @@ describe.skipIf(!binary)('restore opens', () => {
 
   it('the raw snapshot of an earlier upgrade, and others with the name of their cluster', async () => {
     mkdirSync(join(state().dir, 'snapshots'), { recursive: true })
-    const earlier = await save(join(state().dir, 'snapshots', 'before-v1.37.3.db'))
-    const opened = await open(earlier)
-    expect(opened).toMatchObject({
+    const upgradeSnapshot = await save(join(state().dir, 'snapshots', 'before-v1.37.3.db'))
+    const backup = await open(upgradeSnapshot)
+    expect(backup).toMatchObject({
       cluster: 'demo',
       manifest: { etcd: { objects: 2, revision: 3 } },
     })
-    expect(opened.data.equals(readFileSync(earlier))).toBe(true)
+    expect(backup.data.equals(readFileSync(upgradeSnapshot))).toBe(true)
 
     const path = join(root, 'by-etcdctl.db')
     const [ca, cert, key] = ['ca.crt', 'server.crt', 'server.key'].map((name) =>
@@ -228,34 +229,34 @@ describe.skipIf(!binary)('restore opens', () => {
       `--key=${key}`,
     ]
 
-    await runProcess([join(programs, 'etcdctl'), ...access, 'snapshot', 'save', path])
-    expect(await codeOf(open(path))).toBe(problemCodes['snapshot-needs-cluster'])
+    await runProcess([join(binDir, 'etcdctl'), ...access, 'snapshot', 'save', path])
+    expect(await getErrorCode(open(path))).toBe(problemCodes['snapshot-needs-cluster'])
     expect((await open(path, 'demo')).manifest.etcd.objects).toBe(2)
-    expect(await codeOf(verifyBackup(path, {}))).toBe(problemCodes['snapshot-is-no-backup'])
+    expect(await getErrorCode(verifyBackup(path, {}))).toBe(problemCodes['snapshot-is-no-backup'])
   })
 
   it('no snapshot that is damaged, too new or of another cluster', async () => {
     const path = await save(join(root, 'bad.db'))
-    const whole = readFileSync(path)
+    const snapshot = readFileSync(path)
     for (const damaged of [
-      whole.subarray(0, -32),
-      Buffer.concat([whole.subarray(0, -1), Buffer.from([whole.at(-1) ^ 1])]),
+      snapshot.subarray(0, -32),
+      Buffer.concat([snapshot.subarray(0, -1), Buffer.from([snapshot.at(-1) ^ 1])]),
     ]) {
       writeFileSync(path, damaged)
-      expect(await codeOf(open(path, 'demo'))).toBe(problemCodes['backup-damaged'])
+      expect(await getErrorCode(open(path, 'demo'))).toBe(problemCodes['backup-damaged'])
     }
 
     await cluster
       .client(0)
       .put('/registry/configmaps/kube-system/kubeadm-config', 'k8s\0\nkubernetesVersion: v1.99.0\n')
-    expect(await codeOf(open(await save(path), 'demo'))).toBe(
+    expect(await getErrorCode(open(await save(path), 'demo'))).toBe(
       problemCodes['backup-version-unsupported'],
     )
 
     await cluster
       .client(0)
       .put(rootCa, `k8s\0\n${await readCertificate(getStateDir('other', 'hosts').pki)}`)
-    expect(await codeOf(open(await save(path), 'demo'))).toBe(
+    expect(await getErrorCode(open(await save(path), 'demo'))).toBe(
       problemCodes['snapshot-of-another-cluster'],
     )
     expect(readdirSync(root).filter((name) => name.startsWith('restore'))).toEqual([])

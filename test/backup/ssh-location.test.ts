@@ -6,7 +6,7 @@ import { openBackupLocation } from '../../src/backup/location.js'
 
 let dir = ''
 
-const program = (name: string, script: string): void =>
+const fakeCommand = (name: string, script: string): void =>
   writeFileSync(join(dir, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 })
 
 beforeEach(() => {
@@ -21,33 +21,36 @@ afterEach(() => {
 
 /** Stores a backup on a host whose login shell prints text, and reads it again. */
 const storeAndRead = async (): Promise<void> => {
-  // Replaces the program `ssh`. Its host is this computer.
-  program('ssh', 'printf "Welcome to $(uname -n)\\n3 mails"; for line; do :; done; eval "$line"')
+  // A fake `ssh` that runs the command locally.
+  fakeCommand(
+    'ssh',
+    'printf "Welcome to $(uname -n)\\n3 mails"; for line; do :; done; eval "$line"',
+  )
   const directory = join(dir, "it's here")
-  const place = openBackupLocation(`ops@backups:${directory}`)
+  const location = openBackupLocation(`ops@backups:${directory}`)
   const content = Buffer.alloc(20_000_000, 'binary \0 \xff\n')
 
   const source = async function* () {
     yield content
   }
 
-  await place.prepare()
-  await place.write('prod.age', source())
+  await location.prepare()
+  await location.write('prod.age', source())
   expect(readdirSync(directory)).toEqual(['prod.age'])
-  expect(await place.list()).toEqual([{ name: 'prod.age', bytes: content.length }])
+  expect(await location.list()).toEqual([{ name: 'prod.age', bytes: content.length }])
 
   const parts: Uint8Array[] = []
-  for await (const part of place.read('prod.age')) parts.push(part)
+  for await (const part of location.read('prod.age')) parts.push(part)
   expect(Buffer.concat(parts).equals(content)).toBe(true)
 }
 
 it('stores backups on another host, in parts that a slow disk can flush before the deadline for progress', async () => {
-  program('dd', `echo "$*" > ${dir}/flags; exec /usr/bin/dd "$@"`)
+  fakeCommand('dd', `echo "$*" > ${dir}/flags; exec /usr/bin/dd "$@"`)
   await storeAndRead()
   expect(readFileSync(join(dir, 'flags'), 'utf8')).toMatch(/prod.age.part bs=8M .*oflag=dsync/)
 })
 
 it('stores backups on a host whose dd cannot flush', async () => {
-  program('dd', 'echo "dd: unknown operand" >&2; exit 1')
+  fakeCommand('dd', 'echo "dd: unknown operand" >&2; exit 1')
   await storeAndRead()
 })

@@ -33,31 +33,35 @@ let pinsDir: string
 let cache: Cache
 let archive: string
 const emit = () => undefined
-const other = () => openCache(join(dir, 'other'))
+const openOtherCache = () => openCache(join(dir, 'other'))
 
-const verify = async (of: Cache) => {
-  const [ready] = await listReadyBundles(of.root, pinsDir)
-  return verifyObjects({ at: join(of.root, 'objects'), objects: ready?.bundle.objects ?? {}, emit })
+const verify = async (targetCache: Cache) => {
+  const [ready] = await listReadyBundles(targetCache.root, pinsDir)
+  return verifyObjects({
+    at: join(targetCache.root, 'objects'),
+    objects: ready?.bundle.objects ?? {},
+    emit,
+  })
 }
 
-const object = async (of: Cache, name: string): Promise<string> => {
-  const [found] = (await readdir(join(of.root, 'objects'))).filter((label) =>
+const findObjectDir = async (targetCache: Cache, name: string): Promise<string> => {
+  const [objectLabel] = (await readdir(join(targetCache.root, 'objects'))).filter((label) =>
     label.startsWith(`${name}-`),
   )
-  return join(of.root, 'objects', found ?? '')
+  return join(targetCache.root, 'objects', objectLabel ?? '')
 }
 
-const ready = (of: Cache) =>
+const getReadyBundle = (targetCache: Cache) =>
   ensureBundle({
     kubernetesVersion: 'v1.36.3',
     source: 'auto',
     emit,
-    cache: of,
+    cache: targetCache,
     pinsDir,
     neededBytes: 2 ** 60,
   })
 
-const nothingTaken = async () => {
+const expectNothingImported = async () => {
   expect(await readdir(join(dir, 'other/objects')).catch(() => [])).toEqual([])
   expect(await readdir(join(dir, 'other/tmp')).catch(() => [])).toEqual([])
   expect(
@@ -75,63 +79,73 @@ beforeEach(async () => {
 afterEach(() => rm(dir, { recursive: true, force: true }))
 
 /** Unpacks the archive, changes its content, and packs it again in the same order. */
-const repacked = async (
-  change: (at: string) => Promise<unknown>,
-  more: string[] = [],
+const repack = async (
+  change: (unpackedDir: string) => Promise<unknown>,
+  extraArgs: string[] = [],
 ): Promise<void> => {
   await exportBundle(archive, { cache, pinsDir, emit })
-  const at = join(dir, 'unpacked')
-  await mkdir(at)
-  execFileSync('tar', ['-xf', archive, '-C', at])
-  await change(at)
+  const unpackedDir = join(dir, 'unpacked')
+  await mkdir(unpackedDir)
+  execFileSync('tar', ['-xf', archive, '-C', unpackedDir])
+  await change(unpackedDir)
 
-  const objects = (await readdir(join(at, 'objects'))).map((label) => `objects/${label}`)
-  execFileSync('tar', ['-cf', archive, '-C', at, 'quorate-bundle.json', ...objects, ...more])
+  const objects = (await readdir(join(unpackedDir, 'objects'))).map((label) => `objects/${label}`)
+  execFileSync('tar', [
+    '-cf',
+    archive,
+    '-C',
+    unpackedDir,
+    'quorate-bundle.json',
+    ...objects,
+    ...extraArgs,
+  ])
 }
 
 describe('export and import', () => {
   it('transfer a bundle to another computer, which then finds it ready', async () => {
     expect((await exportBundle(archive, { cache, pinsDir, emit })).sizeBytes).toBeGreaterThan(1000)
-    expect(await importBundle(archive, { cache: other(), pinsDir, emit })).toEqual({ items: 5 })
+    expect(await importBundle(archive, { cache: openOtherCache(), pinsDir, emit })).toEqual({
+      items: 5,
+    })
 
-    const bundle = await ready(other())
+    const bundle = await getReadyBundle(openOtherCache())
     expect(bundle.binaries.greet?.startsWith(join(dir, 'other'))).toBe(true)
     expect(execFileSync(bundle.binaries.greet ?? '', { encoding: 'utf8' })).toBe('hello\n')
-    expect(bundle.digest).toBe((await ready(cache)).digest)
-    expect(await verify(other())).toEqual([])
+    expect(bundle.digest).toBe((await getReadyBundle(cache)).digest)
+    expect(await verify(openOtherCache())).toEqual([])
     expect((await readdir(dir)).filter((name) => name.includes('.part'))).toEqual([])
   })
 
   it('transfer the root file system of Debian 13, so that such a lab needs no package source', async () => {
     const [, label = ''] = await labRootfsLabels(pinsDir)
-    await cache.produce(label, (to) =>
-      mkdir(join(to, 'root')).then(() => writeFile(join(to, 'root/version'), '13')),
+    await cache.produce(label, (outDir) =>
+      mkdir(join(outDir, 'root')).then(() => writeFile(join(outDir, 'root/version'), '13')),
     )
     await exportBundle(archive, { cache, pinsDir, emit })
-    await importBundle(archive, { cache: other(), pinsDir, emit })
+    await importBundle(archive, { cache: openOtherCache(), pinsDir, emit })
 
-    const root = await ensureLabRootfs(await ready(other()), 'debian-13', {
+    const root = await ensureLabRootfs(await getReadyBundle(openOtherCache()), 'debian-13', {
       emit,
-      cache: other(),
+      cache: openOtherCache(),
       dir: pinsDir,
     })
 
     expect([root, await readFile(join(root, 'version'), 'utf8')]).toEqual([
-      join(other().getPath(label), 'root'),
+      join(openOtherCache().getPath(label), 'root'),
       '13',
     ])
   })
 
   it("transfer Debian's packages for Pacemaker, so that such a lab needs no package source", async () => {
-    await cache.produce(labPackagesLabel('bookworm', pacemaker.packages), (to) =>
-      writeFile(join(to, 'packages.tar'), 'packages'),
+    await cache.produce(labPackagesLabel('bookworm', pacemaker.packages), (outDir) =>
+      writeFile(join(outDir, 'packages.tar'), 'packages'),
     )
     await exportBundle(archive, { cache, pinsDir, emit })
-    await importBundle(archive, { cache: other(), pinsDir, emit })
+    await importBundle(archive, { cache: openOtherCache(), pinsDir, emit })
 
     expect(
       await readFile(
-        await ensureLabPackages('bookworm', pacemaker.packages, { emit, cache: other() }),
+        await ensureLabPackages('bookworm', pacemaker.packages, { emit, cache: openOtherCache() }),
         'utf8',
       ),
     ).toBe('packages')
@@ -139,38 +153,45 @@ describe('export and import', () => {
 
   it('can be repeated without changing existing files', async () => {
     await exportBundle(archive, { cache, pinsDir, emit })
-    const rootfs = join(await object(cache, 'rootfs'), 'root/etc/os-release')
+    const rootfs = join(await findObjectDir(cache, 'rootfs'), 'root/etc/os-release')
+
     await importBundle(archive, { cache, pinsDir, emit })
+
     expect(existsSync(rootfs)).toBe(true)
     expect(await verify(cache)).toEqual([])
   })
 
   it('report progress up to the total size', async () => {
-    const amounts: { step: string; done: number; total: number }[] = []
-    const take = (e: { type: string }) =>
-      void (e.type === 'step.progress' && amounts.push(e as never))
+    const progress: { step: string; done: number; total: number }[] = []
+    const recordProgress = (event: { type: string }) =>
+      void (event.type === 'step.progress' && progress.push(event as never))
 
-    await exportBundle(archive, { cache, pinsDir, emit: take })
-    await importBundle(archive, { cache: other(), pinsDir, emit: take })
-    expect([...new Set(amounts.map((a) => a.step))]).toEqual([
+    await exportBundle(archive, { cache, pinsDir, emit: recordProgress })
+    await importBundle(archive, { cache: openOtherCache(), pinsDir, emit: recordProgress })
+
+    expect([...new Set(progress.map((event) => event.step))]).toEqual([
       'bundle/verify',
       'bundle/export',
       'bundle/import',
     ])
-    expect(amounts.at(-1)).toMatchObject({ done: 5, total: 5 })
+    expect(progress.at(-1)).toMatchObject({ done: 5, total: 5 })
   })
 
   it('fail if the content does not match its digests, and keep the previous archive', async () => {
     await writeFile(archive, 'of before')
-    await appendFile(join(await object(cache, 'hello'), 'greet'), '# touched')
+    await appendFile(join(await findObjectDir(cache, 'hello'), 'greet'), '# touched')
 
-    const failure = await exportBundle(archive, { cache, pinsDir, emit }).catch((e: unknown) => e)
+    const failure = await exportBundle(archive, { cache, pinsDir, emit }).catch(
+      (error: unknown) => error,
+    )
     expect(failure).toMatchObject({ errors: [{ problem: { code: 'Q2006' } }] })
     expect(await readFile(archive, 'utf8')).toBe('of before')
   })
 
   it('fail without a finished bundle', async () => {
-    await expect(exportBundle(archive, { cache: other(), pinsDir, emit })).rejects.toMatchObject({
+    await expect(
+      exportBundle(archive, { cache: openOtherCache(), pinsDir, emit }),
+    ).rejects.toMatchObject({
       problem: { code: 'Q2011' },
     })
   })
@@ -179,7 +200,7 @@ describe('export and import', () => {
 describe('import for existing hosts', () => {
   const nobody = 65_534
 
-  /** As root, the import runs as a user who cannot give files away. */
+  /** As root, the import runs as a user who cannot change the owner of files. */
   const importAsUser = async () => {
     const isRoot = process.getuid() === 0
     if (isRoot) execFileSync('chown', [`${nobody}`, dir])
@@ -202,150 +223,156 @@ await importBundle('bundle.tar', { cache: openCache('${dir}/other'), pinsDir: '$
       neededBytes: 2 ** 60,
     } as const
 
-    const bundle = await ensureBundle({ ...desired, emit, cache: other(), pinsDir })
+    const bundle = await ensureBundle({ ...desired, emit, cache: openOtherCache(), pinsDir })
     expect(execFileSync(bundle.binaries.greet, { encoding: 'utf8' })).toBe('hello\n')
     expect([bundle.digest, bundle.rootfs, bundle.containerd]).toEqual([
-      (await ready(cache)).digest,
+      (await getReadyBundle(cache)).digest,
       undefined,
       undefined,
     ])
     expect((await readdir(join(dir, 'other/objects'))).map((label) => label.split('-')[0])).toEqual(
       ['hello', 'images', 'layer'],
     )
-    expect(await verify(other())).toEqual([])
+    expect(await verify(openOtherCache())).toEqual([])
 
-    await importBundle(archive, { cache: other(), pinsDir, emit })
-    expect(existsSync(join((await ready(other())).rootfs, 'etc/os-release'))).toBe(true)
-    expect(await verify(other())).toEqual([])
+    await importBundle(archive, { cache: openOtherCache(), pinsDir, emit })
+    expect(
+      existsSync(join((await getReadyBundle(openOtherCache())).rootfs, 'etc/os-release')),
+    ).toBe(true)
+    expect(await verify(openOtherCache())).toEqual([])
   })
 
   it('still compares the files with their digests', async () => {
-    const label = (await object(cache, 'hello')).split('/').at(-1) ?? ''
-    await repacked((at) => appendFile(join(at, 'objects', label, 'greet'), ' '))
+    const label = (await findObjectDir(cache, 'hello')).split('/').at(-1) ?? ''
+    await repack((unpackedDir) => appendFile(join(unpackedDir, 'objects', label, 'greet'), ' '))
 
     const failure = await importBundle(archive, {
-      cache: other(),
+      cache: openOtherCache(),
       pinsDir,
       emit,
       forLab: false,
-    }).catch((e: unknown) => e)
+    }).catch((error: unknown) => error)
 
     expect(failure).toMatchObject({ errors: [{ problem: { code: 'Q2006' } }] })
 
-    await nothingTaken()
+    await expectNothingImported()
   })
 })
 
 describe('import changes nothing', () => {
   it.each([
     [
-      'of an archive with one changed byte',
-      (at: string, label: string) => appendFile(join(at, 'objects', label, 'greet'), ' '),
+      'for an archive with one changed byte',
+      (unpackedDir: string, label: string) =>
+        appendFile(join(unpackedDir, 'objects', label, 'greet'), ' '),
     ],
     [
-      'of an archive in which a file became executable',
-      (at: string, label: string) => chmod(join(at, 'objects', label, 'greet'), 0o777),
+      'for an archive in which a file became executable',
+      (unpackedDir: string, label: string) =>
+        chmod(join(unpackedDir, 'objects', label, 'greet'), 0o777),
     ],
     [
-      'of an archive without a file',
-      (at: string, label: string) => rm(join(at, 'objects', label, 'greet')),
+      'for an archive without a file',
+      (unpackedDir: string, label: string) => rm(join(unpackedDir, 'objects', label, 'greet')),
     ],
     [
-      'of an archive with one more file',
-      (at: string, label: string) => writeFile(join(at, 'objects', label, 'more'), ''),
+      'for an archive with one more file',
+      (unpackedDir: string, label: string) =>
+        writeFile(join(unpackedDir, 'objects', label, 'more'), ''),
     ],
     [
-      'of an archive with another list',
-      (at: string, label: string) => writeFile(join(at, 'objects', label, 'manifest.json'), '[]'),
+      'for an archive with another manifest',
+      (unpackedDir: string, label: string) =>
+        writeFile(join(unpackedDir, 'objects', label, 'manifest.json'), '[]'),
     ],
   ])('%s', async (_, change) => {
-    const label = (await object(cache, 'hello')).split('/').at(-1) ?? ''
-    await repacked((at) => change(at, label))
+    const label = (await findObjectDir(cache, 'hello')).split('/').at(-1) ?? ''
+    await repack((unpackedDir) => change(unpackedDir, label))
 
-    const failure = await importBundle(archive, { cache: other(), pinsDir, emit }).catch(
-      (e: unknown) => e,
+    const failure = await importBundle(archive, { cache: openOtherCache(), pinsDir, emit }).catch(
+      (error: unknown) => error,
     )
     expect(failure).toMatchObject({
       errors: [{ problem: { code: 'Q2006', data: { name: expect.stringContaining(label) } } }],
     })
 
-    await nothingTaken()
+    await expectNothingImported()
   })
 
-  const refused = async (reason: RegExp | string) => {
-    const failure = await importBundle(archive, { cache: other(), pinsDir, emit }).catch(
-      (e: unknown) => e,
+  const expectRejection = async (reason: RegExp | string) => {
+    const failure = await importBundle(archive, { cache: openOtherCache(), pinsDir, emit }).catch(
+      (error: unknown) => error,
     )
     expect(failure).toMatchObject({
       problem: { code: 'Q2008', data: { reason: expect.stringMatching(reason) } },
     })
 
-    await nothingTaken()
+    await expectNothingImported()
   }
 
   it('if the archive is incomplete', async () => {
     const { sizeBytes } = await exportBundle(archive, { cache, pinsDir, emit })
     await truncate(archive, Math.floor(sizeBytes * 0.6))
-    await refused('the archive ends too early')
+    await expectRejection('the archive ends too early')
   })
 
   it('if the file is not an archive', async () => {
-    await refused('there is no such file')
+    await expectRejection('there is no such file')
     await writeFile(archive, 'something'.repeat(1000))
-    await refused('not a tar archive')
+    await expectRejection('not a tar archive')
     execFileSync('tar', ['-cf', archive, '-C', pinsDir, 'bundle.yaml'])
-    await refused('it does not begin with quorate-bundle.json')
+    await expectRejection('it does not begin with quorate-bundle.json')
   })
 
   it('if a name leads out of the archive', async () => {
-    await repacked(
-      (at) => writeFile(join(at, 'evil'), ''),
+    await repack(
+      (unpackedDir) => writeFile(join(unpackedDir, 'evil'), ''),
       ['--transform', 's,^evil$,objects/../../evil,', 'evil'],
     )
-    await refused(/the name "objects\/..\/..\/evil"/)
+    await expectRejection(/the name "objects\/..\/..\/evil"/)
   })
 
   it('if a name leads through a link', async () => {
-    const label = (await object(cache, 'hello')).split('/').at(-1) ?? ''
-    const as = `s,^evil$,objects/${label}/away/evil,`
-    await repacked(
-      async (at) => {
-        await symlink('/tmp', join(at, 'objects', label, 'away'))
-        await writeFile(join(at, 'evil'), '')
+    const label = (await findObjectDir(cache, 'hello')).split('/').at(-1) ?? ''
+    const transform = `s,^evil$,objects/${label}/away/evil,`
+    await repack(
+      async (unpackedDir) => {
+        await symlink('/tmp', join(unpackedDir, 'objects', label, 'away'))
+        await writeFile(join(unpackedDir, 'evil'), '')
       },
-      ['--transform', as, 'evil'],
+      ['--transform', transform, 'evil'],
     )
 
-    await refused(/leads through a link/)
+    await expectRejection(/leads through a link/)
   })
 
   it('if the archive contains objects that are not in its index', async () => {
-    await repacked((at) => mkdir(join(at, 'objects/more-1')))
-    await refused(/objects\/more-1\/?" is not of an object/)
+    await repack((unpackedDir) => mkdir(join(unpackedDir, 'objects/more-1')))
+    await expectRejection(/objects\/more-1\/?" is not of an object/)
   })
 
   it('if the index contains paths outside of the archive', async () => {
-    await repacked(async (at) => {
-      const path = join(at, 'quorate-bundle.json')
+    await repack(async (unpackedDir) => {
+      const path = join(unpackedDir, 'quorate-bundle.json')
       await writeFile(
         path,
         (await readFile(path, 'utf8')).replace('objects/hello', '../../../bin/hello'),
       )
     })
 
-    await refused(/the path "\.\.\/\.\.\/\.\.\/bin\/hello/)
+    await expectRejection(/the path "\.\.\/\.\.\/\.\.\/bin\/hello/)
   })
 
   it('if the bundle is for another architecture', async () => {
-    await repacked(async (at) => {
-      const index = join(at, 'quorate-bundle.json')
+    await repack(async (unpackedDir) => {
+      const index = join(unpackedDir, 'quorate-bundle.json')
       await writeFile(
         index,
         JSON.stringify({ ...JSON.parse(await readFile(index, 'utf8')), arch: 's390x' }),
       )
     })
 
-    await refused(/for the architecture s390x/)
+    await expectRejection(/for the architecture s390x/)
   })
 })
 
@@ -353,7 +380,7 @@ describe('verify', () => {
   it('reports every file that differs', async () => {
     expect(await verify(cache)).toEqual([])
 
-    const rootfs = await object(cache, 'rootfs')
+    const rootfs = await findObjectDir(cache, 'rootfs')
     await writeFile(join(rootfs, 'root/etc/os-release'), 'ID=some\n')
     await rm(join(rootfs, 'root/usr/bin/sh'))
     await symlink('/bin/sh', join(rootfs, 'root/link'))
@@ -364,8 +391,8 @@ describe('verify', () => {
     ).toEqual(['rootfs/root/etc/os-release', 'rootfs/root/link', 'rootfs/root/usr/bin/sh'])
   })
 
-  it('detects a changed file even if the list matches it', async () => {
-    const hello = await object(cache, 'hello')
+  it('detects a changed file even if the manifest matches it', async () => {
+    const hello = await findObjectDir(cache, 'hello')
     await writeFile(join(hello, 'greet'), 'other')
     await writeFile(join(hello, 'manifest.json'), '[]')
     expect(await verify(cache)).toMatchObject([
@@ -392,12 +419,8 @@ describe('list', () => {
   })
 
   it('shows missing parts', async () => {
-    expect((await listBundle(other(), 'v1.36.3', pinsDir)).map((row) => row.present)).toEqual([
-      false,
-      false,
-      false,
-      false,
-      false,
-    ])
+    expect(
+      (await listBundle(openOtherCache(), 'v1.36.3', pinsDir)).map((row) => row.present),
+    ).toEqual([false, false, false, false, false])
   })
 })

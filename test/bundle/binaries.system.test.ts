@@ -8,7 +8,7 @@ newCacheForEachTest()
 const go = await readGoVersion().catch(() => undefined)
 
 it.skipIf(!go)(
-  'are compiled if the releases cannot be downloaded',
+  'binaries are compiled if the releases cannot be downloaded',
   { timeout: 120_000 },
   async () => {
     const events: EventBody[] = []
@@ -27,7 +27,7 @@ it.skipIf(!go)(
 )
 
 it.skipIf(!go)(
-  'of an add-on without a release are compiled, although the source is the releases',
+  'the binaries of an add-on without a release are compiled, although the source is the releases',
   async () => {
     expect(await withoutRelease()).toEqual(['releases', expect.any(String)])
   },

@@ -3,16 +3,18 @@ import { newCacheForEachTest, programs, withoutRelease } from './programs-fixtur
 
 newCacheForEachTest()
 
-it('fail with the reason of the download if there is no Go', async () => {
+it('fails with the download error if there is no Go', async () => {
   process.env.PATH = '/nowhere'
   const reason = expect.stringContaining('no digest')
+
   await expect(programs()).rejects.toMatchObject({
     problem: { code: 'Q2012', data: { reason, url: expect.stringContaining('greet') } },
   })
 })
 
-it('of an add-on without a release are named if there is no Go', async () => {
+it('names the binaries of an add-on that has no release if there is no Go', async () => {
   process.env.PATH = '/nowhere'
+
   await expect(withoutRelease()).rejects.toMatchObject({
     problem: { code: 'Q2801', data: { names: 'hello' } },
   })

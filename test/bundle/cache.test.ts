@@ -8,11 +8,11 @@ import { openCache } from '../../src/bundle/cache.js'
 import { readManifest } from '../../src/bundle/manifest.js'
 
 let root: string
-let compiled: string
+let compiledDir: string
 
 /** The cache as JavaScript, for builds in other processes. */
 beforeAll(async () => {
-  compiled = await mkdtemp(join(tmpdir(), 'quorate-compiled-'))
+  compiledDir = await mkdtemp(join(tmpdir(), 'quorate-compiled-'))
   const options = [
     '--target',
     'es2022',
@@ -29,23 +29,23 @@ beforeAll(async () => {
     '--ignoreConfig',
     ...options,
     '--outDir',
-    compiled,
+    compiledDir,
     '--rootDir',
     'src',
     'src/bundle/cache.ts',
   ])
 
-  await writeFile(join(compiled, 'package.json'), '{"type":"module"}')
+  await writeFile(join(compiledDir, 'package.json'), '{"type":"module"}')
 })
 
-afterAll(() => rm(compiled, { recursive: true, force: true }))
+afterAll(() => rm(compiledDir, { recursive: true, force: true }))
 
-const inOtherProcess = (make: string) => {
+const buildInChildProcess = (buildCode: string) => {
   const script = `
-    import { openCache } from ${JSON.stringify(join(compiled, 'bundle/cache.js'))}
+    import { openCache } from ${JSON.stringify(join(compiledDir, 'bundle/cache.js'))}
     import { writeFile } from 'node:fs/promises'
     const waiting = (who) => console.log('waiting for ' + who)
-    await openCache(${JSON.stringify(root)}).produce('tool-1', async (dir) => { ${make} }, { waiting })
+    await openCache(${JSON.stringify(root)}).produce('tool-1', async (dir) => { ${buildCode} }, { waiting })
     console.log('done')`
 
   const child = spawn(process.execPath, ['--input-type=module', '-e', script], {
@@ -54,16 +54,16 @@ const inOtherProcess = (make: string) => {
   let output = ''
   child.stdout.on('data', (chunk: Buffer) => (output += chunk.toString()))
 
-  const ended = new Promise<void>((done) => child.once('close', () => done()))
+  const exited = new Promise<void>((done) => child.once('close', () => done()))
 
-  const says = async (text: string): Promise<void> => {
+  const waitForOutput = async (text: string): Promise<void> => {
     await expect.poll(() => output).toContain(text)
   }
 
-  return { child, ended, says, said: () => output }
+  return { child, exited, waitForOutput, getOutput: () => output }
 }
 
-const fill = (text: string) => async (dir: string) => {
+const writeTool = (text: string) => async (dir: string) => {
   await writeFile(join(dir, 'tool'), text, { mode: 0o755 })
 }
 
@@ -76,19 +76,19 @@ afterEach(() => rm(root, { recursive: true, force: true }))
 describe('produce', () => {
   it('creates an artefact once, with a list of its files', async () => {
     const cache = openCache(root)
-    let made = 0
+    let buildCount = 0
 
-    const make = async (dir: string) => {
-      made++
+    const build = async (dir: string) => {
+      buildCount++
       await mkdir(join(dir, 'sub'))
       await writeFile(join(dir, 'sub/tool'), 'x')
       await symlink('sub/tool', join(dir, 'link'))
     }
 
-    const dir = await cache.produce('tool-1', make)
-    expect(await cache.produce('tool-1', make)).toBe(dir)
+    const dir = await cache.produce('tool-1', build)
+    expect(await cache.produce('tool-1', build)).toBe(dir)
     expect(cache.find('tool-1')).toBe(dir)
-    expect(made).toBe(1)
+    expect(buildCount).toBe(1)
     expect(
       (await readManifest(dir)).map(({ path, kind, is }) => [path, kind, is.slice(0, 8)]),
     ).toEqual([
@@ -110,93 +110,93 @@ describe('produce', () => {
     await expect(failing).rejects.toThrow('no more')
     expect(cache.find('tool-1')).toBeUndefined()
     expect(await readdir(join(root, 'tmp'))).toEqual([])
-    expect(await readFile(join(await cache.produce('tool-1', fill('whole')), 'tool'), 'utf8')).toBe(
-      'whole',
-    )
+    expect(
+      await readFile(join(await cache.produce('tool-1', writeTool('whole')), 'tool'), 'utf8'),
+    ).toBe('whole')
   })
 
-  it('ignores a directory without its list', async () => {
+  it('ignores a directory without a manifest', async () => {
     await mkdir(join(root, 'objects/tool-1'), { recursive: true })
     await writeFile(join(root, 'objects/tool-1/tool'), 'old')
 
     const cache = openCache(root)
     expect(cache.find('tool-1')).toBeUndefined()
-    expect(await readFile(join(await cache.produce('tool-1', fill('new')), 'tool'), 'utf8')).toBe(
-      'new',
-    )
+    expect(
+      await readFile(join(await cache.produce('tool-1', writeTool('new')), 'tool'), 'utf8'),
+    ).toBe('new')
   })
 
   it('ignores and removes the remains of a killed build', async () => {
-    const killed = inOtherProcess(
+    const killedBuild = buildInChildProcess(
       `await writeFile(dir + '/tool', 'half'); console.log('writing'); await new Promise((r) => setTimeout(r, 60000))`,
     )
-    await killed.says('writing')
-    killed.child.kill('SIGKILL')
-    await killed.ended
+    await killedBuild.waitForOutput('writing')
+    killedBuild.child.kill('SIGKILL')
+    await killedBuild.exited
 
     const cache = openCache(root)
     expect(cache.find('tool-1')).toBeUndefined()
     expect((await readdir(join(root, 'tmp'))).length).toBeGreaterThan(0)
-    expect(await readFile(join(await cache.produce('tool-1', fill('whole')), 'tool'), 'utf8')).toBe(
-      'whole',
-    )
+    expect(
+      await readFile(join(await cache.produce('tool-1', writeTool('whole')), 'tool'), 'utf8'),
+    ).toBe('whole')
     expect(await readdir(join(root, 'tmp'))).toEqual([])
   })
 
   it('sweep removes the remains of a killed build, but not the files of a running one', async () => {
-    const living = inOtherProcess(
+    const runningBuild = buildInChildProcess(
       `console.log('writing'); await writeFile(dir + '/tool', 'x'); await process.stdin.toArray()`,
     )
-    await living.says('writing')
+    await runningBuild.waitForOutput('writing')
     await mkdir(join(root, 'tmp/other-2.abcdef'))
     await openCache(root).sweep()
 
-    const left = await readdir(join(root, 'tmp'))
-    expect(left.some((name) => name.startsWith('other-2'))).toBe(false)
-    expect(left.some((name) => name.startsWith('tool-1.'))).toBe(true)
+    const remainingNames = await readdir(join(root, 'tmp'))
+    expect(remainingNames.some((name) => name.startsWith('other-2'))).toBe(false)
+    expect(remainingNames.some((name) => name.startsWith('tool-1.'))).toBe(true)
 
-    living.child.stdin.end()
-    await living.ended
-    expect(living.said()).toContain('done')
+    runningBuild.child.stdin.end()
+    await runningBuild.exited
+    expect(runningBuild.getOutput()).toContain('done')
     expect(existsSync(join(root, 'objects/tool-1/tool'))).toBe(true)
   })
 
   it('lets one of two processes build and returns the result to both', async () => {
-    const first = inOtherProcess(
+    const first = buildInChildProcess(
       `console.log('writing'); await writeFile(dir + '/tool', 'first'); await process.stdin.toArray()`,
     )
-    await first.says('writing')
+    await first.waitForOutput('writing')
 
-    const waited: string[] = []
-    const dir = await openCache(root).produce('tool-1', fill('second'), {
-      waiting: (who) => {
-        waited.push(who)
+    const lockHolders: string[] = []
+    const dir = await openCache(root).produce('tool-1', writeTool('second'), {
+      waiting: (holder) => {
+        lockHolders.push(holder)
         first.child.stdin.end()
       },
     })
 
     expect(await readFile(join(dir, 'tool'), 'utf8')).toBe('first')
-    expect(waited).toEqual([
+    expect(lockHolders).toEqual([
       expect.stringMatching(
         new RegExp(`^quorate, process ${first.child.pid}, since \\d\\d:\\d\\d:\\d\\d UTC$`),
       ),
     ])
 
-    await first.ended
+    await first.exited
   })
 
   it('builds the artefact itself if the process that it waits for is killed', async () => {
-    const first = inOtherProcess(
+    const first = buildInChildProcess(
       `console.log('writing'); await new Promise((r) => setTimeout(r, 60000))`,
     )
-    await first.says('writing')
+    await first.waitForOutput('writing')
 
-    const second = openCache(root).produce('tool-1', fill('second'), {
+    const second = openCache(root).produce('tool-1', writeTool('second'), {
       waiting: () => first.child.kill('SIGKILL'),
     })
     expect(await readFile(join(await second, 'tool'), 'utf8')).toBe('second')
 
-    await first.ended
+    await first.exited
   })
 
   it('stops waiting when it is aborted', async () => {
@@ -205,14 +205,14 @@ describe('produce', () => {
     let release = (): void => undefined
     let first: Promise<void> | undefined
 
-    await new Promise<void>((begun) => {
+    await new Promise<void>((markStarted) => {
       first = cache.scratch('tool-1', () => {
-        begun()
+        markStarted()
         return new Promise<void>((done) => (release = done))
       })
     })
 
-    const second = cache.produce('tool-1', fill('x'), {
+    const second = cache.produce('tool-1', writeTool('x'), {
       signal: stop.signal,
       waiting: () => stop.abort(new Error('enough')),
     })
@@ -228,12 +228,12 @@ describe('adopt', () => {
   it('imports a finished directory, and does not change an existing one', async () => {
     const cache = openCache(root)
     const other = openCache(join(root, 'elsewhere'))
-    const [a, b] = [
-      await other.produce('tool-1', fill('a')),
-      await other.produce('tool-2', fill('b')),
+    const [firstDir, secondDir] = [
+      await other.produce('tool-1', writeTool('a')),
+      await other.produce('tool-2', writeTool('b')),
     ]
 
-    expect(await readFile(join(await cache.adopt('tool-1', a), 'tool'), 'utf8')).toBe('a')
-    expect(await readFile(join(await cache.adopt('tool-1', b), 'tool'), 'utf8')).toBe('a')
+    expect(await readFile(join(await cache.adopt('tool-1', firstDir), 'tool'), 'utf8')).toBe('a')
+    expect(await readFile(join(await cache.adopt('tool-1', secondDir), 'tool'), 'utf8')).toBe('a')
   })
 })

@@ -8,8 +8,8 @@ const pins: ReleasePin[] = [{ name: 'runc', url: 'https://dl.example/runc', prog
 const { PATH } = process.env
 let server: Awaited<ReturnType<typeof releaseServer>>
 
-const serve = async (trouble?: Trouble) => {
-  server = await releaseServer({ '/dl.example/runc': Buffer.from('x') }, trouble)
+const serve = async (interceptor?: Trouble) => {
+  server = await releaseServer({ '/dl.example/runc': Buffer.from('x') }, interceptor)
   vi.stubEnv('QUORATE_RELEASES_URL', server.url)
 }
 

@@ -22,7 +22,7 @@ it("finds this computer's mirror by its label, or before the first update by its
   ])
 })
 
-it('takes no mirror of a vendor or of Ubuntu', () => {
+it('ignores vendor and Ubuntu mirrors', () => {
   expect(
     findDebianMirror(`${vendor}http://u.example/ubuntu/ noble-updates Ubuntu\n`),
   ).toBeUndefined()

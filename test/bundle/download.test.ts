@@ -8,23 +8,23 @@ import { neverMs } from '../never.js'
 import { digestOf, releaseServer, type Trouble } from './release-server.js'
 
 const content = randomBytes(300_000)
-const quick = { stallMs: neverMs, attempts: 3, pauseMs: 1 }
+const fastRetry = { stallMs: neverMs, attempts: 3, pauseMs: 1 }
 
 let dir: string
 let server: Awaited<ReturnType<typeof releaseServer>>
 
-const serve = async (trouble?: Trouble) => {
-  server = await releaseServer({ '/tool': content }, trouble)
+const serve = async (interceptor?: Trouble) => {
+  server = await releaseServer({ '/tool': content }, interceptor)
 }
 
-const get = (more: object = {}) =>
+const get = (overrides: object = {}) =>
   download({
     url: `${server.url}/tool`,
     name: 'tool',
     digest: `sha256:${digestOf(content)}`,
     to: join(dir, 'tool'),
-    retry: quick,
-    ...more,
+    retry: fastRetry,
+    ...overrides,
   })
 
 beforeEach(async () => {
@@ -39,61 +39,72 @@ afterEach(async () => {
 describe('download', () => {
   it('stores the file, reports its size and leaves no partial file', async () => {
     await serve()
-    const told: [number, number][] = []
-    await get({ onBytes: (done: number, total: number) => told.push([done, total]) })
+    const progress: [number, number][] = []
+
+    await get({ onBytes: (done: number, total: number) => progress.push([done, total]) })
+
     expect(digestOf(await readFile(join(dir, 'tool')))).toBe(digestOf(content))
-    expect(told[0]).toEqual([0, content.length])
-    expect(told.at(-1)).toEqual([content.length, content.length])
+    expect(progress[0]).toEqual([0, content.length])
+    expect(progress.at(-1)).toEqual([content.length, content.length])
     expect(await readdir(dir)).toEqual(['tool'])
   })
 
   it('resumes after a lost connection', async () => {
-    let n = 0
+    let requestCount = 0
     await serve((_, response, file) => {
-      if (n++ > 0 || !file) return false
+      if (requestCount++ > 0 || !file) return false
 
       response.writeHead(200, { 'content-length': file.length })
       response.write(file.subarray(0, 100_000))
-      const stored = async () =>
+      const expectPartStored = async () =>
         expect((await readFile(join(dir, 'tool.part'))).length).toBe(100_000)
 
-      void vi.waitFor(stored, 60_000).finally(() => response.destroy())
+      void vi.waitFor(expectPartStored, 60_000).finally(() => response.destroy())
       return true
     })
 
     await get()
+
     expect(digestOf(await readFile(join(dir, 'tool')))).toBe(digestOf(content))
-    expect(server.asked.map((a) => a.range)).toEqual([undefined, 'bytes=100000-'])
+    expect(server.requests.map((request) => request.range)).toEqual([undefined, 'bytes=100000-'])
   })
 
   it('resumes in the next run', async () => {
     await serve()
     await writeFile(join(dir, 'tool.part'), content.subarray(0, 123_456))
+
     await get()
+
     expect(digestOf(await readFile(join(dir, 'tool')))).toBe(digestOf(content))
-    expect(server.asked.map((a) => a.range)).toEqual(['bytes=123456-'])
+    expect(server.requests.map((request) => request.range)).toEqual(['bytes=123456-'])
   })
 
   it('uses a partial file that is already complete', async () => {
     await serve()
     await writeFile(join(dir, 'tool.part'), content)
+
     await get()
+
     expect(digestOf(await readFile(join(dir, 'tool')))).toBe(digestOf(content))
   })
 
   it('uses a file that a killed run has finished', async () => {
     await serve()
     await writeFile(join(dir, 'tool'), content)
+
     await get()
-    expect(server.asked).toEqual([])
+
+    expect(server.requests).toEqual([])
   })
 
   it('starts again if the partial file belongs to another file', async () => {
     await serve()
     await writeFile(join(dir, 'tool.part'), randomBytes(1000))
+
     await get()
+
     expect(digestOf(await readFile(join(dir, 'tool')))).toBe(digestOf(content))
-    expect(server.asked.map((a) => a.range)).toEqual(['bytes=1000-', undefined])
+    expect(server.requests.map((request) => request.range)).toEqual(['bytes=1000-', undefined])
   })
 
   it('starts again if the server does not support ranges', async () => {
@@ -105,17 +116,18 @@ describe('download', () => {
     await get()
 
     expect(digestOf(await readFile(join(dir, 'tool')))).toBe(digestOf(content))
-    expect(server.asked).toHaveLength(1)
+    expect(server.requests).toHaveLength(1)
   })
 
   it('rejects other content with both digests, and removes it', async () => {
     await serve()
-    const wrong = digestOf('something else')
-    const failure = await get({ digest: `sha256:${wrong}` }).catch((e: unknown) => e)
+    const wrongDigest = digestOf('something else')
+    const failure = await get({ digest: `sha256:${wrongDigest}` }).catch((error: unknown) => error)
+
     expect(failure).toMatchObject({
       problem: {
         code: 'Q2006',
-        data: { found: `sha256:${digestOf(content)}`, expected: `sha256:${wrong}` },
+        data: { found: `sha256:${digestOf(content)}`, expected: `sha256:${wrongDigest}` },
       },
     })
     expect(await readdir(dir)).toEqual([])
@@ -131,7 +143,7 @@ describe('download', () => {
     await expect(get()).rejects.toMatchObject({ problem: { code: 'Q2007' } })
     // Attempts that made progress do not count. On a busy computer, this can be more than the first
     // one.
-    expect(server.asked.length).toBeGreaterThanOrEqual(quick.attempts)
+    expect(server.requests.length).toBeGreaterThanOrEqual(fastRetry.attempts)
     expect(await readdir(dir)).toEqual(['tool.part'])
   })
 
@@ -141,7 +153,7 @@ describe('download', () => {
     await expect(failure).rejects.toMatchObject({
       problem: { code: 'Q2007', data: { reason: 'the server returned status 404' } },
     })
-    expect(server.asked).toHaveLength(1)
+    expect(server.requests).toHaveLength(1)
   })
 
   it('retries a few times if the server is busy', async () => {
@@ -153,7 +165,7 @@ describe('download', () => {
     await expect(get()).rejects.toMatchObject({
       problem: { code: 'Q2007', data: { reason: 'the server returned status 503' } },
     })
-    expect(server.asked).toHaveLength(quick.attempts)
+    expect(server.requests).toHaveLength(fastRetry.attempts)
   })
 
   it('closes a connection without progress', async () => {
@@ -167,7 +179,7 @@ describe('download', () => {
     await expect(failure).rejects.toMatchObject({
       problem: { code: 'Q2007', data: { reason: 'no data for 1 s' } },
     })
-    expect(server.asked).toHaveLength(2)
+    expect(server.requests).toHaveLength(2)
   })
 
   it('reports the reason if nothing listens', async () => {

@@ -8,16 +8,16 @@ import { tinyPins } from './tiny.js'
 
 export let dir: string
 export let pinsDir: string
-const path = process.env.PATH
+const originalPath = process.env.PATH
 
-export const ensure = (more: Partial<BundleOptions> = {}) =>
+export const ensure = (overrides: Partial<BundleOptions> = {}) =>
   ensureBundle({
     kubernetesVersion: 'v1.36.3',
     source: 'modules',
     emit: () => undefined,
     cache: openCache(join(dir, 'cache')),
     pinsDir,
-    ...more,
+    ...overrides,
   })
 
 export const newPinsForEachTest = (): void => {
@@ -26,7 +26,7 @@ export const newPinsForEachTest = (): void => {
     pinsDir = await tinyPins(join(dir, 'pins'))
   })
   afterEach(async () => {
-    process.env.PATH = path
+    process.env.PATH = originalPath
     await rm(dir, { recursive: true, force: true })
   })
 }

@@ -34,12 +34,12 @@ describe('ensureBundle', () => {
     await tinyBundle(join(dir, 'cache'), pinsDir)
     process.env.PATH = join(dir, 'nothing')
 
-    const words: unknown[] = []
+    const events: unknown[] = []
     await ensure()
 
-    const bundle = await ensure({ neededBytes: 2 ** 60, emit: (e) => words.push(e) })
+    const bundle = await ensure({ neededBytes: 2 ** 60, emit: (event) => events.push(event) })
     expect(bundle.kubernetesVersion).toBe('v1.36.3')
-    expect(words).toEqual([])
+    expect(events).toEqual([])
   })
 })
 
@@ -47,23 +47,23 @@ describe('a full disk', () => {
   it('is reported as such for every kind of error', async () => {
     await expect(requireSpace(dir, 1)).resolves.toBeUndefined()
 
-    const ours = Object.assign(new Error('write'), { code: 'ENOSPC' })
-    const theirs = problemError('command-failed', {
+    const nodeError = Object.assign(new Error('write'), { code: 'ENOSPC' })
+    const commandError = problemError('command-failed', {
       command: 'tar',
       exit: 2,
       stderr: 'tar: x: No space left on device',
     })
 
-    for (const error of [ours, theirs]) {
+    for (const error of [nodeError, commandError]) {
       expect(asDiskFull(error, 'x')).toMatchObject({ problem: { code: 'Q2003' }, cause: error })
     }
 
-    const other = problemError('build-failed', { module: 'x', output: 'syntax error' })
-    expect(asDiskFull(other, 'x')).toBe(other)
+    const unrelatedError = problemError('build-failed', { module: 'x', output: 'syntax error' })
+    expect(asDiskFull(unrelatedError, 'x')).toBe(unrelatedError)
   })
 })
 
-describe('packages of this computer', () => {
+describe('local packages', () => {
   it('are detected by their files', () => {
     expect(missingPackages('pause', () => true)).toEqual([])
     expect(missingPackages('pause', (file) => file !== '/usr/bin/gcc')).toEqual(['gcc'])

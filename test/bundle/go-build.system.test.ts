@@ -17,7 +17,7 @@ let dir: string
 let modules: ModulePin[]
 const events: EventBody[] = []
 
-const pinsOf = async (source?: string): Promise<void> => {
+const writePins = async (source?: string): Promise<void> => {
   await tinyPins(join(dir, 'pins'), source)
   modules = (await readPins('v1.36.3', join(dir, 'pins'))).modules
 }
@@ -27,7 +27,7 @@ const build = (signal?: AbortSignal) =>
     openCache(join(dir, 'cache')),
     join(dir, 'pins'),
     modules,
-    (e) => events.push(e),
+    (event) => events.push(event),
     signal ? { signal } : {},
   )
 
@@ -38,35 +38,37 @@ beforeEach(async () => {
 
 afterEach(() => rm(dir, { recursive: true, force: true }))
 
-describe.skipIf(!go)('programs from modules', { timeout: 120_000 }, () => {
+describe.skipIf(!go)('binaries from Go modules', { timeout: 120_000 }, () => {
   it('are built once under their names, with progress up to the total', async () => {
-    await pinsOf()
-    const programs = await build()
-    expect(Object.keys(programs)).toEqual(['greet'])
-    expect(execFileSync('sh', ['-c', `${programs.greet} 2>&1`], { encoding: 'utf8' })).toBe(
+    await writePins()
+    const binaries = await build()
+    expect(Object.keys(binaries)).toEqual(['greet'])
+    expect(execFileSync('sh', ['-c', `${binaries.greet} 2>&1`], { encoding: 'utf8' })).toBe(
       'hello\n',
     )
 
-    const amounts = events.filter((event) => event.type === 'step.progress')
-    const total = amounts.at(-1)?.total ?? 0
+    const progress = events.filter((event) => event.type === 'step.progress')
+    const total = progress.at(-1)?.total ?? 0
     expect(total).toBeGreaterThan(10)
-    expect(amounts.at(-1)?.done).toBe(total)
-    expect(amounts.map((a) => a.done)).toEqual(amounts.map((a) => a.done).toSorted((a, b) => a - b))
+    expect(progress.at(-1)?.done).toBe(total)
+    expect(progress.map((event) => event.done)).toEqual(
+      progress.map((event) => event.done).toSorted((a, b) => a - b),
+    )
 
-    const output = events.length
-    expect(await build()).toEqual(programs)
-    expect(events).toHaveLength(output)
+    const eventCount = events.length
+    expect(await build()).toEqual(binaries)
+    expect(events).toHaveLength(eventCount)
   })
 
   it('are built again after a change of go.sum', async () => {
-    await pinsOf()
+    await writePins()
     const first = await build()
     await writeFile(join(dir, 'pins/hello/go.sum'), '\n')
     expect((await build()).greet).not.toBe(first.greet)
   })
 
   it("report the compiler's output on failure", async () => {
-    await pinsOf('package main\n\nfunc main() { nothing() }\n')
+    await writePins('package main\n\nfunc main() { nothing() }\n')
     await expect(build()).rejects.toMatchObject({
       problem: {
         code: 'Q2002',
@@ -78,7 +80,7 @@ describe.skipIf(!go)('programs from modules', { timeout: 120_000 }, () => {
   })
 
   it('stop when they are aborted, without reporting a failure', async () => {
-    await pinsOf()
+    await writePins()
     await expect(build(AbortSignal.abort(new Error('enough')))).rejects.toThrow('enough')
     expect(events.filter((event) => event.type === 'step.failed')).toEqual([])
   })

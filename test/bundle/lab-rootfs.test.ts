@@ -11,13 +11,13 @@ it('gives labs the root file system of the bundle, unless that starts haproxy at
 
   const options = { emit: () => undefined, cache: openCache(join(dir, 'cache')) }
   const [label = ''] = await labRootfsLabels()
-  const repaired = await options.cache.produce(label, (to) => mkdir(join(to, 'root')))
+  const repairedDir = await options.cache.produce(label, (outDir) => mkdir(join(outDir, 'root')))
   const bundle = { rootfs: join(dir, 'root') }
-  const enabled = join(bundle.rootfs, 'etc/systemd/system/multi-user.target.wants')
+  const enabledUnitsDir = join(bundle.rootfs, 'etc/systemd/system/multi-user.target.wants')
 
-  await mkdir(enabled, { recursive: true })
+  await mkdir(enabledUnitsDir, { recursive: true })
   expect(await ensureLabRootfs(bundle, 'debian-12', options)).toBe(bundle.rootfs)
 
-  await symlink('/lib/systemd/system/haproxy.service', join(enabled, 'haproxy.service'))
-  expect(await ensureLabRootfs(bundle, 'debian-12', options)).toBe(join(repaired, 'root'))
+  await symlink('/lib/systemd/system/haproxy.service', join(enabledUnitsDir, 'haproxy.service'))
+  expect(await ensureLabRootfs(bundle, 'debian-12', options)).toBe(join(repairedDir, 'root'))
 })

@@ -18,11 +18,11 @@ interface Options {
   isCompressed: boolean
 }
 
-/** As `docker save` writes it. */
-const savedImage = (layer: Buffer) =>
+/** An image archive in the format of `docker save`. */
+const buildDockerArchive = (layer: Buffer) =>
   tarOf({ 'a/layer.tar': layer, 'manifest.json': JSON.stringify([{ Layers: ['a/layer.tar'] }]) })
 
-const contentOf = async (
+const packRelease = async (
   { name, unpack, programs, base }: ReleasePin,
   { binaries, bases }: Mirrored,
   dir: string,
@@ -30,13 +30,13 @@ const contentOf = async (
 ) => {
   if (!unpack) return readFile(binaries[programs[0] ?? ''] ?? '')
 
-  for (const program of programs) {
-    const path = join(dir, name, fillBinaryName(unpack, program))
+  for (const binary of programs) {
+    const path = join(dir, name, fillBinaryName(unpack, binary))
     await mkdir(dirname(path), { recursive: true })
-    await symlink(binaries[program] ?? '', path)
+    await symlink(binaries[binary] ?? '', path)
   }
 
-  if (base && bases?.[name]) await writeFile(join(dir, name, base), savedImage(bases[name]))
+  if (base && bases?.[name]) await writeFile(join(dir, name, base), buildDockerArchive(bases[name]))
   const archive = join(dir, `${name}.tar`)
   await runProcess(['tar', isCompressed ? '-chzf' : '-chf', archive, '-C', join(dir, name), '.'], {
     timeoutMs: 600_000,
@@ -46,7 +46,7 @@ const contentOf = async (
 }
 
 /**
- * Packs the programs of bundles, one for each architecture, in the formats of the official
+ * Packs the binaries of bundles, one for each architecture, in the formats of the official
  * releases. Returns the files for `releaseServer`, and a copy of the pins with their digests.
  * Writes only below `dir`.
  */
@@ -67,7 +67,7 @@ export const mirrorOf = async (bundles: readonly Mirrored[], dir: string, option
   const indexes = new Map<string, object[]>()
   for (const bundle of bundles) {
     for (const pin of (await readSelectedPins(bundle)).releases) {
-      const content = await contentOf(pin, bundle, join(dir, bundle.processor), options)
+      const content = await packRelease(pin, bundle, join(dir, bundle.processor), options)
       if (pin.image) {
         const layers = [bundle.bases?.[pin.name] ?? [], content]
           .flat()

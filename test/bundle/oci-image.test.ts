@@ -16,7 +16,7 @@ beforeEach(async () => {
 
 afterEach(() => rm(dir, { recursive: true, force: true }))
 
-const make = async (name: string) => {
+const buildImage = async (name: string) => {
   const archive = join(dir, name)
   const digest = await writeImage(archive, {
     reference: 'registry.example/tool:1.0',
@@ -28,19 +28,24 @@ const make = async (name: string) => {
     user: '65535:65535',
   })
 
-  const inside = (path: string): Buffer => execFileSync('tar', ['-xOf', archive, path])
-  return { archive, digest, inside, json: (path: string) => JSON.parse(inside(path).toString()) }
+  const readEntry = (path: string): Buffer => execFileSync('tar', ['-xOf', archive, path])
+  return {
+    archive,
+    digest,
+    readEntry,
+    json: (path: string) => JSON.parse(readEntry(path).toString()),
+  }
 }
 
 /**
  * Checks a descriptor of the OCI image specification: its content must have the given digest and
  * size.
  */
-const checked = (
-  inside: (path: string) => Buffer,
+const readVerifiedBlob = (
+  readEntry: (path: string) => Buffer,
   { digest, size }: { digest: string; size: number },
 ): Buffer => {
-  const content = inside(`blobs/sha256/${digest.replace('sha256:', '')}`)
+  const content = readEntry(`blobs/sha256/${digest.replace('sha256:', '')}`)
   expect(`sha256:${digestOf(content)}`).toBe(digest)
   expect(content.length).toBe(size)
   return content
@@ -48,7 +53,7 @@ const checked = (
 
 describe('writeImage', () => {
   it('writes an image layout with correct digests', async () => {
-    const { digest, inside, json } = await make('a.tar')
+    const { digest, readEntry, json } = await buildImage('a.tar')
     expect(json('oci-layout')).toEqual({ imageLayoutVersion: '1.0.0' })
 
     const [entry] = json('index.json').manifests
@@ -57,9 +62,9 @@ describe('writeImage', () => {
       annotations: { 'io.containerd.image.name': 'registry.example/tool:1.0' },
     })
 
-    const manifest = JSON.parse(checked(inside, entry).toString())
-    const config = JSON.parse(checked(inside, manifest.config).toString())
-    const layer = checked(inside, manifest.layers[0])
+    const manifest = JSON.parse(readVerifiedBlob(readEntry, entry).toString())
+    const config = JSON.parse(readVerifiedBlob(readEntry, manifest.config).toString())
+    const layer = readVerifiedBlob(readEntry, manifest.layers[0])
     expect(config).toMatchObject({
       os: 'linux',
       config: { Entrypoint: ['/usr/bin/tool'], User: '65535:65535' },
@@ -75,9 +80,9 @@ describe('writeImage', () => {
   })
 
   it('writes a layer that tar can unpack: parent directories first, with modes', async () => {
-    const { inside, json } = await make('a.tar')
+    const { readEntry, json } = await buildImage('a.tar')
     const manifest = json(`blobs/${json('index.json').manifests[0].digest.replace(':', '/')}`)
-    const layer = inside(`blobs/${manifest.layers[0].digest.replace(':', '/')}`)
+    const layer = readEntry(`blobs/${manifest.layers[0].digest.replace(':', '/')}`)
     const names = execFileSync('tar', ['-tf', '-'], { input: layer }).toString().trim().split('\n')
 
     expect(names).toEqual(['lib/', 'usr/', 'usr/bin/', 'lib/library', 'usr/bin/tool'])
@@ -89,8 +94,8 @@ describe('writeImage', () => {
   })
 
   it('writes the same bytes for the same files', async () => {
-    const [a, b] = [await make('a.tar'), await make('b.tar')]
-    expect(b.digest).toBe(a.digest)
-    expect(digestOf(await readFile(b.archive))).toBe(digestOf(await readFile(a.archive)))
+    const [first, second] = [await buildImage('a.tar'), await buildImage('b.tar')]
+    expect(second.digest).toBe(first.digest)
+    expect(digestOf(await readFile(second.archive))).toBe(digestOf(await readFile(first.archive)))
   })
 })

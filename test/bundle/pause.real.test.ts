@@ -8,7 +8,7 @@ import { compilePause } from '../../src/bundle/pause.js'
 const dir = mkdtempSync(join(tmpdir(), 'quorate-pause-'))
 afterAll(() => rmSync(dir, { recursive: true }))
 
-it('ends after -v, as the Job that kubeadm runs before an upgrade expects', async () => {
+it('exits after -v, as the Job that kubeadm runs before an upgrade expects', async () => {
   await compilePause(dir)
   expect(execFileSync(join(dir, 'pause'), ['-v'], { encoding: 'utf8', timeout: 60_000 })).toBe(
     'pause\n',

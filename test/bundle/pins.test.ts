@@ -22,12 +22,12 @@ describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
   const pins = selectPins(await readPins(version), {
     optional: optionalPartNames.filter((name) => !name.startsWith('etcd-')),
   })
-  const built = pins.modules.flatMap((module) => module.programs.map((program) => program.as))
+  const builtBinaries = pins.modules.flatMap((module) => module.programs.map((binary) => binary.as))
 
-  it('contain each program once, and the same ones for both sources', () => {
-    expect(new Set(built).size).toBe(built.length)
+  it('contain each binary once, and the same ones for both sources', () => {
+    expect(new Set(builtBinaries).size).toBe(builtBinaries.length)
     expect(pins.releases.flatMap((release) => release.programs).sort()).toEqual(
-      [...built, 'pause'].sort(),
+      [...builtBinaries, 'pause'].sort(),
     )
   })
 
@@ -36,42 +36,42 @@ describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
       const { modules, releases, images, install } = selectPins(pins, {
         optional: metallb ? ['metallb'] : [],
       })
-      const needed = [
+      const requiredBinaries = [
         ...Object.values(install).flat(),
-        ...images.flatMap((i) => [i.program, ...(i.also ?? [])]),
-      ].filter((p) => p !== 'pause')
-      const fromModules = modules.flatMap((module) => module.programs.map((program) => program.as))
+        ...images.flatMap((image) => [image.program, ...(image.also ?? [])]),
+      ].filter((binary) => binary !== 'pause')
+      const fromModules = modules.flatMap((module) => module.programs.map((binary) => binary.as))
       const fromReleases = releases.flatMap((release) => release.programs)
 
-      for (const program of needed) {
-        expect(fromModules).toContain(program)
-        expect(fromReleases).toContain(program)
+      for (const binary of requiredBinaries) {
+        expect(fromModules).toContain(binary)
+        expect(fromReleases).toContain(binary)
       }
     }
   })
 
-  it('identify the programs on a machine by version and parts, wherever they come from', async () => {
-    const keyOf = (metallb: boolean) =>
+  it('identify the binaries on a machine by version and parts, wherever they come from', async () => {
+    const computeKey = (metallb: boolean) =>
       contentKey(selectPins(pins, { optional: metallb ? ['metallb'] : [] }), pinsDir)
 
     expect(await contentKey({ ...selectPins(pins, {}), releases: [] }, pinsDir)).toBe(
-      await keyOf(false),
+      await computeKey(false),
     )
 
-    const others = knownVersions
+    const otherKeys = knownVersions
       .filter((candidate) => candidate !== version)
-      .map(async (one) => contentKey(await readPins(one), pinsDir))
-    const all = await Promise.all([keyOf(false), keyOf(true), ...others])
+      .map(async (otherVersion) => contentKey(await readPins(otherVersion), pinsDir))
+    const keys = await Promise.all([computeKey(false), computeKey(true), ...otherKeys])
 
-    expect(new Set(all).size).toBe(all.length)
+    expect(new Set(keys).size).toBe(keys.length)
   })
 
-  it('have the images of a built-in add-on only if it is switched on', () => {
+  it('have the images of a built-in add-on only if it is enabled', () => {
     const cluster = {
       ...stacked(),
       addons: { metricsServer: true, localStorage: true, networkPolicies: true },
     }
-    const imagesOf = (optional) =>
+    const listImages = (optional) =>
       selectPins(pins, { optional }).images.map(({ reference }) => reference)
 
     expect(getDesiredBundleSpec(cluster).optional).toEqual(Object.keys(builtInAddons))
@@ -80,11 +80,11 @@ describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
     )
 
     for (const [name, addon] of Object.entries(builtInAddons)) {
-      const used = [
+      const usedImages = [
         ...JSON.stringify(addon.objects(cluster)).matchAll(/image\\?":\\?"([^"\\]+)/g),
       ].map(([, image]) => image)
-      expect([...new Set(used)]).toEqual(
-        imagesOf([name]).filter((image) => !imagesOf([]).includes(image)),
+      expect([...new Set(usedImages)]).toEqual(
+        listImages([name]).filter((image) => !listImages([]).includes(image)),
       )
     }
   })
@@ -105,28 +105,30 @@ describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
       )
 
       for (const { tool, as, version, of: owner } of programs) {
-        const named = owner ?? tool
-        expect(text).toMatch(new RegExp(`^\\s*(tool )?${named.replaceAll('.', '\\.')}$`, 'm'))
+        const toolPath = owner ?? tool
+        expect(text).toMatch(new RegExp(`^\\s*(tool )?${toolPath.replaceAll('.', '\\.')}$`, 'm'))
 
-        const of = required
-          .filter((r) => named === r.path || named.startsWith(`${r.path}/`))
+        const requirement = required
+          .filter(
+            (candidate) => toolPath === candidate.path || toolPath.startsWith(`${candidate.path}/`),
+          )
           .sort((a, b) => b.path.length - a.path.length)[0]
 
         // agnhost has its own version numbers.
         if (as !== 'agnhost') {
-          expect([as, of?.version.replace('+incompatible', '')]).toEqual([as, version])
+          expect([as, requirement?.version.replace('+incompatible', '')]).toEqual([as, version])
         }
       }
     }
   })
 
-  it('give each image the version of its programs as the tag', () => {
+  it('give each image the version of its binaries as the tag', () => {
     const versions = getBinaryVersions(pins)
-    // The program of pause has no version.
+    // The pause binary has no version.
     for (const image of pins.images.filter(({ program }) => program !== 'pause')) {
-      for (const program of listImageBinaries(image)) {
-        expect(image.reference.replace(/^.*:v?/, 'v').replace(/-0$/, ''), program).toBe(
-          versions[program],
+      for (const binary of listImageBinaries(image)) {
+        expect(image.reference.replace(/^.*:v?/, 'v').replace(/-0$/, ''), binary).toBe(
+          versions[binary],
         )
       }
     }
@@ -139,66 +141,71 @@ describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
       ...`${renderEtcdPatch(cluster, {})}${stringify(corednsObjects(cluster))}`.matchAll(
         / image: (.*)/g,
       ),
-    ].map(([, one]) => one)
+    ].map(([, image]) => image)
 
     expect(rendered).toHaveLength(2)
     expect(references).toEqual(expect.arrayContaining([...rendered, pauseImage]))
   })
 
-  it('have the programs of the earlier bundle, in which only tags differ', async () => {
+  it('have the binaries of the earlier bundle, in which only tags differ', async () => {
     const [etcd, coredns] =
       { 'v1.36.3': ['3.6.8-0', 'v1.14.2'], 'v1.37.3': ['3.7.0-0', 'v1.14.6'] }[version] ?? []
     const tags = { etcd, coredns }
 
     for (const metallb of [false, true]) {
-      const now = selectPins(await readPins(version), { optional: metallb ? ['metallb'] : [] })
-      const images = now.images.map((image) => ({
+      const currentPins = selectPins(await readPins(version), {
+        optional: metallb ? ['metallb'] : [],
+      })
+      const images = currentPins.images.map((image) => ({
         ...image,
         reference: image.reference.replace(/[^:]+$/, (tag) => tags[image.program] ?? tag),
       }))
-      const expected = etcd && (await contentKey({ ...now, images }, pinsDir))
+      const expected = etcd && (await contentKey({ ...currentPins, images }, pinsDir))
 
       expect(
-        sameBinariesAs[await contentKey(now, pinsDir)],
-        'with other programs, delete the entry and this test',
+        sameBinariesAs[await contentKey(currentPins, pinsDir)],
+        'if the binaries have changed, delete the entry and this test',
       ).toBe(expected)
     }
   })
 
-  it('contain the version in the address of a release', () => {
+  it('contain the version in the URL of a release', () => {
     const versions = Object.fromEntries(
       pins.modules.flatMap((module) =>
-        module.programs.map((program) => [program.as, program.version]),
+        module.programs.map((binary) => [binary.as, binary.version]),
       ),
     )
 
     for (const { programs, url, image } of pins.releases) {
-      for (const program of programs) {
+      for (const binary of programs) {
         expect(url ?? image).toContain(
-          versions[program] ??
-            pins.images.find((candidate) => candidate.program === program).reference,
+          versions[binary] ??
+            pins.images.find((candidate) => candidate.program === binary).reference,
         )
       }
     }
   })
 
   it('contain the digest of every release, for both architectures', async () => {
-    for (const processor of ['amd64', 'arm64']) {
-      for (const { url, digest } of (await readPins(version, pinsDir, processor)).releases) {
+    for (const arch of ['amd64', 'arm64']) {
+      for (const { url, digest } of (await readPins(version, pinsDir, arch)).releases) {
         expect(digest).toMatch(/^sha(256:[0-9a-f]{64}|512:[0-9a-f]{128})$/)
-        expect(url ?? processor).toContain(processor)
+        expect(url ?? arch).toContain(arch)
       }
     }
   })
 
   it('use the same version of Kubernetes for all its images', () => {
-    const own = pins.images.filter((i) => /^registry.k8s.io\/kube-/.test(i.reference))
-    expect(own).toHaveLength(4)
-    for (const { reference } of own) expect(reference.endsWith(`:${version}`)).toBe(true)
+    const kubernetesImages = pins.images.filter((image) =>
+      /^registry.k8s.io\/kube-/.test(image.reference),
+    )
+    expect(kubernetesImages).toHaveLength(4)
+    for (const { reference } of kubernetesImages)
+      expect(reference.endsWith(`:${version}`)).toBe(true)
   })
 })
 
-describe('addresses of releases', () => {
+describe('release URLs', () => {
   it('are filled in, with and without a mirror', () => {
     expect(fillBinaryName('bin/{program}', 'etcd')).toBe('bin/etcd')
 
@@ -220,7 +227,7 @@ describe('addresses of releases', () => {
   })
 })
 
-it('another minor version of etcd replaces the programs and the image of the common one', async () => {
+it('another minor version of etcd replaces the binaries and the image of the common one', async () => {
   const pins = selectPins(await readPins(knownVersions[0]), { optional: ['etcd-3.7'] })
   const { etcd, etcdctl, etcdutl } = getBinaryVersions(pins)
   expect([etcd, etcdctl, etcdutl]).toEqual([expect.stringMatching(/^v3\.7\./), etcd, etcd])

@@ -14,16 +14,16 @@ import { directories, otherProcessor } from '../image/images.js'
 import { mirrorOf } from './mirror.js'
 import { releaseServer } from './release-server.js'
 
-const directory = directories()
+const newDirectory = directories()
 const { kubernetesVersion } = defaults
 const optional = ['metallb', 'metrics-server', 'local-path', 'network-policies']
 const emit = () => undefined
-const cache = openCache(directory())
+const cache = openCache(newDirectory())
 const path = process.env.PATH
 
 /** A layer with these files. /bin is a link, as in newer distributions. */
-const layerWith = (...paths: string[]) => {
-  const root = directory()
+const buildLayer = (...paths: string[]) => {
+  const root = newDirectory()
   for (const path of paths) {
     mkdirSync(dirname(join(root, path)), { recursive: true })
     writeFileSync(join(root, path), path)
@@ -33,22 +33,22 @@ const layerWith = (...paths: string[]) => {
   return execFileSync('tar', ['-cz', '-C', root, '.'])
 }
 
-/** A mirror in which each program is a text with its name and architecture. */
-const mirror = async (processor: string, tools: string[]) => {
-  const dir = directory()
+/** A mirror in which each binary is a text file with its name and architecture. */
+const startMirror = async (arch: string, tools: string[]) => {
+  const dir = newDirectory()
   const names = (await readSelectedPins({ kubernetesVersion, optional })).releases.flatMap(
     ({ programs }) => programs,
   )
-  for (const name of names) writeFileSync(join(dir, name), `${name} ${processor}`)
+  for (const name of names) writeFileSync(join(dir, name), `${name} ${arch}`)
 
   const binaries = Object.fromEntries(names.map((name) => [name, join(dir, name)]))
   const bases = {
-    kubernetes: layerWith('usr/local/bin/kube-proxy', ...tools),
-    agnhost: layerWith('usr/bin/sh', 'usr/bin/mkdir', 'usr/bin/rm'),
+    kubernetes: buildLayer('usr/local/bin/kube-proxy', ...tools),
+    agnhost: buildLayer('usr/bin/sh', 'usr/bin/mkdir', 'usr/bin/rm'),
   }
 
   const { files, pinsDir } = await mirrorOf(
-    [{ kubernetesVersion, processor, optional, binaries, bases }],
+    [{ kubernetesVersion, processor: arch, optional, binaries, bases }],
     dir,
     { isCompressed: true },
   )
@@ -58,19 +58,19 @@ const mirror = async (processor: string, tools: string[]) => {
   return { pinsDir, close: server.close }
 }
 
-const build = async (processor: string, tools = ['usr/bin/sh', 'usr/sbin/nft'], into = cache) => {
-  const { pinsDir, close } = await mirror(processor, tools)
+const build = async (arch: string, tools = ['usr/bin/sh', 'usr/sbin/nft'], targetCache = cache) => {
+  const { pinsDir, close } = await startMirror(arch, tools)
   // Neither Go nor apt nor a compiler.
   vi.stubEnv('PATH', '')
 
   const options = {
     kubernetesVersion,
     optional,
-    processor,
+    processor: arch,
     source: 'auto',
     forLab: false,
     neededBytes: 0,
-    cache: into,
+    cache: targetCache,
     pinsDir,
     emit,
   } as const
@@ -84,79 +84,77 @@ const build = async (processor: string, tools = ['usr/bin/sh', 'usr/sbin/nft'], 
 const bundles = {}
 
 beforeAll(async () => {
-  for (const processor of [getLocalArch(), otherProcessor]) {
-    bundles[processor] = await build(processor)
+  for (const arch of [getLocalArch(), otherProcessor]) {
+    bundles[arch] = await build(arch)
   }
 })
 
 afterAll(() => vi.unstubAllEnvs())
 
 it.each([getLocalArch(), otherProcessor])(
-  'a bundle for %s with all add-ons needs no program of this computer',
-  async (processor) => {
-    const { layer, images } = bundles[processor]
-    expect(readFileSync(join(layer, 'usr/local/bin/kubelet'), 'utf8')).toBe(`kubelet ${processor}`)
+  'a bundle for %s with all add-ons needs no local tools',
+  async (arch) => {
+    const { layer, images } = bundles[arch]
+    expect(readFileSync(join(layer, 'usr/local/bin/kubelet'), 'utf8')).toBe(`kubelet ${arch}`)
 
-    const filesOf = async (name: string) => {
-      const blobs = directory()
+    const unpackImage = async (name: string) => {
+      const blobs = newDirectory()
       const [entry] = await readImageArchive(
         images.find(({ reference }) => reference.includes(name)).archive,
         blobs,
         {
-          platform: `linux/${processor}`,
+          platform: `linux/${arch}`,
         },
       )
 
-      const root = directory()
+      const root = newDirectory()
       for (const { digest } of (await entry.read()).blobs.slice(1)) {
         execFileSync('tar', ['-xf', join(blobs, 'blobs', digest.replace(':', '/')), '-C', root])
       }
       return (...paths: string[]) => paths.map((path) => readFileSync(join(root, path), 'utf8'))
     }
 
-    expect((await filesOf('kube-proxy'))('usr/sbin/nft')).toEqual(['usr/sbin/nft'])
-    expect((await filesOf('network-policies'))('bin/sh', 'bin/netpol')).toEqual([
+    expect((await unpackImage('kube-proxy'))('usr/sbin/nft')).toEqual(['usr/sbin/nft'])
+    expect((await unpackImage('network-policies'))('bin/sh', 'bin/netpol')).toEqual([
       'usr/bin/sh',
-      `kube-network-policies ${processor}`,
+      `kube-network-policies ${arch}`,
     ])
-    expect((await filesOf('local-path'))('bin/rm', 'usr/bin/local-path-provisioner')).toEqual([
+    expect((await unpackImage('local-path'))('bin/rm', 'usr/bin/local-path-provisioner')).toEqual([
       'usr/bin/rm',
-      `local-path-provisioner ${processor}`,
+      `local-path-provisioner ${arch}`,
     ])
-    expect((await filesOf('metrics-server'))('metrics-server')).toEqual([
-      `metrics-server ${processor}`,
+    expect((await unpackImage('metrics-server'))('metrics-server')).toEqual([
+      `metrics-server ${arch}`,
     ])
   },
 )
 
-it('both have the same digest, and travel in one archive', async () => {
+it('the bundles of both architectures have the same digest, and are exported in one archive', async () => {
   expect(bundles[otherProcessor].digest).toBe(bundles[getLocalArch()].digest)
 
-  const [archive, other] = [join(directory(), 'bundle.tar'), openCache(directory())]
+  const [archive, otherCache] = [join(newDirectory(), 'bundle.tar'), openCache(newDirectory())]
   await exportBundle(archive, { cache, emit })
-  await importBundle(archive, { cache: other, emit, forLab: false })
+  await importBundle(archive, { cache: otherCache, emit, forLab: false })
 
-  for (const processor of Object.keys(bundles)) {
+  for (const arch of Object.keys(bundles)) {
     const options = {
       kubernetesVersion,
       optional,
-      processor,
+      processor: arch,
       source: 'auto',
       forLab: false,
-      cache: other,
+      cache: otherCache,
       emit,
       neededBytes: 2 ** 60,
     } as const
 
-    expect(readFileSync((await ensureBundle(options)).binaries.etcd, 'utf8')).toBe(
-      `etcd ${processor}`,
-    )
+    expect(readFileSync((await ensureBundle(options)).binaries.etcd, 'utf8')).toBe(`etcd ${arch}`)
   }
 })
 
-it('an image whose base lacks a program is not made without it', async () => {
+it('fails if a required binary is missing from a base image', async () => {
   await expect(
-    build(otherProcessor, ['usr/sbin/nft'], openCache(directory())),
+    build(otherProcessor, ['usr/sbin/nft'], openCache(newDirectory())),
   ).rejects.toMatchObject({
     problem: { code: 'Q2018', data: { image: expect.stringContaining('network-policies') } },
   })
@@ -168,7 +166,7 @@ it('refuses to compile for another architecture', async () => {
     processor: otherProcessor,
     source: 'modules',
     forLab: false,
-    cache: openCache(directory()),
+    cache: openCache(newDirectory()),
     emit,
   } as const
 

@@ -15,17 +15,17 @@ let dir: string
 export const programs = async (events: EventBody[] = []) => {
   const pinsDir = await tinyPins(join(dir, 'pins'))
   const pins = await readPins('v1.36.3', pinsDir)
-  const work = {
+  const context = {
     cache: openCache(join(dir, 'cache')),
     dir: pinsDir,
     pins,
-    emit: (e: EventBody) => events.push(e),
+    emit: (event: EventBody) => events.push(event),
     options: {},
   }
 
   return withBinaries(
     ['releases', 'modules'],
-    work,
+    context,
     async ({ source, labels }, { cache, options }) => {
       await cache.waitFor([...labels.values()], options.signal ?? expect.unreachable())
       return { source, programs: { greet: cache.find(labels.get('greet') ?? '') } }
@@ -42,7 +42,7 @@ export const withoutRelease = async () => {
     releases: [],
   }
 
-  const work = {
+  const context = {
     cache: openCache(join(dir, 'cache')),
     dir: pinsDir,
     pins: optional,
@@ -50,8 +50,8 @@ export const withoutRelease = async () => {
     options: {},
   }
 
-  const { source, labels } = await withBinaries(['releases'], work, async (found) => found)
-  return [source, work.cache.find(labels.get('greet'))]
+  const { source, labels } = await withBinaries(['releases'], context, async (binaries) => binaries)
+  return [source, context.cache.find(labels.get('greet'))]
 }
 
 export const newCacheForEachTest = (): void => {

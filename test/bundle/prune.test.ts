@@ -15,9 +15,9 @@ let cache: Cache
 
 const mebibyte = 2 ** 20
 
-const addOld = async (label: string): Promise<string> => {
-  const path = await cache.produce(label, (to) =>
-    writeFile(join(to, 'program'), Buffer.alloc(mebibyte, 1)),
+const addOldArtefact = async (label: string): Promise<string> => {
+  const path = await cache.produce(label, (outDir) =>
+    writeFile(join(outDir, 'program'), Buffer.alloc(mebibyte, 1)),
   )
   await utimes(path, 0, 0)
 
@@ -36,34 +36,34 @@ beforeEach(async () => {
 afterEach(() => rm(dir, { recursive: true, force: true }))
 
 it('deletes old artefacts that neither a bundle of this release nor a lab uses', async () => {
-  await addOld('old-1')
-  const ofLab = await addOld('old-2')
-  await cache.produce('new-1', (to) => writeFile(join(to, 'program'), 'x'))
+  await addOldArtefact('old-1')
+  const labArtefact = await addOldArtefact('old-2')
+  await cache.produce('new-1', (outDir) => writeFile(join(outDir, 'program'), 'x'))
   await writeFile(join(cache.root, 'ready-old-modules.json'), '{}')
 
   const machine = join(dir, 'state/labs/demo/machines/cp-1')
   await mkdir(machine, { recursive: true })
 
   const image = {
-    rootfs: `${ofLab}/root`,
-    layer: `${ofLab}/root`,
-    containerd: `${ofLab}/root`,
+    rootfs: `${labArtefact}/root`,
+    layer: `${labArtefact}/root`,
+    containerd: `${labArtefact}/root`,
     digest: '',
   }
 
   await writeFile(join(machine, 'image.json'), JSON.stringify(image))
   const options = {
     pinsDir,
-    used: (await listLabImagesInUse(join(dir, 'state'))).map((one) => one.layer),
+    used: (await listLabImagesInUse(join(dir, 'state'))).map((labImage) => labImage.layer),
   }
 
-  const found = await pruneCache(cache, { ...options, dryRun: true })
-  expect(found.names).toEqual(['old-1'])
-  expect(found.bytes).toBeGreaterThanOrEqual(mebibyte)
-  expect(found.bytes).toBeLessThan(1.1 * mebibyte)
+  const preview = await pruneCache(cache, { ...options, dryRun: true })
+  expect(preview.names).toEqual(['old-1'])
+  expect(preview.bytes).toBeGreaterThanOrEqual(mebibyte)
+  expect(preview.bytes).toBeLessThan(1.1 * mebibyte)
   expect(existsSync(join(cache.root, 'objects/old-1'))).toBe(true)
 
-  expect(await pruneCache(cache, options)).toEqual(found)
+  expect(await pruneCache(cache, options)).toEqual(preview)
   expect(
     (await readdir(join(cache.root, 'objects'))).filter((name) => /^(old|new)-/.test(name)),
   ).toEqual(['new-1', 'old-2'])
@@ -72,8 +72,8 @@ it('deletes old artefacts that neither a bundle of this release nor a lab uses',
   expect(await readdir(join(cache.root, 'tmp'))).toEqual([])
 })
 
-it('does not count files that have another name elsewhere', async () => {
-  const old = await addOld('old-1')
+it('does not count files that have a hard link elsewhere', async () => {
+  const old = await addOldArtefact('old-1')
   await link(join(old, 'program'), join(dir, 'kept'))
   expect((await pruneCache(cache, { pinsDir, used: [] })).bytes).toBeLessThan(0.1 * mebibyte)
 })

@@ -11,7 +11,7 @@ export interface Asked {
   authorization: string | undefined
 }
 
-/** Replaces the response for a path. undefined = the server returns the file. */
+/** Returns true if it has handled the request. Otherwise, the server returns the file. */
 export type Trouble = (
   request: IncomingMessage,
   response: ServerResponse,
@@ -21,13 +21,13 @@ export type Trouble = (
 /** A mirror of releases on loopback, with range requests (RFC 9110). */
 export const releaseServer = async (
   files: Record<string, Buffer>,
-  trouble: Trouble = () => false,
+  intercept: Trouble = () => false,
 ) => {
-  const asked: Asked[] = []
+  const requests: Asked[] = []
   const server = createServer(async (request, response) => {
     const path = request.url ?? ''
     if (request.method !== 'HEAD') {
-      asked.push({
+      requests.push({
         path,
         range: request.headers.range,
         authorization: request.headers.authorization,
@@ -35,7 +35,7 @@ export const releaseServer = async (
     }
 
     const file = files[path]
-    if (await trouble(request, response, file)) return
+    if (await intercept(request, response, file)) return
     if (!file) return void response.writeHead(404).end('no such file')
     if (request.method === 'HEAD') {
       return void response.writeHead(200, { 'content-length': file.length }).end()
@@ -59,7 +59,7 @@ export const releaseServer = async (
   await new Promise<void>((done) => server.listen(0, '127.0.0.1', done))
   return {
     url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
-    asked,
+    requests,
     close: () =>
       new Promise<void>((done) => {
         server.close(() => done())

@@ -14,7 +14,7 @@ import type { EventBody } from '../../src/model/event.js'
 import { digestOf, releaseServer, type Trouble } from './release-server.js'
 
 const arch = getLocalArch()
-const program = (name: string) => Buffer.from(`#!/bin/sh\necho ${name}\n`.repeat(200))
+const fakeBinary = (name: string) => Buffer.from(`#!/bin/sh\necho ${name}\n`.repeat(200))
 
 const tar = (files: Record<string, Buffer>): Buffer =>
   Buffer.concat([
@@ -29,8 +29,8 @@ const tar = (files: Record<string, Buffer>): Buffer =>
 const etcdArchive = gzipSync(
   tar({
     [`etcd-${arch}/README`]: Buffer.from('x'),
-    [`etcd-${arch}/etcd`]: program('etcd'),
-    [`./etcd-${arch}/etcdctl`]: program('etcdctl'),
+    [`etcd-${arch}/etcd`]: fakeBinary('etcd'),
+    [`./etcd-${arch}/etcdctl`]: fakeBinary('etcdctl'),
   }),
 )
 
@@ -38,11 +38,11 @@ const base = gzipSync(
   tar({ 'etc/passwd': Buffer.from('root'), agnhost: Buffer.from('an older one') }),
 )
 
-const top = gzipSync(tar({ agnhost: program('agnhost') }))
+const top = gzipSync(tar({ agnhost: fakeBinary('agnhost') }))
 const json = (value: unknown) => Buffer.from(JSON.stringify(value))
 
 const manifest = json({
-  layers: [base, top].map((l) => ({ digest: `sha256:${digestOf(l)}`, size: l.length })),
+  layers: [base, top].map((layer) => ({ digest: `sha256:${digestOf(layer)}`, size: layer.length })),
 })
 
 const index = json({
@@ -52,14 +52,14 @@ const index = json({
   ],
 })
 
-const plain: ReleasePin = {
+const filePin: ReleasePin = {
   name: 'runc',
   url: `https://dl.example/bin/runc.${arch}`,
-  digest: `sha256:${digestOf(program('runc'))}`,
+  digest: `sha256:${digestOf(fakeBinary('runc'))}`,
   programs: ['runc'],
 }
 
-const archived: ReleasePin = {
+const archivePin: ReleasePin = {
   name: 'etcd',
   url: `https://hub.example/etcd-${arch}.tar.gz`,
   digest: `sha512:${createHash('sha512').update(etcdArchive).digest('hex')}`,
@@ -67,7 +67,7 @@ const archived: ReleasePin = {
   programs: ['etcd', 'etcdctl'],
 }
 
-const imaged: ReleasePin = {
+const imagePin: ReleasePin = {
   name: 'agnhost',
   image: 'registry.example/test/agnhost:1.0',
   digest: `sha256:${digestOf(index)}`,
@@ -79,7 +79,7 @@ const runc = `/mirror/dl.example/bin/runc.${arch}`
 const image = '/mirror/registry.example/v2/test/agnhost'
 
 const files: Record<string, Buffer> = {
-  [runc]: program('runc'),
+  [runc]: fakeBinary('runc'),
   [`/mirror/hub.example/etcd-${arch}.tar.gz`]: etcdArchive,
   [`${image}/manifests/sha256:${digestOf(index)}`]: index,
   [`${image}/manifests/sha256:${digestOf(manifest)}`]: manifest,
@@ -91,13 +91,13 @@ let root: string
 let server: Awaited<ReturnType<typeof releaseServer>>
 const events: EventBody[] = []
 
-const serve = async (changed: Record<string, Buffer> = {}, trouble?: Trouble) => {
-  server = await releaseServer({ ...files, ...changed }, trouble)
+const serve = async (overrides: Record<string, Buffer> = {}, interceptor?: Trouble) => {
+  server = await releaseServer({ ...files, ...overrides }, interceptor)
   vi.stubEnv('QUORATE_RELEASES_URL', `${server.url}/mirror/`)
 }
 
 const fetchAll = (...pins: ReleasePin[]) =>
-  downloadReleases(openCache(root), pins, (e) => events.push(e), {
+  downloadReleases(openCache(root), pins, (event) => events.push(event), {
     retry: { stallMs: 5000, attempts: 2, pauseMs: 1 },
   })
 
@@ -112,35 +112,37 @@ afterEach(async () => {
   await rm(root, { recursive: true, force: true })
 })
 
-describe('programs from releases', () => {
+describe('binaries from releases', () => {
   it('come from files, archives and images, and are downloaded once', async () => {
     await serve()
-    const programs = await fetchAll(plain, archived, imaged)
-    expect(Object.keys(programs).sort()).toEqual(['agnhost', 'etcd', 'etcdctl', 'runc'])
+    const binaries = await fetchAll(filePin, archivePin, imagePin)
+    expect(Object.keys(binaries).sort()).toEqual(['agnhost', 'etcd', 'etcdctl', 'runc'])
 
-    for (const [name, path] of Object.entries(programs)) {
-      expect(await readFile(path)).toEqual(program(name))
+    for (const [name, path] of Object.entries(binaries)) {
+      expect(await readFile(path)).toEqual(fakeBinary(name))
       expect((await stat(path)).mode & 0o777).toBe(0o755)
     }
 
     expect(await readdir(join(root, 'downloads'))).toEqual([])
-    // The last layer contains the program, so the first one is not downloaded.
-    expect(server.asked.map((a) => a.path)).not.toContain(`${image}/blobs/sha256:${digestOf(base)}`)
+    // The last layer contains the binary, so the first one is not downloaded.
+    expect(server.requests.map((request) => request.path)).not.toContain(
+      `${image}/blobs/sha256:${digestOf(base)}`,
+    )
 
-    const asked = server.asked.length
-    expect(await fetchAll(plain, archived, imaged)).toEqual(programs)
-    expect(server.asked).toHaveLength(asked)
+    const requestCount = server.requests.length
+    expect(await fetchAll(filePin, archivePin, imagePin)).toEqual(binaries)
+    expect(server.requests).toHaveLength(requestCount)
   })
 
   it('report progress in bytes up to the total', async () => {
     await serve()
-    await fetchAll(plain, archived)
+    await fetchAll(filePin, archivePin)
 
-    const amounts = events.filter((event) => event.type === 'step.progress')
-    const all = program('runc').length + etcdArchive.length
-    expect(amounts.at(-1)).toMatchObject({ done: all, total: all, unit: 'bytes' })
+    const progress = events.filter((event) => event.type === 'step.progress')
+    const totalBytes = fakeBinary('runc').length + etcdArchive.length
+    expect(progress.at(-1)).toMatchObject({ done: totalBytes, total: totalBytes, unit: 'bytes' })
     // All sizes are requested before the first download, so the total does not change.
-    expect(new Set(amounts.slice(3).map((a) => a.total))).toEqual(new Set([all]))
+    expect(new Set(progress.slice(3).map((event) => event.total))).toEqual(new Set([totalBytes]))
   })
 
   it('come from an archive that continues after them', async () => {
@@ -150,12 +152,15 @@ describe('programs from releases', () => {
       'kubernetes/LICENSES': randomBytes(6 << 20),
       'kubernetes/kubernetes-src.tar.gz': randomBytes(1 << 20),
     }
-    const long = gzipSync(tar({ 'kubernetes/server/bin/kubelet': program('kubelet'), ...rest }), {
-      level: 1,
-    })
+    const longArchive = gzipSync(
+      tar({ 'kubernetes/server/bin/kubelet': fakeBinary('kubelet'), ...rest }),
+      {
+        level: 1,
+      },
+    )
 
-    await serve({ '/mirror/dl.example/server.tar.gz': long })
-    const digest = `sha256:${digestOf(long)}`
+    await serve({ '/mirror/dl.example/server.tar.gz': longArchive })
+    const digest = `sha256:${digestOf(longArchive)}`
     const unpack = 'kubernetes/server/bin/{program}'
 
     const { kubelet = '' } = await fetchAll({
@@ -166,16 +171,16 @@ describe('programs from releases', () => {
       programs: ['kubelet'],
     })
 
-    expect(await readFile(kubelet)).toEqual(program('kubelet'))
+    expect(await readFile(kubelet)).toEqual(fakeBinary('kubelet'))
   })
 
   it('are rejected if the digest differs, with both digests', async () => {
     await serve({ [runc]: Buffer.from('something else') })
-    await expect(fetchAll(plain)).rejects.toMatchObject({
+    await expect(fetchAll(filePin)).rejects.toMatchObject({
       problem: {
         code: 'Q2006',
         data: {
-          expected: `sha256:${digestOf(program('runc'))}`,
+          expected: `sha256:${digestOf(fakeBinary('runc'))}`,
           found: `sha256:${digestOf('something else')}`,
         },
       },
@@ -186,16 +191,16 @@ describe('programs from releases', () => {
 
   it('are never downloaded without a pinned digest', async () => {
     await serve()
-    const { digest: _, ...unknown } = archived
-    await expect(fetchAll(unknown)).rejects.toMatchObject({
+    const { digest: _, ...pinWithoutDigest } = archivePin
+    await expect(fetchAll(pinWithoutDigest)).rejects.toMatchObject({
       problem: { code: 'Q2007', data: { reason: expect.stringContaining('releases.sum') } },
     })
-    expect(server.asked).toEqual([])
+    expect(server.requests).toEqual([])
   })
 
   it('fail if the archive does not contain them', async () => {
     await serve()
-    const failure = fetchAll({ ...archived, programs: ['etcd', 'etcdutl'] })
+    const failure = fetchAll({ ...archivePin, programs: ['etcd', 'etcdutl'] })
     await expect(failure).rejects.toMatchObject({
       problem: { code: 'Q2007', data: { reason: `no etcd-${arch}/etcdutl in it` } },
     })
@@ -203,7 +208,7 @@ describe('programs from releases', () => {
 
   it('fail if a manifest does not match its digest', async () => {
     await serve({ [`${image}/manifests/sha256:${digestOf(manifest)}`]: json({ layers: [] }) })
-    await expect(fetchAll(imaged)).rejects.toMatchObject({ problem: { code: 'Q2006' } })
+    await expect(fetchAll(imagePin)).rejects.toMatchObject({ problem: { code: 'Q2006' } })
   })
 
   it('come from a registry that requires an anonymous token', async () => {
@@ -224,34 +229,36 @@ describe('programs from releases', () => {
       },
     )
 
-    const { agnhost = '' } = await fetchAll(imaged)
-    expect(await readFile(agnhost)).toEqual(program('agnhost'))
+    const { agnhost = '' } = await fetchAll(imagePin)
+    expect(await readFile(agnhost)).toEqual(fakeBinary('agnhost'))
   })
 
   it('leave no running downloads after a failure', async () => {
-    const held: Promise<unknown>[] = []
+    const pendingResponses: Promise<unknown>[] = []
     await serve(
       { [`/mirror/hub.example/etcd-${arch}.tar.gz`]: Buffer.from('something else') },
       async (request, response) => {
         if (request.method === 'HEAD') return false
 
         // The failure happens while the other download is running.
-        while (request.url?.includes('etcd') && held.length < 1) {
+        while (request.url?.includes('etcd') && pendingResponses.length < 1) {
           await new Promise((done) => setTimeout(done, 5))
         }
         if (!request.url?.includes('runc')) return false
 
-        held.push(once(response, 'close'))
+        pendingResponses.push(once(response, 'close'))
         return true
       },
     )
 
-    await expect(fetchAll(archived, plain)).rejects.toMatchObject({ problem: { code: 'Q2006' } })
+    await expect(fetchAll(archivePin, filePin)).rejects.toMatchObject({
+      problem: { code: 'Q2006' },
+    })
 
     // These requests are aborted before their own deadline of 30 s, and are not repeated.
-    await Promise.all(held)
-    const asked = server.asked.length
+    await Promise.all(pendingResponses)
+    const requestCount = server.requests.length
     await new Promise((done) => setTimeout(done, 100))
-    expect(server.asked).toHaveLength(asked)
+    expect(server.requests).toHaveLength(requestCount)
   }, 25_000)
 })

@@ -6,13 +6,13 @@ import { findDownloadProxy, request } from '../../src/bundle/request.js'
 import { TestCa } from '../client/support/certificates.js'
 
 const variables = ['http_proxy', 'https_proxy', 'NO_PROXY', 'NODE_TLS_REJECT_UNAUTHORIZED'] as const
-const before = variables.map((name) => process.env[name])
+const originalValues = variables.map((name) => process.env[name])
 const servers: (Server & { closeAllConnections?(): void })[] = []
 
 afterEach(() => {
   for (const [i, name] of variables.entries()) {
-    if (before[i] === undefined) delete process.env[name]
-    else process.env[name] = before[i]
+    if (originalValues[i] === undefined) delete process.env[name]
+    else process.env[name] = originalValues[i]
   }
 
   for (const server of servers.splice(0)) {
@@ -68,25 +68,25 @@ describe('a proxy', () => {
     ).toBe(isUsed ? 'proxy' : undefined)
   })
 
-  it('forwards encrypted connections unseen, and other requests', async () => {
+  it('tunnels HTTPS and forwards plain HTTP requests', async () => {
     const { key, cert } = await (await TestCa.make()).leaf('server', { dns: ['dl.example'] })
     const port = await listen(
-      createTlsServer({ key, cert }, (asked, response) =>
-        response.end(`secure ${asked.headers.host}${asked.url}`),
+      createTlsServer({ key, cert }, (incoming, response) =>
+        response.end(`secure ${incoming.headers.host}${incoming.url}`),
       ),
     )
 
-    const seen: string[] = []
-    const note = ({ method, url, headers }: IncomingMessage) =>
-      seen.push(`${method} ${url} ${headers['proxy-authorization']}`)
+    const proxyRequests: string[] = []
+    const record = ({ method, url, headers }: IncomingMessage) =>
+      proxyRequests.push(`${method} ${url} ${headers['proxy-authorization']}`)
 
-    const proxy = createServer((asked, response) => {
-      note(asked)
+    const proxy = createServer((incoming, response) => {
+      record(incoming)
       response.end('plain')
     })
 
-    proxy.on('connect', (asked: IncomingMessage, client: Socket) => {
-      note(asked)
+    proxy.on('connect', (incoming: IncomingMessage, client: Socket) => {
+      record(incoming)
       const server = connect(port, '127.0.0.1', () => {
         client.write('HTTP/1.1 200 OK\r\n\r\n')
         server.pipe(client).pipe(server)
@@ -102,7 +102,7 @@ describe('a proxy', () => {
     expect(await get('http://dl.example/c')).toBe('200 plain')
 
     const credentials = `Basic ${Buffer.from('me:p@ss').toString('base64')}`
-    expect(seen).toEqual([
+    expect(proxyRequests).toEqual([
       `CONNECT dl.example:443 ${credentials}`,
       `GET http://dl.example/c ${credentials}`,
     ])
@@ -123,23 +123,23 @@ describe('a proxy', () => {
 })
 
 it('follows redirects, and sends credentials only to the first server', async () => {
-  const seen: (string | undefined)[] = []
+  const authorizations: (string | undefined)[] = []
   const second = await listen(
-    createServer((asked, response) => {
-      seen.push(asked.headers.authorization)
+    createServer((incoming, response) => {
+      authorizations.push(incoming.headers.authorization)
       response.end('there')
     }),
   )
 
   const first = await listen(
-    createServer((asked, response) => {
-      seen.push(asked.headers.authorization)
+    createServer((incoming, response) => {
+      authorizations.push(incoming.headers.authorization)
       response
-        .writeHead(302, { location: asked.url === '/a' ? '/b' : `http://127.0.0.1:${second}/c` })
+        .writeHead(302, { location: incoming.url === '/a' ? '/b' : `http://127.0.0.1:${second}/c` })
         .end('moved')
     }),
   )
 
   expect(await get(`http://127.0.0.1:${first}/a`, { authorization: 'Bearer x' })).toBe('200 there')
-  expect(seen).toEqual(['Bearer x', 'Bearer x', undefined])
+  expect(authorizations).toEqual(['Bearer x', 'Bearer x', undefined])
 })

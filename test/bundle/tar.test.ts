@@ -7,14 +7,14 @@ import { describe, expect, it } from 'vitest'
 import { readTar } from '../../src/bundle/tar-read.js'
 import { tarEnd, tarHeader, tarPadding } from '../../src/bundle/tar-write.js'
 
-interface Seen {
+interface ArchiveEntry {
   path: string
   type: string
   mode: number
   body: string
 }
 
-const archive = (files: readonly { path: string; mode: number; body: Uint8Array }[]): Buffer =>
+const buildArchive = (files: readonly { path: string; mode: number; body: Uint8Array }[]): Buffer =>
   Buffer.concat([
     ...files.flatMap(({ path, mode, body }) => [
       tarHeader(path, body.length, mode, '0'),
@@ -25,25 +25,28 @@ const archive = (files: readonly { path: string; mode: number; body: Uint8Array 
   ])
 
 /** Splits the bytes into chunks of one size, like a network. */
-async function* pieces(bytes: Buffer, size: number): AsyncGenerator<Buffer> {
-  for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size)
+async function* splitIntoChunks(bytes: Buffer, size: number): AsyncGenerator<Buffer> {
+  for (let offset = 0; offset < bytes.length; offset += size)
+    yield bytes.subarray(offset, offset + size)
 }
 
-const read = async (bytes: Buffer, size = bytes.length, skip = false): Promise<Seen[]> => {
-  const all: Seen[] = []
-  for await (const { path, type, mode, body } of readTar(pieces(bytes, Math.max(1, size)))) {
+const read = async (bytes: Buffer, size = bytes.length, skip = false): Promise<ArchiveEntry[]> => {
+  const entries: ArchiveEntry[] = []
+  for await (const { path, type, mode, body } of readTar(
+    splitIntoChunks(bytes, Math.max(1, size)),
+  )) {
     const parts: Buffer[] = []
     if (!skip) for await (const part of body) parts.push(part)
-    all.push({ path, type, mode, body: Buffer.concat(parts).toString('hex') })
+    entries.push({ path, type, mode, body: Buffer.concat(parts).toString('hex') })
   }
 
-  return all
+  return entries
 }
 
 const file = fc.record({
   path: fc
     .stringMatching(/^[a-z0-9._-]{1,20}(\/[a-zäß0-9._-]{1,20}){0,3}$/)
-    .filter((p) => Buffer.byteLength(p) <= 100),
+    .filter((path) => Buffer.byteLength(path) <= 100),
   mode: fc.constantFrom(0o644, 0o755, 0o600),
   body: fc.uint8Array({ maxLength: 2000 }),
 })
@@ -62,7 +65,7 @@ describe('tar', () => {
             body: Buffer.from(body).toString('hex'),
           }))
 
-          expect(await read(archive(files), size)).toEqual(expected)
+          expect(await read(buildArchive(files), size)).toEqual(expected)
         },
       ),
       { numRuns: 60 },
@@ -76,11 +79,15 @@ describe('tar', () => {
       body: Buffer.alloc(700 * n, n),
     }))
 
-    expect((await read(archive(files), 333, true)).map((f) => f.path)).toEqual(['f1', 'f2', 'f3'])
+    expect((await read(buildArchive(files), 333, true)).map((entry) => entry.path)).toEqual([
+      'f1',
+      'f2',
+      'f3',
+    ])
   })
 
   it('rejects an incomplete archive', async () => {
-    const whole = archive([{ path: 'a', mode: 0o644, body: Buffer.alloc(1000, 1) }])
+    const whole = buildArchive([{ path: 'a', mode: 0o644, body: Buffer.alloc(1000, 1) }])
     await fc.assert(
       fc.asyncProperty(fc.integer({ min: 0, max: whole.length - 1025 }), async (cut) => {
         await expect(read(whole.subarray(0, cut))).rejects.toThrow('the archive ends too early')
@@ -90,7 +97,7 @@ describe('tar', () => {
 
   it('rejects other data', async () => {
     await expect(read(Buffer.alloc(4096, 'quorate'))).rejects.toThrow('not a tar archive')
-    const damaged = archive([{ path: 'a', mode: 0o644, body: Buffer.alloc(10) }])
+    const damaged = buildArchive([{ path: 'a', mode: 0o644, body: Buffer.alloc(10) }])
     damaged[3] = 65
     await expect(read(damaged)).rejects.toThrow('not a tar archive')
   })
@@ -98,9 +105,9 @@ describe('tar', () => {
   it.each(['gnu', 'posix', 'ustar'])('reads what GNU tar writes as %s', async (format) => {
     const dir = await mkdtemp(join(tmpdir(), 'quorate-tar-'))
     try {
-      const long = `${'deep/'.repeat(24)}${format === 'ustar' ? 'n'.repeat(60) : 'n'.repeat(180)}`
-      await mkdir(join(dir, long, '..'), { recursive: true })
-      await writeFile(join(dir, long), 'long')
+      const longPath = `${'deep/'.repeat(24)}${format === 'ustar' ? 'n'.repeat(60) : 'n'.repeat(180)}`
+      await mkdir(join(dir, longPath, '..'), { recursive: true })
+      await writeFile(join(dir, longPath), 'long')
       await writeFile(join(dir, 'tool'), 'x', { mode: 0o755 })
       await symlink('tool', join(dir, 'link'))
 
@@ -111,7 +118,7 @@ describe('tar', () => {
         '-C',
         dir,
         'link',
-        long,
+        longPath,
         'tool',
       ])
 
@@ -123,7 +130,7 @@ describe('tar', () => {
         ]),
       ).toEqual([
         ['link', '2', ''],
-        [long, '0', 'long'],
+        [longPath, '0', 'long'],
         ['tool', '0', 'x'],
       ])
     } finally {

@@ -4,7 +4,7 @@ import { type Cache, openCache } from '../../src/bundle/cache.js'
 import { computeCacheKey } from '../../src/bundle/cache-key.js'
 import { readObjectDigests, readyKey, writeReadyBundle } from '../../src/bundle/ready.js'
 
-/** A directory of pins with one module and one program, without dependencies. */
+/** A directory of pins with one module and one binary, without dependencies. */
 export const tinyPins = async (
   dir: string,
   source = 'package main\n\nfunc main() { println("hello") }\n',
@@ -45,7 +45,7 @@ export const tinyBundle = async (root: string, pinsDir: string): Promise<Cache> 
       }
     })
 
-  const programs = await put('hello', { greet: '#!/bin/sh\necho hello\n' })
+  const binDir = await put('hello', { greet: '#!/bin/sh\necho hello\n' })
   const rootfs = await put('rootfs', {
     'root/etc/os-release': 'ID=none\n',
     'root/usr/bin/sh': 'sh',
@@ -57,9 +57,7 @@ export const tinyBundle = async (root: string, pinsDir: string): Promise<Cache> 
 
   const images = await put('images', { 'greet.tar': 'an image' })
   const store = await put('store', { 'root/meta.db': 'meta' })
-  const labels = [programs, rootfs, layer, images, store].map(
-    (path) => path.split('/').at(-1) ?? '',
-  )
+  const labels = [binDir, rootfs, layer, images, store].map((path) => path.split('/').at(-1) ?? '')
 
   await writeReadyBundle(root, await readyKey({ kubernetesVersion: 'v1.36.3' }, pinsDir), {
     kubernetesVersion: 'v1.36.3',
@@ -67,7 +65,7 @@ export const tinyBundle = async (root: string, pinsDir: string): Promise<Cache> 
     source: 'modules',
     rootfs: join(rootfs, 'root'),
     layer: join(layer, 'root'),
-    binaries: { greet: join(programs, 'greet') },
+    binaries: { greet: join(binDir, 'greet') },
     images: [
       {
         reference: 'registry.example/greet:1.0.0',

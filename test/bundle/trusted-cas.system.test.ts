@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { request } from '../../src/bundle/request.js'
 
-it('downloads from a server whose CA only this computer knows', async () => {
+it('downloads from a server whose CA is trusted only locally', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-authorities-'))
   const [cert, key] = [join(dir, 'crt'), join(dir, 'key')]
   const subject = ['-subj', '/CN=mirror', '-addext', 'subjectAltName=IP:127.0.0.1']

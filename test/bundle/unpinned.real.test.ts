@@ -29,8 +29,8 @@ afterEach(() => vi.unstubAllEnvs())
 const newDirectory = (): string => mkdtempSync(join(dir, 'folder-'))
 const newCache = () => openCache(newDirectory())
 
-/** A directory in which each program of Kubernetes prints this text. */
-const directoryOf = (text: string, ...flags: string[]): string => {
+/** A directory in which each Kubernetes binary prints this text. */
+const compileFakeKubernetes = (text: string, ...flags: string[]): string => {
   const directory = join(newDirectory(), 'kubernetes/server/bin')
   mkdirSync(directory, { recursive: true })
 
@@ -44,22 +44,22 @@ const directoryOf = (text: string, ...flags: string[]): string => {
 }
 
 const [official, other] = [
-  directoryOf(`Kubernetes ${version}`),
-  directoryOf(`Another build of ${version}`),
+  compileFakeKubernetes(`Kubernetes ${version}`),
+  compileFakeKubernetes(`Another build of ${version}`),
 ]
 
-const digestIn = (cwd: string): string => {
-  const printed = execFileSync('sh', ['-c', 'LC_ALL=C; sha256sum kube* | sha256sum'], {
+const computeDigest = (cwd: string): string => {
+  const output = execFileSync('sh', ['-c', 'LC_ALL=C; sha256sum kube* | sha256sum'], {
     cwd,
     encoding: 'utf8',
   })
 
-  return `sha256:${printed.slice(0, 64)}`
+  return `sha256:${output.slice(0, 64)}`
 }
 
 const path = `/dl.k8s.io/${version}/kubernetes-server-linux-${getLocalArch()}.tar.gz`
 
-const releaseOf = (directory: string): Record<string, Buffer> => {
+const packRelease = (directory: string): Record<string, Buffer> => {
   const archive = execFileSync('tar', ['-cz', '-C', join(directory, '../../..'), 'kubernetes'])
   return {
     [path]: archive,
@@ -79,71 +79,74 @@ const withMirror = async <T>(files: Record<string, Buffer>, work: () => Promise<
 const problem = (code: string, data = {}) => ({ problem: { code, data } })
 
 describe('a download', () => {
-  it('has the digest of a directory with the same programs', async () => {
-    const downloaded = await withMirror(releaseOf(official), () => ensure({}))
+  it('has the digest of a directory with the same binaries', async () => {
+    const downloaded = await withMirror(packRelease(official), () => ensure({}))
     const copied = await ensure({ folder: official })
-    expect([downloaded.digest, copied.digest]).toEqual([digestIn(official), digestIn(official)])
+    expect([downloaded.digest, copied.digest]).toEqual([
+      computeDigest(official),
+      computeDigest(official),
+    ])
   })
 
   it.each([
     [
       'differs from the published checksum',
-      { ...releaseOf(official), [path]: releaseOf(other)[path] },
+      { ...packRelease(official), [path]: packRelease(other)[path] },
       problem('Q2006'),
     ],
     [
       'has no checksum',
-      { [path]: releaseOf(official)[path] },
+      { [path]: packRelease(official)[path] },
       problem('Q2014', { reason: expect.stringMatching(/\.sha512: .*404/) }),
     ],
     [
       'has a web page as its checksum',
-      { ...releaseOf(official), [`${path}.sha512`]: Buffer.from('<html>') },
+      { ...packRelease(official), [`${path}.sha512`]: Buffer.from('<html>') },
       problem('Q2014'),
     ],
     [
       'contains another version',
-      releaseOf(directoryOf('v1.37.98')),
+      packRelease(compileFakeKubernetes('v1.37.98')),
       problem('Q2015', { reason: 'kube-apiserver reports v1.37.98' }),
     ],
   ])('is refused if it %s', async (_, files, expected) => {
     await expect(withMirror(files, () => ensure({}))).rejects.toMatchObject(expected)
   })
 
-  it('is refused if the cluster has recorded other programs, although its checksum is right', async () => {
-    const failure = withMirror(releaseOf(other), () =>
-      ensure({ kubernetesDigest: digestIn(official) }),
+  it('is refused if the cluster has recorded other binaries, although its checksum is right', async () => {
+    const failure = withMirror(packRelease(other), () =>
+      ensure({ kubernetesDigest: computeDigest(official) }),
     )
     await expect(failure).rejects.toMatchObject(
-      problem('Q2016', { expected: digestIn(official), found: digestIn(other) }),
+      problem('Q2016', { expected: computeDigest(official), found: computeDigest(other) }),
     )
   })
 })
 
 describe('a directory', () => {
-  const changed = (change: (kubelet: string) => void): string => {
+  const copyWithChange = (change: (kubelet: string) => void): string => {
     const directory = newDirectory()
     cpSync(official, directory, { recursive: true })
     change(join(directory, 'kubelet'))
     return directory
   }
 
-  const forOtherProcessor = (file: string): void => {
+  const setOtherArch = (file: string): void => {
     const bytes = readFileSync(file)
     bytes.writeUInt16LE(getLocalArch() === 'amd64' ? 183 : 62, 18)
     writeFileSync(file, bytes)
   }
 
-  const needingLibrary = (): string => {
+  const compileWithSharedLibrary = (): string => {
     const directory = newDirectory()
     execFileSync('gcc', ['-x', 'c', '-', '-shared', '-o', join(directory, 'libown.so')], {
       input: 'int own;',
     })
 
-    return directoryOf(version, '-Wl,--no-as-needed', `-L${directory}`, '-lown')
+    return compileFakeKubernetes(version, '-Wl,--no-as-needed', `-L${directory}`, '-lown')
   }
 
-  const needingNewerGlibc = (file: string): void =>
+  const requireNewerGlibc = (file: string): void =>
     writeFileSync(
       file,
       readFileSync(file, 'latin1').replace(/GLIBC_2\.\d\d/, 'GLIBC_2.99'),
@@ -152,24 +155,24 @@ describe('a directory', () => {
 
   it.each([
     ['there is no such directory', () => join(dir, 'nothing')],
-    ['it has no kubelet', () => changed(rmSync)],
+    ['it has no kubelet', () => copyWithChange(rmSync)],
     [
-      'kubelet is not a program for Linux',
-      () => changed((file) => writeFileSync(file, `#!/bin/sh\necho ${version}\n`)),
+      'kubelet is not a Linux binary',
+      () => copyWithChange((file) => writeFileSync(file, `#!/bin/sh\necho ${version}\n`)),
     ],
-    ['kubelet is for the architecture', () => changed(forOtherProcessor)],
-    ['kubelet needs glibc 2.99', () => changed(needingNewerGlibc)],
-    ['kube-apiserver needs libown.so', needingLibrary],
-    [`kube-apiserver reports ${version}+vendor`, () => directoryOf(`${version}+vendor`)],
+    ['kubelet is for the architecture', () => copyWithChange(setOtherArch)],
+    ['kubelet needs glibc 2.99', () => copyWithChange(requireNewerGlibc)],
+    ['kube-apiserver needs libown.so', compileWithSharedLibrary],
+    [`kube-apiserver reports ${version}+vendor`, () => compileFakeKubernetes(`${version}+vendor`)],
   ])('is refused: %s', async (reason, directory) => {
     await expect(ensure({ folder: directory() })).rejects.toMatchObject(
       problem('Q2015', { reason: expect.stringContaining(reason) }),
     )
   })
 
-  it('may have static programs', async () => {
-    const folder = directoryOf(version, '-static')
-    expect((await ensure({ folder })).digest).toBe(digestIn(folder))
+  it('may have static binaries', async () => {
+    const directory = compileFakeKubernetes(version, '-static')
+    expect((await ensure({ folder: directory })).digest).toBe(computeDigest(directory))
   })
 
   it('cannot replace a pinned version', async () => {
@@ -188,7 +191,7 @@ describe('a directory', () => {
 const base = await findBundle({ kubernetesVersion: 'v1.37.3' })
 
 it.skipIf(!base?.rootfs)(
-  'a bundle takes only Kubernetes from the directory, and each cluster finds its own programs',
+  'a bundle takes only Kubernetes from the directory, and each cluster finds its own binaries',
   async () => {
     const cache = newCache()
     mkdirSync(join(cache.root, 'objects'))
@@ -212,7 +215,8 @@ it.skipIf(!base?.rootfs)(
       cache,
     } as const
 
-    const build = async (more = {}) => (await prepareBundle({ ...options, ...more })).bundle
+    const build = async (overrides = {}) =>
+      (await prepareBundle({ ...options, ...overrides })).bundle
 
     const [first, second] = [await build({ folder: official }), await build({ folder: other })]
     expect(first.versions).toMatchObject({
@@ -222,7 +226,7 @@ it.skipIf(!base?.rootfs)(
     })
     expect(first.digest).not.toBe(base.digest)
     expect(await build()).toEqual(second)
-    expect(await build({ kubernetesDigest: digestIn(official) })).toEqual(first)
+    expect(await build({ kubernetesDigest: computeDigest(official) })).toEqual(first)
     await expect(build({ kubernetesDigest: 'sha256:0', source: 'modules' })).rejects.toMatchObject(
       problem('Q2016'),
     )
@@ -233,7 +237,7 @@ it.skipIf(!base?.rootfs)(
     )
     expect(sources).toMatchObject({ kubelet: 'folder', etcd: base.source })
 
-    // A dynamic program runs with only the files of its image.
+    // A dynamically linked binary runs with only the files of its image.
     const root = newDirectory()
     const { archive } = second.images.find(({ reference }) =>
       reference.endsWith(`kube-scheduler:${version}`),

@@ -4,12 +4,12 @@ import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { mayMount } from '../machine/may-mount.js'
-import { cleanUpAfterEachTest, cleanup, directory as folder, member } from './snapshot-member.js'
+import { cleanUpAfterEachTest, cleanup, createSnapshotDir, member } from './snapshot-member.js'
 
 cleanUpAfterEachTest()
 
 it.skipIf(!mayMount())('rejects a snapshot whose last part does not fit on the disk', async () => {
-  const directory = await folder()
+  const directory = await createSnapshotDir()
   execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=64k', 'none', directory])
   cleanup.unshift(() => execFileSync('umount', [directory]))
 

@@ -8,7 +8,7 @@ import { EtcdCluster, etcdBinary } from './support/etcd-cluster.js'
 
 const binary = etcdBinary()
 
-const refusal = async (work: Promise<unknown>): Promise<EtcdError> => {
+const expectEtcdError = async (work: Promise<unknown>): Promise<EtcdError> => {
   const error = await work.catch((thrown: unknown) => thrown)
   expect(error).toBeInstanceOf(EtcdError)
   return error as EtcdError
@@ -59,8 +59,8 @@ describe.skipIf(!binary)('three real members', () => {
     const second = await client.put('a/2', Buffer.from([0, 255, 1]))
     expect(second.revision).toBe(first.revision + 1)
 
-    const all = await cluster.client(1).range('a/', { prefix: true })
-    expect(all.kvs.map((kv) => [kv.key, kv.value])).toEqual([
+    const range = await cluster.client(1).range('a/', { prefix: true })
+    expect(range.kvs.map((kv) => [kv.key, kv.value])).toEqual([
       ['a/1', Buffer.from('one')],
       ['a/2', Buffer.from([0, 255, 1])],
     ])
@@ -78,16 +78,16 @@ describe.skipIf(!binary)('three real members', () => {
 
     expect(await swap('two')).toMatchObject({ succeeded: true })
 
-    const late = await swap('three')
-    expect(late.succeeded).toBe(false)
-    expect(late.ranges[0]?.[0]?.value.toString()).toBe('two')
+    const staleSwap = await swap('three')
+    expect(staleSwap.succeeded).toBe(false)
+    expect(staleSwap.ranges[0]?.[0]?.value.toString()).toBe('two')
 
-    const gone = await client.txn({
+    const deletion = await client.txn({
       compare: [{ key: 'a/', target: 'create', op: '=', to: 0 }],
       success: [{ remove: 'a/', prefix: true }],
     })
 
-    expect(gone.succeeded).toBe(true)
+    expect(deletion.succeeded).toBe(true)
     expect((await client.range('a/', { prefix: true })).kvs).toEqual([])
   })
 
@@ -96,9 +96,9 @@ describe.skipIf(!binary)('three real members', () => {
     await Promise.all(cluster.clients.map((client) => client.range('hash')))
 
     const hashes = await Promise.all(cluster.clients.map((client) => client.hashKv(revision)))
-    expect(new Set(hashes.map((h) => h.hash)).size).toBe(1)
+    expect(new Set(hashes.map((result) => result.hash)).size).toBe(1)
     expect(hashes[0]?.hashRevision).toBe(revision)
-    expect(await refusal(cluster.client(0).hashKv(revision + 1000))).toMatchObject({
+    expect(await expectEtcdError(cluster.client(0).hashKv(revision + 1000))).toMatchObject({
       codeName: 'OUT_OF_RANGE',
       outcome: 'definite',
     })
@@ -107,26 +107,26 @@ describe.skipIf(!binary)('three real members', () => {
   it('watch from a revision on, in order, with previous values', async () => {
     const client = cluster.client(0)
     const { revision } = await client.put('w/1', 'a')
-    const seen: string[] = []
+    const events: string[] = []
 
     const watching = (async () => {
       for await (const message of cluster
         .client(1)
         .watch('w/', { prefix: true, startRevision: revision, previous: true })) {
         for (const event of message.events) {
-          seen.push(
+          events.push(
             `${event.type} ${event.kv.key} ${event.kv.value} was ${event.previous?.value ?? '-'} @${event.kv.modRevision - revision}`,
           )
         }
 
-        if (seen.length === 3) return
+        if (events.length === 3) return
       }
     })()
 
     await client.put('w/1', 'b')
     await client.txn({ compare: [], success: [{ remove: 'w/1' }] })
     await watching
-    expect(seen).toEqual(['put w/1 a was - @0', 'put w/1 b was a @1', 'delete w/1  was b @2'])
+    expect(events).toEqual(['put w/1 a was - @0', 'put w/1 b was a @1', 'delete w/1  was b @2'])
   })
 
   it('report a watch whose history was compacted', async () => {
@@ -141,7 +141,7 @@ describe.skipIf(!binary)('three real members', () => {
       messages.push(message)
     }
     expect(messages.at(-1)?.compactRevision).toBe(revision + 2)
-    expect(await refusal(client.range('c', { revision }))).toMatchObject({
+    expect(await expectEtcdError(client.range('c', { revision }))).toMatchObject({
       codeName: 'OUT_OF_RANGE',
       outcome: 'definite',
     })
@@ -169,7 +169,7 @@ describe.skipIf(!binary)('three real members', () => {
   it('add a learner, reject its promotion before it runs, and remove it', async () => {
     const client = cluster.client(leader)
     // etcd rejects membership changes until its peers have been connected for 5 s.
-    const limit = Date.now() + 60_000
+    const deadline = Date.now() + 60_000
     const url = 'https://127.0.0.1:1'
 
     const add = async (): Promise<Awaited<ReturnType<typeof client.memberAdd>>> => {
@@ -177,7 +177,7 @@ describe.skipIf(!binary)('three real members', () => {
         return await client.memberAdd([url])
       } catch (error) {
         expect(error).toMatchObject({ outcome: 'definite', text: 'unhealthy cluster' })
-        if (Date.now() > limit) throw error
+        if (Date.now() > deadline) throw error
         await new Promise((done) => setTimeout(done, 500))
         return await add()
       }
@@ -186,20 +186,20 @@ describe.skipIf(!binary)('three real members', () => {
     const { member, members } = await add()
     expect(member).toMatchObject({ name: '', isLearner: true, peerUrls: [url] })
     expect(members).toHaveLength(4)
-    expect(await refusal(client.memberPromote(member.id))).toMatchObject({
+    expect(await expectEtcdError(client.memberPromote(member.id))).toMatchObject({
       codeName: 'FAILED_PRECONDITION',
       outcome: 'definite',
     })
     // "Peer URLs already exists" or, within the same second, "member ID already exist", because the
     // id depends on URL and time.
-    expect(await refusal(client.memberAdd([url]))).toMatchObject({
+    expect(await expectEtcdError(client.memberAdd([url]))).toMatchObject({
       codeName: 'FAILED_PRECONDITION',
       outcome: 'definite',
     })
 
     await client.memberRemove(member.id)
     expect(await client.memberList()).toHaveLength(3)
-    expect(await refusal(client.memberRemove(member.id))).toMatchObject({
+    expect(await expectEtcdError(client.memberRemove(member.id))).toMatchObject({
       codeName: 'NOT_FOUND',
       outcome: 'definite',
     })
@@ -208,7 +208,7 @@ describe.skipIf(!binary)('three real members', () => {
   it('move the leadership only if the request goes to the leader', async () => {
     const target = (leader + 1) % 3
     const { memberId } = await cluster.client(target).status()
-    expect(await refusal(cluster.client(target).moveLeader(memberId))).toMatchObject({
+    expect(await expectEtcdError(cluster.client(target).moveLeader(memberId))).toMatchObject({
       codeName: 'FAILED_PRECONDITION',
       text: 'not leader',
     })
@@ -226,24 +226,26 @@ describe.skipIf(!binary)('three real members', () => {
   })
 
   it('return their own view without quorum; the outcome of a write is then unknown', async () => {
-    const alive = cluster.client(0)
+    const survivor = cluster.client(0)
     await cluster.kill(1)
     await cluster.kill(2)
-    await expect.poll(async () => (await alive.status()).leaderId).toBe('0')
-    expect((await alive.status()).errors).toContain('etcdserver: no leader')
-    expect(await alive.memberList({ linearizable: false })).toHaveLength(3)
-    expect((await alive.range('big', { serializable: true })).kvs).toHaveLength(1)
+    await expect.poll(async () => (await survivor.status()).leaderId).toBe('0')
+    expect((await survivor.status()).errors).toContain('etcdserver: no leader')
+    expect(await survivor.memberList({ linearizable: false })).toHaveLength(3)
+    expect((await survivor.range('big', { serializable: true })).kvs).toHaveLength(1)
 
-    const lost = await alive.put('x', '1', { deadlineMs: 500 }).catch((error: unknown) => error)
-    expect(lost).toBeInstanceOf(TransportError)
-    expect(lost).toMatchObject({ phase: 'first-byte', outcome: 'unknown' })
+    const writeError = await survivor
+      .put('x', '1', { deadlineMs: 500 })
+      .catch((error: unknown) => error)
+    expect(writeError).toBeInstanceOf(TransportError)
+    expect(writeError).toMatchObject({ phase: 'first-byte', outcome: 'unknown' })
 
-    const dead = await cluster
+    const dialError = await cluster
       .client(1)
       .status()
       .catch((error: unknown) => error)
 
-    expect(dead).toMatchObject({ phase: 'dial', outcome: 'definite' })
+    expect(dialError).toMatchObject({ phase: 'dial', outcome: 'definite' })
   })
 })
 
@@ -274,7 +276,7 @@ describe.skipIf(!binary)('one real member with a small quota', () => {
 
     expect(await fill()).toMatchObject({ codeName: 'RESOURCE_EXHAUSTED', outcome: 'definite' })
     await expect
-      .poll(async () => (await client.status()).alarms.map((a) => a.alarm))
+      .poll(async () => (await client.status()).alarms.map((entry) => entry.alarm))
       .toEqual(['NOSPACE'])
 
     const status = await client.status()

@@ -22,7 +22,7 @@ import { loopbackDial } from './support/dial.js'
 let ca: TestCa
 let server: KeyPair
 let client: TlsIdentity
-const open: (() => void)[] = []
+const cleanups: (() => void)[] = []
 
 beforeAll(async () => {
   ca = await TestCa.make()
@@ -32,28 +32,28 @@ beforeAll(async () => {
 
 afterEach(() => {
   vi.useRealTimers()
-  for (const close of open.splice(0)) close()
+  for (const close of cleanups.splice(0)) close()
 })
 
-const listen = (it: Server | TlsHttpServer): Promise<number> =>
+const listen = (listener: Server | TlsHttpServer): Promise<number> =>
   new Promise((resolve) => {
     const sockets = new Set<Socket>()
-    it.on('connection', (socket: Socket) => {
+    listener.on('connection', (socket: Socket) => {
       sockets.add(socket)
       socket.on('error', () => {})
       socket.on('close', () => sockets.delete(socket))
     })
 
-    open.push(() => {
-      it.close()
+    cleanups.push(() => {
+      listener.close()
       for (const socket of sockets) socket.destroy()
     })
-    it.listen(0, '127.0.0.1', () => resolve((it.address() as AddressInfo).port))
+    listener.listen(0, '127.0.0.1', () => resolve((listener.address() as AddressInfo).port))
   })
 
-const clientOf = (
+const createClient = (
   port: number,
-  rest: { tls?: TlsIdentity; serverName?: string } = {},
+  options: { tls?: TlsIdentity; serverName?: string } = {},
   deadlineMs = neverMs,
 ) => {
   const dial = loopbackDial()
@@ -62,20 +62,20 @@ const clientOf = (
       host: '127.0.0.1',
       port,
       dial,
-      tls: rest.tls ?? client,
-      ...(rest.serverName ? { serverName: rest.serverName } : {}),
+      tls: options.tls ?? client,
+      ...(options.serverName ? { serverName: options.serverName } : {}),
     },
     deadlineMs,
   )
 
-  open.push(() => http.close())
+  cleanups.push(() => http.close())
   return { http, dial }
 }
 
 const tlsServer = (handler: Parameters<typeof createTlsServer>[1]) =>
   createTlsServer({ ...server, ca: ca.ca, requestCert: true, rejectUnauthorized: true }, handler)
 
-const failure = async (work: Promise<unknown>): Promise<TransportError> => {
+const expectTransportError = async (work: Promise<unknown>): Promise<TransportError> => {
   const error = await work.then(
     () => undefined,
     (thrown: unknown) => thrown,
@@ -90,7 +90,7 @@ const failure = async (work: Promise<unknown>): Promise<TransportError> => {
 const stopClock = () => vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
 
 /** Lets both ends read what the other has written. */
-const delivered = async (): Promise<void> => {
+const flushSockets = async (): Promise<void> => {
   for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve))
 }
 
@@ -107,7 +107,7 @@ describe('requests', () => {
       }),
     )
 
-    const { http, dial } = clientOf(port)
+    const { http, dial } = createClient(port)
     for (let i = 0; i < 5; i++) {
       const response = await http.request({ method: 'GET', path: `/n/${i}` })
       expect(response.status).toBe(200)
@@ -135,7 +135,7 @@ describe('requests', () => {
       }),
     )
 
-    const { http } = clientOf(port)
+    const { http } = createClient(port)
     const response = await http.request({ method: 'POST', path: '/', body: { text: 'für' } })
     expect(JSON.parse(response.body.toString())).toEqual({
       body: '{"text":"für"}',
@@ -145,16 +145,17 @@ describe('requests', () => {
   })
 
   it('runs calls in parallel', async () => {
-    // The server does not answer before all calls have arrived.
-    const waiting: ServerResponse[] = []
+    // The server does not respond before all calls have arrived.
+    const pendingResponses: ServerResponse[] = []
     const port = await listen(
       tlsServer((_, response) => {
-        waiting.push(response)
-        if (waiting.length === 4) for (const one of waiting) one.end('ok')
+        pendingResponses.push(response)
+        if (pendingResponses.length === 4)
+          for (const pendingResponse of pendingResponses) pendingResponse.end('ok')
       }),
     )
 
-    const { http } = clientOf(port)
+    const { http } = createClient(port)
     const responses = await Promise.all(
       [1, 2, 3, 4].map(() => http.request({ method: 'GET', path: '/' })),
     )
@@ -174,27 +175,28 @@ describe('requests', () => {
       }),
     )
 
-    const { http, dial } = clientOf(port)
+    const { http, dial } = createClient(port)
     await http.request({ method: 'GET', path: '/' })
-    await failure(http.request({ method: 'GET', path: '/cut' }))
+    await expectTransportError(http.request({ method: 'GET', path: '/cut' }))
     expect(dial.count).toBe(2)
 
     await http.request({ method: 'GET', path: '/' })
-    const before = dial.count
-    await failure(http.request({ method: 'POST', path: '/cut', body: {} }))
-    expect(dial.count).toBe(before)
+    const dialsBefore = dial.count
+    await expectTransportError(http.request({ method: 'POST', path: '/cut', body: {} }))
+    expect(dial.count).toBe(dialsBefore)
   })
 
   /**
-   * After `move`, each connection from before breaks at its next request. It never answers `/held`.
+   * After `move`, each existing connection breaks at its next request. The server never responds to
+   * `/held`.
    */
   const movingServer = async () => {
-    const known = new Set()
+    const oldSockets = new Set()
     let hasMoved = false
     const port = await listen(
       tlsServer((request, response) => {
-        if (!hasMoved) known.add(request.socket)
-        if (hasMoved && known.has(request.socket)) request.socket.destroy()
+        if (!hasMoved) oldSockets.add(request.socket)
+        if (hasMoved && oldSockets.has(request.socket)) request.socket.destroy()
         else if (request.url !== '/held') response.end('ok')
       }),
     )
@@ -203,54 +205,56 @@ describe('requests', () => {
       hasMoved = true
     }
 
-    return { port, known, move }
+    return { port, oldSockets, move }
   }
 
   it.each(['GET', 'PUT'])(
     'fails on at most one of its idle connections after the address has moved: %s',
     async (method) => {
-      const { port, known, move } = await movingServer()
-      const { http } = clientOf(port)
+      const { port, oldSockets, move } = await movingServer()
+      const { http } = createClient(port)
       const send = () => http.request({ method, path: '/' })
       await Promise.all([send(), send(), send()])
 
-      expect(known.size).toBe(3)
+      expect(oldSockets.size).toBe(3)
 
       move()
-      if (method === 'PUT') await failure(send())
+      if (method === 'PUT') await expectTransportError(send())
       expect((await send()).status).toBe(200)
     },
   )
 
   it('uses none of its idle connections after a new connection has broken', async () => {
-    const { port, known, move } = await movingServer()
-    const { http } = clientOf(port)
-    const held = failure(http.request({ method: 'PUT', path: '/held' }))
-    await vi.waitFor(() => expect(known.size).toBe(1), 30_000)
+    const { port, oldSockets, move } = await movingServer()
+    const { http } = createClient(port)
+    const pendingCall = expectTransportError(http.request({ method: 'PUT', path: '/held' }))
+    await vi.waitFor(() => expect(oldSockets.size).toBe(1), 30_000)
     await http.request({ method: 'PUT', path: '/' })
     move()
 
-    const [first] = known
+    const [first] = oldSockets
     first.destroy()
-    expect(await held).toMatchObject({ reused: false })
+    expect(await pendingCall).toMatchObject({ reused: false })
     expect((await http.request({ method: 'PUT', path: '/' })).status).toBe(200)
   })
 })
 
 describe('phases', () => {
   it('dial: nothing listens', async () => {
-    const taken = createTcpServer()
-    const port = await listen(taken)
-    await new Promise((done) => taken.close(done))
+    const closedServer = createTcpServer()
+    const port = await listen(closedServer)
+    await new Promise((done) => closedServer.close(done))
 
-    const fault = await failure(clientOf(port).http.request({ method: 'GET', path: '/' }))
-    expect(fault).toMatchObject({
+    const error = await expectTransportError(
+      createClient(port).http.request({ method: 'GET', path: '/' }),
+    )
+    expect(error).toMatchObject({
       phase: 'dial',
       outcome: 'definite',
       timedOut: false,
       reason: 'connection refused',
     })
-    expect(fault.problem.code).toBe('Q7501')
+    expect(error.problem.code).toBe('Q7501')
   })
 
   it('tls: accepts the connection without responding', async () => {
@@ -259,9 +263,11 @@ describe('phases', () => {
     const port = await listen(
       createTcpServer((socket) => socket.once('data', () => vi.advanceTimersByTime(300))),
     )
-    const fault = await failure(clientOf(port, {}, 400).http.request({ method: 'GET', path: '/' }))
+    const error = await expectTransportError(
+      createClient(port, {}, 400).http.request({ method: 'GET', path: '/' }),
+    )
 
-    expect(fault).toMatchObject({
+    expect(error).toMatchObject({
       phase: 'tls',
       outcome: 'definite',
       reason: 'no TLS handshake within 300 ms',
@@ -269,29 +275,29 @@ describe('phases', () => {
   })
 
   it('tls: another CA', async () => {
-    const other = await TestCa.make()
+    const otherCa = await TestCa.make()
     const port = await listen(tlsServer((_, response) => response.end()))
-    const fault = await failure(
-      clientOf(port, { tls: { ...client, ca: other.ca } }).http.request({
+    const error = await expectTransportError(
+      createClient(port, { tls: { ...client, ca: otherCa.ca } }).http.request({
         method: 'GET',
         path: '/',
       }),
     )
 
-    expect(fault.phase).toBe('tls')
-    expect(fault.problem.code).toBe('Q7502')
+    expect(error.phase).toBe('tls')
+    expect(error.problem.code).toBe('Q7502')
   })
 
   it('tls: a name that is not in the certificate, and one that is', async () => {
     const port = await listen(tlsServer((_, response) => response.end('ok')))
-    const fault = await failure(
-      clientOf(port, { serverName: 'elsewhere' }).http.request({ method: 'GET', path: '/' }),
+    const error = await expectTransportError(
+      createClient(port, { serverName: 'elsewhere' }).http.request({ method: 'GET', path: '/' }),
     )
 
-    expect(fault.phase).toBe('tls')
-    expect(fault.reason).toMatch(/elsewhere/)
+    expect(error.phase).toBe('tls')
+    expect(error.reason).toMatch(/elsewhere/)
     await expect(
-      clientOf(port, { serverName: 'kubernetes' }).http.request({ method: 'GET', path: '/' }),
+      createClient(port, { serverName: 'kubernetes' }).http.request({ method: 'GET', path: '/' }),
     ).resolves.toMatchObject({
       status: 200,
     })
@@ -299,9 +305,9 @@ describe('phases', () => {
 
   it('first-byte: receives the request without responding', async () => {
     stopClock()
-    const silent = tlsServer(() => {})
-    const call = failure(
-      clientOf(await listen(silent)).http.request({
+    const unresponsiveServer = tlsServer(() => {})
+    const call = expectTransportError(
+      createClient(await listen(unresponsiveServer)).http.request({
         method: 'POST',
         path: '/',
         body: {},
@@ -309,9 +315,9 @@ describe('phases', () => {
       }),
     )
 
-    await once(silent, 'request')
+    await once(unresponsiveServer, 'request')
     vi.advanceTimersByTime(299)
-    expect(await Promise.race([call, delivered()])).toBeUndefined()
+    expect(await Promise.race([call, flushSockets()])).toBeUndefined()
 
     vi.advanceTimersByTime(1)
     expect(await call).toMatchObject({ phase: 'first-byte', outcome: 'unknown', timedOut: true })
@@ -323,39 +329,39 @@ describe('phases', () => {
       tlsServer((request, response) => {
         response.writeHead(200, { 'content-length': '100' })
         response.write('half', () =>
-          delivered().then(() =>
+          flushSockets().then(() =>
             request.url === '/cut' ? request.socket.destroy() : vi.advanceTimersByTime(300),
           ),
         )
       }),
     )
 
-    const { http } = clientOf(port)
+    const { http } = createClient(port)
     expect(
-      await failure(http.request({ method: 'GET', path: '/', deadlineMs: 300 })),
+      await expectTransportError(http.request({ method: 'GET', path: '/', deadlineMs: 300 })),
     ).toMatchObject({ phase: 'body', timedOut: true })
     expect(
-      await failure(http.request({ method: 'GET', path: '/cut', deadlineMs: 1000 })),
+      await expectTransportError(http.request({ method: 'GET', path: '/cut', deadlineMs: 1000 })),
     ).toMatchObject({ phase: 'body', timedOut: false })
   })
 
-  it('ends at once with the reason of the caller, in every phase', async () => {
+  it('rejects at once with the abort reason, in every phase', async () => {
     const port = await listen(createTcpServer(() => {}))
     const stop = new AbortController()
     const reason = new Error('stopped by hand')
-    const call = clientOf(port).http.request({ method: 'GET', path: '/', signal: stop.signal })
+    const call = createClient(port).http.request({ method: 'GET', path: '/', signal: stop.signal })
     setTimeout(() => stop.abort(reason), 50)
 
     await expect(call).rejects.toBe(reason)
     await expect(
-      clientOf(port).http.request({ method: 'GET', path: '/', signal: stop.signal }),
+      createClient(port).http.request({ method: 'GET', path: '/', signal: stop.signal }),
     ).rejects.toBe(reason)
   })
 
   it('leaves no connection open after a failed call', async () => {
     const port = await listen(createTcpServer(() => {}))
-    const { http, dial } = clientOf(port, {}, 200)
-    await failure(http.request({ method: 'GET', path: '/' }))
+    const { http, dial } = createClient(port, {}, 200)
+    await expectTransportError(http.request({ method: 'GET', path: '/' }))
     await expect.poll(() => dial.sockets.every((socket) => socket.destroyed)).toBe(true)
   })
 })
@@ -365,52 +371,52 @@ describe('streams', () => {
     const port = await listen(
       tlsServer((_, response) => {
         const bytes = Buffer.from('first\nsecönd\n\nthird')
-        let at = 0
+        let offset = 0
         const timer = setInterval(() => {
-          if (at >= bytes.length) {
+          if (offset >= bytes.length) {
             clearInterval(timer)
             response.end()
           } else {
-            response.write(bytes.subarray(at, ++at))
+            response.write(bytes.subarray(offset, ++offset))
           }
         }, 1)
       }),
     )
 
-    const stream = await clientOf(port).http.stream({ method: 'GET', path: '/' })
-    const seen: string[] = []
-    for await (const line of streamLines(stream.chunks())) seen.push(line)
-    expect(seen).toEqual(['first', 'secönd', 'third'])
+    const stream = await createClient(port).http.stream({ method: 'GET', path: '/' })
+    const lines: string[] = []
+    for await (const line of streamLines(stream.chunks())) lines.push(line)
+    expect(lines).toEqual(['first', 'secönd', 'third'])
   })
 
   it('continues after the deadline of the call, and ends after a time without data', async () => {
     stopClock()
-    const slow = tlsServer((_, response) => response.write('a\n'))
-    const asked = once(slow, 'request')
+    const slowServer = tlsServer((_, response) => response.write('a\n'))
+    const firstRequest = once(slowServer, 'request')
 
-    const stream = await clientOf(await listen(slow)).http.stream({
+    const stream = await createClient(await listen(slowServer)).http.stream({
       method: 'GET',
       path: '/',
       deadlineMs: 250,
     })
 
-    const [, response] = await asked
-    const seen: string[] = []
-    const reading = failure(
+    const [, response] = await firstRequest
+    const lines: string[] = []
+    const reading = expectTransportError(
       (async () => {
-        for await (const line of streamLines(stream.chunks({ idleMs: 400 }))) seen.push(line)
+        for await (const line of streamLines(stream.chunks({ idleMs: 400 }))) lines.push(line)
       })(),
     )
 
-    await delivered()
+    await flushSockets()
     vi.advanceTimersByTime(300)
     response.write('b\n')
-    await delivered()
+    await flushSockets()
     vi.advanceTimersByTime(400)
 
-    const fault = await reading
-    expect(seen).toEqual(['a', 'b'])
-    expect(fault).toMatchObject({ phase: 'body', timedOut: true })
+    const error = await reading
+    expect(lines).toEqual(['a', 'b'])
+    expect(error).toMatchObject({ phase: 'body', timedOut: true })
   })
 
   it('closes its connection when the reader stops', async () => {
@@ -424,7 +430,7 @@ describe('streams', () => {
       }),
     )
 
-    const stream = await clientOf(port).http.stream({ method: 'GET', path: '/' })
+    const stream = await createClient(port).http.stream({ method: 'GET', path: '/' })
     for await (const _ of streamLines(stream.chunks())) break
     await expect.poll(() => closed).toBe(true)
   })

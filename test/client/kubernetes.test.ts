@@ -7,7 +7,7 @@ import { loopbackDial } from './support/dial.js'
 
 let server: Server
 let client: KubernetesClient
-const seen: { method?: string; url?: string; type?: string; body: string }[] = []
+const requests: { method?: string; url?: string; type?: string; body: string }[] = []
 
 /** How often the last page of a list has expired. */
 let expiries = 0
@@ -23,7 +23,7 @@ beforeAll(async () => {
     request.on('data', (part: Buffer) => parts.push(part))
     request.on('end', () => {
       const { pathname, searchParams } = new URL(request.url ?? '/', 'https://x')
-      seen.push({
+      requests.push({
         ...(request.method ? { method: request.method } : {}),
         ...(request.url ? { url: request.url } : {}),
         ...(request.headers['content-type'] ? { type: request.headers['content-type'] } : {}),
@@ -156,10 +156,10 @@ describe('paths', () => {
       metadata: { name: 'n', namespace: 'a' },
     }
 
-    seen.length = 0
+    requests.length = 0
     expect(await client.getObjectPath(wheel)).toBe('/apis/example.com/v1/namespaces/a/wheels/n')
     expect(await client.getObjectPath(wheel)).toBe('/apis/example.com/v1/namespaces/a/wheels/n')
-    expect(seen).toHaveLength(1)
+    expect(requests).toHaveLength(1)
     await expect(client.getObjectPath({ ...wheel, kind: 'Axle' })).rejects.toMatchObject({
       status: 404,
     })
@@ -167,14 +167,14 @@ describe('paths', () => {
 })
 
 it('applies with its own field manager and force, without fields that the server owns', async () => {
-  seen.length = 0
+  requests.length = 0
   await client.apply({
     apiVersion: 'v1',
     kind: 'Namespace',
     metadata: { name: 'a', resourceVersion: '3', managedFields: [] },
   })
 
-  expect(seen[0]).toMatchObject({
+  expect(requests[0]).toMatchObject({
     method: 'PATCH',
     url: '/api/v1/namespaces/a?fieldManager=quorate&force=true',
     type: 'application/apply-patch+yaml',
@@ -182,13 +182,13 @@ it('applies with its own field manager and force, without fields that the server
   })
 })
 
-it('patches in each of the three ways', async () => {
-  seen.length = 0
+it('patches with each of the three patch types', async () => {
+  requests.length = 0
   await client.patch('/api/v1/nodes/a', { a: 1 })
   await client.patch('/api/v1/nodes/a', { a: 1 }, { type: 'strategic' })
   await client.patch('/api/v1/nodes/a', [], { type: 'json' })
 
-  expect(seen.map((one) => one.type)).toEqual([
+  expect(requests.map((request) => request.type)).toEqual([
     'application/merge-patch+json',
     'application/strategic-merge-patch+json',
     'application/json-patch+json',
@@ -222,11 +222,11 @@ it('watches, and throws errors from the stream', async () => {
   for await (const event of client.watch('/api/v1/pods')) types.push(event.type)
   expect(types).toEqual(['ADDED', 'MODIFIED', 'BOOKMARK'])
 
-  const old = async () => {
+  const watchExpired = async () => {
     for await (const _ of client.watch('/api/v1/old', { resourceVersion: '1' })) {
       // The result does not matter here, only the end.
     }
   }
 
-  await expect(old()).rejects.toMatchObject({ status: 410, reason: 'Expired' })
+  await expect(watchExpired()).rejects.toMatchObject({ status: 410, reason: 'Expired' })
 })

@@ -12,7 +12,7 @@ export const cleanup: (() => unknown)[] = []
 
 const varint = (value) => (value < 128 ? [value] : [(value & 127) | 128, ...varint(value >> 7)])
 
-const messageOf = (blob) => {
+const encodeMessage = (blob) => {
   const message = Buffer.concat([
     Buffer.alloc(5),
     Buffer.from([0x1a, ...varint(blob.length)]),
@@ -28,20 +28,20 @@ const messageOf = (blob) => {
  */
 export const member = async (
   content: Buffer,
-  chunk: number,
-  spoil: (file: Buffer) => Buffer = (file) => file,
-  ends = true,
+  chunkBytes: number,
+  corrupt: (file: Buffer) => Buffer = (file) => file,
+  endsStream = true,
 ): Promise<EtcdClient> => {
   const file = Buffer.concat([content, createHash('sha256').update(content).digest()])
-  const sent = spoil(file)
+  const payload = corrupt(file)
   const server = createServer((_, response) => {
     response.setHeader('content-type', 'application/grpc')
     response.addTrailers({ 'grpc-status': '0' })
-    response.write(messageOf(Buffer.alloc(0)))
-    for (let at = 0; at < sent.length; at += chunk) {
-      response.write(messageOf(sent.subarray(at, at + chunk)))
+    response.write(encodeMessage(Buffer.alloc(0)))
+    for (let offset = 0; offset < payload.length; offset += chunkBytes) {
+      response.write(encodeMessage(payload.subarray(offset, offset + chunkBytes)))
     }
-    if (ends) response.end()
+    if (endsStream) response.end()
   })
 
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
@@ -59,7 +59,7 @@ export const member = async (
   return client
 }
 
-export const directory = async (): Promise<string> => {
+export const createSnapshotDir = async (): Promise<string> => {
   const path = await mkdtemp(join(tmpdir(), 'quorate-snapshot-'))
   cleanup.push(() => rm(path, { recursive: true }))
   return path

@@ -10,8 +10,8 @@ import { getLocalArch } from '../../src/base/architecture.js'
 import { sha256 } from '../../src/base/sha256.js'
 import { tarEnd, tarHeader, tarPadding } from '../../src/bundle/tar-write.js'
 
-export const run = async (program: string, ...args: string[]) =>
-  (await promisify(execFile)(program, args)).stdout
+export const run = async (command: string, ...args: string[]) =>
+  (await promisify(execFile)(command, args)).stdout
 
 export const otherProcessor = getLocalArch() === 'amd64' ? 'arm64' : 'amd64'
 
@@ -31,19 +31,19 @@ export const tarOf = (files: Record<string, Buffer | string>) =>
     tarEnd(),
   ])
 
-interface Content {
+interface ImageOptions {
   /** The annotation org.opencontainers.image.ref.name. */
   name?: string
   /** With several, the image has an index. */
   processors?: string[]
-  /** A static program, which becomes the entrypoint. */
+  /** A static binary, which becomes the entrypoint. */
   program?: string
 }
 
 /** Writes an OCI archive of a new image with a compressed layer. */
 export const makeImage = (
   directory: string,
-  { name, processors = [getLocalArch()], program }: Content = {},
+  { name, processors = [getLocalArch()], program }: ImageOptions = {},
 ) => {
   const files: Record<string, Buffer | string> = { 'oci-layout': '{"imageLayoutVersion":"1.0.0"}' }
 

@@ -10,20 +10,20 @@ import { quorate } from '../e2e/quorate.js'
 import { directories, makeImage, otherProcessor, run, tarOf } from './images.js'
 import { freePort, startRegistry } from './registry.js'
 
-const directory = directories()
-const registry = await startRegistry(directory())
+const newDirectory = directories()
+const registry = await startRegistry(newDirectory())
 afterAll(registry.stop)
 
 // Nothing here needs machines: a cluster that is not built yet only stores its images.
 let [state, cwd, env] = ['', '', {} as Record<string, string>]
 
 beforeEach(() => {
-  ;[state, cwd] = [directory(), directory()]
+  ;[state, cwd] = [newDirectory(), newDirectory()]
 
   const storage = `[storage]\ndriver = "vfs"\ngraphroot = "${cwd}/graph"\nrunroot = "${cwd}/run"\n`
   env = {
     QUORATE_FILE: packageFile('examples/single.yaml'),
-    QUORATE_CACHE: directory(),
+    QUORATE_CACHE: newDirectory(),
     QUORATE_REGISTRIES: 'localhost',
     DOCKER_HOST: `unix://${cwd}/docker.sock`,
     CONTAINERS_STORAGE_CONF: file('storage.conf', storage),
@@ -47,15 +47,15 @@ const json = async (...args: string[]) => {
   return JSON.parse(out)
 }
 
-const stored = () =>
+const listStoredBlobs = () =>
   readdirSync(join(state, 'labs/single/images/blobs/sha256')).map((name) => `sha256:${name}`)
 
 const dockerArchive = async (name: string) => {
-  const path = join(directory(), 'saved.tar')
+  const path = join(newDirectory(), 'saved.tar')
   await run(
     'skopeo',
     'copy',
-    `oci-archive:${makeImage(directory()).archive}`,
+    `oci-archive:${makeImage(newDirectory()).archive}`,
     `docker-archive:${path}:${name}`,
   )
 
@@ -73,7 +73,10 @@ describe('image load reads', () => {
       images: [{ name: 'example.com/web:1', digest }],
       machines: [],
     })
-    expect(Object.values(layers).map((one) => stored().includes(one))).toEqual([false, true])
+    expect(Object.values(layers).map((layer) => listStoredBlobs().includes(layer))).toEqual([
+      false,
+      true,
+    ])
   })
 
   it('a Docker archive, with the same digest if it is compressed', async () => {
@@ -116,7 +119,7 @@ describe('image load reads', () => {
     expect((await json('load', 'built:1')).images).toMatchObject([
       { name: 'docker.io/library/built:1' },
     ])
-    expect(stored()).toContain(
+    expect(listStoredBlobs()).toContain(
       `sha256:${(await podman('image', 'inspect', '--format={{.Id}}', 'built:1')).trim()}`,
     )
   })
@@ -137,13 +140,13 @@ describe('image load reads', () => {
       { bytes },
       { bytes: 0 },
     ])
-    expect(stored()).toContain(layer)
+    expect(listStoredBlobs()).toContain(layer)
   })
 })
 
 describe('image load gives one message, and stores nothing, for', () => {
-  const good = () => makeImage(cwd, { name: 'web:1' })
-  const flipped = (bytes: Buffer, text: string) =>
+  const createValidImage = () => makeImage(cwd, { name: 'web:1' })
+  const corruptAfter = (bytes: Buffer, text: string) =>
     bytes.fill(1, bytes.indexOf(text) + 20, bytes.indexOf(text) + 24)
 
   const cases: [string, () => string | Promise<string>, string][] = [
@@ -160,12 +163,12 @@ describe('image load gives one message, and stores nothing, for', () => {
     ],
     [
       'half an archive',
-      () => file('web.tar', readFileSync(good().archive).subarray(0, 2000)),
+      () => file('web.tar', readFileSync(createValidImage().archive).subarray(0, 2000)),
       'ends too early',
     ],
     [
       'half a compressed archive',
-      () => file('web.tgz', gzipSync(readFileSync(good().archive)).subarray(0, 400)),
+      () => file('web.tgz', gzipSync(readFileSync(createValidImage().archive)).subarray(0, 400)),
       'unexpected end of file',
     ],
     [
@@ -175,12 +178,12 @@ describe('image load gives one message, and stores nothing, for', () => {
     ],
     [
       'a changed layer',
-      () => file('web.tar', flipped(readFileSync(good().archive), '\x1f')),
+      () => file('web.tar', corruptAfter(readFileSync(createValidImage().archive), '\x1f')),
       'is missing or damaged',
     ],
     [
       'a changed layer of Docker',
-      async () => file('web.tar', flipped(readFileSync(await dockerArchive('web:1')), 'id\0')),
+      async () => file('web.tar', corruptAfter(readFileSync(await dockerArchive('web:1')), 'id\0')),
       'layer 1 is',
     ],
     [
@@ -195,12 +198,12 @@ describe('image load gives one message, and stores nothing, for', () => {
       '--name web:1.0',
     ],
     [
-      'another CPU',
+      'another architecture',
       () => makeImage(cwd, { name: 'web:1', processors: [otherProcessor] }).archive,
       `is for linux/${otherProcessor}, but`,
     ],
     [
-      'other CPUs',
+      'other architectures',
       () => makeImage(cwd, { name: 'web:1', processors: ['s390x', 'riscv64'] }).archive,
       'linux/s390x, linux/riscv64',
     ],
@@ -250,10 +253,13 @@ it('the files of a replaced or removed image are deleted', async () => {
   const [first, second] = [makeImage(cwd, { name: 'web:1' }), makeImage(cwd, { name: 'web:1' })]
   await json('load', first.archive)
   await json('load', second.archive)
-  expect([first.layer, second.layer].map((one) => stored().includes(one))).toEqual([false, true])
+  expect([first.layer, second.layer].map((layer) => listStoredBlobs().includes(layer))).toEqual([
+    false,
+    true,
+  ])
   expect((await image('remove', 'web:2')).err).toContain('Q2509')
   expect((await json('remove', 'web:1')).images).toMatchObject([{ digest: second.digest }])
-  expect([stored(), await json('list'), (await json('remove', 'web:1')).images]).toEqual([
+  expect([listStoredBlobs(), await json('list'), (await json('remove', 'web:1')).images]).toEqual([
     [],
     [],
     [],

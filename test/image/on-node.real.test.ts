@@ -9,12 +9,12 @@ import { mayUnshare, runInside } from '../real/inside.js'
 import { findPrograms } from '../real/programs.js'
 import { directories, makeImage, run } from './images.js'
 
-const directory = directories()
+const newDirectory = directories()
 const { root, bin } = await findPrograms()
 
 /** What a node receives for an archive of the user, as base64. */
-const sent = async (archive: string, name: string) => {
-  const [scratch, store] = [directory(), directory()]
+const buildNodeArchive = async (archive: string, name: string) => {
+  const [scratch, store] = [newDirectory(), newDirectory()]
   const entries = await readImageArchive(archive, scratch)
   let content = ''
 
@@ -35,16 +35,16 @@ it.skipIf(!mayUnshare() || !bin)(
   'a node whose containerd has never run imports, pins and deletes images',
   async () => {
     // containerd on amd64 would also look for 386.
-    const multi = makeImage(directory(), { processors: ['386', 's390x', getLocalArch()] })
-    const saved = `${directory()}/saved.tar`
+    const multiArch = makeImage(newDirectory(), { processors: ['386', 's390x', getLocalArch()] })
+    const dockerArchive = `${newDirectory()}/saved.tar`
     await run(
       'skopeo',
       'copy',
-      `oci-archive:${makeImage(directory()).archive}`,
-      `docker-archive:${saved}:db:1`,
+      `oci-archive:${makeImage(newDirectory()).archive}`,
+      `docker-archive:${dockerArchive}:db:1`,
     )
 
-    const [one, two, db] = [
+    const [webV1, webV2, db] = [
       'localhost:5000/web:1',
       'localhost:5000/web:2',
       'docker.io/library/db:1',
@@ -55,17 +55,17 @@ it.skipIf(!mayUnshare() || !bin)(
 
     const files = {
       '/usr/local/bin/systemctl': '#!/bin/sh\nexit 3\n',
-      '/1.tar': await sent(multi.archive, one),
-      '/2.tar': await sent(multi.archive, two),
-      '/3.tar': await sent(saved, db),
+      '/1.tar': await buildNodeArchive(multiArch.archive, webV1),
+      '/2.tar': await buildNodeArchive(multiArch.archive, webV2),
+      '/3.tar': await buildNodeArchive(dockerArchive, db),
       ...Object.fromEntries(
-        [one, two, db].map((loaded, i) => [
+        [webV1, webV2, db].map((loaded, i) => [
           `/${i + 1}`,
           script({ archive: `/run/${i + 1}.tar`, loaded }),
         ]),
       ),
-      '/4': script({ remove: `${one} ${db} unknown:1` }),
-      '/5': script({ remove: two }),
+      '/4': script({ remove: `${webV1} ${db} unknown:1` }),
+      '/5': script({ remove: webV2 }),
     }
 
     const steps = `mount -t tmpfs tmpfs /run; mkdir -p /var/lib/containerd; mount -t tmpfs tmpfs /var/lib/containerd
@@ -86,14 +86,14 @@ for step in 1 2 3 4 5; do sh /$step || exit; done; find /run -name "*.tar"`
         ),
       )
 
-    const exact = `localhost:5000/web@${multi.digest}`
+    const digestReference = `localhost:5000/web@${multiArch.digest}`
     expect(lists[2]).toEqual([
       `${db} pinned`,
       expect.stringContaining('db@sha256:'),
-      `${one} pinned`,
-      `${two} pinned`,
-      exact,
+      `${webV1} pinned`,
+      `${webV2} pinned`,
+      digestReference,
     ])
-    expect(lists.slice(3)).toEqual([[`${two} pinned`, exact], []])
+    expect(lists.slice(3)).toEqual([[`${webV2} pinned`, digestReference], []])
   },
 )

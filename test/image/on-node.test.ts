@@ -8,10 +8,10 @@ import { buildImageStoreAccess } from '../../src/steps/loaded-images.js'
 import { released } from '../features/takeover/clusters.js'
 import { directories, makeImage } from './images.js'
 
-const directory = directories()
-const [store, scratch] = [directory(), directory()]
+const newDirectory = directories()
+const [store, scratch] = [newDirectory(), newDirectory()]
 const name = 'example.com/web:1'
-const { archive, digest } = makeImage(directory())
+const { archive, digest } = makeImage(newDirectory())
 const entries = await readImageArchive(archive, scratch)
 
 await addLoadedImages(
@@ -27,7 +27,7 @@ const gib = 1024 ** 3
 /** A host with a disk of 100 GiB. */
 const host = (listing: string, freeGiB = 50, config = {}) => {
   const spaces = ['quorate', 'containerd']
-    .map((one) => `space /var/lib/${one} ${freeGiB * gib} /dev/sda /\n`)
+    .map((subdirectory) => `space /var/lib/${subdirectory} ${freeGiB * gib} /dev/sda /\n`)
     .join('')
 
   const machine = new FakeMachine('w-1', '10.99.0.31', (script) => ({
@@ -47,19 +47,19 @@ const host = (listing: string, freeGiB = 50, config = {}) => {
   )
 }
 
-const row = (labels: string, has = digest) =>
-  `${name} application/vnd.oci.image.manifest.v1+json ${has} 1.0 KiB linux/amd64 ${labels}\n`
+const row = (labels: string, imageDigest = digest) =>
+  `${name} application/vnd.oci.image.manifest.v1+json ${imageDigest} 1.0 KiB linux/amd64 ${labels}\n`
 
-const [pinned, other] = [
+const [pinnedLabels, otherDigest] = [
   'io.cri-containerd.pinned=pinned,quorate-loaded=true',
   `sha256:${'0'.repeat(64)}`,
 ]
 
 it.each([
-  ['has it', row(pinned), 0, 1],
-  ['has other content under its name', row(pinned, other), 1, 1],
+  ['has it', row(pinnedLabels), 0, 1],
+  ['has other content under its name', row(pinnedLabels, otherDigest), 1, 1],
   ['has pulled it, so that it is not pinned', row('io.cri-containerd.image=managed'), 1, 0],
-  ['runs an image of the bundle under its name', row('quorate=bundle', other), 0, 0],
+  ['runs an image of the bundle under its name', row('quorate=bundle', otherDigest), 0, 0],
 ])('a host that %s', async (_, listing, imports, deletions) => {
   expect((await compareNodeImages(host(listing), loaded))?.missing).toHaveLength(imports)
   expect(

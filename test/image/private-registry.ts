@@ -11,27 +11,27 @@ export const login = { username: 'robot$ci', password: `p@ss:"wörd"'%h$HOME\\#/
  * one image under each of `images`.
  */
 export const privateRegistry = async (directory: string, subjects: string, images: string[]) => {
-  const at = (name: string) => join(directory, name)
+  const pathTo = (name: string) => join(directory, name)
   const image = makeImage(directory)
-  const open = await startRegistry(directory)
+  const anonymousRegistry = await startRegistry(directory)
 
   try {
-    for (const name of images) await open.push(image.archive, name)
+    for (const name of images) await anonymousRegistry.push(image.archive, name)
   } finally {
-    await open.stop()
+    await anonymousRegistry.stop()
   }
 
-  await run('tar', '-cf', at('data.tar'), '-C', directory, 'data')
-  await run('htpasswd', '-Bbc', at('htpasswd'), login.username, login.password)
+  await run('tar', '-cf', pathTo('data.tar'), '-C', directory, 'data')
+  await run('htpasswd', '-Bbc', pathTo('htpasswd'), login.username, login.password)
 
-  const key = ['-newkey', 'rsa:2048', '-nodes', '-keyout', at('tls.key')]
+  const key = ['-newkey', 'rsa:2048', '-nodes', '-keyout', pathTo('tls.key')]
   await run(
     'openssl',
     'req',
     '-x509',
     ...key,
     '-out',
-    at('tls.crt'),
+    pathTo('tls.crt'),
     '-subj',
     '/CN=registry',
     '-addext',
@@ -39,9 +39,12 @@ export const privateRegistry = async (directory: string, subjects: string, image
   )
 
   const files = Object.fromEntries(
-    ['data.tar', 'htpasswd', 'tls.key', 'tls.crt'].map((name) => [name, readFileSync(at(name))]),
+    ['data.tar', 'htpasswd', 'tls.key', 'tls.crt'].map((name) => [
+      name,
+      readFileSync(pathTo(name)),
+    ]),
   )
-  return { files, caFile: at('tls.crt'), digest: image.digest }
+  return { files, caFile: pathTo('tls.crt'), digest: image.digest }
 }
 
 /** The configuration of a registry whose files are in `/srv`. */

@@ -17,7 +17,7 @@ it.each([
   ['localhost:5000', 'docker.io/library/localhost:5000'],
   ['[::1]:5000/a/b_c:V1', '[::1]:5000/a/b_c:V1'],
   [`example.com/web:1@${digest}`, `example.com/web@${digest}`],
-])('%s is %s', (given, name) => expect(normalizeImageName(given)).toBe(name))
+])('%s is %s', (input, name) => expect(normalizeImageName(input)).toBe(name))
 
 it.each([
   '',
@@ -34,7 +34,7 @@ it.each([
   'web\n',
   'a$(b)',
   'a'.repeat(256),
-])('%j is not a name', (given) => expect(normalizeImageName(given)).toBeUndefined())
+])('%j is not a name', (input) => expect(normalizeImageName(input)).toBeUndefined())
 
 it('replaces the tag with a digest, but not the port', () => {
   for (const name of ['localhost:5000/web:1', `localhost:5000/web@${digest}`]) {

@@ -24,10 +24,10 @@ const isOpen = (port: number) =>
     )
   })
 
-/** Starts a server on loopback that ends with the tests. */
+/** Starts a server on loopback that exits with the test process. */
 export const serve = async (argv: [string, ...string[]], port: number) => {
-  const [program, ...args] = withParentDeathSignal(argv)
-  const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'] })
+  const [command, ...args] = withParentDeathSignal(argv)
+  const child = spawn(command, args, { stdio: ['ignore', 'pipe', 'pipe'] })
   let log = ''
   for (const stream of [child.stdout, child.stderr]) {
     stream.on('data', (chunk) => {
@@ -35,7 +35,7 @@ export const serve = async (argv: [string, ...string[]], port: number) => {
     })
   }
 
-  const ended = once(child, 'exit')
+  const exit = once(child, 'exit')
   await vi.waitFor(async () => expect(await isOpen(port), log).toBe(true), { timeout: 30_000 })
   return {
     port,
@@ -43,23 +43,23 @@ export const serve = async (argv: [string, ...string[]], port: number) => {
     log: () => log,
     stop: async () => {
       child.kill('SIGKILL')
-      await ended
+      await exit
     },
   }
 }
 
-/** Debian's docker-registry. `more` is added to its configuration. */
+/** Debian's docker-registry. `extraConfig` is added to its configuration. */
 export const startRegistry = async (
   directory: string,
-  more: { tls?: object; auth?: object } = {},
+  extraConfig: { tls?: object; auth?: object } = {},
 ) => {
   const port = await freePort()
   const config = {
     version: 0.1,
     log: { level: 'error' },
     storage: { filesystem: { rootdirectory: join(directory, 'data') }, delete: { enabled: true } },
-    http: { addr: `127.0.0.1:${port}`, secret: 'test', tls: more.tls },
-    auth: more.auth,
+    http: { addr: `127.0.0.1:${port}`, secret: 'test', tls: extraConfig.tls },
+    auth: extraConfig.auth,
   }
 
   writeFileSync(join(directory, 'config.json'), JSON.stringify(config))

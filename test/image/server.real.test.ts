@@ -22,9 +22,9 @@ import { mayUnshare } from '../real/inside.js'
 import { directories, makeImage, otherProcessor, run } from './images.js'
 import { freePort, serve, startRegistry } from './registry.js'
 
-const directory = directories()
-const plain = await startRegistry(directory())
-afterAll(plain.stop)
+const newDirectory = directories()
+const plainRegistry = await startRegistry(newDirectory())
+afterAll(plainRegistry.stop)
 
 beforeEach(() => {
   vi.unstubAllEnvs()
@@ -34,17 +34,17 @@ beforeEach(() => {
     }
   }
 
-  vi.stubEnv('HOME', directory())
-  vi.stubEnv('REGISTRY_AUTH_FILE', join(directory(), 'auth.json'))
+  vi.stubEnv('HOME', newDirectory())
+  vi.stubEnv('REGISTRY_AUTH_FILE', join(newDirectory(), 'auth.json'))
 })
 
 const startServer = async ({
-  cache = directory(),
+  cache = newDirectory(),
   allowed = 'localhost',
   prefix = [] as string[],
   responseTimeoutMs = 60_000,
 } = {}) => {
-  const labs = directory()
+  const labs = newDirectory()
   const pull = openPuller({ directory: cache, prefix, allowed, onOffline: () => {} })
   const server = createImageServer({
     cache,
@@ -58,7 +58,7 @@ const startServer = async ({
   onTestFinished(() => void server.close().closeAllConnections())
 
   const base = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-  const ask = (registry: string, path: string, init: RequestInit = {}, lab = 'demo') =>
+  const request = (registry: string, path: string, init: RequestInit = {}, lab = 'demo') =>
     fetch(`${base}/${lab}/v2/${path}?ns=${registry}`, init)
 
   /**
@@ -66,12 +66,12 @@ const startServer = async ({
    * the image, or the status line.
    */
   const pullAs = async (registry: string, version: string, lab = 'demo') => {
-    const head = await ask(registry, `web/manifests/${version}`, { method: 'HEAD' }, lab)
+    const head = await request(registry, `web/manifests/${version}`, { method: 'HEAD' }, lab)
     if (!head.ok) return `${head.status} ${head.statusText}`
 
     const read = async (kind: string, digest: string) => {
       const bytes = Buffer.from(
-        await (await ask(registry, `web/${kind}/${digest}`, {}, lab)).arrayBuffer(),
+        await (await request(registry, `web/${kind}/${digest}`, {}, lab)).arrayBuffer(),
       )
       expect(`sha256:${sha256(bytes)}`).toBe(digest)
 
@@ -82,29 +82,29 @@ const startServer = async ({
     let manifest = JSON.parse(await read('manifests', digest))
     expect(head.headers.get('content-type')).toBe(manifest.mediaType)
 
-    const own = manifest.manifests?.find(
+    const localManifest = manifest.manifests?.find(
       (candidate: { platform: { architecture: string } }) =>
         candidate.platform.architecture === getLocalArch(),
     )
-    if (own) manifest = JSON.parse(await read('manifests', own.digest))
+    if (localManifest) manifest = JSON.parse(await read('manifests', localManifest.digest))
     for (const blob of [manifest.config, ...manifest.layers]) await read('blobs', blob.digest)
 
     return digest
   }
 
-  return { base, cache, labs, ask, pull: pullAs }
+  return { base, cache, labs, request, pull: pullAs }
 }
 
-const pushed = async (tag: string, processors?: string[], registry = plain) => {
-  const image = makeImage(directory(), processors ? { processors } : {})
+const pushImage = async (tag: string, architectures?: string[], registry = plainRegistry) => {
+  const image = makeImage(newDirectory(), architectures ? { processors: architectures } : {})
   await registry.push(image.archive, `web:${tag}`)
   return image
 }
 
 describe('a pull', () => {
   it('keeps the digest with a skopeo that has no --preserve-digests', async () => {
-    const [bin, image] = [directory(), makeImage(directory())]
-    const name = `docker://${plain.host}/web:old`
+    const [bin, image] = [newDirectory(), makeImage(newDirectory())]
+    const name = `docker://${plainRegistry.host}/web:old`
     await run(
       'skopeo',
       'copy',
@@ -121,25 +121,25 @@ describe('a pull', () => {
     })
     vi.stubEnv('PATH', `${bin}:${process.env.PATH}`)
 
-    expect(await (await startServer()).pull(plain.host, 'old')).toBe(digest)
+    expect(await (await startServer()).pull(plainRegistry.host, 'old')).toBe(digest)
   })
 
   it('downloads the layers of one platform once for all machines, and keeps the digest of the index', async () => {
     const [server, image] = await Promise.all([
       startServer(),
-      pushed('multi', [otherProcessor, getLocalArch()]),
+      pushImage('multi', [otherProcessor, getLocalArch()]),
     ])
     const versions = ['multi', 'multi', 'multi', image.digest, image.digest]
 
-    expect(await Promise.all(versions.map((version) => server.pull(plain.host, version)))).toEqual(
-      versions.map(() => image.digest),
-    )
-    expect(Object.values(image.layers).map(plain.downloads)).toEqual([0, 1])
+    expect(
+      await Promise.all(versions.map((version) => server.pull(plainRegistry.host, version))),
+    ).toEqual(versions.map(() => image.digest))
+    expect(Object.values(image.layers).map(plainRegistry.downloads)).toEqual([0, 1])
   })
 
   it('keeps the digest of a manifest in the format of Docker', async () => {
-    await plain.push(
-      makeImage(directory(), { processors: [otherProcessor, getLocalArch()] }).archive,
+    await plainRegistry.push(
+      makeImage(newDirectory(), { processors: [otherProcessor, getLocalArch()] }).archive,
       'web:docker',
       '--format=v2s2',
     )
@@ -149,29 +149,33 @@ describe('a pull', () => {
       'inspect',
       '--raw',
       '--tls-verify=false',
-      `docker://${plain.host}/web:docker`,
+      `docker://${plainRegistry.host}/web:docker`,
     )
 
     expect(raw).toContain('vnd.docker.distribution.manifest.list')
-    expect(await (await startServer()).pull(plain.host, 'docker')).toBe(`sha256:${sha256(raw)}`)
+    expect(await (await startServer()).pull(plainRegistry.host, 'docker')).toBe(
+      `sha256:${sha256(raw)}`,
+    )
   })
 
   it('follows a tag that moves, and does not hide that it was deleted', async () => {
     const server = await startServer()
     for (const _ of [1, 2]) {
-      const { digest } = await pushed('moves')
-      expect(await server.pull(plain.host, 'moves')).toBe(digest)
+      const { digest } = await pushImage('moves')
+      expect(await server.pull(plainRegistry.host, 'moves')).toBe(digest)
     }
 
-    await run('skopeo', 'delete', '--tls-verify=false', `docker://${plain.host}/web:moves`)
-    expect(await server.pull(plain.host, 'moves')).toBe(`404 ${plain.host} has no such image`)
+    await run('skopeo', 'delete', '--tls-verify=false', `docker://${plainRegistry.host}/web:moves`)
+    expect(await server.pull(plainRegistry.host, 'moves')).toBe(
+      `404 ${plainRegistry.host} has no such image`,
+    )
   })
 
-  it('continues a layer from a position', async () => {
-    const [server, image] = await Promise.all([startServer(), pushed('range')])
-    await server.pull(plain.host, 'range')
+  it('resumes a layer from an offset', async () => {
+    const [server, image] = await Promise.all([startServer(), pushImage('range')])
+    await server.pull(plainRegistry.host, 'range')
 
-    const rest = await server.ask(plain.host, `web/blobs/${image.layer}`, {
+    const rest = await server.request(plainRegistry.host, `web/blobs/${image.layer}`, {
       headers: { range: 'bytes=10-' },
     })
     expect([rest.status, Buffer.from(await rest.arrayBuffer())]).toEqual([
@@ -180,15 +184,15 @@ describe('a pull', () => {
     ])
   })
 
-  it('answers before a slow download has ended', async () => {
-    const { digest, layer } = await pushed('slow')
+  it('responds before a slow download has finished', async () => {
+    const { digest, layer } = await pushImage('slow')
     let release = () => {}
     const released = new Promise<void>((done) => {
       release = done
     })
 
-    const slow = createServer((client) => {
-      const registry = connect(plain.port, '127.0.0.1').on('error', () => {})
+    const slowProxy = createServer((client) => {
+      const registry = connect(plainRegistry.port, '127.0.0.1').on('error', () => {})
       registry.pipe(client.on('error', () => {}))
       client.on('data', async (chunk) => {
         if (chunk.includes(layer)) await released
@@ -196,101 +200,107 @@ describe('a pull', () => {
       })
     }).listen(0, '127.0.0.1')
 
-    await once(slow, 'listening')
-    onTestFinished(() => void slow.close())
+    await once(slowProxy, 'listening')
+    onTestFinished(() => void slowProxy.close())
 
     const [server, host] = [
       await startServer({ responseTimeoutMs: 100 }),
-      `localhost:${(slow.address() as AddressInfo).port}`,
+      `localhost:${(slowProxy.address() as AddressInfo).port}`,
     ]
 
     expect(
-      (await server.ask(host, 'web/manifests/slow')).headers.get('docker-content-digest'),
+      (await server.request(host, 'web/manifests/slow')).headers.get('docker-content-digest'),
     ).toBe(digest)
 
-    const response = await server.ask(host, `web/blobs/${layer}`)
+    const response = await server.request(host, `web/blobs/${layer}`)
     release()
     expect(`sha256:${sha256(Buffer.from(await response.arrayBuffer()))}`).toBe(layer)
   })
 
   it('prefers the loaded images of its own lab', async () => {
-    const [server, scratch, ofRegistry] = [await startServer(), directory(), await pushed('loaded')]
-    const own = makeImage(directory(), { processors: [otherProcessor, getLocalArch()] })
-    const [entry] = await readImageArchive(own.archive, scratch)
+    const [server, scratch, registryImage] = [
+      await startServer(),
+      newDirectory(),
+      await pushImage('loaded'),
+    ]
+    const loadedImage = makeImage(newDirectory(), { processors: [otherProcessor, getLocalArch()] })
+    const [entry] = await readImageArchive(loadedImage.archive, scratch)
 
     await addLoadedImages(
       join(server.labs, 'guest'),
       scratch,
-      entry ? [{ name: `${plain.host}/web:loaded`, image: await entry.read() }] : [],
+      entry ? [{ name: `${plainRegistry.host}/web:loaded`, image: await entry.read() }] : [],
     )
 
-    expect(await server.pull(plain.host, 'loaded', 'guest')).toBe(own.digest)
-    expect(await server.pull(plain.host, 'loaded', 'host')).toBe(ofRegistry.digest)
+    expect(await server.pull(plainRegistry.host, 'loaded', 'guest')).toBe(loadedImage.digest)
+    expect(await server.pull(plainRegistry.host, 'loaded', 'host')).toBe(registryImage.digest)
   })
 })
 
 describe('the cache', () => {
-  it('answers a later server while the registry hangs or is gone, until it is pruned', async () => {
-    const registry = await startRegistry(directory())
+  it('serves a later server while the registry hangs or is gone, until it is pruned', async () => {
+    const registry = await startRegistry(newDirectory())
     onTestFinished(registry.stop)
 
     const [first, image] = [
       await startServer(),
-      await pushed('1', [otherProcessor, getLocalArch()], registry),
+      await pushImage('1', [otherProcessor, getLocalArch()], registry),
     ]
     await first.pull(registry.host, '1')
 
-    const later = await startServer({ cache: first.cache })
+    const laterServer = await startServer({ cache: first.cache })
     process.kill(registry.pid, 'SIGSTOP')
-    expect(await later.pull(registry.host, '1')).toBe(image.digest)
+    expect(await laterServer.pull(registry.host, '1')).toBe(image.digest)
 
     await registry.stop()
 
-    const age = () => {
+    const backdateCache = () => {
       for (const name of readdirSync(first.cache, { recursive: true })) {
         utimesSync(join(first.cache, String(name)), 1, 1)
       }
     }
 
-    age()
+    backdateCache()
     expect([
-      await later.pull(registry.host, '1'),
-      await later.pull(registry.host, image.digest),
+      await laterServer.pull(registry.host, '1'),
+      await laterServer.pull(registry.host, image.digest),
     ]).toEqual([image.digest, image.digest])
     expect(await pruneImageCache(first.cache, imageRetentionMs)).toEqual({ bytes: 0 })
 
-    age()
+    backdateCache()
     expect((await pruneImageCache(first.cache, imageRetentionMs)).bytes).toBeGreaterThan(0)
-    expect(await later.pull(registry.host, '1')).toBe(
+    expect(await laterServer.pull(registry.host, '1')).toBe(
       `502 ${registry.host} is unreachable: connection refused`,
     )
   })
 
-  it('replaces a layer that was cut off', async () => {
-    const [server, image] = await Promise.all([startServer(), pushed('cut')])
-    await server.pull(plain.host, 'cut')
+  it('replaces a truncated layer', async () => {
+    const [server, image] = await Promise.all([startServer(), pushImage('cut')])
+    await server.pull(plainRegistry.host, 'cut')
     truncateSync(blobPath(server.cache, image.layer), 5)
-    expect(await server.pull(plain.host, 'cut')).toBe(image.digest)
+    expect(await server.pull(plainRegistry.host, 'cut')).toBe(image.digest)
   })
 })
 
 describe('the cause of a failure is in the status line', () => {
   it.each([[[otherProcessor]], [[otherProcessor, 'riscv64']]])(
     'an image for %s',
-    async (processors) => {
-      await pushed(`other-${processors.length}`, processors)
-      expect(await (await startServer()).pull(plain.host, `other-${processors.length}`)).toBe(
-        `403 the image is for ${processors.map((processor) => `linux/${processor}`).join(', ')}, but the machines need linux/${getLocalArch()}`,
+    async (architectures) => {
+      await pushImage(`other-${architectures.length}`, architectures)
+      expect(
+        await (await startServer()).pull(plainRegistry.host, `other-${architectures.length}`),
+      ).toBe(
+        `403 the image is for ${architectures.map((arch) => `linux/${arch}`).join(', ')}, but the machines need linux/${getLocalArch()}`,
       )
     },
   )
 
   it('a damaged layer in the registry', async () => {
-    const data = directory()
+    const data = newDirectory()
     const registry = await startRegistry(data)
     onTestFinished(registry.stop)
 
-    const hex = (await pushed('1', undefined, registry)).layer.slice(7)
+    const hex = (await pushImage('1', undefined, registry)).layer.slice(7)
     const path = join(data, 'data/docker/registry/v2/blobs/sha256', hex.slice(0, 2), hex, 'data')
     writeFileSync(path, readFileSync(path).fill(0, 30, 40))
     expect(await (await startServer()).pull(registry.host, '1')).toBe(
@@ -306,31 +316,31 @@ describe('the cause of a failure is in the status line', () => {
   })
 
   it('a computer without skopeo', async () => {
-    const server = await startServer({ prefix: ['env', `PATH=${directory()}`] })
-    expect(await server.pull(plain.host, '1')).toContain('skopeo is not installed')
+    const server = await startServer({ prefix: ['env', `PATH=${newDirectory()}`] })
+    expect(await server.pull(plainRegistry.host, '1')).toContain('skopeo is not installed')
   })
 })
 
 it('lets nothing reach a registry but pulls from those that are allowed', async () => {
-  const registry = await startRegistry(directory())
+  const registry = await startRegistry(newDirectory())
   onTestFinished(registry.stop)
 
   const { host } = registry
   const server = await startServer()
-  const asked = [
-    ...['PUT', 'DELETE'].map((method) => server.ask(host, 'web/manifests/1', { method })),
-    server.ask(host, 'web/blobs/uploads/', { method: 'POST' }),
+  const requests = [
+    ...['PUT', 'DELETE'].map((method) => server.request(host, 'web/manifests/1', { method })),
+    server.request(host, 'web/blobs/uploads/', { method: 'POST' }),
     ...[
       '_catalog',
       'web/tags/list',
       'web/blobs/latest',
       'web/manifests/--help',
       'a%2f..%2fb/manifests/1',
-    ].map((path) => server.ask(host, path)),
-    server.ask(`127.0.0.1:${registry.port}`, 'web/manifests/1'),
+    ].map((path) => server.request(host, path)),
+    server.request(`127.0.0.1:${registry.port}`, 'web/manifests/1'),
   ]
 
-  expect((await Promise.all(asked)).map(({ status }) => status)).toEqual([
+  expect((await Promise.all(requests)).map(({ status }) => status)).toEqual([
     405, 405, 405, 404, 404, 404, 404, 404, 403,
   ])
 
@@ -342,7 +352,7 @@ it('lets nothing reach a registry but pulls from those that are allowed', async 
 })
 
 describe.skipIf(!mayUnshare())('a registry with a private CA and a login', async () => {
-  const keys = directory()
+  const keys = newDirectory()
   const [certificate, key, htpasswd] = [
     join(keys, 'ca.crt'),
     join(keys, 'key.pem'),
@@ -367,13 +377,13 @@ describe.skipIf(!mayUnshare())('a registry with a private CA and a login', async
   )
 
   await run('htpasswd', '-Bbc', htpasswd, 'ada', 'secret')
-  const registry = await startRegistry(directory(), {
+  const registry = await startRegistry(newDirectory(), {
     tls: { certificate, key },
     auth: { htpasswd: { realm: 'test', path: htpasswd } },
   })
 
   afterAll(registry.stop)
-  const image = makeImage(directory())
+  const image = makeImage(newDirectory())
   await registry.push(image.archive, 'web:1', '--dest-creds=ada:secret')
 
   const host = `registry.test:${registry.port}`
@@ -400,7 +410,7 @@ describe.skipIf(!mayUnshare())('a registry with a private CA and a login', async
     })
   }
 
-  const docker = (content: object | string) =>
+  const writeDockerConfig = (content: object | string) =>
     write(join(String(process.env.HOME), '.docker/config.json'), content)
 
   beforeEach(() => void vi.stubEnv('SSL_CERT_FILE', certificate))
@@ -415,10 +425,10 @@ describe.skipIf(!mayUnshare())('a registry with a private CA and a login', async
   it('denies access without a login, or with a wrong one', async () => {
     expect(await pull()).toContain(`403 ${host} denies access`)
 
-    docker({ auths: { [host]: { auth: Buffer.from('ada:wrong').toString('base64') } } })
+    writeDockerConfig({ auths: { [host]: { auth: Buffer.from('ada:wrong').toString('base64') } } })
     expect(await pull()).toContain(`docker login ${host}`)
 
-    docker(`{"auths": ${auth}`)
+    writeDockerConfig(`{"auths": ${auth}`)
     expect(await pull()).toBe(
       `403 ${host} requires a login, but ${process.env.HOME}/.docker/config.json is not valid JSON`,
     )
@@ -436,19 +446,19 @@ describe.skipIf(!mayUnshare())('a registry with a private CA and a login', async
     ['credHelpers', { credHelpers: { [host]: 'test' } }],
     ['credsStore', { auths: { [host]: {} }, credsStore: 'test' }],
   ])('accepts the login of Docker in %s', async (_, config) => {
-    const programs = directory()
+    const binDir = newDirectory()
     write(
-      join(programs, 'docker-credential-test'),
+      join(binDir, 'docker-credential-test'),
       `#!/bin/sh\n[ "$1 $(cat)" = 'get ${host}' ] && echo '{"Username":"ada","Secret":"secret"}'\n`,
     )
-    vi.stubEnv('PATH', `${programs}:${process.env.PATH}`)
-    docker(config)
+    vi.stubEnv('PATH', `${binDir}:${process.env.PATH}`)
+    writeDockerConfig(config)
 
     expect(await pull()).toBe(image.digest)
   })
 
   it('is reached through the proxy, unless NO_PROXY names it', async () => {
-    docker({ auths: { [host]: { auth } } })
+    writeDockerConfig({ auths: { [host]: { auth } } })
     const port = await freePort()
     write(
       join(keys, 'proxy.conf'),

@@ -9,7 +9,7 @@ import { faultOf } from '../machine/contract.js'
 import { mayMount } from '../machine/may-mount.js'
 
 /** Uses a temporary directory instead of /proc/sys, whose values would stay changed. */
-describe('limits of the computer', () => {
+describe('host limits', () => {
   let root: string
   let events: EventBody[]
   const instances = 'fs/inotify/max_user_instances'

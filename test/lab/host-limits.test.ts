@@ -6,7 +6,7 @@ import { listHostLimits, raiseHostLimits } from '../../src/lab/host-limits.js'
 import type { EventBody } from '../../src/model/event.js'
 
 /** Uses a temporary directory instead of /proc/sys, whose values would stay changed. */
-describe('limits of the computer', () => {
+describe('host limits', () => {
   let root: string
   let events: EventBody[]
   const instances = 'fs/inotify/max_user_instances'
@@ -29,7 +29,9 @@ describe('limits of the computer', () => {
   it('are raised and reported before seven machines reach them', async () => {
     set(instances, 128)
     set('kernel/keys/root_maxkeys', 1_000_000)
+
     await raise(7)
+
     expect(get(instances)).toBe(8192)
     expect(get('kernel/keys/root_maxkeys')).toBe(1_000_000)
     expect(events).toEqual([

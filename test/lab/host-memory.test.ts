@@ -13,7 +13,7 @@ describe('the memory of this computer', () => {
   const dir = mkdtempSync(join(tmpdir(), 'q-memory-'))
   const meminfo = join(dir, 'meminfo')
 
-  const available = (mib: number): void =>
+  const setAvailableMemory = (mib: number): void =>
     writeFileSync(
       meminfo,
       `MemTotal: 4000000 kB\nMemAvailable:   ${mib * 1024} kB\nSwapFree: 9000000 kB\n`,
@@ -23,9 +23,9 @@ describe('the memory of this computer', () => {
 
   it('must be sufficient for the machines; otherwise nothing starts and the values are reported', async () => {
     const { machines } = defaultCluster()
-    available(3000)
+    setAvailableMemory(3000)
     await requireMemory(machines, meminfo)
-    available(1500)
+    setAvailableMemory(1500)
 
     expect((await faultOf(requireMemory(machines, meminfo))).problem).toMatchObject({
       code: 'Q3513',
@@ -39,8 +39,8 @@ describe('the memory of this computer', () => {
     expect(builtInCluster(defaultClusterMemoryBytes)).toMatchObject(defaultCluster())
     expect(builtInCluster(defaultClusterMemoryBytes - 1)).toMatchObject(smallCluster())
     expect(smallCluster().machines.map((machine) => machine.name)).toEqual(['cp-1', 'cp-2', 'cp-3'])
-    for (const { roles: own } of smallCluster().machines) {
-      expect([...own].sort()).toEqual([...roles].sort())
+    for (const { roles: machineRoles } of smallCluster().machines) {
+      expect([...machineRoles].sort()).toEqual([...roles].sort())
     }
     expect(survivesLoss(smallCluster(), 'machine').survives).toBe(true)
   })

@@ -15,27 +15,27 @@ import { labPaths } from '../../src/lab/paths.js'
 
 describe('a process that quorate started', () => {
   const dir = mkdtempSync(join(tmpdir(), 'q-owned-'))
-  const note = join(dir, "it's a note.json")
+  const recordPath = join(dir, "it's a note.json")
   afterAll(() => rmSync(dir, { recursive: true, force: true }))
 
   it('is identified by its id and start time, and not confused with a later process with the same id', async () => {
-    const owned = await recordProcess(note, process.pid)
-    expect(await readRunningProcess(note)).toEqual(owned)
-    expect(await isAlive({ ...owned, start: '1' })).toBe(false)
+    const record = await recordProcess(recordPath, process.pid)
+    expect(await readRunningProcess(recordPath)).toEqual(record)
+    expect(await isAlive({ ...record, start: '1' })).toBe(false)
 
-    writeFileSync(note, JSON.stringify({ ...owned, start: '1' }))
-    expect(await readRunningProcess(note)).toBeUndefined()
+    writeFileSync(recordPath, JSON.stringify({ ...record, start: '1' }))
+    expect(await readRunningProcess(recordPath)).toBeUndefined()
 
-    writeFileSync(note, '{"pid":')
-    expect(await readRunningProcess(note)).toBeUndefined()
+    writeFileSync(recordPath, '{"pid":')
+    expect(await readRunningProcess(recordPath)).toBeUndefined()
     expect(await readProcessStartTime(2 ** 30)).toBeUndefined()
   })
 
-  it('records itself before it becomes another program', async () => {
-    const child = spawn('sh', ['-c', `${renderRecordOwnPid(note)}\nexec sleep 20`], {
+  it('records itself before it execs another command', async () => {
+    const child = spawn('sh', ['-c', `${renderRecordOwnPid(recordPath)}\nexec sleep 20`], {
       stdio: 'ignore',
     })
-    const ended = new Promise((done) => child.once('exit', done))
+    const exit = new Promise((done) => child.once('exit', done))
     try {
       for (
         let i = 0;
@@ -45,7 +45,7 @@ describe('a process that quorate started', () => {
         await sleep(10)
       }
 
-      expect(await readRunningProcess(note)).toEqual({
+      expect(await readRunningProcess(recordPath)).toEqual({
         pid: child.pid,
         start: await readProcessStartTime(child.pid ?? 0),
       })
@@ -53,12 +53,12 @@ describe('a process that quorate started', () => {
       child.kill('SIGKILL')
     }
 
-    await ended
-    expect(await readRunningProcess(note)).toBeUndefined()
+    await exit
+    expect(await readRunningProcess(recordPath)).toBeUndefined()
   })
 
-  it('does not count as running if it has ended and waits to be reaped', async () => {
-    // A shell that was replaced by another program never reaps its child.
+  it('does not count as running if it has exited and waits to be reaped', async () => {
+    // A shell that has called exec never reaps its child.
     const parent = spawn('sh', ['-c', 'sleep 0.3 & echo $!; exec sleep 20'], {
       stdio: ['ignore', 'pipe', 'ignore'],
     })

@@ -20,7 +20,7 @@ describe('a subnet', () => {
   })
 
   it('contains its own gateway', () => {
-    fc.assert(fc.property(subnet, (s) => subnetsOverlap(s, `${getLabGateway(s)}/32`)))
+    fc.assert(fc.property(subnet, (cidr) => subnetsOverlap(cidr, `${getLabGateway(cidr)}/32`)))
   })
 
   it('overlaps subnets that contain one of its addresses, and no others', () => {

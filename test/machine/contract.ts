@@ -13,20 +13,20 @@ export interface Subject {
 
 /** The ProblemError of a rejected promise. Fails the test if there is none. */
 export const faultOf = async (work: Promise<unknown>): Promise<ProblemError> => {
-  const ended = await work.then(
+  const outcome = await work.then(
     (value) => value,
     (error: unknown) => error,
   )
-  if (!(ended instanceof ProblemError)) {
+  if (!(outcome instanceof ProblemError)) {
     throw new Error(
-      `expected a ProblemError, got ${ended instanceof Error ? ended.stack : JSON.stringify(ended)}`,
+      `expected a ProblemError, got ${outcome instanceof Error ? outcome.stack : JSON.stringify(outcome)}`,
     )
   }
 
-  return ended
+  return outcome
 }
 
-const hostile = [
+const hostileStrings = [
   '',
   ' ',
   "it's",
@@ -90,8 +90,8 @@ export const machineContract = (
     })
 
     it('passes arguments unchanged, with any characters', async () => {
-      const result = await machine.exec(['printf', '%s\\0', ...hostile])
-      expect(result.stdout.split('\0').slice(0, -1)).toEqual(hostile)
+      const result = await machine.exec(['printf', '%s\\0', ...hostileStrings])
+      expect(result.stdout.split('\0').slice(0, -1)).toEqual(hostileStrings)
       expect((await machine.sh('ls /tmp/quorate-was-here', { allowFailure: true })).exit).not.toBe(
         0,
       )
@@ -100,7 +100,7 @@ export const machineContract = (
     it('passes standard input to the command, without the script itself', async () => {
       expect((await machine.sh('cat; echo after')).stdout).toBe('after\n')
 
-      const text = `${hostile.join('\n')}\nno newline at the end`
+      const text = `${hostileStrings.join('\n')}\nno newline at the end`
       expect((await machine.sh('cat; echo after', { stdin: text })).stdout).toBe(`${text}after\n`)
 
       const bytes = randomBytes(200_000)
@@ -124,7 +124,7 @@ export const machineContract = (
 
     it('writes files once, with their mode, and returns the changed ones', async () => {
       const files = [
-        { path: `${dir}/plain`, content: hostile.join('\n') },
+        { path: `${dir}/plain`, content: hostileStrings.join('\n') },
         {
           path: `${dir}/deep/er/secret key`,
           content: new Uint8Array([0, 1, 2, 255, 10, 0]),
@@ -135,7 +135,7 @@ export const machineContract = (
 
       expect((await machine.write(files)).sort()).toEqual(files.map((file) => file.path).sort())
       expect(await machine.write(files)).toEqual([])
-      expect(await machine.read(`${dir}/plain`)).toBe(hostile.join('\n'))
+      expect(await machine.read(`${dir}/plain`)).toBe(hostileStrings.join('\n'))
       expect(await machine.read(`${dir}/empty`)).toBe('')
       expect(await machine.read(`${dir}/none`)).toBeUndefined()
 
@@ -167,7 +167,7 @@ export const machineContract = (
       await subject?.close()
     })
 
-    const processes = async (mark: string): Promise<number> =>
+    const countProcesses = async (mark: string): Promise<number> =>
       Number(
         (
           await machine.sh(
@@ -176,7 +176,7 @@ export const machineContract = (
         ).stdout,
       )
 
-    it('ends the processes on the machine, too, at the deadline', async () => {
+    it('terminates the processes on the machine, too, at the deadline', async () => {
       const script = `sleep 3141.59 & sh -c 'sleep 3141.59; true' & sleep 3141.59`
       const { problem } = await faultOf(machine.sh(script, { timeoutMs: 400 }))
       expect(problem).toMatchObject({
@@ -184,16 +184,16 @@ export const machineContract = (
         machine: machine.name,
         data: { command: script, timeoutMs: 400 },
       })
-      await expect.poll(() => processes('3141\\.59')).toBe(0)
+      await expect.poll(() => countProcesses('3141\\.59')).toBe(0)
     })
 
-    it('ends the processes on the machine, too, when the signal aborts', async () => {
+    it('terminates the processes on the machine, too, when the signal aborts', async () => {
       const stop = new AbortController()
       setTimeout(() => stop.abort(new Error('stopped')), 300)
       await expect(machine.sh('sleep 2718.28; echo late', { signal: stop.signal })).rejects.toThrow(
         'stopped',
       )
-      await expect.poll(() => processes('2718\\.28')).toBe(0)
+      await expect.poll(() => countProcesses('2718\\.28')).toBe(0)
     })
 
     it('truncates very long output, and continues', async () => {
@@ -232,10 +232,10 @@ cat /proc/[0-9]*/cmdline /proc/[0-9]*/environ 2>/dev/null | tr '\\0' '\\n' | gre
 
       expect(await machine.write([{ path, content: 'key\n', mode: 0o600 }])).toEqual([path])
 
-      const shown = await machine.sh(
+      const listing = await machine.sh(
         `stat -c '%F %a %u:%g' ${path}; cat ${dir}/target; ls -A ${dir}`,
       )
-      expect(shown.stdout).toBe('regular file 600 0:0\ntarget\nconfig\ntarget\n')
+      expect(listing.stdout).toBe('regular file 600 0:0\ntarget\nconfig\ntarget\n')
 
       // A different owner counts as a difference, too. The inode shows whether the file was
       // replaced.
@@ -258,46 +258,46 @@ cat /proc/[0-9]*/cmdline /proc/[0-9]*/environ 2>/dev/null | tr '\\0' '\\n' | gre
         { path: `${dir}/full/b`, content: 'x'.repeat(200_000) },
       ]
       const { problem } = await faultOf(machine.write(files))
-      const left = await machine.sh(`cat ${dir}/full/a; ls -A ${dir}/full; umount ${dir}/full`)
+      const listing = await machine.sh(`cat ${dir}/full/a; ls -A ${dir}/full; umount ${dir}/full`)
 
       expect(problem).toMatchObject({ code: 'Q3012', machine: machine.name })
       expect(String(problem.data.command)).toContain(`${dir}/full/a`)
-      expect(left.stdout).toBe('old\na\n')
+      expect(listing.stdout).toBe('old\na\n')
     })
 
     it('uploads a file atomically, and removes the remains of a failed upload', async () => {
-      const here = mkdtempSync(join(tmpdir(), 'q-upload-'))
-      const local = join(here, 'local')
+      const localDir = mkdtempSync(join(tmpdir(), 'q-upload-'))
+      const local = join(localDir, 'local')
       const bytes = randomBytes(5_000_000)
       writeFileSync(local, bytes)
 
-      const place = `${dir}/up/it's there`
-      let sent = 0
+      const remotePath = `${dir}/up/it's there`
+      let sentBytes = 0
 
       const onProgress = (count: number): void => {
-        sent = count
+        sentBytes = count
       }
 
-      await machine.upload(local, place, { mode: 0o755, onProgress })
-      const there = await machine.sh(
-        `sha256sum < "${place}"; stat -c '%a %s' "${place}"; ls -A ${dir}/up`,
+      await machine.upload(local, remotePath, { mode: 0o755, onProgress })
+      const remoteFile = await machine.sh(
+        `sha256sum < "${remotePath}"; stat -c '%a %s' "${remotePath}"; ls -A ${dir}/up`,
       )
 
-      expect(there.stdout).toBe(
+      expect(remoteFile.stdout).toBe(
         `${createHash('sha256').update(bytes).digest('hex')}  -\n755 ${bytes.length}\nit's there\n`,
       )
-      expect(sent).toBe(bytes.length)
+      expect(sentBytes).toBe(bytes.length)
 
       await machine.sh(`mkdir -p ${dir}/full && mount -t tmpfs -o size=64k tmpfs ${dir}/full`)
       const { problem } = await faultOf(machine.upload(local, `${dir}/full/file`))
-      const left = await machine.sh(`ls -A ${dir}/full; umount ${dir}/full`)
+      const listing = await machine.sh(`ls -A ${dir}/full; umount ${dir}/full`)
       expect(problem).toMatchObject({ code: 'Q3012', machine: machine.name })
-      expect(left.stdout).toBe('')
+      expect(listing.stdout).toBe('')
       await expect(
         machine.upload(local, `${dir}/x`, { signal: AbortSignal.abort(new Error('stopped')) }),
       ).rejects.toThrow('stopped')
 
-      rmSync(here, { recursive: true })
+      rmSync(localDir, { recursive: true })
     })
   })
 }

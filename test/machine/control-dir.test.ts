@@ -8,17 +8,17 @@ afterEach(() => {
   vi.restoreAllMocks()
 })
 
-it('the directory for sockets is not in that of another user, which su leaves in the environment, and its path is short', () => {
+it('keeps the socket path short, and ignores the XDG_RUNTIME_DIR of another user after su', () => {
   const directory = (uid: number, dir: string): string => {
     vi.spyOn(process, 'getuid').mockReturnValue(uid)
     vi.stubEnv('XDG_RUNTIME_DIR', dir)
     return dirname(getControlDir('prod'))
   }
 
-  const own = process.getuid?.() || 0
-  expect(directory(own + 12_345, import.meta.dirname)).toBe(tmpdir())
-  expect(directory(own + 12_345, '/run/user/none')).toBe(tmpdir())
+  const currentUid = process.getuid?.() || 0
+  expect(directory(currentUid + 12_345, import.meta.dirname)).toBe(tmpdir())
+  expect(directory(currentUid + 12_345, '/run/user/none')).toBe(tmpdir())
 
   vi.stubEnv('TMPDIR', `/builds/${'long/'.repeat(12)}tmp`)
-  expect(directory(own + 12_345, '/run/user/none')).toBe('/tmp')
+  expect(directory(currentUid + 12_345, '/run/user/none')).toBe('/tmp')
 })

@@ -4,14 +4,14 @@ import { createServer, type Server, type Socket } from 'node:net'
 /** Possible misbehaviour of an SSH master. */
 export interface Manners {
   /** Number of bytes that a command accepts before the window is extended; default 1000. */
-  room?: number
+  windowBytes?: number
   refusesSessions?: boolean
   /** Closes the connection when a command is started. */
   hangsUp?: boolean
   /** Ends a session without an exit status. */
   forgetsStatus?: boolean
   /** Sends every byte separately. */
-  dribbles?: boolean
+  sendsSingleBytes?: boolean
   /** Printed by the login shell before each command. */
   greeting?: string
   version?: number
@@ -32,10 +32,10 @@ interface Session {
   line?: string
   client: number
   /** Number of bytes that the client accepts. */
-  room: number
-  waiting: { type: number; data: Buffer }[]
+  windowBytes: number
+  pendingOutput: { type: number; data: Buffer }[]
   child?: ReturnType<typeof spawn>
-  taken: number
+  receivedBytes: number
   status?: Buffer
 }
 
@@ -45,24 +45,24 @@ interface Session {
  */
 export const fakeMaster = (
   path: string,
-  manners: Manners = {},
+  options: Manners = {},
 ): Promise<Server & { closed: number[] }> => {
   const closed: number[] = []
-  const server = createServer((socket) => serve(socket, manners, closed))
+  const server = createServer((socket) => serve(socket, options, closed))
   return new Promise((resolve) =>
     server.listen(path, () => resolve(Object.assign(server, { closed }))),
   )
 }
 
-const serve = (socket: Socket, manners: Manners, closed: number[]): void => {
-  const room = manners.room ?? 1000
+const serve = (socket: Socket, options: Manners, closed: number[]): void => {
+  const windowBytes = options.windowBytes ?? 1000
   const sessions = new Map<number, Session>()
-  let next = 100
+  let nextChannelId = 100
   let received = Buffer.alloc(0)
   let proxied = false
 
   const write = (bytes: Buffer): void => {
-    if (manners.dribbles) for (const byte of bytes) socket.write(Buffer.from([byte]))
+    if (options.sendsSingleBytes) for (const byte of bytes) socket.write(Buffer.from([byte]))
     else socket.write(bytes)
   }
 
@@ -74,11 +74,11 @@ const serve = (socket: Socket, manners: Manners, closed: number[]): void => {
 
   const flush = (session: Session): void => {
     for (;;) {
-      const first = session.waiting[0]
-      if (!first || session.room === 0) break
+      const first = session.pendingOutput[0]
+      if (!first || session.windowBytes === 0) break
 
-      const part = first.data.subarray(0, Math.min(session.room, 32 * 1024))
-      session.room -= part.length
+      const part = first.data.subarray(0, Math.min(session.windowBytes, 32 * 1024))
+      session.windowBytes -= part.length
       send(
         first.type,
         uint32(session.client),
@@ -86,13 +86,13 @@ const serve = (socket: Socket, manners: Manners, closed: number[]): void => {
         string(part),
       )
 
-      if (part.length === first.data.length) session.waiting.shift()
+      if (part.length === first.data.length) session.pendingOutput.shift()
       else first.data = first.data.subarray(part.length)
     }
 
-    if (session.waiting.length > 0 || !session.status) return
+    if (session.pendingOutput.length > 0 || !session.status) return
 
-    if (!manners.forgetsStatus) send(98, uint32(session.client), session.status)
+    if (!options.forgetsStatus) send(98, uint32(session.client), session.status)
     send(96, uint32(session.client))
     send(97, uint32(session.client))
     delete session.status
@@ -101,31 +101,31 @@ const serve = (socket: Socket, manners: Manners, closed: number[]): void => {
   const start = (session: Session, line: string): void => {
     const child = spawn(
       'sh',
-      ['-c', manners.greeting ? `echo '${manners.greeting}'; ${line}` : line],
+      ['-c', options.greeting ? `echo '${options.greeting}'; ${line}` : line],
       { stdio: 'pipe' },
     )
 
     session.child = child
     child.stdout.on('data', (data: Buffer) => {
-      session.waiting.push({ type: 94, data })
+      session.pendingOutput.push({ type: 94, data })
       flush(session)
     })
     child.stderr.on('data', (data: Buffer) => {
-      session.waiting.push({ type: 95, data })
+      session.pendingOutput.push({ type: 95, data })
       flush(session)
     })
 
     child.stdin.on('error', () => undefined)
     child.on('close', (code, signal) => {
-      const no = Buffer.from([0])
+      const falseByte = Buffer.from([0])
       session.status =
         signal === null
-          ? Buffer.concat([string('exit-status'), no, uint32(code ?? 1)])
+          ? Buffer.concat([string('exit-status'), falseByte, uint32(code ?? 1)])
           : Buffer.concat([
               string('exit-signal'),
-              no,
+              falseByte,
               string(signal.replace('SIG', '')),
-              no,
+              falseByte,
               string(''),
               string(''),
             ])
@@ -140,15 +140,20 @@ const serve = (socket: Socket, manners: Manners, closed: number[]): void => {
       type === 90 ? message.readUInt32BE(2 + 4 + 'session'.length) : message.readUInt32BE(2)
 
     if (type === 90) {
-      if (manners.refusesSessions) {
+      if (options.refusesSessions) {
         send(92, uint32(id), uint32(1), string('open failed'), string(''))
         return
       }
 
       const window = message.readUInt32BE(2 + 4 + 'session'.length + 4)
-      sessions.set(next, { client: id, room: window, waiting: [], taken: 0 })
-      send(91, uint32(id), uint32(next), uint32(room), uint32(400))
-      next++
+      sessions.set(nextChannelId, {
+        client: id,
+        windowBytes: window,
+        pendingOutput: [],
+        receivedBytes: 0,
+      })
+      send(91, uint32(id), uint32(nextChannelId), uint32(windowBytes), uint32(400))
+      nextChannelId++
 
       return
     }
@@ -157,24 +162,27 @@ const serve = (socket: Socket, manners: Manners, closed: number[]): void => {
     if (!session) return
 
     if (type === 98) {
-      if (manners.hangsUp) return void socket.destroy()
-      const at = 6 + 4 + 'exec'.length + 1
+      if (options.hangsUp) return void socket.destroy()
+      const offset = 6 + 4 + 'exec'.length + 1
       send(99, uint32(session.client))
-      start(session, message.subarray(at + 4, at + 4 + message.readUInt32BE(at)).toString())
+      start(
+        session,
+        message.subarray(offset + 4, offset + 4 + message.readUInt32BE(offset)).toString(),
+      )
     } else if (type === 94) {
       const data = message.subarray(10)
-      session.taken += data.length
-      if (data.length > 400 || session.taken > room) return void socket.destroy()
+      session.receivedBytes += data.length
+      if (data.length > 400 || session.receivedBytes > windowBytes) return void socket.destroy()
 
       session.child?.stdin?.write(data)
-      if (session.taken === room) {
-        session.taken = 0
-        setImmediate(() => send(93, uint32(session.client), uint32(room)))
+      if (session.receivedBytes === windowBytes) {
+        session.receivedBytes = 0
+        setImmediate(() => send(93, uint32(session.client), uint32(windowBytes)))
       }
     } else if (type === 96) {
       session.child?.stdin?.end()
     } else if (type === 93) {
-      session.room += message.readUInt32BE(6)
+      session.windowBytes += message.readUInt32BE(6)
       flush(session)
     } else if (type === 97) {
       closed.push(id)
@@ -183,7 +191,7 @@ const serve = (socket: Socket, manners: Manners, closed: number[]): void => {
     }
   }
 
-  sendMux(1, uint32(manners.version ?? 4))
+  sendMux(1, uint32(options.version ?? 4))
   socket.on('error', () => undefined)
   socket.on('data', (chunk: Buffer) => {
     received = Buffer.concat([received, chunk])
@@ -194,7 +202,7 @@ const serve = (socket: Socket, manners: Manners, closed: number[]): void => {
         handle(message)
       } else if (message.readUInt32BE(0) === 0x1000000f) {
         proxied = true
-        sendMux(manners.withoutProxy ? 0x80000003 : 0x8000000f, uint32(0))
+        sendMux(options.withoutProxy ? 0x80000003 : 0x8000000f, uint32(0))
       }
     }
   })

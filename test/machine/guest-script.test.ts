@@ -5,8 +5,10 @@ import { describeScript, guestScript } from '../../src/machine/guest-script.js'
 it('passes every character of a parameter to the shell', () => {
   const odd = `it's "$HOME" \`id\` \\ \n second line`
   const script = guestScript('README.md', { odd })
-  const assigned = script.slice(0, script.indexOf('# Programs'))
-  expect(execFileSync('sh', ['-c', `${assigned}printf %s "$odd"`], { encoding: 'utf8' })).toBe(odd)
+  const assignments = script.slice(0, script.indexOf('# Programs'))
+  expect(execFileSync('sh', ['-c', `${assignments}printf %s "$odd"`], { encoding: 'utf8' })).toBe(
+    odd,
+  )
 })
 
 it('is named by its path in errors, without its parameters', () => {

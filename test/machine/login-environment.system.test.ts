@@ -3,8 +3,8 @@ import { createServer } from 'node:http'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { run } from './login-shell.js'
 
-const serve = async (answer: string): Promise<number> => {
-  const server = createServer((_, response) => response.end(answer)).listen(0, '127.0.0.2')
+const serve = async (body: string): Promise<number> => {
+  const server = createServer((_, response) => response.end(body)).listen(0, '127.0.0.2')
   onTestFinished(() => void server.close())
   await once(server, 'listening')
   return server.address().port

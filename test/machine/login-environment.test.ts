@@ -8,7 +8,7 @@ describe('the environment of a script on a machine', () => {
     expect(await run([], 'umask; env | grep -ci proxy || true')).toBe('0022\n0')
   })
 
-  it("keeps the owner's exceptions, and gives Go and curl the same list", async () => {
+  it("keeps the user's exceptions, and gives Go and curl the same list", async () => {
     const direct = listNoProxyHosts(demo, '10.99.0.21')
     const lists = await run(
       ['HTTPS_PROXY=p', 'no_proxy=.corp,localhost', 'NO_PROXY=git'],

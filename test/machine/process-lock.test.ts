@@ -6,7 +6,7 @@ import '../compile.js'
 import { endChild } from '../end-child.js'
 
 const key = `/tmp/t-lock-${process.pid}`
-const built = packageFile('dist/machine/process-lock.js')
+const compiledModule = packageFile('dist/machine/process-lock.js')
 
 describe('a process lock', () => {
   it('is exclusive, independent for each key, and free after its release', async () => {
@@ -18,21 +18,21 @@ describe('a process lock', () => {
     expect(other).toBeDefined()
 
     await Promise.all([lock?.release(), other?.release()])
-    const again = await tryProcessLock(key)
-    expect(again).toBeDefined()
+    const secondLock = await tryProcessLock(key)
+    expect(secondLock).toBeDefined()
 
-    await again?.release()
+    await secondLock?.release()
   })
 
   it('is taken by exactly one of several callers', async () => {
     const locks = await Promise.all(Array.from({ length: 20 }, () => tryProcessLock(key)))
-    const held = locks.filter((lock) => lock !== undefined)
-    expect(held).toHaveLength(1)
-    await held[0]?.release()
+    const heldLocks = locks.filter((lock) => lock !== undefined)
+    expect(heldLocks).toHaveLength(1)
+    await heldLocks[0]?.release()
   })
 
-  it('is released when its process ends, even after kill -9', async () => {
-    const script = `import { tryProcessLock } from ${JSON.stringify(built)}
+  it('is released when its process exits, even after kill -9', async () => {
+    const script = `import { tryProcessLock } from ${JSON.stringify(compiledModule)}
 await tryProcessLock(${JSON.stringify(key)})
 console.log('held')
 setInterval(() => {}, 1000)`

@@ -6,23 +6,23 @@ import '../compile.js'
 import { faultOf } from './contract.js'
 
 /** Number of processes with this argument. */
-const countOf = async (word: string): Promise<number> =>
+const countProcesses = async (argument: string): Promise<number> =>
   Number(
     (
       await runProcess([
         'sh',
         '-c',
-        `cat /proc/[0-9]*/cmdline | tr "\\0" "\\n" | grep -c "^${word}$" || true`,
+        `cat /proc/[0-9]*/cmdline | tr "\\0" "\\n" | grep -c "^${argument}$" || true`,
       ])
     ).stdout,
   )
 
 describe('an argument for the shell', () => {
   it('is unchanged after the shell has parsed it, with any characters', async () => {
-    const word = fc.string({ unit: 'grapheme' }).map((s) => s.replaceAll('\0', ''))
-    const words = fc.sample(word, { numRuns: 300, seed: 7 })
-    const { stdout } = await runProcess(['sh', '-c', `printf '%s\\0' ${formatShellCommand(words)}`])
-    expect(stdout.split('\0').slice(0, -1)).toEqual(words)
+    const argument = fc.string({ unit: 'grapheme' }).map((text) => text.replaceAll('\0', ''))
+    const args = fc.sample(argument, { numRuns: 300, seed: 7 })
+    const { stdout } = await runProcess(['sh', '-c', `printf '%s\\0' ${formatShellCommand(args)}`])
+    expect(stdout.split('\0').slice(0, -1)).toEqual(args)
   })
 
   it('is not quoted unnecessarily', () => {
@@ -36,8 +36,8 @@ describe('an argument for the shell', () => {
   })
 })
 
-describe('a program on this computer', () => {
-  it('ends in Q3001 with a command line to paste if it does not exist or fails', async () => {
+describe('a local process', () => {
+  it('throws Q3001 with a command line to paste if it does not exist or fails', async () => {
     expect((await faultOf(runProcess(['/no/such program', 'x']))).problem).toMatchObject({
       code: 'Q3001',
       data: { exit: 127, command: "'/no/such program' x" },
@@ -48,7 +48,7 @@ describe('a program on this computer', () => {
     expect((await runProcess(['sh', '-c', 'kill -TERM $$'], { allowFailure: true })).exit).toBe(143)
   })
 
-  it('ends in Q3012 if the disk is full', async () => {
+  it('throws Q3012 if the disk is full', async () => {
     const { problem } = await faultOf(runProcess(['sh', '-c', 'head -c 9 /dev/zero > /dev/full']))
     expect(problem).toMatchObject({
       code: 'Q3012',
@@ -61,7 +61,7 @@ describe('a program on this computer', () => {
       runProcess(['sh', '-c', 'sleep 1618.03 & echo $!; wait'], { timeoutMs: 200 }),
     )
     expect(problem).toMatchObject({ code: 'Q3002', data: { timeoutMs: 200 } })
-    await expect.poll(() => countOf('1618.03')).toBe(0)
+    await expect.poll(() => countProcesses('1618.03')).toBe(0)
   })
 
   it('times out at its deadline even if a process outside of its group keeps its output open', async () => {
@@ -78,7 +78,7 @@ describe('a program on this computer', () => {
     expect(problem).toMatchObject({ code: 'Q3002' })
   })
 
-  it('ends when the signal aborts, with its reason', async () => {
+  it('stops when the signal aborts, with its reason', async () => {
     await expect(
       runProcess(['sleep', '900'], { signal: AbortSignal.timeout(100) }),
     ).rejects.toThrow(/timeout/)
@@ -87,14 +87,14 @@ describe('a program on this computer', () => {
     ).rejects.toThrow('stopped')
   })
 
-  it('ends when this process ends', async () => {
+  it('is killed when this process exits', async () => {
     const { spawnSync } = await import('node:child_process')
-    const built = packageFile('dist/machine/process.js')
-    const script = `import { runProcess } from ${JSON.stringify(built)}
+    const compiledModule = packageFile('dist/machine/process.js')
+    const script = `import { runProcess } from ${JSON.stringify(compiledModule)}
 runProcess(['sh', '-c', 'echo $$; exec sleep 1414.21'], {}).catch(() => {})
 setTimeout(() => process.exit(3), 300)`
 
     expect(spawnSync(process.execPath, ['--input-type=module', '-e', script]).status).toBe(3)
-    await expect.poll(() => countOf('1414.21')).toBe(0)
+    await expect.poll(() => countProcesses('1414.21')).toBe(0)
   })
 })

@@ -6,13 +6,13 @@ import { toSshConnectionError } from '../../src/machine/ssh-errors.js'
 
 const login = { name: 'w-1', address: '10.0.0.1', user: 'root', port: 22, isBehindProxy: false }
 
-const failing = (output: string, isFailing = () => true): FakeMachine =>
+const createFailingMachine = (output: string, isFailing = () => true): FakeMachine =>
   new FakeMachine('w-1', '10.0.0.1', () => {
     if (isFailing()) throw toSshConnectionError(login, output, 'true')
     return {}
   })
 
-it('a machine that misses some answers is not gone, one that stays silent is', async () => {
+it('a machine counts as gone only if it stays unreachable', async () => {
   let nowMs = 0
   const clock: Clock = {
     nowMs: () => nowMs,
@@ -21,13 +21,16 @@ it('a machine that misses some answers is not gone, one that stays silent is', a
     },
   }
 
-  const silentFor = (ms: number) =>
-    failing('ssh: connect to host 10.0.0.1 port 22: No route to host', () => nowMs < ms)
+  const unreachableFor = (ms: number) =>
+    createFailingMachine(
+      'ssh: connect to host 10.0.0.1 port 22: No route to host',
+      () => nowMs < ms,
+    )
 
-  expect(await respondsEventually(silentFor(7000), 20_000, clock)).toBe(true)
+  expect(await respondsEventually(unreachableFor(7000), 20_000, clock)).toBe(true)
 
   nowMs = 0
-  expect(await respondsEventually(silentFor(60_000), 20_000, clock)).toBe(false)
+  expect(await respondsEventually(unreachableFor(60_000), 20_000, clock)).toBe(false)
   expect(nowMs).toBeLessThanOrEqual(20_000)
 })
 
@@ -37,7 +40,7 @@ it.each([
   ['Host key verification failed.', 'Q3003'],
   ['ssh: connect to host 10.0.0.1 port 22: Connection refused', 'Q3005'],
 ])('a machine that refuses is not gone: %s', async (output, code) => {
-  await expect(respondsEventually(failing(output), 0)).rejects.toMatchObject({
+  await expect(respondsEventually(createFailingMachine(output), 0)).rejects.toMatchObject({
     problem: { code, machine: 'w-1' },
   })
 })

@@ -16,7 +16,7 @@ const binaries = { shell: '/bin/sh', perl: '/usr/bin/perl' }
 const upperCase = `use IO::Socket::UNIX; $s = IO::Socket::UNIX->new(Local => 'here', Listen => 1); print STDERR "$$\\n";
 while ($c = $s->accept) { print $c uc <$c> . ''; close $c }`
 
-describe.skipIf(noSshd())('a workplace', () => {
+describe.skipIf(noSshd())('a scratch runner', () => {
   let sshd: Sshd
   let machine: SshMachine
   beforeAll(async () => {
@@ -31,23 +31,23 @@ describe.skipIf(noSshd())('a workplace', () => {
     await sshd.stop()
   })
 
-  const places = {
+  const runners = {
     'this computer': () => localScratchRunner(binaries),
     'a host': () => remoteScratchRunner(machine, binaries),
   }
 
-  it.each(Object.keys(places))(
-    'on %s runs programs with their files, and leaves nothing',
-    async (where) => {
+  it.each(Object.keys(runners))(
+    'on %s runs binaries with their files, and leaves nothing',
+    async (location) => {
       writeFileSync(join(dir, 'brought'), 'c', { mode: 0o600 })
-      const { stdout } = await places[where]()(async (place) => {
+      const { stdout } = await runners[location]()(async (runner) => {
         const args = [
           '-c',
           'echo "$(cat in/file)$B$(cat "$0")"; pwd; touch new',
-          await place.provideFile(join(dir, 'brought')),
+          await runner.provideFile(join(dir, 'brought')),
         ]
 
-        return place.run('shell', args, { files: { 'in/file': 'a' }, env: { B: "b'" } })
+        return runner.run('shell', args, { files: { 'in/file': 'a' }, env: { B: "b'" } })
       })
 
       const [output, directory] = stdout.split('\n')
@@ -55,18 +55,18 @@ describe.skipIf(noSshd())('a workplace', () => {
     },
   )
 
-  it.each(Object.keys(places))(
-    'on %s reaches a server, which ends with its input',
-    async (where) => {
-      await places[where]()(async (place) => {
-        const server = await place.start('perl', ['-e', upperCase])
+  it.each(Object.keys(runners))(
+    'on %s reaches a server, which exits when its input is closed',
+    async (location) => {
+      await runners[location]()(async (runner) => {
+        const server = await runner.start('perl', ['-e', upperCase])
         const pid = String((await once(server.stderr, 'data'))[0]).trim()
-        const socket = connect(await place.socket('here'))
+        const socket = connect(await runner.socket('here'))
         socket.write('hello\n')
 
         expect(await text(socket)).toBe('HELLO\n')
         expect(readFileSync(`/proc/${pid}/status`, 'utf8')).toMatch(
-          where === 'a host' ? /^Uid:\s65533/m : /^Uid:\s0/m,
+          location === 'a host' ? /^Uid:\s65533/m : /^Uid:\s0/m,
         )
 
         server.stdout.resume()
@@ -81,8 +81,8 @@ describe.skipIf(noSshd())('a workplace', () => {
     await remoteScratchRunner(
       machine,
       binaries,
-    )(async (place) => {
-      const directory = (await place.run('shell', ['-c', 'pwd'])).stdout.trim()
+    )(async (runner) => {
+      const directory = (await runner.run('shell', ['-c', 'pwd'])).stdout.trim()
       await machine.disconnect()
       await expect.poll(() => existsSync(directory), { timeout: 20_000 }).toBe(false)
     })

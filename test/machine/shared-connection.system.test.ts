@@ -20,8 +20,8 @@ describe('a machine whose connection is shared', () => {
     open.push(() => machine.close())
     expect((await machine.sh('echo here')).stdout).toBe('here\n')
 
-    let greeted = 0
-    master.on('connection', () => greeted++)
+    let connectionCount = 0
+    master.on('connection', () => connectionCount++)
     await chmod(controlDir, 0o755)
     for (const other of [machine, new SshMachine(target)]) {
       expect((await faultOf(other.sh('true'))).problem).toMatchObject({
@@ -29,7 +29,7 @@ describe('a machine whose connection is shared', () => {
         data: { dir: controlDir },
       })
     }
-    expect(greeted).toBe(0)
+    expect(connectionCount).toBe(0)
   })
 
   it('returns only the output of the command, in English, whatever its login shell prints and uses', async () => {

@@ -10,11 +10,11 @@ import { cleanUpAfterEachTest, open, socketPath } from './shared-connection-fixt
 
 cleanUpAfterEachTest()
 
-const connected = async (
-  manners: Manners = {},
+const connect = async (
+  options: Manners = {},
 ): Promise<{ connection: SharedConnection; master: Server & { closed: number[] } }> => {
   const path = await socketPath()
-  const master = await fakeMaster(path, manners)
+  const master = await fakeMaster(path, options)
   open.push(async () => void master.close())
 
   const connection = await SharedConnection.open(path)
@@ -24,36 +24,36 @@ const connected = async (
 
 describe('a command over a shared connection', () => {
   it('returns its output, its errors and its status', async () => {
-    const { connection } = await connected()
+    const { connection } = await connect()
     const result = await connection.exec('echo out; echo err >&2; exit 3')
     expect(result).toMatchObject({ exit: 3, stdout: 'out\n', stderr: 'err\n' })
     expect(result.ms).toBeGreaterThan(0)
   })
 
   it('has a status above 128 after a signal', async () => {
-    const { connection } = await connected()
+    const { connection } = await connect()
     expect((await connection.exec('kill -KILL $$')).exit).toBe(137)
   })
 
   it('gets its complete input, even in small parts', async () => {
-    const { connection } = await connected({ room: 300 })
+    const { connection } = await connect({ windowBytes: 300 })
     const input = 'a line of input\n'.repeat(1000)
     expect((await connection.exec('cat', { stdin: input })).stdout).toBe(input)
   })
 
   it('reads the end of empty input', async () => {
-    const { connection } = await connected()
+    const { connection } = await connect()
     expect((await connection.exec('cat; echo end')).stdout).toBe('end\n')
   })
 
   it('can print more than a window', async () => {
-    const { connection } = await connected()
+    const { connection } = await connect()
     const result = await connection.exec('head -c 9000000 /dev/zero; head -c 5000000 /dev/zero >&2')
     expect([result.stdout.length, result.stderr.length]).toEqual([9_000_000, 5_000_000])
   })
 
   it('returns standard error line by line', async () => {
-    const { connection } = await connected({ dribbles: true })
+    const { connection } = await connect({ sendsSingleBytes: true })
     const lines: string[] = []
     await connection.exec("printf 'one\\ntwo\\nthr' >&2; printf 'ee' >&2", {
       onLine: (line) => lines.push(line),
@@ -63,7 +63,7 @@ describe('a command over a shared connection', () => {
   })
 
   it('runs in parallel with others', async () => {
-    const { connection } = await connected({ dribbles: true })
+    const { connection } = await connect({ sendsSingleBytes: true })
     const results = await Promise.all(
       Array.from({ length: 20 }, (_, i) => connection.exec(`cat; echo ${i}`, { stdin: `${i} ` })),
     )
@@ -74,7 +74,7 @@ describe('a command over a shared connection', () => {
   })
 
   it('times out at its deadline, and others continue', async () => {
-    const { connection, master } = await connected()
+    const { connection, master } = await connect()
     const other = connection.exec('sleep 0.6; echo here')
     await expect(connection.exec('sleep 30', { timeoutMs: 200 })).rejects.toMatchObject({
       problem: { code: 'Q3002' },
@@ -83,8 +83,8 @@ describe('a command over a shared connection', () => {
     expect(master.closed.length).toBeGreaterThan(0)
   })
 
-  it('ends with the reason of its signal', async () => {
-    const { connection } = await connected()
+  it('rejects with the reason of its signal', async () => {
+    const { connection } = await connect()
     const stop = new AbortController()
     const running = connection.exec('sleep 30', { signal: stop.signal })
     setTimeout(() => stop.abort(new Error('enough')), 100)
@@ -97,19 +97,19 @@ describe('a command over a shared connection', () => {
 
 describe('a connection that fails', () => {
   it('during a command is reported, and the result is unknown', async () => {
-    const { connection } = await connected({ hangsUp: true })
+    const { connection } = await connect({ hangsUp: true })
     await expect(connection.exec('true')).rejects.toBeInstanceOf(ConnectionLost)
     expect(connection.isOpen).toBe(false)
     await expect(connection.exec('true')).rejects.toBeInstanceOf(NotStarted)
   })
 
   it('before the exit status counts as lost, too', async () => {
-    const { connection } = await connected({ forgetsStatus: true })
+    const { connection } = await connect({ forgetsStatus: true })
     await expect(connection.exec('true')).rejects.toBeInstanceOf(ConnectionLost)
   })
 
   it('before the start of a session has started nothing', async () => {
-    const { connection } = await connected({ refusesSessions: true })
+    const { connection } = await connect({ refusesSessions: true })
     await expect(connection.exec('true')).rejects.toBeInstanceOf(NotStarted)
     expect(connection.isOpen).toBe(true)
   })
@@ -117,9 +117,9 @@ describe('a connection that fails', () => {
   it('to a missing or incompatible master is reported as not started', async () => {
     await expect(SharedConnection.open(await socketPath())).rejects.toBeInstanceOf(NotStarted)
 
-    for (const manners of [{ version: 3 }, { withoutProxy: true }]) {
+    for (const options of [{ version: 3 }, { withoutProxy: true }]) {
       const path = await socketPath()
-      const master = await fakeMaster(path, manners)
+      const master = await fakeMaster(path, options)
       open.push(async () => void master.close())
       await expect(SharedConnection.open(path)).rejects.toBeInstanceOf(NotStarted)
     }

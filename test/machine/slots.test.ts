@@ -5,22 +5,22 @@ import { Slots } from '../../src/machine/slots.js'
 describe('slots', () => {
   it('run a limited number of tasks at once, and the others in order', async () => {
     const slots = new Slots(3)
-    let inside = 0
-    let most = 0
+    let activeCount = 0
+    let maxActiveCount = 0
     const order: number[] = []
 
     await Promise.all(
       Array.from({ length: 20 }, (_, i) =>
         slots.use(async () => {
           order.push(i)
-          most = Math.max(most, ++inside)
+          maxActiveCount = Math.max(maxActiveCount, ++activeCount)
           await sleep(1)
-          inside--
+          activeCount--
         }),
       ),
     )
 
-    expect(most).toBe(3)
+    expect(maxActiveCount).toBe(3)
     expect(order).toEqual(Array.from({ length: 20 }, (_, i) => i))
   })
 
@@ -33,15 +33,15 @@ describe('slots', () => {
   it('are no longer awaited when the signal aborts, without skipping others', async () => {
     const slots = new Slots(1)
     const stop = new AbortController()
-    let leave = (): void => undefined
-    const first = slots.use(() => new Promise<void>((done) => (leave = done)))
+    let release = (): void => undefined
+    const first = slots.use(() => new Promise<void>((done) => (release = done)))
     const second = slots.use(async () => 'second', stop.signal)
     const third = slots.use(async () => 'third')
 
     stop.abort(new Error('stopped'))
     await expect(second).rejects.toThrow('stopped')
 
-    leave()
+    release()
     await first
     expect(await third).toBe('third')
     await expect(slots.use(async () => 'late', stop.signal)).rejects.toThrow('stopped')

@@ -11,14 +11,14 @@ import { noSshd, type Sshd, startSshd } from './sshd.js'
 
 describe.skipIf(noSshd())('a machine that ssh reaches by a name', () => {
   let sshd: Sshd
-  const at = (name: string): string => join(sshd.dir, name)
+  const sshdPath = (name: string): string => join(sshd.dir, name)
 
-  const open = (spec, knownHostsFile = at('known')) => {
+  const open = (spec, knownHostsFile = sshdPath('known')) => {
     const { user, identityFile, controlDir } = sshd.target
     const ssh = { user, identityFile, knownHostsFile, ...spec.ssh }
     const machine = createSshMachine(
       { name: 'w-1', roles: [], ...spec, ssh },
-      { controlDir, configFile: at('ssh_config') },
+      { controlDir, configFile: sshdPath('ssh_config') },
     )
 
     onTestFinished(() => machine.close())
@@ -37,10 +37,10 @@ describe.skipIf(noSshd())('a machine that ssh reaches by a name', () => {
       `Port ${sshd.target.port}`,
     ]
 
-    writeFileSync(at('ssh_config'), `${hosts.join('\n')}\n`)
+    writeFileSync(sshdPath('ssh_config'), `${hosts.join('\n')}\n`)
     writeFileSync(
-      at('known-by-name'),
-      readFileSync(at('known'), 'utf8').replace('127.0.0.1', '127.0.0.9'),
+      sshdPath('known-by-name'),
+      readFileSync(sshdPath('known'), 'utf8').replace('127.0.0.1', '127.0.0.9'),
     )
   })
 
@@ -57,9 +57,9 @@ describe.skipIf(noSshd())('a machine that ssh reaches by a name', () => {
 
   it('runs nothing on a host without the address of the node', async () => {
     const machine = open({ address: '192.0.2.77', ssh: { address: 'gate' } })
-    const fault = await faultOf(machine.exec(['touch', at('ran')], { allowFailure: true }))
-    expect(fault.problem.data).toEqual({ ssh: 'gate', address: '192.0.2.77' })
-    expect([isSshRefusal(fault), existsSync(at('ran'))]).toEqual([true, false])
+    const error = await faultOf(machine.exec(['touch', sshdPath('ran')], { allowFailure: true }))
+    expect(error.problem.data).toEqual({ ssh: 'gate', address: '192.0.2.77' })
+    expect([isSshRefusal(error), existsSync(sshdPath('ran'))]).toEqual([true, false])
   })
 
   it('reaches the ports of the node through SSH if that uses another address', async () => {
@@ -69,11 +69,11 @@ describe.skipIf(noSshd())('a machine that ssh reaches by a name', () => {
 
     const machine = open(
       { address: '127.0.0.1', ssh: { address: '::ffff:127.0.0.1' } },
-      at('known-mapped'),
+      sshdPath('known-mapped'),
     )
     writeFileSync(
-      at('known-mapped'),
-      readFileSync(at('known'), 'utf8').replace('127.0.0.1', '::ffff:127.0.0.1'),
+      sshdPath('known-mapped'),
+      readFileSync(sshdPath('known'), 'utf8').replace('127.0.0.1', '::ffff:127.0.0.1'),
     )
 
     const socket = await createHostDialer([machine])('127.0.0.1', server.address().port, {
@@ -86,6 +86,8 @@ describe.skipIf(noSshd())('a machine that ssh reaches by a name', () => {
   it('connects to the recorded address of a host name, with the settings and the host key of that name', async () => {
     const spec = { address: '127.0.0.1', hostName: 'w-1.corp.example' }
     expect((await faultOf(open(spec).exec(['true']))).problem.data.address).toBe('w-1.corp.example')
-    expect((await open(spec, at('known-by-name')).exec(['echo', 'here'])).stdout).toBe('here\n')
+    expect((await open(spec, sshdPath('known-by-name')).exec(['echo', 'here'])).stdout).toBe(
+      'here\n',
+    )
   })
 })

@@ -19,10 +19,10 @@ it.each([
   'sudo: interactive authentication is required',
   'sudo-rs: interactive authentication is required',
   "env: 'sudo': No such file or directory",
-])('recognises that the user cannot become root: %s', (said) => {
-  expect(findSudoError({ ...login, user: 'ops' }, `${said}\n`)?.problem).toMatchObject({
+])('recognises that the user cannot become root: %s', (output) => {
+  expect(findSudoError({ ...login, user: 'ops' }, `${output}\n`)?.problem).toMatchObject({
     code: 'Q3009',
-    data: { said },
+    data: { said: output },
   })
-  expect(findSudoError(login, `${said}\n`)).toBeUndefined()
+  expect(findSudoError(login, `${output}\n`)).toBeUndefined()
 })

@@ -16,10 +16,10 @@ describe('a fleet over SSH', () => {
     }
 
     fleet.guard?.(refuse)
-    const b = fleet.machine('b')
-    await expect(b.exec(['true'])).rejects.toThrow('the lock is lost')
-    await expect(b.write([{ path: '/x', content: '' }])).rejects.toThrow('the lock is lost')
-    await expect(b.upload('/dev/null', '/x')).rejects.toThrow('the lock is lost')
+    const machine = fleet.machine('b')
+    await expect(machine.exec(['true'])).rejects.toThrow('the lock is lost')
+    await expect(machine.write([{ path: '/x', content: '' }])).rejects.toThrow('the lock is lost')
+    await expect(machine.upload('/dev/null', '/x')).rejects.toThrow('the lock is lost')
     await expect(fleet.dial('127.0.0.1', 1, { timeoutMs: 1000 })).rejects.toThrow(
       'the lock is lost',
     )
@@ -37,8 +37,8 @@ describe('a fleet over SSH', () => {
     expect(String((await socket.toArray()).join(''))).toBe('hello')
 
     await new Promise((done) => server.close(done))
-    const refused = await faultOf(fleet.dial('127.0.0.1', port, { timeoutMs: 60_000 }))
-    expect(refused.problem).toMatchObject({
+    const dialError = await faultOf(fleet.dial('127.0.0.1', port, { timeoutMs: 60_000 }))
+    expect(dialError.problem).toMatchObject({
       code: 'Q3010',
       data: { host: '127.0.0.1', port, reason: expect.stringContaining('ECONNREFUSED') },
     })
@@ -83,20 +83,20 @@ it.skipIf(noSshd())(
       ssh: { user, port, identityFile, knownHostsFile },
     }
 
-    const both = {
+    const sharedCluster = {
       ...demo,
       name: `t-both-${process.pid}`,
       machines: [machine],
     } as unknown as Cluster
 
-    const [first, second] = [createSshFleet(both), createSshFleet(both)]
+    const [first, second] = [createSshFleet(sharedCluster), createSshFleet(sharedCluster)]
     try {
       await first.machine('a').exec(['true'])
-      const long = first.machine('a').sh('sleep 1; echo complete')
+      const longCommand = first.machine('a').sh('sleep 1; echo complete')
       await second.machine('a').exec(['true'])
       await second.close()
 
-      expect((await long).stdout).toBe('complete\n')
+      expect((await longCommand).stdout).toBe('complete\n')
     } finally {
       await first.close()
       await sshd.stop()

@@ -16,7 +16,7 @@ describe('a fleet over SSH', () => {
 
   it('logs in with the settings of the file, never with a password or an unknown host key', () => {
     const controlDir = getControlDir(cluster.name)
-    const words = new SshMachine({
+    const commandLine = new SshMachine({
       name: 'a',
       address: '127.0.0.1',
       user: 'admin',
@@ -28,20 +28,20 @@ describe('a fleet over SSH', () => {
       .join(' ')
 
     const [spec] = cluster.machines
-    if (spec) expect(createSshMachine(spec, { controlDir }).argv().join(' ')).toBe(words)
-    expect(words).toMatch(
+    if (spec) expect(createSshMachine(spec, { controlDir }).argv().join(' ')).toBe(commandLine)
+    expect(commandLine).toMatch(
       /BatchMode=yes.*StrictHostKeyChecking=yes.*ControlPersist=120.*IdentityFile=\/keys\/id.*-p 2222 -l admin 127\.0\.0\.1$/,
     )
   })
 
   it('shares no connection with another command for the same cluster', () => {
-    const socketOf = (): string | undefined =>
+    const getControlPathOption = (): string | undefined =>
       (createSshFleet(cluster).machine('a') as SshMachine)
         .argv()
-        .find((word) => word.startsWith('ControlPath='))
+        .find((arg) => arg.startsWith('ControlPath='))
 
-    expect(socketOf()).toMatch(/^ControlPath=/)
-    expect(socketOf()).not.toBe(socketOf())
+    expect(getControlPathOption()).toMatch(/^ControlPath=/)
+    expect(getControlPathOption()).not.toBe(getControlPathOption())
   })
 
   it('leaves nothing behind without connections, and can be closed twice', async () => {

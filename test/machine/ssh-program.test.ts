@@ -7,7 +7,7 @@ import { faultOf } from './contract.js'
 
 let dir = ''
 
-/** Replaces the program `ssh`. Its machine is this computer: it runs the last argument. */
+/** Writes a fake `ssh` that runs its last argument locally. */
 const writeSsh = (script: string): void =>
   writeFileSync(
     join(dir, 'ssh'),
@@ -15,9 +15,9 @@ const writeSsh = (script: string): void =>
     { mode: 0o755 },
   )
 
-const calls = (): number => readFileSync(join(dir, 'calls'), 'utf8').split('\n').length - 1
+const countCalls = (): number => readFileSync(join(dir, 'calls'), 'utf8').split('\n').length - 1
 
-const machine = (): SshMachine =>
+const createMachine = (): SshMachine =>
   new SshMachine({
     name: 'm',
     address: '10.0.0.1',
@@ -43,34 +43,34 @@ it.each([
     'kex_exchange_identification: Connection closed by remote host\\nConnection closed by UNKNOWN port 65535',
   ],
   ['other commands have taken all sessions', 'Failed to connect to new control master'],
-])('logs in again if sshd turned it away, because %s', async (_, output) => {
+])('logs in again if sshd rejected the login, because %s', async (_, output) => {
   writeSsh(`if [ "$(wc -l < ${dir}/calls)" -lt 3 ]; then printf '${output}\\n' >&2; exit 255; fi`)
-  expect((await machine().sh('echo here')).stdout).toBe('here\n')
-  expect(calls()).toBe(3)
+  expect((await createMachine().sh('echo here')).stdout).toBe('here\n')
+  expect(countCalls()).toBe(3)
 })
 
-it('does not repeat a command that itself ends with these words of ssh', async () => {
+it('does not repeat a command that itself fails with the same message as ssh', async () => {
   writeSsh('')
-  const { exit } = await machine().sh(
+  const { exit } = await createMachine().sh(
     'echo Failed to connect to new control master >&2; exit 255',
     { allowFailure: true },
   )
 
-  expect([exit, calls()]).toEqual([255, 1])
+  expect([exit, countCalls()]).toEqual([255, 1])
 })
 
 it('does not repeat a command whose connection was lost', async () => {
   writeSsh(`echo 'Connection to 10.0.0.1 closed by remote host.' >&2; exit 255`)
-  expect((await faultOf(machine().sh('true'))).problem.code).toBe('Q3008')
-  expect(calls()).toBe(1)
+  expect((await faultOf(createMachine().sh('true'))).problem.code).toBe('Q3008')
+  expect(countCalls()).toBe(1)
 })
 
 it('evaluates ssh_config again after a failure', async () => {
-  const one = new SshMachine({ name: 'm', address: '10.0.0.1', controlDir: join(dir, 'c') })
+  const sshMachine = new SshMachine({ name: 'm', address: '10.0.0.1', controlDir: join(dir, 'c') })
   vi.stubEnv('PATH', join(dir, 'none'))
-  await expect(one.login()).rejects.toThrow()
+  await expect(sshMachine.login()).rejects.toThrow()
 
   vi.stubEnv('PATH', `${dir}:/usr/bin:/bin`)
   writeSsh('echo "user ops"; exit 0')
-  expect(await one.login()).toMatchObject({ user: 'ops' })
+  expect(await sshMachine.login()).toMatchObject({ user: 'ops' })
 })

@@ -19,15 +19,15 @@ import { neverMs } from '../never.js'
 import { faultOf, machineContract } from './contract.js'
 import { noSshd, type Sshd, startSshd } from './sshd.js'
 
-const why = noSshd()
+const skipReason = noSshd()
 
-if (why) {
+if (skipReason) {
   console.error(
-    `SKIPPED: the SSH half of the machine contract, for ${why}. The lab tests run it on machines made for it.`,
+    `SKIPPED: the SSH half of the machine contract, because ${skipReason}. The lab tests run it on lab machines.`,
   )
 }
 
-if (!why) {
+if (!skipReason) {
   machineContract('over SSH to this computer', async () => {
     const sshd = await startSshd()
     const machine = new SshMachine(sshd.target)
@@ -41,13 +41,13 @@ if (!why) {
   })
 }
 
-describe.skipIf(why)('the SSH connection', () => {
+describe.skipIf(skipReason)('the SSH connection', () => {
   let sshd: Sshd
-  const open: SshMachine[] = []
+  const openMachines: SshMachine[] = []
 
-  const machineAt = (target = sshd.target): SshMachine => {
+  const openMachine = (target = sshd.target): SshMachine => {
     const machine = new SshMachine(target)
-    open.push(machine)
+    openMachines.push(machine)
     return machine
   }
 
@@ -55,13 +55,13 @@ describe.skipIf(why)('the SSH connection', () => {
     sshd = await startSshd()
   })
   afterAll(async () => {
-    await Promise.all(open.map((machine) => machine.close()))
+    await Promise.all(openMachines.map((machine) => machine.close()))
     await sshd.stop()
   })
 
   it('is shared by ten parallel commands, and private', async () => {
     const target = { ...sshd.target, name: 'ten' }
-    const machine = machineAt(target)
+    const machine = openMachine(target)
     const results = await Promise.all(
       Array.from({ length: 10 }, (_, i) => machine.sh(`sleep 0.05; echo ${i} $SSH_CONNECTION`)),
     )
@@ -78,7 +78,7 @@ describe.skipIf(why)('the SSH connection', () => {
   })
 
   it('does not block others while the first command is running', async () => {
-    const machine = machineAt({ ...sshd.target, name: 'slow' })
+    const machine = openMachine({ ...sshd.target, name: 'slow' })
     const mark = join(sshd.dir, 'second')
     const slow = machine.sh(`until [ -e ${mark} ]; do sleep 0.05; done; echo slow`)
     await machine.sh(`touch ${mark}`)
@@ -114,7 +114,7 @@ describe.skipIf(why)('the SSH connection', () => {
     await once(server, 'close')
     renameSync(`${socket}-kept`, socket)
 
-    const machine = machineAt(target)
+    const machine = openMachine(target)
     expect((await machine.sh('echo fine')).stdout).toBe('fine\n')
 
     await machine.close()
@@ -122,24 +122,24 @@ describe.skipIf(why)('the SSH connection', () => {
 
   it('stays open for the next quorate process if the target requests that', async () => {
     const target = { ...sshd.target, name: 'kept', keepConnection: true, persistSeconds: 60 }
-    const first = machineAt(target)
+    const first = openMachine(target)
     const port = async (machine: SshMachine): Promise<string | undefined> =>
       (await machine.sh('echo $SSH_CONNECTION')).stdout.split(' ')[1]
 
     const before = await port(first)
     await first.close()
-    expect(await port(machineAt(target))).toBe(before)
+    expect(await port(openMachine(target))).toBe(before)
 
     await first.disconnect()
-    expect(await port(machineAt(target))).not.toBe(before)
+    expect(await port(openMachine(target))).not.toBe(before)
 
     await first.disconnect()
   })
 
   it('fails with the same clear code for all commands that wait for it', async () => {
-    const machine = machineAt({ ...sshd.target, port: 1, name: 'nobody' })
-    const faults = await Promise.all(Array.from({ length: 5 }, () => faultOf(machine.sh('true'))))
-    for (const { problem } of faults) {
+    const machine = openMachine({ ...sshd.target, port: 1, name: 'nobody' })
+    const errors = await Promise.all(Array.from({ length: 5 }, () => faultOf(machine.sh('true'))))
+    for (const { problem } of errors) {
       expect(problem).toMatchObject({
         code: 'Q3005',
         machine: 'nobody',
@@ -152,9 +152,9 @@ describe.skipIf(why)('the SSH connection', () => {
     ['Q3003', () => sshd.withWrongHostKey()],
     ['Q3007', () => sshd.withUnknownHostKey()],
     ['Q3004', () => ({ ...sshd.target, identityFile: join(sshd.dir, 'other') })],
-  ])('ends in %s before anything is sent', async (code, target) => {
+  ])('fails with %s before anything is sent', async (code, target) => {
     const mark = join(sshd.dir, `sent-${code}`)
-    const machine = machineAt({ ...target(), name: code })
+    const machine = openMachine({ ...target(), name: code })
     const { problem } = await faultOf(
       machine.write([{ path: mark, content: 'secret', mode: 0o600 }]),
     )
@@ -164,23 +164,23 @@ describe.skipIf(why)('the SSH connection', () => {
     expect(existsSync(mark)).toBe(false)
   })
 
-  it('ends in Q3006 if the server is not sshd', async () => {
+  it('fails with Q3006 if the server is not sshd', async () => {
     const server = (await import('node:net'))
       .createServer((socket) => socket.end('HTTP/1.1 400 Bad Request\r\n\r\n'))
       .listen(0, '127.0.0.1')
     await once(server, 'listening')
 
     const { port } = server.address() as { port: number }
-    const { problem } = await faultOf(machineAt({ ...sshd.target, port }).sh('true'))
+    const { problem } = await faultOf(openMachine({ ...sshd.target, port }).sh('true'))
     server.close()
     expect(problem.code).toBe('Q3006')
   })
 
-  it('ends in Q3013 if other users can create a socket in its directory', async () => {
+  it('fails with Q3013 if other users can create a socket in its directory', async () => {
     const controlDir = join(sshd.dir, 'open')
     mkdirSync(controlDir, { mode: 0o755 })
     expect(
-      (await faultOf(machineAt({ ...sshd.target, controlDir }).sh('true'))).problem,
+      (await faultOf(openMachine({ ...sshd.target, controlDir }).sh('true'))).problem,
     ).toMatchObject({
       code: 'Q3013',
       data: { dir: controlDir },
@@ -188,32 +188,34 @@ describe.skipIf(why)('the SSH connection', () => {
 
     rmSync(controlDir, { recursive: true })
     writeFileSync(controlDir, '')
-    await expect(machineAt({ ...sshd.target, controlDir }).sh('true')).rejects.toThrow()
+    await expect(openMachine({ ...sshd.target, controlDir }).sh('true')).rejects.toThrow()
   })
 
-  it('is opened for several machines behind an sshd that turns logins away while it handles others', async () => {
-    const own = await startSshd('MaxStartups 3\nLogLevel VERBOSE')
-    onTestFinished(own.stop)
+  it('is opened for several machines behind an sshd that rejects logins while it handles others', async () => {
+    const customSshd = await startSshd('MaxStartups 3\nLogLevel VERBOSE')
+    onTestFinished(customSshd.stop)
 
     // A connection that sshd greets counts as a login until it is closed.
-    const others: Socket[] = []
-    while (others.length < 3) {
-      const socket = connect(own.target.port, '127.0.0.1').on('error', () => undefined)
+    const pendingLogins: Socket[] = []
+    while (pendingLogins.length < 3) {
+      const socket = connect(customSshd.target.port, '127.0.0.1').on('error', () => undefined)
       const greeting = await new Promise((resolve) =>
         socket.once('data', resolve).once('close', resolve),
       )
-      if (String(greeting).startsWith('SSH-')) others.push(socket)
+      if (String(greeting).startsWith('SSH-')) pendingLogins.push(socket)
     }
 
-    const logged = own.said().length
+    const logOffset = customSshd.log().length
     const machines = Array.from({ length: 3 }, (_, i) =>
-      machineAt({ ...own.target, name: `startup-${i}` }),
+      openMachine({ ...customSshd.target, name: `startup-${i}` }),
     )
     const running = Promise.allSettled(machines.map((machine) => machine.sh('echo here')))
 
-    await expect.poll(() => own.said().slice(logged), { interval: 10 }).toContain('drop connection')
+    await expect
+      .poll(() => customSshd.log().slice(logOffset), { interval: 10 })
+      .toContain('drop connection')
 
-    for (const socket of others) socket.destroy()
+    for (const socket of pendingLogins) socket.destroy()
     const results = await running
     expect(
       results.map((result) =>
@@ -225,10 +227,10 @@ describe.skipIf(why)('the SSH connection', () => {
   })
 
   it('carries all commands of a host that accepts one session per connection', async () => {
-    const own = await startSshd('MaxSessions 1')
-    onTestFinished(own.stop)
+    const customSshd = await startSshd('MaxSessions 1')
+    onTestFinished(customSshd.stop)
 
-    const machine = machineAt({ ...own.target, name: 'one-session' })
+    const machine = openMachine({ ...customSshd.target, name: 'one-session' })
     const results = await Promise.all(
       Array.from({ length: 8 }, (_, i) => machine.sh(`sleep 0.3; echo ${i}`)),
     )
@@ -238,55 +240,59 @@ describe.skipIf(why)('the SSH connection', () => {
     await machine.close()
   })
 
-  it('ends in Q3004 if the agent offers more keys than the host accepts', async () => {
-    const own = await startSshd('MaxAuthTries 1')
-    onTestFinished(own.stop)
+  it('fails with Q3004 if the agent offers more keys than the host accepts', async () => {
+    const customSshd = await startSshd('MaxAuthTries 1')
+    onTestFinished(customSshd.stop)
 
-    const others = ['other', 'host'].map((key) => `IdentityFile=${join(own.dir, key)}`)
+    const identityOptions = ['other', 'host'].map(
+      (key) => `IdentityFile=${join(customSshd.dir, key)}`,
+    )
     const { problem } = await faultOf(
-      machineAt({ ...own.target, name: 'keys', options: others }).sh('true'),
+      openMachine({ ...customSshd.target, name: 'keys', options: identityOptions }).sh('true'),
     )
 
     expect(problem.code).toBe('Q3004')
   })
 
-  it('ends in Q3004 if the host has no algorithm in common', async () => {
-    const own = await startSshd('Ciphers aes128-ctr')
-    onTestFinished(own.stop)
+  it('fails with Q3004 if the host has no algorithm in common', async () => {
+    const customSshd = await startSshd('Ciphers aes128-ctr')
+    onTestFinished(customSshd.stop)
 
     const { problem } = await faultOf(
-      machineAt({ ...own.target, name: 'old', options: ['Ciphers=aes256-ctr'] }).sh('true'),
+      openMachine({ ...customSshd.target, name: 'old', options: ['Ciphers=aes256-ctr'] }).sh(
+        'true',
+      ),
     )
     expect(problem.code).toBe('Q3004')
   })
 
   /** Cuts the connection while a command runs. */
-  const loseDuring = async (name: string, timeoutMs: number) => {
-    const own = await startSshd()
-    onTestFinished(own.stop)
+  const dropConnectionDuringCommand = async (name: string, timeoutMs: number) => {
+    const customSshd = await startSshd()
+    onTestFinished(customSshd.stop)
 
-    const machine = machineAt({ ...own.target, name })
+    const machine = openMachine({ ...customSshd.target, name })
     await machine.sh('true')
 
-    const mark = join(own.dir, 'pid')
+    const mark = join(customSshd.dir, 'pid')
     const command = `echo $$ > ${mark}; exec sleep 600`
     const running = faultOf(machine.sh(command, { timeoutMs }))
     await expect.poll(() => readFileSync(mark, 'utf8')).toMatch(/\d\n/)
 
     const pid = Number(readFileSync(mark, 'utf8'))
     onTestFinished(() => void (hasPidExited(pid) || process.kill(pid, 'SIGKILL')))
-    own.cut()
+    customSshd.cut()
     return { command, pid, problem: (await running).problem }
   }
 
   it('reports a connection that is lost during a command', async () => {
-    const { command, pid, problem } = await loseDuring('lost', neverMs)
+    const { command, pid, problem } = await dropConnectionDuringCommand('lost', neverMs)
     expect(problem).toMatchObject({ code: 'Q3008', machine: 'lost', data: { command } })
     expect(hasPidExited(pid)).toBe(false)
   })
 
-  it('leaves a command that ends by its deadline if it is lost', async () => {
-    const { pid } = await loseDuring('left', 10_000)
+  it('still terminates a command at its deadline after the connection is lost', async () => {
+    const { pid } = await dropConnectionDuringCommand('left', 10_000)
     await expect.poll(() => hasPidExited(pid), { timeout: 60_000 }).toBe(true)
   })
 })

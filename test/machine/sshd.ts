@@ -9,11 +9,12 @@ import type { SshTarget } from '../../src/machine/ssh-target.js'
 import { endChild } from '../end-child.js'
 import { mayMount } from './may-mount.js'
 
-const program = '/usr/sbin/sshd'
+const sshdBinary = '/usr/sbin/sshd'
 
 /** The reason why sshd cannot run here; undefined if it can. */
 export const noSshd = (): string | undefined => {
-  if (!existsSync(program)) return 'there is no /usr/sbin/sshd here (Debian package openssh-server)'
+  if (!existsSync(sshdBinary))
+    return 'there is no /usr/sbin/sshd here (Debian package openssh-server)'
   if (!mayMount()) {
     return 'it needs root that may mount: files belong to root, and a full disk is a small mount'
   }
@@ -27,7 +28,7 @@ export interface Sshd {
   withWrongHostKey(): SshTarget
   withUnknownHostKey(): SshTarget
   /** Its log so far. */
-  said(): string
+  log(): string
   /** Kills sshd and all its sessions. */
   cut(): void
   stop(): Promise<void>
@@ -41,7 +42,7 @@ const freePort = (): Promise<number> =>
     })
   })
 
-const listens = (port: number): Promise<boolean> =>
+const isListening = (port: number): Promise<boolean> =>
   new Promise((resolve) => {
     const socket = connect(port, '127.0.0.1', () => resolve(true))
     socket.once('error', () => resolve(false))
@@ -51,37 +52,37 @@ const listens = (port: number): Promise<boolean> =>
 
 /**
  * Starts a real sshd on a free port of 127.0.0.1 with its own keys and further lines of
- * sshd_config(5). The caller ends it.
+ * sshd_config(5). The caller stops it.
  */
 export const startSshd = async (settings = ''): Promise<Sshd> => {
   const dir = mkdtempSync(join(tmpdir(), 'q-sshd-'))
-  const at = (name: string): string => join(dir, name)
+  const tempPath = (name: string): string => join(dir, name)
   for (const key of ['id', 'host', 'other']) {
-    await runProcess(['ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', at(key)])
+    await runProcess(['ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', tempPath(key)])
   }
 
   const port = await freePort()
 
-  const publicOf = (key: string): string =>
-    readFileSync(at(`${key}.pub`), 'utf8')
+  const readPublicKey = (key: string): string =>
+    readFileSync(tempPath(`${key}.pub`), 'utf8')
       .split(' ')
       .slice(0, 2)
       .join(' ')
 
-  writeFileSync(at('authorized'), readFileSync(at('id.pub')), { mode: 0o600 })
-  writeFileSync(at('known'), `[127.0.0.1]:${port} ${publicOf('host')}\n`)
-  writeFileSync(at('known-wrong'), `[127.0.0.1]:${port} ${publicOf('other')}\n`)
-  writeFileSync(at('known-none'), '')
+  writeFileSync(tempPath('authorized'), readFileSync(tempPath('id.pub')), { mode: 0o600 })
+  writeFileSync(tempPath('known'), `[127.0.0.1]:${port} ${readPublicKey('host')}\n`)
+  writeFileSync(tempPath('known-wrong'), `[127.0.0.1]:${port} ${readPublicKey('other')}\n`)
+  writeFileSync(tempPath('known-none'), '')
 
   writeFileSync(
-    at('config'),
-    `ListenAddress 127.0.0.1\nPort ${port}\nHostKey ${at('host')}\nAuthorizedKeysFile ${at('authorized')}\nPidFile none\nStrictModes no\nUsePAM no
+    tempPath('config'),
+    `ListenAddress 127.0.0.1\nPort ${port}\nHostKey ${tempPath('host')}\nAuthorizedKeysFile ${tempPath('authorized')}\nPidFile none\nStrictModes no\nUsePAM no
 PasswordAuthentication no\nPermitRootLogin prohibit-password\nSetEnv HOME=${dir}\n${settings}\n`,
   )
 
   // sshd needs this directory to drop its privileges. Usually Debian's unit creates it.
   mkdirSync('/run/sshd', { recursive: true })
-  const child: ChildProcess = spawn(program, ['-D', '-e', '-f', at('config')], {
+  const child: ChildProcess = spawn(sshdBinary, ['-D', '-e', '-f', tempPath('config')], {
     stdio: ['ignore', 'ignore', 'pipe'],
     detached: true,
   })
@@ -90,7 +91,7 @@ PasswordAuthentication no\nPermitRootLogin prohibit-password\nSetEnv HOME=${dir}
   child.stderr?.on('data', (chunk: Buffer) => {
     output += chunk.toString('utf8')
   })
-  for (let i = 0; !(await listens(port)); i++) {
+  for (let i = 0; !(await isListening(port)); i++) {
     if (i > 2000) throw new Error(`sshd does not listen: ${output}`)
     await sleep(30)
   }
@@ -100,13 +101,13 @@ PasswordAuthentication no\nPermitRootLogin prohibit-password\nSetEnv HOME=${dir}
     address: '127.0.0.1',
     user: userInfo().username,
     port,
-    identityFile: at('id'),
-    knownHostsFile: at('known'),
-    controlDir: at('c'),
+    identityFile: tempPath('id'),
+    knownHostsFile: tempPath('known'),
+    controlDir: tempPath('c'),
   }
 
   const cut = (): void => {
-    for (const pid of sessionsOf(child.pid)) kill(pid)
+    for (const pid of listSshdPids(child.pid)) kill(pid)
   }
 
   const onExit = (): void => {
@@ -118,9 +119,9 @@ PasswordAuthentication no\nPermitRootLogin prohibit-password\nSetEnv HOME=${dir}
   return {
     target,
     dir,
-    withWrongHostKey: () => ({ ...target, knownHostsFile: at('known-wrong') }),
-    withUnknownHostKey: () => ({ ...target, knownHostsFile: at('known-none') }),
-    said: () => output,
+    withWrongHostKey: () => ({ ...target, knownHostsFile: tempPath('known-wrong') }),
+    withUnknownHostKey: () => ({ ...target, knownHostsFile: tempPath('known-none') }),
+    log: () => output,
     cut,
     stop: async () => {
       process.off('exit', onExit)
@@ -135,7 +136,7 @@ const kill = (pid: number): void => {
   try {
     process.kill(pid, 'SIGKILL')
   } catch {
-    // The process has already ended.
+    // The process has already exited.
   }
 }
 
@@ -143,26 +144,26 @@ const kill = (pid: number): void => {
  * sshd and its child processes that are sshd, too. The test must not kill the commands that they
  * run.
  */
-const sessionsOf = (listener: number | undefined): number[] => {
+const listSshdPids = (listener: number | undefined): number[] => {
   if (listener === undefined) return []
 
-  const own = [listener]
-  for (const pid of own) {
+  const pids = [listener]
+  for (const pid of pids) {
     try {
       const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8')
         .split(' ')
         .filter(Boolean)
         .map(Number)
 
-      own.push(
+      pids.push(
         ...children.filter(
           (child) => readFileSync(`/proc/${child}/comm`, 'utf8').trim() === 'sshd',
         ),
       )
     } catch {
-      // The process has just ended.
+      // The process has just exited.
     }
   }
 
-  return own
+  return pids
 }

@@ -46,17 +46,17 @@ describe('encoded files', () => {
     const files = fc.uniqueArray(
       fc.record({ name, content, mode: fc.constantFrom(0o600, 0o644, 0o755, 0o400) }),
       {
-        selector: (f) => f.name,
+        selector: (file) => file.name,
         maxLength: 6,
       },
     )
 
     await fc.assert(
-      fc.asyncProperty(files, async (some) => {
-        const specs = some.map((f) => ({
-          path: `${dir}/x/${f.name}`,
-          content: f.content,
-          mode: f.mode,
+      fc.asyncProperty(files, async (samples) => {
+        const specs = samples.map((file) => ({
+          path: `${dir}/x/${file.name}`,
+          content: file.content,
+          mode: file.mode,
         }))
 
         expect(await unpack(packFiles(specs))).toEqual(specs.map((spec) => spec.path))
@@ -84,7 +84,7 @@ describe('encoded files', () => {
   )
 
   asRoot(
-    'get the mode and the owner they should have, and take the place of a link without following it',
+    'get the mode and the owner they should have, and replace a link without following it',
     async () => {
       const [path, target] = [join(dir, 'deep', 'er', 'file'), join(dir, 'target')]
       const spec = { path, content: 'x', mode: 0o600 }
@@ -108,30 +108,27 @@ describe('encoded files', () => {
     },
   )
 
-  asRoot(
-    'say what stood in the way, and leave what was to be written later as it was',
-    async () => {
-      const [first, later] = [join(dir, 'first'), join(dir, 'later')]
-      mkdirSync(join(dir, 'folder', 'full'), { recursive: true })
-      writeFileSync(later, 'old')
+  asRoot('report the path that cannot be written, and leave later files unchanged', async () => {
+    const [first, later] = [join(dir, 'first'), join(dir, 'later')]
+    mkdirSync(join(dir, 'folder', 'full'), { recursive: true })
+    writeFileSync(later, 'old')
 
-      const packed = packFiles(
-        [first, join(dir, 'folder'), later].map((path) => ({ path, content: 'new' })),
-      )
-      const result = await runProcess(['sh', '-c', unpackScript], {
-        stdin: packed,
-        allowFailure: true,
-      })
+    const packed = packFiles(
+      [first, join(dir, 'folder'), later].map((path) => ({ path, content: 'new' })),
+    )
+    const result = await runProcess(['sh', '-c', unpackScript], {
+      stdin: packed,
+      allowFailure: true,
+    })
 
-      expect(result).toMatchObject({
-        exit: 1,
-        stdout: '',
-        stderr: `${join(dir, 'folder')}: Is a directory\n`,
-      })
-      expect(readFileSync(later, 'utf8')).toBe('old')
-      expect(readdirSync(dir).sort()).toEqual(['first', 'folder', 'later'])
-    },
-  )
+    expect(result).toMatchObject({
+      exit: 1,
+      stdout: '',
+      stderr: `${join(dir, 'folder')}: Is a directory\n`,
+    })
+    expect(readFileSync(later, 'utf8')).toBe('old')
+    expect(readdirSync(dir).sort()).toEqual(['first', 'folder', 'later'])
+  })
 
   asRoot('leave everything as it was when the stream ends early, wherever that is', async () => {
     const path = join(dir, 'kept')

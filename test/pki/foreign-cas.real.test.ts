@@ -10,19 +10,22 @@ import { directoryWith, keepForeign, kinds, madeByOpenssl } from './foreign.js'
 
 const [etcdPath, apiPath] = [etcdBinary(), apiServerBinary()]
 
-describe.skipIf(!etcdPath || !apiPath)('CAs of other programs on a real API server', () => {
+describe.skipIf(!etcdPath || !apiPath)('CAs of other tools on a real API server', () => {
   let etcd: EtcdCluster
   let api: ApiServer
-  const made = new Map<string, ReturnType<typeof madeByOpenssl>>()
+  const caByKind = new Map<string, ReturnType<typeof madeByOpenssl>>()
 
   beforeAll(async () => {
     etcd = await EtcdCluster.start(etcdPath, 1)
     for (const [name, kind] of Object.entries(kinds)) {
-      made.set(name, madeByOpenssl(etcd.directory, kind))
+      caByKind.set(name, madeByOpenssl(etcd.directory, kind))
     }
 
     const clientCa = join(etcd.directory, 'clients.crt')
-    writeFileSync(clientCa, [...made.values()].map((one) => one.cert).join('') + etcd.authority.ca)
+    writeFileSync(
+      clientCa,
+      [...caByKind.values()].map((ca) => ca.cert).join('') + etcd.authority.ca,
+    )
     api = await ApiServer.start(apiPath, etcd, {
       'authorization-mode': 'RBAC',
       'client-ca-file': clientCa,
@@ -38,7 +41,7 @@ describe.skipIf(!etcdPath || !apiPath)('CAs of other programs on a real API serv
     '%s: its certificate is accepted',
     async (name) => {
       const dir = join(etcd.directory, encodeURIComponent(name))
-      await keepForeign(dir, directoryWith(made.get(name)))
+      await keepForeign(dir, directoryWith(caByKind.get(name)))
 
       const tls = { ...(await (await openPki(dir)).adminTls()), ca: etcd.authority.ca }
       const client = new KubernetesClient({

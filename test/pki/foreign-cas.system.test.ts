@@ -31,7 +31,7 @@ afterEach(() => rm(root, { recursive: true, force: true }))
 
 const cluster = stacked()
 
-const filesIn = async (dir: string) => {
+const issueFiles = async (dir: string) => {
   const files = await filesOf(await openPki(dir), cluster, named(cluster, 'cp-1'))
   return (name: string): string => files.get(`/etc/kubernetes/pki/${name}`) ?? ''
 }
@@ -47,21 +47,23 @@ const verify = (trusted: string, presented: string): void => {
   ).toMatch(/: OK/)
 }
 
-describe('CAs of other programs', () => {
+describe('CAs of other tools', () => {
   it.each(Object.entries(kinds))(
     '%s: signs, is renewed, copied and replaced',
     async (_, kind) => {
-      const [dir, made] = [join(root, 'pki'), madeByOpenssl(root, kind)]
-      await keepForeign(dir, directoryWith(made))
+      const [dir, ca] = [join(root, 'pki'), madeByOpenssl(root, kind)]
+      await keepForeign(dir, directoryWith(ca))
 
-      const first = await filesIn(dir)
-      expect([first('ca.crt'), first('sa.pub')]).toEqual([made.cert, made.pub])
+      const first = await issueFiles(dir)
+      expect([first('ca.crt'), first('sa.pub')]).toEqual([ca.cert, ca.pub])
 
       for (const name of ['apiserver', 'etcd/peer', 'front-proxy-client']) {
-        verify(made.cert, first(`${name}.crt`))
+        verify(ca.cert, first(`${name}.crt`))
       }
-      verify(made.root || made.cert, first('apiserver.crt'))
-      expect((await filesIn(dir))('apiserver.crt'), 'not issued again').toBe(first('apiserver.crt'))
+      verify(ca.root || ca.cert, first('apiserver.crt'))
+      expect((await issueFiles(dir))('apiserver.crt'), 'not issued again').toBe(
+        first('apiserver.crt'),
+      )
       expect(await listNamesInRotation(dir)).toEqual([])
 
       const copy = join(root, 'from-backup')
@@ -70,21 +72,21 @@ describe('CAs of other programs', () => {
 
       expect(await renewCAs(dir, 365 * 86_400_000, Date.now())).toHaveLength(3)
 
-      const renewed = await filesIn(dir)
-      expect(caDigest(renewed('ca.crt'))).toBe(caDigest(made.cert))
-      expect(renewed('ca.crt')).toContain(made.root)
+      const renewed = await issueFiles(dir)
+      expect(caDigest(renewed('ca.crt'))).toBe(caDigest(ca.cert))
+      expect(renewed('ca.crt')).toContain(ca.root)
 
       verify(renewed('ca.crt'), first('apiserver-kubelet-client.crt'))
-      verify(made.cert, renewed('apiserver-kubelet-client.crt'))
+      verify(ca.cert, renewed('apiserver-kubelet-client.crt'))
 
       const rotation = await beginRotation(dir, ['ca', 'sa'])
       for (const phase of rotationPhases) await enterPhase(dir, rotation, phase, Date.now())
 
-      const rotated = await filesIn(dir)
+      const rotated = await issueFiles(dir)
       expect(splitPemBlocks(rotated('ca.crt'))).toHaveLength(1)
 
-      verify(made.cert, rotated('apiserver.crt'))
-      expect(rotated('sa.pub')).not.toBe(made.pub)
+      verify(ca.cert, rotated('apiserver.crt'))
+      expect(rotated('sa.pub')).not.toBe(ca.pub)
       expect(createPublicKey(rotated('sa.pub')).asymmetricKeyType).toBe(
         kind.key.includes('rsa') ? 'rsa' : 'ec',
       )
@@ -121,17 +123,17 @@ describe('CAs of other programs', () => {
   })
 
   it('reads files with CRLF, and knows whether a CA may sign its successor', async () => {
-    const made = madeByOpenssl(root, {
+    const ca = madeByOpenssl(root, {
       ...kinds.Ed25519,
       extensions: ['basicConstraints=CA:true,pathlen:0'],
     })
     const { files } = await validateForeignCAs(
-      directoryWith({ ...made, cert: made.cert.trim().replaceAll('\n', '\r\n') }),
+      directoryWith({ ...ca, cert: ca.cert.trim().replaceAll('\n', '\r\n') }),
       ['ca'],
     )
 
-    expect(files['ca.crt']).toBe(made.cert)
-    expect((await getCaConstraints(made.cert)).authorities).toBe(true)
+    expect(files['ca.crt']).toBe(ca.cert)
+    expect((await getCaConstraints(ca.cert)).authorities).toBe(true)
     expect((await getCaConstraints(madeByOpenssl(root, kinds.Ed25519).cert)).authorities).toBe(
       false,
     )

@@ -6,30 +6,30 @@ import { validateForeignCAs } from '../../src/pki/foreign-cas.js'
 
 const rsa = 'genrsa -traditional 2048'
 
-const usual = [
+const caExtensions = [
   'basicConstraints=critical,CA:true',
   'keyUsage=critical,digitalSignature,keyCertSign',
 ]
 
 /**
- * CAs as other programs make them. Since Go 1.25, kubeadm's key identifier is no SHA-1 of the key.
+ * CAs as other tools generate them. Since Go 1.25, kubeadm's key identifier is no SHA-1 of the key.
  */
 export const kinds = {
   'RSA as PKCS#1, with its own key identifier': {
     key: rsa,
-    extensions: [...usual, `subjectKeyIdentifier=${'ab'.repeat(20)}`],
+    extensions: [...caExtensions, `subjectKeyIdentifier=${'ab'.repeat(20)}`],
   },
   'RSA without key identifier': {
     key: rsa,
-    extensions: [...usual, 'subjectKeyIdentifier=none', 'authorityKeyIdentifier=none'],
+    extensions: [...caExtensions, 'subjectKeyIdentifier=none', 'authorityKeyIdentifier=none'],
   },
   'P-384 with its parameters in the file': {
     key: 'ecparam -genkey -name secp384r1',
-    extensions: usual,
+    extensions: caExtensions,
   },
-  'P-521': { key: 'ecparam -genkey -noout -name secp521r1', extensions: usual },
-  Ed25519: { key: 'genpkey -algorithm ed25519', extensions: usual },
-  'intermediate, with the root in its file': { key: rsa, extensions: usual, hasRoot: true },
+  'P-521': { key: 'ecparam -genkey -noout -name secp521r1', extensions: caExtensions },
+  Ed25519: { key: 'genpkey -algorithm ed25519', extensions: caExtensions },
+  'intermediate, with the root in its file': { key: rsa, extensions: caExtensions, hasRoot: true },
 }
 
 export const madeByOpenssl = (
@@ -40,9 +40,9 @@ export const madeByOpenssl = (
   const openssl = (...args: string[]) =>
     execFileSync('openssl', args, { cwd, encoding: 'utf8', stdio: 'pipe' })
 
-  const make = (name: string, subject: string, more: string[]) => {
+  const generate = (name: string, subject: string, extraArgs: string[]) => {
     writeFileSync(join(cwd, `${name}.key`), openssl(...kind.key.split(' ')))
-    const added = kind.extensions.flatMap((extension) => ['-addext', extension])
+    const extensionArgs = kind.extensions.flatMap((extension) => ['-addext', extension])
     const common = ['req', '-x509', '-new', '-config', '/dev/null', '-utf8', '-days', '100']
 
     openssl(
@@ -53,15 +53,15 @@ export const madeByOpenssl = (
       subject,
       '-out',
       `${name}.crt`,
-      ...added,
-      ...more,
+      ...extensionArgs,
+      ...extraArgs,
     )
 
     return readFileSync(join(cwd, `${name}.crt`), 'utf8')
   }
 
-  const root = kind.hasRoot ? make('root', '/CN=root', []) : ''
-  const cert = make(
+  const root = kind.hasRoot ? generate('root', '/CN=root', []) : ''
+  const cert = generate(
     'ca',
     '/DC=example/C=DE/O=Müller+OU=IT/CN=kubernetes',
     root ? ['-CA', 'root.crt', '-CAkey', 'root.key'] : [],
@@ -75,7 +75,7 @@ export const madeByOpenssl = (
   }
 }
 
-/** kubeadm's certificate folder, with one CA for everything. */
+/** kubeadm's certificate directory, with one CA for everything. */
 export const directoryWith = ({
   cert,
   key,

@@ -41,8 +41,8 @@ describe('certificates', () => {
       ['apiserver-etcd-client', 'etcd/ca', 'sslclient'],
     ] as const
 
-    for (const [leaf, authority, purpose] of pairs) {
-      const ca = await write(authority, files.get(`/etc/kubernetes/pki/${authority}.crt`))
+    for (const [leaf, caName, purpose] of pairs) {
+      const ca = await write(caName, files.get(`/etc/kubernetes/pki/${caName}.crt`))
       const cert = await write(leaf, files.get(`/etc/kubernetes/pki/${leaf}.crt`))
       const { stdout } = await run('openssl', [
         'verify',

@@ -114,15 +114,15 @@ describe('files of a machine', () => {
   })
 
   it("include the credentials for the user's own etcd, and restart API servers when its CA changes", async () => {
-    const own = join(dir, '..')
+    const userDir = join(dir, '..')
     for (const name of ['ca', 'cert', 'key']) {
-      await writeFile(join(own, name), `${name} of the user\n`)
+      await writeFile(join(userDir, name), `${name} of the user\n`)
     }
 
     const paths = {
-      caFile: join(own, 'ca'),
-      certFile: join(own, 'cert'),
-      keyFile: join(own, 'key'),
+      caFile: join(userDir, 'ca'),
+      certFile: join(userDir, 'cert'),
+      keyFile: join(userDir, 'key'),
     }
 
     const cluster = stacked({
@@ -159,10 +159,10 @@ describe('certificates', () => {
     const cluster = stacked()
     const nowMs = Date.now()
     const files = await filesOf(await openPki(dir), cluster, named(cluster, 'cp-2'))
-    const at = (name: string): X509Certificate =>
+    const getCertificate = (name: string): X509Certificate =>
       certificateIn(files, `/etc/kubernetes/pki/${name}.crt`)
 
-    const api = at('apiserver')
+    const api = getCertificate('apiserver')
     expect(api.subject).toBe('CN=kube-apiserver')
 
     for (const name of [
@@ -191,17 +191,19 @@ describe('certificates', () => {
     expect(api.checkHost('w-1')).toBeUndefined()
     expect(api.keyUsage).toEqual(['1.3.6.1.5.5.7.3.1'])
     expect(api.ca).toBe(false)
-    expect(at('ca').ca).toBe(true)
-    expect(at('ca').checkHost('kubernetes')).toBe('kubernetes')
-    expect(at('etcd/ca').subject).toBe('CN=etcd-ca')
-    expect(at('apiserver-kubelet-client').subject).toBe(
+    expect(getCertificate('ca').ca).toBe(true)
+    expect(getCertificate('ca').checkHost('kubernetes')).toBe('kubernetes')
+    expect(getCertificate('etcd/ca').subject).toBe('CN=etcd-ca')
+    expect(getCertificate('apiserver-kubelet-client').subject).toBe(
       'O=kubeadm:cluster-admins\nCN=kube-apiserver-kubelet-client',
     )
-    expect(at('apiserver-etcd-client').subject).toBe('CN=kube-apiserver-etcd-client')
-    expect(at('front-proxy-client').subject).toBe('CN=front-proxy-client')
-    expect(at('etcd/healthcheck-client').subject).toBe('CN=kube-etcd-healthcheck-client')
-    expect(at('etcd/peer').keyUsage).toEqual(['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2'])
-    expect(at('etcd/peer').checkIP('10.99.0.22')).toBe('10.99.0.22')
+    expect(getCertificate('apiserver-etcd-client').subject).toBe('CN=kube-apiserver-etcd-client')
+    expect(getCertificate('front-proxy-client').subject).toBe('CN=front-proxy-client')
+    expect(getCertificate('etcd/healthcheck-client').subject).toBe(
+      'CN=kube-etcd-healthcheck-client',
+    )
+    expect(getCertificate('etcd/peer').keyUsage).toEqual(['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2'])
+    expect(getCertificate('etcd/peer').checkIP('10.99.0.22')).toBe('10.99.0.22')
 
     const kubelet = certificateIn(files, '/var/lib/kubelet/pki/kubelet.crt')
     expect([kubelet.subject, kubelet.checkHost('cp-2'), kubelet.checkIP('10.99.0.22')]).toEqual([
@@ -212,7 +214,7 @@ describe('certificates', () => {
     expect(Date.parse(api.validFrom)).toBeLessThanOrEqual(nowMs - 299_000)
     expect(Date.parse(api.validTo)).toBeGreaterThan(nowMs + 364 * day)
     expect(Date.parse(api.validTo)).toBeLessThan(nowMs + 366 * day)
-    expect(Date.parse(at('ca').validTo)).toBeGreaterThan(nowMs + 3649 * day)
+    expect(Date.parse(getCertificate('ca').validTo)).toBeGreaterThan(nowMs + 3649 * day)
   })
 
   it('include a key pair that signs service account tokens', async () => {
@@ -231,43 +233,47 @@ describe('kubeconfigs', () => {
   it('contain the right server for each component', async () => {
     const cluster = stacked()
     const pki = await openPki(dir)
-    const cp = await filesOf(pki, cluster, named(cluster, 'cp-1'))
+    const controlPlaneFiles = await filesOf(pki, cluster, named(cluster, 'cp-1'))
 
-    const who = Object.fromEntries(
+    const identities = Object.fromEntries(
       ['admin.conf', 'controller-manager.conf', 'scheduler.conf'].map((name) => {
-        const { certificate, server, user } = inKubeconfig(cp.get(`/etc/kubernetes/${name}`))
+        const { certificate, server, user } = inKubeconfig(
+          controlPlaneFiles.get(`/etc/kubernetes/${name}`),
+        )
         return [name, [certificate.subject.replace('\n', ' '), user, server]]
       }),
     )
 
-    const own = 'https://10.99.0.21:6443'
-    expect(who).toEqual({
-      'admin.conf': ['O=kubeadm:cluster-admins CN=kubernetes-admin', 'kubernetes-admin', own],
+    const localServer = 'https://10.99.0.21:6443'
+    expect(identities).toEqual({
+      'admin.conf': [
+        'O=kubeadm:cluster-admins CN=kubernetes-admin',
+        'kubernetes-admin',
+        localServer,
+      ],
       'controller-manager.conf': [
         'CN=system:kube-controller-manager',
         'system:kube-controller-manager',
-        own,
+        localServer,
       ],
-      'scheduler.conf': ['CN=system:kube-scheduler', 'system:kube-scheduler', own],
+      'scheduler.conf': ['CN=system:kube-scheduler', 'system:kube-scheduler', localServer],
     })
 
-    const kubeletServer = async (c: Cluster, name: string): Promise<string> =>
-      inKubeconfigServer(
-        (await filesOf(pki, c, named(c, name))).get('/etc/kubernetes/kubelet.conf'),
-      )
+    const kubeletServer = async (spec: Cluster, name: string): Promise<string> =>
+      parseServer((await filesOf(pki, spec, named(spec, name))).get('/etc/kubernetes/kubelet.conf'))
 
-    const inKubeconfigServer = (text = ''): string => /server: (.*)/.exec(text)?.[1] ?? ''
-    expect(await kubeletServer(cluster, 'cp-1')).toBe(own)
+    const parseServer = (text = ''): string => /server: (.*)/.exec(text)?.[1] ?? ''
+    expect(await kubeletServer(cluster, 'cp-1')).toBe(localServer)
     expect(await kubeletServer(cluster, 'w-1')).toBe('https://10.99.0.10:6443')
     expect(await kubeletServer(stacked({ balancer: 'node-local' }), 'w-1')).toBe(
       'https://127.0.0.1:7443',
     )
-    expect(cp.get('/etc/kubernetes/kubelet.conf')).toContain(
+    expect(controlPlaneFiles.get('/etc/kubernetes/kubelet.conf')).toContain(
       'client-certificate: /var/lib/kubelet/pki/kubelet-client-current.pem',
     )
 
     const issued = new X509Certificate(
-      cp.get('/var/lib/kubelet/pki/kubelet-client-issued.pem') ?? '',
+      controlPlaneFiles.get('/var/lib/kubelet/pki/kubelet-client-issued.pem') ?? '',
     )
     expect(issued.subject).toBe('O=system:nodes\nCN=system:node:cp-1')
   })

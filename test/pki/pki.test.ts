@@ -23,21 +23,21 @@ describe('the second run', () => {
   /** More machines would only repeat the same certificates. */
   const small = { ...stacked(), machines: ['cp-1', 'w-1'].map((name) => named(stacked(), name)) }
 
-  const everything = async (pki: Pki, cluster: Cluster): Promise<string> =>
+  const serializeAllFiles = async (pki: Pki, cluster: Cluster): Promise<string> =>
     JSON.stringify(
       await Promise.all(cluster.machines.map((machine) => pki.filesFor(cluster, machine))),
     ) + (await pki.adminKubeconfig(cluster, 'https://x'))
 
   it('returns the same bytes', async () => {
-    const first = await everything(await openPki(dir), small)
-    expect(await everything(await openPki(dir), small)).toBe(first)
+    const first = await serializeAllFiles(await openPki(dir), small)
+    expect(await serializeAllFiles(await openPki(dir), small)).toBe(first)
   })
 
   it('returns the same bytes to processes that start at the same time', async () => {
-    const all = await Promise.all(
-      [1, 2, 3, 4].map(async () => everything(await openPki(dir), small)),
+    const results = await Promise.all(
+      [1, 2, 3, 4].map(async () => serializeAllFiles(await openPki(dir), small)),
     )
-    expect(new Set(all).size).toBe(1)
+    expect(new Set(results).size).toBe(1)
     expect((await readdir(dir)).sort()).toEqual(['authorities', 'leaves'])
   })
 
@@ -45,20 +45,20 @@ describe('the second run', () => {
     await writeReadyKeys(dir)
     const before = stacked()
     const pki = await openPki(dir)
-    const was = await filesOf(pki, before, named(before, 'cp-1'))
+    const previousFiles = await filesOf(pki, before, named(before, 'cp-1'))
     const after = stacked({ endpoint: { address: '10.99.0.99', port: 6443 } })
-    const is = await filesOf(pki, after, named(after, 'cp-1'))
-    const changed = [...is]
-      .filter(([path, content]) => was.get(path) !== content)
+    const currentFiles = await filesOf(pki, after, named(after, 'cp-1'))
+    const changedPaths = [...currentFiles]
+      .filter(([path, content]) => previousFiles.get(path) !== content)
       .map(([path]) => path)
 
-    expect(changed).toEqual([
+    expect(changedPaths).toEqual([
       '/etc/kubernetes/pki/apiserver.crt',
       '/etc/kubernetes/pki/apiserver.key',
     ])
-    expect(certificateIn(is, '/etc/kubernetes/pki/apiserver.crt').checkIP('10.99.0.99')).toBe(
-      '10.99.0.99',
-    )
+    expect(
+      certificateIn(currentFiles, '/etc/kubernetes/pki/apiserver.crt').checkIP('10.99.0.99'),
+    ).toBe('10.99.0.99')
   })
 
   it('issues certificates again with less than 30 days left, and not with 31', async () => {
@@ -109,9 +109,9 @@ describe('the second run', () => {
     expect(await read(externalEtcd())).toEqual([decade, decade])
 
     const secrets = await (await openPki(dir)).hostedSecrets(externalEtcd())
-    const { 'apiserver.crt': served = '', 'apiserver-kubelet-client.crt': client = '' } =
+    const { 'apiserver.crt': server = '', 'apiserver-kubelet-client.crt': client = '' } =
       secrets['kube-apiserver']
-    for (const text of [served, client]) {
+    for (const text of [server, client]) {
       expect(new X509Certificate(text).validTo).toBe(
         new X509Certificate(secrets['kube-apiserver']['ca.crt'] ?? '').validTo,
       )
@@ -130,12 +130,12 @@ describe('the second run', () => {
 
     await renewLeaves(dir, laterMs)
     const after = await read()
-    const same = [...after]
+    const unchangedPaths = [...after]
       .filter(([path, content]) => before.get(path) === content)
       .map(([path]) => path)
 
     expect(
-      same.filter(
+      unchangedPaths.filter(
         (path) =>
           !/ca\.(crt|key)$|sa\.(key|pub)$|kubelet\.conf$|quorate\/cluster$|patches|backup-server/.test(
             path,
@@ -161,12 +161,12 @@ describe('the second run', () => {
     const path = join(dir, 'leaves/w-1/kubelet.pem')
     await (await openPki(dir)).filesFor(cluster, worker)
 
-    const good = await readFile(path, 'utf8')
-    await writeFile(path, good.slice(0, 200))
+    const original = await readFile(path, 'utf8')
+    await writeFile(path, original.slice(0, 200))
     await (await openPki(dir)).filesFor(cluster, worker)
 
     const second = await readFile(path, 'utf8')
-    expect(second).not.toBe(good)
+    expect(second).not.toBe(original)
 
     const otherDir = join(dir, '..', 'other')
     await (await openPki(otherDir)).filesFor(cluster, worker)
@@ -195,9 +195,9 @@ describe('stored keys', () => {
 
     await openPki(dir)
     const before = await readdir(dir, { recursive: true })
-    const kept = await findPki(dir)
-    expect(await kept?.filesFor(cluster, named(cluster, 'cp-1'))).toBeUndefined()
-    expect((await kept?.adminTls())?.cert).toContain('BEGIN CERTIFICATE')
+    const storedPki = await findPki(dir)
+    expect(await storedPki?.filesFor(cluster, named(cluster, 'cp-1'))).toBeUndefined()
+    expect((await storedPki?.adminTls())?.cert).toContain('BEGIN CERTIFICATE')
     expect(await readdir(dir, { recursive: true })).toEqual(before)
 
     const issued = await (await openPki(dir)).filesFor(cluster, named(cluster, 'cp-1'))
@@ -222,7 +222,7 @@ describe('stored keys', () => {
       const now = Date.now() + days * day
       const later = await findPki(dir, { now: () => now })
       for (const { cert } of [await later?.adminTls(), await later?.etcdTls()].flatMap(
-        (one) => one ?? [],
+        (tls) => tls ?? [],
       )) {
         expect(Date.parse(new X509Certificate(cert).validTo)).toBeGreaterThan(now)
       }
@@ -244,7 +244,7 @@ describe('stored keys', () => {
     await pki.filesFor(cluster, named(cluster, 'w-1'))
 
     const list = await pki.expiry()
-    expect(list.map((e) => e.name).sort()).toEqual([
+    expect(list.map((entry) => entry.name).sort()).toEqual([
       'ca',
       'etcd/ca',
       'front-proxy-ca',

@@ -42,8 +42,8 @@ export const inKubeconfig = (
 }
 
 /**
- * Whether a program with these trusted CAs accepts a certificate, together with the ones that are
- * sent with it. Writes files to `folder`.
+ * Whether a client with these trusted CAs accepts a certificate, together with the ones that are
+ * sent with it. Writes files to `directory`.
  */
 export const acceptedBy = async (
   directory: string,
@@ -56,14 +56,14 @@ export const acceptedBy = async (
     string,
   ]
 
-  const [first = '', ...more] = splitPemBlocks(presented ?? '')
+  const [first = '', ...intermediates] = splitPemBlocks(presented ?? '')
   await Promise.all([
     writeFile(ca, trusted ?? ''),
     writeFile(leaf, first),
-    writeFile(chain, more.join('')),
+    writeFile(chain, intermediates.join('')),
   ])
 
-  const untrusted = more.length > 0 ? ['-untrusted', chain] : []
+  const untrusted = intermediates.length > 0 ? ['-untrusted', chain] : []
   return run('openssl', ['verify', '-x509_strict', '-CAfile', ca, ...untrusted, leaf]).then(
     () => true,
     () => false,

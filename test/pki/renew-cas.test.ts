@@ -7,13 +7,13 @@ import { day, dir, files, newKeysForEachTest, pkiDir } from './renewal-fixture.j
 newKeysForEachTest()
 
 it('keeps the identity of the cluster, however often', async () => {
-  const ca = async (): Promise<string> => (await files()).get(`${pkiDir}/ca.crt`) ?? ''
-  const first = await ca()
+  const readCa = async (): Promise<string> => (await files()).get(`${pkiDir}/ca.crt`) ?? ''
+  const first = await readCa()
   for (const _ of [1, 2]) {
     await renewCAs(dir, 4000 * day, Date.now())
-    const now = await ca()
-    expect(now).not.toBe(first)
-    expect(caDigest(now)).toBe(caDigest(first))
+    const renewedCa = await readCa()
+    expect(renewedCa).not.toBe(first)
+    expect(caDigest(renewedCa)).toBe(caDigest(first))
   }
 })
 

@@ -21,7 +21,7 @@ const accepts = (trusted: string | undefined, presented: string | undefined): Pr
   acceptedBy(root, trusted, presented)
 
 describe('a rotation', () => {
-  it('keeps all programs connected in every phase, while machines change one after another', async () => {
+  it('keeps all components connected in every phase, while machines change one after another', async () => {
     const states = [await filesOf()]
     const rotation = await beginRotation(dir, names)
     for (const phase of ['trust', 'issue', 'forget'] as const) {
@@ -59,7 +59,7 @@ describe('a rotation', () => {
       expect(splitPemBlocks(after?.get(`${pkiDir}/${name}.key`) ?? '')).toHaveLength(1)
     }
 
-    // Programs in pods may read the CA only at start.
+    // Processes in pods may read the CA only at start.
     expect(
       await accepts(before?.get(`${pkiDir}/ca.crt`), after?.get(`${pkiDir}/apiserver.crt`)),
     ).toBe(true)

@@ -26,17 +26,19 @@ describe('a rotation', () => {
     await enterPhase(dir, rotation, 'trust', Date.now())
     await renewCAs(dir, 4000 * day, Date.now())
 
-    const then = (await readUnfinishedRotation(dir)) ?? {}
-    expect(await enterPhase(dir, then, 'trust', Date.now()), 'has been reached').toBe(false)
+    const resumedRotation = (await readUnfinishedRotation(dir)) ?? {}
+    expect(await enterPhase(dir, resumedRotation, 'trust', Date.now()), 'has been reached').toBe(
+      false,
+    )
 
     const successor = splitPemBlocks((await exportCAs(dir))['ca.crt'] ?? '')[1]
     for (const phase of ['issue', 'forget'] as const) {
-      expect(await enterPhase(dir, then, phase, Date.now())).toBe(true)
+      expect(await enterPhase(dir, resumedRotation, phase, Date.now())).toBe(true)
     }
     expect((await exportCAs(dir))['ca.crt']).toBe(successor)
   })
 
-  it('gives programs that sign the key of the first certificate', async () => {
+  it('gives components that sign the key of the first certificate', async () => {
     await openPki(dir)
     const rotation = await beginRotation(dir, names)
     for (const phase of ['trust', 'issue'] as const) {
@@ -55,11 +57,11 @@ describe('a rotation', () => {
     }
   })
 
-  it('restarts programs only when they would not notice a change', async () => {
+  it('restarts components only when they would not notice a change', async () => {
     const patches = async (): Promise<(string | undefined)[]> => {
       const files = await filesOf()
-      return ['etcd', 'kube-apiserver', 'kube-controller-manager'].map((one) =>
-        files.get(`/etc/kubernetes/patches/${one}-files+strategic.yaml`),
+      return ['etcd', 'kube-apiserver', 'kube-controller-manager'].map((component) =>
+        files.get(`/etc/kubernetes/patches/${component}-files+strategic.yaml`),
       )
     }
 
@@ -70,7 +72,7 @@ describe('a rotation', () => {
     for (const phase of ['trust', 'issue', 'forget'] as const) {
       await enterPhase(dir, rotation, phase, Date.now())
       const next = await patches()
-      changed.push(next.map((one, i) => one !== last[i]))
+      changed.push(next.map((patch, i) => patch !== last[i]))
       last = next
     }
 

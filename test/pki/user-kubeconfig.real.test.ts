@@ -35,7 +35,7 @@ describe.skipIf(!etcdPath || !apiPath)("a user's kubeconfig on a real API server
     await etcd?.stop()
   }, 60_000)
 
-  const clientOf = async (issuedMs: number): Promise<KubernetesClient> => {
+  const createClient = async (issuedMs: number): Promise<KubernetesClient> => {
     const admin = renderKubeconfig('demo', `https://127.0.0.1:${api.port}`, etcd.authority.ca, {
       name: 'admin',
       credentials: ca,
@@ -65,7 +65,7 @@ describe.skipIf(!etcdPath || !apiPath)("a user's kubeconfig on a real API server
     (await client.raw('GET', '/api/v1/namespaces/default/configmaps')).status
 
   it('has its name and groups, and rights only while a role is bound', async () => {
-    const alice = await clientOf(Date.now())
+    const alice = await createClient(Date.now())
     const { status } = await alice.create({
       apiVersion: 'authentication.k8s.io/v1',
       kind: 'SelfSubjectReview',
@@ -94,7 +94,7 @@ describe.skipIf(!etcdPath || !apiPath)("a user's kubeconfig on a real API server
     await expect.poll(() => readStatus(alice), { timeout: 60_000 }).toBe(403)
   }, 180_000)
 
-  it('is not accepted after its end', async () => {
-    expect(await readStatus(await clientOf(Date.now() - 9 * hour))).toBe(401)
+  it('is not accepted after it has expired', async () => {
+    expect(await readStatus(await createClient(Date.now() - 9 * hour))).toBe(401)
   }, 60_000)
 })

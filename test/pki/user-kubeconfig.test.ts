@@ -11,8 +11,8 @@ import { recorder } from '../cli/terminal.js'
 
 const now = Date.parse('2030-01-01T00:00:00Z')
 
-const issue = async (request, caMadeMs = now) => {
-  const ca = await generateCa('kubernetes', caMadeMs)
+const issue = async (request, caCreatedMs = now) => {
+  const ca = await generateCa('kubernetes', caCreatedMs)
   const admin = renderKubeconfig('demo', 'https://10.0.0.1:6443', ca.cert, {
     name: 'admin',
     credentials: ca,
@@ -33,11 +33,11 @@ it.each([
   ['30m', '2030-01-01T00:30:00.000Z'],
   ['8h', '2030-01-01T08:00:00.000Z'],
   ['30d', '2030-01-31T00:00:00.000Z'],
-])('ends after %s', async (ttl, end) => {
-  expect((await issue({ ttl })).expires).toBe(end)
+])('expires after %s', async (ttl, expiry) => {
+  expect((await issue({ ttl })).expires).toBe(expiry)
 })
 
-it('ends with its CA', async () => {
+it('expires with its CA', async () => {
   expect((await issue({}, now - lifetimes.caMs + 3_600_000)).expires).toBe(
     '2030-01-01T01:00:00.000Z',
   )
@@ -71,7 +71,7 @@ it.each([
   [['--user', 'a', '--path'], 'no path'],
 ])('refuses %j', async (flags, output) => {
   const [out, err] = [recorder(), recorder()]
-  const load = { verbs: async () => ({ userKubeconfig }) }
+  const load = { operations: async () => ({ userKubeconfig }) }
   const host = {
     out,
     err,

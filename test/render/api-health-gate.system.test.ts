@@ -12,30 +12,30 @@ import { otherControlPlanes } from './other-control-planes.js'
 
 /**
  * Runs the health gate with the real perl and the settings of its unit, against a simulated member.
- * nft is replaced by a program that records its input.
+ * nft is replaced by a script that records its input.
  */
 
 let dir: string
 let member: Server
 let port: number
-let asked: number
-let program: ChildProcess
+let probeCount: number
+let gate: ChildProcess
 let output: string
-let onQuestion: (socket: Socket) => void
-const open = new Set<Socket>()
+let onProbe: (socket: Socket) => void
+const sockets = new Set<Socket>()
 
-const answer = (status: string, body: string) =>
+const renderResponse = (status: string, body: string) =>
   `HTTP/1.1 ${status}\r\nContent-Type: text/plain\r\nDate: now\r\nContent-Length: ${body.length}\r\n\r\n${body}`
 
-const answers = (socket: Socket): void => void socket.write(answer('200 OK', 'ok'))
-const isSilent = (): void => undefined
+const respondOk = (socket: Socket): void => void socket.write(renderResponse('200 OK', 'ok'))
+const neverRespond = (): void => undefined
 
-const listen = (at = 0): Promise<void> =>
-  new Promise((done) => member.listen(at, '127.0.0.1', done))
+const listen = (listenPort = 0): Promise<void> =>
+  new Promise((done) => member.listen(listenPort, '127.0.0.1', done))
 
-const end = async (): Promise<void> => {
+const stopMember = async (): Promise<void> => {
   const closed = new Promise((done) => member.close(done))
-  for (const socket of open) socket.destroy()
+  for (const socket of sockets) socket.destroy()
   await closed
 }
 
@@ -43,7 +43,7 @@ const end = async (): Promise<void> => {
  * The long timeout prevents failures on a busy computer. Tests of an unresponsive member use a
  * short one.
  */
-const start = async (silentMs = 600_000, more: Record<string, string> = {}): Promise<void> => {
+const start = async (silentMs = 600_000, extraEnv: Record<string, string> = {}): Promise<void> => {
   const timing = { ...fast, etcd: { ...fast.etcd, lookMs: 20, silentMs } }
   const [script, unit] = apiGateFiles(named(stacked(), 'cp-1'), timing).map(({ content }) =>
     String(content),
@@ -51,10 +51,10 @@ const start = async (silentMs = 600_000, more: Record<string, string> = {}): Pro
   await writeFile(join(dir, 'api-health-gate'), script ?? '', { mode: 0o755 })
 
   const environment = [...(unit ?? '').matchAll(/^Environment=(.*)$/gm)].flatMap(([, line = '']) =>
-    line.split(' ').map((one) => one.split('=')),
+    line.split(' ').map((assignment) => assignment.split('=')),
   )
 
-  program = spawn(join(dir, 'api-health-gate'), {
+  gate = spawn(join(dir, 'api-health-gate'), {
     stdio: ['ignore', 'ignore', 'pipe'],
     env: {
       ...process.env,
@@ -62,34 +62,34 @@ const start = async (silentMs = 600_000, more: Record<string, string> = {}): Pro
       ETCD_HEALTH_PORT: String(port),
       // Nothing listens there.
       ETCD_CLIENT_PORT: '1',
-      ...more,
+      ...extraEnv,
       PATH: `${dir}:${process.env.PATH}`,
     },
   })
 
-  program.stderr?.on('data', (data: Buffer) => {
+  gate.stderr?.on('data', (data: Buffer) => {
     output += data.toString()
   })
-  await vi.waitFor(() => expect(told()).toContain('table inet quorate_api_gate {'), {
+  await vi.waitFor(() => expect(readNftInput()).toContain('table inet quorate_api_gate {'), {
     timeout: 30_000,
   })
 }
 
-const told = (): string =>
+const readNftInput = (): string =>
   existsSync(join(dir, 'told')) ? readFileSync(join(dir, 'told'), 'utf8') : ''
 
-const count = (text: string): number => told().split(text).length - 1
-const rejecting = ' timeout 3s }'
+const count = (text: string): number => readNftInput().split(text).length - 1
+const rejectMarker = ' timeout 3s }'
 
 const isRejecting = (): boolean | undefined =>
-  told().split('table inet quorate_api_gate {').at(-1)?.includes(rejecting)
+  readNftInput().split('table inet quorate_api_gate {').at(-1)?.includes(rejectMarker)
 
-const says = (text: string | RegExp): Promise<void> =>
+const waitForOutput = (text: string | RegExp): Promise<void> =>
   vi.waitFor(() => expect(output).toMatch(text), { timeout: 30_000, interval: 10 })
 
-const looks = (more: number): Promise<void> => {
-  const until = asked + more
-  return vi.waitFor(() => expect(asked).toBeGreaterThanOrEqual(until), {
+const waitForProbes = (probes: number): Promise<void> => {
+  const targetCount = probeCount + probes
+  return vi.waitFor(() => expect(probeCount).toBeGreaterThanOrEqual(targetCount), {
     timeout: 30_000,
     interval: 10,
   })
@@ -98,19 +98,19 @@ const looks = (more: number): Promise<void> => {
 describe('the health gate of an API server', () => {
   beforeEach(async () => {
     dir = await mkdtemp(join(tmpdir(), 'quorate-gate-'))
-    asked = 0
+    probeCount = 0
     output = ''
-    onQuestion = answers
+    onProbe = respondOk
 
     member = createServer((socket) => {
-      open.add(socket)
+      sockets.add(socket)
       socket.on('error', () => undefined)
-      socket.on('close', () => open.delete(socket))
+      socket.on('close', () => sockets.delete(socket))
 
       socket.on('data', (data) => {
         expect(data.toString()).toBe('GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n')
-        asked++
-        onQuestion(socket)
+        probeCount++
+        onProbe(socket)
       })
     })
 
@@ -121,47 +121,49 @@ describe('the health gate of an API server', () => {
   })
 
   afterEach(async () => {
-    const ended = new Promise((done) => program.once('close', done))
-    program.kill('SIGTERM')
-    await ended
-    await end()
+    const exit = new Promise((done) => gate.once('close', done))
+    gate.kill('SIGTERM')
+    await exit
+    await stopMember()
     await rm(dir, { recursive: true, force: true })
   })
 
   it('accepts connections while the member responds, over one connection', async () => {
     await start()
-    await looks(10)
-    expect([count(rejecting), output, open.size]).toEqual([0, '', 1])
+    await waitForProbes(10)
+    expect([count(rejectMarker), output, sockets.size]).toEqual([0, '', 1])
   })
 
   it('rejects connections while a stopping member passes its probe but accepts no clients', async () => {
-    const forClients = createServer()
-    const open = (at = 0) => new Promise<void>((done) => forClients.listen(at, '127.0.0.1', done))
-    onTestFinished(() => void forClients.close())
-    await open()
+    const clientListener = createServer()
+    const listenForClients = (listenPort = 0) =>
+      new Promise<void>((done) => clientListener.listen(listenPort, '127.0.0.1', done))
+    onTestFinished(() => void clientListener.close())
+    await listenForClients()
 
-    const { port: clientPort } = forClients.address()
+    const { port: clientPort } = clientListener.address()
     await start(undefined, { ETCD_CLIENT_PORT: String(clientPort) })
-    await looks(3)
+    await waitForProbes(3)
     expect(output).toBe('')
 
-    forClients.close()
-    await says('etcd accepts no clients')
-    await open(clientPort)
-    await says('accepting connections again')
+    clientListener.close()
+    await waitForOutput('etcd accepts no clients')
+    await listenForClients(clientPort)
+    await waitForOutput('accepting connections again')
   })
 
   it('after a restart of the member, rejects connections until its clients are back, unless the API server is new or no other is ready', async () => {
-    const [others, forClients] = [
+    const [others, clientListener] = [
       await otherControlPlanes(),
       createServer((socket) => socket.on('error', () => undefined)).listen(0, '127.0.0.1'),
     ]
-    await once(forClients, 'listening')
+    await once(clientListener, 'listening')
 
-    const { port: clientPort } = forClients.address()
+    const { port: clientPort } = clientListener.address()
     const clients = [connect(clientPort, '127.0.0.1')]
     onTestFinished(
-      () => void [others.close(), forClients.close(), ...clients.map((client) => client.destroy())],
+      () =>
+        void [others.close(), clientListener.close(), ...clients.map((client) => client.destroy())],
     )
 
     await start(undefined, {
@@ -171,26 +173,26 @@ describe('the health gate of an API server', () => {
     })
 
     const restart = async (meanwhile = async () => {}) => {
-      await looks(5)
+      await waitForProbes(5)
       output = ''
-      await end()
+      await stopMember()
 
       // A long outage gives the clients time to return.
-      const rejected = count(rejecting)
-      await vi.waitFor(() => expect(count(rejecting)).toBeGreaterThan(rejected + 4), {
+      const rejected = count(rejectMarker)
+      await vi.waitFor(() => expect(count(rejectMarker)).toBeGreaterThan(rejected + 4), {
         timeout: 30_000,
       })
       clients.pop().resetAndDestroy()
       await meanwhile()
       await listen(port)
-      await looks(4)
+      await waitForProbes(4)
     }
 
     await restart()
     expect(output).not.toContain('accepting')
 
     clients.push(connect(clientPort, '127.0.0.1'))
-    await says('accepting connections again')
+    await waitForOutput('accepting connections again')
 
     const newServer = createServer()
     onTestFinished(() => void newServer.close())
@@ -212,66 +214,68 @@ describe('the health gate of an API server', () => {
 
   it('accepts a response in several parts, and an idle connection that the member closes', async () => {
     await start()
-    onQuestion = (socket) => {
-      const text = answer('200 OK', 'ok')
+    onProbe = (socket) => {
+      const text = renderResponse('200 OK', 'ok')
       socket.write(text.slice(0, 30))
       setTimeout(() => socket.write(text.slice(30, -1)), 10)
       setTimeout(() => socket.write(text.slice(-1)), 20)
     }
 
-    await looks(3)
-    onQuestion = (socket) => socket.end(answer('200 OK', 'ok'))
-    await looks(3)
-    expect([count(rejecting), output]).toEqual([0, ''])
+    await waitForProbes(3)
+    onProbe = (socket) => socket.end(renderResponse('200 OK', 'ok'))
+    await waitForProbes(3)
+    expect([count(rejectMarker), output]).toEqual([0, ''])
   })
 
-  it('rejects connections from the end of the member until it has recovered', async () => {
+  it('rejects connections from the exit of the member until it has recovered', async () => {
     await start()
-    await looks(2)
-    await end()
-    await says('rejecting connections to the API server: etcd refuses connections\n')
+    await waitForProbes(2)
+    await stopMember()
+    await waitForOutput('rejecting connections to the API server: etcd refuses connections\n')
 
     // The kernel would accept connections again after 3 s, so the rule must be renewed in time.
-    await vi.waitFor(() => expect(count(rejecting)).toBeGreaterThanOrEqual(2), { timeout: 30_000 })
-    expect(told()).toContain('elements = { 6443 timeout 3s }')
+    await vi.waitFor(() => expect(count(rejectMarker)).toBeGreaterThanOrEqual(2), {
+      timeout: 30_000,
+    })
+    expect(readNftInput()).toContain('elements = { 6443 timeout 3s }')
     expect(isRejecting()).toBe(true)
 
     await listen(port)
-    await says('accepting connections again: etcd answers\n')
+    await waitForOutput('accepting connections again: etcd answers\n')
     await vi.waitFor(() => expect(isRejecting()).toBe(false), { timeout: 30_000 })
   })
 
   it('rejects connections after the timeout, not earlier, and accepts them after the response to the old request', async () => {
-    // If a real etcd on this computer is busy, the gate takes the member for slow, and asks the
+    // If a real etcd on this computer is busy, the gate considers the member slow, and queries the
     // others.
     const others = await otherControlPlanes()
     onTestFinished(others.close)
 
-    let waiting: Socket | undefined
-    onQuestion = (socket) => {
-      waiting = socket
+    let pendingSocket: Socket | undefined
+    onProbe = (socket) => {
+      pendingSocket = socket
     }
 
-    const since = performance.now()
+    const startMs = performance.now()
     await start(400, others.environment)
-    await says(/etcd did not answer for [0-9.]+ s\n/)
-    expect(performance.now() - since).toBeGreaterThanOrEqual(400)
-    await expect.poll(() => asked).toBe(1)
+    await waitForOutput(/etcd did not answer for [0-9.]+ s\n/)
+    expect(performance.now() - startMs).toBeGreaterThanOrEqual(400)
+    await expect.poll(() => probeCount).toBe(1)
 
-    onQuestion = answers
-    waiting?.write(answer('200 OK', 'ok'))
-    await says('accepting connections again: etcd answers\n')
+    onProbe = respondOk
+    pendingSocket?.write(renderResponse('200 OK', 'ok'))
+    await waitForOutput('accepting connections again: etcd answers\n')
   })
 
   describe('with a member that is slow', () => {
     let busy: ChildProcess
     let others: Awaited<ReturnType<typeof otherControlPlanes>>
     beforeEach(async () => {
-      // A busy program with the same name simulates it, because the listener is part of this test.
+      // A busy process with the same name simulates it, because the listener is part of this test.
       await copyFile('/usr/bin/perl', join(dir, 'etcd'))
       busy = spawn(join(dir, 'etcd'), ['-e', '1 while 1'], { stdio: 'ignore' })
       others = await otherControlPlanes()
-      onQuestion = isSilent
+      onProbe = neverRespond
     })
 
     afterEach(() => {
@@ -279,41 +283,41 @@ describe('the health gate of an API server', () => {
       others.close()
     })
 
-    const asksOthers = (rounds: number): Promise<void> => {
-      const until = others.asked + 2 * rounds
-      return vi.waitFor(() => expect(others.asked).toBeGreaterThanOrEqual(until), {
+    const waitForPeerProbes = (rounds: number): Promise<void> => {
+      const targetCount = others.requestCount + 2 * rounds
+      return vi.waitFor(() => expect(others.requestCount).toBeGreaterThanOrEqual(targetCount), {
         timeout: 30_000,
       })
     }
 
     it('waits longer, and rejects connections only while the other API servers are ready', async () => {
       await start(200, others.environment)
-      await says(/rejecting connections to the API server: etcd did not answer for .* s\n/)
+      await waitForOutput(/rejecting connections to the API server: etcd did not answer for .* s\n/)
       expect(Number(/for (.*) s/.exec(output)?.[1])).toBeGreaterThanOrEqual(1)
 
       others.statuses = [500, 500]
-      await says(
+      await waitForOutput(
         'accepting connections again: etcd is slow, but the other API servers are not ready either\n',
       )
       await vi.waitFor(() => expect(isRejecting()).toBe(false), { timeout: 30_000 })
     })
 
     it.each([[[500, 500]], [[200, 500]]])(
-      'keeps accepting connections while the others answer %j',
+      'keeps accepting connections while the others respond with %j',
       async (statuses) => {
         others.statuses = statuses
         await start(200, others.environment)
-        await asksOthers(3)
-        expect([count(rejecting), output]).toEqual([0, ''])
+        await waitForPeerProbes(3)
+        expect([count(rejectMarker), output]).toEqual([0, ''])
       },
     )
   })
 
   it('rejects connections when the member cannot read its store', async () => {
     await start()
-    onQuestion = (socket) => void socket.write(answer('503 Service Unavailable', 'not ok'))
-    await says('rejecting connections to the API server: etcd answers with status 503\n')
-    onQuestion = answers
-    await says('accepting connections again: etcd answers\n')
+    onProbe = (socket) => void socket.write(renderResponse('503 Service Unavailable', 'not ok'))
+    await waitForOutput('rejecting connections to the API server: etcd answers with status 503\n')
+    onProbe = respondOk
+    await waitForOutput('accepting connections again: etcd answers\n')
   })
 })

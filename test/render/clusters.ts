@@ -11,34 +11,34 @@ const machine = (name: string, address: string, zone: string, ...roles: Role[]):
   roles,
 })
 
-export const base = (machines: MachineSpec[], rest: Partial<Cluster> = {}): Cluster => ({
+export const base = (machines: MachineSpec[], overrides: Partial<Cluster> = {}): Cluster => ({
   ...structuredClone(demo),
   machines,
-  ...rest,
+  ...overrides,
 })
 
 /**
  * Three control planes with etcd, two balancers, two workers, three zones: what `up` builds without
  * a file.
  */
-export const stacked = (rest: Partial<Cluster> = {}): Cluster => ({
+export const stacked = (overrides: Partial<Cluster> = {}): Cluster => ({
   ...structuredClone(demo),
-  ...rest,
+  ...overrides,
 })
 
 /**
  * The smallest cluster with redundancy: every machine has all roles, and the proxy shares its
  * machine with an API server.
  */
-export const colocated = (rest: Partial<Cluster> = {}): Cluster =>
+export const colocated = (overrides: Partial<Cluster> = {}): Cluster =>
   base(
     [1, 2, 3].map((n) =>
       machine(`m-${n}`, `10.99.0.2${n}`, 'abc'.charAt(n - 1), 'control-plane', 'etcd', 'balancer'),
     ),
-    rest,
+    overrides,
   )
 
-export const externalEtcd = (rest: Partial<Cluster> = {}): Cluster =>
+export const externalEtcd = (overrides: Partial<Cluster> = {}): Cluster =>
   base(
     [
       machine('lb-1', '10.99.0.11', 'a', 'balancer'),
@@ -50,7 +50,7 @@ export const externalEtcd = (rest: Partial<Cluster> = {}): Cluster =>
       machine('cp-2', '10.99.0.22', 'b', 'control-plane'),
       machine('w-1', '10.99.0.31', 'c', 'worker'),
     ],
-    rest,
+    overrides,
   )
 
 /** Fixed timings, so that golden files change only with the renderers. */
@@ -84,9 +84,9 @@ export const fast: Timing = {
 }
 
 export const named = (cluster: Cluster, name: string): MachineSpec => {
-  const found = cluster.machines.find((machine) => machine.name === name)
-  if (!found) throw new Error(`no machine ${name}`)
-  return found
+  const match = cluster.machines.find((machine) => machine.name === name)
+  if (!match) throw new Error(`no machine ${name}`)
+  return match
 }
 
 /** Pod subnets for tests. config/ calculates the real ones. */

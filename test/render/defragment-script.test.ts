@@ -26,7 +26,7 @@ const prepare = () => {
     guestFile('services/defragment.sh').replace('/run/quorate/operator', join(dir, 'lock')),
   )
 
-  const run = async (more: Record<string, string> = {}): Promise<string> => {
+  const run = async (overrides: Record<string, string> = {}): Promise<string> => {
     const settings = {
       MEMBER: '1',
       ETCD: '1 2',
@@ -34,7 +34,7 @@ const prepare = () => {
       FREE_BYTES: '100',
       FREE_PERCENT: '45',
       RESERVE_BYTES: '0',
-      ...more,
+      ...overrides,
     }
 
     const env = [
@@ -48,14 +48,14 @@ const prepare = () => {
   return { run, lock: join(dir, 'lock') }
 }
 
-it('interrupts no member of etcd while an operator changes the cluster', async () => {
+it('interrupts no etcd member while an operator changes the cluster', async () => {
   const { run, lock } = prepare()
   expect(await run()).toBe('defragmented 1\n')
 
   writeFileSync(lock, '')
   expect(await run()).toBe('an operator changes the cluster, so the member is not interrupted\n')
 
-  // Its owner has died.
+  // The holder of the lock has died.
   utimesSync(lock, 0, 0)
   expect(await run()).toBe('defragmented 1\n')
 })

@@ -8,18 +8,20 @@ import { fast, named, stacked } from './clusters.js'
 const previous: BalancedApiAddress = { address: '10.99.0.10', port: 6443, virtualRouterId: 77 }
 const next: BalancedApiAddress = { address: '10.99.0.9', port: 6443, virtualRouterId: 78 }
 
-const at = (
+const withEndpoint = (
   { virtualRouterId, ...endpoint }: BalancedApiAddress,
   ...also: BalancedApiAddress[]
 ): Cluster =>
   stacked({ endpoint: { ...endpoint, ...(also.length > 0 ? { also } : {}) }, virtualRouterId })
 
-const [before, ...steps] = [at(previous), at(previous, next), at(next, previous), at(next)] as [
-  Cluster,
-  ...Cluster[],
-]
+const [before, ...steps] = [
+  withEndpoint(previous),
+  withEndpoint(previous, next),
+  withEndpoint(next, previous),
+  withEndpoint(next),
+] as [Cluster, ...Cluster[]]
 
-const instancesOf = (cluster: Cluster): string[] =>
+const listVrrpInstances = (cluster: Cluster): string[] =>
   renderKeepalived(cluster, named(cluster, 'lb-1'), fast, 'eth0')
     .split('vrrp_instance ')
     .slice(1)
@@ -31,12 +33,17 @@ const instancesOf = (cluster: Cluster): string[] =>
 
 describe('the move to another endpoint', () => {
   it('never changes the VRRP instance of an address, so that exactly one balancer has it', () => {
-    const [one, two] = [
+    const [oldInstance, newInstance] = [
       'api-10.99.0.10 virtual_router_id 77 10.99.0.10/32',
       'api-10.99.0.9 virtual_router_id 78 10.99.0.9/32',
     ]
 
-    expect([before, ...steps].map(instancesOf)).toEqual([[one], [one, two], [one, two], [two]])
+    expect([before, ...steps].map(listVrrpInstances)).toEqual([
+      [oldInstance],
+      [oldInstance, newInstance],
+      [oldInstance, newInstance],
+      [newInstance],
+    ])
   })
 
   it('lets load balancers listen on both addresses', () => {
@@ -51,8 +58,8 @@ describe('the move to another endpoint', () => {
   })
 
   it('restarts no control plane', () => {
-    const configs = [before, ...steps].map((one) =>
-      renderKubeadmConfig(one, named(one, 'cp-1'), fast, { lab: true }),
+    const configs = [before, ...steps].map((cluster) =>
+      renderKubeadmConfig(cluster, named(cluster, 'cp-1'), fast, { lab: true }),
     )
     expect(new Set(configs).size).toBe(4)
     expect(new Set(configs.map(withoutEndpoint)).size).toBe(1)

@@ -14,27 +14,27 @@ const connections = `0 0 127.0.0.1:4001 127.0.0.4:2379 users:(("kube-apiserver",
 
 /**
  * Runs the checks with the real perl and openssl, against three simulated members. nft and ss only
- * record what they are told.
+ * record their input.
  */
-const start = async (...states: (number | 'silent')[]) => {
+const start = async (...states: (number | 'unresponsive')[]) => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-checks-'))
   const tls = await apiServerTls()
-  const asked = states.map(() => 0)
-  const waiting = new Set<() => void>()
+  const probeCounts = states.map(() => 0)
+  const pendingResponses = new Set<() => void>()
 
   const servers = states.map((_, i) =>
     createServer(tls, (_request, response) => {
-      asked[i]++
+      probeCounts[i]++
 
-      const answer = () => {
-        if (states[i] === 'silent') return
-        waiting.delete(answer)
+      const respond = () => {
+        if (states[i] === 'unresponsive') return
+        pendingResponses.delete(respond)
         response.statusCode = states[i]
         response.end('{}')
       }
 
-      waiting.add(answer)
-      answer()
+      pendingResponses.add(respond)
+      respond()
     }),
   )
 
@@ -66,64 +66,64 @@ const start = async (...states: (number | 'silent')[]) => {
     STEADY: 1,
   }
 
-  const program = spawn('perl', [join(dir, 'checks')], {
+  const child = spawn('perl', [join(dir, 'checks')], {
     env: { ...settings, PATH: `${dir}:${process.env.PATH}` },
     detached: true,
   })
   let output = ''
 
-  program.stderr.on('data', (data) => {
+  child.stderr.on('data', (data) => {
     output += data
   })
 
   onTestFinished(async () => {
-    process.kill(-program.pid, 'SIGKILL')
-    await once(program, 'close')
+    process.kill(-child.pid, 'SIGKILL')
+    await once(child, 'close')
     for (const server of servers) server.close().closeAllConnections()
     rmSync(dir, { recursive: true })
   })
 
   return {
     port,
-    said: () => output,
-    told: (name: string) => readFileSync(join(dir, name), 'utf8'),
+    getOutput: () => output,
+    readRecord: (name: string) => readFileSync(join(dir, name), 'utf8'),
     set: (i: number, state: number) => {
       states[i] = state
-      for (const response of waiting) response()
+      for (const respond of pendingResponses) respond()
     },
     /** Lasts twice as long as the timeout. */
-    looksLong: () =>
-      expect.poll(() => asked[0], { timeout: 60_000 }).toBeGreaterThan(asked[0] + 80),
+    waitForManyProbes: () =>
+      expect.poll(() => probeCounts[0], { timeout: 60_000 }).toBeGreaterThan(probeCounts[0] + 80),
   }
 }
 
 describe('the checks of separate etcd members', () => {
-  it.each(['silent', 503] as const)(
-    'keep the API server alone away from a member that is %s, until it serves',
+  it.each(['unresponsive', 503] as const)(
+    'block only the API server from a member that is %s, until it serves',
     async (state) => {
-      const { port, said, told, set } = await start(200, 200, state)
-      await expect.poll(said).toContain('left out: 127.0.0.4\n')
-      expect(told('rules')).toContain('elements = { 127.0.0.4 timeout 3s }')
-      expect(told('closed')).toContain(
+      const { port, getOutput, readRecord, set } = await start(200, 200, state)
+      await expect.poll(getOutput).toContain('left out: 127.0.0.4\n')
+      expect(readRecord('rules')).toContain('elements = { 127.0.0.4 timeout 3s }')
+      expect(readRecord('closed')).toContain(
         `-HtnK state established dst 127.0.0.4 dport = :${port} sport != :4002\n`,
       )
 
       set(2, 200)
-      await expect.poll(said).toMatch(/no member is left out\n$/)
-      expect(told('rules').split('delete table').at(-1)).not.toContain('elements')
+      await expect.poll(getOutput).toMatch(/no member is left out\n$/)
+      expect(readRecord('rules').split('delete table').at(-1)).not.toContain('elements')
     },
   )
 
-  it('leave nobody out unless a majority serves', async () => {
-    const { said, told, looksLong } = await start(200, 503, 'silent')
-    await looksLong()
-    expect([said(), told('rules'), told('closed')]).toEqual(['', '', ''])
+  it('exclude no member unless a majority serves', async () => {
+    const { getOutput, readRecord, waitForManyProbes } = await start(200, 503, 'unresponsive')
+    await waitForManyProbes()
+    expect([getOutput(), readRecord('rules'), readRecord('closed')]).toEqual(['', '', ''])
   })
 
-  it('take a member back when the majority is gone', async () => {
-    const { said, set } = await start(200, 200, 503)
-    await expect.poll(said).toContain('left out: 127.0.0.4\n')
+  it('readmit a member when the majority is gone', async () => {
+    const { getOutput, set } = await start(200, 200, 503)
+    await expect.poll(getOutput).toContain('left out: 127.0.0.4\n')
     set(1, 503)
-    await expect.poll(said).toMatch(/no member is left out\n$/)
+    await expect.poll(getOutput).toMatch(/no member is left out\n$/)
   })
 })

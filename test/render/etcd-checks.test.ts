@@ -4,12 +4,12 @@ import { externalEtcd, stacked } from './clusters.js'
 
 describe('the checks of separate etcd members', () => {
   it('run only on control planes with separate members', () => {
-    const on = (cluster) =>
+    const listCheckedRoles = (cluster) =>
       cluster.machines
         .filter((machine) => needsEtcdChecks(cluster, machine))
         .map(({ roles }) => roles)
 
-    expect(new Set(on(externalEtcd()).flat())).toEqual(new Set(['control-plane']))
-    expect(on(stacked())).toEqual([])
+    expect(new Set(listCheckedRoles(externalEtcd()).flat())).toEqual(new Set(['control-plane']))
+    expect(listCheckedRoles(stacked())).toEqual([])
   })
 })

@@ -15,10 +15,10 @@ describe('flags of the user', () => {
     const text = renderKubeadmConfig(cluster, named(cluster, 'cp-1'), fast, { lab: true })
     const configuration = parseAllDocuments(text)
       .map((document) => document.toJS())
-      .find((one) => one.kind === 'ClusterConfiguration')
+      .find((document) => document.kind === 'ClusterConfiguration')
 
-    const values = (part: string, name: string): string[] =>
-      configuration[part].extraArgs
+    const values = (component: string, name: string): string[] =>
+      configuration[component].extraArgs
         .filter((arg: { name: string }) => arg.name === name)
         .map((arg: { value: string }) => arg.value)
 

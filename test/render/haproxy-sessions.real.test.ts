@@ -13,23 +13,23 @@ import { haproxyConfig, haproxySessionsPath } from '../../src/render/haproxy.js'
 import { fast, stacked } from './clusters.js'
 import { apiServerTls, listenOnAll } from './other-control-planes.js'
 
-const patience = { timeout: 60_000 }
+const waitOptions = { timeout: 60_000 }
 
 /** The real haproxy with one session to each of three servers. */
 const withSessions = async (backendCheck = {}) => {
   const dir = await mkdtemp(join(tmpdir(), 'quorate-haproxy-'))
   const tls = await apiServerTls()
-  const planes = controlPlanes(stacked())
-  const ready = planes.map(() => true)
+  const machines = controlPlanes(stacked())
+  const ready = machines.map(() => true)
 
-  /** Whether a server answers the checks that it fails. */
-  const answers = planes.map(() => true)
+  /** Whether a server responds to the checks that it fails. */
+  const responds = machines.map(() => true)
   let failedChecks = 0
-  const servers = planes.map((_, i) =>
+  const servers = machines.map((_, i) =>
     createServer({ ...tls, keepAliveTimeout: 0 }, ({ url }, response) => {
       if (url !== '/readyz') return void response.end(`server ${i}`)
       if (!ready[i]) failedChecks++
-      if (ready[i] || answers[i]) response.writeHead(ready[i] ? 200 : 500).end()
+      if (ready[i] || responds[i]) response.writeHead(ready[i] ? 200 : 500).end()
     }),
   )
 
@@ -39,7 +39,7 @@ const withSessions = async (backendCheck = {}) => {
     backendCheck: { ...fast.backendCheck, timeoutMs: 10_000, ...backendCheck },
   }
 
-  const config = planes
+  const config = machines
     .reduce(
       (text, { address }, i) => text.replaceAll(`${address}:6443`, `127.0.0.${i + 2}:${port}`),
       haproxyConfig(stacked(), timing, { address: '127.0.0.1', port }),
@@ -76,7 +76,7 @@ const withSessions = async (backendCheck = {}) => {
 
   // On a busy computer, a server can miss its first checks.
   const sessions = new Map<string, TLSSocket>()
-  await vi.waitFor(async () => expect(sessions.set(...(await open())).size).toBe(3), patience)
+  await vi.waitFor(async () => expect(sessions.set(...(await open())).size).toBe(3), waitOptions)
   const alive = () =>
     [...sessions].flatMap(([name, socket]) => (socket.destroyed ? [] : [name])).sort()
 
@@ -84,14 +84,15 @@ const withSessions = async (backendCheck = {}) => {
 
   const forTwiceTheLimit = async () => {
     const { cutMs, downIntervalMs } = timing.backendCheck
-    const until = failedChecks + (2 * ready.filter((one) => !one).length * cutMs) / downIntervalMs
-    await vi.waitFor(() => expect(failedChecks).toBeGreaterThan(until), patience)
+    const targetCount =
+      failedChecks + (2 * ready.filter((isReady) => !isReady).length * cutMs) / downIntervalMs
+    await vi.waitFor(() => expect(failedChecks).toBeGreaterThan(targetCount), waitOptions)
   }
 
   return {
     servers,
     ready,
-    answers,
+    responds,
     open,
     alive,
     forTwiceTheLimit,
@@ -111,34 +112,34 @@ it('closes the sessions of a slow API server only if most others are ready', asy
   expect(alive()).toEqual(['server 0', 'server 1', 'server 2'])
 
   ready[2] = true
-  await vi.waitFor(() => expect(alive()).toEqual(['server 1', 'server 2']), patience)
+  await vi.waitFor(() => expect(alive()).toEqual(['server 1', 'server 2']), waitOptions)
 })
 
 it('keeps the sessions of a server that passes a check now and then', async () => {
-  const { servers, ready, answers, alive, failedChecks } = await withSessions({ timeoutMs: 800 })
+  const { servers, ready, responds, alive, failedChecks } = await withSessions({ timeoutMs: 800 })
 
   const passEveryThird = ({ url }) => {
     if (url === '/readyz') ready[0] = !ready[0] && failedChecks() % 2 === 0
   }
 
-  answers[0] = false
+  responds[0] = false
   servers[0].on('request', passEveryThird)
-  await vi.waitFor(() => expect(failedChecks()).toBeGreaterThan(8), patience)
+  await vi.waitFor(() => expect(failedChecks()).toBeGreaterThan(8), waitOptions)
   expect(alive()).toEqual(['server 0', 'server 1', 'server 2'])
 
   servers[0].off('request', passEveryThird)
   ready[0] = false
-  await vi.waitFor(() => expect(alive()).toEqual(['server 1', 'server 2']), patience)
+  await vi.waitFor(() => expect(alive()).toEqual(['server 1', 'server 2']), waitOptions)
 })
 
 it('closes the sessions of a server that rejects connections, unless it has announced its shutdown', async () => {
   const { servers, ready, alive, failedChecks } = await withSessions({ cutMs: 600_000 })
   const closePort = (i: number) => Server.prototype.close.call(servers[i])
   ready[0] = false
-  await vi.waitFor(() => expect(failedChecks()).toBeGreaterThan(4), patience)
+  await vi.waitFor(() => expect(failedChecks()).toBeGreaterThan(4), waitOptions)
   closePort(0)
   closePort(1)
-  await vi.waitFor(() => expect(alive()).not.toContain('server 1'), patience)
+  await vi.waitFor(() => expect(alive()).not.toContain('server 1'), waitOptions)
 
   expect(alive()).toEqual(['server 0', 'server 2'])
 })

@@ -12,9 +12,9 @@ import { base, colocated, fast, named, podCidrOf } from './clusters.js'
 
 const host = colocated({ name: 'host' })
 
-const machine = (name: string, last: number, role: 'etcd' | 'worker') => ({
+const machine = (name: string, lastOctet: number, role: 'etcd' | 'worker') => ({
   name,
-  address: `10.99.0.${last}`,
+  address: `10.99.0.${lastOctet}`,
   roles: [role],
 })
 
@@ -45,7 +45,7 @@ const secrets: HostedSecrets = {
   'kube-scheduler': { 'scheduler.conf': 'a secret of the scheduler' },
 }
 
-const objectsOf = (cluster: Cluster, files = secrets) => {
+const renderObjects = (cluster: Cluster, files = secrets) => {
   if (!cluster.hosted) throw new Error('not hosted')
   return hostedObjects(cluster, cluster.hosted, fast, files)
 }
@@ -53,14 +53,14 @@ const objectsOf = (cluster: Cluster, files = secrets) => {
 describe('the objects of a hosted control plane', () => {
   it('match the golden file', async () => {
     await expect(
-      objectsOf(guest())
+      renderObjects(guest())
         .map((object) => stringify(object, { lineWidth: 0 }))
         .join('---\n'),
     ).toMatchFileSnapshot('golden/hosted-objects.golden')
   })
 
   it('contain keys only in Secrets', () => {
-    const text = JSON.stringify(objectsOf(guest()).filter((object) => object.kind !== 'Secret'))
+    const text = JSON.stringify(renderObjects(guest()).filter((object) => object.kind !== 'Secret'))
     for (const file of Object.values(secrets).flatMap((files) => Object.values(files))) {
       expect(text).not.toContain(file)
       expect(text).not.toContain(Buffer.from(file).toString('base64'))
@@ -68,38 +68,39 @@ describe('the objects of a hosted control plane', () => {
   })
 
   it('restart only the pods of the component whose keys changed', () => {
-    const changed = objectsOf(guest(), {
+    const objects = renderObjects(guest(), {
       ...secrets,
       'kube-scheduler': { 'scheduler.conf': 'another' },
     })
 
     const before = new Map(
-      objectsOf(guest()).map((object) => [
+      renderObjects(guest()).map((object) => [
         `${object.kind} ${object.metadata.name}`,
         object.metadata.annotations?.[hostedDigest],
       ]),
     )
 
-    const differ = changed.filter(
-      (one) =>
-        before.get(`${one.kind} ${one.metadata.name}`) !== one.metadata.annotations?.[hostedDigest],
+    const changedObjects = objects.filter(
+      (object) =>
+        before.get(`${object.kind} ${object.metadata.name}`) !==
+        object.metadata.annotations?.[hostedDigest],
     )
 
-    expect(differ.map((one) => `${one.kind} ${one.metadata.name}`)).toEqual([
+    expect(changedObjects.map((object) => `${object.kind} ${object.metadata.name}`)).toEqual([
       'Secret kube-scheduler',
       'Deployment kube-scheduler',
     ])
   })
 
   it('have at most as many pods as the host cluster has nodes', () => {
-    const replicas = objectsOf(guest(undefined, 7)).flatMap((object) =>
+    const replicas = renderObjects(guest(undefined, 7)).flatMap((object) =>
       object.kind === 'Deployment' ? [(object.spec as { replicas: number }).replicas] : [],
     )
     expect(replicas).toEqual([3, 3, 3])
   })
 
   it('request one address from the pool of the host cluster', () => {
-    const service = objectsOf(guest({ type: 'LoadBalancer', address: '10.99.0.200' })).find(
+    const service = renderObjects(guest({ type: 'LoadBalancer', address: '10.99.0.200' })).find(
       (object) => object.kind === 'Service',
     )
     expect(service?.metadata.annotations?.['metallb.io/loadBalancerIPs']).toBe('10.99.0.200')
@@ -156,8 +157,8 @@ describe('the addresses of a hosted control plane', () => {
 
     expect(needsGuestRoutes(cluster, cluster.hosted)).toBe(true)
 
-    const away = { ...host, network: { ...host.network, machineSubnet: '10.98.0.0/24' } }
-    expect(needsGuestRoutes(cluster, { ...cluster.hosted, host: away })).toBe(false)
+    const remoteHost = { ...host, network: { ...host.network, machineSubnet: '10.98.0.0/24' } }
+    expect(needsGuestRoutes(cluster, { ...cluster.hosted, host: remoteHost })).toBe(false)
     await expect(
       guestRouteFiles(cluster)
         .map((file) => `# ${file.path}\n${String(file.content)}`)

@@ -19,7 +19,7 @@ const block = '# quorate begin prod\n10.0.0.1 cp-1\n# quorate end prod\n'
 
 describe.runIf(mayMount())('/etc/hosts on a machine', () => {
   let dir = ''
-  const at = (path: string): string => join(dir, path)
+  const tempPath = (path: string): string => join(dir, path)
 
   /** Runs the network script with scratch directories for /etc and /run, after `first`. */
   const run = (first = '') => {
@@ -34,14 +34,15 @@ PATH=/run:$PATH CLUSTER=prod ADDRESS=10.0.0.1 sh /dev/fd/3`
 
   beforeEach(() => {
     dir = mkdtempSync(join(tmpdir(), 'quorate-hosts-file-'))
-    for (const directory of ['run', 'etc/quorate']) mkdirSync(at(directory), { recursive: true })
+    for (const directory of ['run', 'etc/quorate'])
+      mkdirSync(tempPath(directory), { recursive: true })
     execFileSync('sh', ['-c', `cp -a /etc/alternatives /etc/ld.so.* ${dir}/etc/`])
     for (const name of ['sysctl', 'ip', 'nft', 'modprobe']) {
-      writeFileSync(at(`run/${name}`), '#!/bin/sh\n', { mode: 0o755 })
+      writeFileSync(tempPath(`run/${name}`), '#!/bin/sh\n', { mode: 0o755 })
     }
-    writeFileSync(at('network'), guestFile('services/network.sh'))
-    writeFileSync(at('etc/quorate/hosts'), block)
-    writeFileSync(at('etc/hosts'), '127.0.0.1 localhost\n')
+    writeFileSync(tempPath('network'), guestFile('services/network.sh'))
+    writeFileSync(tempPath('etc/quorate/hosts'), block)
+    writeFileSync(tempPath('etc/hosts'), '127.0.0.1 localhost\n')
   })
 
   afterEach(() => rmSync(dir, { recursive: true, force: true }))
@@ -52,24 +53,24 @@ PATH=/run:$PATH CLUSTER=prod ADDRESS=10.0.0.1 sh /dev/fd/3`
     expect(status).toBe(0)
   })
 
-  it('stays a link, and keeps a last line without an end', () => {
-    writeFileSync(at('etc/hosts'), '10.0.0.9 git')
-    renameSync(at('etc/hosts'), at('etc/hosts.managed'))
-    symlinkSync('hosts.managed', at('etc/hosts'))
+  it('stays a link, and keeps a last line without a newline', () => {
+    writeFileSync(tempPath('etc/hosts'), '10.0.0.9 git')
+    renameSync(tempPath('etc/hosts'), tempPath('etc/hosts.managed'))
+    symlinkSync('hosts.managed', tempPath('etc/hosts'))
     run()
 
-    expect(lstatSync(at('etc/hosts')).isSymbolicLink()).toBe(true)
-    expect(readFileSync(at('etc/hosts'), 'utf8')).toBe(`10.0.0.9 git\n${block}`)
+    expect(lstatSync(tempPath('etc/hosts')).isSymbolicLink()).toBe(true)
+    expect(readFileSync(tempPath('etc/hosts'), 'utf8')).toBe(`10.0.0.9 git\n${block}`)
   })
 
   it('is written only if the machines differ', () => {
-    const owners = '10.0.0.9 git\n'
-    writeFileSync(at('etc/hosts'), block + owners)
+    const userLines = '10.0.0.9 git\n'
+    writeFileSync(tempPath('etc/hosts'), block + userLines)
     run()
-    expect(readFileSync(at('etc/hosts'), 'utf8')).toBe(block + owners)
+    expect(readFileSync(tempPath('etc/hosts'), 'utf8')).toBe(block + userLines)
 
-    writeFileSync(at('etc/hosts'), block.replace('cp-1', 'old') + owners)
+    writeFileSync(tempPath('etc/hosts'), block.replace('cp-1', 'old') + userLines)
     run()
-    expect(readFileSync(at('etc/hosts'), 'utf8')).toBe(owners + block)
+    expect(readFileSync(tempPath('etc/hosts'), 'utf8')).toBe(userLines + block)
   })
 })

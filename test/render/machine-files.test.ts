@@ -8,7 +8,7 @@ const options = { lab: true, iface: 'host0' }
 const paths = (cluster: Cluster, name: string, timing = fast): string[] =>
   machineFiles(cluster, named(cluster, name), timing, options).map((file) => file.path)
 
-const everywhere = [
+const common = [
   '/etc/quorate/hosts',
   '/etc/quorate/network',
   '/etc/sysctl.d/90-quorate.conf',
@@ -88,23 +88,23 @@ const sorted = (...lists: string[][]): string[] => lists.flat().sort()
 
 describe('files of a machine', () => {
   it('depend on its roles', () => {
-    expect(paths(stacked(), 'lb-1')).toEqual(sorted(everywhere, proxy, virtualIp))
+    expect(paths(stacked(), 'lb-1')).toEqual(sorted(common, proxy, virtualIp))
     expect(paths(stacked(), 'cp-1')).toEqual(
-      sorted(everywhere, node, kubeadm, defragment, etcdPatch, etcdGate, apiGate),
+      sorted(common, node, kubeadm, defragment, etcdPatch, etcdGate, apiGate),
     )
-    expect(paths(stacked(), 'w-1')).toEqual(sorted(everywhere, node, kubelet))
+    expect(paths(stacked(), 'w-1')).toEqual(sorted(common, node, kubelet))
     expect(paths(colocated(), 'm-1')).toEqual(
-      sorted(everywhere, node, kubeadm, defragment, etcdPatch, etcdGate, apiGate, proxy, virtualIp),
+      sorted(common, node, kubeadm, defragment, etcdPatch, etcdGate, apiGate, proxy, virtualIp),
     )
     expect(paths(externalEtcd(), 'etcd-1')).toEqual(
-      sorted(everywhere, etcdGate, defragment, [
+      sorted(common, etcdGate, defragment, [
         '/etc/etcd/etcd.yaml',
         '/etc/systemd/system/etcd.service',
       ]),
     )
   })
 
-  it("include quorate's settings of containerd on a host, but not the file that belongs to its owner", () => {
+  it("include quorate's containerd settings on a host, but not the user's config file", () => {
     const onHost = machineFiles(stacked(), named(stacked(), 'w-1'), fast, {
       ...options,
       isHost: true,
@@ -116,7 +116,7 @@ describe('files of a machine', () => {
   })
 
   it('start a member after its health gate if there are several members', () => {
-    const unitOf = (cluster: Cluster): string =>
+    const renderEtcdUnit = (cluster: Cluster): string =>
       String(
         machineFiles(cluster, named(cluster, 'etcd-1'), fast, options).find((file) =>
           file.path.endsWith('/etcd.service'),
@@ -124,24 +124,22 @@ describe('files of a machine', () => {
       )
 
     const cluster = externalEtcd()
-    expect(unitOf(cluster)).toMatch(/^Wants=.* quorate-etcd-gate\.service /m)
-    expect(unitOf(cluster)).toMatch(/^After=.* quorate-etcd-gate\.service$/m)
+    expect(renderEtcdUnit(cluster)).toMatch(/^Wants=.* quorate-etcd-gate\.service /m)
+    expect(renderEtcdUnit(cluster)).toMatch(/^After=.* quorate-etcd-gate\.service$/m)
 
-    const alone = {
+    const singleMember = {
       ...cluster,
       machines: cluster.machines.filter((machine) => !/^etcd-[2-9]/.test(machine.name)),
     }
 
-    expect(unitOf(alone)).not.toContain('gate')
+    expect(renderEtcdUnit(singleMember)).not.toContain('gate')
   })
 
   it('depend on the kind of balancer', () => {
     expect(paths(stacked({ balancer: 'node-local' }), 'w-1')).toEqual(
-      sorted(everywhere, node, kubelet, proxy),
+      sorted(common, node, kubelet, proxy),
     )
-    expect(paths(stacked({ balancer: 'external' }), 'w-1')).toEqual(
-      sorted(everywhere, node, kubelet),
-    )
+    expect(paths(stacked({ balancer: 'external' }), 'w-1')).toEqual(sorted(common, node, kubelet))
 
     const nginx = paths(stacked({ balancer: 'nginx-keepalived' }), 'lb-1')
     expect(nginx).toContain('/etc/nginx/nginx.conf')

@@ -12,17 +12,17 @@ import { haproxyMetricsSocket, renderHaproxy } from '../../src/render/haproxy.js
 import { fast, named, stacked } from './clusters.js'
 import { apiServerTls } from './other-control-planes.js'
 
-const patience = { timeout: 60_000 }
+const waitOptions = { timeout: 60_000 }
 
-const directory = (): string => {
+const newDirectory = (): string => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-metrics-'))
   onTestFinished(() => rmSync(dir, { recursive: true }))
   return dir
 }
 
 /** In its own process group, because the server forks. */
-const start = (program: string, args: string[], env: Record<string, string> = {}) => {
-  const child = spawn(program, args, {
+const start = (command: string, args: string[], env: Record<string, string> = {}) => {
+  const child = spawn(command, args, {
     env: { PATH: process.env.PATH, ...env },
     detached: true,
     stdio: ['ignore', 'ignore', 'pipe'],
@@ -34,7 +34,7 @@ const start = (program: string, args: string[], env: Record<string, string> = {}
   return child
 }
 
-const occupy = async () => {
+const occupyPort = async () => {
   const server = createServer().listen(0, '127.0.0.1')
   await once(server, 'listening')
   return { server, port: String((server.address() as AddressInfo).port) }
@@ -44,18 +44,18 @@ const serve = (env: Record<string, string>) =>
   start('perl', [packageFile('guest/services/metrics-serve.pl')], { ADDRESS: '127.0.0.1', ...env })
 
 /** Starts the server on a free port, and returns its URL. */
-const serving = async (variable: string, env: Record<string, string>): Promise<string> => {
-  const { server, port } = await occupy()
+const startServer = async (variable: string, env: Record<string, string>): Promise<string> => {
+  const { server, port } = await occupyPort()
   await once(server.close(), 'close')
   expect(await once(serve({ ...env, [variable]: port }), 'exit')).toEqual([0, null])
   return `http://127.0.0.1:${port}`
 }
 
-const statusOf = async (url: string, init?: RequestInit): Promise<number> =>
+const fetchStatus = async (url: string, init?: RequestInit): Promise<number> =>
   (await fetch(url, init)).status
 
 it('serves the metrics of haproxy to everybody, and its page only with the password', async () => {
-  const dir = directory()
+  const dir = newDirectory()
   writeFileSync(join(dir, 'password'), 'pä ss:$word\n')
 
   const cluster = stacked({
@@ -73,12 +73,12 @@ it('serves the metrics of haproxy to everybody, and its page only with the passw
   const login = metricsFiles(cluster, machine).flatMap(
     ({ filled }) => filled?.content().trim().split('\n') ?? [],
   )
-  const url = await serving('HAPROXY_PORT', {
+  const url = await startServer('HAPROXY_PORT', {
     HAPROXY,
     ...Object.fromEntries(login.map((line) => line.split('='))),
   })
 
-  expect(await statusOf(`${url}/metrics`)).toBe(503)
+  expect(await fetchStatus(`${url}/metrics`)).toBe(503)
 
   start('/usr/sbin/haproxy', ['-db', '-n', '100', '-f', join(dir, 'haproxy.cfg')])
   await vi.waitFor(
@@ -86,41 +86,43 @@ it('serves the metrics of haproxy to everybody, and its page only with the passw
       expect(await (await fetch(`${url}/metrics`)).text()).toContain(
         'haproxy_process_uptime_seconds',
       ),
-    patience,
+    waitOptions,
   )
 
-  const as = (credentials: string) => ({
+  const basicAuth = (credentials: string) => ({
     headers: { authorization: `Basic ${Buffer.from(credentials).toString('base64')}` },
   })
 
-  expect(await (await fetch(`${url}/stats`, as('stats:pä ss:$word'))).text()).toContain(
+  expect(await (await fetch(`${url}/stats`, basicAuth('stats:pä ss:$word'))).text()).toContain(
     'Statistics Report',
   )
   for (const path of ['/stats', '/stats;csv', '/stats?x']) {
-    expect(await statusOf(url + path)).toBe(401)
+    expect(await fetchStatus(url + path)).toBe(401)
   }
-  expect(await statusOf(`${url}/stats`, as('stats:wrong'))).toBe(401)
-  expect(await statusOf(`${url}/stats/`)).toBe(404)
-  expect(await statusOf(`${url}/stats`, { ...as('stats:pä ss:$word'), method: 'POST' })).toBe(405)
+  expect(await fetchStatus(`${url}/stats`, basicAuth('stats:wrong'))).toBe(401)
+  expect(await fetchStatus(`${url}/stats/`)).toBe(404)
+  expect(
+    await fetchStatus(`${url}/stats`, { ...basicAuth('stats:pä ss:$word'), method: 'POST' }),
+  ).toBe(405)
 })
 
-it('answers beside a silent client and then ends it, and serves no old values', async () => {
-  const METRICS = join(directory(), 'machine.prom')
-  const url = await serving('MACHINE_PORT', { METRICS })
-  expect(await statusOf(`${url}/metrics`)).toBe(503)
+it('responds while another client is idle, disconnects that client, and serves no stale values', async () => {
+  const METRICS = join(newDirectory(), 'machine.prom')
+  const url = await startServer('MACHINE_PORT', { METRICS })
+  expect(await fetchStatus(`${url}/metrics`)).toBe(503)
 
   writeFileSync(METRICS, 'some 1\n')
-  const ended = once(connect(Number(new URL(url).port), '127.0.0.1').resume(), 'close')
+  const idleClientClosed = once(connect(Number(new URL(url).port), '127.0.0.1').resume(), 'close')
   expect(await (await fetch(`${url}/metrics`)).text()).toBe('some 1\n')
 
   utimesSync(METRICS, 1, 1)
-  expect(await statusOf(`${url}/metrics`)).toBe(503)
+  expect(await fetchStatus(`${url}/metrics`)).toBe(503)
 
-  await ended
+  await idleClientClosed
 })
 
 it('says which port is in use', async () => {
-  const { server, port } = await occupy()
+  const { server, port } = await occupyPort()
   const child = serve({ MACHINE_PORT: port })
   const [[output], [exit]] = await Promise.all([once(child.stderr, 'data'), once(child, 'exit')])
   server.close()
@@ -129,8 +131,8 @@ it('says which port is in use', async () => {
   expect(exit).not.toBe(0)
 })
 
-it('collects the ends of certificates and the state of backups', async () => {
-  const dir = directory()
+it('collects certificate expiry times and the state of backups', async () => {
+  const dir = newDirectory()
   const { ca, cert } = await apiServerTls()
   const files = {
     'etc/kubernetes/pki/ca.crt': ca,
@@ -154,11 +156,12 @@ it('collects the ends of certificates and the state of backups', async () => {
   utimesSync(join(dir, 'etc/quorate/backup'), 7, 7)
   start('perl', [join(dir, 'collect')], { METRICS: join(dir, 'out'), NEEDED: '2' })
 
-  const text = await vi.waitFor(() => readFileSync(join(dir, 'out'), 'utf8'), patience)
-  const end = (pem: string | Buffer): number => Date.parse(new X509Certificate(pem).validTo) / 1000
+  const text = await vi.waitFor(() => readFileSync(join(dir, 'out'), 'utf8'), waitOptions)
+  const getExpiry = (pem: string | Buffer): number =>
+    Date.parse(new X509Certificate(pem).validTo) / 1000
   expect(text.replaceAll(dir, '').match(/^quorate.*/gm)).toEqual([
-    `quorate_certificate_expiry_timestamp_seconds{name="/etc/kubernetes/admin.conf"} ${end(cert)}`,
-    `quorate_certificate_expiry_timestamp_seconds{name="/etc/kubernetes/pki/ca.crt"} ${end(ca)}`,
+    `quorate_certificate_expiry_timestamp_seconds{name="/etc/kubernetes/admin.conf"} ${getExpiry(cert)}`,
+    `quorate_certificate_expiry_timestamp_seconds{name="/etc/kubernetes/pki/ca.crt"} ${getExpiry(ca)}`,
     `quorate_backup_last_timestamp_seconds ${Date.parse('2028-02-29T23:59:58Z') / 1000}`,
     'quorate_backup_configured_timestamp_seconds 7',
     'quorate_backup_interval_seconds 21600',

@@ -9,37 +9,45 @@ import { renderExtraPortsVariable } from '../../src/render/firewall-ports.js'
 import { machineFiles } from '../../src/render/machine-files.js'
 import { colocated, externalEtcd, fast, named, stacked } from './clusters.js'
 
-const on = { metrics: { enabled: true } }
+const metricsEnabled = { metrics: { enabled: true } }
 
-const filesOf = (cluster: Cluster) =>
+const renderFiles = (cluster: Cluster) =>
   cluster.machines.flatMap((machine) =>
     machineFiles(cluster, machine, fast, { lab: false, iface: 'eth0' }),
   )
 
-const scraped = (cluster: Cluster, job: string): string[] =>
+const listScrapedMachines = (cluster: Cluster, job: string): string[] =>
   scrapeTargets(cluster).flatMap((target) => (target.job === job ? [target.machine] : []))
 
-it('changes nothing while it is switched off', () => {
-  const off = stacked({ metrics: { enabled: false, statsPage: { password: { env: 'UNSET' } } } })
-  expect(filesOf(off)).toEqual(filesOf(stacked()))
-  expect(builtInObjects(off)).toEqual([])
+it('changes nothing while it is disabled', () => {
+  const cluster = stacked({
+    metrics: { enabled: false, statsPage: { password: { env: 'UNSET' } } },
+  })
+  expect(renderFiles(cluster)).toEqual(renderFiles(stacked()))
+  expect(builtInObjects(cluster)).toEqual([])
 })
 
 it('scrapes haproxy where it runs', () => {
-  expect(scraped(externalEtcd(on), 'haproxy')).toEqual(['lb-1', 'lb-2'])
-  expect(scraped(externalEtcd({ ...on, balancer: 'node-local' }), 'haproxy')).toEqual([
-    'cp-1',
-    'cp-2',
-    'w-1',
-  ])
-  expect(scraped(externalEtcd({ ...on, balancer: 'nginx-keepalived' }), 'haproxy')).toEqual([])
-  expect(scraped(externalEtcd({ ...on, balancer: 'nginx-keepalived' }), 'machine')).toContain(
-    'lb-1',
-  )
+  expect(listScrapedMachines(externalEtcd(metricsEnabled), 'haproxy')).toEqual(['lb-1', 'lb-2'])
+  expect(
+    listScrapedMachines(externalEtcd({ ...metricsEnabled, balancer: 'node-local' }), 'haproxy'),
+  ).toEqual(['cp-1', 'cp-2', 'w-1'])
+  expect(
+    listScrapedMachines(
+      externalEtcd({ ...metricsEnabled, balancer: 'nginx-keepalived' }),
+      'haproxy',
+    ),
+  ).toEqual([])
+  expect(
+    listScrapedMachines(
+      externalEtcd({ ...metricsEnabled, balancer: 'nginx-keepalived' }),
+      'machine',
+    ),
+  ).toContain('lb-1')
 })
 
 it('opens the metrics of a separate etcd member, but not while it joins', () => {
-  const cluster = externalEtcd(on)
+  const cluster = externalEtcd(metricsEnabled)
   const config = (joining: boolean): string =>
     renderEtcdConfig(cluster, named(cluster, 'etcd-1'), fast, { joining })
 
@@ -53,14 +61,16 @@ it.each([stacked, externalEtcd])(
   "leaves etcd as it is if the user's flag opens all addresses",
   (shape) => {
     const etcd = { extraArgs: { 'listen-metrics-urls': 'http://0.0.0.0:2381' } }
-    const ofEtcd = (cluster: Cluster) =>
-      filesOf(cluster).filter(({ path }) => /etcd|kubeadm/.test(path))
-    expect(ofEtcd(shape({ ...on, etcd }))).toEqual(ofEtcd(shape({ etcd })))
+    const renderEtcdFiles = (cluster: Cluster) =>
+      renderFiles(cluster).filter(({ path }) => /etcd|kubeadm/.test(path))
+    expect(renderEtcdFiles(shape({ ...metricsEnabled, etcd }))).toEqual(
+      renderEtcdFiles(shape({ etcd })),
+    )
   },
 )
 
 it('needs its ports free, and opens them only to the cluster', () => {
-  const cluster = colocated(on)
+  const cluster = colocated(metricsEnabled)
   const machine = named(cluster, 'm-1')
   expect(renderExtraPortsVariable(cluster, machine)).toEqual({
     MORE_PORTS:
@@ -88,7 +98,7 @@ it('can remove every file that it writes', () => {
 })
 
 it('has an endpoint for each API server, and a role that only reads metrics', () => {
-  const objects = builtInObjects(colocated(on))
+  const objects = builtInObjects(colocated(metricsEnabled))
   expect(
     objects.find(
       ({ kind, metadata }) => kind === 'EndpointSlice' && metadata.name === 'quorate-apiserver',

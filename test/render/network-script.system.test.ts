@@ -13,7 +13,7 @@ afterAll(() => rmSync(dir, { recursive: true, force: true }))
  * modules.
  */
 const run = (
-  before: number,
+  conntrackMax: number,
   podSubnet = '',
   retries = 15,
 ): { size: number; retries: number; modules: string[] } => {
@@ -27,7 +27,7 @@ const run = (
     writeFileSync(join(dir, 'run', name), '#!/bin/sh\n', { mode: 0o755 })
   }
   writeFileSync(join(dir, 'run/modprobe'), '#!/bin/sh\necho "$*" > /run/modules\n', { mode: 0o755 })
-  writeFileSync(join(dir, 'size'), String(before))
+  writeFileSync(join(dir, 'size'), String(conntrackMax))
 
   writeFileSync(join(dir, 'retries'), String(retries))
   writeFileSync(
@@ -44,8 +44,8 @@ PATH=/run:$PATH CLUSTER=prod ADDRESS=10.0.0.1 PODS=10.244.0.0/16 API_ADDRESS= PO
 
   execFileSync('unshare', ['--mount', '--propagation', 'private', 'sh', '-c', script])
   const modules = readFileSync(join(dir, 'run/modules'), 'utf8').trim().split(' ').slice(1)
-  const numberIn = (name: string): number => Number(readFileSync(join(dir, name), 'utf8'))
-  return { size: numberIn('size'), retries: numberIn('retries'), modules }
+  const readNumber = (name: string): number => Number(readFileSync(join(dir, name), 'utf8'))
+  return { size: readNumber('size'), retries: readNumber('retries'), modules }
 }
 
 it.runIf(mayMount())(

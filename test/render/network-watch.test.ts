@@ -14,22 +14,22 @@ beforeEach(() => {
 afterEach(() => rmSync(dir, { recursive: true, force: true }))
 
 /** What a check finds: the number of pod routes, and the tables of nftables. */
-interface Found {
+interface NetworkState {
   routes?: number
   tables?: readonly string[]
   forwards?: boolean
 }
 
-const all = ['quorate', 'kube-proxy', 'cni_hostport']
+const allTables = ['quorate', 'kube-proxy', 'cni_hostport']
 
 /** Runs one check after another. Returns the commands that change something. */
-const changes = (...checks: Found[]): string[] => {
-  const program = (name: string, text: string): void => {
+const runChecks = (...checks: NetworkState[]): string[] => {
+  const fakeCommand = (name: string, text: string): void => {
     writeFileSync(join(dir, name), `#!/bin/sh\ncheck=$(cat ${dir}/check 2>/dev/null)\n${text}\n`)
     chmodSync(join(dir, name), 0o755)
   }
 
-  checks.forEach(({ routes = 2, tables = all, forwards = true }, n) => {
+  checks.forEach(({ routes = 2, tables = allTables, forwards = true }, n) => {
     mkdirSync(join(dir, `${n + 1}`))
     writeFileSync(join(dir, `${n + 1}`, 'routes'), '10.244.1.0/24 via 10.0.0.1\n'.repeat(routes))
     writeFileSync(join(dir, `${n + 1}`, 'ip_forward'), forwards ? '1\n' : '0\n')
@@ -42,10 +42,10 @@ const changes = (...checks: Found[]): string[] => {
   writeFileSync(join(dir, 'log'), '')
   writeFileSync(join(dir, 'pod-routes'), '10.244.1.0/24 via 10.0.0.1\n10.244.2.0/24 via 10.0.0.2\n')
   writeFileSync(join(dir, 'network'), 'PODS=10.244.0.0/16\nPOD_SUBNET=10.244.0.0/16\n')
-  program('sleep', `echo $((check + 1)) > ${dir}/check; [ "$check" != ${checks.length} ]`)
-  program('ip', `cat ${dir}/$check/routes`)
+  fakeCommand('sleep', `echo $((check + 1)) > ${dir}/check; [ "$check" != ${checks.length} ]`)
+  fakeCommand('ip', `cat ${dir}/$check/routes`)
 
-  program(
+  fakeCommand(
     'nft',
     `case "$*" in
   'list tables') cat ${dir}/$check/tables ;;
@@ -54,8 +54,8 @@ const changes = (...checks: Found[]): string[] => {
 esac`,
   )
 
-  for (const name of ['systemctl', 'pkill']) program(name, `echo "${name} $*" >> ${dir}/log`)
-  program('firewall', `echo "firewall $1 $POD_SUBNET" >> ${dir}/log`)
+  for (const name of ['systemctl', 'pkill']) fakeCommand(name, `echo "${name} $*" >> ${dir}/log`)
+  fakeCommand('firewall', `echo "firewall $1 $POD_SUBNET" >> ${dir}/log`)
 
   const script = guestFile('services/network-watch.sh')
     .replaceAll('/etc/quorate/', `${dir}/`)
@@ -71,26 +71,26 @@ esac`,
 }
 
 it('changes nothing while everything is there', () => {
-  expect(changes({}, {})).toEqual([])
+  expect(runChecks({}, {})).toEqual([])
 })
 
 it('restores missing pod routes', () => {
-  expect(changes({ routes: 0 })).toEqual(['systemctl restart quorate-network.service'])
+  expect(runChecks({ routes: 0 })).toEqual(['systemctl restart quorate-network.service'])
 })
 
 it('turns on IP forwarding again', () => {
-  expect(changes({ forwards: false }, {})).toEqual(['systemctl restart quorate-network.service'])
+  expect(runChecks({ forwards: false }, {})).toEqual(['systemctl restart quorate-network.service'])
 })
 
 it('restores masquerading, Services and host ports once after all rules were removed', () => {
   const restored = { tables: ['quorate', 'cni_hostport'] }
-  expect(changes({}, { tables: [] }, restored, {})).toEqual([
+  expect(runChecks({}, { tables: [] }, restored, {})).toEqual([
     'systemctl restart quorate-network.service',
     expect.stringMatching(/^pkill --ns \d+ --nslist net -x kube-proxy$/),
     'nft table ip cni_hostport',
   ])
 })
 
-it('does not end a kube-proxy that has not written its rules yet', () => {
-  expect(changes({ tables: ['quorate'] }, { tables: ['quorate'] })).toEqual([])
+it('does not kill a kube-proxy that has not written its rules yet', () => {
+  expect(runChecks({ tables: ['quorate'] }, { tables: ['quorate'] })).toEqual([])
 })

@@ -40,7 +40,7 @@ export const otherControlPlanes = async () => {
   const members = addresses.map(() => createServer((socket) => socket.resume()))
   const servers = addresses.map((_, i) =>
     createHttps(tls, (request, response) => {
-      others.asked++
+      others.requestCount++
       response
         .writeHead(request.url === '/readyz' ? (others.statuses[i] ?? 500) : 404)
         .end('answer')
@@ -52,12 +52,12 @@ export const otherControlPlanes = async () => {
   await Promise.all(streams.map((stream) => once(stream, 'connect')))
 
   const others = {
-    asked: 0,
+    requestCount: 0,
     statuses: [200, 200],
     environment: { API_PORT: String(apiPort), ETCD_PEER_PORT: String(peerPort) },
     close: () => {
       for (const stream of streams) stream.destroy()
-      for (const one of [...members, ...servers]) one.close()
+      for (const server of [...members, ...servers]) server.close()
     },
   }
 

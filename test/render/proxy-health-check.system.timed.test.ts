@@ -15,26 +15,26 @@ import { fast, stacked } from './clusters.js'
 let dir: string
 let server: Server
 let port: number
-let asked = 0
+let connectionCount = 0
 let onConnection: (socket: Socket) => void
-const open = new Set<Socket>()
+const sockets = new Set<Socket>()
 
-const answers = (socket: Socket): void =>
+const respondOk = (socket: Socket): void =>
   void socket.once('data', () => socket.end('HTTP/1.0 200 OK\r\n\r\n'))
 
-const refuses = (socket: Socket): void =>
+const respondUnavailable = (socket: Socket): void =>
   void socket.once('data', () => socket.end('HTTP/1.0 503 Service Unavailable\r\n\r\n'))
 
-const isSilent = (): void => undefined
+const neverRespond = (): void => undefined
 
 beforeEach(async () => {
   dir = await mkdtemp(join(tmpdir(), 'quorate-alive-'))
-  asked = 0
+  connectionCount = 0
   server = createServer((socket) => {
-    asked++
-    open.add(socket)
+    connectionCount++
+    sockets.add(socket)
     socket.on('error', () => undefined)
-    socket.on('close', () => open.delete(socket))
+    socket.on('close', () => sockets.delete(socket))
     onConnection(socket)
   })
 
@@ -43,8 +43,8 @@ beforeEach(async () => {
   port = typeof address === 'object' && address ? address.port : 0
 })
 
-/** Replaces systemctl with a program that returns this state of the proxy's unit. */
-const systemdSays = (state: string): Promise<void> =>
+/** Replaces systemctl with a script that returns this state of the proxy's unit. */
+const fakeUnitState = (state: string): Promise<void> =>
   writeFile(
     join(dir, 'systemctl'),
     `#!/bin/sh\n: > ${dir}/asked\n[ "$*" = "is-active haproxy.service" ] && echo ${state} || echo stop\n`,
@@ -54,7 +54,7 @@ const systemdSays = (state: string): Promise<void> =>
   )
 
 const stopServer = async (): Promise<void> => {
-  for (const socket of open) socket.destroy()
+  for (const socket of sockets) socket.destroy()
   await new Promise((done) => server.close(done))
 }
 
@@ -67,9 +67,9 @@ afterEach(async () => {
  * The long timeout prevents failures on a busy computer. Tests of an unresponsive proxy use a short
  * one.
  */
-const patient = { ...fast, vrrpCheck: { ...fast.vrrpCheck, timeoutMs: neverMs } }
+const longTimeout = { ...fast, vrrpCheck: { ...fast.vrrpCheck, timeoutMs: neverMs } }
 
-const run = async (timing = patient): Promise<{ exit: number; ms: number; stderr: string }> => {
+const run = async (timing = longTimeout): Promise<{ exit: number; ms: number; stderr: string }> => {
   const parameters = proxyHealthParameters(stacked(), timing).map((parameter) =>
     parameter.startsWith('port=') ? `port=${port}` : parameter,
   )
@@ -93,25 +93,28 @@ const run = async (timing = patient): Promise<{ exit: number; ms: number; stderr
   return { exit, ms: performance.now() - startMs, stderr }
 }
 
-const calm = { ...fast, vrrpCheck: { ...fast.vrrpCheck, intervalMs: 1000, timeoutMs: neverMs } }
+const oncePerSecond = {
+  ...fast,
+  vrrpCheck: { ...fast.vrrpCheck, intervalMs: 1000, timeoutMs: neverMs },
+}
 
 describe('the check of the proxy', () => {
   it('makes several attempts in one run and succeeds with responses', async () => {
-    onConnection = answers
+    onConnection = respondOk
     const { exit, stderr } = await run()
-    expect([exit, asked, stderr]).toEqual([0, 4, ''])
+    expect([exit, connectionCount, stderr]).toEqual([0, 4, ''])
   })
 
   it.each(['inactive', 'failed', 'deactivating'])(
     'fails at once if nothing listens and the proxy is %s',
     async (state) => {
       await stopServer()
-      await systemdSays(state)
+      await fakeUnitState(state)
 
       // Longer than the test may take.
       const { exit, stderr } = await run({
-        ...patient,
-        vrrpCheck: { ...patient.vrrpCheck, restartMs: 600_000 },
+        ...longTimeout,
+        vrrpCheck: { ...longTimeout.vrrpCheck, restartMs: 600_000 },
       })
 
       expect([exit, stderr]).toEqual([1, ''])
@@ -119,59 +122,62 @@ describe('the check of the proxy', () => {
   )
 
   it('waits for a proxy that restarts, so that the address does not move', async () => {
-    onConnection = answers
+    onConnection = respondOk
     await stopServer()
-    await systemdSays('activating')
+    await fakeUnitState('activating')
 
-    const running = run({ ...patient, vrrpCheck: { ...patient.vrrpCheck, restartMs: neverMs } })
+    const running = run({
+      ...longTimeout,
+      vrrpCheck: { ...longTimeout.vrrpCheck, restartMs: neverMs },
+    })
     await expect.poll(() => existsSync(join(dir, 'asked'))).toBe(true)
 
     server.listen(port, '127.0.0.1')
     const { exit, stderr } = await running
     expect([exit, stderr]).toEqual([0, ''])
-    expect(asked).toBeGreaterThan(0)
+    expect(connectionCount).toBeGreaterThan(0)
   })
 
   it('fails if a restarting proxy does not start in time', async () => {
     await stopServer()
-    await systemdSays('activating')
+    await fakeUnitState('activating')
 
     const { exit, ms } = await run()
     expect(exit).toBe(1)
-    expect(ms).toBeGreaterThanOrEqual(patient.vrrpCheck.restartMs)
+    expect(ms).toBeGreaterThanOrEqual(longTimeout.vrrpCheck.restartMs)
   })
 
   it('fails if the proxy accepts connections without responding', async () => {
-    onConnection = isSilent
+    onConnection = neverRespond
     const { exit } = await run(fast)
     // The check does not wait until this process has accepted its connections.
-    await expect.poll(() => [exit, asked]).toEqual([1, 2])
+    await expect.poll(() => [exit, connectionCount]).toEqual([1, 2])
   })
 
   it('fails if the status is not 200', async () => {
-    onConnection = refuses
+    onConnection = respondUnavailable
     expect((await run()).exit).toBe(1)
   })
 
   it('ignores a single failure', async () => {
-    onConnection = (socket) => (asked === 2 ? socket.destroy() : answers(socket))
+    onConnection = (socket) => (connectionCount === 2 ? socket.destroy() : respondOk(socket))
     expect((await run()).exit).toBe(0)
 
-    asked = 0
-    onConnection = (socket) => (asked === 3 ? socket.destroy() : answers(socket))
-    expect([(await run()).exit, asked]).toEqual([0, 4])
+    connectionCount = 0
+    onConnection = (socket) => (connectionCount === 3 ? socket.destroy() : respondOk(socket))
+    expect([(await run()).exit, connectionCount]).toEqual([0, 4])
 
-    asked = 0
-    onConnection = (socket) => (asked === 4 ? socket.destroy() : answers(socket))
-    expect([(await run()).exit, asked]).toEqual([0, 5])
+    connectionCount = 0
+    onConnection = (socket) => (connectionCount === 4 ? socket.destroy() : respondOk(socket))
+    expect([(await run()).exit, connectionCount]).toEqual([0, 5])
   })
 
   it('leaves the counting to keepalived if it runs once a second', async () => {
-    onConnection = answers
-    expect([(await run(calm)).exit, asked]).toEqual([0, 1])
+    onConnection = respondOk
+    expect([(await run(oncePerSecond)).exit, connectionCount]).toEqual([0, 1])
 
     onConnection = (socket) => void socket.destroy()
-    asked = 0
-    expect((await run(calm)).exit).toBe(1)
+    connectionCount = 0
+    expect((await run(oncePerSecond)).exit).toBe(1)
   })
 })

@@ -9,11 +9,16 @@ import { packageFile } from '../../src/package.js'
 import { freePort } from '../image/registry.js'
 
 /**
- * The real script among machines that are addresses of loopback. TCP sends nothing to a multicast
- * address, so such a machine never answers.
+ * Runs the real script with loopback addresses as machines. TCP sends nothing to a multicast
+ * address, so such a machine never responds.
  */
-const [own, peer, server, worker] = ['127.0.0.11', '127.0.0.12', '127.0.0.21', '127.0.0.31']
-const silent = (n: number): string => `224.0.0.${n}`
+const [localAddress, peer, server, worker] = [
+  '127.0.0.11',
+  '127.0.0.12',
+  '127.0.0.21',
+  '127.0.0.31',
+]
+const unreachable = (n: number): string => `224.0.0.${n}`
 let [apiPort, peerPort] = [0, 0]
 
 beforeEach(async () => {
@@ -21,15 +26,15 @@ beforeEach(async () => {
 })
 
 const listen = async (host: string, port: number) => {
-  let seen = 0
+  let connectionCount = 0
   const listener = createServer((socket) => {
-    seen++
+    connectionCount++
     socket.destroy()
   })
 
   await new Promise<void>((done) => listener.listen(port, host, done))
   onTestFinished(() => void listener.close())
-  return { close: () => listener.close(), seen: () => seen }
+  return { close: () => listener.close(), connectionCount: () => connectionCount }
 }
 
 const watch = (servers: string[], peers: string[], others: string[] = []) => {
@@ -37,13 +42,13 @@ const watch = (servers: string[], peers: string[], others: string[] = []) => {
   const lists = {
     SERVERS: servers.join(),
     PEERS: peers.join(),
-    MACHINES: [own, ...servers, ...peers, ...others].join(),
+    MACHINES: [localAddress, ...servers, ...peers, ...others].join(),
   }
 
   const ports = { API_PORT: String(apiPort), PEER_PORT: String(peerPort) }
   const env = {
     PATH: process.env.PATH,
-    ADDRESS: own,
+    ADDRESS: localAddress,
     TIMEOUT: '0.05',
     RUNTIME_DIRECTORY: directory,
     ...lists,
@@ -73,51 +78,53 @@ const watch = (servers: string[], peers: string[], others: string[] = []) => {
   }
 }
 
-const offers = (): Promise<boolean> =>
+const isPeerPortOpen = (): Promise<boolean> =>
   new Promise((resolve) => {
-    const socket = connect(peerPort, own, () => resolve(socket.destroy().destroyed))
+    const socket = connect(peerPort, localAddress, () => resolve(socket.destroy().destroyed))
     socket.on('error', () => resolve(false))
   })
 
 it('tells its peers whether it reaches a server, which never sees a connection', async () => {
   const api = await listen(server, apiPort)
-  const { neverCutOff } = watch([server, silent(2)], [peer])
-  await expect.poll(offers).toBe(true)
+  const { neverCutOff } = watch([server, unreachable(2)], [peer])
+  await expect.poll(isPeerPortOpen).toBe(true)
 
   await neverCutOff()
-  expect(api.seen()).toBe(0)
+  expect(api.connectionCount()).toBe(0)
 
   api.close()
-  await expect.poll(offers).toBe(false)
+  await expect.poll(isPeerPortOpen).toBe(false)
 })
 
 it('is cut off while only a peer reaches a server', async () => {
-  const better = await listen(peer, peerPort)
+  const peerListener = await listen(peer, peerPort)
   const { reason } = watch([server], [peer])
   await expect.poll(reason).toBe(`it reaches no API server, but ${peer} does`)
 
-  better.close()
+  peerListener.close()
   await expect.poll(reason).toBeUndefined()
 })
 
-it('is cut off if nobody answers', async () => {
+it('is cut off if no machine responds', async () => {
   await expect
-    .poll(watch([silent(1), silent(2)], [silent(3)]).reason)
+    .poll(watch([unreachable(1), unreachable(2)], [unreachable(3)]).reason)
     .toBe('no other machine answers it')
 })
 
-it('is cut off if nobody answers, although an API server that is not ready runs beside it', async () => {
-  await listen(own, apiPort)
-  await expect.poll(watch([own, silent(1)], [silent(1)]).reason).toBe('no other machine answers it')
+it('is cut off if no machine responds, although an API server that is not ready runs beside it', async () => {
+  await listen(localAddress, apiPort)
+  await expect
+    .poll(watch([localAddress, unreachable(1)], [unreachable(1)]).reason)
+    .toBe('no other machine answers it')
 })
 
 it('keeps the address if all servers are down', () =>
-  watch([silent(1), silent(2)], [peer]).neverCutOff())
+  watch([unreachable(1), unreachable(2)], [peer]).neverCutOff())
 
 it('keeps the address if only a worker is left', () =>
-  watch([silent(1), silent(2)], [silent(3)], [worker]).neverCutOff())
+  watch([unreachable(1), unreachable(2)], [unreachable(3)], [worker]).neverCutOff())
 
 it('keeps the address beside the only API server', async () => {
-  await listen(own, apiPort)
-  await watch([own], [silent(1)]).neverCutOff()
+  await listen(localAddress, apiPort)
+  await watch([localAddress], [unreachable(1)]).neverCutOff()
 })

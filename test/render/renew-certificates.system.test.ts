@@ -24,7 +24,7 @@ beforeEach(() => {
 
 afterEach(() => rmSync(dir, { recursive: true, force: true }))
 
-const program = (name: string, text: string): void => {
+const fakeCommand = (name: string, text: string): void => {
   writeFileSync(join(dir, 'bin', name), `#!/bin/sh\n${text}\n`)
   chmodSync(join(dir, 'bin', name), 0o755)
 }
@@ -38,7 +38,7 @@ describe('the renewal on a control plane', () => {
   const day = 86_400
 
   /** As kubeadm prints it. */
-  const listed = (certificates: Record<string, number>, missing = false): string =>
+  const renderExpiryList = (certificates: Record<string, number>, missing = false): string =>
     JSON.stringify(
       {
         certificates: Object.entries(certificates).map(([name, residualTime]) => ({
@@ -74,19 +74,19 @@ describe('the renewal on a control plane', () => {
   }
 
   beforeEach(() => {
-    program(
+    fakeCommand(
       'kubeadm',
       `case $2 in check-expiration) cat ${dir}/list ;; renew) echo "$3" >> ${dir}/renewed; [ ! -e ${dir}/$3 ] || echo new > ${dir}/$3 ;; esac`,
     )
-    program('reload', `echo reloaded >> ${dir}/reloads`)
-    program('curl', `[ ! -e ${dir}/down ]`)
+    fakeCommand('reload', `echo reloaded >> ${dir}/reloads`)
+    fakeCommand('curl', `[ ! -e ${dir}/down ]`)
     write('pki/apiserver.crt', 'own\n')
   })
 
-  it('renews what expires soon or was issued in the future, and always restarts programs with an earlier kubeconfig', () => {
+  it('renews what expires soon or was issued in the future, and always restarts components with an earlier kubeconfig', () => {
     write(
       'list',
-      listed({
+      renderExpiryList({
         'admin.conf': 21 * day,
         apiserver: 19 * day,
         'etcd-peer': -day,
@@ -100,19 +100,19 @@ describe('the renewal on a control plane', () => {
       'reloaded\n',
     ])
 
-    write('list', listed({ apiserver: 365 * day }))
+    write('list', renderExpiryList({ apiserver: 365 * day }))
     expect([run(), read('renewed').split('\n').length, read('reloads')]).toEqual([
       0,
       4,
       'reloaded\nreloaded\n',
     ])
 
-    write('list', listed({ 'super-admin.conf': 0 }, true))
+    write('list', renderExpiryList({ 'super-admin.conf': 0 }, true))
     expect([run(), read('renewed').split('\n').length]).toEqual([0, 4])
   })
 
   it('renews and restarts nothing while the API is not ready, and fails so that it runs again', () => {
-    write('list', listed({ apiserver: day }))
+    write('list', renderExpiryList({ apiserver: day }))
     write('down', '')
     expect([run(), read('renewed'), read('reloads')]).toEqual([1, 'apiserver\n', ''])
   })
@@ -122,12 +122,12 @@ describe('the renewal on a control plane', () => {
     // Like a container, this link keeps the file and not its name. kubeadm writes into the existing
     // file.
     linkSync(join(dir, 'scheduler.conf'), join(dir, 'mounted'))
-    write('list', listed({ 'scheduler.conf': day }))
+    write('list', renderExpiryList({ 'scheduler.conf': day }))
     expect([run(), read('scheduler.conf'), read('mounted')]).toEqual([0, 'new\n', 'old'])
   })
 
   it('keeps the certificates for pods that know only the previous CA', () => {
-    write('list', listed({ apiserver: 300 * day }))
+    write('list', renderExpiryList({ apiserver: 300 * day }))
     write(
       'pki/ca-cross-signed.pem',
       '-----BEGIN CERTIFICATE-----\nMIIcross\n-----END CERTIFICATE-----\n',
@@ -143,7 +143,7 @@ describe('the client certificate of a kubelet', () => {
   const openssl = (...args: string[]): string =>
     execFileSync('openssl', args, { cwd: join(dir, 'pki'), encoding: 'utf8', stdio: 'pipe' })
 
-  /** A certificate and its key in one file. A negative number of days has passed since its end. */
+  /** A certificate and its key in one file. With negative `days`, it has already expired. */
   const issue = (name: string, days: number): void => {
     const subject = [
       '-subj',
@@ -186,7 +186,7 @@ describe('the client certificate of a kubelet', () => {
       .replace(`${dir}/pki/`, '')
   }
 
-  const renewedBy = (days: number): void => {
+  const simulateRenewal = (days: number): void => {
     issue('kubelet-client-2027.pem', days)
     execFileSync('ln', ['-sfn', `${dir}/pki/kubelet-client-2027.pem`, join(dir, 'pki', current)])
   }
@@ -195,13 +195,13 @@ describe('the client certificate of a kubelet', () => {
     issue('kubelet-client-issued.pem', 100)
     expect(select()).toBe('kubelet-client-issued.pem')
 
-    renewedBy(100)
+    simulateRenewal(100)
     expect(select()).toBe('kubelet-client-2027.pem')
 
-    renewedBy(-1)
+    simulateRenewal(-1)
     expect(select()).toBe('kubelet-client-issued.pem')
 
-    renewedBy(100)
+    simulateRenewal(100)
     issue('kubelet-client-issued.pem', -1)
     expect(select()).toBe('kubelet-client-2027.pem')
   })
@@ -209,7 +209,7 @@ describe('the client certificate of a kubelet', () => {
   it('is never one that a clock in the future has issued', async () => {
     issue('kubelet-client-issued.pem', 100)
     const { cert, key } = await generateCa('w-1', Date.now() + 86_400_000)
-    renewedBy(100)
+    simulateRenewal(100)
     write('pki/kubelet-client-2027.pem', cert + key)
 
     expect(select()).toBe('kubelet-client-issued.pem')
@@ -217,7 +217,7 @@ describe('the client certificate of a kubelet', () => {
 
   it('is renewed with the CA on a control plane after all have expired', () => {
     issue('kubelet-client-issued.pem', -1)
-    renewedBy(-1)
+    simulateRenewal(-1)
     expect(select()).toBe('kubelet-client-2027.pem')
 
     openssl(
@@ -236,7 +236,7 @@ describe('the client certificate of a kubelet', () => {
 
     expect(select()).toBe('kubelet-client-renewed.pem')
 
-    const shown = openssl(
+    const details = openssl(
       'x509',
       '-in',
       current,
@@ -247,7 +247,7 @@ describe('the client certificate of a kubelet', () => {
       'extendedKeyUsage',
     )
 
-    expect(shown).toMatch(
+    expect(details).toMatch(
       /subject=O = system:nodes, CN = system:node:w-1\nissuer=CN = kubernetes\n[\s\S]*Client Authentication/,
     )
 

@@ -57,11 +57,11 @@ describe('balancers', () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 12 }), (count) => {
         const cluster = balancersOnly(count)
-        const all = cluster.machines.map((machine) => getVrrpPriority(cluster, machine))
-        expect(new Set(all).size).toBe(count)
-        expect(all).toEqual([...all].sort((a, b) => b - a))
-        for (const priority of all) expect(priority).toBeGreaterThan(0)
-        for (const priority of all) expect(priority).toBeLessThan(255)
+        const priorities = cluster.machines.map((machine) => getVrrpPriority(cluster, machine))
+        expect(new Set(priorities).size).toBe(count)
+        expect(priorities).toEqual([...priorities].sort((a, b) => b - a))
+        for (const priority of priorities) expect(priority).toBeGreaterThan(0)
+        for (const priority of priorities) expect(priority).toBeLessThan(255)
       }),
     )
   })
@@ -83,35 +83,38 @@ describe('balancers', () => {
 
   it('run haproxy on the right address', () => {
     const local = stacked({ balancer: 'node-local' })
-    const places = (cluster: Cluster): string[] =>
+    const listBindings = (cluster: Cluster): string[] =>
       cluster.machines.map(
         (machine) => `${machine.name} ${getProxyBinding(cluster, machine) ?? '-'}`,
       )
 
-    expect(places(stacked()).filter((place) => !place.endsWith('-'))).toEqual([
+    expect(listBindings(stacked()).filter((binding) => !binding.endsWith('-'))).toEqual([
       'lb-1 virtual-ip',
       'lb-2 virtual-ip',
     ])
-    expect(places(local).filter((place) => place.endsWith('loopback')).length).toBe(5)
-    expect(places(stacked({ balancer: 'external' })).every((place) => place.endsWith('-'))).toBe(
-      true,
-    )
+    expect(listBindings(local).filter((binding) => binding.endsWith('loopback')).length).toBe(5)
+    expect(
+      listBindings(stacked({ balancer: 'external' })).every((binding) => binding.endsWith('-')),
+    ).toBe(true)
   })
 })
 
 describe('the path from pods to the API', () => {
   it('is the endpoint or the proxy on their node; a single API server publishes its own address', () => {
-    const way = (cluster: Cluster): string => {
-      const entry = getPodApiEndpoint(cluster)
-      return `${entry ? `${entry.address}:${entry.port}` : '-'} ${getNodeProxyEndpoint(cluster)?.address ?? '-'}`
+    const describeRoute = (cluster: Cluster): string => {
+      const endpoint = getPodApiEndpoint(cluster)
+      return `${endpoint ? `${endpoint.address}:${endpoint.port}` : '-'} ${getNodeProxyEndpoint(cluster)?.address ?? '-'}`
     }
 
     const local = stacked({ balancer: 'node-local' })
-    expect(way(stacked())).toBe('10.99.0.10:6443 -')
-    expect(way(stacked({ balancer: 'external' }))).toBe('10.99.0.10:6443 -')
-    expect(way(local)).toBe('192.0.2.1:7443 192.0.2.1')
+    expect(describeRoute(stacked())).toBe('10.99.0.10:6443 -')
+    expect(describeRoute(stacked({ balancer: 'external' }))).toBe('10.99.0.10:6443 -')
+    expect(describeRoute(local)).toBe('192.0.2.1:7443 192.0.2.1')
     expect(
-      way({ ...local, machines: local.machines.filter(({ name }) => !/cp-[23]/.test(name)) }),
+      describeRoute({
+        ...local,
+        machines: local.machines.filter(({ name }) => !/cp-[23]/.test(name)),
+      }),
     ).toBe('- -')
   })
 })
@@ -119,7 +122,7 @@ describe('the path from pods to the API', () => {
 describe('kubeadm files', () => {
   const documents = (cluster: Cluster, name: string): Record<string, unknown>[] =>
     parseAllDocuments(renderKubeadmConfig(cluster, named(cluster, name), fast, { lab: true })).map(
-      (d) => d.toJS() as Record<string, unknown>,
+      (document) => document.toJS() as Record<string, unknown>,
     )
 
   it('differ between control planes only in settings of the machine', () => {
@@ -153,10 +156,10 @@ describe('kubeadm files', () => {
   it('do not depend on the order of the machines in the file, which would restart the API servers', () => {
     const cluster = externalEtcd()
     const reordered = { ...cluster, machines: cluster.machines.toReversed() }
-    const configOf = (one: typeof cluster) =>
-      withoutEndpoint(renderKubeadmConfig(one, named(one, 'cp-1'), fast, { lab: true }))
+    const renderConfig = (spec: typeof cluster) =>
+      withoutEndpoint(renderKubeadmConfig(spec, named(spec, 'cp-1'), fast, { lab: true }))
 
-    expect(configOf(reordered)).toBe(configOf(cluster))
+    expect(renderConfig(reordered)).toBe(renderConfig(cluster))
   })
 
   it('restart the etcd member in order with another minor version of the kubelet, but not with a patch release', () => {
@@ -196,39 +199,39 @@ describe('kubeadm files', () => {
     expect(renderSysctl(stacked(), named(stacked(), 'w-1'))).not.toContain(bridges)
   })
 
-  it('limit the threads of every Go program on shared CPUs, but not on hosts', () => {
+  it('limit the threads of every Go process on shared CPUs, but not on hosts', () => {
     const files = (cluster: Cluster, name: string, options: RenderOptions): string =>
       machineFiles(cluster, named(cluster, name), fast, { ...options, iface: 'host0' })
         .map((file) => String(file.content))
         .join('')
 
-    const times = (text: string): number => text.split('GOMAXPROCS').length - 1
+    const countLimits = (text: string): number => text.split('GOMAXPROCS').length - 1
     // kubelet, containerd; in kubeadm's file: API server, controller-manager, scheduler, etcd.
-    expect(times(files(stacked(), 'cp-1', { lab: true, goThreads: 1 }))).toBe(6)
-    expect(times(files(stacked(), 'w-1', { lab: true, goThreads: 1 }))).toBe(2)
-    expect(times(files(externalEtcd(), 'etcd-1', { lab: true, goThreads: 1 }))).toBe(1)
-    expect(times(files(stacked(), 'cp-1', { lab: false }))).toBe(0)
+    expect(countLimits(files(stacked(), 'cp-1', { lab: true, goThreads: 1 }))).toBe(6)
+    expect(countLimits(files(stacked(), 'w-1', { lab: true, goThreads: 1 }))).toBe(2)
+    expect(countLimits(files(externalEtcd(), 'etcd-1', { lab: true, goThreads: 1 }))).toBe(1)
+    expect(countLimits(files(stacked(), 'cp-1', { lab: false }))).toBe(0)
   })
 
   it('let an API server use separate etcd members while the one beside it has joined, and remove the flag when it uses that one', () => {
     const member = { name: 'e-1', address: '10.9.9.8', roles: ['etcd' as const] }
     const cluster = stacked()
 
-    const moving = (usedFrom: 'stacked' | 'external-etcd'): string => {
-      const both: Cluster = {
+    const renderDuringMove = (usedFrom: 'stacked' | 'external-etcd'): string => {
+      const mixedCluster: Cluster = {
         ...cluster,
         machines: [...cluster.machines, member],
         etcd: { usedFrom },
       }
 
-      return renderKubeadmConfig(both, named(both, 'cp-1'), fast, { lab: false })
+      return renderKubeadmConfig(mixedCluster, named(mixedCluster, 'cp-1'), fast, { lab: false })
     }
 
-    expect(moving('external-etcd')).toContain('dataDir: /var/lib/etcd')
-    expect(moving('external-etcd')).toContain(
+    expect(renderDuringMove('external-etcd')).toContain('dataDir: /var/lib/etcd')
+    expect(renderDuringMove('external-etcd')).toContain(
       '- name: etcd-servers\n      value: https://10.9.9.8:2379\n',
     )
-    expect(moving('stacked')).not.toContain('etcd-servers')
+    expect(renderDuringMove('stacked')).not.toContain('etcd-servers')
   })
 
   it("contain the user's etcd with its prefix", () => {
@@ -296,14 +299,16 @@ describe('names and addresses', () => {
 
 describe('cluster objects', () => {
   const find = (cluster: Cluster, kind: string, name: string): Record<string, unknown> => {
-    const found = clusterObjects(cluster).find((o) => o.kind === kind && o.metadata.name === name)
-    if (!found) throw new Error(`no ${kind} ${name}`)
-    return found
+    const match = clusterObjects(cluster).find(
+      (object) => object.kind === kind && object.metadata.name === name,
+    )
+    if (!match) throw new Error(`no ${kind} ${name}`)
+    return match
   }
 
   it('have names that are unique by kind and namespace', () => {
     const keys = clusterObjects(stacked()).map(
-      (o) => `${o.kind} ${o.metadata.namespace ?? ''} ${o.metadata.name}`,
+      (object) => `${object.kind} ${object.metadata.namespace ?? ''} ${object.metadata.name}`,
     )
     expect(new Set(keys).size).toBe(keys.length)
   })
@@ -311,7 +316,7 @@ describe('cluster objects', () => {
   it('have enough DNS replicas, on different machines if possible', () => {
     expect([1, 7, 32, 33, 100].map(dnsReplicas)).toEqual([1, 2, 2, 3, 7])
 
-    const of = (cluster: Cluster): [number, string] => {
+    const getDnsScheduling = (cluster: Cluster): [number, string] => {
       const spec = find(cluster, 'Deployment', 'coredns').spec as {
         replicas: number
         template: { spec: { topologySpreadConstraints: { whenUnsatisfiable: string }[] } }
@@ -323,14 +328,16 @@ describe('cluster objects', () => {
       ]
     }
 
-    expect(of(stacked({ dns: { replicas: 3 } }))).toEqual([3, 'DoNotSchedule'])
+    expect(getDnsScheduling(stacked({ dns: { replicas: 3 } }))).toEqual([3, 'DoNotSchedule'])
     expect(
-      of(base([{ name: 'one', address: '10.99.0.2', roles: ['control-plane', 'etcd'] }])),
+      getDnsScheduling(
+        base([{ name: 'one', address: '10.99.0.2', roles: ['control-plane', 'etcd'] }]),
+      ),
     ).toEqual([2, 'ScheduleAnyway'])
   })
 
   it('contain no secret, and no token for the probe', () => {
-    expect(clusterObjects(stacked()).some((o) => o.kind === 'Secret')).toBe(false)
+    expect(clusterObjects(stacked()).some((object) => object.kind === 'Secret')).toBe(false)
     expect(JSON.stringify(find(stacked(), 'DaemonSet', 'probe'))).toContain(
       '"automountServiceAccountToken":false',
     )
@@ -338,7 +345,7 @@ describe('cluster objects', () => {
 })
 
 it('a host of the RHEL family gets the paths, users and unit types of its packages', () => {
-  const textOf = (balancer, family) => {
+  const renderAllFiles = (balancer, family) => {
     const cluster = { ...stacked(), balancer }
     const files = cluster.machines.flatMap((machine) =>
       machineFiles(cluster, machine, fast, { lab: false, isHost: true, iface: 'eth0', family }),
@@ -347,10 +354,10 @@ it('a host of the RHEL family gets the paths, users and unit types of its packag
     return files.map(({ path, content }) => `${path}\n${content}`).join('\n')
   }
 
-  const ofDebian = /www-data|modules-enabled|\/etc\/default|needrestart/g
-  expect(new Set(textOf('nginx-keepalived', undefined).match(ofDebian)).size).toBe(4)
-  expect(textOf('nginx-keepalived', 'rhel').match(ofDebian)).toBeNull()
-  expect(textOf('haproxy-keepalived', 'rhel')).toMatch(
+  const debianPattern = /www-data|modules-enabled|\/etc\/default|needrestart/g
+  expect(new Set(renderAllFiles('nginx-keepalived', undefined).match(debianPattern)).size).toBe(4)
+  expect(renderAllFiles('nginx-keepalived', 'rhel').match(debianPattern)).toBeNull()
+  expect(renderAllFiles('haproxy-keepalived', 'rhel')).toMatch(
     /haproxy.service.d.*^ExecStartPre=$.*keepalived.service.d.*^Type=exec$/ms,
   )
 })

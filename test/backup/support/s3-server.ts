@@ -8,7 +8,7 @@ import { TestCa } from '../../client/support/certificates.js'
 import { freePort } from '../../client/support/etcd-cluster.js'
 import { endChild } from '../../end-child.js'
 
-/** Path of the program versitygw. Without it, tests that need it are skipped with a message. */
+/** Path of the versitygw binary. Without it, tests that need it are skipped with a message. */
 export const s3Program = (): string | undefined => {
   const path = process.env.QUORATE_S3_SERVER
   if (path && existsSync(path)) return path
@@ -19,8 +19,8 @@ export const s3Program = (): string | undefined => {
   return undefined
 }
 
-/** Ends connections after this number of bytes from the client, as often as `times`. */
-interface Cut {
+/** Drops a connection after `afterBytes` bytes from the client, up to `times` times. */
+interface ConnectionCut {
   afterBytes: number
   times: number
 }
@@ -28,11 +28,11 @@ interface Cut {
 const credentials = { ROOT_ACCESS_KEY: 'tester', ROOT_SECRET_KEY: 'a/secret+"quoted"\\=' }
 
 /**
- * A real server for S3 on loopback, with TLS from a CA of its own. Its connections can be cut.
+ * A real S3 server on loopback, with TLS from its own CA. Its connections can be cut.
  * `stop` removes everything.
  */
 export class S3Server {
-  cut: Cut = { afterBytes: 0, times: 0 }
+  cut: ConnectionCut = { afterBytes: 0, times: 0 }
   readonly accessKeyId = credentials.ROOT_ACCESS_KEY
   readonly secretAccessKey = credentials.ROOT_SECRET_KEY
   readonly bucket = 'backups'
@@ -40,22 +40,22 @@ export class S3Server {
   private constructor(
     readonly directory: string,
     readonly endpoint: string,
-    readonly authorityFile: string,
+    readonly caFile: string,
     readonly process: ChildProcess,
     readonly relay: Server,
-    readonly authority: TestCa,
+    readonly issuer: TestCa,
   ) {}
 
-  static async start(program: string): Promise<S3Server> {
+  static async start(binary: string): Promise<S3Server> {
     const directory = await mkdtemp(join(tmpdir(), 'quorate-s3-'))
     const ca = await TestCa.make()
     const { cert, key } = await ca.leaf('s3', { dns: ['localhost'], ip: ['127.0.0.1'] })
-    const at = (name: string): string => join(directory, name)
+    const tempPath = (name: string): string => join(directory, name)
 
     await Promise.all([
-      writeFile(at('ca.crt'), ca.ca),
-      writeFile(at('server.crt'), cert),
-      writeFile(at('server.key'), key, { mode: 0o600 }),
+      writeFile(tempPath('ca.crt'), ca.ca),
+      writeFile(tempPath('server.crt'), cert),
+      writeFile(tempPath('server.key'), key, { mode: 0o600 }),
       mkdir(join(directory, 'data', 'backups'), { recursive: true }),
     ])
 
@@ -68,21 +68,21 @@ export class S3Server {
       '--port',
       `127.0.0.1:${port}`,
       '--cert',
-      at('server.crt'),
+      tempPath('server.crt'),
       '--key',
-      at('server.key'),
+      tempPath('server.key'),
       '--quiet',
       'posix',
-      at('data'),
+      tempPath('data'),
     ]
 
-    const child = spawn(program, flags, {
+    const child = spawn(binary, flags, {
       stdio: ['ignore', 'ignore', 'pipe'],
       env: { ...process.env, ...credentials },
     })
-    const server = new S3Server(directory, endpoint, at('ca.crt'), child, relay, ca)
+    const server = new S3Server(directory, endpoint, tempPath('ca.crt'), child, relay, ca)
 
-    relay.on('connection', (socket) => server.#pass(socket, port))
+    relay.on('connection', (socket) => server.#forward(socket, port))
     return server
   }
 
@@ -92,16 +92,16 @@ export class S3Server {
       AWS_ACCESS_KEY_ID: this.accessKeyId,
       AWS_SECRET_ACCESS_KEY: this.secretAccessKey,
       AWS_ENDPOINT_URL: this.endpoint,
-      AWS_CA_BUNDLE: this.authorityFile,
+      AWS_CA_BUNDLE: this.caFile,
     }
   }
 
-  #pass(socket: Socket, port: number): void {
-    const next = createConnection(port, '127.0.0.1')
+  #forward(socket: Socket, port: number): void {
+    const upstream = createConnection(port, '127.0.0.1')
 
     const end = (): void => {
       socket.destroy()
-      next.destroy()
+      upstream.destroy()
     }
 
     let bytes = 0
@@ -112,8 +112,8 @@ export class S3Server {
       end()
     })
 
-    for (const one of [socket, next]) one.on('error', end).on('close', end)
-    socket.pipe(next).pipe(socket)
+    for (const connection of [socket, upstream]) connection.on('error', end).on('close', end)
+    socket.pipe(upstream).pipe(socket)
   }
 
   async stop(): Promise<void> {

@@ -37,16 +37,16 @@ export class ApiServer {
     private readonly store: EtcdCluster,
   ) {}
 
-  /** `ownFlags` replace the usual ones. With RBAC, `client` has all rights. */
+  /** `flagOverrides` replace the default flags. With RBAC, `client` has all rights. */
   static async start(
     binary: string,
     store: EtcdCluster,
-    ownFlags: Record<string, string> = {},
+    flagOverrides: Record<string, string> = {},
   ): Promise<ApiServer> {
-    const { authority, directory } = store
+    const { authority: issuer, directory } = store
     const port = await freePort()
-    const leaf = await authority.leaf('kube-apiserver', { dns: ['kubernetes'], ip: ['127.0.0.1'] })
-    const account = await authority.leaf('service accounts')
+    const leaf = await issuer.leaf('kube-apiserver', { dns: ['kubernetes'], ip: ['127.0.0.1'] })
+    const account = await issuer.leaf('service accounts')
 
     const file = async (name: string, text: string): Promise<string> => {
       await writeFile(join(directory, name), text, { mode: 0o600 })
@@ -78,7 +78,7 @@ export class ApiServer {
       // As in a cluster, where quorate declares the endpoints of the Service kubernetes.
       'endpoint-reconciler-type': 'none',
       'cert-dir': directory,
-      ...ownFlags,
+      ...flagOverrides,
     }
 
     const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`)
@@ -88,9 +88,9 @@ export class ApiServer {
       log = (log + part).slice(-3000)
     })
 
-    const tls = await authority.identity(
+    const tls = await issuer.identity(
       'admin',
-      ownFlags['authorization-mode'] && 'system:masters',
+      flagOverrides['authorization-mode'] && 'system:masters',
     )
 
     const client = new KubernetesClient({
@@ -101,8 +101,8 @@ export class ApiServer {
       deadlineMs: 10_000,
     })
 
-    const it = new ApiServer(server, port, client, store)
-    const limit = Date.now() + 120_000
+    const apiServer = new ApiServer(server, port, client, store)
+    const deadline = Date.now() + 120_000
 
     // The server creates its namespaces in the background, so it can be ready before they exist.
     const isUsable = async () =>
@@ -112,22 +112,22 @@ export class ApiServer {
       ))
 
     while (!(await isUsable().catch(() => false))) {
-      if (Date.now() > limit || server.exitCode !== null) {
-        await it.stop()
+      if (Date.now() > deadline || server.exitCode !== null) {
+        await apiServer.stop()
         throw new Error(`the API server did not become ready: ${log}`)
       }
 
       await new Promise((done) => setTimeout(done, 200))
     }
 
-    return it
+    return apiServer
   }
 
   /** A kubeconfig for this server, with the port of a proxy. */
   async kubeconfig(name: string, port = this.port): Promise<string> {
-    const { authority, directory } = this.store
-    const { cert, key } = await authority.leaf(name)
-    const data = (text: string) => Buffer.from(text).toString('base64')
+    const { authority: issuer, directory } = this.store
+    const { cert, key } = await issuer.leaf(name)
+    const toBase64 = (text: string) => Buffer.from(text).toString('base64')
     const path = join(directory, `${name}.kubeconfig`)
 
     const config = {
@@ -138,14 +138,14 @@ export class ApiServer {
           name: 'c',
           cluster: {
             server: `https://127.0.0.1:${port}`,
-            'certificate-authority-data': data(authority.ca),
+            'certificate-authority-data': toBase64(issuer.ca),
           },
         },
       ],
       users: [
         {
           name: 'u',
-          user: { 'client-certificate-data': data(cert), 'client-key-data': data(key) },
+          user: { 'client-certificate-data': toBase64(cert), 'client-key-data': toBase64(key) },
         },
       ],
       contexts: [{ name: 'x', context: { cluster: 'c', user: 'u', namespace: 'default' } }],

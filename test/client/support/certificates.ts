@@ -4,7 +4,7 @@ import { generateCa, issueLeaf, type KeyPair } from '../../../src/pki/issue.js'
 
 const day = 86_400_000
 
-/** A temporary CA. Its leaves are valid for both ends of a connection. */
+/** A temporary CA. Its certificates are valid for both ends of a connection. */
 export class TestCa {
   private constructor(private readonly root: KeyPair) {}
 

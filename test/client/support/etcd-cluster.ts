@@ -9,7 +9,7 @@ import { endChild } from '../../end-child.js'
 import { TestCa } from './certificates.js'
 import { loopbackDial } from './dial.js'
 
-/** Path of the etcd program. Without it, tests that need it are skipped with a message. */
+/** Path of the etcd binary. Without it, tests that need it are skipped with a message. */
 export const etcdBinary = (): string | undefined => {
   const path = process.env.QUORATE_ETCD_BINARY
   if (path && existsSync(path)) return path
@@ -55,7 +55,7 @@ export class EtcdCluster {
   ): Promise<EtcdCluster> {
     const directory = await mkdtemp(join(tmpdir(), 'quorate-etcd-'))
     const ca = await TestCa.make()
-    const it = new EtcdCluster(directory, ca)
+    const cluster = new EtcdCluster(directory, ca)
     const server = await ca.leaf('etcd', { dns: ['localhost'], ip: ['127.0.0.1'] })
 
     const files = {
@@ -69,25 +69,27 @@ export class EtcdCluster {
     await writeFile(files.key, server.key, { mode: 0o600 })
 
     const ports = await Promise.all(Array.from({ length: count * 2 }, freePort))
-    const names = Array.from({ length: count }, (_, i) => ({
+    const specs = Array.from({ length: count }, (_, i) => ({
       name: `m${i + 1}`,
       client: ports[2 * i] ?? 0,
       peer: ports[2 * i + 1] ?? 0,
     }))
 
-    const initial = names.map((name) => `${name.name}=https://127.0.0.1:${name.peer}`).join(',')
+    const initialCluster = specs
+      .map((spec) => `${spec.name}=https://127.0.0.1:${spec.peer}`)
+      .join(',')
     const identity = await ca.identity('tester')
-    for (const name of names) {
-      const clientUrl = `https://127.0.0.1:${name.client}`
-      const peerUrl = `https://127.0.0.1:${name.peer}`
+    for (const spec of specs) {
+      const clientUrl = `https://127.0.0.1:${spec.client}`
+      const peerUrl = `https://127.0.0.1:${spec.peer}`
       const args = [
         ...[
           '--name',
-          name.name,
+          spec.name,
           '--data-dir',
-          join(directory, name.name),
+          join(directory, spec.name),
           '--initial-cluster',
-          initial,
+          initialCluster,
           '--initial-cluster-state',
           'new',
         ],
@@ -123,25 +125,25 @@ export class EtcdCluster {
       ]
 
       const process = spawn(binary, args, { stdio: ['ignore', 'ignore', 'ignore'] })
-      it.members.push({ name: name.name, clientPort: name.client, peerUrl, process })
-      it.clients.push(
+      cluster.members.push({ name: spec.name, clientPort: spec.client, peerUrl, process })
+      cluster.clients.push(
         new EtcdClient({
           host: '127.0.0.1',
-          port: name.client,
+          port: spec.client,
           tls: identity,
           dial: loopbackDial(),
         }),
       )
     }
 
-    const limit = Date.now() + 90_000
+    const deadline = Date.now() + 90_000
     for (;;) {
       const states = await Promise.all(
-        it.clients.map((client) => client.status({ deadlineMs: 1000 }).catch(() => undefined)),
+        cluster.clients.map((client) => client.status({ deadlineMs: 1000 }).catch(() => undefined)),
       )
-      if (states.every((state) => state && state.leaderId !== '0')) return it
-      if (Date.now() > limit) {
-        await it.stop()
+      if (states.every((state) => state && state.leaderId !== '0')) return cluster
+      if (Date.now() > deadline) {
+        await cluster.stop()
         throw new Error('etcd did not start')
       }
 
