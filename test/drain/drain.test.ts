@@ -8,7 +8,7 @@ import { ModelCluster } from './support/model.js'
 
 const options: DrainOptions = { kind: 'drain' }
 
-const code = (name: keyof typeof problemCodes, data = {}) => ({
+const errorWithCode = (name: keyof typeof problemCodes, data = {}) => ({
   problem: { code: problemCodes[name], data: expect.objectContaining(data) },
 })
 
@@ -19,12 +19,12 @@ beforeEach(() => {
   for (const name of ['w-1', 'w-2', 'w-3']) cluster.addNode(name)
 })
 
-const on = (node: string): string[] =>
+const listPodsOn = (node: string): string[] =>
   [...cluster.pods.values()]
     .filter((pod) => pod.spec?.nodeName === node)
     .map((pod) => pod.metadata.name)
 
-const closed = async (node: string): Promise<boolean> =>
+const isNodeCordoned = async (node: string): Promise<boolean> =>
   isCordoned(await readNode(cluster.access, node))
 
 describe('draining a node', () => {
@@ -33,30 +33,35 @@ describe('draining a node', () => {
     cluster.run('proxy', { replicas: 3, kind: 'DaemonSet' }, ['w-1'])
     cluster.run('static', { replicas: 1 }, ['w-1'])
 
-    const mirror = cluster.pods.get(on('w-1')[2] ?? '')
+    const mirror = cluster.pods.get(listPodsOn('w-1')[2] ?? '')
     if (mirror) mirror.metadata.annotations = { 'kubernetes.io/config.mirror': 'x' }
+
     expect(await drainNode(cluster.access, 'w-1', options)).toEqual({
       evicted: ['default/web-1'],
       left: [],
       returned: [],
       held: [],
     })
-    expect(on('w-1')).toEqual(['proxy-2', 'static-3'])
-    expect(await closed('w-1')).toBe(true)
+    expect(listPodsOn('w-1')).toEqual(['proxy-2', 'static-3'])
+    expect(await isNodeCordoned('w-1')).toBe(true)
   })
 
   it('waits until a budget allows the next eviction', async () => {
     cluster.run('db', { replicas: 3, kind: 'StatefulSet', startS: 20 }, ['w-1', 'w-1', 'w-2'])
     cluster.protect('db', 2)
+
     await drainNode(cluster.access, 'w-1', options)
-    expect(cluster.fewest.get('db')).toBe(2)
-    expect(on('w-1')).toEqual([])
+
+    expect(cluster.minReadyPods.get('db')).toBe(2)
+    expect(listPodsOn('w-1')).toEqual([])
   })
 
   it('evicts replicas without a budget one after another, so that one is always ready', async () => {
     cluster.run('web', { replicas: 2, kind: 'ReplicaSet', startS: 8 }, ['w-1', 'w-1'])
+
     await drainNode(cluster.access, 'w-1', options)
-    expect(cluster.fewest.get('web')).toBe(1)
+
+    expect(cluster.minReadyPods.get('web')).toBe(1)
     expect(cluster.evictions.map((eviction) => eviction.atMs)).toEqual([
       0,
       expect.toSatisfy((ms: number) => ms >= 8000),
@@ -66,21 +71,25 @@ describe('draining a node', () => {
   it('keeps a replica ready if several nodes are drained at once', async () => {
     cluster.run('web', { replicas: 2, kind: 'ReplicaSet', startS: 8 }, ['w-1', 'w-2'])
     const { access } = cluster
+
     await Promise.all(['w-1', 'w-2'].map((node) => drainNode(access, node, options)))
-    expect(cluster.fewest.get('web')).toBe(1)
-    expect([...on('w-1'), ...on('w-2')]).toEqual([])
+
+    expect(cluster.minReadyPods.get('web')).toBe(1)
+    expect([...listPodsOn('w-1'), ...listPodsOn('w-2')]).toEqual([])
   })
 
   it('continues after a minute if a replica does not become ready, except with the last ready one', async () => {
     cluster.run('limping', { replicas: 4, kind: 'ReplicaSet', startS: 1 }, ['w-1', 'w-2', 'w-3'])
+
     await drainNode(cluster.access, 'w-1', options)
+
     expect(cluster.evictions[0]?.atMs).toBeGreaterThan(60_000)
 
     cluster.run('last', { replicas: 2, kind: 'ReplicaSet' }, ['w-2'])
     await expect(
       drainNode(cluster.access, 'w-2', { ...options, withinMs: 200_000 }),
     ).rejects.toMatchObject(
-      code('drain-timed-out', {
+      errorWithCode('drain-timed-out', {
         reason: expect.stringContaining('only 1 of 2 pods of ReplicaSet last are ready'),
       }),
     )
@@ -101,6 +110,7 @@ describe('draining a node', () => {
   ])('waits while %s', async (_, status, body) => {
     cluster.run('web', { replicas: 1, kind: 'ReplicaSet' }, ['w-1'])
     cluster.reject = () => (cluster.nowMs < 90_000 ? { status, body } : undefined)
+
     expect((await drainNode(cluster.access, 'w-1', options)).evicted).toEqual(['default/web-1'])
 
     cluster.run('api', { replicas: 1, kind: 'ReplicaSet' }, ['w-2'])
@@ -108,7 +118,7 @@ describe('draining a node', () => {
 
     const reason = expect.stringMatching(/webhook|terminated|Too many requests/)
     await expect(drainNode(cluster.access, 'w-2', options)).rejects.toMatchObject(
-      code('drain-timed-out', { reason }),
+      errorWithCode('drain-timed-out', { reason }),
     )
   })
 
@@ -126,11 +136,11 @@ describe('draining a node', () => {
     await requireOtherZonesInUse(cluster.access, 'w-2')
 
     await expect(requireOtherZonesInUse(cluster.access, 'w-3')).rejects.toMatchObject(
-      code('other-zone-drained', { nodes: 'w-1', zone: 'a' }),
+      errorWithCode('other-zone-drained', { nodes: 'w-1', zone: 'a' }),
     )
   })
 
-  it('takes as long as it makes progress, and as long as a pod may take to end', async () => {
+  it('takes as long as it makes progress, and as long as a pod may take to terminate', async () => {
     cluster.run('db', { replicas: 4, kind: 'StatefulSet', startS: 400 }, [
       'w-1',
       'w-1',
@@ -164,7 +174,7 @@ describe('draining a node', () => {
     expect((await drainNode(cluster.access, 'w-1', options)).evicted).toEqual(['default/engine-1'])
   })
 
-  it('works beside a dead worker, also a cordoned one of another zone', async () => {
+  it('works despite a dead worker, also a cordoned one of another zone', async () => {
     for (const [name, node] of cluster.nodes) {
       node.metadata.labels['topology.kubernetes.io/zone'] = name
     }
@@ -172,9 +182,10 @@ describe('draining a node', () => {
     await cordon(cluster.access, 'w-2', 'drain')
     cluster.silence('w-2')
     await requireOtherZonesInUse(cluster.access, 'w-1')
+
     await drainNode(cluster.access, 'w-1', options)
 
-    expect(on('w-3')).toEqual(['web-2'])
+    expect(listPodsOn('w-3')).toEqual(['web-2'])
   })
 
   it('waits without a cordon for a node of the same batch that its pods need', async () => {
@@ -186,20 +197,21 @@ describe('draining a node', () => {
     const { access } = cluster
     await drainNode(access, 'w-1', { kind: 'reboot' })
 
-    const seen = []
+    const observations = []
 
-    const onWait = (what) => {
-      seen.push(what, cluster.nodes.get('w-2').spec.unschedulable)
+    const onWait = (waitReason) => {
+      observations.push(waitReason, cluster.nodes.get('w-2').spec.unschedulable)
       cluster.nodes.get('w-1').spec.unschedulable = false
       endTurn(access, 'w-1')
     }
 
     cluster.advance(5000)
     await drainNode(access, 'w-2', { kind: 'reboot', onWait })
-    expect([seen, on('w-1')]).toEqual([['w-1 to return', undefined], ['web-3']])
+
+    expect([observations, listPodsOn('w-1')]).toEqual([['w-1 to return', undefined], ['web-3']])
   })
 
-  it('waits for the replica on the machine before, even if losses are accepted', async () => {
+  it('waits for the replica on the previous machine, even if losses are accepted', async () => {
     cluster.run(
       'db',
       { replicas: 2, kind: 'StatefulSet', spec: { nodeSelector: { disk: 'own' } } },
@@ -207,6 +219,7 @@ describe('draining a node', () => {
     )
 
     cluster.pods.get('db-1').readyAtMs = 40_000
+
     expect(
       (await drainNode(cluster.access, 'w-2', { kind: 'reboot', acceptLoss: true })).evicted,
     ).toEqual(['default/db-2'])
@@ -216,10 +229,11 @@ describe('draining a node', () => {
   it('uncordons the node after a timeout', async () => {
     cluster.run('db', { replicas: 3, kind: 'StatefulSet' }, ['w-1', 'w-2'])
     cluster.protect('db', 2)
+
     await expect(
       drainNode(cluster.access, 'w-1', { ...options, withinMs: 5000 }),
-    ).rejects.toMatchObject(code('drain-timed-out'))
-    expect([await closed('w-1'), cluster.evictions]).toEqual([false, []])
+    ).rejects.toMatchObject(errorWithCode('drain-timed-out'))
+    expect([await isNodeCordoned('w-1'), cluster.evictions]).toEqual([false, []])
   })
 
   it('keeps a node cordoned that another user cordoned, also after a timeout', async () => {
@@ -228,10 +242,11 @@ describe('draining a node', () => {
 
     const node = cluster.nodes.get('w-1')
     if (node) node.spec.unschedulable = true
+
     await expect(
       drainNode(cluster.access, 'w-1', { ...options, withinMs: 5000 }),
-    ).rejects.toMatchObject(code('drain-timed-out'))
-    expect(await closed('w-1')).toBe(true)
+    ).rejects.toMatchObject(errorWithCode('drain-timed-out'))
+    expect(await isNodeCordoned('w-1')).toBe(true)
   })
 
   it('waits until the volumes of evicted pods are detached', async () => {
@@ -246,7 +261,9 @@ describe('draining a node', () => {
 
     await expect(
       drainNode(cluster.access, 'w-1', { ...options, withinMs: 9000 }),
-    ).rejects.toMatchObject(code('drain-timed-out', { reason: 'volume pv-1 to be detached' }))
+    ).rejects.toMatchObject(
+      errorWithCode('drain-timed-out', { reason: 'volume pv-1 to be detached' }),
+    )
 
     cluster.attachments.length = 0
     expect((await drainNode(cluster.access, 'w-1', options)).evicted).toEqual([])
@@ -254,17 +271,18 @@ describe('draining a node', () => {
 })
 
 describe('draining a node fails without a change and reports', () => {
-  const refused = async (): Promise<unknown> => {
-    const error = await drainNode(cluster.access, 'w-1', options).catch((one: unknown) => one)
-    expect([await closed('w-1'), cluster.evictions]).toEqual([false, []])
+  const expectRefusal = async (): Promise<unknown> => {
+    const error = await drainNode(cluster.access, 'w-1', options).catch((thrown: unknown) => thrown)
+    expect([await isNodeCordoned('w-1'), cluster.evictions]).toEqual([false, []])
     return error
   }
 
   it('a budget that can never be met', async () => {
     cluster.run('one', { replicas: 1, kind: 'ReplicaSet' }, ['w-1'])
     cluster.protect('guard', 1, { app: 'one' })
-    expect(await refused()).toMatchObject(
-      code('pod-budget-never-met', {
+
+    expect(await expectRefusal()).toMatchObject(
+      errorWithCode('pod-budget-never-met', {
         pod: 'default/one-1',
         budget: 'guard',
         rule: 'minAvailable: 1',
@@ -281,13 +299,17 @@ describe('draining a node fails without a change and reports', () => {
 
     cluster.protect('a', 1, { app: 'web' })
     cluster.protect('b', 1, { tier: 'front' })
-    expect(await refused()).toMatchObject(code('pod-with-several-budgets', { budgets: 'a, b' }))
+
+    expect(await expectRefusal()).toMatchObject(
+      errorWithCode('pod-with-several-budgets', { budgets: 'a, b' }),
+    )
   })
 
   it('pods without a controller, unless they are to be kept or deleted', async () => {
     cluster.run('alone', { replicas: 1 }, ['w-1'])
-    expect(await refused()).toMatchObject(
-      code('pods-without-controller', { pods: 'default/alone-1' }),
+
+    expect(await expectRefusal()).toMatchObject(
+      errorWithCode('pods-without-controller', { pods: 'default/alone-1' }),
     )
     expect(
       await drainNode(cluster.access, 'w-1', { ...options, standalone: 'leave' }),
@@ -308,8 +330,8 @@ describe('draining a node fails without a change and reports', () => {
       { key: 'node-role.kubernetes.io/control-plane', effect: 'NoSchedule' },
     ])
 
-    expect(await refused()).toMatchObject(
-      code('last-replica-without-place', {
+    expect(await expectRefusal()).toMatchObject(
+      errorWithCode('last-replica-without-place', {
         why: 'w-2: cordoned; cp-1: taint node-role.kubernetes.io/control-plane',
       }),
     )
@@ -325,11 +347,11 @@ it('uncordons a node only for the reason for which it was cordoned', async () =>
   expect([
     await uncordon(access, 'w-1', 'upgrade'),
     await uncordon(access, 'w-1', 'reboot'),
-    await closed('w-1'),
+    await isNodeCordoned('w-1'),
   ]).toEqual([false, true, false])
 
-  const node = cluster.nodes.get('w-2')
-  if (node) node.spec.unschedulable = true
+  const secondNode = cluster.nodes.get('w-2')
+  if (secondNode) secondNode.spec.unschedulable = true
   expect([await uncordon(access, 'w-2', 'reboot'), await uncordon(access, 'w-2')]).toEqual([
     false,
     true,
@@ -337,11 +359,16 @@ it('uncordons a node only for the reason for which it was cordoned', async () =>
 
   // A user uncordons a node that quorate has cordoned. A later cordon by that user stays.
   await cordon(access, 'w-1', 'reboot')
-  const own = cluster.nodes.get('w-1')
-  if (own) own.spec.unschedulable = false
+  const firstNode = cluster.nodes.get('w-1')
+  if (firstNode) firstNode.spec.unschedulable = false
   expect(await uncordon(access, 'w-1', 'reboot')).toBe(false)
 
-  if (own) own.spec.unschedulable = true
-  expect([await uncordon(access, 'w-1', 'reboot'), await closed('w-1')]).toEqual([false, true])
-  await expect(cordon(access, 'lb-1', 'reboot')).rejects.toMatchObject(code('node-not-registered'))
+  if (firstNode) firstNode.spec.unschedulable = true
+  expect([await uncordon(access, 'w-1', 'reboot'), await isNodeCordoned('w-1')]).toEqual([
+    false,
+    true,
+  ])
+  await expect(cordon(access, 'lb-1', 'reboot')).rejects.toMatchObject(
+    errorWithCode('node-not-registered'),
+  )
 })

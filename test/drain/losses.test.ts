@@ -29,28 +29,33 @@ const affinity = (...term) => ({
   affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: terms(...term) } },
 })
 
-const avoids = (app, more = {}) => ({
+const antiAffinity = (app, overrides = {}) => ({
   affinity: {
     podAntiAffinity: {
       requiredDuringSchedulingIgnoredDuringExecution: [
-        { labelSelector: { matchLabels: { app } }, topologyKey: 'host', ...more },
+        { labelSelector: { matchLabels: { app } }, topologyKey: 'host', ...overrides },
       ],
     },
   },
 })
 
-const needs = (requests) => ({ containers: [{ resources: { requests } }] })
-const port = (more = {}) => ({ containers: [{ ports: [{ hostPort: 80, ...more }] }] })
+const requesting = (requests) => ({ containers: [{ resources: { requests } }] })
+const hostPort = (overrides = {}) => ({ containers: [{ ports: [{ hostPort: 80, ...overrides }] }] })
 const tainted = { spec: { taints: [{ key: 'dedicated', value: 'db', effect: 'NoSchedule' }] } }
 const pinned = { nodeSelector: { host: 'w-1' } }
 const claim = { volumes: [{ persistentVolumeClaim: { claimName: 'data' } }] }
-const local = { claim: 'shop/data', nodes: terms('host', 'In', 'w-1'), isLocal: true }
+const localVolume = { claim: 'shop/data', nodes: terms('host', 'In', 'w-1'), isLocal: true }
 
-const losses = (
+const predict = (
   pods,
-  { other = {}, volumes = [], how = 'drain', leaving = ['w-1'], staying = [] } = {},
+  { other: otherNode = {}, volumes = [], kind = 'drain', leaving = ['w-1'], staying = [] } = {},
 ) =>
-  predictLosses({ nodes: [node('w-1'), node('w-2', other)], pods, volumes }, leaving, how, staying)
+  predictLosses(
+    { nodes: [node('w-1'), node('w-2', otherNode)], pods, volumes },
+    leaving,
+    kind,
+    staying,
+  )
 
 it.each([
   ['not selected by its nodeSelector', pinned],
@@ -58,63 +63,71 @@ it.each([
   ['taint dedicated', { tolerations: [{ key: 'dedicated', value: 'web' }] }, undefined, tainted],
   ['cordoned', {}, undefined, { spec: { unschedulable: true } }],
   ['not Ready', {}, undefined, { ready: 'Unknown' }],
-  ['insufficient cpu', needs({ cpu: '1100m' }), needs({ cpu: '1' })],
-  ['insufficient example.com/gpu', needs({ 'example.com/gpu': '1' })],
-  ['host port 80/TCP in use', port(), port({ hostIP: '10.0.0.1' })],
-  ['pod anti-affinity', avoids('other'), {}],
-  ['pod anti-affinity', {}, avoids('web')],
+  ['insufficient cpu', requesting({ cpu: '1100m' }), requesting({ cpu: '1' })],
+  ['insufficient example.com/gpu', requesting({ 'example.com/gpu': '1' })],
+  ['host port 80/TCP in use', hostPort(), hostPort({ hostIP: '10.0.0.1' })],
+  ['pod anti-affinity', antiAffinity('other'), {}],
+  ['pod anti-affinity', {}, antiAffinity('web')],
   ['no access to the volume of claim shop/data', claim],
-])('names the application if the other node is ruled out: %s', (why, spec, neighbour, other) => {
-  const pods = [pod('web', 'w-1', spec), ...(neighbour ? [pod('other', 'w-2', neighbour)] : [])]
-  expect(losses(pods, { other, volumes: [local] })).toMatchObject([
-    {
-      loses: 'replica',
-      application: 'Deployment shop/web',
-      problem: { machine: 'w-1', data: { why: `w-2: ${why}` } },
-    },
-  ])
-})
+])(
+  'names the application if the other node is ruled out: %s',
+  (reason, spec, neighbour, otherNode) => {
+    const pods = [pod('web', 'w-1', spec), ...(neighbour ? [pod('other', 'w-2', neighbour)] : [])]
+
+    expect(predict(pods, { other: otherNode, volumes: [localVolume] })).toMatchObject([
+      {
+        loses: 'replica',
+        application: 'Deployment shop/web',
+        problem: { machine: 'w-1', data: { why: `w-2: ${reason}` } },
+      },
+    ])
+  },
+)
 
 it.each([
   ['it tolerates the taint', { tolerations: [{ key: 'dedicated', value: 'db' }] }, {}, tainted],
   ['its node affinity matches', affinity('cores', 'Lt', '8'), {}],
   [
     'it fits exactly',
-    needs({ cpu: '1100m', memory: '2048Mi' }),
-    needs({ cpu: '0.9', memory: '2Gi' }),
+    requesting({ cpu: '1100m', memory: '2048Mi' }),
+    requesting({ cpu: '0.9', memory: '2Gi' }),
   ],
-  ['it preempts a pod', { ...needs({ cpu: '2' }), priority: 10 }, needs({ cpu: '2' })],
-  ['the port has another protocol', port(), port({ protocol: 'UDP' })],
-  ['it avoids pods of another namespace', avoids('other', { namespaces: ['bank'] }), {}],
-])('finds a place if %s', (_, spec, neighbour, other) => {
-  expect(losses([pod('web', 'w-1', spec), pod('other', 'w-2', neighbour)], { other })).toEqual([])
+  ['it preempts a pod', { ...requesting({ cpu: '2' }), priority: 10 }, requesting({ cpu: '2' })],
+  ['the port has another protocol', hostPort(), hostPort({ protocol: 'UDP' })],
+  ['it avoids pods of another namespace', antiAffinity('other', { namespaces: ['bank'] }), {}],
+])('finds another node if %s', (_, spec, neighbour, otherNode) => {
+  expect(
+    predict([pod('web', 'w-1', spec), pod('other', 'w-2', neighbour)], { other: otherNode }),
+  ).toEqual([])
 })
 
 it('counts only the last ready replica', () => {
-  expect(losses([pod('web', 'w-1', pinned), pod('web', 'w-2')])).toEqual([])
-  expect(losses([pod('web', 'w-1', pinned, 'False')])).toEqual([])
-  expect(losses([pod('web', 'w-1', pinned), pod('web', 'w-2', {}, 'False')])).toHaveLength(1)
-  expect(losses([pod('web', 'w-1'), pod('web', 'w-2')], { leaving: ['w-1', 'w-2'] })).toHaveLength(
+  expect(predict([pod('web', 'w-1', pinned), pod('web', 'w-2')])).toEqual([])
+  expect(predict([pod('web', 'w-1', pinned, 'False')])).toEqual([])
+  expect(predict([pod('web', 'w-1', pinned), pod('web', 'w-2', {}, 'False')])).toHaveLength(1)
+  expect(predict([pod('web', 'w-1'), pod('web', 'w-2')], { leaving: ['w-1', 'w-2'] })).toHaveLength(
     1,
   )
 })
 
-it('gives the room on a node to only one application', () => {
-  expect(losses(['a', 'b'].map((app) => pod(app, 'w-1', needs({ memory: '3Gi' }))))).toHaveLength(1)
+it('gives the free capacity of a node to only one application', () => {
+  expect(
+    predict(['a', 'b'].map((app) => pod(app, 'w-1', requesting({ memory: '3Gi' })))),
+  ).toHaveLength(1)
 })
 
-it('expects a place on a node that has yet to join, but no local volume', () => {
-  const found = losses([pod('web', 'w-1', pinned), pod('db', 'w-1', claim)], {
-    volumes: [local],
+it('expects capacity on a node that has yet to join, but no local volume', () => {
+  const predicted = predict([pod('web', 'w-1', pinned), pod('db', 'w-1', claim)], {
+    volumes: [localVolume],
     kind: 'remove',
     staying: ['w-2', 'w-3'],
   })
 
-  expect(found).toMatchObject([{ loses: 'volume', application: 'Deployment shop/db' }])
+  expect(predicted).toMatchObject([{ loses: 'volume', application: 'Deployment shop/db' }])
 })
 
-it('does not lose the disk of a zone with the last node there', () => {
-  expect(losses([], { volumes: [{ ...local, isLocal: false }], kind: 'remove' })).toEqual([])
+it('does not lose a zonal disk with the last node of its zone', () => {
+  expect(predict([], { volumes: [{ ...localVolume, isLocal: false }], kind: 'remove' })).toEqual([])
 })
 
 it('reads quantities', () => {

@@ -8,11 +8,11 @@ import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
 describe.skipIf(!etcdBinary() || !apiServerBinary())(
   'running pods that could not be created again',
   () => {
-    let store: EtcdCluster
+    let etcd: EtcdCluster
     let server: ApiServer
-    const patience = { timeout: 30_000, interval: 100 }
-    const create = (kind, namespace, name, rest = {}, apiVersion = 'v1') =>
-      server.client.create({ apiVersion, kind, metadata: { name, namespace }, ...rest })
+    const waitOptions = { timeout: 30_000, interval: 100 }
+    const create = (kind, namespace, name, fields = {}, apiVersion = 'v1') =>
+      server.client.create({ apiVersion, kind, metadata: { name, namespace }, ...fields })
 
     const container = { name: 'c', image: 'none.invalid/none' }
     const labels = { app: 'web' }
@@ -21,9 +21,9 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
      * A namespace with a controller and its ready pods. There is no controller manager, so the test
      * creates them.
      */
-    const application = async (
+    const createApplication = async (
       namespace,
-      { spec = {}, kind = 'ReplicaSet', more = {}, replicas = 1 } = {},
+      { spec = {}, kind = 'ReplicaSet', more: controllerSpec = {}, replicas = 1 } = {},
     ) => {
       await create('Namespace', undefined, namespace)
       await create('ServiceAccount', namespace, 'default')
@@ -33,7 +33,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         kind,
         namespace,
         'web',
-        { spec: { selector: { matchLabels: labels }, template, ...more } },
+        { spec: { selector: { matchLabels: labels }, template, ...controllerSpec } },
         'apps/v1',
       )
 
@@ -41,37 +41,37 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         { apiVersion: 'apps/v1', kind, name: 'web', uid: metadata.uid, controller: true },
       ]
 
-      for (let n = 0; n < replicas; n++) {
+      for (let i = 0; i < replicas; i++) {
         const pod = {
-          metadata: { name: `web-${n}`, namespace, labels, ownerReferences },
+          metadata: { name: `web-${i}`, namespace, labels, ownerReferences },
           spec: { nodeName: 'w-1', containers: [container] },
         }
-        await vi.waitFor(() => create('Pod', namespace, '', pod), patience)
+        await vi.waitFor(() => create('Pod', namespace, '', pod), waitOptions)
 
         const status = { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] }
-        await server.client.patch(`/api/v1/namespaces/${namespace}/pods/web-${n}/status`, {
+        await server.client.patch(`/api/v1/namespaces/${namespace}/pods/web-${i}/status`, {
           status,
         })
       }
     }
 
-    const podsIn = async (namespace) =>
+    const listPods = async (namespace) =>
       (await server.client.list(`/api/v1/namespaces/${namespace}/pods`)).items
 
-    const lossesIn = async (namespace) =>
-      findRecreationLosses(server.client, await podsIn(namespace))
+    const findLosses = async (namespace) =>
+      findRecreationLosses(server.client, await listPods(namespace))
 
     /** The admission plugins read objects from caches. */
     const expectReason = (namespace, reason) =>
       vi.waitFor(
         async () =>
-          expect((await lossesIn(namespace)).map((loss) => loss.problem.data.reason)).toEqual([
+          expect((await findLosses(namespace)).map((loss) => loss.problem.data.reason)).toEqual([
             reason,
           ]),
-        patience,
+        waitOptions,
       )
 
-    const webhook = (namespace, rest) => {
+    const webhook = (namespace, fields) => {
       const rules = [
         { operations: ['CREATE'], apiGroups: [''], apiVersions: ['v1'], resources: ['pods'] },
       ]
@@ -83,34 +83,34 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         namespaceSelector,
         sideEffects: 'None',
         admissionReviewVersions: ['v1'],
-        ...rest,
+        ...fields,
       }
     }
 
     beforeAll(async () => {
-      store = await EtcdCluster.start(etcdBinary(), 1)
-      server = await ApiServer.start(apiServerBinary(), store)
+      etcd = await EtcdCluster.start(etcdBinary(), 1)
+      server = await ApiServer.start(apiServerBinary(), etcd)
     })
     afterAll(async () => {
       await server?.stop()
-      await store?.stop()
+      await etcd?.stop()
     })
 
     it('are found after Pod Security became stricter, without creating a pod', async () => {
-      await application('strict', { replicas: 2 })
-      expect(await lossesIn('strict')).toEqual([])
-      expect(await podsIn('strict')).toHaveLength(2)
+      await createApplication('strict', { replicas: 2 })
+      expect(await findLosses('strict')).toEqual([])
+      expect(await listPods('strict')).toHaveLength(2)
 
       await server.client.patch('/api/v1/namespaces/strict', {
         metadata: { labels: { 'pod-security.kubernetes.io/enforce': 'restricted' } },
       })
       await expectReason('strict', expect.stringMatching(/^violates PodSecurity/))
-      expect(await lossesIn('strict')).toMatchObject([
+      expect(await findLosses('strict')).toMatchObject([
         { application: 'ReplicaSet strict/web', problem: { code: 'Q4421', machine: 'w-1' } },
       ])
     })
 
-    it('are named by the plan of a drain, and not evicted', async () => {
+    it('are reported in the drain plan, and not evicted', async () => {
       let nowMs = 0
 
       const sleep = async (ms) => {
@@ -129,30 +129,30 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       await expect(drainNode(access, 'w-1', { kind: 'drain' })).rejects.toMatchObject({
         errors: [{ problem: { code: 'Q4421' } }],
       })
-      expect((await podsIn('strict')).map(({ metadata }) => metadata.deletionTimestamp)).toEqual([
+      expect((await listPods('strict')).map(({ metadata }) => metadata.deletionTimestamp)).toEqual([
         undefined,
         undefined,
       ])
     })
 
     it('are found below a lowered quota, but not in a full one', async () => {
-      await application('quota', {
+      await createApplication('quota', {
         spec: { containers: [{ ...container, resources: { requests: { memory: '512Mi' } } }] },
       })
       await create('ResourceQuota', 'quota', 'team', {
         spec: { hard: { 'requests.memory': '1Gi' } },
       })
 
-      const use = (amount) =>
+      const setQuotaUsage = (amount) =>
         server.client.patch('/api/v1/namespaces/quota/resourcequotas/team/status', {
           status: { hard: { 'requests.memory': '1Gi' }, used: { 'requests.memory': amount } },
         })
 
-      await use('1536Mi')
+      await setQuotaUsage('1536Mi')
       await expectReason('quota', expect.stringContaining('exceeded quota: team'))
 
-      await use('900Mi')
-      await vi.waitFor(async () => expect(await lossesIn('quota')).toEqual([]), patience)
+      await setQuotaUsage('900Mi')
+      await vi.waitFor(async () => expect(await findLosses('quota')).toEqual([]), waitOptions)
     })
 
     it('are found for a StatefulSet with volumes whose service account is gone', async () => {
@@ -162,7 +162,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       }
       const containers = [{ ...container, volumeMounts: [{ name: 'data', mountPath: '/data' }] }]
 
-      await application('db', {
+      await createApplication('db', {
         kind: 'StatefulSet',
         spec: { containers, serviceAccountName: 'db' },
         more: { volumeClaimTemplates: [claim] },
@@ -171,7 +171,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       await expectReason('db', expect.stringContaining('serviceaccount "db" not found'))
 
       await create('ServiceAccount', 'db', 'db')
-      expect(await lossesIn('db')).toEqual([])
+      expect(await findLosses('db')).toEqual([])
     })
 
     it('are found if a required ConfigMap or Secret is gone', async () => {
@@ -185,7 +185,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         },
       ]
 
-      await application('files', {
+      await createApplication('files', {
         spec: { containers, volumes: [{ name: 'tls', secret: { secretName: 'tls' } }] },
       })
       await expectReason('files', 'the ConfigMap site does not exist')
@@ -194,11 +194,11 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       await expectReason('files', 'the Secret tls does not exist')
 
       await create('Secret', 'files', 'tls')
-      expect(await lossesIn('files')).toEqual([])
+      expect(await findLosses('files')).toEqual([])
     })
 
-    it('are found behind a webhook that does not answer', async () => {
-      await application('closed')
+    it('are found behind a webhook that does not respond', async () => {
+      await createApplication('closed')
       const webhooks = [
         webhook('closed', { clientConfig: { service: { namespace: 'gone', name: 'policy' } } }),
       ]
@@ -235,14 +235,14 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         [],
       ],
       ['a pod that it may miss', 'open', 1, { failurePolicy: 'Ignore' }, []],
-    ])('evaluates a working webhook by %s', async (_, namespace, replicas, rest, codes) => {
-      await application(namespace, { replicas })
+    ])('evaluates a working webhook by %s', async (_, namespace, replicas, fields, codes) => {
+      await createApplication(namespace, { replicas })
       await create('Service', namespace, 'policy', {
         spec: { selector: labels, ports: [{ port: 443 }] },
       })
 
-      // No pod runs here that could serve the webhook. A version of pods that does not exist keeps
-      // the API server from calling it.
+      // No pod runs here that could serve the webhook. The rule matches an API version that does
+      // not exist, so the API server never calls it.
       const rules = [
         { operations: ['CREATE'], apiGroups: [''], apiVersions: ['v9'], resources: ['pods'] },
       ]
@@ -251,7 +251,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         webhook(namespace, {
           rules,
           clientConfig: { service: { namespace, name: 'policy' } },
-          ...rest,
+          ...fields,
         }),
       ]
 
@@ -263,7 +263,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         'admissionregistration.k8s.io/v1',
       )
 
-      expect((await lossesIn(namespace)).map((loss) => loss.problem.code)).toEqual(codes)
+      expect((await findLosses(namespace)).map((loss) => loss.problem.code)).toEqual(codes)
     })
   },
 )

@@ -6,7 +6,7 @@ import { inspectAlarms } from '../../src/etcd/alarms.js'
 const mebibyte = 1024 ** 2
 
 /** Three members with these sizes and hashes, and the alarms of etcd. */
-const etcd = (
+const fakeEtcd = (
   alarms: { memberId: string; alarm: string }[],
   sizes = [100, 100, 100],
   hashes = ['a', 'a', 'a'],
@@ -29,7 +29,7 @@ const etcd = (
     }),
     memberList: async () => members,
     alarms: async () => [...alarms],
-    alarmDisarm: async (one: object) => void alarms.splice(alarms.indexOf(one as never), 1),
+    alarmDisarm: async (alarm: object) => void alarms.splice(alarms.indexOf(alarm as never), 1),
     hashKv: async () => ({ hash: hashes[i], hashRevision: 7, compactRevision: 1 }),
     close: () => undefined,
   }))
@@ -45,37 +45,41 @@ const etcd = (
   return { alarms, access }
 }
 
-const full = { memberId: '1', alarm: 'NOSPACE' }
+const noSpace = { memberId: '1', alarm: 'NOSPACE' }
 const corrupt = { memberId: '2', alarm: 'CORRUPT' }
 
-describe('an alarm of etcd', () => {
-  it('is ended only with `disarm`', async () => {
-    const { alarms, access } = etcd([full])
+describe('an etcd alarm', () => {
+  it('is disarmed only with `disarm`', async () => {
+    const { alarms, access } = fakeEtcd([noSpace])
+
     expect(await inspectAlarms(access)).toEqual([{ member: 'm1', alarm: 'NOSPACE', ended: false }])
-    expect(alarms).toEqual([full])
+    expect(alarms).toEqual([noSpace])
+
     expect(await inspectAlarms(access, { disarm: true })).toMatchObject([{ ended: true }])
     expect(alarms).toEqual([])
   })
 
   it.each([
-    ['a database is nearly full', full, [100, 900, 100], undefined, '900 MiB'],
+    ['a database is nearly full', noSpace, [100, 900, 100], undefined, '900 MiB'],
     ['the data of a member differs', corrupt, undefined, ['a', 'a', 'b'], 'differs'],
   ])('remains while %s', async (_, alarm, sizes, hashes, cause) => {
-    const { alarms, access } = etcd([alarm], sizes, hashes)
+    const { alarms, access } = fakeEtcd([alarm], sizes, hashes)
+
     expect(await inspectAlarms(access, { disarm: true })).toMatchObject([
       { ended: false, cause: expect.stringContaining(cause) },
     ])
     expect(alarms).toEqual([alarm])
   })
 
-  it('of a removed member is ended', async () => {
-    const { alarms, access } = etcd([{ memberId: 'gone', alarm: 'CORRUPT' }], undefined, [
+  it('of a removed member is disarmed', async () => {
+    const { alarms, access } = fakeEtcd([{ memberId: 'gone', alarm: 'CORRUPT' }], undefined, [
       'a',
       'a',
       'b',
     ])
 
     await inspectAlarms(access, { disarm: true })
+
     expect(alarms).toEqual([])
   })
 })

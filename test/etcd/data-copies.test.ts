@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { type DataCopy, parseDataCopy, rankCopies } from '../../src/etcd/data-copies.js'
 
-const copy = (machine: string, revision: number, hash: string): DataCopy => ({
+const dataCopy = (machine: string, revision: number, hash: string): DataCopy => ({
   machine,
   revision,
   hash,
@@ -9,20 +9,23 @@ const copy = (machine: string, revision: number, hash: string): DataCopy => ({
   objects: 1,
 })
 
-const order = (...copies: Parameters<typeof rankCopies>[0]): string[] =>
+const rankMachines = (...copies: Parameters<typeof rankCopies>[0]): string[] =>
   rankCopies(copies).map((copy) => copy.machine)
 
 describe('copies of etcd data', () => {
   it('are ordered by revision, then by the number of members with the same content', () => {
     expect(
-      order(copy('a', 10, 'x'), copy('b', 12, 'y'), { machine: 'c', reason: 'crc mismatch' }),
+      rankMachines(dataCopy('a', 10, 'x'), dataCopy('b', 12, 'y'), {
+        machine: 'c',
+        reason: 'crc mismatch',
+      }),
     ).toEqual(['b', 'a'])
-    expect(order(copy('a', 12, 'flipped'), copy('b', 12, 'y'), copy('c', 12, 'y'))).toEqual([
-      'b',
-      'c',
-      'a',
-    ])
-    expect(order(copy('a', 13, 'flipped'), copy('b', 12, 'y'), copy('c', 12, 'y'))[0]).toBe('a')
+    expect(
+      rankMachines(dataCopy('a', 12, 'flipped'), dataCopy('b', 12, 'y'), dataCopy('c', 12, 'y')),
+    ).toEqual(['b', 'c', 'a'])
+    expect(
+      rankMachines(dataCopy('a', 13, 'flipped'), dataCopy('b', 12, 'y'), dataCopy('c', 12, 'y'))[0],
+    ).toBe('a')
   })
 
   it('are parsed from the responses of etcd, with the time of the last lease renewal', () => {

@@ -5,12 +5,12 @@ import { HostCluster } from './support/host-cluster.js'
 
 const binary = etcdBinary()
 
-describe.skipIf(!binary)('faults of the data of a real member', () => {
+describe.skipIf(!binary)('storage faults on a real etcd member', () => {
   let hosts: HostCluster
   afterEach(() => hosts.stop())
 
   /** Starts three members. Returns the fault and the state of its victim, m3. */
-  const begin = async (id: string) => {
+  const setUp = async (id: string) => {
     const spec = storageFaults.find((fault) => fault.id === id)
     if (!spec) throw new Error(`no fault ${id}`)
 
@@ -22,8 +22,9 @@ describe.skipIf(!binary)('faults of the data of a real member', () => {
   it.each(['etcd-wiped', 'etcd-bit-flip'])(
     '%s is reverted by the machine itself: the member is replaced',
     async (id) => {
-      const { spec, before } = await begin(id)
+      const { spec, before } = await setUp(id)
       const run = (action: string) => hosts.runFault(spec, 'm3', action)
+
       expect(await run('undone')).toMatchObject({ exit: 0 })
       expect(await run('inject')).toMatchObject({ exit: 0 })
       await expect.poll(async () => (await run('effect')).exit, { timeout: 30_000 }).toBe(0)
@@ -33,6 +34,7 @@ describe.skipIf(!binary)('faults of the data of a real member', () => {
       const after = await hosts.client('m3').status()
       expect(after.memberId).not.toBe(before.memberId)
       expect(after.clusterId).toBe(before.clusterId)
+
       // Repeating it without a fault does nothing.
       expect(await run('undo')).toMatchObject({ exit: 0 })
       expect((await hosts.client('m3').status()).memberId).toBe(after.memberId)
@@ -40,13 +42,15 @@ describe.skipIf(!binary)('faults of the data of a real member', () => {
   )
 
   it.each(['etcd-wiped', 'etcd-bit-flip'])(
-    '%s: the member starts again if the injection ended halfway',
+    '%s: the member starts again if the injection stopped halfway',
     async (id) => {
-      const { spec, before } = await begin(id)
-      // As if the process did not end in time, for example because its disk is slow.
+      const { spec, before } = await setUp(id)
+
+      // As if the process did not exit in time, for example because its disk is slow.
       expect(
         await hosts.runFault(spec, 'm3', 'inject', 'wait_for() { sleep 1; return 1; }'),
       ).toMatchObject({ exit: 1 })
+
       expect(await hosts.runFault(spec, 'm3', 'undo')).toMatchObject({ exit: 0 })
       await expect
         .poll(async () => (await hosts.runFault(spec, 'm3', 'undone')).exit, { timeout: 30_000 })

@@ -13,88 +13,89 @@ import { clusterOf, machineOf } from './support/model.js'
 
 describe('a joining member', () => {
   const cluster = clusterOf(1, 2, 3)
-  const joining = parse(
+  const joinConfig = parse(
     buildJoinParameters(cluster, machineOf(3), getTiming(cluster)).join_config ?? '',
   ) as Record<string, unknown>
-  const later = parse(renderEtcdConfig(cluster, machineOf(3), getTiming(cluster))) as Record<
+  const finalConfig = parse(renderEtcdConfig(cluster, machineOf(3), getTiming(cluster))) as Record<
     string,
     unknown
   >
 
   it('has its final settings: with a smaller quota, it would stop the writes of the whole cluster', () => {
-    const differing = Object.keys(later).filter(
-      (key) => JSON.stringify(joining[key]) !== JSON.stringify(later[key]),
+    const differingKeys = Object.keys(finalConfig).filter(
+      (key) => JSON.stringify(joinConfig[key]) !== JSON.stringify(finalConfig[key]),
     )
-    expect(differing.sort()).toEqual(['data-dir', 'listen-client-urls', 'listen-metrics-urls'])
-    expect(joining['quota-backend-bytes']).toBe(4 * 1024 ** 3)
+
+    expect(differingKeys.sort()).toEqual(['data-dir', 'listen-client-urls', 'listen-metrics-urls'])
+    expect(joinConfig['quota-backend-bytes']).toBe(4 * 1024 ** 3)
   })
 
   it('does not listen on loopback, where the API server would use it', () => {
-    expect(joining['listen-client-urls']).toBe('https://10.0.0.3:2379')
+    expect(joinConfig['listen-client-urls']).toBe('https://10.0.0.3:2379')
   })
 
   it('restarts when it has received a snapshot, because it may have missed the reply to its first request', async () => {
-    const data_dir = mkdtempSync(join(tmpdir(), 'quorate-join-'))
-    const programs = join(data_dir, 'programs')
-    mkdirSync(programs)
+    const dataDir = mkdtempSync(join(tmpdir(), 'quorate-join-'))
+    const binDir = join(dataDir, 'bin')
+    mkdirSync(binDir)
 
-    const begin = async (snapshot: string): Promise<string> => {
-      const snapshots = join(data_dir, '.join/member/snap')
+    const beginJoin = async (snapshot: string): Promise<string> => {
+      const snapshots = join(dataDir, '.join/member/snap')
       writeFileSync(
-        join(programs, 'systemd-run'),
+        join(binDir, 'systemd-run'),
         `#!/bin/sh\nmkdir -p ${snapshots}; : >${snapshots}/${snapshot}`,
         { mode: 0o755 },
       )
 
-      const functions = guestScript('etcd/join.sh', { data_dir, join_config: 'x' })
-      const script = `PATH=${programs}:$PATH; sleep() { :; }; systemctl() { echo "$1"; }\n${functions}\nbegin_join a=b`
+      const functions = guestScript('etcd/join.sh', { data_dir: dataDir, join_config: 'x' })
+      const script = `PATH=${binDir}:$PATH; sleep() { :; }; systemctl() { echo "$1"; }\n${functions}\nbegin_join a=b`
       return (await runProcess(['sh'], { stdin: script })).stdout
     }
 
-    expect(await begin('2-85.snap')).toContain('restart')
-    expect(await begin('db')).not.toContain('restart')
+    expect(await beginJoin('2-85.snap')).toContain('restart')
+    expect(await beginJoin('db')).not.toContain('restart')
 
-    rmSync(data_dir, { recursive: true })
+    rmSync(dataDir, { recursive: true })
   })
 
   it('keeps the data of each previous member in a directory of its own, if the disk has room for it', async () => {
-    const data_dir = mkdtempSync(join(tmpdir(), 'quorate-join-'))
+    const dataDir = mkdtempSync(join(tmpdir(), 'quorate-join-'))
 
     const call = async (command: string) =>
       (
         await runProcess(['sh'], {
-          stdin: `${guestScript('etcd/join.sh', { data_dir, join_config: 'x' })}\n${command}`,
+          stdin: `${guestScript('etcd/join.sh', { data_dir: dataDir, join_config: 'x' })}\n${command}`,
         })
       ).stdout.trim()
 
-    const kept = []
-    for (const write of ['first', 'second']) {
-      mkdirSync(join(data_dir, 'member/wal'), { recursive: true })
-      writeFileSync(join(data_dir, 'member/wal/0.wal'), write)
+    const keptDirectories = []
+    for (const content of ['first', 'second']) {
+      mkdirSync(join(dataDir, 'member/wal'), { recursive: true })
+      writeFileSync(join(dataDir, 'member/wal/0.wal'), content)
       expect(await call('df() { echo 5M; }; lack_of_room')).toBe('5 129')
-      kept.push(await call('keep_former_data'))
+      keptDirectories.push(await call('keep_former_data'))
     }
 
     expect(
-      kept.map((directory) => readFileSync(join(directory, 'member/wal/0.wal'), 'utf8')),
+      keptDirectories.map((directory) => readFileSync(join(directory, 'member/wal/0.wal'), 'utf8')),
     ).toEqual(['first', 'second'])
     expect(await call('df() { echo 5M; }; lack_of_room; keep_former_data')).toBe('')
 
-    rmSync(data_dir, { recursive: true })
+    rmSync(dataDir, { recursive: true })
   })
 
   it('keeps its copy if kubelet has started etcd without data meanwhile, which creates an empty store', async () => {
-    const data_dir = mkdtempSync(join(tmpdir(), 'quorate-join-'))
+    const dataDir = mkdtempSync(join(tmpdir(), 'quorate-join-'))
     for (const directory of ['member/snap', '.join/member/wal']) {
-      mkdirSync(join(data_dir, directory), { recursive: true })
+      mkdirSync(join(dataDir, directory), { recursive: true })
     }
-    writeFileSync(join(data_dir, 'member/snap/db'), '')
+    writeFileSync(join(dataDir, 'member/snap/db'), '')
 
-    const script = `systemctl() { :; }\n${guestScript('etcd/join.sh', { data_dir, join_config: 'x' })}\njoin_state; end_join; join_state`
+    const script = `systemctl() { :; }\n${guestScript('etcd/join.sh', { data_dir: dataDir, join_config: 'x' })}\njoin_state; end_join; join_state`
     expect((await runProcess(['sh'], { stdin: script })).stdout).toBe('begun\njoined\n')
-    expect(existsSync(join(data_dir, 'member/wal'))).toBe(true)
+    expect(existsSync(join(dataDir, 'member/wal'))).toBe(true)
 
-    rmSync(data_dir, { recursive: true })
+    rmSync(dataDir, { recursive: true })
   })
 })
 
@@ -108,8 +109,8 @@ const frame = (record: readonly number[]): Buffer => {
   return Buffer.concat([head, Buffer.from(record), Buffer.alloc(padding)])
 }
 
-describe('the cluster of a data directory', () => {
-  // Member 1, cluster 0x1234 as protobuf numbers: seven bits a byte.
+describe('the cluster ID of a data directory', () => {
+  // Member 1, cluster 0x1234 as protobuf varints: seven bits per byte.
   const metadata = [0x08, 0x01, 0x10, 0xb4, 0x24]
   const checksum = frame([0x08, 0x04, 0x10, 0x00])
 

@@ -15,20 +15,20 @@ describe.skipIf(!binary)('the leader of real members', () => {
     await hosts.stop()
   })
 
-  it('loses no write when it ends, and leads no longer when it is prepared to stop', async () => {
+  it('loses no write when it exits, and hands over its leadership before a planned stop', async () => {
     hosts = await HostCluster.make(binary ?? '', 1, 2, 3)
     await hosts.begin()
     writer = new Writers([...hosts.clients.values()])
 
     const { acknowledged } = writer
 
-    const writesContinue = () =>
+    const expectMoreWrites = () =>
       expect
         .poll(() => acknowledged.length, { timeout: 120_000 })
         .toBeGreaterThan(acknowledged.length + 5)
 
     for (const kind of ['killed', 'stopped', 'handedOver', 'killed', 'handedOver']) {
-      await writesContinue()
+      await expectMoreWrites()
       const name = await hosts.leader()
       if (kind === 'handedOver') {
         await prepareToStopMember(hosts.ctx, name)
@@ -36,20 +36,20 @@ describe.skipIf(!binary)('the leader of real members', () => {
       }
 
       await hosts.end(name, kind === 'killed' ? 'SIGKILL' : 'SIGTERM')
-      await writesContinue()
+      await expectMoreWrites()
       await hosts.start(name)
       await hosts.ready(name)
 
       // etcd rejects a transfer to a member that was connected only recently.
-      await new Promise((done) => setTimeout(done, 1000))
+      await new Promise((resolve) => setTimeout(resolve, 1000))
     }
 
     await writer.stop()
-    const keys = () =>
+    const readKeys = () =>
       hosts.client('m1').range('written/', { prefix: true, keysOnly: true, deadlineMs: 60_000 })
 
-    const present = new Set((await vi.waitFor(keys, 120_000)).kvs.map((kv) => kv.key))
-    expect(acknowledged.filter((key) => !present.has(key))).toEqual([])
+    const storedKeys = new Set((await vi.waitFor(readKeys, 120_000)).kvs.map((kv) => kv.key))
+    expect(acknowledged.filter((key) => !storedKeys.has(key))).toEqual([])
     expect(
       findMachineMember((await readMemberList(hosts.ctx))?.members ?? [], hostOf(1)),
     ).toBeDefined()

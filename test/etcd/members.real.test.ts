@@ -18,19 +18,19 @@ describe.skipIf(!binary)('real members on three hosts', () => {
     await hosts.stop()
   })
 
-  const joined = async (name: string): Promise<void> => {
+  const joinHost = async (name: string): Promise<void> => {
     await initialiseEtcd.run(hosts.ctx, name)
     await hosts.start(name)
     await promoteEtcd.run(hosts.ctx, name)
   }
 
-  const names = async (): Promise<string[]> =>
+  const listMemberNames = async (): Promise<string[]> =>
     ((await readMemberList(hosts.ctx))?.members ?? []).map(
       (member) => `${member.name}${member.isLearner ? '?' : ''}`,
     )
 
   /** Repeats the request, because a member rejects it until it has applied its own promotion. */
-  const keysOn = (name: string): Promise<string[]> =>
+  const readKeys = (name: string): Promise<string[]> =>
     vi.waitFor(async () => {
       const { kvs } = await hosts
         .client(name)
@@ -52,7 +52,7 @@ describe.skipIf(!binary)('real members on three hosts', () => {
     await expect(initialiseEtcd.run(hosts.ctx, 'm3')).rejects.toMatchObject({
       problem: { code: 'Q4015' },
     })
-    expect((await names()).sort()).toEqual(['m1', 'm2', 'm3'])
+    expect((await listMemberNames()).sort()).toEqual(['m1', 'm2', 'm3'])
 
     hosts.dataLost.add('m3')
     expect(await initialiseEtcd.observe(hosts.ctx, 'm3')).toMatchObject({
@@ -60,26 +60,26 @@ describe.skipIf(!binary)('real members on three hosts', () => {
       reason: expect.stringContaining('lost'),
     })
 
-    // The step asks the joining member for its status until it has the data.
-    const asked = vi.spyOn(hosts.client('m3'), 'status')
+    // The step polls the joining member for its status until it has the data.
+    const statusSpy = vi.spyOn(hosts.client('m3'), 'status')
     await initialiseEtcd.run(hosts.ctx, 'm3')
 
-    const joiningQuota = asked.mock.settledResults.findLast(({ type }) => type === 'fulfilled')
+    const joiningQuota = statusSpy.mock.settledResults.findLast(({ type }) => type === 'fulfilled')
       ?.value.dbQuotaBytes
     // With the default of 2 GiB, the joining member would stop the writes of the whole cluster.
     expect(joiningQuota).toBe((await hosts.client('m1').status()).dbQuotaBytes)
 
     await hosts.start('m3')
     await promoteEtcd.run(hosts.ctx, 'm3')
-    expect((await names()).sort()).toEqual(['m1', 'm2', 'm3'])
+    expect((await listMemberNames()).sort()).toEqual(['m1', 'm2', 'm3'])
     // A serving member keeps its data, even with the confirmation.
     expect(await initialiseEtcd.observe(hosts.ctx, 'm3')).toEqual({ state: 'done' })
 
     await expect.poll(() => writer?.acknowledged.length).toBeGreaterThan(100)
 
     const acknowledged = await writer.stop()
-    const present = new Set(await keysOn('m3'))
-    expect(acknowledged.filter((key) => !present.has(key))).toEqual([])
+    const storedKeys = new Set(await readKeys('m3'))
+    expect(acknowledged.filter((key) => !storedKeys.has(key))).toEqual([])
   })
 
   it('a member of a new cluster that had not started when the others began to serve joins them', async () => {
@@ -96,9 +96,9 @@ describe.skipIf(!binary)('real members on three hosts', () => {
       reason: 'is joining',
     })
 
-    await joined('m3')
-    expect(await keysOn('m3')).toEqual(['written/1'])
-    expect((await names()).sort()).toEqual(['m1', 'm2', 'm3'])
+    await joinHost('m3')
+    expect(await readKeys('m3')).toEqual(['written/1'])
+    expect((await listMemberNames()).sort()).toEqual(['m1', 'm2', 'm3'])
   })
 
   it('a member with corrupt data is replaced, and the others accept requests again', async () => {
@@ -116,10 +116,10 @@ describe.skipIf(!binary)('real members on three hosts', () => {
       reason: expect.stringContaining('joins again'),
     })
 
-    await joined('m3')
+    await joinHost('m3')
     await hosts.client('m1').put('written/3', 'x')
-    expect(await keysOn('m3')).toEqual(['written/1', 'written/3'])
-    expect((await names()).sort()).toEqual(['m1', 'm2', 'm3'])
+    expect(await readKeys('m3')).toEqual(['written/1', 'written/3'])
+    expect((await listMemberNames()).sort()).toEqual(['m1', 'm2', 'm3'])
   })
 
   it('a dead member that is no longer in the file is removed for a new host', async () => {
@@ -127,15 +127,17 @@ describe.skipIf(!binary)('real members on three hosts', () => {
     await hosts.begin()
     await hosts.end('m3')
     await hosts.name(1, 2, 4)
-    await joined('m4')
 
-    expect((await names()).sort()).toEqual(['m1', 'm2', 'm4'])
+    await joinHost('m4')
+
+    expect((await listMemberNames()).sort()).toEqual(['m1', 'm2', 'm4'])
     expect(await retireEtcd.observe(hosts.ctx, '')).toEqual({ state: 'done' })
   })
 
   it('data of another cluster is rejected and kept; data of this cluster is accepted', async () => {
     hosts = await HostCluster.make(binary ?? '', 1)
     await hosts.begin()
+
     expect((await hosts.client('m1').status()).clusterId).toBe(initialClusterId(hosts.cluster))
     expect(await readDataClusterId(hosts.ctx.fleet.machine('m1'))).toBe(
       initialClusterId(hosts.cluster),
@@ -168,7 +170,7 @@ describe.skipIf(!binary)('real members on three hosts', () => {
       reason: expect.stringContaining('removed'),
     })
 
-    await joined('m3')
-    expect((await names()).sort()).toEqual(['m1', 'm2', 'm3'])
+    await joinHost('m3')
+    expect((await listMemberNames()).sort()).toEqual(['m1', 'm2', 'm3'])
   })
 })

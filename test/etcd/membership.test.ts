@@ -52,19 +52,23 @@ describe('a dead member of three', () => {
     }
 
     await joinMember({ ...access, clock }, machineOf(3), { dataLost: true })
+
     expect(model.done).toEqual([])
   })
 
   it('is removed for a new machine if it is no longer in the file', async () => {
     const model = new MemberModel(1, 2, 3)
     model.stop('m3')
+
     await addLearner(model.access(clusterOf(1, 2, 4)), machineOf(4))
+
     expect(model.done).toEqual(['remove m3', 'add m4'])
   })
 
   it('is not removed for a new machine if it is still in the file', async () => {
     const model = new MemberModel(1, 2, 3)
     model.stop('m3')
+
     await expect(
       addLearner(model.access(clusterOf(1, 2, 3, 4)), machineOf(4)),
     ).rejects.toMatchObject({
@@ -76,6 +80,7 @@ describe('a dead member of three', () => {
   it('is not removed for a new machine if it responds', async () => {
     const model = new MemberModel(1, 2, 3)
     model.stop('m2')
+
     await expect(addLearner(model.access(clusterOf(1, 2, 4)), machineOf(4))).rejects.toMatchObject({
       problem: { code: 'Q4021' },
     })
@@ -86,10 +91,11 @@ describe('a dead member of three', () => {
 describe('a learner that an interrupted join left', () => {
   it('is removed for a new machine if it is no longer in the file, even while it runs', async () => {
     const model = new MemberModel(1, 2, 3)
-    const before = model.access(clusterOf(1, 2, 3, 4, 5))
-    await addLearner(before, machineOf(4))
+    const previousAccess = model.access(clusterOf(1, 2, 3, 4, 5))
+    await addLearner(previousAccess, machineOf(4))
     model.data.set('m4', model.at('m4')?.id ?? '')
     model.start('m4')
+
     await addLearner(model.access(clusterOf(1, 2, 3, 5, 6)), machineOf(5))
 
     expect(model.done).toEqual(['add m4', 'remove m4', 'add m5'])
@@ -102,7 +108,7 @@ type Command =
 
 const machines = [1, 2, 3, 4, 5, 6]
 
-const command: fc.Arbitrary<Command> = fc.oneof(
+const anyCommand: fc.Arbitrary<Command> = fc.oneof(
   fc.record({
     kind: fc.constantFrom('kill', 'revive', 'restart', 'replace'),
     on: fc.constantFrom(...machines),
@@ -111,7 +117,7 @@ const command: fc.Arbitrary<Command> = fc.oneof(
     kind: fc.constant('file'),
     names: fc
       .subarray(machines, { minLength: 1, maxLength: 5 })
-      .filter((all) => all.length % 2 === 1),
+      .filter((numbers) => numbers.length % 2 === 1),
   }),
 )
 
@@ -138,7 +144,7 @@ describe('membership', () => {
   it('never causes a loss of quorum, for every sequence of failures and changes', async () => {
     const counts = { done: 0, refused: 0, changes: 0 }
     await fc.assert(
-      fc.asyncProperty(fc.array(command, { minLength: 1, maxLength: 10 }), async (commands) => {
+      fc.asyncProperty(fc.array(anyCommand, { minLength: 1, maxLength: 10 }), async (commands) => {
         const model = new MemberModel(1, 2, 3)
         let cluster = clusterOf(1, 2, 3)
         for (const command of commands) {
@@ -153,9 +159,9 @@ describe('membership', () => {
             command.kind === 'file' ||
             cluster.machines.some((machine) => machine.name === name)
           ) {
-            const had = model.hasQuorum
+            const hadQuorum = model.hasQuorum
 
-            const work = async (): Promise<void> => {
+            const runCommand = async (): Promise<void> => {
               if (command.kind === 'file') cluster = clusterOf(...command.names)
               if (command.kind !== 'restart') return applyFile(model, cluster, name)
 
@@ -164,7 +170,8 @@ describe('membership', () => {
               model.stop(name)
 
               // A single member has no others.
-              if (had && isVoter && model.voters.length > 1) expect(model.hasQuorum).toBe(true)
+              if (hadQuorum && isVoter && model.voters.length > 1)
+                expect(model.hasQuorum).toBe(true)
               model.start(name)
             }
 
@@ -173,7 +180,7 @@ describe('membership', () => {
               model.data.delete(name)
             }
 
-            const refused = await work().then(
+            const wasRefused = await runCommand().then(
               () => false,
               (error: { problem?: { code: string } }) => {
                 if (!error.problem) throw error
@@ -181,10 +188,10 @@ describe('membership', () => {
               },
             )
 
-            counts[refused ? 'refused' : 'done']++
+            counts[wasRefused ? 'refused' : 'done']++
           }
 
-          expect(model.costQuorum).toEqual([])
+          expect(model.quorumLosses).toEqual([])
 
           model.nowMs += 10_000
         }

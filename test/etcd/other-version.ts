@@ -4,8 +4,8 @@ import { ensureBundle } from '../../src/bundle/ensure.js'
 import { defaults } from '../../src/config/defaults.js'
 
 /**
- * Adds the tests of everything that reads or edits the files of etcd, or changes its members, with
- * another minor version.
+ * Registers, for another minor version of etcd, all tests that read or edit its files or change its
+ * members.
  */
 export const withEtcd = async (minor: '3.5' | '3.7'): Promise<void> => {
   const { kubernetesVersion } = defaults
@@ -24,7 +24,7 @@ export const withEtcd = async (minor: '3.5' | '3.7'): Promise<void> => {
   describe('client', () => import('../client/etcd.real.test.js'))
   describe('recovery', () => import('./recover.real.test.js'))
   describe('space', () => import('./reclaim.real.test.js'))
-  describe('upkeep', () => import('./upkeep.real.test.js'))
+  describe('maintenance', () => import('./upkeep.real.test.js'))
 
   describe('members', () => import('./members.real.test.js'))
   describe('restore', () => import('../backup/restore.real.test.js'))

@@ -24,9 +24,9 @@ describe.skipIf(!binary)('three real members with a small quota', () => {
 
   afterAll(() => cluster?.stop())
 
-  const fill = async (keyOf: (n: number) => string): Promise<void> => {
+  const fill = async (getKey: (i: number) => string): Promise<void> => {
     const write = async (): Promise<void> => {
-      for (let n = 0; n < 200; n++) await cluster.client(0).put(keyOf(n), value)
+      for (let i = 0; i < 200; i++) await cluster.client(0).put(getKey(i), value)
     }
 
     await expect(write()).rejects.toMatchObject({ codeName: 'RESOURCE_EXHAUSTED' })
@@ -37,7 +37,11 @@ describe.skipIf(!binary)('three real members with a small quota', () => {
 
   it('accept writes again after one command, if their history filled them', async () => {
     await fill(() => 'one')
-    expect((await reclaimSpace(access)).map((one) => one.member).sort()).toEqual(['m1', 'm2', 'm3'])
+    expect((await reclaimSpace(access)).map((result) => result.member).sort()).toEqual([
+      'm1',
+      'm2',
+      'm3',
+    ])
 
     await cluster.client(0).put('one', 'again')
     expect((await cluster.client(0).status()).alarms).toEqual([])
@@ -46,9 +50,9 @@ describe.skipIf(!binary)('three real members with a small quota', () => {
 
   it('are reported as full while their keys need the space', async () => {
     // A defragmented store has room for more.
-    await fill((n) => `many/a${n}`)
+    await fill((i) => `many/a${i}`)
     await reclaimSpace(access).catch(() => undefined)
-    await fill((n) => `many/b${n}`)
+    await fill((i) => `many/b${i}`)
 
     const code = problemCodes['etcd-still-full']
     await expect(reclaimSpace(access)).rejects.toMatchObject({ problem: { code } })
@@ -56,6 +60,6 @@ describe.skipIf(!binary)('three real members with a small quota', () => {
     await cluster.client(0).txn({ compare: [], success: [{ remove: 'many/', prefix: true }] })
     expect(await reclaimSpace(access)).toHaveLength(3)
 
-    for (let n = 0; n < 20; n++) await cluster.client(0).put('one', value)
+    for (let i = 0; i < 20; i++) await cluster.client(0).put('one', value)
   })
 })

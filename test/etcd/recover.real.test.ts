@@ -14,22 +14,22 @@ const binary = etcdBinary()
 const names = ['a', 'b', 'c']
 /** Each member has its own address, with the default ports of etcd. */
 const host = (name: string): string => `127.91.4.${names.indexOf(name) + 1}`
-const peer = (name: string): string => `http://${host(name)}:2380`
-const client = (name: string): string => `http://${host(name)}:2379`
+const peerUrl = (name: string): string => `http://${host(name)}:2380`
+const clientUrl = (name: string): string => `http://${host(name)}:2379`
 
 describe.skipIf(!binary)('data of the last member of three', () => {
   const directory = mkdtempSync(join(tmpdir(), 'quorate-recover-'))
   const members: ChildProcess[] = []
 
-  const kill = (): Promise<unknown> => {
+  const killMembers = (): Promise<unknown> => {
     const running = members.splice(0)
-    const ended = running.map((one) => once(one, 'exit'))
-    for (const one of running) one.kill('SIGKILL')
-    return Promise.all(ended)
+    const exits = running.map((member) => once(member, 'exit'))
+    for (const member of running) member.kill('SIGKILL')
+    return Promise.all(exits)
   }
 
   afterAll(async () => {
-    await kill()
+    await killMembers()
     rmSync(directory, { recursive: true, force: true })
   })
 
@@ -38,56 +38,57 @@ describe.skipIf(!binary)('data of the last member of three', () => {
       const flags = {
         name,
         'data-dir': join(directory, name),
-        'initial-cluster': names.map((one) => `${one}=${peer(one)}`).join(','),
-        'initial-advertise-peer-urls': peer(name),
-        'listen-peer-urls': peer(name),
-        'advertise-client-urls': client(name),
-        'listen-client-urls': client(name),
+        'initial-cluster': names.map((peerName) => `${peerName}=${peerUrl(peerName)}`).join(','),
+        'initial-advertise-peer-urls': peerUrl(name),
+        'listen-peer-urls': peerUrl(name),
+        'advertise-client-urls': clientUrl(name),
+        'listen-client-urls': clientUrl(name),
         // A leader informs its followers of an acknowledgement with the next heartbeat. The
         // interval is so long that this does not happen here.
         'heartbeat-interval': '1000',
         'election-timeout': '5000',
       }
 
-      const words = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`)
-      members.push(spawn(binary ?? '', words, { stdio: 'ignore' }))
+      const args = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`)
+      members.push(spawn(binary ?? '', args, { stdio: 'ignore' }))
     }
 
     const isReady = async (): Promise<true | undefined> =>
-      (await fetch(`${client('a')}/readyz`)).ok ? true : undefined
+      (await fetch(`${clientUrl('a')}/readyz`)).ok ? true : undefined
 
     await until({ everyMs: 200, withinMs: 60_000, isTransient: () => true }, isReady, () => {
       throw new Error('the members do not serve')
     })
 
-    let acknowledged = 0
-    for (let n = 0; n < 5; n++) {
-      const key = Buffer.from(`/registry/${n}`).toString('base64')
-      const response = await fetch(`${client('a')}/v3/kv/put`, {
+    let acknowledgedRevision = 0
+    for (let i = 0; i < 5; i++) {
+      const key = Buffer.from(`/registry/${i}`).toString('base64')
+      const response = await fetch(`${clientUrl('a')}/v3/kv/put`, {
         method: 'POST',
         body: JSON.stringify({ key, value: key }),
       })
 
-      acknowledged = Number(
+      acknowledgedRevision = Number(
         ((await response.json()) as { header: { revision: string } }).header.revision,
       )
     }
 
-    await kill()
-    const path = `PATH=${dirname(binary ?? '')}:$PATH\n`
+    await killMembers()
+
+    const setPath = `PATH=${dirname(binary ?? '')}:$PATH\n`
     for (const name of names) {
-      const script = path + buildRecoverScript('examine', join(directory, name), 23794)
+      const script = setPath + buildRecoverScript('examine', join(directory, name), 23794)
       const { stdout, stderr } = await runProcess(['sh'], { stdin: script })
       const copy = parseDataCopy(name, stdout)
-      expect(copy && isUsableCopy(copy) ? copy.revision : copy, stderr).toBe(acknowledged)
+      expect(copy && isUsableCopy(copy) ? copy.revision : copy, stderr).toBe(acknowledgedRevision)
       expect(existsSync(join(directory, name, '.recovery'))).toBe(false)
     }
 
     // A full disk is a typical reason for the loss of the quorum. It does not mean that the data is
     // damaged.
-    const full = `df() { printf 'Avail\\n1M\\n'; }\nexamine`
+    const fullDiskScript = `df() { printf 'Avail\\n1M\\n'; }\nexamine`
     const { stdout } = await runProcess(['sh'], {
-      stdin: path + buildRecoverScript(full, join(directory, 'a'), 23794),
+      stdin: setPath + buildRecoverScript(fullDiskScript, join(directory, 'a'), 23794),
     })
 
     expect(parseDataCopy('a', stdout)).toMatchObject({
@@ -95,51 +96,59 @@ describe.skipIf(!binary)('data of the last member of three', () => {
       reason: expect.stringContaining('only 1 MiB are free'),
     })
 
-    // Begins a new cluster. Only functions of a real machine are replaced.
-    const begin = (more = ''): string =>
-      path +
+    // Starts a new cluster. Only the functions that need a real machine are stubbed.
+    const buildRestartScript = (stubs = ''): string =>
+      setPath +
       buildRecoverScript(
-        `stop_control_plane() { :; }\nstart_control_plane() { :; }\n${more}\nbegin_again`,
+        `stop_control_plane() { :; }\nstart_control_plane() { :; }\n${stubs}\nbegin_again`,
         join(directory, 'a'),
         23794,
       )
 
-    const cut = await runProcess(['sh'], {
-      stdin: begin('set_aside() { mv "$data_dir/member" "$data_dir/aside"; exit 9; }'),
+    const interruptedRun = await runProcess(['sh'], {
+      stdin: buildRestartScript('set_aside() { mv "$data_dir/member" "$data_dir/aside"; exit 9; }'),
       allowFailure: true,
     })
 
-    expect(cut.exit, cut.stderr).toBe(9)
+    expect(interruptedRun.exit, interruptedRun.stderr).toBe(9)
 
-    const { stdout: after } = await runProcess(['sh'], {
-      stdin: path + buildRecoverScript('examine', join(directory, 'a'), 23794),
+    const { stdout: outputAfter } = await runProcess(['sh'], {
+      stdin: setPath + buildRecoverScript('examine', join(directory, 'a'), 23794),
     })
-    expect(parseDataCopy('a', after)).toMatchObject({ objects: 5, revision: expect.any(Number) })
+    expect(parseDataCopy('a', outputAfter)).toMatchObject({
+      objects: 5,
+      revision: expect.any(Number),
+    })
 
-    await runProcess(['sh'], { stdin: begin() })
-    const listen = [
-      `--listen-client-urls=${client('a')}`,
-      `--advertise-client-urls=${client('a')}`,
-      `--listen-peer-urls=${peer('a')}`,
+    await runProcess(['sh'], { stdin: buildRestartScript() })
+    const listenFlags = [
+      `--listen-client-urls=${clientUrl('a')}`,
+      `--advertise-client-urls=${clientUrl('a')}`,
+      `--listen-peer-urls=${peerUrl('a')}`,
     ]
 
     members.push(
-      spawn(binary ?? '', [`--data-dir=${join(directory, 'a')}`, ...listen], { stdio: 'ignore' }),
+      spawn(binary ?? '', [`--data-dir=${join(directory, 'a')}`, ...listenFlags], {
+        stdio: 'ignore',
+      }),
     )
     await until({ everyMs: 200, withinMs: 60_000, isTransient: () => true }, isReady, () => {
       throw new Error('the new cluster does not serve')
     })
 
-    const query = async (what: string, body: object): Promise<string> =>
+    const query = async (endpoint: string, body: object): Promise<string> =>
       (
-        await fetch(`${client('a')}/v3/${what}`, { method: 'POST', body: JSON.stringify(body) })
+        await fetch(`${clientUrl('a')}/v3/${endpoint}`, {
+          method: 'POST',
+          body: JSON.stringify(body),
+        })
       ).text()
 
-    const all = {
+    const registryRange = {
       key: Buffer.from('/registry/').toString('base64'),
       range_end: Buffer.from('/registry0').toString('base64'),
     }
-    const { header, count } = JSON.parse(await query('kv/range', all)) as {
+    const { header, count } = JSON.parse(await query('kv/range', registryRange)) as {
       header: { revision: string }
       count: string
     }
@@ -151,17 +160,24 @@ describe.skipIf(!binary)('data of the last member of three', () => {
     const record = await query('kv/range', {
       key: Buffer.from('quorate/recovery').toString('base64'),
     })
-    expect(record).toContain(`"value":"${Buffer.from(String(acknowledged)).toString('base64')}"`)
+    expect(record).toContain(
+      `"value":"${Buffer.from(String(acknowledgedRevision)).toString('base64')}"`,
+    )
     // Clients may have seen revisions that this member did not have. They must notice, and not wait
     // for the revision to return.
-    expect(await query('kv/range', { ...all, revision: String(acknowledged + 100_000) })).toContain(
-      'compacted',
-    )
+    expect(
+      await query('kv/range', {
+        ...registryRange,
+        revision: String(acknowledgedRevision + 100_000),
+      }),
+    ).toContain('compacted')
 
-    const next = JSON.parse(await query('kv/put', { key: all.key, value: '' })) as {
+    const putResponse = JSON.parse(
+      await query('kv/put', { key: registryRange.key, value: '' }),
+    ) as {
       header: { revision: string }
     }
-    expect(Number(next.header.revision)).toBe(Number(header.revision) + 1)
+    expect(Number(putResponse.header.revision)).toBe(Number(header.revision) + 1)
   })
 })
 
@@ -175,7 +191,7 @@ it.skipIf(!binary)(
 
     try {
       const fill = async (): Promise<void> => {
-        for (let n = 0; n < 200; n++) {
+        for (let i = 0; i < 200; i++) {
           await cluster.client(0).put('/registry/a', Buffer.alloc(50_000, 'x'))
         }
       }
@@ -183,14 +199,19 @@ it.skipIf(!binary)(
       await expect(fill()).rejects.toMatchObject({ codeName: 'RESOURCE_EXHAUSTED' })
 
       await cluster.kill(0)
-      const begin = 'stop_control_plane() { :; }\nstart_control_plane() { :; }\nbegin_again'
-      const script = buildRecoverScript(begin, join(cluster.directory, 'm1'), 23794)
+      const commands = 'stop_control_plane() { :; }\nstart_control_plane() { :; }\nbegin_again'
+      const script = buildRecoverScript(commands, join(cluster.directory, 'm1'), 23794)
       await runProcess(['sh'], { stdin: `PATH=${dirname(binary ?? '')}:$PATH\n${script}` })
       cluster.restart(0)
+
       const write = async (): Promise<unknown> => cluster.client(0).put('/registry/a', 'again')
-      await until({ everyMs: 200, withinMs: 30_000, isTransient: () => true }, write, (last) => {
-        throw last
-      })
+      await until(
+        { everyMs: 200, withinMs: 30_000, isTransient: () => true },
+        write,
+        (lastError) => {
+          throw lastError
+        },
+      )
     } finally {
       await cluster.stop()
     }

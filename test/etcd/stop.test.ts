@@ -6,7 +6,7 @@ import { prepareToStopAfterApiServer, prepareToStopMember } from '../../src/etcd
 import { quorumSize } from '../../src/model/cluster.js'
 import { clusterOf, MemberModel } from './support/model.js'
 
-const codeOf = (work: Promise<unknown>): Promise<string | undefined> =>
+const getErrorCode = (work: Promise<unknown>): Promise<string | undefined> =>
   work.then(
     () => undefined,
     (error: { problem?: { code: string } }) => error.problem?.code ?? String(error),
@@ -15,31 +15,39 @@ const codeOf = (work: Promise<unknown>): Promise<string | undefined> =>
 describe('before a member is stopped', () => {
   it('the others must have a quorum without it', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.constantFrom(1, 3, 5), fc.nat(), fc.nat(), async (size, mask, chosen) => {
-        const numbers = Array.from({ length: size }, (_, i) => i + 1)
-        const model = new MemberModel(...numbers)
-        const machine = `m${(chosen % size) + 1}`
-        for (const n of numbers) if (mask & (1 << n)) model.stop(`m${n}`)
+      fc.asyncProperty(
+        fc.constantFrom(1, 3, 5),
+        fc.nat(),
+        fc.nat(),
+        async (size, mask, machineIndex) => {
+          const numbers = Array.from({ length: size }, (_, i) => i + 1)
+          const model = new MemberModel(...numbers)
+          const machine = `m${(machineIndex % size) + 1}`
+          for (const number of numbers) if (mask & (1 << number)) model.stop(`m${number}`)
 
-        const others = model.voters.filter((voter) => voter.up && voter.machine !== machine).length
-        const mayStop = size === 1 || others >= quorumSize(size)
-        expect(
-          await codeOf(prepareToStopMember(model.access(clusterOf(...numbers)), machine)),
-        ).toBe(mayStop ? undefined : 'Q4020')
+          const otherVotersUp = model.voters.filter(
+            (voter) => voter.up && voter.machine !== machine,
+          ).length
+          const mayStop = size === 1 || otherVotersUp >= quorumSize(size)
+          expect(
+            await getErrorCode(prepareToStopMember(model.access(clusterOf(...numbers)), machine)),
+          ).toBe(mayStop ? undefined : 'Q4020')
 
-        if (!mayStop || size === 1) return
+          if (!mayStop || size === 1) return
 
-        expect(model.leaderId).not.toBe(model.at(machine)?.id)
+          expect(model.leaderId).not.toBe(model.at(machine)?.id)
 
-        model.stop(machine)
-        expect(model.hasQuorum).toBe(true)
-      }),
+          model.stop(machine)
+          expect(model.hasQuorum).toBe(true)
+        },
+      ),
     )
   })
 
   it('its leadership is transferred if it is the leader', async () => {
     const model = new MemberModel(1, 2, 3)
     const access = model.access(clusterOf(1, 2, 3))
+
     await prepareToStopMember(access, 'm2')
     expect(model.done).toEqual([])
 
@@ -48,7 +56,12 @@ describe('before a member is stopped', () => {
   })
 
   it.each([
-    ['all members are fit, beside their API servers', ['control-plane', 'etcd'], () => {}, []],
+    [
+      'all members are healthy and colocated with their API servers',
+      ['control-plane', 'etcd'],
+      () => {},
+      [],
+    ],
     ['other API servers use it too', ['etcd'], () => {}, ['lead m2']],
     ['a member is down', ['control-plane', 'etcd'], (model) => model.stop('m2'), ['lead m3']],
     [
@@ -67,7 +80,7 @@ describe('before a member is stopped', () => {
     ],
   ])(
     'after its API server, the transfer is left to etcd only where that is safe: %s',
-    async (_, roles, spoil, done) => {
+    async (_, roles, injectFault, expectedChanges) => {
       const model = new MemberModel(1, 2, 3, 4, 5)
       const cluster = clusterOf(1, 2, 3, 4, 5)
       const access = model.access({
@@ -75,16 +88,19 @@ describe('before a member is stopped', () => {
         machines: cluster.machines.map((machine) => ({ ...machine, roles })),
       })
 
-      spoil(model, access)
+      injectFault(model, access)
       await prepareToStopAfterApiServer(access, 'm1')
-      expect(model.done).toEqual(done)
+
+      expect(model.done).toEqual(expectedChanges)
     },
   )
 
   it('the follower with the longest log becomes the leader', async () => {
     const model = new MemberModel(1, 2, 3)
     model.member('m3').raftIndex = 200
+
     await transferEtcdLeadership(model.access(clusterOf(1, 2, 3)), model.member('m1'))
+
     expect(model.done).toEqual(['lead m3'])
   })
 
@@ -102,10 +118,11 @@ describe('before a member is stopped', () => {
     }
 
     await transferEtcdLeadership(access, model.member('m1'))
+
     expect(model.done).toEqual(['lead m3'])
   })
 
-  it('its leadership is transferred even if it misses the first question', async () => {
+  it('its leadership is transferred even if it misses the first request', async () => {
     const model = new MemberModel(1, 2, 3)
     const access = model.access(clusterOf(1, 2, 3))
     const client = access.etcd[0]?.client as MemberClient
@@ -114,6 +131,7 @@ describe('before a member is stopped', () => {
       client.status = status
       throw new Error('no response within 2 s')
     }
+
     await transferEtcdLeadership(access, model.member('m1'))
 
     expect(model.done).toEqual(['lead m2'])
@@ -124,10 +142,10 @@ describe('before a member is stopped', () => {
     const access = model.access(clusterOf(1, 2, 3))
     const client = access.etcd[0]?.client as { moveLeader: (id: string) => Promise<void> }
     const { moveLeader } = client
-    const asked: string[] = []
+    const transferTargets: string[] = []
 
     client.moveLeader = async (id) => {
-      asked.push(id)
+      transferTargets.push(id)
       if (id === model.member('m2').id) {
         throw new Error('request timed out, leader transfer took too long')
       }
@@ -136,7 +154,7 @@ describe('before a member is stopped', () => {
 
     await transferEtcdLeadership(access, model.member('m1'))
     expect(model.done).toEqual(['lead m3'])
-    expect(asked).toHaveLength(2)
+    expect(transferTargets).toHaveLength(2)
 
     model.leaderId = model.member('m1').id
     client.moveLeader = async () => {
@@ -151,11 +169,12 @@ describe('before a member is stopped', () => {
   it('members that are no longer in the file count for the quorum', async () => {
     const model = new MemberModel(1, 2, 3)
     const access = model.access(clusterOf(1))
+
     await prepareToStopMember(access, 'm1')
     expect(model.done).toEqual(['lead m2'])
 
     model.stop('m3')
-    expect(await codeOf(prepareToStopMember(access, 'm1'))).toBe('Q4020')
+    expect(await getErrorCode(prepareToStopMember(access, 'm1'))).toBe('Q4020')
   })
 
   it('it waits for a joining member; a learner may stop at any time', async () => {
@@ -186,6 +205,7 @@ describe('before a member is stopped', () => {
   it('nothing is checked without a member, or before the cluster was in service', async () => {
     const model = new MemberModel(1, 2, 3)
     for (const machine of ['m1', 'm2']) model.stop(machine)
+
     await prepareToStopMember(model.access(clusterOf(1, 2, 3)), 'w1')
     await prepareToStopMember(
       { ...model.access(clusterOf(1, 2, 3)), inService: async () => false },

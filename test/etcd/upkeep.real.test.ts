@@ -17,11 +17,11 @@ import { HostCluster } from './support/host-cluster.js'
 const binary = etcdBinary()
 const mebibyte = 1024 ** 2
 
-describe.skipIf(!binary)('upkeep of three real members', () => {
+describe.skipIf(!binary)('maintenance of three real members', () => {
   let hosts: HostCluster
   let directory = ''
   beforeAll(async () => {
-    directory = await mkdtemp(join(tmpdir(), 'quorate-upkeep-'))
+    directory = await mkdtemp(join(tmpdir(), 'quorate-maintenance-'))
     hosts = await HostCluster.make(binary ?? '', 1, 2, 3)
     await hosts.begin()
   })
@@ -34,13 +34,15 @@ describe.skipIf(!binary)('upkeep of three real members', () => {
   it('saves a snapshot of a follower that etcdutl can restore', async () => {
     const { revision } = await hosts.client('m1').put('kept', 'x')
     const path = join(directory, 'store.db')
-    const saved = await saveSnapshot(hosts.ctx, path)
-    expect(saved.machine).not.toBe(await hosts.leader())
-    expect(saved.revision).toBeGreaterThanOrEqual(revision)
+
+    const snapshot = await saveSnapshot(hosts.ctx, path)
+
+    expect(snapshot.machine).not.toBe(await hosts.leader())
+    expect(snapshot.revision).toBeGreaterThanOrEqual(revision)
     expect((await stat(path)).mode & 0o777).toBe(0o600)
 
-    const restored = await runProcess([
-      join(hosts.programs, 'etcdutl'),
+    const restoreResult = await runProcess([
+      join(hosts.binDir, 'etcdutl'),
       'snapshot',
       'restore',
       path,
@@ -48,7 +50,7 @@ describe.skipIf(!binary)('upkeep of three real members', () => {
       join(directory, 'restored'),
     ])
 
-    expect(restored.exit).toBe(0)
+    expect(restoreResult.exit).toBe(0)
   })
 
   it('compares the stores of all members at the same revision', async () => {
@@ -62,7 +64,7 @@ describe.skipIf(!binary)('upkeep of three real members', () => {
   const fragment = async (): Promise<void> => {
     const client = hosts.client('m1')
     const value = 'x'.repeat(mebibyte)
-    for (let n = 0; n < 120; n++) await client.put(`ballast/${n % 10}`, value)
+    for (let i = 0; i < 120; i++) await client.put(`ballast/${i % 10}`, value)
 
     const { revision } = await client.put('last', 'x')
     await client.compact(revision, { physical: true })
@@ -81,11 +83,12 @@ describe.skipIf(!binary)('upkeep of three real members', () => {
 
     await fragment()
     const leader = await hosts.leader()
-    const done = await defragment(hosts.ctx)
-    expect(done.map((one) => one.member).sort()).toEqual(['m1', 'm2', 'm3'])
-    expect(done.at(-1)?.member).toBe(leader)
+    const results = await defragment(hosts.ctx)
+
+    expect(results.map((result) => result.member).sort()).toEqual(['m1', 'm2', 'm3'])
+    expect(results.at(-1)?.member).toBe(leader)
     expect(await hosts.leader()).not.toBe(leader)
-    for (const { fromBytes, toBytes } of done) expect(toBytes).toBeLessThan(fromBytes / 2)
+    for (const { fromBytes, toBytes } of results) expect(toBytes).toBeLessThan(fromBytes / 2)
   })
 
   it('defragments them without an operator, with the script on their machines', async () => {
@@ -100,6 +103,7 @@ describe.skipIf(!binary)('upkeep of three real members', () => {
     }
 
     for (const [name, text] of Object.entries(files)) await writeFile(join(pki, name), text)
+
     const path = join(directory, 'defragment')
     await writeFile(path, guestFile('services/defragment.sh').replace('/etc/kubernetes/pki', pki), {
       mode: 0o755,
@@ -107,29 +111,29 @@ describe.skipIf(!binary)('upkeep of three real members', () => {
 
     const { machines } = hosts.cluster
 
-    /** At the same time, so the members are protected only by the lock. */
-    const run = async (): Promise<string[]> => {
+    /** Runs the scripts concurrently, so the members are protected only by the lock. */
+    const runOnAllMachines = async (): Promise<string[]> => {
       const runs = machines.map((machine) => {
         const settings = Object.entries({
           ...defragmentSettings(machine, machines),
           DATA: directory,
         }).map((pair) => pair.join('='))
 
-        return runProcess(
-          ['env', `PATH=${hosts.programs}:${process.env.PATH}`, ...settings, path],
-          { timeoutMs: 100_000 },
-        )
+        return runProcess(['env', `PATH=${hosts.binDir}:${process.env.PATH}`, ...settings, path], {
+          timeoutMs: 100_000,
+        })
       })
 
-      return (await Promise.all(runs)).map((one) => one.stdout)
+      return (await Promise.all(runs)).map((result) => result.stdout)
     }
 
-    expect((await run()).join('')).toBe('')
+    expect((await runOnAllMachines()).join('')).toBe('')
 
     await fragment()
-    const done = await run()
+    const outputs = await runOnAllMachines()
+
     for (const [i, machine] of machines.entries()) {
-      expect(done[i]).toContain(`Finished defragmenting etcd member[${etcdClientUrl(machine)}]`)
+      expect(outputs[i]).toContain(`Finished defragmenting etcd member[${etcdClientUrl(machine)}]`)
     }
   })
 

@@ -13,7 +13,7 @@ import { demo } from '../demo.js'
 import { type OidcProvider, startProvider } from './provider.js'
 
 const [etcdPath, apiPath] = [etcdBinary(), apiServerBinary()]
-const soon = { timeout: 120_000, interval: 500 }
+const pollOptions = { timeout: 120_000, interval: 500 }
 
 describe.skipIf(!etcdPath || !apiPath)('a login with OIDC on a real API server', () => {
   let etcd: EtcdCluster
@@ -54,10 +54,10 @@ describe.skipIf(!etcdPath || !apiPath)('a login with OIDC on a real API server',
   })
 
   /**
-   * The flags for authentication of a hardened cluster file. Their files are in the directory of
-   * this test.
+   * Builds the authentication flags of a hardened cluster file, and writes the files that they
+   * refer to into the test directory.
    */
-  const flagsFor = async (controlPlane: object): Promise<Record<string, string>> => {
+  const buildAuthFlags = async (controlPlane: object): Promise<Record<string, string>> => {
     const spec = {
       endpoint: demo.endpoint,
       machines: demo.machines,
@@ -76,11 +76,11 @@ describe.skipIf(!etcdPath || !apiPath)('a login with OIDC on a real API server',
     const { flags, files } = mergeComponentParts(cluster, 'apiServer', cluster.machines[2])
     for (const { name, content } of files) if (content) write(name, content)
 
-    const own = Object.entries(flags).filter(([name]) =>
+    const authFlags = Object.entries(flags).filter(([name]) =>
       /^(oidc|authentication|anonymous)-/.test(name),
     )
     return Object.fromEntries(
-      own.map(([name, value]) => [name, value.replace(partsDir, etcd.directory)]),
+      authFlags.map(([name, value]) => [name, value.replace(partsDir, etcd.directory)]),
     )
   }
 
@@ -90,11 +90,11 @@ describe.skipIf(!etcdPath || !apiPath)('a login with OIDC on a real API server',
   ])('works with $name', async ({ fields, anonymous }) => {
     const api = await ApiServer.start(apiPath, etcd, {
       'authorization-mode': 'RBAC',
-      ...(await flagsFor(fields())),
+      ...(await buildAuthFlags(fields())),
     })
     onTestFinished(() => api.stop())
 
-    /** Without a client certificate. */
+    /** Sends a request without a client certificate. */
     const query = (path: string, token?: string, body?: object) =>
       new Promise((resolve, reject) => {
         const headers = {
@@ -114,13 +114,13 @@ describe.skipIf(!etcdPath || !apiPath)('a login with OIDC on a real API server',
           .end(JSON.stringify(body))
       })
 
-    const statusOf = async (path: string, token?: string) =>
+    const getStatusCode = async (path: string, token?: string) =>
       (await query(path, token)).resume().statusCode
 
     const configMaps = '/api/v1/namespaces/default/configmaps'
 
     const token = await provider.logIn('alice')
-    await expect.poll(() => statusOf(configMaps, token), soon).toBe(403)
+    await expect.poll(() => getStatusCode(configMaps, token), pollOptions).toBe(403)
 
     const review = await json(
       await query('/apis/authentication.k8s.io/v1/selfsubjectreviews', token, {
@@ -141,9 +141,12 @@ describe.skipIf(!etcdPath || !apiPath)('a login with OIDC on a real API server',
       subjects: [{ kind: 'Group', name: 'oidc:dev' }],
     })
 
-    await expect.poll(() => statusOf(configMaps, token), soon).toBe(200)
-    expect(await statusOf(configMaps, await provider.logIn('alice', 'wiki'))).toBe(401)
-    expect([await statusOf('/readyz'), await statusOf(configMaps)]).toEqual([200, anonymous])
+    await expect.poll(() => getStatusCode(configMaps, token), pollOptions).toBe(200)
+    expect(await getStatusCode(configMaps, await provider.logIn('alice', 'wiki'))).toBe(401)
+    expect([await getStatusCode('/readyz'), await getStatusCode(configMaps)]).toEqual([
+      200,
+      anonymous,
+    ])
 
     await api.client.delete(
       '/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings/dev',

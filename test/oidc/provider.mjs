@@ -1,6 +1,6 @@
 // An OpenID provider, and a client that logs in there as a browser would. provider.ts starts it.
-// Arguments: address, certificate, key. Prints the issuer. Then answers each line `CLIENT NAME`
-// with an ID token. Ends with its input.
+// Arguments: address, certificate, key. Prints the issuer. Then responds to each line `CLIENT NAME`
+// with an ID token. Exits when stdin closes.
 import { createHash, generateKeyPairSync, randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
@@ -14,7 +14,7 @@ await once(server.listen(0, address), 'listening')
 const issuer = `https://${address}:${server.address().port}`
 /** Nothing requests it: the login ends at the redirect. */
 const redirect = 'http://localhost:8000/'
-const seconds = 6 * 3600
+const ttlSeconds = 6 * 3600
 
 const provider = new Provider(issuer, {
   clients: ['kubernetes', 'wiki'].map((client_id) => ({
@@ -35,11 +35,11 @@ const provider = new Provider(issuer, {
     claims: () => ({ sub, email: `${sub}@corp.example`, email_verified: true, groups: ['dev'] }),
   }),
   ttl: {
-    AccessToken: seconds,
-    Grant: seconds,
-    IdToken: seconds,
-    Interaction: seconds,
-    Session: seconds,
+    AccessToken: ttlSeconds,
+    Grant: ttlSeconds,
+    IdToken: ttlSeconds,
+    Interaction: ttlSeconds,
+    Session: ttlSeconds,
   },
 })
 
@@ -62,7 +62,7 @@ const logIn = async (client_id, login) => {
     }
 
     const [location, text] = [response.headers.get('location'), await response.text()]
-    if (!location) throw new Error(`${url} answered ${response.status}: ${text}`)
+    if (!location) throw new Error(`${url} responded with ${response.status}: ${text}`)
 
     return new URL(location, issuer)
   }
@@ -97,10 +97,10 @@ const logIn = async (client_id, login) => {
   return tokens.id_token
 }
 
-console.log(`answer ${issuer}`)
+console.log(`response ${issuer}`)
 
 for await (const line of createInterface(process.stdin)) {
-  console.log(`answer ${await logIn(...line.split(' '))}`)
+  console.log(`response ${await logIn(...line.split(' '))}`)
 }
 
 process.exit()

@@ -14,7 +14,7 @@ export type OidcProvider = Awaited<ReturnType<typeof startProvider>>
 export const startProvider = async (directory: string, address: string, prefix: string[] = []) => {
   const ca = await TestCa.make()
   const { cert, key } = await ca.leaf('provider', { ip: [address] })
-  const [caFile, ...pair] = Object.entries({
+  const [caFile, ...keyPairFiles] = Object.entries({
     'oidc-ca.crt': ca.ca,
     'oidc.crt': cert,
     'oidc.key': key,
@@ -23,31 +23,31 @@ export const startProvider = async (directory: string, address: string, prefix: 
     return join(directory, name)
   })
 
-  const [program, ...args] = [
+  const [command, ...args] = [
     ...prefix,
     process.execPath,
     join(import.meta.dirname, 'provider.mjs'),
     address,
-    ...pair,
+    ...keyPairFiles,
   ]
 
-  const child = spawn(program, args, {
+  const child = spawn(command, args, {
     env: { PATH: process.env.PATH, NODE_EXTRA_CA_CERTS: caFile },
   })
   let log = ''
-  child.stderr.on('data', (part) => {
-    log += part
+  child.stderr.on('data', (chunk) => {
+    log += chunk
   })
 
   const lines = createInterface(child.stdout)[Symbol.asyncIterator]()
 
-  const answer = async (): Promise<string> => {
+  const readResponse = async (): Promise<string> => {
     const { done, value } = await lines.next()
-    if (done) throw new Error(`the provider has ended: ${log}`)
-    return value.startsWith('answer ') ? value.slice('answer '.length) : answer()
+    if (done) throw new Error(`the provider has exited: ${log}`)
+    return value.startsWith('response ') ? value.slice('response '.length) : readResponse()
   }
 
-  const issuer = await answer()
+  const issuer = await readResponse()
   return {
     issuer,
     caFile,
@@ -68,7 +68,7 @@ export const startProvider = async (directory: string, address: string, prefix: 
     /** Returns an ID token. */
     logIn: (name: string, client = 'kubernetes'): Promise<string> => {
       child.stdin.write(`${client} ${name}\n`)
-      return answer()
+      return readResponse()
     },
     stop: () => endChild(child),
   }

@@ -22,64 +22,68 @@ import { contextOn, failureOf, objects } from './support/addons.js'
 const { claim, configMap, crd, deployment, namespace, widget } = objects
 const dir = mkdtempSync(join(tmpdir(), 'quorate-addon-changes-'))
 const timeoutSeconds = 120
-const patiently = { timeout: timeoutSeconds * 1000, interval: 200 }
-let store: EtcdCluster
+const waitOptions = { timeout: timeoutSeconds * 1000, interval: 200 }
+let etcd: EtcdCluster
 let server: ApiServer
 let controllers: ChildProcess
 let kubeconfig: string
 
-const textOf = (list) =>
-  list
+const toYamlStream = (resources) =>
+  resources
     .map((object) => `---\n${typeof object === 'string' ? object : JSON.stringify(object)}\n`)
     .join('')
 
-const manifest = (...list) => {
+const manifest = (...resources) => {
   const path = join(mkdtempSync(join(dir, 'manifest')), 'objects.yaml')
-  writeFileSync(path, textOf(list))
+  writeFileSync(path, toYamlStream(resources))
   return { manifests: [path] }
 }
 
-const chart = (name, list, kinds = []) => {
+const chart = (name, resources, crds = []) => {
   const path = mkdtempSync(join(dir, 'chart'))
   writeFileSync(
     join(path, 'Chart.yaml'),
     JSON.stringify({ apiVersion: 'v2', name, version: '1.0.0' }),
   )
-  for (const [directory, content] of Object.entries({ templates: list, crds: kinds })) {
+  for (const [directory, content] of Object.entries({ templates: resources, crds })) {
     mkdirSync(join(path, directory))
-    if (content.length > 0) writeFileSync(join(path, directory, 'all.yaml'), textOf(content))
+    if (content.length > 0) writeFileSync(join(path, directory, 'all.yaml'), toYamlStream(content))
   }
 
   return { charts: [{ name, path, wait: false }] }
 }
 
-const works = [reconcileBuiltIn, reconcileManifests, reconcileCharts]
+const addonSteps = [reconcileBuiltIn, reconcileManifests, reconcileCharts]
 
-const ctx = (addons, more = {}) =>
-  contextOn(server, { timeoutSeconds, ...addons }, { inService: async () => true, ...more })
+const ctx = (addons, overrides = {}) =>
+  contextOn(server, { timeoutSeconds, ...addons }, { inService: async () => true, ...overrides })
 
-/** The three steps at the same time, as in a command. */
-const apply = async (addons, more = {}) => {
-  const results = await Promise.allSettled(works.map((work) => work.run(ctx(addons, more), '')))
+/** Runs the three steps concurrently, as a command does. */
+const apply = async (addons, overrides = {}) => {
+  const results = await Promise.allSettled(
+    addonSteps.map((work) => work.run(ctx(addons, overrides), '')),
+  )
   for (const result of results) if (result.status === 'rejected') throw result.reason
 }
 
 const plan = async (addons) => {
-  const seen = await Promise.all(works.map((work) => work.observe(ctx(addons), '')))
-  const all = (field) => seen.flatMap((step) => step[field] ?? [])
+  const statuses = await Promise.all(addonSteps.map((work) => work.observe(ctx(addons), '')))
+  const collect = (field) => statuses.flatMap((step) => step[field] ?? [])
   return {
-    isDone: seen.every(({ state }) => state === 'done'),
-    deleted: all('differences').flatMap(({ of, action }) =>
+    isDone: statuses.every(({ state }) => state === 'done'),
+    deleted: collect('differences').flatMap(({ of, action }) =>
       action === 'delete' && !of.startsWith('Release') ? [of] : [],
     ),
-    losses: all('losses').map(({ application, problem }) => `${application}: ${problem.data.what}`),
-    edits: all('edits'),
+    losses: collect('losses').map(
+      ({ application, problem }) => `${application}: ${problem.data.what}`,
+    ),
+    edits: collect('edits'),
   }
 }
 
 const find = async (object) => server.client.find(await server.client.getObjectPath(object))
 
-const uidOf = async (object) => {
+const getUid = async (object) => {
   const live = await find(object)
   return live?.metadata.deletionTimestamp ? undefined : live?.metadata.uid
 }
@@ -106,8 +110,8 @@ beforeAll(async () => {
   for (const kind of ['CACHE', 'CONFIG', 'DATA']) vi.stubEnv(`HELM_${kind}_HOME`, join(dir, 'helm'))
 
   const binaries = await findBinaries({ kubernetesVersion: defaults.kubernetesVersion })
-  store = await EtcdCluster.start(binaries.etcd, 1)
-  server = await ApiServer.start(binaries['kube-apiserver'], store)
+  etcd = await EtcdCluster.start(binaries.etcd, 1)
+  server = await ApiServer.start(binaries['kube-apiserver'], etcd)
   kubeconfig = await server.kubeconfig('controllers')
 
   const names =
@@ -122,7 +126,7 @@ beforeAll(async () => {
   controllers = spawn(binaries['kube-controller-manager'], args, { stdio: 'ignore' })
   await vi.waitFor(
     () => server.client.get('/api/v1/namespaces/default/serviceaccounts/default'),
-    patiently,
+    waitOptions,
   )
   await server.client.create(crd)
 }, 1_200_000)
@@ -133,22 +137,28 @@ afterAll(async () => {
   vi.unstubAllEnvs()
   if (controllers) await endChild(controllers)
   await server?.stop()
-  await store?.stop()
+  await etcd?.stop()
   rmSync(dir, { recursive: true })
 })
 
 describe('deleting', () => {
   it('needs permission for an unknown kind, and for data at any depth', async () => {
-    const all = [widget('db'), configMap('root'), configMap('parent'), configMap('filled'), web()]
-    await apply(manifest(...all))
+    const declaredObjects = [
+      widget('db'),
+      configMap('root'),
+      configMap('parent'),
+      configMap('filled'),
+      web(),
+    ]
+    await apply(manifest(...declaredObjects))
 
-    const createBelow = async (owner, object) => {
+    const createOwnedBy = async (owner, object) => {
       const ownerReferences = [
         {
           apiVersion: owner.apiVersion,
           kind: owner.kind,
           name: owner.metadata.name,
-          uid: await uidOf(owner),
+          uid: await getUid(owner),
         },
       ]
 
@@ -159,16 +169,17 @@ describe('deleting', () => {
       volumeClaimTemplates: [claim('data')],
       persistentVolumeClaimRetentionPolicy: { whenDeleted: 'Delete' },
     }
-    await createBelow(configMap('root'), {
+    await createOwnedBy(configMap('root'), {
       ...web({ replicas: 1, ...storage }),
       kind: 'StatefulSet',
     })
-    await createBelow(configMap('parent'), widget('child'))
+    await createOwnedBy(configMap('parent'), widget('child'))
 
     await edit(configMap('filled'), { data: { key: 'generated' } })
     await expect
-      .poll(async () => (await find(claim('data-web-0')))?.metadata.ownerReferences, patiently)
+      .poll(async () => (await find(claim('data-web-0')))?.metadata.ownerReferences, waitOptions)
       .toHaveLength(1)
+
     expect((await plan({})).losses).toEqual([
       'Widget default/db: any data that this kind stands for',
       'ConfigMap default/root: the volume of the claim data-web-0',
@@ -176,7 +187,7 @@ describe('deleting', () => {
       'ConfigMap default/filled: what others have stored in it',
     ])
     expect((await failureOf(apply({}))).code).toBe(problemCodes['addon-removal-loses'])
-    expect(await Promise.all(all.map(uidOf))).not.toContain(undefined)
+    expect(await Promise.all(declaredObjects.map(getUid))).not.toContain(undefined)
   })
 
   const inChart = (name) => (object) => chart(name, [object])
@@ -186,10 +197,11 @@ describe('deleting', () => {
     ['a chart', 'another chart', inChart('old'), inChart('new')],
   ])('%s waits until the API accepts %s', async (_from, _to, before, after) => {
     await apply(before(configMap('serving')))
+
     expect(JSON.stringify(await failureOf(apply(after(web({ replicas: -1 })))))).toContain(
       'must be greater than or equal to 0',
     )
-    expect(await uidOf(configMap('serving'))).toBeDefined()
+    expect(await getUid(configMap('serving'))).toBeDefined()
   })
 
   it('tells two groups with the same kind apart', async () => {
@@ -213,24 +225,24 @@ describe('deleting', () => {
     expect((await plan(manifest(first, second))).isDone).toBe(true)
 
     await apply(manifest(second), { acceptLoss: true })
-    expect([await uidOf(first), await uidOf(second)]).toEqual([undefined, expect.any(String)])
+    expect([await getUid(first), await getUid(second)]).toEqual([undefined, expect.any(String)])
   })
 })
 
 describe('an object that moves', () => {
   it('between charts and manifests is never deleted, and belongs to its new owner', async () => {
-    const app = (place) => [
+    const app = (source) => [
       web(),
       claim('moving'),
-      { ...configMap('moving'), data: { place, [place]: 'x' } },
-      configMap(place),
+      { ...configMap('moving'), data: { place: source, [source]: 'x' } },
+      configMap(source),
     ]
 
-    const uids = () => Promise.all(app('').slice(0, 3).map(uidOf))
+    const uids = () => Promise.all(app('').slice(0, 3).map(getUid))
     await apply(chart('first', app('a')))
 
     const before = await uids()
-    for (const [from, place, addons] of [
+    for (const [from, to, addons] of [
       ['a', 'b', manifest(...app('b'))],
       ['b', 'c', chart('second', app('c'))],
       ['c', 'd', chart('third', app('d'))],
@@ -244,8 +256,8 @@ describe('an object that moves', () => {
       })
 
       await apply(addons)
-      expect([await uids(), await uidOf(configMap(from))]).toEqual([before, undefined])
-      expect((await find(configMap('moving'))).data).toEqual({ place, [place]: 'x' })
+      expect([await uids(), await getUid(configMap(from))]).toEqual([before, undefined])
+      expect((await find(configMap('moving'))).data).toEqual({ place: to, [to]: 'x' })
       expect((await plan(addons)).isDone).toBe(true)
     }
 
@@ -263,7 +275,7 @@ describe('an object that moves', () => {
     const builtIn = ctx({}, { cluster: { ...demo, metrics: { enabled: true } } })
     await reconcileBuiltIn.run(builtIn, '')
 
-    const uid = await uidOf(account)
+    const uid = await getUid(account)
     for (const [work, addons] of [
       [reconcileManifests, manifest(account)],
       [reconcileCharts, chart('account', [account])],
@@ -278,51 +290,54 @@ describe('an object that moves', () => {
   })
 
   it('stays with its owner if the API rejects the new version', async () => {
-    const fixed = (text) => ({ ...configMap('fixed', text), immutable: true })
-    const before = chart('fixed', [fixed('one')])
+    const immutableConfigMap = (text) => ({ ...configMap('fixed', text), immutable: true })
+    const before = chart('fixed', [immutableConfigMap('one')])
     await apply(before)
 
-    const live = await find(fixed(''))
-    expect((await failureOf(apply(manifest(fixed('two'))))).data.reason).toMatch(
+    const live = await find(immutableConfigMap(''))
+    expect((await failureOf(apply(manifest(immutableConfigMap('two'))))).data.reason).toMatch(
       /immutable.*delete configmap fixed/,
     )
-    expect([await find(fixed('')), (await plan(before)).isDone]).toEqual([live, true])
+    expect([await find(immutableConfigMap('')), (await plan(before)).isDone]).toEqual([live, true])
   })
 
-  it('into the directory crds of a chart stays', async () => {
-    const kind = {
+  it('into the crds directory of a chart stays', async () => {
+    const definition = {
       ...crd,
       metadata: { name: 'widgets.example.org' },
       spec: { ...crd.spec, group: 'example.org' },
     }
 
-    await apply(manifest(kind))
-    const uid = await uidOf(kind)
-    await apply(chart('kinds', [configMap('beside')], [kind]))
-    expect(await uidOf(kind)).toBe(uid)
+    await apply(manifest(definition))
+    const uid = await getUid(definition)
+
+    await apply(chart('kinds', [configMap('beside')], [definition]))
+
+    expect(await getUid(definition)).toBe(uid)
   })
 })
 
-describe('a component that is switched off', () => {
+describe('a component that is disabled', () => {
   const step = withComponentRemoval(declareObjects)
-  const on = { ...demo, loadBalancer: { addressPool: ['10.99.0.200-10.99.0.209'] } }
-  const withoutDns = { ...on, dns: { ...on.dns, enabled: false } }
+  const enabled = { ...demo, loadBalancer: { addressPool: ['10.99.0.200-10.99.0.209'] } }
+  const withoutDns = { ...enabled, dns: { ...enabled.dns, enabled: false } }
 
-  const within = (cluster, addons, more = {}) => ({
+  const withAddons = (cluster, addons, overrides = {}) => ({
     cluster: { ...cluster, addons: { timeoutSeconds, ...addons } },
-    ...more,
+    ...overrides,
   })
 
-  const run = (work, cluster, addons, more) => work.run(ctx({}, within(cluster, addons, more)), '')
-  const named = (object, name, namespace) => ({ ...object, metadata: { name, namespace } })
-  const coredns = named(deployment, 'coredns', 'kube-system')
-  beforeEach(() => run(step, on))
+  const run = (work, cluster, addons, overrides) =>
+    work.run(ctx({}, withAddons(cluster, addons, overrides)), '')
+  const withName = (object, name, namespace) => ({ ...object, metadata: { name, namespace } })
+  const coredns = withName(deployment, 'coredns', 'kube-system')
+  beforeEach(() => run(step, enabled))
   afterAll(() => run(step, demo, {}, { acceptLoss: true }))
 
-  it('needs permission for data that would go with it', async () => {
-    const [off, controller] = [
-      { ...on, loadBalancer: undefined },
-      named(deployment, 'controller', 'metallb-system'),
+  it('needs permission for data that would be deleted with it', async () => {
+    const [disabled, controller] = [
+      { ...enabled, loadBalancer: undefined },
+      withName(deployment, 'controller', 'metallb-system'),
     ]
 
     const ownerReferences = [
@@ -330,7 +345,7 @@ describe('a component that is switched off', () => {
         apiVersion: 'apps/v1',
         kind: 'Deployment',
         name: 'controller',
-        uid: await uidOf(controller),
+        uid: await getUid(controller),
       },
     ]
 
@@ -339,20 +354,20 @@ describe('a component that is switched off', () => {
       metadata: { name: 'state', namespace: 'metallb-system', ownerReferences },
     })
 
-    expect((await step.observe(ctx({}, within(off)), '')).losses).toMatchObject([
+    expect((await step.observe(ctx({}, withAddons(disabled)), '')).losses).toMatchObject([
       { application: 'Deployment metallb-system/controller' },
     ])
-    expect((await failureOf(run(step, off))).data.what).toBe(
+    expect((await failureOf(run(step, disabled))).data.what).toBe(
       'everything that it owns, such as Widget state',
     )
-    expect(await uidOf(controller)).toBeDefined()
+    expect(await getUid(controller)).toBeDefined()
   })
 
   it('waits until the API accepts its replacement', async () => {
     const failure = await failureOf(
       run(step, withoutDns, manifest(web({ replicas: -1 })), { acceptLoss: true }),
     )
-    expect([failure.data.reason, await uidOf(coredns)]).toEqual([
+    expect([failure.data.reason, await getUid(coredns)]).toEqual([
       expect.stringContaining('greater than or equal to 0'),
       expect.any(String),
     ])
@@ -373,17 +388,19 @@ describe('a component that is switched off', () => {
     ['a manifest', () => manifest(replacement), [step, reconcileManifests]],
     ['a chart', () => chart('dns', [replacement]), [step, reconcileCharts]],
     ['a chart that comes first', () => chart('dns', [replacement]), [reconcileCharts, step]],
-  ])('hands an object over to %s', async (_, place, order) => {
-    const [uid, addons] = [await uidOf(service), place()]
+  ])('hands an object over to %s', async (_, buildAddons, order) => {
+    const [uid, addons] = [await getUid(service), buildAddons()]
+
     for (const work of order) await run(work, withoutDns, addons, { acceptLoss: true })
-    expect([await uidOf(service), await uidOf(coredns)]).toEqual([uid, undefined])
+
+    expect([await getUid(service), await getUid(coredns)]).toEqual([uid, undefined])
     expect((await find(service)).spec.selector).toEqual({ app: 'own' })
     for (const work of order) {
-      expect((await work.observe(ctx({}, within(withoutDns, addons)), '')).state).toBe('done')
+      expect((await work.observe(ctx({}, withAddons(withoutDns, addons)), '')).state).toBe('done')
     }
 
     for (const work of order) await run(work, withoutDns, {}, { acceptLoss: true })
-    expect(await uidOf(service)).toBeUndefined()
+    expect(await getUid(service)).toBeUndefined()
   })
 })
 
@@ -399,21 +416,21 @@ describe('a Job of a manifest', () => {
     },
   })
 
-  /** Ends its pod as a kubelet would, and waits until the Job has deleted itself. */
-  const end = async (name, phase) => {
+  /** Finishes the Job's pod as a kubelet would, and waits until the Job has deleted itself. */
+  const finishJob = async (name, phase) => {
     const pods = '/api/v1/namespaces/default/pods'
     const selectors = { labelSelector: `job-name=${name}`, fieldSelector: 'status.phase=Pending' }
     const pod = await vi.waitUntil(
       async () => (await server.client.list(pods, selectors)).items[0],
-      patiently,
+      waitOptions,
     )
 
     await server.client.patch(`${pods}/${pod.metadata.name}/status`, { status: { phase } })
-    await vi.waitUntil(async () => !(await find(job(name))), patiently)
+    await vi.waitUntil(async () => !(await find(job(name))), waitOptions)
   }
 
   it('runs once, also across other changes that fail, and again if it changes', async () => {
-    await Promise.all([apply(manifest(job('seed'))), end('seed', 'Succeeded')])
+    await Promise.all([apply(manifest(job('seed'))), finishJob('seed', 'Succeeded')])
     expect((await plan(manifest(job('seed')))).isDone).toBe(true)
 
     await failureOf(apply(manifest(job('seed'), configMap('No Name'))))
@@ -423,31 +440,31 @@ describe('a Job of a manifest', () => {
       await describeUnreadyAddons(server.client, ctx({}).cluster, {}),
     ]).toEqual([undefined, []])
 
-    await Promise.all([apply(manifest(job('seed', 'two'))), end('seed', 'Succeeded')])
+    await Promise.all([apply(manifest(job('seed', 'two'))), finishJob('seed', 'Succeeded')])
   })
 
   it('is an error if it fails and deletes itself, and is tried again', async () => {
     const [failure] = await Promise.all([
       failureOf(apply(manifest(job('bad')))),
-      end('bad', 'Failed'),
+      finishJob('bad', 'Failed'),
     ])
 
     expect(failure.data.reasons).toMatch(/^Job default\/bad: .*backoff limit/)
 
-    await Promise.all([apply(manifest(job('bad'))), end('bad', 'Succeeded')])
+    await Promise.all([apply(manifest(job('bad'))), finishJob('bad', 'Succeeded')])
   })
 
-  it('cannot change while it exists, and does not run again if it ends after the command', async () => {
+  it('cannot change while it exists, and does not run again if it finishes after the command', async () => {
     await failureOf(apply({ ...manifest(job('slow')), timeoutSeconds: 1 }))
     expect((await failureOf(apply(manifest(job('slow', 'two'))))).data.reason).toMatch(
       /spec.template.*field is immutable.*delete job slow$/,
     )
 
-    await end('slow', 'Succeeded')
+    await finishJob('slow', 'Succeeded')
     const fieldSelector = 'involvedObject.name=slow,reason=Completed'
     await vi.waitUntil(
       async () => (await server.client.list('/api/v1/events', { fieldSelector })).items[0],
-      patiently,
+      waitOptions,
     )
     await apply(manifest(job('slow')))
 
@@ -457,14 +474,20 @@ describe('a Job of a manifest', () => {
 
 describe('a workload', () => {
   it.each([
-    ['manifest', (list) => manifest(...list)],
-    ['chart', (list) => chart('web', list)],
-  ])('of a %s loses a default that its new version forbids', async (_, place) => {
-    const both = (ofDeployment, ofSet) =>
-      place([web(ofDeployment), { ...web(ofSet), kind: 'StatefulSet', metadata: { name: 'set' } }])
+    ['manifest', (resources) => manifest(...resources)],
+    ['chart', (resources) => chart('web', resources)],
+  ])('of a %s loses a default that its new version forbids', async (_, buildAddons) => {
+    const buildWorkloads = (deploymentSpec, statefulSetSpec) =>
+      buildAddons([
+        web(deploymentSpec),
+        { ...web(statefulSetSpec), kind: 'StatefulSet', metadata: { name: 'set' } },
+      ])
 
-    await apply(both({}, {}))
-    await apply(both({ strategy: { type: 'Recreate' } }, { updateStrategy: { type: 'OnDelete' } }))
+    await apply(buildWorkloads({}, {}))
+    await apply(
+      buildWorkloads({ strategy: { type: 'Recreate' } }, { updateStrategy: { type: 'OnDelete' } }),
+    )
+
     expect((await find(deployment)).spec.strategy).toEqual({ type: 'Recreate' })
   })
 
@@ -472,6 +495,7 @@ describe('a workload', () => {
     const addons = { ...manifest(web()), ...chart('checked', [configMap('checked')]) }
     await apply(addons)
     const check = () => describeUnreadyAddons(server.client, ctx(addons).cluster, {})
+
     expect(await check()).toEqual([])
 
     for (const object of [deployment, configMap('checked')]) {
@@ -480,7 +504,7 @@ describe('a workload', () => {
     expect(await check()).toEqual(['Deployment web: missing', 'ConfigMap default/checked: missing'])
   })
 
-  const awaited = (object) => ({
+  const chartWithWait = (object) => ({
     charts: chart(object.metadata.name, [object]).charts.map((entry) => ({ ...entry, wait: true })),
   })
 
@@ -488,11 +512,11 @@ describe('a workload', () => {
     ['DaemonSet', 'manifest', manifest],
     ['StatefulSet', 'manifest', manifest],
     ['Deployment', 'manifest', manifest],
-    ['DaemonSet', 'chart', awaited],
-    ['Deployment', 'chart', awaited],
+    ['DaemonSet', 'chart', chartWithWait],
+    ['Deployment', 'chart', chartWithWait],
   ])(
     'whose pods a policy refuses fails at once, with the cause: %s of a %s',
-    async (kind, source, place) => {
+    async (kind, source, buildAddons) => {
       const name = `${kind.toLowerCase()}-${source}`
 
       const enforce = (level) =>
@@ -504,7 +528,7 @@ describe('a workload', () => {
       await enforce('restricted')
       await vi.waitFor(
         () => server.client.get(`/api/v1/namespaces/${name}/serviceaccounts/default`),
-        patiently,
+        waitOptions,
       )
 
       const node = await server.client.apply({
@@ -514,7 +538,7 @@ describe('a workload', () => {
       })
 
       await edit(node, { spec: { taints: null } })
-      const addons = place({ ...deployment, kind, metadata: { name, namespace: name } })
+      const addons = buildAddons({ ...deployment, kind, metadata: { name, namespace: name } })
       const { data } = await failureOf(apply(addons))
       expect(data).toEqual({
         seconds: expect.any(Number),
@@ -527,11 +551,11 @@ describe('a workload', () => {
 
       // Now only the time limit ends the wait.
       await enforce('privileged')
-      const late = await failureOf(
+      const timeoutFailure = await failureOf(
         apply({ ...addons, timeoutSeconds: source === 'chart' ? 15 : 2 }),
       )
 
-      expect(late).toMatchObject(
+      expect(timeoutFailure).toMatchObject(
         source === 'chart' ? { code: problemCodes['helm-failed'] } : { data: { seconds: 2 } },
       )
     },
@@ -552,7 +576,7 @@ describe('a chart', () => {
     ])
   })
 
-  it('is refused before its first change if an edit or the API is in the way', async () => {
+  it('is refused before its first change if an edit conflicts or the API rejects it', async () => {
     const version = (text, spec = {}) => chart('scaled', [configMap('scaled', text), web(spec)])
     await apply(version('one'))
     expect((await failureOf(apply(version('two', { minReadySeconds: -1 })))).code).toBe(
@@ -596,24 +620,23 @@ describe('a chart', () => {
     expect(await plan(good)).toMatchObject({ isDone: true, edits: [] })
   })
 
-  it('can bring the kind of its own objects and of a manifest, while another object leaves', async () => {
-    const kind = {
+  it('can provide the CRD for its own objects and for a manifest, while another object is removed', async () => {
+    const definition = {
       ...crd,
       metadata: { name: 'widgets.example.net' },
       spec: { ...crd.spec, group: 'example.net' },
     }
 
-    const [own, other] = ['own', 'other'].map((name) => ({
+    const [chartWidget, manifestWidget] = ['own', 'other'].map((name) => ({
       ...widget(name),
       apiVersion: 'example.net/v1',
     }))
-    await apply(manifest(configMap('former')))
-    await apply({ ...chart('operator', [own], [kind]), ...manifest(other) })
 
-    expect(await Promise.all([own, other, configMap('former')].map(uidOf))).toEqual([
-      expect.any(String),
-      expect.any(String),
-      undefined,
-    ])
+    await apply(manifest(configMap('former')))
+    await apply({ ...chart('operator', [chartWidget], [definition]), ...manifest(manifestWidget) })
+
+    expect(
+      await Promise.all([chartWidget, manifestWidget, configMap('former')].map(getUid)),
+    ).toEqual([expect.any(String), expect.any(String), undefined])
   })
 })

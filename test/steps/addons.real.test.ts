@@ -18,19 +18,19 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
   'add-ons in a real API server without controllers',
   () => {
     const dir = mkdtempSync(join(tmpdir(), 'quorate-addons-'))
-    let store: EtcdCluster
+    let etcd: EtcdCluster
     let server: ApiServer
-    const ctx = (addons, more = {}) => contextOn(server, addons, more)
+    const ctx = (addons, overrides = {}) => contextOn(server, addons, overrides)
 
-    const withObjects = (list, more = {}, timeoutSeconds = 120) => {
+    const withObjects = (resources, overrides = {}, timeoutSeconds = 120) => {
       const path = join(mkdtempSync(join(dir, 'm')), 'objects.yaml')
-      writeFileSync(path, list.map((object) => stringify(object)).join('---\n'))
-      return ctx({ manifests: [path], timeoutSeconds }, more)
+      writeFileSync(path, resources.map((object) => stringify(object)).join('---\n'))
+      return ctx({ manifests: [path], timeoutSeconds }, overrides)
     }
 
     const find = async (object) => server.client.find(await server.client.getObjectPath(object))
 
-    const isThere = async (object) => {
+    const exists = async (object) => {
       const live = await find(object)
       return live !== undefined && !live.metadata.deletionTimestamp
     }
@@ -39,8 +39,8 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
     const plan = (context) => reconcileManifests.observe(context, '')
 
     beforeAll(async () => {
-      store = await EtcdCluster.start(etcdBinary(), 1)
-      server = await ApiServer.start(apiServerBinary(), store)
+      etcd = await EtcdCluster.start(etcdBinary(), 1)
+      server = await ApiServer.start(apiServerBinary(), etcd)
     }, 180_000)
     afterEach(async () => {
       await apply(ctx(undefined, { acceptLoss: true }))
@@ -49,7 +49,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
 
     afterAll(async () => {
       await server?.stop()
-      await store?.stop()
+      await etcd?.stop()
       rmSync(dir, { recursive: true })
     })
 
@@ -74,7 +74,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       ])
 
       await apply(second)
-      expect([(await find(configMap('a'))).data.text, await isThere(configMap('b'))]).toEqual([
+      expect([(await find(configMap('a'))).data.text, await exists(configMap('b'))]).toEqual([
         'two',
         false,
       ])
@@ -83,19 +83,23 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
     it('survive if only the default namespace is spelt out', async () => {
       await apply(withObjects([configMap('c')]))
       const { uid } = (await find(configMap('c'))).metadata
+
       await apply(withObjects([configMap('c', 'x', 'default')]))
+
       expect((await find(configMap('c'))).metadata.uid).toBe(uid)
     })
 
     it('never delete what they did not create', async () => {
       await server.client.create(configMap('theirs'))
       await apply(withObjects([configMap('theirs'), namespace('default')]))
+
       await apply(ctx(undefined, { acceptLoss: true }))
-      expect(await isThere(configMap('theirs'))).toBe(true)
+
+      expect(await exists(configMap('theirs'))).toBe(true)
     })
 
-    it('lose volumes, kinds and namespaces with something in them only with permission', async () => {
-      const all = [
+    it('delete volumes, CRDs and non-empty namespaces only with permission', async () => {
+      const declaredObjects = [
         widget('w'),
         claim('data'),
         crd,
@@ -104,8 +108,9 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         configMap('own', 'x', 'empty'),
       ]
 
-      await apply(withObjects(all))
+      await apply(withObjects(declaredObjects))
       await server.client.create(widget('theirs', 'full'))
+
       expect(
         (await plan(ctx(undefined))).losses.map(
           ({ application, problem }) => `${application}: ${problem.data.what}`,
@@ -119,14 +124,14 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       expect((await failureOf(apply(ctx(undefined)))).code).toBe(
         problemCodes['addon-removal-loses'],
       )
-      expect(await Promise.all(all.map(isThere))).not.toContain(false)
+      expect(await Promise.all(declaredObjects.map(exists))).not.toContain(false)
 
       await server.client.patch(await server.client.getObjectPath(claim('data')), {
         metadata: { labels: { 'quorate.dev/prune': null } },
       })
       await apply(ctx(undefined, { acceptLoss: true }))
 
-      expect(await Promise.all([claim('data'), namespace('full'), crd].map(isThere))).toEqual([
+      expect(await Promise.all([claim('data'), namespace('full'), crd].map(exists))).toEqual([
         true,
         false,
         false,
@@ -135,8 +140,9 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
 
     it('show no value of a Secret, not even if it is rejected', async () => {
       await apply(withObjects([secret('first-word')]))
-      const seen = await plan(withObjects([secret('second-word')]))
-      expect(seen.differences).toEqual([{ of: 'Secret login', action: 'update', lines: [] }])
+
+      const status = await plan(withObjects([secret('second-word')]))
+      expect(status.differences).toEqual([{ of: 'Secret login', action: 'update', lines: [] }])
 
       const failure = await failureOf(
         apply(
@@ -152,15 +158,14 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
 
     it('delete nothing while an object is rejected, and forget nothing that was created meanwhile', async () => {
       await apply(withObjects([configMap('old')]))
+
       const failure = await failureOf(apply(withObjects([configMap('new'), configMap('No Name')])))
+
       expect(failure.data.of).toBe('ConfigMap No Name')
-      expect([await isThere(configMap('old')), await isThere(configMap('new'))]).toEqual([
-        true,
-        true,
-      ])
+      expect([await exists(configMap('old')), await exists(configMap('new'))]).toEqual([true, true])
 
       await apply(ctx(undefined))
-      expect([await isThere(configMap('old')), await isThere(configMap('new'))]).toEqual([
+      expect([await exists(configMap('old')), await exists(configMap('new'))]).toEqual([
         false,
         false,
       ])
@@ -198,29 +203,30 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       )
     })
 
-    it('that are built in are valid, leave the default StorageClass to its owner, and go without a loss', async () => {
+    it('that are built in are valid, keep the default StorageClass of the user, and are removed without a loss', async () => {
       const annotations = { 'storageclass.kubernetes.io/is-default-class': 'true' }
-      const own = {
+      const userStorageClass = {
         apiVersion: 'storage.k8s.io/v1',
         kind: 'StorageClass',
         metadata: { name: 'own', annotations },
         provisioner: 'x.example/y',
       }
 
-      await server.client.create(own)
-      const on = ctx({ metricsServer: true, localStorage: true, timeoutSeconds: 1 })
-      const all = builtInObjects(on.cluster)
+      await server.client.create(userStorageClass)
+      const enabled = ctx({ metricsServer: true, localStorage: true, timeoutSeconds: 1 })
+      const declaredObjects = builtInObjects(enabled.cluster)
+
       // No pod runs here.
-      expect((await failureOf(reconcileBuiltIn.run(on, ''))).code).toBe(
+      expect((await failureOf(reconcileBuiltIn.run(enabled, ''))).code).toBe(
         problemCodes['addon-not-ready'],
       )
-      expect((await reconcileBuiltIn.observe(on, '')).differences).toEqual([])
+      expect((await reconcileBuiltIn.observe(enabled, '')).differences).toEqual([])
 
-      const { metadata } = await find({ ...own, metadata: { name: 'local-path' } })
+      const { metadata } = await find({ ...userStorageClass, metadata: { name: 'local-path' } })
       expect(metadata.annotations['storageclass.kubernetes.io/is-default-class']).toBe('false')
 
       await reconcileBuiltIn.run(ctx(undefined), '')
-      expect(await Promise.all(all.map(isThere))).not.toContain(true)
+      expect(await Promise.all(declaredObjects.map(exists))).not.toContain(true)
     })
 
     it('name the NetworkPolicies that begin to drop connections, once, and remove their rules from the nodes', async () => {
@@ -231,15 +237,15 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         return { exit: 0, stdout: '', stderr: '' }
       }
 
-      const more = { inService: async () => true, fleet: { machine: () => ({ sh }) } }
-      const on = ctx({ networkPolicies: true, timeoutSeconds: 1 }, more)
+      const overrides = { inService: async () => true, fleet: { machine: () => ({ sh }) } }
+      const enabled = ctx({ networkPolicies: true, timeoutSeconds: 1 }, overrides)
 
-      const losses = async (context) =>
+      const listLosses = async (context) =>
         (await reconcileBuiltIn.observe(context, '')).losses?.map(
           ({ application }) => application,
         ) ?? []
 
-      expect(await losses(on)).toEqual([])
+      expect(await listLosses(enabled)).toEqual([])
 
       const metadata = { name: 'deny', namespace: 'default' }
       await server.client.create({
@@ -249,18 +255,18 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         spec: { podSelector: {} },
       })
 
-      expect(await losses(on)).toEqual(['NetworkPolicy default/deny'])
-      expect(await losses({ ...on, inService: async () => false })).toEqual([])
-      expect(await losses(ctx({ metricsServer: true }, more))).toEqual([])
+      expect(await listLosses(enabled)).toEqual(['NetworkPolicy default/deny'])
+      expect(await listLosses({ ...enabled, inService: async () => false })).toEqual([])
+      expect(await listLosses(ctx({ metricsServer: true }, overrides))).toEqual([])
       // No pod runs here.
-      expect((await failureOf(reconcileBuiltIn.run(on, ''))).code).toBe(
+      expect((await failureOf(reconcileBuiltIn.run(enabled, ''))).code).toBe(
         problemCodes['addon-not-ready'],
       )
-      expect([await losses(on), scripts]).toEqual([[], []])
+      expect([await listLosses(enabled), scripts]).toEqual([[], []])
 
-      await reconcileBuiltIn.run(ctx(undefined, more), '')
+      await reconcileBuiltIn.run(ctx(undefined, overrides), '')
       expect(scripts).toEqual(
-        nodes(on.cluster).map(() => expect.stringContaining('nft delete table')),
+        nodes(enabled.cluster).map(() => expect.stringContaining('nft delete table')),
       )
     })
   },

@@ -35,14 +35,14 @@ const state = getStateDir(demo.name, 'hosts', dir)
 // No pod runs here, so only a workload without replicas becomes ready.
 const files = addonFiles(dir, objects.widget('data', extras), 0)
 
-const built = {
+const initialCluster = {
   ...demo,
   kubernetesVersion: defaults.kubernetesVersion,
   metrics: { enabled: true },
   addons: { ...files.addons, timeoutSeconds: 120 },
 }
 
-let store: EtcdCluster
+let etcd: EtcdCluster
 let server: ApiServer
 let controllers: ChildProcess
 let kubectl: (...args: string[]) => Promise<string>
@@ -50,39 +50,42 @@ let kubectl: (...args: string[]) => Promise<string>
 const settings = [
   {
     about: 'a stub domain',
-    spec: { dns: { ...built.dns, stubDomains: { 'corp.example': ['10.99.0.253'] } } },
+    spec: { dns: { ...initialCluster.dns, stubDomains: { 'corp.example': ['10.99.0.253'] } } },
   },
   {
     about: 'labels',
     spec: {
-      machines: built.machines.map((machine) => ({ ...machine, labels: { rack: machine.zone } })),
+      machines: initialCluster.machines.map((machine) => ({
+        ...machine,
+        labels: { rack: machine.zone },
+      })),
     },
   },
   { about: 'no metrics', spec: { metrics: undefined } },
-  { about: 'no DNS', spec: { dns: { ...built.dns, enabled: false } }, isBad: true },
+  { about: 'no DNS', spec: { dns: { ...initialCluster.dns, enabled: false } }, isBad: true },
   { about: 'no add-ons', spec: { addons: undefined }, isBad: true },
 ]
 
-const commands = { apply: 'all', 'another command': 'built-in', 'a restore': 'none' }
+const scopeByCommand = { apply: 'all', 'another command': 'built-in', 'a restore': 'none' }
 
 /** The steps of a command that change objects, in an order that their dependencies allow. */
-const stepsOf = async (scope, cluster) => {
+const buildSteps = async (scope, cluster) => {
   const ctx = contextOn(server, undefined, { cluster, inService: async () => true })
   const { stages = [], work } = await contributeAddons({ cluster, state, ctx }, { addons: scope })
-  const bound = (ids) => ids.map((id) => work[id] ?? stepWork[id])
+  const resolveSteps = (ids) => ids.map((id) => work[id] ?? stepWork[id])
 
   return {
     ctx,
     waves: [
-      bound(['cluster/nodes', 'cluster/objects']),
-      bound(stages.flatMap(({ phases }) => phases.map(({ id }) => id))),
+      resolveSteps(['cluster/nodes', 'cluster/objects']),
+      resolveSteps(stages.flatMap(({ phases }) => phases.map(({ id }) => id))),
     ],
   }
 }
 
-/** No guard stands before these steps, so each has to refuse by itself. */
-const perform = async (scope, cluster) => {
-  const { ctx, waves } = await stepsOf(scope, cluster)
+/** No guard runs before these steps, so each has to refuse by itself. */
+const runSteps = async (scope, cluster) => {
+  const { ctx, waves } = await buildSteps(scope, cluster)
   const plan = await Promise.all(waves.flat().map((step) => step.observe(ctx, '')))
   const failures = []
 
@@ -101,7 +104,7 @@ const perform = async (scope, cluster) => {
 const seed = Number(process.env.QUORATE_SEED ?? 1)
 const random = createSeededRandom(seed)
 
-const pairs = [
+const cases = [
   ...drafts.map((draft) => ({
     command: 'apply',
     draft,
@@ -110,7 +113,7 @@ const pairs = [
       random,
     )[0],
   })),
-  ...Object.keys(commands).flatMap((command) =>
+  ...Object.keys(scopeByCommand).flatMap((command) =>
     settings.map((setting) => ({ command, setting, draft: toShuffled(drafts, random)[0] })),
   ),
 ]
@@ -120,16 +123,22 @@ beforeAll(async () => {
   for (const kind of ['CACHE', 'CONFIG', 'DATA']) vi.stubEnv(`HELM_${kind}_HOME`, join(dir, 'helm'))
 
   const binaries = await findBinaries({ kubernetesVersion: defaults.kubernetesVersion })
-  store = await EtcdCluster.start(binaries.etcd, 1)
-  server = await ApiServer.start(binaries['kube-apiserver'], store)
+  etcd = await EtcdCluster.start(binaries.etcd, 1)
+  server = await ApiServer.start(binaries['kube-apiserver'], etcd)
 
-  const access = `--kubeconfig=${await server.kubeconfig('user')}`
+  const kubeconfigFlag = `--kubeconfig=${await server.kubeconfig('user')}`
   kubectl = async (...args) =>
-    (await runProcess([binaries.kubectl, access, `--cache-dir=${join(dir, 'kubectl')}`, ...args]))
-      .stdout
+    (
+      await runProcess([
+        binaries.kubectl,
+        kubeconfigFlag,
+        `--cache-dir=${join(dir, 'kubectl')}`,
+        ...args,
+      ])
+    ).stdout
 
   const args = [
-    access,
+    kubeconfigFlag,
     '--controllers=deployment,replicaset,garbagecollector',
     '--leader-elect=false',
     '--secure-port=0',
@@ -138,10 +147,10 @@ beforeAll(async () => {
   controllers = spawn(binaries['kube-controller-manager'], args, { stdio: 'ignore' })
   await server.client.create(objects.crd)
   mkdirSync(state.dir, { recursive: true })
-  await writeApplied(state, changeOf(built))
+  await writeApplied(state, changeOf(initialCluster))
   files.write(finished)
 
-  expect((await perform('all', built)).failures).toEqual([])
+  expect((await runSteps('all', initialCluster)).failures).toEqual([])
 
   await server.client.create(objects.configMap('notes', 'of the user', extras))
 }, 1_200_000)
@@ -150,18 +159,18 @@ afterAll(async () => {
   vi.unstubAllEnvs()
   if (controllers) await endChild(controllers)
   await server?.stop()
-  await store?.stop()
+  await etcd?.stop()
   rmSync(dir, { recursive: true })
 })
 
-for (const [index, { command, setting, draft }] of toShuffled(pairs, random).entries()) {
+for (const [index, { command, setting, draft }] of toShuffled(cases, random).entries()) {
   it(`${index + 1}. ${command} with ${setting.about} and ${draft.about} changes only what it names`, async () => {
-    const isAll = command === 'apply'
+    const isApply = command === 'apply'
     files.write(draft)
 
     const before = await objectsOf(kubectl)
-    const { differences, failures } = await perform(commands[command], {
-      ...built,
+    const { differences, failures } = await runSteps(scopeByCommand[command], {
+      ...initialCluster,
       ...setting.spec,
     })
     const after = await objectsOf(kubectl)
@@ -170,20 +179,26 @@ for (const [index, { command, setting, draft }] of toShuffled(pairs, random).ent
 
     const isPlanned = (name) =>
       differences.some(({ of }) => of === name) &&
-      (isAll || (isOfQuorate(name) && (after.has(name) || !before.has(name))))
+      (isApply || (isOfQuorate(name) && (after.has(name) || !before.has(name))))
 
     const isAllowed = (name) =>
-      isPlanned(name) || ownRecords.test(name) || (isAll && addonRecords.test(name))
+      isPlanned(name) || ownRecords.test(name) || (isApply && addonRecords.test(name))
 
     expect.soft(changesOutside(isAllowed, before, after), output).toEqual([])
 
-    const needed = ['Widget extras/data', 'Namespace extras', 'Deployment kube-system/coredns']
+    const requiredObjects = [
+      'Widget extras/data',
+      'Namespace extras',
+      'Deployment kube-system/coredns',
+    ]
     expect
       .soft(
-        needed.filter((name) => !after.has(name) || after.get(name).includes('deletionTimestamp')),
+        requiredObjects.filter(
+          (name) => !after.has(name) || after.get(name).includes('deletionTimestamp'),
+        ),
         output,
       )
       .toEqual([])
-    expect(failures.length > 0, output).toBe(isAll && (setting.isBad || !draft.isValid))
+    expect(failures.length > 0, output).toBe(isApply && (setting.isBad || !draft.isValid))
   })
 }

@@ -33,10 +33,10 @@ Restart nginx
 
 it('installs only packages of the load balancer with a newer version, not what they depend on', async () => {
   const cluster = { ...stacked(), balancer: 'nginx-keepalived' as const }
-  const inst = (name: string): string => `Inst ${name} [1] (2 Debian [amd64])\n`
+  const installLine = (name: string): string => `Inst ${name} [1] (2 Debian [amd64])\n`
   const { machine, fakes } = fakeFleet(cluster.machines, (script) =>
     script.includes('newer-packages.sh')
-      ? { stdout: ['nginx', 'libnginx-mod-stream', 'libssl3'].map(inst).join('') }
+      ? { stdout: ['nginx', 'libnginx-mod-stream', 'libssl3'].map(installLine).join('') }
       : {},
   )
 
@@ -58,9 +58,9 @@ it('installs only packages of the load balancer with a newer version, not what t
 
 describe('an update of Pacemaker', () => {
   const base = stacked()
-  const machines = [1, 2, 3].map((n) => ({
-    name: `lb-${n}`,
-    address: `10.99.0.${n}`,
+  const machines = [1, 2, 3].map((number) => ({
+    name: `lb-${number}`,
+    address: `10.99.0.${number}`,
     roles: ['balancer' as const],
   }))
 
@@ -68,7 +68,7 @@ describe('an update of Pacemaker', () => {
   const stdout =
     'Part libknet1\nPart libqb100\nInst libknet1 [1] (2 Debian [amd64])\nInst libc6 [1] (2 Debian [amd64])\n'
 
-  const withStopped = (stopped: string) => {
+  const withStopped = (stoppedMachine: string) => {
     const { machine, fakes } = fakeFleet(machines, (script) =>
       script.includes('newer-packages.sh') ? { stdout } : {},
     )
@@ -77,7 +77,7 @@ describe('an update of Pacemaker', () => {
       reachable: true,
       units: {
         'corosync.service': 'active',
-        'pacemaker.service': name === stopped ? 'failed' : 'active',
+        'pacemaker.service': name === stoppedMachine ? 'failed' : 'active',
       },
       written: balancerConfigPaths,
     })
@@ -92,13 +92,16 @@ describe('an update of Pacemaker', () => {
 
   it('includes its libraries, and stops both services', async () => {
     const { ctx, updates } = withStopped('')
+
     await updateBalancerPackages.run(ctx, 'lb-1')
+
     expect(updates()[0]).toMatch(/^packages=libknet1$/m)
     expect(updates()[0]).toMatch(/^hand_over=.*corosync.service pacemaker.service/m)
   })
 
-  it('is refused if the other balancers are no majority', async () => {
+  it('is refused if the other balancers have no quorum', async () => {
     const { ctx, updates } = withStopped('lb-3')
+
     expect(await updateBalancerPackages.observe(ctx, 'lb-1')).toMatchObject({
       state: 'blocked',
       problem: { code: 'Q4641' },
@@ -114,7 +117,7 @@ describe('an update of Pacemaker', () => {
 describe('an update of the packages of a load balancer', () => {
   let dir = ''
 
-  const program = (name: string, text = ''): void => {
+  const stubCommand = (name: string, text = ''): void => {
     writeFileSync(join(dir, name), `#!/bin/sh\necho "${name} $*" >> ${dir}/log\n${text}\n`)
     chmodSync(join(dir, name), 0o755)
   }
@@ -139,8 +142,8 @@ describe('an update of the packages of a load balancer', () => {
         stdio: 'pipe',
       })
     } catch (error) {
-      const failed = error as { status: number; stderr: Buffer }
-      ;[exit, stderr] = [failed.status, String(failed.stderr)]
+      const failure = error as { status: number; stderr: Buffer }
+      ;[exit, stderr] = [failure.status, String(failure.stderr)]
     }
 
     const output = readFileSync(join(dir, 'log'), 'utf8').split('\n')
@@ -159,16 +162,18 @@ describe('an update of the packages of a load balancer', () => {
   }
 
   const update = (handOver: string) => run('install/update-balancer.sh', { hand_over: handOver })
+
   beforeEach(() => {
     dir = mkdtempSync(join(tmpdir(), 'quorate-balancer-'))
-    for (const name of ['apt-get', 'dpkg', 'systemctl']) program(name)
-    program('dpkg-query', 'echo installed haproxy')
+    for (const name of ['apt-get', 'dpkg', 'systemctl']) stubCommand(name)
+    stubCommand('dpkg-query', 'echo installed haproxy')
   })
 
   afterEach(() => rmSync(dir, { recursive: true, force: true }))
 
-  const [stop, start] = ['stop', 'start'].map((verb) => `systemctl ${verb} keepalived.service`)
-  it('begins when the packages are there and another load balancer has the virtual IP', () => {
+  const [stop, start] = ['stop', 'start'].map((action) => `systemctl ${action} keepalived.service`)
+
+  it('begins when the packages are downloaded and another load balancer has the virtual IP', () => {
     expect(update('keepalived.service')).toMatchObject({
       exit: 0,
       calls: ['download', stop, 'install', start],
@@ -180,12 +185,14 @@ describe('an update of the packages of a load balancer', () => {
   })
 
   it('interrupts nothing if the packages cannot be downloaded', () => {
-    program('apt-get', 'exit 100')
+    stubCommand('apt-get', 'exit 100')
+
     expect(update('keepalived.service')).toMatchObject({ exit: 100, calls: ['download'] })
   })
 
   it('starts keepalived again if the installation fails', () => {
-    program('apt-get', 'case "$*" in *--download-only*) ;; *) exit 100 ;; esac')
+    stubCommand('apt-get', 'case "$*" in *--download-only*) ;; *) exit 100 ;; esac')
+
     expect(update('keepalived.service')).toMatchObject({
       exit: 100,
       calls: ['download', stop, 'install', start],
@@ -193,9 +200,11 @@ describe('an update of the packages of a load balancer', () => {
   })
 
   it('is refused before any change if a package is on hold', () => {
-    program('systemctl', '[ "$1" != is-active ]')
-    program('apt-get', 'echo "E: Held packages were changed" >&2; exit 100')
-    const held = run('install/newer-packages.sh', { refresh: '', unit: 'x' })
-    expect(held).toMatchObject({ exit: 100, stderr: expect.stringContaining('Held packages') })
+    stubCommand('systemctl', '[ "$1" != is-active ]')
+    stubCommand('apt-get', 'echo "E: Held packages were changed" >&2; exit 100')
+
+    const result = run('install/newer-packages.sh', { refresh: '', unit: 'x' })
+
+    expect(result).toMatchObject({ exit: 100, stderr: expect.stringContaining('Held packages') })
   })
 })

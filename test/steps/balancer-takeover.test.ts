@@ -7,16 +7,21 @@ import { recordPath } from '../../src/steps/edits/last-written.js'
 import { keepalivedConfigPath } from '../../src/virtual-ip/keepalived/config.js'
 import { fast, named, stacked } from '../render/clusters.js'
 
-/** `fails`: the output of each verb that fails, by "VERB MACHINE". */
-const setUp = ({ holders = ['lb-2'], done = [], fails = {}, owners = ['lb-1', 'lb-2'] } = {}) => {
+/** `fails`: the output of each command that fails, by "COMMAND MACHINE". */
+const setUp = ({
+  holders = ['lb-2'],
+  done = [],
+  fails = {},
+  userBalancers = ['lb-1', 'lb-2'],
+} = {}) => {
   const cluster = stacked()
-  const verbs: string[] = []
+  const commands: string[] = []
   const fleet = fakeFleet(cluster.machines, (script, { name }) => {
-    const verb = /verb=\W*([a-z-]+)/.exec(script)?.[1]
-    if (!verb) return undefined
+    const command = /verb=\W*([a-z-]+)/.exec(script)?.[1]
+    if (!command) return undefined
 
-    verbs.push(`${verb} ${name}${/force=\W*yes/.test(script) ? ' forced' : ''}`)
-    const output = fails[`${verb} ${name}`]
+    commands.push(`${command} ${name}${/force=\W*yes/.test(script) ? ' forced' : ''}`)
+    const output = fails[`${command} ${name}`]
     if (output instanceof Error) throw output
 
     return output ? { exit: 1, stderr: output } : undefined
@@ -30,7 +35,7 @@ const setUp = ({ holders = ['lb-2'], done = [], fails = {}, owners = ['lb-1', 'l
       machines: new Map(
         cluster.machines.map(({ name }) => [
           name,
-          owners.includes(name) ? { [keepalivedConfigPath]: 'a' } : {},
+          userBalancers.includes(name) ? { [keepalivedConfigPath]: 'a' } : {},
         ]),
       ),
     },
@@ -50,14 +55,15 @@ const setUp = ({ holders = ['lb-2'], done = [], fails = {}, owners = ['lb-1', 'l
       (error) => error.problem?.code ?? error.message,
     )
 
-  return { verbs, fleet, run, observe: () => takeOverBalancers.observe(ctx, '') }
+  return { commands, fleet, run, observe: () => takeOverBalancers.observe(ctx, '') }
 }
 
 describe('the hand-over of load balancers', () => {
-  it('switches the holder while no other keepalived runs, and replaces no file of the owner from outside', async () => {
-    const { verbs, run, fleet } = setUp()
+  it('switches the holder while no other keepalived runs, and replaces no file of the user from outside', async () => {
+    const { commands, run, fleet } = setUp()
+
     expect(await run()).toBe('done')
-    expect(verbs).toEqual(['proxy lb-1', 'withdraw lb-1', 'switch lb-2', 'join lb-1'])
+    expect(commands).toEqual(['proxy lb-1', 'withdraw lb-1', 'switch lb-2', 'join lb-1'])
     expect(
       [...fleet.fakes.get('lb-2').files.keys()].filter((path) =>
         /^\/etc\/.*(haproxy|keepalived)/.test(path),
@@ -66,18 +72,20 @@ describe('the hand-over of load balancers', () => {
   })
 
   it('continues after the holder was switched', async () => {
-    const { verbs, run } = setUp({ done: ['lb-2'] })
+    const { commands, run } = setUp({ done: ['lb-2'] })
+
     expect(await run()).toBe('done')
-    expect(verbs).toEqual(['proxy lb-1', 'withdraw lb-1 forced', 'join lb-1'])
+    expect(commands).toEqual(['proxy lb-1', 'withdraw lb-1 forced', 'join lb-1'])
     expect(await setUp({ done: ['lb-1', 'lb-2'] }).observe()).toEqual({ state: 'done' })
   })
 
   it.each(['proxy lb-1', 'withdraw lb-1', 'switch lb-2'])(
-    'takes the standby back if %s fails',
-    async (verb) => {
-      const { verbs, run } = setUp({ fails: { [verb]: 'no\ntaken back' } })
+    'rolls the standby back if %s fails',
+    async (command) => {
+      const { commands, run } = setUp({ fails: { [command]: 'no\ntaken back' } })
+
       expect(await run()).toBe(problemCodes['balancer-hand-over-taken-back'])
-      expect(verbs.slice(-2)).toEqual([verb, 'take-back lb-1'])
+      expect(commands.slice(-2)).toEqual([command, 'take-back lb-1'])
     },
   )
 
@@ -86,15 +94,16 @@ describe('the hand-over of load balancers', () => {
     ['switch lb-2', new Error('connection lost'), 'connection lost'],
     ['join lb-1', 'no', problemCodes['balancer-hand-over-unfinished']],
   ])(
-    "does not start the owner's keepalived beside a holder that may run the new one: %s, %s",
-    async (verb, output, result) => {
-      const { verbs, run } = setUp({ fails: { [verb]: output } })
+    "does not start the user's keepalived beside a holder that may run the new one: %s, %s",
+    async (command, output, result) => {
+      const { commands, run } = setUp({ fails: { [command]: output } })
+
       expect(await run()).toBe(result)
-      expect(verbs.at(-1)).toBe(verb)
+      expect(commands.at(-1)).toBe(command)
     },
   )
 
-  it.each([{ owners: ['lb-1', 'lb-2', 'cp-1'] }, { owners: [] }])(
+  it.each([{ userBalancers: ['lb-1', 'lb-2', 'cp-1'] }, { userBalancers: [] }])(
     'is blocked by a holder that it cannot replace: %j',
     async (options) => {
       expect(await setUp(options).observe()).toMatchObject({

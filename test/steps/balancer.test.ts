@@ -6,38 +6,38 @@ import { keepalivedConfigPath, renderKeepalived } from '../../src/virtual-ip/kee
 import { fast, named, stacked } from '../render/clusters.js'
 
 const lb3 = { ...named(stacked(), 'lb-2'), name: 'lb-3', address: '10.99.0.13' }
-const before = stacked()
-const cluster = stacked({ machines: [...before.machines, lb3] })
+const previousCluster = stacked()
+const cluster = stacked({ machines: [...previousCluster.machines, lb3] })
 
 /**
  * lb-1 and lb-2 run as in the previous file. `states` changes a machine: running, stopped, or
- * without a response.
+ * unreachable.
  */
-const world = (
-  states: Record<string, 'runs' | 'stopped' | 'silent'> = {},
-  served = true,
+const setUp = (
+  states: Record<string, 'running' | 'stopped' | 'unreachable'> = {},
+  inService = true,
   previousBalancers: string[] = [],
 ) => {
   const files = new Map(
     ['lb-1', 'lb-2'].map((name) => [
       name,
-      renderKeepalived(before, named(before, name), fast, 'eth0'),
+      renderKeepalived(previousCluster, named(previousCluster, name), fast, 'eth0'),
     ]),
   )
 
-  const reloaded: string[] = []
-  const stateOf = (name: string) => states[name] ?? (files.has(name) ? 'runs' : 'stopped')
+  const commands: string[] = []
+  const getState = (name: string) => states[name] ?? (files.has(name) ? 'running' : 'stopped')
   const ctx = {
     cluster,
     previousBalancers,
-    inService: async () => served,
+    inService: async () => inService,
     facts: async (name: string) => {
-      if (stateOf(name) === 'silent') throw new Error('no response')
+      if (getState(name) === 'unreachable') throw new Error('no response')
 
       return {
         reachable: true,
         addresses: { eth0: name === 'cp-1' ? ['10.99.0.10/32'] : [] },
-        units: { 'keepalived.service': stateOf(name) === 'runs' ? 'active' : 'inactive' },
+        units: { 'keepalived.service': getState(name) === 'running' ? 'active' : 'inactive' },
         written: [keepalivedConfigPath],
       }
     },
@@ -46,7 +46,7 @@ const world = (
       machine: (name: string) => ({
         read: async (path: string) => (path === keepalivedConfigPath ? files.get(name) : undefined),
         write: async ([file]: FileSpec[]) => files.set(name, String(file?.content)),
-        sh: async (script: string) => reloaded.push(`${name}: ${script}`),
+        sh: async (script: string) => commands.push(`${name}: ${script}`),
       }),
     },
   } as unknown as StepContext
@@ -54,17 +54,17 @@ const world = (
   return {
     ctx,
     files,
-    reloaded,
+    commands,
     state: async () => (await introduceBalancers.observe(ctx, '')).state,
   }
 }
 
 it('running load balancers get the address of a new one, which has not started', async () => {
-  const { ctx, files, reloaded, state } = world()
+  const { ctx, files, commands, state } = setUp()
   expect(await state()).toBe('todo')
 
   await introduceBalancers.run(ctx, '')
-  expect(reloaded).toEqual(
+  expect(commands).toEqual(
     ['lb-1', 'lb-2'].map((name) => `${name}: systemctl reload keepalived.service`),
   )
   expect([...files]).toEqual(
@@ -75,32 +75,37 @@ it('running load balancers get the address of a new one, which has not started',
   )
 })
 
-it('a load balancer that does not respond does not prevent it', async () => {
-  const { ctx, reloaded } = world({ 'lb-1': 'silent' })
+it('an unreachable load balancer does not block the update of the others', async () => {
+  const { ctx, commands } = setUp({ 'lb-1': 'unreachable' })
+
   await introduceBalancers.run(ctx, '')
-  expect(reloaded).toEqual(['lb-2: systemctl reload keepalived.service'])
+
+  expect(commands).toEqual(['lb-2: systemctl reload keepalived.service'])
 })
 
 it.each([
-  ['all run', world({ 'lb-3': 'runs' })],
-  ['none runs', world({ 'lb-1': 'stopped', 'lb-2': 'stopped' })],
-  ['the cluster is created', world({}, false)],
+  ['all run', setUp({ 'lb-3': 'running' })],
+  ['none runs', setUp({ 'lb-1': 'stopped', 'lb-2': 'stopped' })],
+  ['the cluster is created', setUp({}, false)],
 ])('nothing changes if %s', async (_, { state }) => {
   expect(await state()).toBe('done')
 })
 
 it('machines that lose the role stop before the others forget them, the one with the virtual IP last', async () => {
-  const running = { 'cp-1': 'runs', 'cp-2': 'runs', 'cp-3': 'stopped' } as const
-  const { ctx, reloaded } = world(running, true, ['cp-1', 'cp-2', 'cp-3'])
+  const running = { 'cp-1': 'running', 'cp-2': 'running', 'cp-3': 'stopped' } as const
+  const { ctx, commands } = setUp(running, true, ['cp-1', 'cp-2', 'cp-3'])
   expect(await releaseVirtualIp.observe(ctx, '')).toMatchObject({
     state: 'todo',
     interrupts: ['entry'],
   })
 
   await releaseVirtualIp.run(ctx, '')
-  expect(reloaded.map((one) => one.slice(0, 4))).toEqual(['cp-2', 'cp-1'])
+  expect(commands.map((command) => command.slice(0, 4))).toEqual(['cp-2', 'cp-1'])
 
   // Nobody else has the address.
-  const alone = world({ ...running, 'lb-1': 'stopped', 'lb-2': 'stopped' }, true, ['cp-1', 'cp-2'])
-  expect(await releaseVirtualIp.observe(alone.ctx, '')).toEqual({ state: 'done' })
+  const withoutOtherBalancers = setUp({ ...running, 'lb-1': 'stopped', 'lb-2': 'stopped' }, true, [
+    'cp-1',
+    'cp-2',
+  ])
+  expect(await releaseVirtualIp.observe(withoutOtherBalancers.ctx, '')).toEqual({ state: 'done' })
 })

@@ -20,7 +20,7 @@ import type { StepContext } from '../../src/steps/context.js'
 import { balancerBinaryPaths } from '../../src/steps/packaged-binaries.js'
 import { stampPath } from '../../src/steps/stamp.js'
 
-const old = {
+const oldVersions = {
   kubelet: 'v1.36.3',
   'kube-apiserver': 'v1.36.3',
   containerd: 'v2.4.2',
@@ -29,7 +29,7 @@ const old = {
   coredns: 'v1.14.7',
 }
 
-const next = { ...old, kubelet: 'v1.37.3', 'kube-apiserver': 'v1.37.3' }
+const newVersions = { ...oldVersions, kubelet: 'v1.37.3', 'kube-apiserver': 'v1.37.3' }
 
 /** A machine with an old bundle, for which a new one is available. */
 const machine = (
@@ -44,40 +44,40 @@ const machine = (
       roles.includes('etcd') && !roles.includes('control-plane') ? 'active' : 'inactive',
   }
 
-  const present = Object.fromEntries(balancerBinaryPaths.map((path) => [path, 'present']))
+  const balancerFiles = Object.fromEntries(balancerBinaryPaths.map((path) => [path, 'present']))
   return {
     cluster: {
-      kubernetesVersion: old.kubelet,
+      kubernetesVersion: oldVersions.kubelet,
       machines: [{ name: 'm', address: '10.99.0.21', roles }],
       balancer: 'haproxy-keepalived',
     },
     facts: async () => ({
       files: {
-        ...present,
+        ...balancerFiles,
         [stampPath('bundle')]: sha256(formatBundleStamp('old', 'control-plane')),
         ...files,
       },
       units,
-      versions: old,
+      versions: oldVersions,
     }),
     bundleDigest: 'new',
     bundleVersions,
   } as unknown as StepContext
 }
 
-describe('new programs on a machine', () => {
+describe('new binaries on a machine', () => {
   it.each<[Role[], Record<string, string>, string[]]>([
-    [['control-plane', 'etcd'], next, ['api-server', 'etcd', 'kubelet']],
-    [['control-plane'], next, ['api-server', 'kubelet']],
-    [['worker'], next, ['kubelet']],
-    [['worker'], { ...old, containerd: 'v2.5.0' }, ['kubelet']],
-    [['control-plane', 'etcd'], { ...old, runc: 'v1.6.0' }, ['kubelet']],
+    [['control-plane', 'etcd'], newVersions, ['api-server', 'etcd', 'kubelet']],
+    [['control-plane'], newVersions, ['api-server', 'kubelet']],
+    [['worker'], newVersions, ['kubelet']],
+    [['worker'], { ...oldVersions, containerd: 'v2.5.0' }, ['kubelet']],
+    [['control-plane', 'etcd'], { ...oldVersions, runc: 'v1.6.0' }, ['kubelet']],
     // The next step restarts the member, because the manifest of its pod changes.
-    [['control-plane', 'etcd'], { ...old, etcd: 'v3.7.4' }, []],
-    [['worker'], { ...old, coredns: 'v1.15.0' }, []],
-    // Built in another way.
-    [['worker'], old, ['kubelet']],
-    [['etcd'], { ...old, etcd: 'v3.7.4' }, ['etcd']],
+    [['control-plane', 'etcd'], { ...oldVersions, etcd: 'v3.7.4' }, []],
+    [['worker'], { ...oldVersions, coredns: 'v1.15.0' }, []],
+    // The same versions from a different build.
+    [['worker'], oldVersions, ['kubelet']],
+    [['etcd'], { ...oldVersions, etcd: 'v3.7.4' }, ['etcd']],
   ])('of a machine with %s interrupt what they restart', async (roles, versions, interrupts) => {
     expect(await installBinaries.observe(machine(roles, versions), 'm')).toMatchObject({
       state: 'todo',
@@ -85,10 +85,11 @@ describe('new programs on a machine', () => {
     })
   })
 
-  it('restart nothing if an update of single components has brought all of them', async () => {
+  it('restart nothing if an update of single components has already installed all of them', async () => {
     const files = { [stampPath('bundle')]: sha256(mixedBundleStamp) }
+
     expect(
-      await installBinaries.observe(machine(['control-plane', 'etcd'], old, files), 'm'),
+      await installBinaries.observe(machine(['control-plane', 'etcd'], oldVersions, files), 'm'),
     ).toMatchObject({
       state: 'todo',
       interrupts: [],
@@ -98,7 +99,7 @@ describe('new programs on a machine', () => {
   it('restart nothing if only the tags of images are new', async () => {
     const [[bundleDigest, previous]] = Object.entries(sameBinariesAs)
     const ctx = {
-      ...machine(['worker'], old, {
+      ...machine(['worker'], oldVersions, {
         [stampPath('bundle')]: sha256(formatBundleStamp(previous, 'worker')),
       }),
       bundleDigest,
@@ -107,7 +108,7 @@ describe('new programs on a machine', () => {
     expect((await uploadBinaries.observe(ctx, 'm')).state).toBe('todo')
     expect(await installBinaries.observe(ctx, 'm')).toEqual({
       state: 'todo',
-      reason: 'no program changes its version',
+      reason: 'no binary changes its version',
       interrupts: [],
     })
   })
@@ -118,28 +119,31 @@ describe('new programs on a machine', () => {
   ])('restart nothing if the add-ons %j become %j', async (before, after) => {
     const [installed, desired] = await Promise.all(
       [before, after].map((optional) =>
-        getBundleContent({ kubernetesVersion: old.kubelet, optional }),
+        getBundleContent({ kubernetesVersion: oldVersions.kubelet, optional }),
       ),
     )
     const files = {
       [stampPath('bundle')]: sha256(formatBundleStamp(installed.digest, 'control-plane')),
     }
-    const ctx = { ...machine(['control-plane', 'etcd'], old, files), bundleDigest: desired.digest }
+    const ctx = {
+      ...machine(['control-plane', 'etcd'], oldVersions, files),
+      bundleDigest: desired.digest,
+    }
 
     expect((await uploadBinaries.observe(ctx, 'm')).state).toBe('todo')
     expect(await installBinaries.observe(ctx, 'm')).toEqual({
       state: 'todo',
-      reason: 'no program changes its version',
+      reason: 'no binary changes its version',
       interrupts: [],
     })
   })
 
   it('are named in the plan, one for each project', async () => {
-    const versions = { ...next, containerd: 'v2.5.0', 'containerd-shim-runc-v2': 'v2.5.0' }
-    const reasonOn = async (...roles: Role[]) =>
+    const versions = { ...newVersions, containerd: 'v2.5.0', 'containerd-shim-runc-v2': 'v2.5.0' }
+    const observeWithRoles = async (...roles: Role[]) =>
       installBinaries.observe(machine(roles, versions), 'm')
 
-    expect(await reasonOn('worker')).toMatchObject({
+    expect(await observeWithRoles('worker')).toMatchObject({
       reason: 'kubelet v1.36.3 becomes v1.37.3, containerd v2.4.2 becomes v2.5.0',
     })
     expect(
@@ -149,49 +153,54 @@ describe('new programs on a machine', () => {
     })
   })
 
-  it('are not replaced by those for another architecture, from whose computer everything else can be changed', async () => {
-    const from = (ctx: StepContext): StepContext => ({
+  it('are not replaced by those for another architecture, which blocks no other change', async () => {
+    const onRiscV = (ctx: StepContext): StepContext => ({
       ...ctx,
       facts: async (name) => ({ ...(await ctx.facts(name)), processor: 'riscv64' }),
     })
 
-    expect(await uploadBinaries.observe(from(machine(['worker'], next)), 'm')).toMatchObject({
+    expect(
+      await uploadBinaries.observe(onRiscV(machine(['worker'], newVersions)), 'm'),
+    ).toMatchObject({
       state: 'blocked',
       problem: { code: 'Q4202' },
     })
 
-    const same = { [stampPath('bundle')]: sha256(formatBundleStamp('new', 'worker')) }
-    expect((await uploadBinaries.observe(from(machine(['worker'], next, same)), 'm')).state).toBe(
-      'done',
-    )
+    const currentFiles = { [stampPath('bundle')]: sha256(formatBundleStamp('new', 'worker')) }
+    expect(
+      (await uploadBinaries.observe(onRiscV(machine(['worker'], newVersions, currentFiles)), 'm'))
+        .state,
+    ).toBe('done')
   })
 
   it('are uploaded before they are installed', async () => {
-    const uploaded = { [uploadStamp]: sha256(formatBundleStamp('new', 'worker')) }
-    expect((await uploadBinaries.observe(machine(['worker'], next), 'm')).state).toBe('todo')
-    expect((await uploadBinaries.observe(machine(['worker'], next, uploaded), 'm')).state).toBe(
-      'done',
-    )
-    expect((await installBinaries.observe(machine(['worker'], next, uploaded), 'm')).state).toBe(
-      'todo',
-    )
+    const stampFiles = { [uploadStamp]: sha256(formatBundleStamp('new', 'worker')) }
+
+    expect((await uploadBinaries.observe(machine(['worker'], newVersions), 'm')).state).toBe('todo')
+    expect(
+      (await uploadBinaries.observe(machine(['worker'], newVersions, stampFiles), 'm')).state,
+    ).toBe('done')
+    expect(
+      (await installBinaries.observe(machine(['worker'], newVersions, stampFiles), 'm')).state,
+    ).toBe('todo')
   })
 
   it.each<[Role, BundlePart, Role]>([
     ['balancer', 'none', 'worker'],
     ['worker', 'worker', 'control-plane'],
   ])('are uploaded again if a %s gets another role that needs more', async (before, part, role) => {
-    const uploaded = { [stampPath('bundle')]: sha256(formatBundleStamp('new', part)) }
-    expect((await uploadBinaries.observe(machine([before], next, uploaded), 'm')).state).toBe(
-      'done',
-    )
-    expect((await uploadBinaries.observe(machine([before, role], next, uploaded), 'm')).state).toBe(
-      'todo',
-    )
+    const stampFiles = { [stampPath('bundle')]: sha256(formatBundleStamp('new', part)) }
+
+    expect(
+      (await uploadBinaries.observe(machine([before], newVersions, stampFiles), 'm')).state,
+    ).toBe('done')
+    expect(
+      (await uploadBinaries.observe(machine([before, role], newVersions, stampFiles), 'm')).state,
+    ).toBe('todo')
   })
 
   it('count as neither bundle while they are installed, so that an interrupted change can be rolled back', async () => {
-    const root = mkdtempSync(join(tmpdir(), 'quorate-programs-'))
+    const root = mkdtempSync(join(tmpdir(), 'quorate-binaries-'))
     const [from, stamp] = [join(root, 'next'), join(root, 'bundle')]
     mkdirSync(join(from, 'root'), { recursive: true })
     for (const path of [stamp, join(from, 'bundle'), join(from, 'root', 'kubelet')]) {

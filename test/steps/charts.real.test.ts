@@ -21,22 +21,22 @@ describe('charts, with the real helm and a real API server without controllers',
   const dir = mkdtempSync(join(tmpdir(), 'quorate-charts-'))
   const path = join(dir, 'app')
   const release = { name: 'app', namespace: 'team' }
-  let store: EtcdCluster
+  let etcd: EtcdCluster
   let server: ApiServer
 
-  const ctx = (chart, more = {}) =>
+  const ctx = (chart, overrides = {}) =>
     contextOn(
       server,
       { charts: chart && [{ ...release, path, wait: false, ...chart }], timeoutSeconds: 60 },
-      more,
+      overrides,
     )
 
   const apply = (context) => reconcileCharts.run(context, '')
   const plan = (context) => reconcileCharts.observe(context, '')
-  const settings = '/api/v1/namespaces/team/configmaps/settings'
-  const text = async () => (await server.client.find(settings))?.data.text
+  const settingsPath = '/api/v1/namespaces/team/configmaps/settings'
+  const readText = async () => (await server.client.find(settingsPath))?.data.text
 
-  const byHand = (...args) =>
+  const upgradeManually = (...args) =>
     runHelm(ctx({}), {
       verb: 'upgrade',
       release,
@@ -48,6 +48,7 @@ describe('charts, with the real helm and a real API server without controllers',
     for (const kind of ['CACHE', 'CONFIG', 'DATA']) {
       vi.stubEnv(`HELM_${kind}_HOME`, join(dir, 'helm'))
     }
+
     mkdirSync(join(path, 'templates'), { recursive: true })
     writeFileSync(
       join(path, 'Chart.yaml'),
@@ -63,24 +64,25 @@ describe('charts, with the real helm and a real API server without controllers',
     ]
 
     writeFileSync(join(path, 'templates/all.yaml'), templates.join('---\n'))
+
     const binaries = await findBinaries({ kubernetesVersion: defaults.kubernetesVersion })
-    store = await EtcdCluster.start(binaries.etcd, 1)
-    server = await ApiServer.start(binaries['kube-apiserver'], store)
+    etcd = await EtcdCluster.start(binaries.etcd, 1)
+    server = await ApiServer.start(binaries['kube-apiserver'], etcd)
   }, 1_200_000)
 
   afterEach(async () => {
     await apply(ctx(undefined, { acceptLoss: true }))
-    expect([(await plan(ctx(undefined))).state, await text()]).toEqual(['done', undefined])
+    expect([(await plan(ctx(undefined))).state, await readText()]).toEqual(['done', undefined])
   }, 120_000)
 
   afterAll(async () => {
     vi.unstubAllEnvs()
     await server?.stop()
-    await store?.stop()
+    await etcd?.stop()
     rmSync(dir, { recursive: true })
   })
 
-  it('are installed, upgraded and repaired as the plan shows, and need no helm while they are right', async () => {
+  it('are installed, upgraded and repaired as the plan shows, and need no helm while they are up to date', async () => {
     const first = ctx({ values: { app: { text: 'one' } }, wait: true })
     expect((await plan(first)).differences.map(({ of }) => of)).toEqual([
       'Release team/app',
@@ -93,19 +95,19 @@ describe('charts, with the real helm and a real API server without controllers',
     )
 
     await apply(ctx({}))
-    expect(await text()).toBe('default')
+    expect(await readText()).toBe('default')
 
-    await server.client.delete(settings)
+    await server.client.delete(settingsPath)
     await apply(ctx({}))
-    expect(await text()).toBe('default')
+    expect(await readText()).toBe('default')
 
     const { PATH } = process.env
     process.env.PATH = dir
     execFileSync('/bin/ln', ['-s', '/usr/bin/env', dir])
 
-    const [seen, failure] = [await plan(ctx({})), await failureOf(apply(first))]
+    const [status, failure] = [await plan(ctx({})), await failureOf(apply(first))]
     process.env.PATH = PATH
-    expect([seen.state, failure.code]).toEqual(['done', problemCodes['helm-missing']])
+    expect([status.state, failure.code]).toEqual(['done', problemCodes['helm-missing']])
   })
 
   it('come from a repository', async () => {
@@ -125,32 +127,33 @@ describe('charts, with the real helm and a real API server without controllers',
     }
 
     await apply(ctx(chart)).finally(() => repository.close())
-    expect([await text(), (await plan(ctx(chart))).state]).toEqual(['default', 'done'])
+    expect([await readText(), (await plan(ctx(chart))).state]).toEqual(['default', 'done'])
   })
 
   it('show no secret, neither the new one nor the previous one', async () => {
     const file = join(dir, 'my, "values".yaml')
     writeFileSync(file, 'app: { text: from-a-file }')
     await apply(ctx({ valuesFiles: [file] }))
-    expect(await text()).toBe('from-a-file')
+    expect(await readText()).toBe('from-a-file')
 
     vi.stubEnv('WORD', 'from "the" environment')
     const chart = { secretValues: { 'app.text': { env: 'WORD' } } }
-    const shown = [
+    const outputs = [
       await plan(ctx(chart)),
       await plan(ctx({})),
       await failureOf(apply(ctx({ ...chart, values: { fail: true } }))),
     ]
 
-    expect(shown[2].data.said).toContain('no (hidden)')
-    expect(JSON.stringify(shown)).not.toMatch(/from-a-file|environment/)
+    expect(outputs[2].data.said).toContain('no (hidden)')
+    expect(JSON.stringify(outputs)).not.toMatch(/from-a-file|environment/)
 
     await apply(ctx(chart))
-    expect(await text()).toBe('from "the" environment')
+    expect(await readText()).toBe('from "the" environment')
   })
 
   it('lose a volume only with permission, by an upgrade or a removal', async () => {
     await apply(ctx({ values: { claim: 'data' } }))
+
     for (const context of [ctx({}), ctx(undefined)]) {
       expect((await plan(context)).losses).toMatchObject([
         { loses: 'volume', application: 'PersistentVolumeClaim team/data' },
@@ -164,30 +167,31 @@ describe('charts, with the real helm and a real API server without controllers',
     ).toBeUndefined()
   })
 
-  it('keep what somebody did with helm, unless they may overwrite it', async () => {
-    await byHand('--set=app.text=theirs')
+  it('keep manual helm changes, except with --overwrite', async () => {
+    await upgradeManually('--set=app.text=theirs')
     await apply(ctx(undefined))
-    expect([(await failureOf(apply(ctx({})))).code, await text()]).toEqual([
+
+    expect([(await failureOf(apply(ctx({})))).code, await readText()]).toEqual([
       problemCodes['edit-in-the-way'],
       'theirs',
     ])
 
     await apply(ctx({}, { overwrite: true }))
-    await byHand('--set=app.text=again')
+    await upgradeManually('--set=app.text=again')
     expect(await plan(ctx({}))).toMatchObject({ state: 'done', edits: [{ kept: true }] })
     expect((await plan(ctx({ values: { more: 1 } }))).edits).toMatchObject([{ kept: false }])
   })
 
   it('continue after helm was killed', async () => {
-    const stop = new AbortController()
-    const killed = apply(ctx({ values: { web: true }, wait: true }, { signal: stop.signal })).catch(
-      () => {},
-    )
+    const controller = new AbortController()
+    const killedRun = apply(
+      ctx({ values: { web: true }, wait: true }, { signal: controller.signal }),
+    ).catch(() => {})
 
-    await expect.poll(text, { timeout: 60_000 }).toBe('default')
+    await expect.poll(readText, { timeout: 60_000 }).toBe('default')
 
-    stop.abort()
-    await killed
+    controller.abort()
+    await killedRun
     expect((await findRelease(server.client, release))[0].status).toBe('pending-install')
 
     await apply(ctx({}))

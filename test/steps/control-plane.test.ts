@@ -16,7 +16,7 @@ import { getStaticPodPath, manifestDigestsPath } from '../../src/steps/static-po
 import { findPointOfNoReturn } from '../../src/steps/static-pods/restart.js'
 import { clusterOf, MemberModel, machineOf } from '../etcd/support/model.js'
 
-const planes = (change: Partial<Cluster> = {}): Cluster => ({
+const stackedCluster = (change: Partial<Cluster> = {}): Cluster => ({
   ...clusterOf(1, 2, 3),
   ...change,
   machines: clusterOf(1, 2, 3).machines.map((machine) => ({
@@ -29,11 +29,11 @@ const planes = (change: Partial<Cluster> = {}): Cluster => ({
  * Starts the control plane of m3 with another configuration. Its etcd member has joined, but has no
  * vote yet. Returns what happened, in order.
  */
-const restarted = async (change: Partial<Cluster> = {}): Promise<string[]> => {
+const restartControlPlane = async (change: Partial<Cluster> = {}): Promise<string[]> => {
   const model = new MemberModel(1, 2)
   model.data.set('m3', model.add(etcdPeerUrl(machineOf(3))).id)
 
-  const cluster = planes(change)
+  const cluster = stackedCluster(change)
 
   const sh = async (script: string): Promise<object> => {
     const [, name = ''] = /guest\/steps\/([a-z-]+)/.exec(script) ?? []
@@ -58,11 +58,11 @@ const restarted = async (change: Partial<Cluster> = {}): Promise<string[]> => {
   } as unknown as StepContext
 
   await startControlPlane.run(ctx, 'm3')
-  return model.done.filter((one) => !one.startsWith('add'))
+  return model.done.filter((action) => !action.startsWith('add'))
 }
 
-it('an API server beside a new etcd member is awaited when the member has a vote, because it answers no requests before', async () => {
-  expect(await restarted()).toEqual([
+it('an API server beside a new etcd member is awaited when the member has a vote, because it serves no requests before', async () => {
+  expect(await restartControlPlane()).toEqual([
     'startable',
     'await-restart',
     'promote m3',
@@ -71,7 +71,7 @@ it('an API server beside a new etcd member is awaited when the member has a vote
     'remove-unused-parts',
   ])
   // While etcd moves, the API server uses other members.
-  expect(await restarted({ etcd: { usedFrom: 'external-etcd' } })).toEqual([
+  expect(await restartControlPlane({ etcd: { usedFrom: 'external-etcd' } })).toEqual([
     'startable',
     'await-restart',
     'reload-kubeconfigs',
@@ -79,30 +79,33 @@ it('an API server beside a new etcd member is awaited when the member has a vote
   ])
 })
 
-const api = getStaticPodPath('kube-apiserver')
+const apiServerPath = getStaticPodPath('kube-apiserver')
 
 const pod = (flags: string[], image = 'api:v1.37.3'): string =>
   stringify({ spec: { containers: [{ image, command: ['api', ...flags] }] } })
 
 describe('a manifest that somebody has edited', () => {
-  const encrypted = '--encryption-provider-config=/k'
+  const encryptionFlag = '--encryption-provider-config=/k'
 
   /** Observes a control plane. m1 has these files, the others have none. */
-  const observed = (files: Record<string, string>, desired: string, machine = 'm1') => {
+  const observe = (files: Record<string, string>, desired: string, machine = 'm1') => {
     const line = (version: string, path: string, text?: string) =>
       text ? `${version} ${path} ${Buffer.from(text).toString('base64')}` : ''
 
     const versions = [
       line('live', manifestDigestsPath, files[manifestDigestsPath]),
-      line('live', api, files[api]),
-      line('wanted', api, desired),
+      line('live', apiServerPath, files[apiServerPath]),
+      line('wanted', apiServerPath, desired),
     ]
 
-    const rendered = [...versions, line('written', api, files[recordPath(api)])].join('\n')
+    const renderOutput = [
+      ...versions,
+      line('written', apiServerPath, files[recordPath(apiServerPath)]),
+    ].join('\n')
 
     const sh = async (script: string) => ({
       exit: 0,
-      stdout: script.includes('render-static-pods') ? rendered : '',
+      stdout: script.includes('render-static-pods') ? renderOutput : '',
     })
 
     const digests = Object.fromEntries(
@@ -110,7 +113,7 @@ describe('a manifest that somebody has edited', () => {
     )
 
     const ctx = {
-      cluster: planes(),
+      cluster: stackedCluster(),
       inService: async () => true,
       desired: async () => [{ path: kubeadmConfigPath, content: 'new' }],
       facts: async (name: string) => ({
@@ -124,44 +127,47 @@ describe('a manifest that somebody has edited', () => {
     return startControlPlane.observe(ctx, machine)
   }
 
-  const edit = (kept: boolean, of = api) => [
+  const expectedEdits = (kept: boolean, of = apiServerPath) => [
     expect.objectContaining({ of, kept, field: 'spec.controlPlane.extraArgs.apiServer' }),
   ]
 
-  const live = pod([encrypted, '--a=1'])
+  const live = pod([encryptionFlag, '--a=1'])
 
   describe.each([
-    ['with a record', { [api]: live, [recordPath(api)]: pod(['--a=1']) }],
+    ['with a record', { [apiServerPath]: live, [recordPath(apiServerPath)]: pod(['--a=1']) }],
     [
       'with only a digest',
-      { [api]: live, [manifestDigestsPath]: `${sha256(pod(['--a=1']))}  ${api}\n` },
+      {
+        [apiServerPath]: live,
+        [manifestDigestsPath]: `${sha256(pod(['--a=1']))}  ${apiServerPath}\n`,
+      },
     ],
   ])('%s', (_, files) => {
     it('is kept while quorate has nothing new for it', async () => {
-      const { edits, differences } = await observed(files, pod(['--a=1']))
-      expect([edits, differences]).toEqual([edit(true), undefined])
+      const { edits, differences } = await observe(files, pod(['--a=1']))
+      expect([edits, differences]).toEqual([expectedEdits(true), undefined])
     })
 
-    it('is in the way of a new version', async () => {
-      const { edits, differences } = await observed(files, pod(['--a=2']))
-      expect(edits).toEqual(edit(false))
+    it('blocks a new version', async () => {
+      const { edits, differences } = await observe(files, pod(['--a=2']))
+      expect(edits).toEqual(expectedEdits(false))
       expect(differences?.[0]?.lines.join('\n')).toMatch(/^\+.*--a=2/m)
     })
 
-    it('is not in the way when the cluster file has the same flag', async () => {
-      expect((await observed(files, pod(['--a=1', encrypted]))).edits).toBeUndefined()
+    it('is no conflict when the cluster file has the same flag', async () => {
+      expect((await observe(files, pod(['--a=1', encryptionFlag]))).edits).toBeUndefined()
     })
 
-    it('is in the way of a new control plane, unless the cluster file has the same flag', async () => {
-      expect((await observed(files, pod(['--a=1']), 'm2')).edits).toEqual(
-        edit(false, `${api} on m1`),
+    it('blocks a new control plane, unless the cluster file has the same flag', async () => {
+      expect((await observe(files, pod(['--a=1']), 'm2')).edits).toEqual(
+        expectedEdits(false, `${apiServerPath} on m1`),
       )
-      expect((await observed(files, pod(['--a=1', encrypted]), 'm2')).edits).toBeUndefined()
+      expect((await observe(files, pod(['--a=1', encryptionFlag]), 'm2')).edits).toBeUndefined()
     })
   })
 })
 
-it('a manifest is not rolled back after its program may have stored data in a new form', () => {
+it('a manifest is not rolled back after its component may have stored data in a new form', () => {
   expect(
     findPointOfNoReturn('kube-apiserver', pod([]), pod(['--encryption-provider-config=/k'])),
   ).toBe('answered')
@@ -181,7 +187,7 @@ it('a new version of etcd changes no other part of the configuration', async () 
     })),
   }
 
-  const there = new Map([
+  const machineFiles = new Map([
     [kubeadmConfigPath, 'old'],
     [etcdPatchPath, 'v1'],
   ])
@@ -201,9 +207,9 @@ it('a new version of etcd changes no other part of the configuration', async () 
     fleet: {
       machine: () => ({
         address: '10.0.0.1',
-        read: async (path: string) => there.get(path),
+        read: async (path: string) => machineFiles.get(path),
         write: async (files: FileSpec[]) =>
-          files.map(({ path, content }) => there.set(path, String(content))),
+          files.map(({ path, content }) => machineFiles.set(path, String(content))),
         sh: async () => ({ exit: 0, stdout: '', stderr: '' }),
         exec: async () => ({ exit: 0, stdout: '', stderr: '' }),
       }),
@@ -211,21 +217,25 @@ it('a new version of etcd changes no other part of the configuration', async () 
   } as unknown as StepContext
 
   await restartEtcdPod(ctx, 'm1')
-  expect([there.get(kubeadmConfigPath), there.get(etcdPatchPath)]).toEqual(['old', 'v2'])
 
-  const stampFor = async (...contents: string[]) =>
+  expect([machineFiles.get(kubeadmConfigPath), machineFiles.get(etcdPatchPath)]).toEqual([
+    'old',
+    'v2',
+  ])
+
+  const buildStamp = async (...contents: string[]) =>
     (
       await buildKubeadmStamp(
         {
           ...ctx,
-          desired: async () => desired.map((one, i) => ({ ...one, content: contents[i] ?? '' })),
+          desired: async () => desired.map((file, i) => ({ ...file, content: contents[i] ?? '' })),
         },
         'm1',
       )
     )?.file
 
-  const stamp = await stampFor('old', 'v2')
+  const stamp = await buildStamp('old', 'v2')
   // The next change of the whole configuration finds out that kubeadm's file differs.
-  expect(there.get(stamp?.path ?? '')).toBe(stamp?.content)
-  expect(stamp).not.toEqual(await stampFor('new', 'v2'))
+  expect(machineFiles.get(stamp?.path ?? '')).toBe(stamp?.content)
+  expect(stamp).not.toEqual(await buildStamp('new', 'v2'))
 })

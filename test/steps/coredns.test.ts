@@ -41,7 +41,7 @@ const workloads = (pods, lastNode = {}) => ({
 })
 
 describe('a rollout of CoreDNS on full workers', () => {
-  const full = [
+  const podsOnFullWorkers = [
     replica('w-1'),
     replica('w-2'),
     application('w-1', '850m'),
@@ -52,20 +52,20 @@ describe('a rollout of CoreDNS on full workers', () => {
 
   it('preempts nothing if a control plane has room for one pod', () => {
     expect(
-      findPreemptedNode(workloads([...full, application('cp-1', '900m')]), rollout),
+      findPreemptedNode(workloads([...podsOnFullWorkers, application('cp-1', '900m')]), rollout),
     ).toBeUndefined()
   })
 
   it('preempts if no node has room', () => {
-    expect(findPreemptedNode(workloads([...full, application('cp-1', '901m')]), rollout)).toBe(
-      'cp-1',
-    )
+    expect(
+      findPreemptedNode(workloads([...podsOnFullWorkers, application('cp-1', '901m')]), rollout),
+    ).toBe('cp-1')
   })
 
   it('preempts if a larger pod does not fit where the previous one ran', () => {
     const pod = { ...template, spec: { ...template.spec, ...requesting('200m') } }
 
-    expect(findPreemptedNode(workloads(full), { ...rollout, pod })).toBe('w-1')
+    expect(findPreemptedNode(workloads(podsOnFullWorkers), { ...rollout, pod })).toBe('w-1')
   })
 
   it.each([
@@ -73,7 +73,7 @@ describe('a rollout of CoreDNS on full workers', () => {
     [5, 'w-1'],
   ])('that only scales to %i replicas preempts on %s', (replicas, expected) => {
     expect(
-      findPreemptedNode(workloads(full), {
+      findPreemptedNode(workloads(podsOnFullWorkers), {
         ...rollout,
         replicas,
         replacesPods: false,
@@ -84,10 +84,10 @@ describe('a rollout of CoreDNS on full workers', () => {
 })
 
 describe('a replica of CoreDNS', () => {
-  const fallen = [replica('w-1'), replica('cp-1')]
+  const displacedReplicas = [replica('w-1'), replica('cp-1')]
 
   it('moves from a control plane to a free worker', () => {
-    expect(chooseReplicaToMove(demo, workloads(fallen))).toBe(fallen[1])
+    expect(chooseReplicaToMove(demo, workloads(displacedReplicas))).toBe(displacedReplicas[1])
   })
 
   it('moves from a worker that has all replicas', () => {
@@ -98,17 +98,21 @@ describe('a replica of CoreDNS', () => {
 
   it.each([
     ['it runs on a worker of its own', [replica('w-1'), replica('w-2')], {}],
-    ['the worker is full', [...fallen, application('w-2', '950m')], {}],
-    ['the worker is cordoned', fallen, { unschedulable: true }],
-    ['the worker is tainted', fallen, { taints: [{ key: 'gpu', effect: 'NoSchedule' }] }],
+    ['the worker is full', [...displacedReplicas, application('w-2', '950m')], {}],
+    ['the worker is cordoned', displacedReplicas, { unschedulable: true }],
+    [
+      'the worker is tainted',
+      displacedReplicas,
+      { taints: [{ key: 'gpu', effect: 'NoSchedule' }] },
+    ],
     [
       'the scheduler avoids the worker',
-      fallen,
+      displacedReplicas,
       { taints: [{ key: 'spot', effect: 'PreferNoSchedule' }] },
     ],
     ['the other replica is not ready', [replica('w-1', {}, 'False'), replica('cp-1')], {}],
     ['it is the only one', [replica('cp-1')], {}],
-    ['the owner has changed its affinity', [replica('w-1'), replica('cp-1', { affinity: {} })], {}],
+    ['the user has changed its affinity', [replica('w-1'), replica('cp-1', { affinity: {} })], {}],
   ])('stays if %s', (_, pods, lastNode) => {
     expect(chooseReplicaToMove(demo, workloads(pods, lastNode))).toBeUndefined()
   })

@@ -22,7 +22,7 @@ const worker = (
   from: string,
   to: string,
   files: Record<string, string> = {},
-  served = true,
+  inService = true,
 ): StepContext =>
   ({
     ...model.access,
@@ -34,7 +34,7 @@ const worker = (
       units: { 'kubelet.service': 'active' },
       files,
     }),
-    inService: async () => served,
+    inService: async () => inService,
     bundleVersions: { kubelet: to },
   }) as unknown as StepContext
 
@@ -44,8 +44,10 @@ describe('pods on a node whose kubelet changes', () => {
     ['v1.37.3', 'v1.36.3', true, 'todo'],
     ['v1.36.3', 'v1.36.8', true, 'done'],
     ['v1.36.3', 'v1.37.3', false, 'done'],
-  ])('from %s to %s, in service: %s, are moved: %s', async (from, to, served, state) => {
-    expect((await drainForUpgrade.observe(worker(from, to, {}, served), 'w-1')).state).toBe(state)
+  ])('from %s to %s, in service: %s, are moved: %s', async (from, to, inService, state) => {
+    expect((await drainForUpgrade.observe(worker(from, to, {}, inService), 'w-1')).state).toBe(
+      state,
+    )
   })
 
   it('can return after a run that was killed', async () => {
@@ -63,7 +65,7 @@ describe('pods on a node whose kubelet changes', () => {
   })
 })
 
-it('refuses to upgrade a node whose pods have no other place, and leaves them there if that is accepted', async () => {
+it('refuses to upgrade a node whose pods fit on no other node, and leaves them there if that is accepted', async () => {
   model.nodes.get('w-2').spec.unschedulable = true
   model.run('web', { replicas: 1, kind: 'ReplicaSet' }, ['w-1'])
 
@@ -102,10 +104,11 @@ describe('machine drain', () => {
     expect(model.evictions).toHaveLength(1)
   })
 
-  it('does not call the pod of a StatefulSet moved while its kubelet is silent', async () => {
+  it('does not report a StatefulSet pod as moved while its kubelet is unreachable', async () => {
     model.run('db', { replicas: 1, kind: 'StatefulSet' }, ['w-1'])
     model.run('web', { replicas: 1, kind: 'ReplicaSet' }, ['w-1'])
     model.silence('w-1')
+
     await expect(drain()).rejects.toMatchObject({
       problem: { code: 'Q4303', data: { pods: 'default/db-1' } },
     })

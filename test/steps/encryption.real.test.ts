@@ -15,30 +15,30 @@ const config = (providers: string, resource = 'secrets'): string =>
         resources: [resource],
         providers: providers
           .split(' ')
-          .map((one) =>
-            one === 'identity'
+          .map((provider) =>
+            provider === 'identity'
               ? { identity: {} }
-              : { aescbc: { keys: [{ name: one[0], secret: one }] } },
+              : { aescbc: { keys: [{ name: provider[0], secret: provider }] } },
           ),
       },
     ],
   })
 
 describe.skipIf(!binary)('a change of the encryption configuration', () => {
-  let store: EtcdCluster
+  let etcd: EtcdCluster
   beforeAll(async () => {
-    store = await EtcdCluster.start(binary, 1)
+    etcd = await EtcdCluster.start(binary, 1)
     // More than one page, before the objects that matter.
     for (let i = 0; i < 110; i++) {
-      await store.client(0).put(`/registry/secrets/a/${i}`, 'k8s:enc:aescbc:v1:a:data')
+      await etcd.client(0).put(`/registry/secrets/a/${i}`, 'k8s:enc:aescbc:v1:a:data')
     }
-    await store.client(0).put('/registry/secrets/z/old', 'k8s:enc:aescbc:v1:o:data')
-    await store.client(0).put('/registry/configmaps/z/plain', 'k8s\0data')
+    await etcd.client(0).put('/registry/secrets/z/old', 'k8s:enc:aescbc:v1:o:data')
+    await etcd.client(0).put('/registry/configmaps/z/plain', 'k8s\0data')
   })
 
-  afterAll(() => store?.stop())
+  afterAll(() => etcd?.stop())
 
-  const refusal = async (running: string | undefined, desired: string | undefined) => {
+  const findRefusal = async (running: string | undefined, desired: string | undefined) => {
     const manifest = stringify({
       spec: {
         containers: [{ command: running ? [`--encryption-provider-config=${path}`] : [] }],
@@ -46,7 +46,7 @@ describe.skipIf(!binary)('a change of the encryption configuration', () => {
       },
     })
 
-    const onMachine = {
+    const machineFiles = {
       '/etc/kubernetes/manifests/kube-apiserver.yaml': manifest,
       '/mounted/encryption-provider-config': running,
     }
@@ -57,11 +57,11 @@ describe.skipIf(!binary)('a change of the encryption configuration', () => {
           ? { controlPlane: { files: { apiServer: { 'encryption-provider-config': '/keys' } } } }
           : {},
       ),
-      etcd: [{ machine: 'cp-1', client: store.client(0) }],
+      etcd: [{ machine: 'cp-1', client: etcd.client(0) }],
       inService: async () => true,
       desired: async () => (desired ? [{ path, content: desired }] : []),
       facts: async () => ({ reachable: true, files: running ? { [path]: 'present' } : {} }),
-      fleet: { machine: () => ({ read: async (file: string) => onMachine[file] }) },
+      fleet: { machine: () => ({ read: async (file: string) => machineFiles[file] }) },
     }
 
     return (await validateEncryptionChange(ctx, 'cp-1'))?.data.reason
@@ -73,7 +73,7 @@ describe.skipIf(!binary)('a change of the encryption configuration', () => {
     ['a o identity', 'a o'],
     ['a o unused', 'a o'],
   ])('from %s to %s is accepted', async (from, to) =>
-    expect(await refusal(from && config(from), config(to))).toBeUndefined(),
+    expect(await findRefusal(from && config(from), config(to))).toBeUndefined(),
   )
 
   it.each([
@@ -84,13 +84,13 @@ describe.skipIf(!binary)('a change of the encryption configuration', () => {
     ['a identity', undefined, 'now write with aescbc:a'],
     ['identity a', undefined, '/registry/secrets/a/0'],
   ])('from %s to %s is refused', async (from, to, reason) =>
-    expect(await refusal(from && config(from), to && config(to))).toContain(reason),
+    expect(await findRefusal(from && config(from), to && config(to))).toContain(reason),
   )
 
   it('follows wildcards', async () => {
-    expect(await refusal(config('a identity', '*.*'), config('a', '*.*'))).toContain(
+    expect(await findRefusal(config('a identity', '*.*'), config('a', '*.*'))).toContain(
       '/registry/configmaps/z/plain',
     )
-    expect(await refusal(config('a', '*.*'), config('a'))).toContain('*.*')
+    expect(await findRefusal(config('a', '*.*'), config('a'))).toContain('*.*')
   })
 })

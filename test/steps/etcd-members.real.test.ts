@@ -16,18 +16,26 @@ import { demo } from '../demo.js'
 import { endChild } from '../end-child.js'
 
 const binary = etcdBinary()
-const newcomer: MachineSpec = { name: 'm2', address: '127.0.0.2', roles: ['control-plane', 'etcd'] }
-const veteran: MachineSpec = { name: 'm1', address: '127.0.0.1', roles: ['control-plane', 'etcd'] }
+const newMachine: MachineSpec = {
+  name: 'm2',
+  address: '127.0.0.2',
+  roles: ['control-plane', 'etcd'],
+}
+const existingMachine: MachineSpec = {
+  name: 'm1',
+  address: '127.0.0.1',
+  roles: ['control-plane', 'etcd'],
+}
 
 describe.skipIf(!binary)('members of a cluster in service', () => {
   let etcd: EtcdCluster
   let ctx: StepContext
-  let joining: ChildProcess | undefined
+  let learnerProcess: ChildProcess | undefined
 
   beforeAll(async () => {
     etcd = await EtcdCluster.start(binary ?? '', 1)
     const identity = await etcd.authority.identity('tester')
-    const cluster: Cluster = { ...demo, machines: [veteran, newcomer] }
+    const cluster: Cluster = { ...demo, machines: [existingMachine, newMachine] }
 
     ctx = {
       cluster,
@@ -43,7 +51,7 @@ describe.skipIf(!binary)('members of a cluster in service', () => {
           }),
         },
       ],
-      knownAddresses: new Set([veteran.address, newcomer.address]),
+      knownAddresses: new Set([existingMachine.address, newMachine.address]),
       facts: async () => ({ files: {} }),
       inService: async () => true,
       // Time runs ten times faster, to shorten the wait for a quorum.
@@ -51,14 +59,17 @@ describe.skipIf(!binary)('members of a cluster in service', () => {
     } as unknown as StepContext
 
     // The member list contains its real peer URL, which must match the machine in the file.
-    const [own] = (await etcd.client(0).memberList()) ?? []
+    const [firstMember] = (await etcd.client(0).memberList()) ?? []
     await etcd
       .client(0)
-      .memberUpdate(own?.id ?? '', [own?.peerUrls[0] ?? '', 'https://127.0.0.1:2380'])
+      .memberUpdate(firstMember?.id ?? '', [
+        firstMember?.peerUrls[0] ?? '',
+        'https://127.0.0.1:2380',
+      ])
   })
 
   afterAll(async () => {
-    if (joining) await endChild(joining)
+    if (learnerProcess) await endChild(learnerProcess)
     await etcd.stop()
   })
 
@@ -79,9 +90,10 @@ describe.skipIf(!binary)('members of a cluster in service', () => {
   })
 
   it('are added once as learners, even if this is repeated', async () => {
-    const first = await addLearner(ctx, newcomer)
-    const again = await addLearner(ctx, newcomer)
-    expect(again.member).toEqual(first.member)
+    const first = await addLearner(ctx, newMachine)
+    const second = await addLearner(ctx, newMachine)
+
+    expect(second.member).toEqual(first.member)
     expect(first.member).toMatchObject({ name: '', isLearner: true })
     expect(first.list.split(',')).toContain('m2=https://127.0.0.2:2380')
     expect(first.list.split(',')).toContain('m1=https://127.0.0.1:2380')
@@ -90,20 +102,20 @@ describe.skipIf(!binary)('members of a cluster in service', () => {
   })
 
   it('are promoted when they have the store', async () => {
-    const { list } = await addLearner(ctx, newcomer)
+    const { list } = await addLearner(ctx, newMachine)
     const { directory } = etcd
     const leaf = await etcd.authority.leaf('etcd', { ip: ['127.0.0.1', '127.0.0.2'] })
     await writeFile(join(directory, 'm2.crt'), leaf.cert)
     await writeFile(join(directory, 'm2.key'), leaf.key)
 
-    const files = [
+    const tlsFlags = [
       `--cert-file=${directory}/m2.crt`,
       `--key-file=${directory}/m2.key`,
       `--trusted-ca-file=${directory}/ca.crt`,
     ]
 
-    const [own, peer] = ['https://127.0.0.2:2379', 'https://127.0.0.2:2380']
-    joining = spawn(
+    const [clientUrl, peerUrl] = ['https://127.0.0.2:2379', 'https://127.0.0.2:2380']
+    learnerProcess = spawn(
       binary ?? '',
       [
         ...[
@@ -118,28 +130,29 @@ describe.skipIf(!binary)('members of a cluster in service', () => {
         ],
         ...[
           '--listen-client-urls',
-          own,
+          clientUrl,
           '--advertise-client-urls',
-          own,
+          clientUrl,
           '--listen-peer-urls',
-          peer,
+          peerUrl,
           '--initial-advertise-peer-urls',
-          peer,
+          peerUrl,
         ],
         ...[
           '--client-cert-auth',
-          ...files,
+          ...tlsFlags,
           '--peer-client-cert-auth',
-          ...files.map((file) => file.replace(/^--/, '--peer-')),
+          ...tlsFlags.map((file) => file.replace(/^--/, '--peer-')),
         ],
         ...['--heartbeat-interval', '50', '--election-timeout', '500', '--log-level', 'error'],
       ],
       { stdio: 'ignore' },
     )
 
-    await promoteLearner(ctx, newcomer)
-    const agreed = await readMemberList(ctx)
-    expect(findMachineMember(agreed?.members ?? [], newcomer)).toMatchObject({
+    await promoteLearner(ctx, newMachine)
+
+    const memberList = await readMemberList(ctx)
+    expect(findMachineMember(memberList?.members ?? [], newMachine)).toMatchObject({
       name: 'm2',
       isLearner: false,
     })
@@ -151,15 +164,17 @@ describe.skipIf(!binary)('members of a cluster in service', () => {
   })
 
   it('are removed from the list if they are no longer in the file', async () => {
-    const alone = { ...ctx, cluster: { ...ctx.cluster, machines: [veteran] } }
+    const singleMemberCtx = { ...ctx, cluster: { ...ctx.cluster, machines: [existingMachine] } }
     expect(await retireEtcd.observe(ctx, '')).toEqual({ state: 'done' })
-    expect(await retireEtcd.observe(alone, '')).toEqual({
+    expect(await retireEtcd.observe(singleMemberCtx, '')).toEqual({
       state: 'todo',
       reason: 'm2 no longer in the file',
     })
 
-    await retireEtcd.run(alone, '')
-    expect((await readMemberList(alone))?.members.map((member) => member.name)).toEqual(['m1'])
-    expect(await retireEtcd.observe(alone, '')).toEqual({ state: 'done' })
+    await retireEtcd.run(singleMemberCtx, '')
+    expect((await readMemberList(singleMemberCtx))?.members.map((member) => member.name)).toEqual([
+      'm1',
+    ])
+    expect(await retireEtcd.observe(singleMemberCtx, '')).toEqual({ state: 'done' })
   })
 })

@@ -7,10 +7,10 @@ import { fence, unfence } from '../../src/steps/fence.js'
 import { ModelCluster } from '../drain/support/model.js'
 
 let model: ModelCluster
-/** What w-1 prints for a command. Undefined = it does not answer. */
+/** What w-1 prints for a command. Undefined while it is unreachable. */
 let output: (() => string) | undefined
 let ctx: Parameters<typeof fence>[0]
-const fenced = () => isFenced(model.nodes.get('w-1'))
+const isWorkerFenced = () => isFenced(model.nodes.get('w-1'))
 
 beforeEach(() => {
   model = new ModelCluster()
@@ -29,7 +29,7 @@ beforeEach(() => {
   // Kubernetes collects the pods of a node with the taint.
   const sleep = async (ms) => {
     await access.clock.sleep(ms)
-    if (fenced()) model.pods.clear()
+    if (isWorkerFenced()) model.pods.clear()
   }
 
   ctx = {
@@ -44,30 +44,32 @@ beforeEach(() => {
   }
 })
 
-it('releases the pods of a host that does not answer', async () => {
+it('releases the pods of a host that does not respond', async () => {
   expect(await fence(ctx, 'w-1')).toEqual({ pods: ['default/db-1'], volumes: [], waiting: [] })
-  expect(fenced()).toBe(true)
+  expect(isWorkerFenced()).toBe(true)
 })
 
 it('names a pod that the scheduler can place on the dead machine again', async () => {
   for (const pod of model.pods.values()) pod.spec.tolerations = [{ operator: 'Exists' }]
+
   expect(await fence(ctx, 'w-1')).toMatchObject({ returning: ['default/db-1'] })
 })
 
-it('refuses a host that answers', async () => {
+it('refuses a host that responds', async () => {
   output = () => ''
+
   await expect(fence(ctx, 'w-1')).rejects.toMatchObject({ problem: { code: 'Q4310' } })
-  expect(fenced()).toBe(false)
+  expect(isWorkerFenced()).toBe(false)
 })
 
 it('powers a lab machine off before the taint', async () => {
   const taintAtPowerOff = []
   await fence(ctx, 'w-1', {
     isRunning: async () => true,
-    powerOff: async () => void taintAtPowerOff.push(fenced()),
+    powerOff: async () => void taintAtPowerOff.push(isWorkerFenced()),
   })
 
-  expect([taintAtPowerOff, fenced()]).toEqual([[false], true])
+  expect([taintAtPowerOff, isWorkerFenced()]).toEqual([[false], true])
 })
 
 it('names a volume that stays attached', async () => {
@@ -81,7 +83,7 @@ it('names a volume that stays attached', async () => {
   })
 })
 
-it('takes a machine back only after the containers of its released pods have ended', async () => {
+it('unfences a machine only after the containers of its released pods have stopped', async () => {
   await fence(ctx, 'w-1')
   await expect(unfence(ctx, 'w-1')).rejects.toMatchObject({ problem: { code: 'Q4312' } })
 
@@ -90,9 +92,12 @@ it('takes a machine back only after the containers of its released pods have end
   await expect(unfence(ctx, 'w-1')).rejects.toMatchObject({
     problem: { data: { reason: expect.stringContaining('db-1') } },
   })
-  expect([fenced(), (await uncordonAfterUpgrade.observe(ctx, 'w-1')).state]).toEqual([true, 'todo'])
+  expect([isWorkerFenced(), (await uncordonAfterUpgrade.observe(ctx, 'w-1')).state]).toEqual([
+    true,
+    'todo',
+  ])
 
   output = () => ''
   await uncordonAfterUpgrade.run(ctx, 'w-1')
-  expect(fenced()).toBe(false)
+  expect(isWorkerFenced()).toBe(false)
 })

@@ -11,13 +11,13 @@ import { problemError } from '../../src/model/problem.js'
 import type { StepContext } from '../../src/steps/context.js'
 import { demo } from '../demo.js'
 
-const [old, next] = ['v1.36.3', 'v1.37.3']
+const [oldVersion, newVersion] = ['v1.36.3', 'v1.37.3']
 
 interface Pod {
   component: string
   image: string
   node: string
-  ending?: boolean
+  terminating?: boolean
 }
 
 /**
@@ -25,11 +25,11 @@ interface Pod {
  * requests, if no more than `maxUnavailable` are missing then. A failed node runs no pods. `log`
  * shows what changed, in its order.
  */
-const hostCluster = (running: readonly string[], failed = '') => {
+const hostCluster = (runningVersions: readonly string[], failedNode = '') => {
   const log: string[] = []
-  const allowed: number[] = []
+  const maxUnavailableHistory: number[] = []
   const pods: Pod[] = hostedComponents.flatMap((component) =>
-    running.map((version, i) => ({
+    runningVersions.map((version, i) => ({
       component,
       image: `registry.k8s.io/${component}:${version}`,
       node: `cp-${i + 1}`,
@@ -38,11 +38,14 @@ const hostCluster = (running: readonly string[], failed = '') => {
 
   const condition = (node: string) => ({
     type: 'Ready',
-    status: node === failed ? 'Unknown' : 'True',
+    status: node === failedNode ? 'Unknown' : 'True',
   })
 
-  const object = ({ component, image, node, ending }: Pod) => ({
-    metadata: { name: `${component}-${node}`, ...(ending ? { deletionTimestamp: 'now' } : {}) },
+  const toApiPod = ({ component, image, node, terminating }: Pod) => ({
+    metadata: {
+      name: `${component}-${node}`,
+      ...(terminating ? { deletionTimestamp: 'now' } : {}),
+    },
     // The host cluster may add containers of its own.
     spec: { nodeName: node, containers: [{ image: 'proxy:v9' }, { image }] },
     status: { phase: 'Running', conditions: [condition(node)] },
@@ -66,7 +69,7 @@ const hostCluster = (running: readonly string[], failed = '') => {
     ) => {
       const { maxUnavailable } = strategy.rollingUpdate
       limits.set(path.split('/').at(-1) ?? '', maxUnavailable)
-      if (path.endsWith('apiserver')) allowed.push(maxUnavailable)
+      if (path.endsWith('apiserver')) maxUnavailableHistory.push(maxUnavailable)
       if (!template) return {}
 
       const [{ name, image, command }] = template.spec.containers
@@ -74,7 +77,7 @@ const hostCluster = (running: readonly string[], failed = '') => {
 
       desired.set(name, image)
       commands.set(name, command)
-      return { spec: { replicas: running.length } }
+      return { spec: { replicas: runningVersions.length } }
     },
     list: async (path: string) => {
       if (path === '/api/v1/nodes') {
@@ -86,30 +89,34 @@ const hostCluster = (running: readonly string[], failed = '') => {
         }
       }
 
-      const items = pods.map(object)
+      const items = pods.map(toApiPod)
 
       const mayStop = ({ component, node }: Pod): boolean =>
-        node === failed ||
+        node === failedNode ||
         (limits.get(component) ?? 1) >
-          pods.filter((pod) => pod.component === component && pod.node === failed).length
+          pods.filter((pod) => pod.component === component && pod.node === failedNode).length
 
-      const late = pods.find(
+      const outdatedPod = pods.find(
         (pod) =>
           desired.has(pod.component) && desired.get(pod.component) !== pod.image && mayStop(pod),
       )
-      if (late) {
-        late.image = desired.get(late.component) ?? ''
-        log.push(late.component)
+      if (outdatedPod) {
+        outdatedPod.image = desired.get(outdatedPod.component) ?? ''
+        log.push(outdatedPod.component)
       }
 
       return { items }
     },
   }
 
-  return { log, pods, client, commands, allowed }
+  return { log, pods, client, commands, maxUnavailableHistory }
 }
 
-const context = (client: unknown, rest: Partial<StepContext> = {}, version = next): StepContext => {
+const context = (
+  client: unknown,
+  overrides: Partial<StepContext> = {},
+  version = newVersion,
+): StepContext => {
   const fleet = fakeFleet(demo.machines)
   const extraArgs = { apiServer: { 'new-flag': 'x' } }
   const cluster: Cluster = { ...demo, name: 'guest', kubernetesVersion: version, extraArgs }
@@ -121,7 +128,7 @@ const context = (client: unknown, rest: Partial<StepContext> = {}, version = nex
     host,
     emit: () => {},
     inService: async () => true,
-    ...rest,
+    ...overrides,
   } as unknown as StepContext
 }
 
@@ -129,11 +136,12 @@ const apiServers = ['kube-apiserver', 'kube-apiserver', 'kube-apiserver']
 
 describe('another version of a hosted control plane', () => {
   it('replaces all API servers before the components that use them', async () => {
-    const { log, client } = hostCluster([old, old, old])
+    const { log, client } = hostCluster([oldVersion, oldVersion, oldVersion])
     const ctx = context(client)
+
     expect(await changeHostedVersion.observe(ctx, '')).toEqual({
       state: 'todo',
-      reason: `kube-apiserver ${old} becomes ${next}`,
+      reason: `kube-apiserver ${oldVersion} becomes ${newVersion}`,
     })
 
     await changeHostedVersion.run(ctx, '')
@@ -142,23 +150,24 @@ describe('another version of a hosted control plane', () => {
     expect(await changeHostedVersion.observe(ctx, '')).toEqual({ state: 'done' })
   })
 
-  it('replaces them last on the way back, also from an interrupted upgrade', async () => {
-    for (const running of [
-      [next, next, next],
-      [next, old, old],
+  it('replaces them last in a rollback, also from an interrupted upgrade', async () => {
+    for (const runningVersions of [
+      [newVersion, newVersion, newVersion],
+      [newVersion, oldVersion, oldVersion],
     ]) {
-      const { log, client } = hostCluster(running)
-      await changeHostedVersion.run(context(client, {}, old), '')
+      const { log, client } = hostCluster(runningVersions)
+      await changeHostedVersion.run(context(client, {}, oldVersion), '')
 
-      const count = running.filter((version) => version === next).length
+      const count = runningVersions.filter((version) => version === newVersion).length
       expect(log.slice(-count)).toEqual(apiServers.slice(0, count))
       expect(log).toHaveLength(3 * count)
     }
   })
 
   it('continues an interrupted upgrade', async () => {
-    const { log, client, commands } = hostCluster([next, old, old])
+    const { log, client, commands } = hostCluster([newVersion, oldVersion, oldVersion])
     const ctx = context(client)
+
     expect((await changeHostedVersion.observe(ctx, '')).state).toBe('todo')
 
     await changeHostedVersion.run(ctx, '')
@@ -167,49 +176,56 @@ describe('another version of a hosted control plane', () => {
     expect(commands.get('kube-apiserver')).toContain('--new-flag=x')
   })
 
-  it('ignores pods that are ending, and a cluster that was never in service', async () => {
-    const { pods, client } = hostCluster([next])
+  it('ignores pods that are terminating, and a cluster that was never in service', async () => {
+    const { pods, client } = hostCluster([newVersion])
     pods.push({
       component: 'kube-apiserver',
-      image: `registry.k8s.io/kube-apiserver:${old}`,
+      image: `registry.k8s.io/kube-apiserver:${oldVersion}`,
       node: 'cp-2',
-      ending: true,
+      terminating: true,
     })
 
     expect(await changeHostedVersion.observe(context(client), '')).toEqual({ state: 'done' })
 
-    const created = context(hostCluster([old]).client, { inService: async () => false })
-    expect(await changeHostedVersion.observe(created, '')).toEqual({ state: 'done' })
+    const newCluster = context(hostCluster([oldVersion]).client, { inService: async () => false })
+    expect(await changeHostedVersion.observe(newCluster, '')).toEqual({ state: 'done' })
   })
 
-  it('goes on after the loss of a node if the version has started on another one, and only then', async () => {
-    const { pods, client, allowed } = hostCluster([next, old, old], 'cp-3')
-    await changeHostedVersion.run(context(client), '')
-    expect(pods.filter(({ image }) => !image.endsWith(next))).toEqual([])
-    expect(allowed).toEqual([1, 2, 1])
+  it('continues after the loss of a node if the version has started on another one, and only then', async () => {
+    const { pods, client, maxUnavailableHistory } = hostCluster(
+      [newVersion, oldVersion, oldVersion],
+      'cp-3',
+    )
 
-    const unproven = hostCluster([old, old, old], 'cp-3')
-    const stop = new AbortController()
-    const running = changeHostedVersion
-      .run(context(unproven.client, { signal: stop.signal }), '')
+    await changeHostedVersion.run(context(client), '')
+
+    expect(pods.filter(({ image }) => !image.endsWith(newVersion))).toEqual([])
+    expect(maxUnavailableHistory).toEqual([1, 2, 1])
+
+    const notStarted = hostCluster([oldVersion, oldVersion, oldVersion], 'cp-3')
+    const controller = new AbortController()
+    const outcome = changeHostedVersion
+      .run(context(notStarted.client, { signal: controller.signal }), '')
       .catch((error: unknown) => error)
 
-    await expect.poll(() => unproven.allowed).toEqual([1])
+    await expect.poll(() => notStarted.maxUnavailableHistory).toEqual([1])
 
-    setTimeout(() => stop.abort(), 2500)
-    expect(await running).toBeInstanceOf(Error)
-    expect(unproven.allowed).toEqual([1])
+    setTimeout(() => controller.abort(), 2500)
+    expect(await outcome).toBeInstanceOf(Error)
+    expect(notStarted.maxUnavailableHistory).toEqual([1])
   })
 
   it('returns to the previous version without the failed node that prevented the upgrade', async () => {
-    const { client, log } = hostCluster([old, old, next], 'cp-3')
-    await changeHostedVersion.run(context(client, {}, old), '')
+    const { client, log } = hostCluster([oldVersion, oldVersion, newVersion], 'cp-3')
+
+    await changeHostedVersion.run(context(client, {}, oldVersion), '')
+
     expect(log).toHaveLength(3)
   })
 })
 
-/** A machine of the host cluster that does not respond. */
-const silence = (machine: string): Error =>
+/** The error for a machine of the host cluster that does not respond. */
+const unreachableError = (machine: string): Error =>
   problemError(
     'ssh-connection-failed',
     { address: '', user: '', port: 22, said: 'No route to host' },
@@ -217,15 +233,15 @@ const silence = (machine: string): Error =>
   )
 
 /** Node cp-3 does not respond. `failed`: the node that Kubernetes reports as NotReady. */
-const withSilentNode = (failed: string, rest: Partial<StepContext> = {}) => {
+const withUnreachableNode = (failedNode: string, overrides: Partial<StepContext> = {}) => {
   const notes: string[] = []
   const emit = (event: { text?: string }) => void notes.push(event.text ?? '')
-  const ctx = context(hostCluster([old], failed).client, {
-    ...rest,
+  const ctx = context(hostCluster([oldVersion], failedNode).client, {
+    ...overrides,
     emit,
   } as unknown as Partial<StepContext>)
   const fleet = fakeFleet(demo.machines, (_, { name }) => {
-    if (name === 'cp-3') throw silence(name)
+    if (name === 'cp-3') throw unreachableError(name)
     return undefined
   })
 
@@ -234,9 +250,9 @@ const withSilentNode = (failed: string, rest: Partial<StepContext> = {}) => {
 
 describe('the nodes of the host cluster', () => {
   it('receive the images if they can run the pods', async () => {
-    const sent: string[] = []
-    const ctx = context(hostCluster([old], 'cp-3').client, {
-      uploadToHost: async ({ name }) => void sent.push(name),
+    const recipients: string[] = []
+    const ctx = context(hostCluster([oldVersion], 'cp-3').client, {
+      uploadToHost: async ({ name }) => void recipients.push(name),
     })
 
     expect(await sendHostedImages.observe(ctx, '')).toEqual({
@@ -245,11 +261,11 @@ describe('the nodes of the host cluster', () => {
     })
 
     await sendHostedImages.run(ctx, '')
-    expect(sent).toEqual(['cp-1', 'cp-2'])
+    expect(recipients).toEqual(['cp-1', 'cp-2'])
   })
 
   it('prevent no change of the hosted cluster when one has failed', async () => {
-    const { ctx, fleet, notes } = withSilentNode('cp-3')
+    const { ctx, fleet, notes } = withUnreachableNode('cp-3')
     expect((await installGuestRoutes.observe(ctx, '')).state).toBe('todo')
 
     await installGuestRoutes.run(ctx, '')
@@ -258,18 +274,21 @@ describe('the nodes of the host cluster', () => {
   })
 
   it('prevent a change if one may still run pods, or if none responds', async () => {
-    const { ctx } = withSilentNode('', { signal: AbortSignal.timeout(1500) })
+    const { ctx } = withUnreachableNode('', { signal: AbortSignal.timeout(1500) })
     await expect(installGuestRoutes.run(ctx, '')).rejects.toThrow()
 
     const host = {
       ...requireHostAccess(ctx),
       cluster: { ...demo, machines: demo.machines.filter(({ name }) => name === 'cp-3') },
     }
-    const alone = { ...withSilentNode('cp-3').ctx, host }
+    const singleNodeCtx = { ...withUnreachableNode('cp-3').ctx, host }
 
     await expect(
       installGuestRoutes.run(
-        { ...alone, host: { ...host, api: withSilentNode('cp-3').ctx.host?.api ?? host.api } },
+        {
+          ...singleNodeCtx,
+          host: { ...host, api: withUnreachableNode('cp-3').ctx.host?.api ?? host.api },
+        },
         '',
       ),
     ).rejects.toThrow('Q3006')
@@ -277,21 +296,22 @@ describe('the nodes of the host cluster', () => {
 
   it('can fail just before the images are uploaded', async () => {
     const upload = async ({ name }: { name: string }) => {
-      if (name === 'cp-3') throw silence(name)
+      if (name === 'cp-3') throw unreachableError(name)
     }
 
-    const { ctx, notes } = withSilentNode('', { uploadToHost: upload })
+    const { ctx, notes } = withUnreachableNode('', { uploadToHost: upload })
     expect(await sendHostedImages.observe(ctx, '')).toEqual({
       state: 'todo',
       reason: 'not on cp-1, cp-2, cp-3',
     })
 
     // Kubernetes reports the failure only after some time.
-    let asked = 0
-    const later = withSilentNode('cp-3').ctx.host
+    let requestCount = 0
+    const hostAfterFailure = withUnreachableNode('cp-3').ctx.host
     const host = {
       ...requireHostAccess(ctx),
-      api: async (ms: number) => (asked++ < 2 ? ctx.host?.api(ms) : later?.api(ms)),
+      api: async (ms: number) =>
+        requestCount++ < 2 ? ctx.host?.api(ms) : hostAfterFailure?.api(ms),
     }
 
     await sendHostedImages.run({ ...ctx, host }, '')

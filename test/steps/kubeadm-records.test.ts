@@ -13,27 +13,27 @@ const infoPath = '/api/v1/namespaces/kube-public/configmaps/cluster-info'
  * An API server that stores ConfigMaps. `kubeadm` writes cluster-info like the real one: with the
  * server from admin.conf.
  */
-const world = () => {
-  const stored = new Map<
+const setUp = () => {
+  const configMaps = new Map<
     string,
     { metadata: { annotations?: object }; data?: { kubeconfig?: string } }
   >()
 
   const client = {
     host: cluster.machines[0]?.address,
-    find: async (path: string) => stored.get(path),
+    find: async (path: string) => configMaps.get(path),
     apply: async () => {},
     patch: async (path: string, change: object) =>
-      void stored.set(path, { metadata: {}, ...stored.get(path), ...change }),
+      void configMaps.set(path, { metadata: {}, ...configMaps.get(path), ...change }),
   } as unknown as KubernetesClient
 
   const fleet = fakeFleet(cluster.machines, (script) => {
     if (!script.includes('bootstrap-token')) return {}
 
     const kubeconfig = 'clusters:\n- cluster:\n    server: https://10.99.0.21:6443\n  name: ""\n'
-    stored.set(infoPath, { metadata: {}, data: { kubeconfig } })
+    configMaps.set(infoPath, { metadata: {}, data: { kubeconfig } })
     for (const name of ['kubeadm-config', 'kubelet-config']) {
-      stored.set(`/api/v1/namespaces/kube-system/configmaps/${name}`, { metadata: {} })
+      configMaps.set(`/api/v1/namespaces/kube-system/configmaps/${name}`, { metadata: {} })
     }
 
     return {}
@@ -47,23 +47,25 @@ const world = () => {
     desired: async () => [],
   } as unknown as StepContext
 
-  return { ctx, stored }
+  return { ctx, configMaps }
 }
 
 describe('the ConfigMap cluster-info', () => {
   it('names the endpoint, because new nodes must not depend on one control plane', async () => {
-    const { ctx, stored } = world()
+    const { ctx, configMaps } = setUp()
+
     await uploadKubeadmConfig.run(ctx, '')
-    expect(stored.get(infoPath)?.data?.kubeconfig).toContain(
+
+    expect(configMaps.get(infoPath)?.data?.kubeconfig).toContain(
       `    server: https://${address}:${port}\n  name`,
     )
     expect(await uploadKubeadmConfig.observe(ctx, '')).toEqual({ state: 'done' })
   })
 
   it('is corrected in a cluster where it names a control plane', async () => {
-    const { ctx, stored } = world()
+    const { ctx, configMaps } = setUp()
     await uploadKubeadmConfig.run(ctx, '')
-    stored.set(infoPath, {
+    configMaps.set(infoPath, {
       metadata: {},
       data: { kubeconfig: '    server: https://10.99.0.22:6443\n' },
     })

@@ -3,13 +3,14 @@ import { kubeletConfigPath as path } from '../../src/render/worker-kubelet.js'
 import { findDifferentFiles } from '../../src/steps/edits/managed-files.js'
 
 const decide = async (content: string) => {
-  const read = async (at: string) => (at === path ? 'maxPods: 200 # more\nport: 1\n' : 'port: 1\n')
+  const read = async (filePath: string) =>
+    filePath === path ? 'maxPods: 200 # more\nport: 1\n' : 'port: 1\n'
   const facts = { machine: 'w-1', reachable: true, files: { [path]: 'other' } }
-  const [found] = await findDifferentFiles({ fleet: { machine: () => ({ read }) } }, facts, [
+  const [decision] = await findDifferentFiles({ fleet: { machine: () => ({ read }) } }, facts, [
     { path, content },
   ])
 
-  return found
+  return decision
 }
 
 it("names the field for an edit of a worker's kubelet", async () => {
@@ -19,7 +20,8 @@ it("names the field for an edit of a worker's kubelet", async () => {
 })
 
 it('needs no --overwrite when the cluster file has the same setting', async () => {
-  const found = await decide('port: 1\nmaxPods: 200\n')
-  expect(found).toMatchObject({ action: 'write', setAside: true })
-  expect(found).not.toHaveProperty('edit')
+  const decision = await decide('port: 1\nmaxPods: 200\n')
+
+  expect(decision).toMatchObject({ action: 'write', setAside: true })
+  expect(decision).not.toHaveProperty('edit')
 })

@@ -10,7 +10,7 @@ const upload = stepWork['machines/upload']
 const stamp = (digest) => sha256(formatBundleStamp(digest, 'worker'))
 
 /** A worker with the bundle `old`, whose uploaded kubelet does not know `flag`. */
-const worker = (flag, bundleDigest, uploaded = {}) => {
+const worker = (flag, bundleDigest, uploadedFiles = {}) => {
   const machines = [{ name: 'm', address: '10.99.0.31', roles: ['worker'] }]
   return {
     cluster: { ...demo, machines },
@@ -19,7 +19,7 @@ const worker = (flag, bundleDigest, uploaded = {}) => {
     ),
     facts: async () => ({
       machine: 'm',
-      files: { [stampPath('bundle')]: stamp('old'), ...uploaded },
+      files: { [stampPath('bundle')]: stamp('old'), ...uploadedFiles },
       units: {},
       versions: {},
     }),
@@ -31,17 +31,19 @@ const worker = (flag, bundleDigest, uploaded = {}) => {
 }
 
 const problem = { code: 'Q4409', machine: 'm', data: { flag: '--gone' } }
-const uploaded = { [uploadStamp]: stamp('new') }
+const uploadedFiles = { [uploadStamp]: stamp('new') }
 
 it('stops an upgrade after the upload, and again at the next run', async () => {
   await expect(upload.run(worker('--gone\n', 'new'), 'm')).rejects.toMatchObject({ problem })
-  expect(await upload.observe(worker('--gone\n', 'new', uploaded), 'm')).toMatchObject({
+  expect(await upload.observe(worker('--gone\n', 'new', uploadedFiles), 'm')).toMatchObject({
     state: 'blocked',
     problem,
   })
 })
 
 it('continues without the flag, or with the installed version', async () => {
-  expect(await upload.observe(worker('', 'new', uploaded), 'm')).toEqual({ state: 'done' })
-  expect(await upload.observe(worker('--gone\n', 'old', uploaded), 'm')).toEqual({ state: 'done' })
+  expect(await upload.observe(worker('', 'new', uploadedFiles), 'm')).toEqual({ state: 'done' })
+  expect(await upload.observe(worker('--gone\n', 'old', uploadedFiles), 'm')).toEqual({
+    state: 'done',
+  })
 })

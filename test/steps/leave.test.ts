@@ -7,18 +7,18 @@ import { buildLeaveWork, type LeavingMachines } from '../../src/steps/leave.js'
 import { ModelCluster } from '../drain/support/model.js'
 
 let api: ModelCluster
-let created: Node[]
+let createdNodes: Node[]
 
 beforeEach(() => {
-  created = []
+  createdNodes = []
   api = new ModelCluster()
   for (const name of ['w-1', 'w-2']) api.addNode(name)
   api.run('db', { replicas: 1, kind: 'StatefulSet' }, ['w-1'])
 })
 
 /**
- * Hosts of w-1 leave, and respond. `kubelet`: the state on its new host. `address`: the one in the
- * node.
+ * Sets up the removal of reachable hosts of w-1. `kubelet` is the unit's state on the new host, and
+ * `address` is the InternalIP of the Node.
  */
 const leavingHosts = (
   hosts: readonly string[],
@@ -26,19 +26,19 @@ const leavingHosts = (
   kubelet?: string,
   objects: Record<string, object> = {},
 ) => {
-  const done: string[] = []
+  const actions: string[] = []
   Object.assign(api.nodes.get('w-1')?.status ?? {}, {
     addresses: [{ type: 'InternalIP', address }],
   })
   const find = async (path: string): Promise<unknown> =>
     objects[path.split('/').at(-1) ?? ''] ?? api.client.find(path)
 
-  const create = async (node: Node): Promise<void> => void created.push(node)
+  const create = async (node: Node): Promise<void> => void createdNodes.push(node)
   const client = {
     ...api.client,
     find,
     create,
-    delete: async (path: string) => void done.push(path),
+    delete: async (path: string) => void actions.push(path),
   }
 
   const facts = async () =>
@@ -61,11 +61,11 @@ const leavingHosts = (
       roles: ['worker'],
     })),
     responds: async () => true,
-    hasClusterParts: async (name: string) => !done.includes(`remove ${name}`),
-    remove: async (name: string) => void done.push(`remove ${name}`),
+    hasClusterParts: async (name: string) => !actions.includes(`remove ${name}`),
+    remove: async (name: string) => void actions.push(`remove ${name}`),
   } as unknown as LeavingMachines
 
-  return { ctx, leaving, done, work: buildLeaveWork(leaving) }
+  return { ctx, leaving, actions, work: buildLeaveWork(leaving) }
 }
 
 const leave = async (
@@ -73,7 +73,7 @@ const leave = async (
   address: string,
   kubelet?: string,
 ): Promise<string[]> => {
-  const { ctx, leaving, done, work } = leavingHosts(hosts, address, kubelet)
+  const { ctx, leaving, actions, work } = leavingHosts(hosts, address, kubelet)
   for (const phase of ['leave/obstacles', 'leave/cordon', 'leave/drain', 'leave/stop']) {
     for (const { name } of leaving.machines) {
       if ((await work[phase]?.observe(ctx, name))?.state === 'todo') {
@@ -82,52 +82,60 @@ const leave = async (
     }
   }
 
-  return done
+  return actions
 }
 
 it('removes the node of a machine after its pods have moved', async () => {
   api.nodes.get('w-1').metadata.labels = {}
+
   expect(await leave(['10.0.0.31'], '10.0.0.31')).toEqual(['remove w-1', '/api/v1/nodes/w-1'])
   expect(api.evictions).toHaveLength(1)
-  expect(created).toEqual([])
+  expect(createdNodes).toEqual([])
 })
 
 it('keeps the labels, annotations and taints of users for the next host of a machine, but nothing that describes the previous one', async () => {
-  const fieldsOf = (keys: readonly string[]) =>
+  const toManagedFields = (keys: readonly string[]) =>
     Object.fromEntries(keys.map((key) => [`f:${key}`, {}]))
 
-  const setBy = (manager: string, operation: string, ...labels: string[]) => {
-    return { manager, operation, fieldsV1: { 'f:metadata': { 'f:labels': fieldsOf(labels) } } }
+  const labelledBy = (manager: string, operation: string, ...labels: string[]) => {
+    return {
+      manager,
+      operation,
+      fieldsV1: { 'f:metadata': { 'f:labels': toManagedFields(labels) } },
+    }
   }
 
   const annotatedBy = (manager: string, ...annotations: string[]) => {
     return {
       manager,
       operation: 'Update',
-      fieldsV1: { 'f:metadata': { 'f:annotations': fieldsOf(annotations) } },
+      fieldsV1: { 'f:metadata': { 'f:annotations': toManagedFields(annotations) } },
     }
   }
 
   // Copied to this host when it replaced another one, and set since then.
-  const notes = { owner: 'team-a', 'cluster-autoscaler.kubernetes.io/scale-down-disabled': 'true' }
+  const userAnnotations = {
+    owner: 'team-a',
+    'cluster-autoscaler.kubernetes.io/scale-down-disabled': 'true',
+  }
   const zone = 'topology.kubernetes.io/zone'
   const arch = 'kubernetes.io/arch'
-  const pool = { disk: 'ssd', 'node-role.kubernetes.io/ingress': '' }
+  const poolLabels = { disk: 'ssd', 'node-role.kubernetes.io/ingress': '' }
   const taint = { key: 'dedicated', value: 'ingress', effect: 'NoSchedule' }
   const node = api.nodes.get('w-1')
 
   Object.assign(node?.metadata ?? {}, {
-    labels: { [zone]: 'a', [arch]: 'amd64', ...pool },
+    labels: { [zone]: 'a', [arch]: 'amd64', ...poolLabels },
     annotations: {
-      ...notes,
+      ...userAnnotations,
       'quorate.dev/cordoned-for': 'leave',
       'csi.volume.kubernetes.io/nodeid': '{}',
       'flannel.alpha.coreos.com/public-ip': '10.0.0.31',
     },
     managedFields: [
-      setBy('quorate', 'Apply', zone),
-      setBy('kubelet', 'Update', arch),
-      setBy('kubectl-label', 'Update', ...Object.keys(pool)),
+      labelledBy('quorate', 'Apply', zone),
+      labelledBy('kubelet', 'Update', arch),
+      labelledBy('kubectl-label', 'Update', ...Object.keys(poolLabels)),
       annotatedBy('quorate', 'owner', 'quorate.dev/cordoned-for'),
       annotatedBy('kubectl-annotate', 'cluster-autoscaler.kubernetes.io/scale-down-disabled'),
       annotatedBy('kubelet', 'csi.volume.kubernetes.io/nodeid'),
@@ -135,26 +143,26 @@ it('keeps the labels, annotations and taints of users for the next host of a mac
     ],
   })
 
-  const ofHost = ['node.kubernetes.io/unreachable', 'quorate.dev/away'].map((key) => ({
+  const hostTaints = ['node.kubernetes.io/unreachable', 'quorate.dev/away'].map((key) => ({
     key,
     effect: 'NoExecute',
   }))
-  Object.assign(node?.spec ?? {}, { taints: [...ofHost, taint] })
+  Object.assign(node?.spec ?? {}, { taints: [...hostTaints, taint] })
 
   expect(await leave(['10.0.0.31'], '10.0.0.31')).toContain('/api/v1/nodes/w-1')
-  expect(created).toEqual([
+  expect(createdNodes).toEqual([
     {
       apiVersion: 'v1',
       kind: 'Node',
-      metadata: { name: 'w-1', labels: pool, annotations: notes },
+      metadata: { name: 'w-1', labels: poolLabels, annotations: userAnnotations },
       spec: { taints: [taint] },
     },
   ])
 })
 
 it('removes all hosts of a machine, and its node once', async () => {
-  const done = await leave(['10.0.0.31', '10.0.0.35'], '10.0.0.35')
-  expect(done).toEqual(['remove w-1', 'remove w-1@10.0.0.35', '/api/v1/nodes/w-1'])
+  const actions = await leave(['10.0.0.31', '10.0.0.35'], '10.0.0.35')
+  expect(actions).toEqual(['remove w-1', 'remove w-1@10.0.0.35', '/api/v1/nodes/w-1'])
 })
 
 it.each(['10.0.0.31', '10.0.0.35'])(
@@ -166,19 +174,19 @@ it.each(['10.0.0.31', '10.0.0.35'])(
 )
 
 /**
- * Observes the removal of a machine to which quorate cannot log in. `renewsAt`: the look at its
+ * Observes the removal of a machine to which quorate cannot log in. `renewsAt`: the poll of its
  * lease that shows a renewal.
  */
-const observeSilent = async (
+const observeUnreachable = async (
   phase: string,
   { renewsAt = Number.POSITIVE_INFINITY, seconds = 1, holder = 'lb-1' },
 ): Promise<unknown> => {
-  let looks = 0
+  let polls = 0
 
   const find = async (path: string) => {
     if (!path.includes('/leases/')) return api.client.find(path)
     return {
-      spec: { renewTime: ++looks < renewsAt ? 'before' : 'now', leaseDurationSeconds: seconds },
+      spec: { renewTime: ++polls < renewsAt ? 'before' : 'now', leaseDurationSeconds: seconds },
     }
   }
 
@@ -220,29 +228,34 @@ it('does not remove a machine that cannot be reached but still runs pods or has 
   })
 
   for (const kubelet of [{ renewsAt: 2 }, { renewsAt: 7, seconds: 40 }]) {
-    expect(await observeSilent('leave/obstacles', kubelet)).toMatchObject(
+    expect(await observeUnreachable('leave/obstacles', kubelet)).toMatchObject(
       blocked('its kubelet reports to the API'),
     )
   }
-  expect(await observeSilent('leave/obstacles', {})).toEqual({ state: 'done' })
-  expect(await observeSilent('leave/end', { holder: 'lb-2' })).toMatchObject(
+  expect(await observeUnreachable('leave/obstacles', {})).toEqual({ state: 'done' })
+  expect(await observeUnreachable('leave/end', { holder: 'lb-2' })).toMatchObject(
     blocked('it has the virtual IP'),
   )
-  expect(await observeSilent('leave/end', {})).toEqual({ state: 'done' })
+  expect(await observeUnreachable('leave/end', {})).toEqual({ state: 'done' })
 })
 
-it('reports a local volume that no pod uses as a loss, also of a dead machine, unless its check is deleted', async () => {
+it('reports a local volume that no pod uses as a loss, also of a dead machine, unless its PVC is deleted', async () => {
   api.localVolume('data', 'w-1')
   const { ctx, work, leaving } = leavingHosts(['10.0.0.31'], '10.0.0.31')
   const losses = [{ loses: 'volume', problem: { code: 'Q4090', data: { claim: 'data' } } }]
+
   expect(await work['leave/obstacles'].observe(ctx, 'w-1')).toMatchObject({ state: 'todo', losses })
   await expect(work['leave/obstacles'].run(ctx, 'w-1')).rejects.toMatchObject({
     problem: { code: 'Q4090' },
   })
 
   await work['leave/obstacles'].run({ ...ctx, acceptLoss: true }, 'w-1')
-  const dead = buildLeaveWork({ ...leaving, responds: async () => false })['leave/obstacles']
-  expect(await dead.observe({ ...ctx, fleet: { isLab: true } }, 'w-1')).toMatchObject({ losses })
+  const deadMachineStep = buildLeaveWork({ ...leaving, responds: async () => false })[
+    'leave/obstacles'
+  ]
+  expect(await deadMachineStep.observe({ ...ctx, fleet: { isLab: true } }, 'w-1')).toMatchObject({
+    losses,
+  })
 
   api.claims[0].metadata.deletionTimestamp = 'now'
   expect(await work['leave/obstacles'].observe(ctx, 'w-1')).toEqual({ state: 'done' })
@@ -265,16 +278,17 @@ it('does not remove the only node that fits an application', async () => {
   expect(api.evictions).toEqual([])
 })
 
-it('ends the pods of DaemonSets before the machine stops', async () => {
+it('terminates the pods of DaemonSets before the machine stops', async () => {
   api.pods.clear()
   api.run('ingress', { replicas: 1, kind: 'DaemonSet' }, ['w-1'])
 
   const { ctx, leaving } = leavingHosts(['10.0.0.31'], '10.0.0.31')
-  const running = []
-  const fleet = { machine: () => ({ sh: async () => running.push(api.pods.size) }) }
+  const podCounts = []
+  const fleet = { machine: () => ({ sh: async () => podCounts.push(api.pods.size) }) }
+
   await buildLeaveWork({ ...leaving, fleet })['leave/end'].run(ctx, 'w-1')
 
-  expect(running).toEqual([0])
+  expect(podCounts).toEqual([0])
 })
 
 it('frees the name of a node that a finalizer keeps, for the next host', async () => {
@@ -290,7 +304,8 @@ it('frees the name of a node that a finalizer keeps, for the next host', async (
   const { ctx, work } = leavingHosts(['10.0.0.31'], '10.0.0.31')
   const client = await ctx.api(0)
   client.patch = async (_, change) => Object.assign(metadata, change.metadata)
+
   await work['leave/stop'].run(ctx, 'w-1')
 
-  expect([metadata.finalizers, created.length]).toEqual([null, 1])
+  expect([metadata.finalizers, createdNodes.length]).toEqual([null, 1])
 })

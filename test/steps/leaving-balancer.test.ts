@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest'
 import { findBalancerRemovalBlocker } from '../../src/steps/leaving-balancer.js'
 
-const clusterOf = (balancer: string, ...lasts: number[]) => ({
+const buildCluster = (balancer: string, ...lastOctets: number[]) => ({
   balancer,
-  machines: lasts.map((last, i) => ({
+  machines: lastOctets.map((lastOctet, i) => ({
     name: `lb-${i + 1}`,
-    address: `10.0.0.${last}`,
+    address: `10.0.0.${lastOctet}`,
     roles: ['balancer'],
   })),
 })
@@ -16,8 +16,11 @@ it.each([
   ['haproxy-keepalived', [1, 12, 13], undefined],
 ])(
   'with %s, the hosts 1, 2 and 3 that become %j are refused with %s',
-  async (balancer, lasts, code) => {
-    const [before, cluster] = [clusterOf(balancer, 1, 2, 3), clusterOf(balancer, ...lasts)]
+  async (balancer, lastOctets, code) => {
+    const [before, cluster] = [
+      buildCluster(balancer, 1, 2, 3),
+      buildCluster(balancer, ...lastOctets),
+    ]
     const machines = before.machines.filter(
       (machine, i) => machine.address !== cluster.machines[i].address,
     )

@@ -20,8 +20,8 @@ const files: ManagedFile[] = [
 ]
 
 /** A simulated machine. Optionally, quorate is killed after the n-th command. */
-const world = (
-  active: string[] = [],
+const fakeHost = (
+  activeUnits: string[] = [],
   cluster: object = { machines: [], balancer: 'haproxy-keepalived' },
   desired = files,
   written = balancerConfigPaths.filter((path) => !/corosync|pacemaker/.test(path)),
@@ -30,22 +30,22 @@ const world = (
   const disk = new Map<string, string>()
   const output: string[] = []
   const notes: string[] = []
-  let left = Number.POSITIVE_INFINITY
+  let commandsUntilKill = Number.POSITIVE_INFINITY
 
-  const step = (): void => {
-    if (left-- <= 0) throw new Error('killed')
+  const countCommand = (): void => {
+    if (commandsUntilKill-- <= 0) throw new Error('killed')
   }
 
   const machine = {
     write: async (specs: readonly FileSpec[]) => {
-      step()
-      const changed = specs.filter(({ path, content }) => disk.get(path) !== content)
-      for (const { path, content } of changed) disk.set(path, String(content))
-      return changed.map(({ path }) => path)
+      countCommand()
+      const changedFiles = specs.filter(({ path, content }) => disk.get(path) !== content)
+      for (const { path, content } of changedFiles) disk.set(path, String(content))
+      return changedFiles.map(({ path }) => path)
     },
     read: async (path: string) => disk.get(path),
     sh: async (script: string) => {
-      step()
+      countCommand()
       if (script.startsWith('# guest/edits/')) return { stdout: '' }
 
       output.push(
@@ -66,7 +66,7 @@ const world = (
     emit: ({ text }: { text: string }) => notes.push(text),
     facts: async () => ({
       files: Object.fromEntries([...disk].map(([path, content]) => [path, sha256(content)])),
-      units: Object.fromEntries(active.map((unit) => [unit, 'active'])),
+      units: Object.fromEntries(activeUnits.map((unit) => [unit, 'active'])),
       written,
       addresses: {},
       reachable: true,
@@ -81,7 +81,7 @@ const world = (
 
   const configure = async (commands = Number.POSITIVE_INFINITY): Promise<string[]> => {
     output.length = 0
-    left = commands
+    commandsUntilKill = commands
     await configureMachine
       .run(ctx, 'm')
       .catch((error: Error) => expect(error.message).toBe('killed'))
@@ -95,36 +95,43 @@ const world = (
     return [...output]
   }
 
-  const seen = () => configureMachine.observe(ctx, 'm')
+  const observe = () => configureMachine.observe(ctx, 'm')
   const interrupts = async () =>
-    seen().then((one) => (one.state === 'todo' ? one.interrupts : undefined))
+    observe().then((status) => (status.state === 'todo' ? status.interrupts : undefined))
 
-  return { disk, notes, configure, retire, interrupts, state: async () => (await seen()).state }
+  return { disk, notes, configure, retire, interrupts, state: async () => (await observe()).state }
 }
 
-const told = ['set -e', 'systemctl daemon-reload', 'sysctl -q -e -p /etc/sysctl.d/90-quorate.conf']
+const notifyCommands = [
+  'set -e',
+  'systemctl daemon-reload',
+  'sysctl -q -e -p /etc/sysctl.d/90-quorate.conf',
+]
 
 describe('the files of a machine', () => {
   it('are written, and systemd and the kernel are notified', async () => {
-    const { configure, state } = world()
-    expect(await configure()).toEqual([...told, clearPendingUnitsScript])
+    const { configure, state } = fakeHost()
+
+    expect(await configure()).toEqual([...notifyCommands, clearPendingUnitsScript])
     expect(await state()).toBe('done')
   })
 
   it('are processed by the next run if quorate was killed after writing them', async () => {
-    const { configure, state } = world()
+    const { configure, state } = fakeHost()
+
     expect(await configure(1)).toEqual([])
     expect(await state()).toBe('todo')
-    expect(await configure()).toEqual([...told, clearPendingUnitsScript])
+    expect(await configure()).toEqual([...notifyCommands, clearPendingUnitsScript])
     expect(await state()).toBe('done')
   })
 
   it('restart a running unit even if quorate was killed before that', async () => {
-    const { configure, state } = world(['haproxy.service'])
-    expect(await configure(2)).toEqual(told)
+    const { configure, state } = fakeHost(['haproxy.service'])
+
+    expect(await configure(2)).toEqual(notifyCommands)
     expect(await state()).toBe('todo')
     expect(await configure()).toEqual([
-      ...told,
+      ...notifyCommands,
       'systemctl restart haproxy.service',
       clearPendingUnitsScript,
     ])
@@ -132,7 +139,7 @@ describe('the files of a machine', () => {
   })
 
   it('of an earlier version are removed, even without other changes', async () => {
-    const { disk, configure, state } = world(['haproxy.service'])
+    const { disk, configure, state } = fakeHost(['haproxy.service'])
     await configure()
     disk.set(obsoleteFiles[0] ?? '', '')
     expect(await state()).toBe('todo')
@@ -142,11 +149,11 @@ describe('the files of a machine', () => {
   })
 
   it('restart a proxy that loses the virtual IP only after its clients have moved, even if quorate was killed in between', async () => {
-    const m = { name: 'm', address: '10.99.0.21', roles: ['control-plane', 'etcd'] }
-    const { configure, retire, state } = world(['haproxy.service', 'keepalived.service'], {
-      machines: [m],
+    const machine = { name: 'm', address: '10.99.0.21', roles: ['control-plane', 'etcd'] }
+    const { configure, retire, state } = fakeHost(['haproxy.service', 'keepalived.service'], {
+      machines: [machine],
       balancer: 'node-local',
-      endpoint: m,
+      endpoint: machine,
     })
 
     for (const run of [1, 2]) {
@@ -154,28 +161,31 @@ describe('the files of a machine', () => {
       expect(await state()).toBe('todo')
     }
 
-    const [swap, forget, ...end] = await retire()
-    expect([swap, forget]).toEqual(['systemctl restart haproxy.service', clearPendingUnitsScript])
-    expect(end).toEqual(['# guest/virtual-ip/keepalived/retire.sh'])
+    const [restart, clearPending, ...remainingCommands] = await retire()
+    expect([restart, clearPending]).toEqual([
+      'systemctl restart haproxy.service',
+      clearPendingUnitsScript,
+    ])
+    expect(remainingCommands).toEqual(['# guest/virtual-ip/keepalived/retire.sh'])
     expect(await state()).toBe('done')
   })
 
   it('restart only Corosync if Pacemaker, which restarts with it, has new files too', async () => {
     const units = ['corosync.service', 'pacemaker.service']
-    const changed = units.map((unit) => ({
+    const changedFiles = units.map((unit) => ({
       path: `/etc/systemd/system/${unit}.d/quorate.conf`,
       content: 'new',
       unit,
     }))
 
-    const output = await world(units, undefined, changed).configure()
+    const output = await fakeHost(units, undefined, changedFiles).configure()
     expect(output.filter((line) => line.includes('restart'))).toEqual([
       'systemctl restart corosync.service',
     ])
   })
 
   it('restart haproxy only once if the address of its listening socket changes', async () => {
-    const changed: ManagedFile[] = [
+    const changedFiles: ManagedFile[] = [
       {
         path: '/etc/haproxy/haproxy.cfg',
         content: 'bind 10.99.0.9',
@@ -189,11 +199,15 @@ describe('the files of a machine', () => {
       },
     ]
 
-    const { configure } = world(['haproxy.service', 'quorate-api.socket'], undefined, changed)
+    const { configure } = fakeHost(
+      ['haproxy.service', 'quorate-api.socket'],
+      undefined,
+      changedFiles,
+    )
     expect((await configure()).filter((line) => /^systemctl re(load|start)/.test(line))).toEqual([
       'systemctl restart quorate-api.socket',
     ])
-    expect(await world(['haproxy.service'], undefined, changed).configure()).toContain(
+    expect(await fakeHost(['haproxy.service'], undefined, changedFiles).configure()).toContain(
       'systemctl reload haproxy.service',
     )
   })
@@ -205,9 +219,11 @@ describe('the files of a machine', () => {
       unit: 'kubelet.service',
     }
 
-    expect(await world(['kubelet.service'], undefined, [kubelet]).interrupts()).toEqual(['kubelet'])
+    expect(await fakeHost(['kubelet.service'], undefined, [kubelet]).interrupts()).toEqual([
+      'kubelet',
+    ])
     expect(
-      await world(['kubelet.service'], undefined, [
+      await fakeHost(['kubelet.service'], undefined, [
         { ...kubelet, path: '/var/lib/kubelet/config.yaml' },
       ]).interrupts(),
     ).toEqual(['kubelet'])
@@ -218,17 +234,17 @@ describe('the files of a machine', () => {
       content: '-----BEGIN CERTIFICATE-----',
     }
 
-    expect(await world(['kubelet.service'], undefined, [certificate]).interrupts()).toEqual([])
+    expect(await fakeHost(['kubelet.service'], undefined, [certificate]).interrupts()).toEqual([])
   })
 
-  it('restart containerd on one host after another, because its owner may have changed its configuration', async () => {
+  it('restart containerd on one host after another, because the user may have changed its configuration', async () => {
     const settings: ManagedFile = {
       path: '/etc/containerd/quorate.toml',
       content: 'x',
       unit: 'containerd.service',
     }
 
-    const host = world(['containerd.service'], undefined, [settings])
+    const host = fakeHost(['containerd.service'], undefined, [settings])
     expect(await host.interrupts()).toEqual(['kubelet'])
     expect(await host.configure()).toContain('systemctl restart containerd.service')
   })
@@ -246,28 +262,28 @@ describe('the files of a machine', () => {
       endpoint: { address: '10.99.0.10', port: 6443 },
     })
 
-    const waits = async (role: string, balancer: string): Promise<boolean> => {
-      const { configure } = world(['kubelet.service'], cluster(role, balancer), [kubelet])
+    const waitsForEndpoint = async (role: string, balancer: string): Promise<boolean> => {
+      const { configure } = fakeHost(['kubelet.service'], cluster(role, balancer), [kubelet])
       const lines = await configure()
       expect(lines.filter((line) => /^systemctl .* kubelet.service$/.test(line))).toHaveLength(1)
       return lines.includes('api=https://10.99.0.10:6443')
     }
 
-    expect(await waits('worker', 'haproxy-keepalived')).toBe(true)
-    expect(await waits('worker', 'external')).toBe(true)
-    expect(await waits('worker', 'node-local')).toBe(false)
-    expect(await waits('control-plane', 'haproxy-keepalived')).toBe(false)
+    expect(await waitsForEndpoint('worker', 'haproxy-keepalived')).toBe(true)
+    expect(await waitsForEndpoint('worker', 'external')).toBe(true)
+    expect(await waitsForEndpoint('worker', 'node-local')).toBe(false)
+    expect(await waitsForEndpoint('control-plane', 'haproxy-keepalived')).toBe(false)
   })
 })
 
-describe('a replaced program', () => {
+describe('a replaced binary', () => {
   const outdated = (...roles: string[]) => {
     const cluster = {
       machines: [{ name: 'm', address: '10.99.0.31', roles }],
       balancer: 'node-local',
     }
 
-    return world(
+    return fakeHost(
       ['kubelet.service', 'containerd.service'],
       cluster,
       files,
@@ -293,30 +309,30 @@ describe('a replaced program', () => {
   })
 })
 
-describe('services that the owner of a host runs', () => {
-  const machine = (...roles: string[]) => ({
+describe('services that the user runs on a host', () => {
+  const clusterWithRoles = (...roles: string[]) => ({
     machines: [{ name: 'm', address: '10.99.0.21', roles }],
     balancer: 'haproxy-keepalived',
     endpoint: { address: '10.99.0.10', port: 6443 },
   })
 
-  const running = ['haproxy.service', 'nginx.service', 'keepalived.service']
+  const runningUnits = ['haproxy.service', 'nginx.service', 'keepalived.service']
 
   it('keep running if the cluster does not need them', async () => {
-    expect(await world(running, machine('worker'), files, []).retire()).toEqual([])
-    expect((await world(running, machine('worker')).retire()).join()).toMatch(
+    expect(await fakeHost(runningUnits, clusterWithRoles('worker'), files, []).retire()).toEqual([])
+    expect((await fakeHost(runningUnits, clusterWithRoles('worker')).retire()).join()).toMatch(
       /keepalived.*haproxy.*nginx/,
     )
   })
 
   it('do not get the configuration of the cluster', async () => {
-    const host = world(running, machine('balancer'), files, [])
+    const host = fakeHost(runningUnits, clusterWithRoles('balancer'), files, [])
     // A service without its configuration serves no users.
     expect(await host.state()).toBe('todo')
 
     host.disk.set('/etc/haproxy/haproxy.cfg', 'frontend shop')
     expect(await host.state()).toBe('blocked')
-    expect(await world(running, machine('balancer')).state()).toBe('todo')
+    expect(await fakeHost(runningUnits, clusterWithRoles('balancer')).state()).toBe('todo')
   })
 })
 
@@ -325,15 +341,17 @@ describe('replaced configuration of a host', () => {
   const config: ManagedFile[] = [{ path, content: '# Written by quorate\n' }]
 
   it('is kept next to the new one, and the user is warned', async () => {
-    const host = world([], undefined, config, [])
+    const host = fakeHost([], undefined, config, [])
     host.disk.set(path, '[registry]')
+
     expect(`${(await host.configure()).join('\n')}\n`).toContain(renderKeepCopiesScript([path]))
     expect(host.notes).toEqual([expect.stringContaining(`replaced ${path}`)])
   })
 
   it('is not kept if quorate wrote it', async () => {
-    const host = world([], undefined, config, [path])
+    const host = fakeHost([], undefined, config, [path])
     host.disk.set(path, '# Written by quorate: older')
+
     expect((await host.configure()).join()).not.toContain('before-quorate')
     expect(host.notes).toEqual([])
   })

@@ -14,21 +14,21 @@ const pools = '/apis/metallb.io/v1beta1/namespaces/metallb-system/ipaddresspools
 describe.skipIf(!etcdBinary() || !apiServerBinary())(
   'a file that no longer has loadBalancer, with a real API server',
   () => {
-    let store: EtcdCluster
+    let etcd: EtcdCluster
     let server: ApiServer
 
-    const ctx = (loadBalancer, more = {}) => ({
+    const ctx = (loadBalancer, overrides = {}) => ({
       cluster: { ...pooled, loadBalancer },
       fleet: fakeFleet(pooled.machines),
       api: async () => server.client,
       forgetApi: () => {},
       emit: () => {},
-      ...more,
+      ...overrides,
     })
 
     const install = () => step.run(ctx({ addressPool: ['10.99.0.200-10.99.0.209'] }), '')
 
-    const assign = (namespace, name, ip) =>
+    const assignAddress = (namespace, name, ip) =>
       server.client.raw('PATCH', `/api/v1/namespaces/${namespace}/services/${name}/status`, {
         body: { status: { loadBalancer: { ingress: [{ ip }] } } },
         headers: { 'content-type': 'application/merge-patch+json' },
@@ -37,15 +37,15 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
     const services = { shop: '10.99.0.208', own: '10.99.0.240', foreign: '192.0.2.1' }
 
     beforeAll(async () => {
-      store = await EtcdCluster.start(etcdBinary(), 1)
-      server = await ApiServer.start(apiServerBinary(), store)
+      etcd = await EtcdCluster.start(etcdBinary(), 1)
+      server = await ApiServer.start(apiServerBinary(), etcd)
     }, 180_000)
     afterAll(async () => {
       await server?.stop()
-      await store?.stop()
+      await etcd?.stop()
     })
 
-    it('removes MetalLB only if the loss of addresses is accepted, and keeps the objects of the owner', async () => {
+    it('removes MetalLB only if the loss of addresses is accepted, and keeps the objects of the user', async () => {
       await install()
       await server.client.create({
         apiVersion: 'metallb.io/v1beta1',
@@ -63,15 +63,15 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
           spec,
         })
 
-        await assign('default', name, ip)
+        await assignAddress('default', name, ip)
       }
 
-      const seen = await step.observe(ctx(undefined), '')
-      expect(seen.losses.map(({ application }) => application)).toEqual([
+      const status = await step.observe(ctx(undefined), '')
+      expect(status.losses.map(({ application }) => application)).toEqual([
         'Service default/own',
         'Service default/shop',
       ])
-      expect(seen.differences).toContainEqual({
+      expect(status.differences).toContainEqual({
         of: 'DaemonSet metallb-system/speaker',
         action: 'delete',
         lines: [],
@@ -90,14 +90,14 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       expect(await step.observe(ctx(undefined), '')).toEqual({ state: 'done' })
     }, 120_000)
 
-    it('removes an unused MetalLB without a question, with its namespace and without its kinds', async () => {
+    it('removes an unused MetalLB without confirmation, including its namespace but not its CRDs', async () => {
       await server.client.delete(`${pools}/own`)
       for (const name of Object.keys(services)) {
         await server.client.delete(`/api/v1/namespaces/default/services/${name}`)
       }
       await install()
 
-      expect((await assign('quorate-system', 'web', '10.99.0.200')).status).toBe(200)
+      expect((await assignAddress('quorate-system', 'web', '10.99.0.200')).status).toBe(200)
       expect(await step.observe(ctx(undefined), '')).toMatchObject({ state: 'todo', losses: [] })
 
       await step.run(ctx(undefined), '')

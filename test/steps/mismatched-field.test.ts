@@ -16,8 +16,8 @@ describe('comparing an object with its declaration', () => {
       { list: [{ name: 'c' }, { name: 'b', port: 1 }, { name: 'a' }] },
       { list: [{ name: 'a' }, { name: 'b' }] },
     ],
-  ])('finds no difference with %s', (_, have, want) => {
-    expect(findMismatchedField(have, want)).toBeUndefined()
+  ])('finds no difference with %s', (_, live, desired) => {
+    expect(findMismatchedField(live, desired)).toBeUndefined()
   })
 
   it.each([
@@ -32,7 +32,7 @@ describe('comparing an object with its declaration', () => {
     ],
     ['a list that is gone', {}, { ports: [1] }, 'ports[0]'],
     ['a string for a number', { port: '1' }, { port: 1 }, 'port'],
-  ])('reports the field of %s', (_, have, want, field) => {
-    expect(findMismatchedField(have, want)).toBe(field)
+  ])('reports the field of %s', (_, live, desired, field) => {
+    expect(findMismatchedField(live, desired)).toBe(field)
   })
 })

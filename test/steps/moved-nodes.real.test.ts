@@ -20,7 +20,7 @@ describe.skipIf(!etcdPath || !serverPath)('nodes in a real API server', () => {
     await etcd?.stop()
   })
 
-  const contextOf = (cluster: Cluster, client: object = server.client) => {
+  const createContext = (cluster: Cluster, client: object = server.client) => {
     return {
       cluster,
       api: async () => client,
@@ -29,22 +29,24 @@ describe.skipIf(!etcdPath || !serverPath)('nodes in a real API server', () => {
     } as unknown as StepContext
   }
 
-  const stateOf = async (cluster: Cluster) =>
-    (await declareNodes.observe(contextOf(cluster), '')).state
+  const observeState = async (cluster: Cluster) =>
+    (await declareNodes.observe(createContext(cluster), '')).state
 
-  const declare = (cluster: Cluster) => declareNodes.run(contextOf(cluster), '')
-  const nodeOf = (name: string) => server.client.get(`/api/v1/nodes/${name}`)
+  const declare = (cluster: Cluster) => declareNodes.run(createContext(cluster), '')
+  const getNode = (name: string) => server.client.get(`/api/v1/nodes/${name}`)
 
-  const asOwner = (name: string, body: object) =>
+  const patchAsUser = (name: string, body: object) =>
     server.client.raw('PATCH', `/api/v1/nodes/${name}?fieldManager=terraform`, {
       body,
       headers: { 'content-type': 'application/merge-patch+json' },
     })
 
-  const at = (last: Record<string, number>): Cluster => ({
+  const withAddresses = (lastOctets: Record<string, number>): Cluster => ({
     ...stacked(),
     machines: stacked().machines.map((machine) =>
-      last[machine.name] ? { ...machine, address: `10.99.0.${last[machine.name]}` } : machine,
+      lastOctets[machine.name]
+        ? { ...machine, address: `10.99.0.${lastOctets[machine.name]}` }
+        : machine,
     ),
   })
 
@@ -59,85 +61,95 @@ describe.skipIf(!etcdPath || !serverPath)('nodes in a real API server', () => {
   }
 
   const expectKept = async (podCIDR: string) => {
-    expect(await nodeOf('w-2')).toMatchObject({
+    expect(await getNode('w-2')).toMatchObject({
       ...settings,
       spec: { unschedulable: true, podCIDR, taints: expect.arrayContaining([taint]) },
     })
   }
 
-  it('get the subnets of swapped addresses, and keep the settings of their owner', async () => {
+  it('get the subnets of swapped addresses, and keep the settings of the user', async () => {
     await declare(stacked())
-    await asOwner('w-2', settings)
+    await patchAsUser('w-2', settings)
 
     const status = { allocatable: { cpu: '2', pods: '110' } }
     await server.client.patch('/api/v1/nodes/w-2/status', { status })
 
-    const { uid } = (await nodeOf('cp-1')).metadata
-    const swapped = at({ 'w-1': 32, 'w-2': 31, 'cp-3': 24 })
-    expect(await stateOf(swapped)).toBe('todo')
+    const { uid } = (await getNode('cp-1')).metadata
+    const swapped = withAddresses({ 'w-1': 32, 'w-2': 31, 'cp-3': 24 })
+    expect(await observeState(swapped)).toBe('todo')
 
     await declare(swapped)
     await expectKept('10.244.31.0/24')
-    expect(await nodeOf('w-1')).toMatchObject({ spec: { podCIDR: '10.244.32.0/24' } })
-    expect((await nodeOf('cp-3')).spec.taints.map(({ key }) => key)).toContain(
+    expect(await getNode('w-1')).toMatchObject({ spec: { podCIDR: '10.244.32.0/24' } })
+    expect((await getNode('cp-3')).spec.taints.map(({ key }) => key)).toContain(
       'node-role.kubernetes.io/control-plane',
     )
-    expect((await nodeOf('cp-1')).metadata.uid).toBe(uid)
-    expect((await nodeOf('w-2')).status).toMatchObject(status)
-    expect((await nodeOf('w-2')).metadata.managedFields.map(({ manager }) => manager)).toContain(
+    expect((await getNode('cp-1')).metadata.uid).toBe(uid)
+    expect((await getNode('w-2')).status).toMatchObject(status)
+    expect((await getNode('w-2')).metadata.managedFields.map(({ manager }) => manager)).toContain(
       'terraform',
     )
-    expect(await stateOf(swapped)).toBe('done')
+    expect(await observeState(swapped)).toBe('done')
   })
 
   it.each([
     ['', 40],
     [', and its kubelet registers it', 41],
-  ])('keep them if the command ends after it has deleted a node%s', async (registers, last) => {
-    const moved = at({ 'w-1': 32, 'w-2': last, 'cp-3': 24 })
-    const dying = new Proxy(server.client, {
-      get: (client, name) =>
-        name === 'create'
-          ? () => Promise.reject(new Error('killed'))
-          : (client[name]?.bind?.(client) ?? client[name]),
-    })
+  ])(
+    'keep them if the command is killed after it has deleted a node%s',
+    async (registers, lastOctet) => {
+      const moved = withAddresses({ 'w-1': 32, 'w-2': lastOctet, 'cp-3': 24 })
+      const failingClient = new Proxy(server.client, {
+        get: (client, name) =>
+          name === 'create'
+            ? () => Promise.reject(new Error('killed'))
+            : (client[name]?.bind?.(client) ?? client[name]),
+      })
 
-    await expect(declareNodes.run(contextOf(moved, dying), '')).rejects.toThrow('killed')
-    expect(await server.client.find('/api/v1/nodes/w-2')).toBeUndefined()
+      await expect(declareNodes.run(createContext(moved, failingClient), '')).rejects.toThrow(
+        'killed',
+      )
+      expect(await server.client.find('/api/v1/nodes/w-2')).toBeUndefined()
 
-    if (registers) {
-      await server.client.create({ apiVersion: 'v1', kind: 'Node', metadata: { name: 'w-2' } })
-    }
-    await declare(moved)
-    await expectKept(`10.244.${last}.0/24`)
-    expect(await stateOf(moved)).toBe('done')
-  })
+      if (registers) {
+        await server.client.create({ apiVersion: 'v1', kind: 'Node', metadata: { name: 'w-2' } })
+      }
+      await declare(moved)
+      await expectKept(`10.244.${lastOctet}.0/24`)
+      expect(await observeState(moved)).toBe('done')
+    },
+  )
 
   it('tell flannel their address if they can hold the virtual IP, unless flannel uses another network', async () => {
-    const chosen = 'flannel.alpha.coreos.com/node-public-ip'
+    const annotation = 'flannel.alpha.coreos.com/node-public-ip'
 
     const withPlugin = (text: string) => ({
       ...colocated(),
       network: { ...colocated().network, plugin: { kind: 'manifest', path: 'p', text } },
     })
 
-    const addressOf = async (name: string) => (await nodeOf(name)).metadata.annotations?.[chosen]
-    await declare(withPlugin('flanneld --iface=eth1'))
-    expect(await addressOf('m-2')).toBeUndefined()
+    const getFlannelAddress = async (name: string) =>
+      (await getNode(name)).metadata.annotations?.[annotation]
 
-    const uses = (address: string) =>
-      asOwner('m-1', {
+    await declare(withPlugin('flanneld --iface=eth1'))
+    expect(await getFlannelAddress('m-2')).toBeUndefined()
+
+    const setPublicIp = (address: string) =>
+      patchAsUser('m-1', {
         metadata: { annotations: { 'flannel.alpha.coreos.com/public-ip': address } },
       })
 
-    await uses('192.168.7.1')
-    expect(await stateOf(withPlugin('flanneld'))).toBe('done')
+    await setPublicIp('192.168.7.1')
+    expect(await observeState(withPlugin('flanneld'))).toBe('done')
 
-    await uses(colocated().endpoint.address)
-    expect(await stateOf(withPlugin('flanneld'))).toBe('todo')
+    await setPublicIp(colocated().endpoint.address)
+    expect(await observeState(withPlugin('flanneld'))).toBe('todo')
 
     await declare(withPlugin('flanneld'))
-    expect([await addressOf('m-1'), await addressOf('m-2')]).toEqual(['10.99.0.21', '10.99.0.22'])
-    expect(await stateOf(withPlugin('flanneld'))).toBe('done')
+    expect([await getFlannelAddress('m-1'), await getFlannelAddress('m-2')]).toEqual([
+      '10.99.0.21',
+      '10.99.0.22',
+    ])
+    expect(await observeState(withPlugin('flanneld'))).toBe('done')
   })
 })

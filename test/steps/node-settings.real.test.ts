@@ -34,38 +34,41 @@ describe.skipIf(!etcdPath || !serverPath)('settings of nodes in a real API serve
   const path = '/api/v1/nodes/w-2'
   beforeEach(() => server.client.delete(path))
 
-  const contextOf = (cluster: Cluster, more: object = {}) =>
+  const createContext = (cluster: Cluster, overrides: object = {}) =>
     ({
       cluster,
       api: async () => server.client,
       forgetApi: () => {},
       emit: () => {},
-      ...more,
+      ...overrides,
     }) as unknown as StepContext
 
-  const withWorker = (settings: Partial<MachineSpec>, more: Partial<Cluster> = {}): Cluster => ({
+  const withWorker = (
+    settings: Partial<MachineSpec>,
+    overrides: Partial<Cluster> = {},
+  ): Cluster => ({
     ...stacked(),
-    ...more,
+    ...overrides,
     machines: stacked().machines.map((machine) =>
       machine.name === 'w-2' ? { ...machine, ...settings } : machine,
     ),
   })
 
-  const observe = (cluster: Cluster) => declareNodes.observe(contextOf(cluster), '')
+  const observe = (cluster: Cluster) => declareNodes.observe(createContext(cluster), '')
 
-  const declare = async (cluster: Cluster, more: object = {}) => {
-    await declareNodes.run(contextOf(cluster, more), '')
+  const declare = async (cluster: Cluster, overrides: object = {}) => {
+    await declareNodes.run(createContext(cluster, overrides), '')
     expect(await observe(cluster)).toMatchObject({ state: 'done' })
   }
 
-  const node = () => server.client.get(path)
+  const getNode = () => server.client.get(path)
 
-  const taints = async () =>
-    ((await node()).spec.taints ?? []).flatMap(({ key, value }) =>
+  const listTaints = async () =>
+    ((await getNode()).spec.taints ?? []).flatMap(({ key, value }) =>
       key.endsWith('/not-ready') ? [] : [`${key}=${value ?? ''}`],
     )
 
-  const asPerson = async (body: object) => {
+  const patchAsUser = async (body: object) => {
     const headers = { 'content-type': 'application/merge-patch+json' }
     expect(
       (await server.client.raw('PATCH', `${path}?fieldManager=kubectl`, { body, headers })).status,
@@ -73,14 +76,16 @@ describe.skipIf(!etcdPath || !serverPath)('settings of nodes in a real API serve
   }
 
   const addTaint = async (key: string) =>
-    asPerson({ spec: { taints: [...(await node()).spec.taints, { key, effect: 'NoSchedule' }] } })
+    patchAsUser({
+      spec: { taints: [...(await getNode()).spec.taints, { key, effect: 'NoSchedule' }] },
+    })
 
   const db = { labels: { tier: 'db' }, taints: ['dedicated=db:NoSchedule'] }
 
-  it('adds, changes and removes those of the file, and keeps those of others', async () => {
+  it('adds, changes and removes the labels and taints of the cluster file, and keeps those of others', async () => {
     await declare(withWorker(db))
     await addTaint('own')
-    await asPerson({ metadata: { labels: { disk: 'ssd' } } })
+    await patchAsUser({ metadata: { labels: { disk: 'ssd' } } })
 
     const changed = withWorker({
       labels: { tier: 'web' },
@@ -96,14 +101,14 @@ describe.skipIf(!etcdPath || !serverPath)('settings of nodes in a real API serve
     )
 
     await declare(changed)
-    expect(await taints()).toEqual(['own=', 'dedicated=web'])
+    expect(await listTaints()).toEqual(['own=', 'dedicated=web'])
 
     await declare(stacked())
     await declare(withWorker({ zone: 'other' }))
-    expect(await taints()).toEqual(['own='])
-    expect((await node()).spec.taints).toHaveLength(2)
-    expect((await node()).metadata.labels).toMatchObject({ disk: 'ssd' })
-    expect((await node()).metadata.labels).not.toHaveProperty('tier')
+    expect(await listTaints()).toEqual(['own='])
+    expect((await getNode()).spec.taints).toHaveLength(2)
+    expect((await getNode()).metadata.labels).toMatchObject({ disk: 'ssd' })
+    expect((await getNode()).metadata.labels).not.toHaveProperty('tier')
   })
 
   it('keeps a taint that is added between reading and declaring the node', async () => {
@@ -118,12 +123,12 @@ describe.skipIf(!etcdPath || !serverPath)('settings of nodes in a real API serve
 
     const client = {
       apply,
-      find: (at) => server.client.find(at),
-      list: (at, options) => server.client.list(at, options),
+      find: (apiPath) => server.client.find(apiPath),
+      list: (apiPath, options) => server.client.list(apiPath, options),
     }
 
     await declare(withWorker(db), { api: async () => client })
-    expect(await taints()).toEqual(['late=', 'dedicated=db'])
+    expect(await listTaints()).toEqual(['late=', 'dedicated=db'])
   })
 
   it('gives a new host its settings before its kubelet starts, and can still remove them', async () => {
@@ -131,50 +136,50 @@ describe.skipIf(!etcdPath || !serverPath)('settings of nodes in a real API serve
     await declare(cluster)
     await addTaint('own')
 
-    const next = buildSuccessorNode(cluster, cluster.machines.at(-1), await node())
+    const successor = buildSuccessorNode(cluster, cluster.machines.at(-1), await getNode())
     await server.client.delete(path)
-    await server.client.create(next)
+    await server.client.create(successor)
 
-    const atStart: string[] = []
+    const taintsAtStart: string[] = []
     const start = withDeclaredNode({
       observe: declareNodes.observe,
-      run: async () => void atStart.push(...(await taints())),
+      run: async () => void taintsAtStart.push(...(await listTaints())),
     })
 
     await start.run(
-      contextOf(cluster, { facts: async () => ({ units: {} }), inService: async () => true }),
+      createContext(cluster, { facts: async () => ({ units: {} }), inService: async () => true }),
       'w-2',
     )
 
-    expect(atStart).toEqual(['own=', 'dedicated=db'])
+    expect(taintsAtStart).toEqual(['own=', 'dedicated=db'])
 
     await declare(stacked())
-    expect(await taints()).toEqual(['own='])
-    expect((await node()).metadata.labels).not.toHaveProperty('tier')
+    expect(await listTaints()).toEqual(['own='])
+    expect((await getNode()).metadata.labels).not.toHaveProperty('tier')
   })
 
   it('leaves a new node to the cloud controller, once', async () => {
     const cloud = withWorker({}, { cloudProvider: 'external' })
     await declare(cloud)
-    expect(await taints()).toEqual(['node.cloudprovider.kubernetes.io/uninitialized=true'])
+    expect(await listTaints()).toEqual(['node.cloudprovider.kubernetes.io/uninitialized=true'])
 
     await declare(stacked())
-    expect(await taints()).toEqual([])
+    expect(await listTaints()).toEqual([])
 
     await server.client.delete(path)
     await declare(cloud)
-    await asPerson({ spec: { taints: null, providerID: 'test://w-2' } })
+    await patchAsUser({ spec: { taints: null, providerID: 'test://w-2' } })
     expect(await observe(cloud)).toMatchObject({ state: 'done' })
 
     await declare(withWorker(db, { cloudProvider: 'external' }))
-    expect(await taints()).toEqual(['dedicated=db'])
+    expect(await listTaints()).toEqual(['dedicated=db'])
   })
 
-  it('names the applications that a taint or a lower maxPods would end', async () => {
+  it('names the applications that a taint or a lower maxPods would evict', async () => {
     await declare(stacked())
     await server.client.patch(`${path}/status`, { status: { capacity: { pods: '110' } } })
 
-    const pod = (name: string, tolerations: object[]) =>
+    const createPod = (name: string, tolerations: object[]) =>
       server.client.create({
         apiVersion: 'v1',
         kind: 'Pod',
@@ -184,24 +189,24 @@ describe.skipIf(!etcdPath || !serverPath)('settings of nodes in a real API serve
 
     const toleration = { key: 'dedicated', operator: 'Exists', effect: 'NoExecute' }
     await Promise.all([
-      pod('web', []),
-      pod('db', [toleration]),
-      pod('cache', [{ ...toleration, tolerationSeconds: 60 }]),
+      createPod('web', []),
+      createPod('db', [toleration]),
+      createPod('cache', [{ ...toleration, tolerationSeconds: 60 }]),
     ])
 
-    const lost = async (settings) =>
+    const listLosses = async (settings) =>
       ((await observe(withWorker(settings))).losses ?? []).map(({ application }) => application)
 
     const evicting = { taints: ['dedicated=db:NoExecute'] }
-    expect(await lost(db)).toEqual([])
-    expect(await lost({ kubelet: { config: { maxPods: 3 } } })).toEqual([])
-    expect(await lost({ kubelet: { config: { maxPods: 2 } } })).toHaveLength(3)
-    expect(await lost(evicting)).toEqual(['Pod default/cache', 'Pod default/web'])
+    expect(await listLosses(db)).toEqual([])
+    expect(await listLosses({ kubelet: { config: { maxPods: 3 } } })).toEqual([])
+    expect(await listLosses({ kubelet: { config: { maxPods: 2 } } })).toHaveLength(3)
+    expect(await listLosses(evicting)).toEqual(['Pod default/cache', 'Pod default/web'])
     await expect(declare(withWorker(evicting))).rejects.toThrow('Q4511')
-    expect(await taints()).toEqual([])
+    expect(await listTaints()).toEqual([])
 
     await declare(withWorker(evicting), { acceptLoss: true })
-    expect(await lost(evicting)).toEqual([])
+    expect(await listLosses(evicting)).toEqual([])
   })
 
   it('names the DaemonSets that no longer select a node with other labels', async () => {
@@ -246,34 +251,34 @@ describe.skipIf(!etcdPath || !serverPath)('settings of nodes in a real API serve
       })
     }
 
-    const lost = async (labels) =>
+    const listLosses = async (labels) =>
       ((await observe(withWorker({ labels }))).losses ?? []).map(
         ({ application }) => application.split('/')[1],
       )
 
-    expect(await lost({})).toEqual(['affinity', 'selector'])
-    expect(await lost({ tier: 'cache' })).toEqual(['selector'])
-    expect(await lost({ tier: 'db', edge: 'yes' })).toEqual(['exclusion'])
-    expect(await lost({ tier: 'db', disk: 'ssd' })).toEqual([])
+    expect(await listLosses({})).toEqual(['affinity', 'selector'])
+    expect(await listLosses({ tier: 'cache' })).toEqual(['selector'])
+    expect(await listLosses({ tier: 'db', edge: 'yes' })).toEqual(['exclusion'])
+    expect(await listLosses({ tier: 'db', disk: 'ssd' })).toEqual([])
   })
 
   it('removes CoreDNS only with --accept-loss, and leaves a replacement alone', async () => {
     const step = withComponentRemoval(declareObjects)
-    const on = { ...stacked(), loadBalancer: undefined }
-    const off = { ...on, dns: { replicas: 2, enabled: false } }
+    const enabled = { ...stacked(), loadBalancer: undefined }
+    const disabled = { ...enabled, dns: { replicas: 2, enabled: false } }
     const [deployment, service] = [
       '/apis/apps/v1/namespaces/kube-system/deployments/coredns',
       '/api/v1/namespaces/kube-system/services/kube-dns',
     ]
 
-    await step.run(contextOf(on), '')
-    expect((await step.observe(contextOf(off), '')).losses).toMatchObject([
+    await step.run(createContext(enabled), '')
+    expect((await step.observe(createContext(disabled), '')).losses).toMatchObject([
       { application: 'Deployment kube-system/coredns' },
     ])
-    await expect(step.run(contextOf(off), '')).rejects.toThrow('Q4512')
+    await expect(step.run(createContext(disabled), '')).rejects.toThrow('Q4512')
     expect(await server.client.find(deployment)).toBeDefined()
 
-    await step.run(contextOf(off, { acceptLoss: true }), '')
+    await step.run(createContext(disabled, { acceptLoss: true }), '')
     expect([await server.client.find(deployment), await server.client.find(service)]).toEqual([
       undefined,
       undefined,
@@ -286,26 +291,29 @@ describe.skipIf(!etcdPath || !serverPath)('settings of nodes in a real API serve
       spec: { ports: [{ port: 53 }] },
     })
 
-    expect(await step.observe(contextOf(off), '')).toEqual({ state: 'done' })
+    expect(await step.observe(createContext(disabled), '')).toEqual({ state: 'done' })
   })
 
   it.runIf(mayMount())(
     'removes kube-proxy, then its rules, and continues after an interruption',
     async () => {
       const step = withComponentRemoval(declareObjects)
-      const on = { ...stacked(), loadBalancer: undefined }
-      const off = { ...on, kubeProxy: { enabled: false } }
+      const enabled = { ...stacked(), loadBalancer: undefined }
+      const disabled = { ...enabled, kubeProxy: { enabled: false } }
       await server.client.delete('/api/v1/namespaces/kube-system/services/kube-dns')
-      await step.run(contextOf(on), '')
+      await step.run(createContext(enabled), '')
 
-      const killed = { machine: () => expect.fail('killed') }
+      const failingFleet = { machine: () => expect.fail('killed') }
       await expect(
-        step.run(contextOf(off, { acceptLoss: true, fleet: killed }), ''),
+        step.run(createContext(disabled, { acceptLoss: true, fleet: failingFleet }), ''),
       ).rejects.toThrow('killed')
       expect(
         await server.client.find('/apis/apps/v1/namespaces/kube-system/daemonsets/kube-proxy'),
       ).toBeUndefined()
-      expect(await step.observe(contextOf(off), '')).toMatchObject({ state: 'todo', losses: [] })
+      expect(await step.observe(createContext(disabled), '')).toMatchObject({
+        state: 'todo',
+        losses: [],
+      })
 
       const tables = new Set<string>()
 
@@ -316,9 +324,9 @@ describe.skipIf(!etcdPath || !serverPath)('settings of nodes in a real API serve
         return result
       }
 
-      await step.run(contextOf(off, { fleet: { machine: () => ({ sh }) } }), '')
+      await step.run(createContext(disabled, { fleet: { machine: () => ({ sh }) } }), '')
       expect([...tables]).toEqual(['table ip other\n'])
-      expect(await step.observe(contextOf(off), '')).toEqual({ state: 'done' })
+      expect(await step.observe(createContext(disabled), '')).toEqual({ state: 'done' })
     },
   )
 })

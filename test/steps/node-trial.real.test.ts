@@ -48,7 +48,7 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
      * A StatefulSet with a ready pod on the node of its name, and one on another node. Its status
      * never follows them.
      */
-    const serving = async (name, status = {}) => {
+    const createApplication = async (name, status = {}) => {
       const { client } = server
       const type = { apiVersion: 'apps/v1', kind: 'StatefulSet' }
       const [labels, containers] = [{ name }, [{ name, image: 'none' }]]
@@ -93,7 +93,7 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
       return { path, startOn, here: await startOn(name), elsewhere: await startOn('other') }
     }
 
-    const excuses = {
+    const resolutions = {
       replaced: ({ startOn }) => startOn('other'),
       scaled: ({ path }) => server.client.patch(path, { spec: { replicas: 1 } }),
       changed: ({ path }) =>
@@ -103,9 +103,9 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
       deleted: ({ path }) => server.client.delete(path),
     }
 
-    it.each(Object.entries(excuses))('is harmed until it is %s', async (name, excuse) => {
+    it.each(Object.entries(resolutions))('is degraded until it is %s', async (name, resolve) => {
       const { client } = server
-      const application = await serving(name)
+      const application = await createApplication(name)
       const before = await listNodeApplications(client, name)
 
       await client.delete(application.elsewhere, { graceMs: 0 })
@@ -117,12 +117,12 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
         `StatefulSet default/${name} has 1 of 2 pods ready`,
       ])
 
-      await excuse(application)
+      await resolve(application)
       expect(await describeDegradedApplications(client, name, before)).toEqual([])
     })
 
     it('does not count if it was rolling out', async () => {
-      await serving('rolling', { updatedReplicas: 1 })
+      await createApplication('rolling', { updatedReplicas: 1 })
       expect(await listNodeApplications(server.client, 'rolling')).toEqual([])
     })
   })
@@ -148,7 +148,7 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
      * A machine that would not survive a reboot with the configuration `bad`, and whose haproxy
      * would not in any case.
      */
-    const machineWith = async (content) => {
+    const setUpMachine = async (content) => {
       const fleet = fakeFleet(demo.machines, (script, { files, scripts }) => {
         if (script.startsWith('rm -f ')) files.delete(script.slice('rm -f '.length))
         const missing =
@@ -172,7 +172,7 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
 
       const configuration = () => machine.read(kubeletConfigPath)
 
-      const writing = (desired, afterwards = () => {}) => ({
+      const buildWriteStep = (desired, afterwards = () => {}) => ({
         observe: async () =>
           (await configuration()) === desired
             ? { state: 'done' }
@@ -184,8 +184,8 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
         run: () => machine.write([{ path: kubeletConfigPath, content: desired }]).then(afterwards),
       })
 
-      const interrupted = (desired) => {
-        const work = writing(desired, () => Promise.reject(new Error('connection lost')))
+      const runInterrupted = (desired) => {
+        const work = buildWriteStep(desired, () => Promise.reject(new Error('connection lost')))
         return expect(withConfigSmokeTest(work, path).run(ctx, 'w-1')).rejects.toThrow(
           'connection lost',
         )
@@ -194,25 +194,30 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
       return {
         notes,
         configuration,
-        interrupted,
-        observe: (desired) => withConfigSmokeTest(writing(desired), path).observe(ctx, 'w-1'),
-        run: (desired, wrap = withConfigSmokeTest) => wrap(writing(desired), path).run(ctx, 'w-1'),
+        runInterrupted,
+        observe: (desired) =>
+          withConfigSmokeTest(buildWriteStep(desired), path).observe(ctx, 'w-1'),
+        run: (desired, wrap = withConfigSmokeTest) =>
+          wrap(buildWriteStep(desired), path).run(ctx, 'w-1'),
       }
     }
 
     it.each(['good', 'bad'])(
       'stays if the node is no worse than with a %s one, and names what is not tested',
       async (previous) => {
-        const { run, observe, notes } = await machineWith(previous)
+        const { run, observe, notes } = await setUpMachine(previous)
+
         await run('better')
+
         expect(await observe('better')).toEqual({ state: 'done' })
         expect(notes).toEqual([expect.stringMatching(/new pods is not tested.*exceeded quota/)])
       },
     )
 
     it('is evaluated and rolled back by the run after an interrupted one', async () => {
-      const { run, observe, interrupted, configuration } = await machineWith('good')
-      await interrupted('bad')
+      const { run, observe, runInterrupted, configuration } = await setUpMachine('good')
+      await runInterrupted('bad')
+
       expect(await observe('bad')).toMatchObject({ state: 'todo', interrupts: ['kubelet'] })
       expect(await failureOf(run('bad'))).toMatchObject({
         code: problemCodes['configuration-taken-back'],
@@ -221,17 +226,20 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
       expect([await configuration(), await observe('good')]).toEqual(['good', { state: 'done' }])
     })
 
-    it('goes back to the last one that was evaluated, after several that were not', async () => {
-      const { run, interrupted, configuration } = await machineWith('good')
-      await interrupted('unknown')
+    it('rolls back to the last one that was evaluated, after several that were not', async () => {
+      const { run, runInterrupted, configuration } = await setUpMachine('good')
+      await runInterrupted('unknown')
+
       await failureOf(run('bad'))
+
       expect(await configuration()).toBe('good')
     })
 
-    it('never goes back to one from before an upgrade', async () => {
-      const { run, interrupted, configuration } = await machineWith('good')
-      await interrupted('unknown')
+    it('never rolls back to one from before an upgrade', async () => {
+      const { run, runInterrupted, configuration } = await setUpMachine('good')
+      await runInterrupted('unknown')
       await run('upgraded', withoutSmokeTest)
+
       await failureOf(run('bad'))
 
       expect(await configuration()).toBe('upgraded')

@@ -6,25 +6,25 @@ import type { StepContext } from '../../src/steps/context.js'
 import { declareNodes } from '../../src/steps/nodes.js'
 import { stacked } from '../render/clusters.js'
 
-const own = { key: 'node-role.kubernetes.io/control-plane', effect: 'NoSchedule' }
-const users = { key: 'maintenance', effect: 'NoExecute' }
+const controlPlaneTaint = { key: 'node-role.kubernetes.io/control-plane', effect: 'NoSchedule' }
+const userTaint = { key: 'maintenance', effect: 'NoExecute' }
 
 /**
- * An API server that declares objects like server-side apply: a list of taints is replaced as a
+ * An API server that stores objects like server-side apply: a list of taints is replaced as a
  * whole, and labels that are declared no longer disappear.
  */
-const server = () => {
+const fakeApiServer = () => {
   const nodes = new Map<string, Node>()
 
   const apply = async (object: KubernetesObject): Promise<void> => {
     const { name, labels = {} } = object.metadata
-    const have = nodes.get(name)
-    const [entry] = (have?.metadata.managedFields ?? []) as {
+    const existingNode = nodes.get(name)
+    const [entry] = (existingNode?.metadata.managedFields ?? []) as {
       fieldsV1: { 'f:metadata': { 'f:labels': object } }
     }[]
-    const before = Object.keys(entry?.fieldsV1['f:metadata']['f:labels'] ?? {})
-    const kept = Object.entries(have?.metadata.labels ?? {}).filter(
-      ([key]) => !before.includes(`f:${key}`),
+    const ownedFields = Object.keys(entry?.fieldsV1['f:metadata']['f:labels'] ?? {})
+    const foreignLabels = Object.entries(existingNode?.metadata.labels ?? {}).filter(
+      ([key]) => !ownedFields.includes(`f:${key}`),
     )
 
     const fields = Object.fromEntries(Object.keys(labels).map((key) => [`f:${key}`, {}]))
@@ -37,13 +37,17 @@ const server = () => {
     ]
 
     const metadata = {
-      ...have?.metadata,
+      ...existingNode?.metadata,
       name,
-      labels: { ...Object.fromEntries(kept), ...labels },
+      labels: { ...Object.fromEntries(foreignLabels), ...labels },
       managedFields,
     }
 
-    nodes.set(name, { ...object, metadata, spec: { ...have?.spec, ...(object.spec as object) } })
+    nodes.set(name, {
+      ...object,
+      metadata,
+      spec: { ...existingNode?.spec, ...(object.spec as object) },
+    })
   }
 
   const client = {
@@ -69,7 +73,7 @@ const server = () => {
     }
   }
 
-  return { step, nodeOf: (name: string) => nodes.get(name) as Node }
+  return { step, getNode: (name: string) => nodes.get(name) as Node }
 }
 
 const withRoles = (name: string, roles: Role[]): Cluster => {
@@ -83,13 +87,13 @@ const withRoles = (name: string, roles: Role[]): Cluster => {
 }
 
 it('keeps the labels and taints of users', async () => {
-  const { step, nodeOf } = server()
+  const { step, getNode } = fakeApiServer()
   const [first, ...others] = stacked().machines
   await step({ ...stacked(), machines: others }).run()
 
-  const node = nodeOf('cp-1')
+  const node = getNode('cp-1')
   node.metadata.labels = { ...node.metadata.labels, disk: 'ssd' }
-  node.spec?.taints?.push(users)
+  node.spec?.taints?.push(userTaint)
   expect(await step({ ...stacked(), machines: others }).state()).toBe('done')
 
   await step({
@@ -97,70 +101,72 @@ it('keeps the labels and taints of users', async () => {
     machines: [...others, { ...(first as (typeof others)[0]), name: 'w-9', roles: ['worker'] }],
   }).run()
 
-  expect(nodeOf('cp-1')).toMatchObject({
+  expect(getNode('cp-1')).toMatchObject({
     metadata: { labels: { disk: 'ssd' } },
-    spec: { taints: [own, users] },
+    spec: { taints: [controlPlaneTaint, userTaint] },
   })
 })
 
 it('admits pods to a control plane that becomes a worker, too', async () => {
-  const { step, nodeOf } = server()
+  const { step, getNode } = fakeApiServer()
   await step(stacked()).run()
-  expect(nodeOf('cp-1').spec?.taints).toEqual([own])
+  expect(getNode('cp-1').spec?.taints).toEqual([controlPlaneTaint])
 
   const next = step(withRoles('cp-1', ['control-plane', 'etcd', 'worker']))
   expect(await next.state()).toBe('todo')
 
   await next.run()
-  expect(nodeOf('cp-1').spec?.taints).toEqual([])
-  expect(nodeOf('cp-1').metadata.labels).not.toHaveProperty(
+  expect(getNode('cp-1').spec?.taints).toEqual([])
+  expect(getNode('cp-1').metadata.labels).not.toHaveProperty(
     'node.kubernetes.io/exclude-from-external-load-balancers',
   )
   expect(await next.state()).toBe('done')
 })
 
 it('removes the zone of a machine that has none any more, but not one that a user has set', async () => {
-  const { step, nodeOf } = server()
+  const { step, getNode } = fakeApiServer()
   const label = 'topology.kubernetes.io/zone'
 
   const inZone = (zone?: string): Cluster => ({
     ...stacked(),
-    machines: stacked().machines.map(({ zone: _, ...one }) => (zone ? { ...one, zone } : one)),
+    machines: stacked().machines.map(({ zone: _, ...machine }) =>
+      zone ? { ...machine, zone } : machine,
+    ),
   })
 
   await step(inZone('a')).run()
-  const without = step(inZone())
-  expect(await without.state()).toBe('todo')
+  const withoutZone = step(inZone())
+  expect(await withoutZone.state()).toBe('todo')
 
-  await without.run()
-  expect(nodeOf('w-1').metadata.labels).not.toHaveProperty(label)
+  await withoutZone.run()
+  expect(getNode('w-1').metadata.labels).not.toHaveProperty(label)
 
-  Object.assign(nodeOf('w-1').metadata.labels ?? {}, { [label]: 'b' })
-  expect(await without.state()).toBe('done')
+  Object.assign(getNode('w-1').metadata.labels ?? {}, { [label]: 'b' })
+  expect(await withoutZone.state()).toBe('done')
 })
 
-it('opens a node that an interrupted reboot left closed, but not one that a user has cordoned', async () => {
-  const { step, nodeOf } = server()
+it('uncordons a node that an interrupted reboot left cordoned, but not one that a user has cordoned', async () => {
+  const { step, getNode } = fakeApiServer()
   const { state, run } = step(stacked())
   await run()
 
-  const close = (name: string, reason: string): void => {
-    const { metadata, spec } = nodeOf(name)
+  const cordon = (name: string, reason: string): void => {
+    const { metadata, spec } = getNode(name)
     Object.assign(metadata, { annotations: { 'quorate.dev/cordoned-for': reason } })
     Object.assign(spec ?? {}, { unschedulable: true })
   }
 
-  close('w-2', 'drain')
+  cordon('w-2', 'drain')
   expect(await state()).toBe('done')
 
-  close('w-1', 'reboot')
-  Object.assign(nodeOf('w-1').spec ?? {}, {
+  cordon('w-1', 'reboot')
+  Object.assign(getNode('w-1').spec ?? {}, {
     taints: [{ key: 'quorate.dev/away', effect: 'NoExecute' }],
   })
 
   expect(await state()).toBe('todo')
 
   await run()
-  expect(nodeOf('w-1').spec).toMatchObject({ unschedulable: null, taints: [] })
-  expect(nodeOf('w-2').spec).toMatchObject({ unschedulable: true })
+  expect(getNode('w-1').spec).toMatchObject({ unschedulable: null, taints: [] })
+  expect(getNode('w-2').spec).toMatchObject({ unschedulable: true })
 })

@@ -23,14 +23,14 @@ import { colocated, externalEtcd, fast, stacked } from '../render/clusters.js'
  */
 
 let dir: string
-const units = (): string => join(dir, 'etc/systemd/system')
+const unitDir = (): string => join(dir, 'etc/systemd/system')
 
-const set = (state: 'enabled' | 'active', ...names: string[]): void => {
+const setUnitState = (state: 'enabled' | 'active', ...names: string[]): void => {
   for (const name of names) writeFileSync(join(dir, state, name), '')
 }
 
 beforeEach(() => {
-  dir = mkdtempSync(join(tmpdir(), 'quorate-former-'))
+  dir = mkdtempSync(join(tmpdir(), 'quorate-obsolete-'))
   for (const directory of ['etc/systemd/system', 'enabled', 'active', 'bin']) {
     mkdirSync(join(dir, directory), { recursive: true })
   }
@@ -57,7 +57,7 @@ afterEach(() => rmSync(dir, { recursive: true, force: true }))
 
 const upgrade = (): void => {
   const script = removeObsoleteFilesScript
-    .replaceAll('/etc/systemd/system', units())
+    .replaceAll('/etc/systemd/system', unitDir())
     .replaceAll('/usr/local/libexec', join(dir, 'libexec'))
   execFileSync('sh', ['-c', script], {
     env: { PATH: `${join(dir, 'bin')}:${process.env.PATH}` },
@@ -65,24 +65,24 @@ const upgrade = (): void => {
   })
 }
 
-it('an upgrade replaces previous units with their successors in the same state, and removes their files', () => {
+it('an upgrade replaces obsolete units with their successors in the same state, and removes their files', () => {
   for (const name of [
     'quorate-api-door.service',
     'quorate-etcd-door.service',
     'quorate-api-gate.service',
     'quorate-etcd-gate.service',
   ]) {
-    writeFileSync(join(units(), name), '')
+    writeFileSync(join(unitDir(), name), '')
   }
 
-  set('enabled', 'quorate-api-door.service', 'quorate-etcd-door.service')
-  set('active', 'quorate-api-door.service')
+  setUnitState('enabled', 'quorate-api-door.service', 'quorate-etcd-door.service')
+  setUnitState('active', 'quorate-api-door.service')
   mkdirSync(join(dir, 'libexec/quorate'), { recursive: true })
   writeFileSync(join(dir, 'libexec/quorate/api-door'), '')
 
   for (const _ of ['upgrade', 'upgrade again']) {
     upgrade()
-    expect(readdirSync(units()).sort()).toEqual([
+    expect(readdirSync(unitDir()).sort()).toEqual([
       'quorate-api-gate.service',
       'quorate-etcd-gate.service',
     ])
@@ -99,14 +99,16 @@ it('an upgrade replaces previous units with their successors in the same state, 
   )
 })
 
-it('a previous unit is stopped even if its successor is not needed', () => {
-  writeFileSync(join(units(), 'quorate-api-door.service'), '')
-  set('active', 'quorate-api-door.service')
+it('an obsolete unit is stopped even if its successor is not needed', () => {
+  writeFileSync(join(unitDir(), 'quorate-api-door.service'), '')
+  setUnitState('active', 'quorate-api-door.service')
+
   upgrade()
-  expect([readdirSync(units()), readdirSync(join(dir, 'active'))]).toEqual([[], []])
+
+  expect([readdirSync(unitDir()), readdirSync(join(dir, 'active'))]).toEqual([[], []])
 })
 
-it('every machine is checked for previous files, and none of them is still in use', () => {
+it('every machine is checked for obsolete files, and none of them is still in use', () => {
   expect(buildStepFactsQuery([]).exists).toEqual(expect.arrayContaining(obsoleteFiles))
 
   for (const cluster of [stacked(), colocated(), externalEtcd()]) {

@@ -16,14 +16,14 @@ const dir = mkdtempSync(join(tmpdir(), 'quorate-pulls-'))
 afterAll(() => rmSync(dir, { recursive: true }))
 afterEach(() => vi.unstubAllEnvs())
 
-const first = {
+const firstMachine = {
   name: 'm',
   address: '10.99.0.21',
   roles: ['control-plane', 'etcd', 'worker', 'balancer'],
 }
 
-const load = (more) => {
-  const spec = { endpoint: { address: '10.99.0.10' }, machines: [first], ...more }
+const load = (overrides) => {
+  const spec = { endpoint: { address: '10.99.0.10' }, machines: [firstMachine], ...overrides }
   return loadCluster(
     stringify({
       apiVersion: 'quorate.dev/v1alpha1',
@@ -40,9 +40,9 @@ const registries = { 'r.test': login }
 const proxy = { url: 'http://wall.test:3128', ...login }
 const hostsFile = '/etc/quorate/registries/r.test/hosts.toml'
 
-const running = () => {
+const fakeHost = () => {
   const host = { restarts: 0, warnings: [], conflicts: '' }
-  const machine = new FakeMachine('m', first.address, (script) => {
+  const machine = new FakeMachine('m', firstMachine.address, (script) => {
     if (script.includes(clearPendingUnitsScript)) {
       for (const path of clearPendingUnitsScript.split(' ')) machine.files.delete(path)
     }
@@ -75,14 +75,14 @@ const running = () => {
 
   return Object.assign(host, {
     machine,
-    observe: (spec, more) => configureMachine.observe({ ...ctx(spec), ...more }, 'm'),
+    observe: (spec, overrides) => configureMachine.observe({ ...ctx(spec), ...overrides }, 'm'),
     run: (spec) => configureMachine.run(ctx(spec), 'm'),
   })
 }
 
-describe('a password for pulls', () => {
-  it('is in one file for root, and in no plan or record, also when it changes or goes', async () => {
-    const host = running()
+describe('an image pull password', () => {
+  it('is in one file for root, and in no plan or record, also when it changes or is removed', async () => {
+    const host = fakeHost()
     vi.stubEnv('PULL_PASSWORD', 'sesame')
     await host.run({ registries, proxy })
 
@@ -101,26 +101,26 @@ describe('a password for pulls', () => {
       { registries: { 'r.test': {} }, proxy: { url: proxy.url } },
       { registries, proxy: { ...proxy, noProxy: ['a'] } },
     ]) {
-      const seen = await host.observe(spec)
-      expect([seen.state, seen.edits, seen.interrupts]).toEqual([
+      const status = await host.observe(spec)
+      expect([status.state, status.edits, status.interrupts]).toEqual([
         'todo',
         undefined,
         expect.arrayContaining(['kubelet']),
       ])
-      expect(JSON.stringify(seen)).not.toMatch(secret)
+      expect(JSON.stringify(status)).not.toMatch(secret)
     }
   })
 
   it('changes without a restart for a registry, and in a rollout for the proxy', async () => {
-    const host = running()
+    const host = fakeHost()
     vi.stubEnv('PULL_PASSWORD', 'sesame')
     await host.run({ registries })
 
-    const before = host.restarts
+    const restartsBefore = host.restarts
     vi.stubEnv('PULL_PASSWORD', 'another')
     await host.run({ registries: { ...registries, 'other.test': {} } })
     expect([host.restarts, String(host.machine.files.get(hostsFile).content)]).toEqual([
-      before,
+      restartsBefore,
       expect.stringContaining(btoa('robot:another')),
     ])
 
@@ -130,7 +130,7 @@ describe('a password for pulls', () => {
   })
 
   it('is needed only if a machine lacks it or its settings change', async () => {
-    const host = running()
+    const host = fakeHost()
     const blocked = { state: 'blocked', problem: { data: { source: '$PULL_PASSWORD' } } }
     expect(await host.observe({ registries })).toMatchObject(blocked)
 
@@ -150,16 +150,20 @@ describe('a password for pulls', () => {
     expect(load({ proxy: { ...proxy, password: { file: 'absent' } } }).cluster).toBeDefined()
   })
 
-  it('gets the header Authorization on a machine with the earlier spelling, and blocks nobody who lacks it', async () => {
-    const host = running()
+  it('gets the Authorization header on a machine with the earlier spelling, and blocks nobody who lacks it', async () => {
+    const host = fakeHost()
     vi.stubEnv('PULL_PASSWORD', 'sesame')
     await host.run({ registries })
-    const earlier = (login: string) =>
+
+    const renderOldHostsFile = (login: string) =>
       `# Written by quorate; changes here are overwritten.\nserver = 'https://r.test'\ncapabilities = ['pull', 'resolve']\n[header]\nauthorization = "Basic ${login}"\n`
 
     await host.machine.write([
-      { path: '/etc/quorate/registries/r.test/template', content: earlier('robot:PASSWORD') },
-      { path: hostsFile, content: earlier(btoa('robot:sesame')), mode: 0o600 },
+      {
+        path: '/etc/quorate/registries/r.test/template',
+        content: renderOldHostsFile('robot:PASSWORD'),
+      },
+      { path: hostsFile, content: renderOldHostsFile(btoa('robot:sesame')), mode: 0o600 },
     ])
     vi.unstubAllEnvs()
 
@@ -169,17 +173,17 @@ describe('a password for pulls', () => {
     ])
 
     vi.stubEnv('PULL_PASSWORD', 'sesame')
-    const [seen, restarts] = [await host.observe({ registries }), host.restarts]
-    expect([seen.state, seen.edits]).toEqual(['todo', undefined])
+    const [status, restarts] = [await host.observe({ registries }), host.restarts]
+    expect([status.state, status.edits]).toEqual(['todo', undefined])
 
     await host.run({ registries })
     expect([String(host.machine.files.get(hostsFile).content), host.restarts]).toEqual([
-      earlier(btoa('robot:sesame')).replace('authorization', 'Authorization'),
+      renderOldHostsFile(btoa('robot:sesame')).replace('authorization', 'Authorization'),
       restarts,
     ])
   })
 
-  it('is asked for before a node is added or replaced', () => {
+  it('is required before a node is added or replaced', () => {
     const { cluster } = load({ registries })
     const refusals = (running, replaced) =>
       validatePullPasswords(cluster, running, replaced, false).map(({ data }) => data.source)
@@ -192,17 +196,17 @@ describe('a password for pulls', () => {
   })
 
   it('is not needed in a lab that cannot reach its server', () => {
-    const lab = (spec) => containerdFiles(load(spec).cluster, { lab: true })
-    expect(lab({ registries, proxy })).toEqual(lab({}))
+    const renderLabFiles = (spec) => containerdFiles(load(spec).cluster, { lab: true })
+    expect(renderLabFiles({ registries, proxy })).toEqual(renderLabFiles({}))
   })
 })
 
 it('removes the files of settings that are gone', async () => {
-  const host = running()
+  const host = fakeHost()
   await host.run({ registries: { 'r.test': {}, 'other.test': {} }, proxy: { url: proxy.url } })
 
-  const rest = { registries: { 'other.test': {} }, proxy: { url: proxy.url } }
-  expect(await host.observe(rest)).toMatchObject({
+  const remainingSpec = { registries: { 'other.test': {} }, proxy: { url: proxy.url } }
+  expect(await host.observe(remainingSpec)).toMatchObject({
     state: 'todo',
     differences: expect.arrayContaining([{ of: hostsFile, action: 'delete', lines: [] }]),
   })
@@ -214,8 +218,8 @@ it('removes the files of settings that are gone', async () => {
   expect(await host.observe({})).toEqual({ state: 'done' })
 })
 
-it("refuses registries where containerd would reject them together with the owner's mirrors", async () => {
-  const host = Object.assign(running(), { conflicts: 'mirrors /etc/containerd/config.toml\n' })
+it("refuses registries where containerd would reject them together with the user's mirrors", async () => {
+  const host = Object.assign(fakeHost(), { conflicts: 'mirrors /etc/containerd/config.toml\n' })
   const spec = { registries: { 'r.test': {} } }
 
   // The plan of a new host has no files yet.
@@ -236,9 +240,9 @@ it('reaches the cluster without the proxy, with a list that a new machine does n
     endpoint: { address: '10.99.0.10', name: 'api.test' },
     proxy: { url: proxy.url, noProxy: ['.near.test'] },
   }
-  const direct = noProxy(load(spec).cluster)
+  const noProxyList = noProxy(load(spec).cluster)
 
-  const own = [
+  const expectedEntries = [
     '127.0.0.0/8',
     '10.99.0.0/24',
     '10.244.0.0/16',
@@ -248,13 +252,15 @@ it('reaches the cluster without the proxy, with a list that a new machine does n
     '.near.test',
   ]
 
-  expect(direct).toEqual(expect.arrayContaining(own))
+  expect(noProxyList).toEqual(expect.arrayContaining(expectedEntries))
   expect(
     noProxy(
-      load({ ...spec, machines: [first, { name: 'w', address: '10.99.0.31', roles: ['worker'] }] })
-        .cluster,
+      load({
+        ...spec,
+        machines: [firstMachine, { name: 'w', address: '10.99.0.31', roles: ['worker'] }],
+      }).cluster,
     ),
-  ).toEqual(direct)
+  ).toEqual(noProxyList)
 })
 
 it('keeps the firewall script of a machine without further ports', () => {

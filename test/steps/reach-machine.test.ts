@@ -26,19 +26,19 @@ const reach = async (
     uninspected: new Set(uninspected ? ['w-1'] : []),
   } as unknown as StepContext
 
-  const [seen, ran] = await Promise.all([
+  const [observedResult, runResult] = await Promise.all([
     reachMachine
       .observe(ctx, 'w-1')
-      .then((one) => (one.state === 'blocked' ? one.problem.code : one.state)),
+      .then((status) => (status.state === 'blocked' ? status.problem.code : status.state)),
     reachMachine.run(ctx, 'w-1').then(
       () => 'done',
       (error) => error.problem.code as string,
     ),
   ])
 
-  expect(ran).toBe(seen)
+  expect(runResult).toBe(observedResult)
 
-  return seen
+  return observedResult
 }
 
 it('changes only machines of this cluster, and new ones that were inspected', async () => {

@@ -74,13 +74,13 @@ const context = (): StepContext =>
   }) as unknown as StepContext
 
 /** Runs the step of a machine if it is necessary. */
-const reboot = async (name: string, more: Partial<StepContext> = {}): Promise<string> => {
+const reboot = async (name: string, overrides: Partial<StepContext> = {}): Promise<string> => {
   const work = buildRebootWork({ before: { [name]: 'first' }, powerOn })
-  const ctx = { ...context(), ...more }
-  const seen = await work.observe(ctx, name)
-  if (seen.state !== 'done') await work.run(ctx, name)
+  const ctx = { ...context(), ...overrides }
+  const status = await work.observe(ctx, name)
+  if (status.state !== 'done') await work.run(ctx, name)
 
-  return seen.state === 'todo' ? seen.reason : seen.state
+  return status.state === 'todo' ? status.reason : status.state
 }
 
 const node = (name: string) => model.nodes.get(name) as Node
@@ -101,6 +101,7 @@ it('evicts the pods of a machine, reboots it once, and uncordons it after its ku
 
 it('fails, also in a second run, and keeps the node cordoned if its Services do not return', async () => {
   hasRules = (name) => bootIds.get(name) === 'first'
+
   for (let run = 0; run < 2; run++) {
     await expect(reboot('w-1')).rejects.toMatchObject({
       problem: { code: problemCodes['services-missing-after-reboot'], machine: 'w-1' },
@@ -111,29 +112,35 @@ it('fails, also in a second run, and keeps the node cordoned if its Services do 
 
 it('says until when it waits for the machine', async () => {
   const notes = []
+
   await reboot('w-1', { emit: (event) => notes.push(event.note) })
+
   expect(notes).toContainEqual(expect.stringMatching(/waits for its return until \d\d:\d\d UTC/))
 })
 
 it('does not wait for rules that no node has', async () => {
   hasRules = () => false
+
   await reboot('w-1')
+
   expect([reboots, isCordoned(node('w-1'))]).toEqual([['w-1'], false])
 })
 
 it('requests the reboot again if the request was lost', async () => {
   lostRequests = 2
+
   await reboot('w-1')
+
   expect([reboots, isCordoned(node('w-1'))]).toEqual([['w-1'], false])
 })
 
 it('waits longer for the only API server than a request does', async () => {
-  let backMs = 0
-  const { api: response } = context()
+  let availableAtMs = 0
+  const { api: getApi } = context()
 
   const api: StepContext['api'] = async (deadlineMs) => {
-    if (bootIds.get('cp-1') === 'second') backMs ||= model.nowMs + 40_000
-    return model.nowMs < backMs ? undefined : response(deadlineMs)
+    if (bootIds.get('cp-1') === 'second') availableAtMs ||= model.nowMs + 40_000
+    return model.nowMs < availableAtMs ? undefined : getApi(deadlineMs)
   }
 
   await reboot('cp-1', { api })
@@ -144,6 +151,7 @@ it('continues after a kill without a second reboot', async () => {
   await cordon(context(), 'w-1', 'reboot')
   bootIds.delete('w-1')
   await powerOn('w-1')
+
   expect(await reboot('w-1')).toBe('accepts no pods yet')
   expect([reboots, isCordoned(node('w-1'))]).toEqual([[], false])
 })
@@ -151,6 +159,7 @@ it('continues after a kill without a second reboot', async () => {
 it('starts a stopped machine, and keeps a machine cordoned that another user cordoned', async () => {
   bootIds.delete('w-1')
   Object.assign(node('w-1').spec ?? {}, { unschedulable: true })
+
   expect(await reboot('w-1')).toBe('does not respond')
   expect([reboots, isCordoned(node('w-1'))]).toEqual([[], true])
 })
@@ -158,6 +167,7 @@ it('starts a stopped machine, and keeps a machine cordoned that another user cor
 it('changes nothing if the other machines cannot take over', async () => {
   model.run('db', { replicas: 3, kind: 'StatefulSet' }, ['w-1', 'w-2'])
   model.protect('db', 3)
+
   await expect(reboot('w-1')).rejects.toMatchObject({
     problem: { code: problemCodes['pod-budget-never-met'] },
   })
@@ -168,8 +178,8 @@ it('refuses to stop a pod without a controller, and keeps it but not those of Da
   model.run('alone', { replicas: 1 }, ['w-1'])
   model.run('ingress', { replicas: 1, kind: 'DaemonSet' }, ['w-1'])
 
-  const seen = await buildRebootWork({ before: { 'w-1': 'first' } }).observe(context(), 'w-1')
-  expect(seen.losses).toMatchObject([{ loses: 'pod', application: 'Pod default/alone-1' }])
+  const status = await buildRebootWork({ before: { 'w-1': 'first' } }).observe(context(), 'w-1')
+  expect(status.losses).toMatchObject([{ loses: 'pod', application: 'Pod default/alone-1' }])
   await expect(reboot('w-1')).rejects.toMatchObject({
     problem: { code: problemCodes['pods-without-controller'] },
   })
@@ -197,51 +207,55 @@ it('leaves a pod with a local volume on its machine, whatever its budget says', 
   })
 
   await reboot('w-1', { acceptLoss: true })
-  expect([reboots, model.evictions, model.readyOf('db')]).toEqual([['w-1'], [], 1])
+  expect([reboots, model.evictions, model.countReadyPods('db')]).toEqual([['w-1'], [], 1])
 })
 
-it('reports why systemd refuses the reboot, and opens the node again', async () => {
+it('reports why systemd refuses the reboot, and uncordons the node', async () => {
   refusal = 'Operation inhibited by "apt"'
+
   await expect(reboot('w-1')).rejects.toMatchObject({
     problem: { code: 'Q4304', data: { reason: refusal } },
   })
   expect([isCordoned(node('w-1')), hasAwayTaint(node('w-1'))]).toEqual([false, false])
 })
 
-it.each(['boot', 'kubelet', 'Services'])('stops waiting for the %s on the signal', async (what) => {
-  const stop = new AbortController()
-  hasRules = (name) => bootIds.get(name) === 'first'
+it.each(['boot', 'kubelet', 'Services'])(
+  'stops waiting for the %s on the signal',
+  async (awaitedStage) => {
+    const controller = new AbortController()
+    hasRules = (name) => bootIds.get(name) === 'first'
 
-  const start = {
-    boot: async () => {},
-    kubelet: async (name) => void bootIds.set(name, 'second'),
-    Services: powerOn,
-  }[what]
+    const start = {
+      boot: async () => {},
+      kubelet: async (name) => void bootIds.set(name, 'second'),
+      Services: powerOn,
+    }[awaitedStage]
 
-  const { clock } = model.access
-  const sleep = (ms) =>
-    (reboots.length > 0 && stop.abort(new Error('interrupted'))) || clock.sleep(ms)
+    const { clock } = model.access
+    const sleep = (ms) =>
+      (reboots.length > 0 && controller.abort(new Error('interrupted'))) || clock.sleep(ms)
 
-  const ctx = { ...context(), signal: stop.signal, clock: { ...clock, sleep } }
-  await expect(
-    buildRebootWork({ before: { 'w-1': 'first' }, powerOn: start }).run(ctx, 'w-1'),
-  ).rejects.toThrow('interrupted')
-  expect(model.nowMs).toBeLessThan(1000)
-})
+    const ctx = { ...context(), signal: controller.signal, clock: { ...clock, sleep } }
+    await expect(
+      buildRebootWork({ before: { 'w-1': 'first' }, powerOn: start }).run(ctx, 'w-1'),
+    ).rejects.toThrow('interrupted')
+    expect(model.nowMs).toBeLessThan(1000)
+  },
+)
 
 it('reboots one worker first, then up to a third together', () => {
-  const added = Array.from({ length: 9 }, (_, i) => ({
+  const workers = Array.from({ length: 9 }, (_, i) => ({
     name: `x-${i}`,
     address: `10.99.1.${i}`,
     roles: ['worker' as const],
   }))
 
-  const large = { ...cluster, machines: [...controlPlanes(cluster), ...added] }
+  const largeCluster = { ...cluster, machines: [...controlPlanes(cluster), ...workers] }
   const slots = expandStages(
-    large,
-    rebootStages(new Set(large.machines.map((machine) => machine.name))),
+    largeCluster,
+    rebootStages(new Set(largeCluster.machines.map((machine) => machine.name))),
   )
-  const { batches } = planRollout(large, slots, {
+  const { batches } = planRollout(largeCluster, slots, {
     interrupts: new Set(slots.map((slot) => slot.id)),
     impaired: [],
     leaders: [],

@@ -20,50 +20,49 @@ beforeEach(async () => {
 afterEach(() => rm(dir, { recursive: true, force: true }))
 
 /**
- * A control plane whose certificates were issued this many days ago, and its CAs `authorityDays`
+ * A control plane whose certificates were issued this many days ago, and its CAs `caDays`
  * ago.
  */
-const world = async (
-  days: number,
-  { serves = false, clockSkewMs = 0, authorityDays = 400 } = {},
-) => {
+const setUp = async (days: number, { serves = false, clockSkewMs = 0, caDays = 400 } = {}) => {
   const cluster = stacked()
-  const filesAt = async (ms: number) =>
+  const issueFilesAt = async (ms: number) =>
     (await openPki(join(dir, 'state'), { now: () => ms })).filesFor(cluster, named(cluster, 'cp-1'))
 
-  await openPki(join(dir, 'state'), { now: () => Date.now() - authorityDays * day })
-  const before = new Map<string, string>()
+  await openPki(join(dir, 'state'), { now: () => Date.now() - caDays * day })
+  const originalFiles = new Map<string, string>()
 
-  const changedSoFar = (): string[] =>
+  const listChangedFiles = (): string[] =>
     [...machine.files].flatMap(([path, { content }]) =>
-      before.get(path) === String(content) ? [] : [path],
+      originalFiles.get(path) === String(content) ? [] : [path],
     )
 
-  /** Changed files at the moment of each command that stops or starts programs. */
+  /** Changed files at the moment of each command that stops or starts components. */
   const commands: { command: string; changed: string[] }[] = []
   const machine: FakeMachine = new FakeMachine('cp-1', '10.0.0.1', (script) => {
     const command = script.split('\n').at(-1) ?? ''
-    if (/^(stop|start)_/.test(command)) commands.push({ command, changed: changedSoFar() })
+    if (/^(stop|start)_/.test(command)) commands.push({ command, changed: listChangedFiles() })
     if (!script.startsWith('# guest/observe/certificates.sh')) return undefined
 
-    const shown = [...machine.files].filter(
+    const certificates = [...machine.files].filter(
       ([path]) => /\.(crt|pem)$/.test(path) && path !== kubeletClientIssued,
     )
-    return { stdout: shown.map(([path, { content }]) => `file ${path}\n${content}`).join('') }
+    return {
+      stdout: certificates.map(([path, { content }]) => `file ${path}\n${content}`).join(''),
+    }
   })
 
-  await machine.write(await filesAt(Date.now() - days * day))
+  await machine.write(await issueFilesAt(Date.now() - days * day))
   await machine.write([
     { path: kubeletClientLink, content: (await machine.read(kubeletClientIssued)) ?? '' },
   ])
-  for (const [path, { content }] of machine.files) before.set(path, String(content))
+  for (const [path, { content }] of machine.files) originalFiles.set(path, String(content))
   await renewCAs(join(dir, 'state'), 30 * day, Date.now())
 
   const ctx = {
     cluster,
     fleet: { machine: () => machine },
     facts: async () => ({ reachable: true, clockSkewMs }),
-    desired: () => filesAt(Date.now()),
+    desired: () => issueFilesAt(Date.now()),
     inService: async () => true,
     api: async () => (serves ? {} : undefined),
     forget: () => {},
@@ -75,17 +74,17 @@ const world = async (
     state: async () => (await renewExpiredCertificates.observe(ctx, 'cp-1')).state,
     renew: async () => {
       await renewExpiredCertificates.run(ctx, 'cp-1')
-      return changedSoFar()
+      return listChangedFiles()
     },
   }
 }
 
 it('replaces expired certificates and their keys, and nothing else', async () => {
-  const { machine, state, renew } = await world(366)
+  const { machine, state, renew } = await setUp(366)
   expect(await state()).toBe('todo')
 
-  const changed = await renew()
-  expect(changed).toEqual(
+  const changedFiles = await renew()
+  expect(changedFiles).toEqual(
     expect.arrayContaining([
       '/etc/kubernetes/pki/apiserver.crt',
       '/etc/kubernetes/pki/etcd/peer.key',
@@ -94,7 +93,7 @@ it('replaces expired certificates and their keys, and nothing else', async () =>
   )
   // These are valid as long as their CA.
   expect(
-    changed.filter(
+    changedFiles.filter(
       (path) => /ca\.|sa\.|server|kubelet\.conf/.test(path) && !/apiserver|etcd/.test(path),
     ),
   ).toEqual([])
@@ -108,29 +107,29 @@ it('replaces expired certificates and their keys, and nothing else', async () =>
 })
 
 it('leaves certificates to the change itself while they are valid or the cluster serves', async () => {
-  expect(await (await world(300)).state()).toBe('done')
-  expect(await (await world(366, { serves: true })).state()).toBe('done')
+  expect(await (await setUp(300)).state()).toBe('done')
+  expect(await (await setUp(366, { serves: true })).state()).toBe('done')
 })
 
 it('replaces certificates that were issued while the clocks were in the future', async () => {
-  const { state, renew } = await world(-1)
+  const { state, renew } = await setUp(-1)
   expect(await state()).toBe('todo')
   expect(await renew()).toEqual(
     expect.arrayContaining(['/etc/kubernetes/pki/etcd/peer.crt', kubeletClientIssued]),
   )
 })
 
-it('does not believe the clock of this computer alone', async () => {
-  expect(await (await world(366, { clockSkewMs: -10 * day })).state()).toBe('done')
-  expect(await (await world(-1, { clockSkewMs: 2 * day })).state()).toBe('done')
+it('does not trust the local clock alone', async () => {
+  expect(await (await setUp(366, { clockSkewMs: -10 * day })).state()).toBe('done')
+  expect(await (await setUp(-1, { clockSkewMs: 2 * day })).state()).toBe('done')
 })
 
-it('replaces expired CAs and all files that contain them, while no program runs that trusts the previous ones', async () => {
-  const { state, renew, commands } = await world(3651, { authorityDays: 3651 })
+it('replaces expired CAs and all files that contain them, while no component runs that trusts the previous ones', async () => {
+  const { state, renew, commands } = await setUp(3651, { caDays: 3651 })
   expect(await state()).toBe('todo')
 
-  const changed = await renew()
-  expect(changed).toEqual(
+  const changedFiles = await renew()
+  expect(changedFiles).toEqual(
     expect.arrayContaining([
       '/etc/kubernetes/pki/ca.crt',
       '/etc/kubernetes/pki/etcd/ca.crt',
@@ -139,10 +138,10 @@ it('replaces expired CAs and all files that contain them, while no program runs 
       '/etc/kubernetes/controller-manager.conf',
     ]),
   )
-  // After an interruption, the next steps start stopped programs. They would not restart running
+  // After an interruption, the next steps start stopped components. They would not restart running
   // ones.
   expect(commands).toEqual([
     { command: 'stop_control_plane', changed: [] },
-    { command: 'start_control_plane', changed },
+    { command: 'start_control_plane', changed: changedFiles },
   ])
 })

@@ -13,7 +13,7 @@ const install = stepWork['machines/install']
 const versions = { kubelet: 'v1', containerd: 'v2', runc: 'v3', etcd: 'v4' }
 const { images } = selectPins(await readPins(demo.kubernetesVersion), {})
 
-/** A machine with the current bundle, without the programs and images of these names. */
+/** A machine with the current bundle, without the binaries and images of these names. */
 const machine = (roles, removed, ctrExit = 0) => {
   const machines = [{ name: 'm', address: '10.99.0.21', roles }]
   const stdout = images
@@ -22,12 +22,12 @@ const machine = (roles, removed, ctrExit = 0) => {
   const fleet = fakeFleet(machines, (script) =>
     script.startsWith('ctr ') ? { stdout, exit: ctrExit } : {},
   )
-  const programs = [...balancerBinaryPaths, ...listInstalledBinaryPaths()].filter(
+  const binaries = [...balancerBinaryPaths, ...listInstalledBinaryPaths()].filter(
     (path) => !removed.includes(path.split('/').at(-1)),
   )
 
   const files = {
-    ...Object.fromEntries(programs.map((path) => [path, 'present'])),
+    ...Object.fromEntries(binaries.map((path) => [path, 'present'])),
     [stampPath('bundle')]: sha256(formatBundleStamp('now', 'control-plane')),
   }
   const running = roles.join() === 'etcd' ? ['etcd'] : ['kubelet', 'containerd']
@@ -52,13 +52,14 @@ it.each([
   [['etcd'], ['etcd'], /^missing: etcd$/],
   [['balancer'], ['etcd', 'runc'], undefined],
 ])('uploads what a machine with %s needs of %s', async (roles, removed, reason) => {
-  const seen = await upload.observe(machine(roles, removed), 'm')
-  expect(seen).toEqual(
+  const status = await upload.observe(machine(roles, removed), 'm')
+
+  expect(status).toEqual(
     reason ? { state: 'todo', reason: expect.stringMatching(reason) } : { state: 'done' },
   )
 })
 
-it('concludes nothing from a containerd that does not answer', async () => {
+it('concludes nothing from a containerd that does not respond', async () => {
   expect(await upload.observe(machine(['worker'], ['pause'], 1), 'm')).toEqual({ state: 'done' })
 })
 
@@ -75,12 +76,12 @@ it.each([
   })
 })
 
-it('has only the removed programs uploaded', async () => {
+it('uploads only the removed binaries', async () => {
   const ctx = machine(['worker'], ['runc'])
-  let found = []
+  let contentsAtUpload = []
 
   const read = async () => {
-    found = await Promise.all(
+    contentsAtUpload = await Promise.all(
       [stampPath('bundle'), '/usr/local/share/quorate/versions'].map((path) =>
         ctx.fleet.machine('m').read(path),
       ),
@@ -88,5 +89,6 @@ it('has only the removed programs uploaded', async () => {
   }
 
   await upload.run({ ...ctx, upload: read }, 'm')
-  expect(found).toEqual([mixedBundleStamp, 'kubelet v1\ncontainerd v2\netcd v4\n'])
+
+  expect(contentsAtUpload).toEqual([mixedBundleStamp, 'kubelet v1\ncontainerd v2\netcd v4\n'])
 })

@@ -12,16 +12,16 @@ import { demo } from '../demo.js'
 
 const root = mkdtempSync(join(tmpdir(), 'quorate-restoring-'))
 afterAll(() => rmSync(root, { recursive: true, force: true }))
-const at = (...names: string[]): string => join(root, ...names)
+const tempPath = (...names: string[]): string => join(root, ...names)
 
-const run = (script: string, before = ''): ReturnType<typeof runProcess> =>
+const run = (script: string, stubs = ''): ReturnType<typeof runProcess> =>
   runProcess(['sh'], {
-    stdin: `stop_control_plane() { :; }\n${before}\n${script}`,
+    stdin: `stop_control_plane() { :; }\n${stubs}\n${script}`,
     allowFailure: true,
   })
 
-const staging = at('staging')
-const data_dir = at('etcd')
+const staging = tempPath('staging')
+const dataDir = tempPath('etcd')
 
 describe('the data of a machine', () => {
   const digest = createHash('sha256').update('snapshot').digest('hex')
@@ -30,33 +30,40 @@ describe('the data of a machine', () => {
     digest,
     id: 'now',
     raise: 7,
-    data_dir,
+    data_dir: dataDir,
     aside: 'before',
-    stamp: at('stamp'),
+    stamp: tempPath('stamp'),
   })
 
   beforeEach(() => {
     rmSync(root, { recursive: true, force: true })
     mkdirSync(staging, { recursive: true })
-    mkdirSync(at('etcd', 'member'), { recursive: true })
-    writeFileSync(at('etcd', 'member', 'db'), 'previous')
-    writeFileSync(at('staging', 'incoming.db'), 'snapshot')
+    mkdirSync(tempPath('etcd', 'member'), { recursive: true })
+    writeFileSync(tempPath('etcd', 'member', 'db'), 'previous')
+    writeFileSync(tempPath('staging', 'incoming.db'), 'snapshot')
   })
 
   it('is kept, and is never replaced by an empty store after an interruption', async () => {
-    const cut = await run(restore, 'mkdir() { exit 9; }')
+    const interruptedRun = await run(restore, 'mkdir() { exit 9; }')
     expect([
-      cut.exit,
-      existsSync(at('etcd', 'member', 'db')),
-      readFileSync(at('staging', 'etcd.db'), 'utf8'),
+      interruptedRun.exit,
+      existsSync(tempPath('etcd', 'member', 'db')),
+      readFileSync(tempPath('staging', 'etcd.db'), 'utf8'),
     ]).toEqual([9, true, 'snapshot'])
 
-    writeFileSync(at('staging', 'incoming.db'), 'snapshot')
+    writeFileSync(tempPath('staging', 'incoming.db'), 'snapshot')
     expect((await run(restore)).exit).toBe(0)
-    expect(readFileSync(at('etcd', 'before', 'member', 'db'), 'utf8')).toBe('previous')
+    expect(readFileSync(tempPath('etcd', 'before', 'member', 'db'), 'utf8')).toBe('previous')
 
-    rmSync(at('staging', 'etcd.db'))
-    const parameters = { data_dir, name: 'a', peer_url: 'u', members: 'a=u', token: 't', staging }
+    rmSync(tempPath('staging', 'etcd.db'))
+    const parameters = {
+      data_dir: dataDir,
+      name: 'a',
+      peer_url: 'u',
+      members: 'a=u',
+      token: 't',
+      staging,
+    }
     const { exit, stderr } = await run(guestScript('etcd/initialise.sh', parameters))
     expect([exit, stderr]).toEqual([
       1,
@@ -67,24 +74,32 @@ describe('the data of a machine', () => {
   it('is restored even if the machine was restarted meanwhile, and etcd has created an empty store', async () => {
     expect((await run(restore)).exit).toBe(0)
 
-    mkdirSync(at('etcd', 'member', 'snap'), { recursive: true })
-    writeFileSync(at('etcd', 'member', 'snap', 'db'), 'empty')
+    mkdirSync(tempPath('etcd', 'member', 'snap'), { recursive: true })
+    writeFileSync(tempPath('etcd', 'member', 'snap', 'db'), 'empty')
 
     const etcdutl =
       'etcdutl() { mkdir -p "$data_dir/.restore/member/wal"; cp "$3" "$data_dir/.restore/member/db"; echo "$4 $5" > "$data_dir/flags"; }'
-    const parameters = { data_dir, name: 'a', peer_url: 'u', members: 'a=u', token: 't', staging }
+    const parameters = {
+      data_dir: dataDir,
+      name: 'a',
+      peer_url: 'u',
+      members: 'a=u',
+      token: 't',
+      staging,
+    }
     expect(await run(guestScript('etcd/initialise.sh', parameters), etcdutl)).toMatchObject({
       exit: 0,
     })
-    expect(readFileSync(at('etcd', 'member', 'db'), 'utf8')).toBe('snapshot')
-    expect(readFileSync(at('etcd', 'flags'), 'utf8')).toBe('--bump-revision 7\n')
+    expect(readFileSync(tempPath('etcd', 'member', 'db'), 'utf8')).toBe('snapshot')
+    expect(readFileSync(tempPath('etcd', 'flags'), 'utf8')).toBe('--bump-revision 7\n')
   })
 
   it('is replaced only if the disk has room for the new data', async () => {
-    const room = guestScript('etcd/room.sh', { staging, data_dir, mib: 100 })
-    const free = (mib: number): string => `df() { printf 'Avail\\n${mib}M\\n'; }`
-    expect((await run(room, free(711))).stdout).toBe('711 712\n')
-    expect(await run(room, free(712))).toMatchObject({ exit: 0, stdout: '' })
+    const spaceCheck = guestScript('etcd/room.sh', { staging, data_dir: dataDir, mib: 100 })
+    const stubFreeSpace = (mib: number): string => `df() { printf 'Avail\\n${mib}M\\n'; }`
+
+    expect((await run(spaceCheck, stubFreeSpace(711))).stdout).toBe('711 712\n')
+    expect(await run(spaceCheck, stubFreeSpace(712))).toMatchObject({ exit: 0, stdout: '' })
   })
 })
 
@@ -119,6 +134,7 @@ it('a restored cluster loses the nodes of previous machines, but none that joine
   } as unknown as StepContext
 
   await reconcileAfterRestore(ctx, ['w-2'])
+
   expect(deleted.filter((path) => !path.includes('leases')).sort()).toEqual([
     '/api/v1/namespaces/kube-system/secrets/bootstrap-token-abc',
     '/api/v1/nodes/former',

@@ -5,10 +5,10 @@ import { buildLeaveWork, type LeavingMachines } from '../../src/steps/leave.js'
 import { clusterOf, MemberModel, machineOf } from '../etcd/support/model.js'
 
 /**
- * A cluster that no longer has m4 and m5. No member responds to the first question, as during an
+ * A cluster that no longer has m4 and m5. No member responds to the first request, as during an
  * election.
  */
-const electing = (): { model: MemberModel; ctx: StepContext } => {
+const setUpElection = (): { model: MemberModel; ctx: StepContext } => {
   const model = new MemberModel(1, 2, 3, 4, 5)
   const access = model.access(clusterOf(1, 2, 3))
   for (const { client } of access.etcd) {
@@ -22,14 +22,16 @@ const electing = (): { model: MemberModel; ctx: StepContext } => {
   return { model, ctx: access as unknown as StepContext }
 }
 
-it('removes all previous members, even if none responds to the first question', async () => {
-  const { model, ctx } = electing()
+it('removes all previous members, even if none responds to the first request', async () => {
+  const { model, ctx } = setUpElection()
+
   await retireEtcd.run(ctx, '')
+
   expect(model.done).toEqual(['remove m4', 'remove m5'])
 })
 
 it('never stops a machine with a vote because its member could not be found', async () => {
-  const { model, ctx } = electing()
+  const { model, ctx } = setUpElection()
   const work = buildLeaveWork({
     machines: [machineOf(4), machineOf(5)],
   } as unknown as LeavingMachines)['leave/retire']
@@ -40,7 +42,7 @@ it('never stops a machine with a vote because its member could not be found', as
   expect(model.done).toEqual(['remove m4'])
 })
 
-it('names a member that no recorded file named, and leaves it alone', async () => {
+it('reports a member that was in no recorded cluster file, and leaves it alone', async () => {
   const model = new MemberModel(1, 2, 3, 4, 5)
   const ctx = {
     ...model.access(clusterOf(1, 2, 3)),
@@ -48,6 +50,7 @@ it('names a member that no recorded file named, and leaves it alone', async () =
   } as unknown as StepContext
 
   await retireEtcd.run(ctx, '')
+
   expect(model.done).toEqual(['remove m4'])
   expect(await retireEtcd.observe(ctx, '')).toMatchObject({
     state: 'done',

@@ -10,54 +10,57 @@ import { pooled } from '../check/support/healthy.js'
 import { stacked } from '../render/clusters.js'
 
 const object = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'x', namespace: 'y' } }
-const refusal = (status: number) => new ApiError(status, 'x', 'x', 'x', 'x')
+const apiError = (status: number) => new ApiError(status, 'x', 'x', 'x', 'x')
 
 /** An API server that fails with these errors first. */
-const server = (...errors: Error[]) => {
-  const said: string[] = []
+const fakeApiServer = (...errors: Error[]) => {
+  const appliedKinds: string[] = []
   return {
-    said,
-    apply: async (one: { kind: string; metadata: { name: string } }) => {
+    appliedKinds,
+    apply: async (resource: { kind: string; metadata: { name: string } }) => {
       const error = errors.shift()
       if (error) throw error
-      said.push(one.kind)
-      return one as never
+      appliedKinds.push(resource.kind)
+      return resource as never
     },
   }
 }
 
-describe('declaring', () => {
+describe('server-side apply', () => {
   it('retries without a response, or after an error that may be temporary', async () => {
-    const api = server(
+    const api = fakeApiServer(
       new TransportError('first-byte', 'x', 'no answer', 1),
-      refusal(404),
-      refusal(409),
-      refusal(503),
+      apiError(404),
+      apiError(409),
+      apiError(503),
     )
 
     await applyWithRetry(api, object)
-    expect(api.said).toEqual(['ConfigMap'])
+
+    expect(api.appliedKinds).toEqual(['ConfigMap'])
   })
 
   it('fails at once after a permanent error', async () => {
-    await expect(applyWithRetry(server(refusal(422)), object)).rejects.toMatchObject({
+    await expect(applyWithRetry(fakeApiServer(apiError(422)), object)).rejects.toMatchObject({
       status: 422,
     })
-    await expect(applyWithRetry(server(refusal(403)), object)).rejects.toMatchObject({
+    await expect(applyWithRetry(fakeApiServer(apiError(403)), object)).rejects.toMatchObject({
       status: 403,
     })
   })
 
-  it('starts with objects that others need, and ends with programs', async () => {
-    const api = server()
+  it('starts with objects that others need, and ends with workloads', async () => {
+    const api = fakeApiServer()
     const objects = clusterObjects(pooled)
-    await applyInWaves(api, objects)
-    expect(api.said).toHaveLength(objects.length)
 
-    const last = (kind: string) => api.said.lastIndexOf(kind)
-    const first = (kind: string) => api.said.indexOf(kind)
-    expect(last('Namespace')).toBeLessThan(first('CustomResourceDefinition'))
-    expect(last('CustomResourceDefinition')).toBeLessThan(first('IPAddressPool'))
+    await applyInWaves(api, objects)
+
+    expect(api.appliedKinds).toHaveLength(objects.length)
+
+    const lastIndex = (kind: string) => api.appliedKinds.lastIndexOf(kind)
+    const firstIndex = (kind: string) => api.appliedKinds.indexOf(kind)
+    expect(lastIndex('Namespace')).toBeLessThan(firstIndex('CustomResourceDefinition'))
+    expect(lastIndex('CustomResourceDefinition')).toBeLessThan(firstIndex('IPAddressPool'))
 
     for (const kind of [
       'ClusterRoleBinding',
@@ -66,7 +69,9 @@ describe('declaring', () => {
       'ConfigMap',
       'IPAddressPool',
     ]) {
-      expect(last(kind)).toBeLessThan(Math.min(first('Deployment'), first('DaemonSet')))
+      expect(lastIndex(kind)).toBeLessThan(
+        Math.min(firstIndex('Deployment'), firstIndex('DaemonSet')),
+      )
     }
   })
 })
@@ -75,10 +80,12 @@ describe('the token of a service account', () => {
   const account = { ...object, kind: 'ServiceAccount' }
   const token = { ...object, kind: 'Secret', type: 'kubernetes.io/service-account-token' }
 
-  it('is declared when its account exists', async () => {
-    const api = server(refusal(503))
+  it('is applied when its account exists', async () => {
+    const api = fakeApiServer(apiError(503))
+
     await applyInWaves(api, [account, token])
-    expect(api.said).toEqual(['ServiceAccount', 'Secret'])
+
+    expect(api.appliedKinds).toEqual(['ServiceAccount', 'Secret'])
   })
 
   it('follows its account also in an add-on', () => {
@@ -90,7 +97,7 @@ describe('the token of a service account', () => {
 })
 
 it('replaces pods after the CA was issued again, when they can read the new certificate', async () => {
-  const asked = new Map<string, number>()
+  const readCounts = new Map<string, number>()
   const templates: Record<string, string | undefined> = {}
   const client = {
     getObjectPath: async () => '/',
@@ -99,8 +106,8 @@ it('replaces pods after the CA was issued again, when they can read the new cert
 
       const [, namespace = ''] =
         /namespaces\/([^/]+)\/configmaps\/kube-root-ca.crt$/.exec(path) ?? []
-      const count = (asked.get(namespace) ?? 0) + 1
-      asked.set(namespace, count)
+      const count = (readCounts.get(namespace) ?? 0) + 1
+      readCounts.set(namespace, count)
 
       return { data: { 'ca.crt': count > 1 ? 'the new one' : 'the previous one' } }
     },
@@ -131,14 +138,18 @@ it('replaces pods after the CA was issued again, when they can read the new cert
     )
 
   await run([])
-  expect([asked.size, templates]).toEqual([
+  expect([readCounts.size, templates]).toEqual([
     0,
     { coredns: undefined, 'kube-proxy': undefined, probe: undefined },
   ])
 
   await run(['the new one'])
-  expect(Object.fromEntries(asked)).toEqual({ 'kube-system': 2, 'quorate-system': 2, default: 2 })
+  expect(Object.fromEntries(readCounts)).toEqual({
+    'kube-system': 2,
+    'quorate-system': 2,
+    default: 2,
+  })
 
-  const same = expect.stringMatching(/^[0-9a-f]{32}$/)
-  expect(templates).toEqual({ coredns: same, 'kube-proxy': same, probe: undefined })
+  const anyDigest = expect.stringMatching(/^[0-9a-f]{32}$/)
+  expect(templates).toEqual({ coredns: anyDigest, 'kube-proxy': anyDigest, probe: undefined })
 })

@@ -5,12 +5,12 @@ import { expect, it, onTestFinished } from 'vitest'
 import { guestScript } from '../../src/machine/guest-script.js'
 import { runProcess } from '../../src/machine/process.js'
 
-it("files of previous settings are removed, but not the owner's, nor those that a pod still mounts", async () => {
+it("files of previous settings are removed, but not the user's, nor those that a pod still mounts", async () => {
   const root = mkdtempSync(join(tmpdir(), 'quorate-parts-'))
   onTestFinished(() => rmSync(root, { recursive: true }))
 
   const desired = ['files/new', 'mounted/api-2/new', 'patches/api-quorate-files.yaml']
-  const stay = [
+  const filesToKeep = [
     ...desired,
     'files/owners',
     'patches/api-mine.yaml',
@@ -18,7 +18,7 @@ it("files of previous settings are removed, but not the owner's, nor those that 
     'manifests/scheduler.yaml',
   ]
 
-  const go = [
+  const filesToRemove = [
     'files/keys',
     'mounted/api-1/keys',
     'patches/etcd-quorate-disk.yaml',
@@ -26,7 +26,7 @@ it("files of previous settings are removed, but not the owner's, nor those that 
     'marker',
   ]
 
-  for (const name of [...stay, ...go]) {
+  for (const name of [...filesToKeep, ...filesToRemove]) {
     mkdirSync(dirname(join(root, name)), { recursive: true })
     writeFileSync(join(root, name), `path: ${root}/mounted/scheduler-1\n`)
   }
@@ -43,6 +43,9 @@ it("files of previous settings are removed, but not the owner's, nor those that 
   }
 
   await runProcess(['sh', '-c', guestScript('steps/remove-unused-parts.sh', parameters)])
-  const left = readdirSync(root, { recursive: true })
-  expect([...stay, ...go].filter((name) => left.includes(name))).toEqual(stay)
+
+  const remainingFiles = readdirSync(root, { recursive: true })
+  expect(
+    [...filesToKeep, ...filesToRemove].filter((name) => remainingFiles.includes(name)),
+  ).toEqual(filesToKeep)
 })

@@ -24,7 +24,7 @@ const healthy = (change: Partial<EtcdStatus> = {}): EtcdStatus => ({
 /**
  * Members with these statuses. An Error is thrown by the request. `quorum`: whether they can agree.
  */
-const contextOf = (statuses: (EtcdStatus | Error)[], { same = false, quorum = true } = {}) => {
+const createContext = (statuses: (EtcdStatus | Error)[], { same = false, quorum = true } = {}) => {
   const members = statuses.map(() => ({
     id: 'a',
     name: 'a',
@@ -48,9 +48,9 @@ const contextOf = (statuses: (EtcdStatus | Error)[], { same = false, quorum = tr
   return { etcd, usesSameEtcd: same } as unknown as StepContext
 }
 
-const asking = async (...statuses: (EtcdStatus | Error)[]) => {
-  const seen = await checkUserEtcd.observe(contextOf(statuses), '')
-  return seen.state === 'blocked' ? seen.problem : seen
+const observe = async (...statuses: (EtcdStatus | Error)[]) => {
+  const stepStatus = await checkUserEtcd.observe(createContext(statuses), '')
+  return stepStatus.state === 'blocked' ? stepStatus.problem : stepStatus
 }
 
 const down = new TransportError('dial', '10.0.0.2:2379', 'connect ECONNREFUSED', 1)
@@ -59,42 +59,44 @@ const frozen = new TransportError('tls', '10.0.0.2:2379', 'no answer within 4000
   timedOut: true,
 })
 
-const rejected = new TransportError(
+const certificateError = new TransportError(
   'tls',
   '10.0.0.2:2379',
   'self-signed certificate in certificate chain',
   9,
 )
 
-describe("an etcd of the user's own", () => {
+describe('a user-managed etcd', () => {
   it('is used if every member is suitable', async () => {
-    expect(await asking(healthy(), healthy(), healthy({ version: '3.5.24' }))).toEqual({
+    expect(await observe(healthy(), healthy(), healthy({ version: '3.5.24' }))).toEqual({
       state: 'done',
     })
   })
 
   it('is rejected before any change', async () => {
-    expect(await asking(healthy(), rejected)).toMatchObject({
+    expect(await observe(healthy(), certificateError)).toMatchObject({
       code: 'Q4024',
       data: { endpoint: '10.0.0.2:2379', reason: expect.stringMatching(/self-signed/) },
     })
-    expect(await asking(healthy({ version: '3.4.23' }))).toMatchObject({
+    expect(await observe(healthy({ version: '3.4.23' }))).toMatchObject({
       code: 'Q4025',
       data: { version: '3.4.23', minimum: '3.5.24' },
     })
-    expect(await asking(healthy({ alarms: [{ memberId: 'b', alarm: 'NOSPACE' }] }))).toMatchObject({
-      code: 'Q4026',
-    })
-    expect(await asking(healthy({ leaderId: '0' }))).toMatchObject({
+    expect(await observe(healthy({ alarms: [{ memberId: 'b', alarm: 'NOSPACE' }] }))).toMatchObject(
+      {
+        code: 'Q4026',
+      },
+    )
+    expect(await observe(healthy({ leaderId: '0' }))).toMatchObject({
       code: 'Q4027',
       data: { quorum: 1 },
     })
-    expect(await asking(healthy(), healthy({ clusterId: 'd' }))).toMatchObject({ code: 'Q4027' })
+    expect(await observe(healthy(), healthy({ clusterId: 'd' }))).toMatchObject({ code: 'Q4027' })
   })
 
   it('does not prevent a repair while one member is down and the others have a quorum', async () => {
-    for (const silent of [down, frozen]) {
-      const ctx = contextOf([healthy(), silent, healthy()], { same: true })
+    for (const connectionError of [down, frozen]) {
+      const ctx = createContext([healthy(), connectionError, healthy()], { same: true })
       expect(await checkUserEtcd.observe(ctx, '')).toMatchObject({
         state: 'todo',
         reason: expect.stringContaining('10.0.0.2:2379'),
@@ -105,23 +107,23 @@ describe("an etcd of the user's own", () => {
   })
 
   it('must respond at every endpoint for the first build and after a change of the endpoints', async () => {
-    expect(await asking(healthy(), down, healthy())).toMatchObject({
+    expect(await observe(healthy(), down, healthy())).toMatchObject({
       code: 'Q4024',
       data: { endpoint: '10.0.0.2:2379' },
     })
   })
 
   it('needs a quorum, and members that accept the certificate', async () => {
-    const codeOf = async (statuses: (EtcdStatus | Error)[], quorum = true) => {
-      const ctx = contextOf(statuses, { same: true, quorum })
-      const seen = await checkUserEtcd.observe(ctx, '')
+    const getBlockingCode = async (statuses: (EtcdStatus | Error)[], quorum = true) => {
+      const ctx = createContext(statuses, { same: true, quorum })
+      const stepStatus = await checkUserEtcd.observe(ctx, '')
       await expect(checkUserEtcd.run(ctx, '')).rejects.toThrow()
-      return seen.state === 'blocked' && seen.problem.code
+      return stepStatus.state === 'blocked' && stepStatus.problem.code
     }
 
-    expect(await codeOf([healthy(), down, down], false)).toBe('Q4027')
-    expect(await codeOf([down, down, down])).toBe('Q4024')
-    expect(await codeOf([healthy(), rejected, healthy()])).toBe('Q4024')
+    expect(await getBlockingCode([healthy(), down, down], false)).toBe('Q4027')
+    expect(await getBlockingCode([down, down, down])).toBe('Q4024')
+    expect(await getBlockingCode([healthy(), certificateError, healthy()])).toBe('Q4024')
   })
 
   it('has its versions compared as numbers, not as text', () => {

@@ -30,11 +30,11 @@ export class ModelCluster {
   readonly volumes: KubernetesObject[] = []
   readonly claims: KubernetesObject[] = []
   readonly workloads = new Map<string, Workload>()
-  /** Rejects an eviction before the budgets count. Undefined = it does not. */
+  /** Returns an error response to an eviction before budgets are checked, or undefined. */
   reject: () => { status: number; body: string } | undefined = () => undefined
   readonly evictions: { pod: string; atMs: number }[] = []
   /** Fewest ready pods that a workload ever had. */
-  readonly fewest = new Map<string, number>()
+  readonly minReadyPods = new Map<string, number>()
   #count = 0
 
   addNode(name: string, taints: object[] = []): void {
@@ -53,7 +53,7 @@ export class ModelCluster {
     for (const node of nodes) this.#start(name, node, 0)
   }
 
-  /** A claim whose volume is on the disk of one node. */
+  /** Adds a PVC whose volume is on the disk of one node. */
   localVolume(name: string, node: string): void {
     const matchExpressions = [{ key: 'kubernetes.io/hostname', operator: 'In', values: [node] }]
     this.volumes.push({
@@ -67,7 +67,7 @@ export class ModelCluster {
     this.claims.push({ metadata: { name, namespace: 'default' }, spec: { volumeName: name } })
   }
 
-  /** The kubelet stops reporting, so the pods of the node never end. */
+  /** The kubelet stops reporting, so the pods of the node never terminate. */
   silence(node: string): void {
     this.nodes.get(node).status = { conditions: [{ type: 'Ready', status: 'Unknown' }] }
   }
@@ -92,7 +92,7 @@ export class ModelCluster {
   #start(app: string, node: string, startS: number): void {
     const workload = this.workloads.get(app)
     const name = `${app}-${++this.#count}`
-    const owner =
+    const ownerReferences =
       workload?.kind === undefined
         ? []
         : [{ apiVersion: 'apps/v1', kind: workload.kind, name: app, controller: true }]
@@ -102,7 +102,7 @@ export class ModelCluster {
       namespace: 'default',
       uid: name,
       labels: { app, ...workload?.labels },
-      ownerReferences: owner,
+      ownerReferences,
     }
 
     const pod = {
@@ -116,7 +116,7 @@ export class ModelCluster {
     this.pods.set(name, { ...pod, readyAtMs: this.nowMs + startS * 1000 })
   }
 
-  readyOf(app: string): number {
+  countReadyPods(app: string): number {
     return [...this.pods.values()].filter(
       (pod) => pod.metadata.labels?.app === app && this.#isReady(pod),
     ).length
@@ -125,7 +125,7 @@ export class ModelCluster {
   #isReady = (pod: { readyAtMs: number; endsAtMs?: number }): boolean =>
     pod.endsAtMs === undefined && pod.readyAtMs <= this.nowMs && this.#isAlive(pod)
 
-  #shown = (pod: Pod & { readyAtMs: number; endsAtMs?: number }): Pod => ({
+  #toApiPod = (pod: Pod & { readyAtMs: number; endsAtMs?: number }): Pod => ({
     ...pod,
     metadata: {
       ...pod.metadata,
@@ -146,24 +146,29 @@ export class ModelCluster {
         }
       }
 
-      this.#watch()
+      this.#recordMinReadyPods()
     }
   }
 
-  #watch(): void {
+  #recordMinReadyPods(): void {
     for (const app of this.workloads.keys()) {
-      this.fewest.set(app, Math.min(this.fewest.get(app) ?? Number.MAX_VALUE, this.readyOf(app)))
+      this.minReadyPods.set(
+        app,
+        Math.min(this.minReadyPods.get(app) ?? Number.MAX_VALUE, this.countReadyPods(app)),
+      )
     }
   }
 
   #budgetStatus(budget: KubernetesObject & { spec: Record<string, unknown> }): KubernetesObject {
     const { matchLabels } = budget.spec.selector as { matchLabels: Record<string, string> }
-    const own = [...this.pods.values()].filter((pod) =>
+    const selectedPods = [...this.pods.values()].filter((pod) =>
       Object.entries(matchLabels).every(([key, value]) => pod.metadata.labels?.[key] === value),
     )
-    const healthy = own.filter(this.#isReady).length
+    const healthy = selectedPods.filter(this.#isReady).length
     const desired = Number(budget.spec.minAvailable)
-    const expected = this.workloads.get(own[0]?.metadata.labels?.app ?? '')?.replicas ?? own.length
+    const expected =
+      this.workloads.get(selectedPods[0]?.metadata.labels?.app ?? '')?.replicas ??
+      selectedPods.length
 
     return {
       ...budget,
@@ -177,18 +182,18 @@ export class ModelCluster {
   }
 
   #evict(name: string): { status: number; body: Buffer } {
-    const answer = (status: number, message = ''): { status: number; body: Buffer } => ({
+    const respond = (status: number, message = ''): { status: number; body: Buffer } => ({
       status,
       body: Buffer.from(JSON.stringify({ code: status, reason: 'x', message })),
     })
 
     const pod = this.pods.get(name)
-    if (!pod) return answer(404)
+    if (!pod) return respond(404)
 
-    const rejected = this.reject()
-    if (rejected) return { ...rejected, body: Buffer.from(rejected.body) }
+    const rejection = this.reject()
+    if (rejection) return { ...rejection, body: Buffer.from(rejection.body) }
 
-    const guards = this.budgets
+    const matchingBudgets = this.budgets
       .map((budget) => this.#budgetStatus(budget))
       .filter(({ spec }) => {
         const { matchLabels } = (spec as { selector: { matchLabels: Record<string, string> } })
@@ -198,31 +203,31 @@ export class ModelCluster {
         )
       })
 
-    if (guards.length > 1) return answer(500, 'more than one PodDisruptionBudget')
+    if (matchingBudgets.length > 1) return respond(500, 'more than one PodDisruptionBudget')
 
-    const { currentHealthy = 1, desiredHealthy = 0 } = (guards[0]?.status ?? {}) as Record<
+    const { currentHealthy = 1, desiredHealthy = 0 } = (matchingBudgets[0]?.status ?? {}) as Record<
       string,
       number
     >
-    if (currentHealthy <= desiredHealthy) return answer(429, 'would violate the budget')
+    if (currentHealthy <= desiredHealthy) return respond(429, 'would violate the budget')
 
     pod.endsAtMs = this.nowMs + (pod.spec?.terminationGracePeriodSeconds ?? 2) * 1000
     this.evictions.push({ pod: name, atMs: this.nowMs })
 
     const app = pod.metadata.labels?.app ?? ''
     const { nodeSelector = {}, tolerations } = pod.spec ?? {}
-    const free = [...this.nodes.values()].find(
+    const targetNode = [...this.nodes.values()].find(
       ({ metadata, spec }) =>
         (!spec.unschedulable || tolerations) &&
         this.#isAlive({ spec: { nodeName: metadata.name } }) &&
         Object.entries(nodeSelector).every(([key, value]) => metadata.labels?.[key] === value),
     )
-    if (free && this.workloads.get(app)?.kind) {
-      this.#start(app, free.metadata.name, this.workloads.get(app)?.startS ?? 3)
+    if (targetNode && this.workloads.get(app)?.kind) {
+      this.#start(app, targetNode.metadata.name, this.workloads.get(app)?.startS ?? 3)
     }
 
-    this.#watch()
-    return answer(201)
+    this.#recordMinReadyPods()
+    return respond(201)
   }
 
   /** What a controller's status shows. */
@@ -230,7 +235,7 @@ export class ModelCluster {
     const app = path.split('/').at(-1) ?? ''
     return {
       spec: { replicas: this.workloads.get(app)?.replicas },
-      status: { readyReplicas: this.readyOf(app) },
+      status: { readyReplicas: this.countReadyPods(app) },
     }
   }
 
@@ -242,7 +247,7 @@ export class ModelCluster {
 
     const lists: Record<string, () => KubernetesObject[]> = {
       '/api/v1/nodes': () => [...this.nodes.values()],
-      '/api/v1/pods': () => [...this.pods.values()].map(this.#shown),
+      '/api/v1/pods': () => [...this.pods.values()].map(this.#toApiPod),
       '/api/v1/persistentvolumes': () => this.volumes,
       '/api/v1/persistentvolumeclaims': () => this.claims,
       '/apis/policy/v1/poddisruptionbudgets': () =>
@@ -270,13 +275,16 @@ export class ModelCluster {
         if (!node) throw new ApiError(404, 'NotFound', '', 'model', path)
 
         // A merge patch: null removes a field.
-        const merged = <T>(have: Record<string, T> = {}, change: object = {}): Record<string, T> =>
+        const mergePatch = <T>(
+          current: Record<string, T> = {},
+          change: object = {},
+        ): Record<string, T> =>
           Object.fromEntries(
-            Object.entries({ ...have, ...change }).filter(([, value]) => value !== null),
+            Object.entries({ ...current, ...change }).filter(([, value]) => value !== null),
           )
 
-        node.metadata.annotations = merged(node.metadata.annotations, metadata.annotations)
-        node.spec = merged(node.spec, spec)
+        node.metadata.annotations = mergePatch(node.metadata.annotations, metadata.annotations)
+        node.spec = mergePatch(node.spec, spec)
         if (node.spec.taints?.some(({ effect }) => effect === 'NoExecute')) {
           for (const pod of this.pods.values()) {
             if (pod.spec?.nodeName === node.metadata.name && !pod.spec.tolerations) {

@@ -32,16 +32,16 @@ import { demo } from '../../demo.js'
 
 /** Each run has its own network, because members always use the same ports. */
 const network = `127.${1 + randomInt(254)}.${randomInt(255)}`
-const address = (n: number): string => `${network}.${n}`
+const address = (number: number): string => `${network}.${number}`
 
-export const hostOf = (n: number): MachineSpec => ({
-  name: `m${n}`,
-  address: address(n),
+export const hostOf = (number: number): MachineSpec => ({
+  name: `m${number}`,
+  address: address(number),
   roles: ['etcd'],
 })
 
 /**
- * Replaces systemd-run: starts a unit in the background and restarts it. `systemctl stop` ends it.
+ * Replaces systemd-run: starts a unit in the background and restarts it. `systemctl stop` kills it.
  */
 const systemdRun = `#!/bin/sh
 for one in "$@"; do
@@ -62,8 +62,8 @@ sleep 0.2
 
 /**
  * Hosts on loopback, each with its own address and directories. The etcd steps run their real
- * scripts and programs on them. Paths are below one directory, and units are background processes.
- * \`stop\` removes everything.
+ * scripts and binaries on them. Paths are below one directory, and units are background processes.
+ * `stop` removes everything.
  */
 export class HostCluster {
   cluster: Cluster
@@ -75,7 +75,7 @@ export class HostCluster {
 
   private constructor(
     readonly directory: string,
-    readonly programs: string,
+    readonly binDir: string,
     readonly authority: TestCa,
   ) {
     this.cluster = { ...demo, machines: [] }
@@ -83,22 +83,22 @@ export class HostCluster {
 
   static async make(binary: string, ...numbers: number[]): Promise<HostCluster> {
     const directory = await mkdtemp(join(tmpdir(), 'quorate-hosts-'))
-    const it = new HostCluster(directory, dirname(binary), await TestCa.make())
+    const hosts = new HostCluster(directory, dirname(binary), await TestCa.make())
     await Promise.all(['bin', 'pki', 'units'].map((name) => mkdir(join(directory, name))))
     for (const name of ['etcd', 'etcdctl', 'etcdutl']) {
-      await symlink(join(it.programs, name), join(directory, 'bin', name))
+      await symlink(join(hosts.binDir, name), join(directory, 'bin', name))
     }
     for (const [name, text] of Object.entries({ 'systemd-run': systemdRun, systemctl })) {
       await writeFile(join(directory, 'bin', name), text)
       await chmod(join(directory, 'bin', name), 0o755)
     }
 
-    const { cert, key } = await it.authority.leaf('etcd', {
+    const { cert, key } = await hosts.authority.leaf('etcd', {
       ip: ['127.0.0.1', ...[1, 2, 3, 4, 5].map(address)],
     })
 
     const files = {
-      'ca.crt': it.authority.ca,
+      'ca.crt': hosts.authority.ca,
       'server.crt': cert,
       'server.key': key,
       'peer.crt': cert,
@@ -110,10 +110,10 @@ export class HostCluster {
     for (const [name, text] of Object.entries(files)) {
       await writeFile(join(directory, 'pki', name), text)
     }
-    await createEmptySnapshot(join(directory, 'empty.db'), it.programs)
-    await it.name(...numbers)
+    await createEmptySnapshot(join(directory, 'empty.db'), hosts.binDir)
+    await hosts.name(...numbers)
 
-    return it
+    return hosts
   }
 
   /** Sets the machines of the cluster file. */
@@ -138,7 +138,7 @@ export class HostCluster {
     return path.replace('/var/lib/etcd', join(this.directory, name, 'etcd'))
   }
 
-  #localised(host: MachineSpec, text: string): string {
+  #localise(host: MachineSpec, text: string): string {
     return text
       .replaceAll('/var/lib/etcd', join(this.directory, host.name, 'etcd'))
       .replaceAll('/etc/kubernetes/pki/etcd', join(this.directory, 'pki'))
@@ -163,7 +163,7 @@ export class HostCluster {
       sh: async (text, options) => {
         const result = await runProcess(['env', ...env, 'sh', '-s'], {
           ...options,
-          stdin: this.#localised(host, text),
+          stdin: this.#localise(host, text),
         })
 
         return {
@@ -173,26 +173,29 @@ export class HostCluster {
       },
       read: async (path) => this.#files.get(host.name)?.[path],
       write: async (files) => {
-        const have = this.#files.get(host.name) ?? {}
-        for (const { path, content } of files) have[path] = String(content)
-        this.#files.set(host.name, have)
+        const hostFiles = this.#files.get(host.name) ?? {}
+        for (const { path, content } of files) hostFiles[path] = String(content)
+        this.#files.set(host.name, hostFiles)
         return files.map((file) => file.path)
       },
     } as Machine
   }
 
   get ctx(): StepContext {
-    const named = new Map(this.cluster.machines.map((machine) => [machine.name, machine]))
+    const machinesByName = new Map(this.cluster.machines.map((machine) => [machine.name, machine]))
     return {
       cluster: this.cluster,
       timing: getTiming(this.cluster),
       dataLost: this.dataLost,
-      // Every host that a file has named has a client.
+      // Every host that was ever in the cluster file has a client.
       knownAddresses: new Set(
         [...this.clients.values()].map(({ endpoint }) => endpoint.replace(/:2379$/, '')),
       ),
-      etcd: [...named.keys()].map((machine) => ({ machine, client: this.client(machine) })),
-      fleet: { machine: (name: string) => this.#machine(named.get(name) ?? hostOf(0)) },
+      etcd: [...machinesByName.keys()].map((machine) => ({
+        machine,
+        client: this.client(machine),
+      })),
+      fleet: { machine: (name: string) => this.#machine(machinesByName.get(name) ?? hostOf(0)) },
       facts: async (name: string) => {
         const { sha256 } = await import('../../../src/base/sha256.js')
         const files = Object.fromEntries(
@@ -221,13 +224,13 @@ export class HostCluster {
     await mkdir(dirname(config), { recursive: true })
     await writeFile(
       config,
-      this.#localised(host, renderEtcdConfig(this.cluster, host, getTiming(this.cluster))),
+      this.#localise(host, renderEtcdConfig(this.cluster, host, getTiming(this.cluster))),
     )
 
     const log = await open(join(this.directory, name, 'log'), 'a')
     this.#members.set(
       name,
-      spawn(join(this.programs, 'etcd'), ['--config-file', config], {
+      spawn(join(this.binDir, 'etcd'), ['--config-file', config], {
         stdio: ['ignore', log.fd, log.fd],
       }),
     )
@@ -259,15 +262,15 @@ export class HostCluster {
     })
 
     for (const { path, content } of files) {
-      await writeFile(join(directory, basename(path)), this.#localised(machine, String(content)))
+      await writeFile(join(directory, basename(path)), this.#localise(machine, String(content)))
     }
 
     // All hosts share the processes and ports of this computer.
-    const own = `pids() { [ "$1" != etcd ] || pgrep -f '^[^ ]*etcd --config-file[= ]${join(this.directory, name)}/'; }
+    const stubs = `pids() { [ "$1" != etcd ] || pgrep -f '^[^ ]*etcd --config-file[= ]${join(this.directory, name)}/'; }
 ss() { command ss "$@" | grep -F '${machine.address}:'; }
 ${functions}
 `
-    await appendFile(join(directory, 'functions.sh'), own)
+    await appendFile(join(directory, 'functions.sh'), stubs)
 
     const env = [...this.#environment, `ETCD_CONFIG=${join(this.directory, name, 'etcd.yaml')}`]
     return runProcess(['env', '-C', directory, ...env, 'sh', 'fault.sh', action], {
@@ -281,9 +284,9 @@ ${functions}
     this.#members.delete(name)
     if (!child || child.exitCode !== null || child.signalCode !== null) return
 
-    const gone = new Promise((done) => child.once('exit', done))
+    const exited = new Promise((resolve) => child.once('exit', resolve))
     child.kill(signal)
-    await gone
+    await exited
   }
 
   /** Initialises and starts all hosts, like the steps of a new cluster. */
@@ -296,7 +299,7 @@ ${functions}
   }
 
   async ready(name: string): Promise<void> {
-    for (let n = 0; n < 900; n++) {
+    for (let attempt = 0; attempt < 900; attempt++) {
       const status = await this.client(name)
         .status({ deadlineMs: 1000 })
         .catch(() => undefined)
@@ -343,7 +346,7 @@ ${functions}
   }
 
   async leader(): Promise<string> {
-    for (let n = 0; n < 100; n++) {
+    for (let attempt = 0; attempt < 100; attempt++) {
       for (const [name, client] of this.clients) {
         const status = await client.status({ deadlineMs: 1000 }).catch(() => undefined)
         if (status && status.leaderId === status.memberId) return name

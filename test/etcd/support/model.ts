@@ -21,9 +21,9 @@ interface Member extends EtcdMemberFacts {
   raftIndex: number
 }
 
-export const machineOf = (n: number): MachineSpec => ({
-  name: `m${n}`,
-  address: `10.0.0.${n}`,
+export const machineOf = (number: number): MachineSpec => ({
+  name: `m${number}`,
+  address: `10.0.0.${number}`,
   roles: ['etcd'],
 })
 
@@ -47,21 +47,26 @@ export class MemberModel {
   /** All completed changes of the membership and the leader. */
   readonly done: string[] = []
   /** Changes after which a cluster lost its quorum. */
-  readonly costQuorum: string[] = []
+  readonly quorumLosses: string[] = []
   /** The member that owns the data directory of each machine. */
   readonly data = new Map<string, string>()
   #ids = 0
 
   constructor(...numbers: number[]) {
-    for (const n of numbers) {
-      this.members.push({ ...this.#make(machineOf(n)), name: `m${n}`, isLearner: false, up: true })
+    for (const number of numbers) {
+      this.members.push({
+        ...this.#createMember(machineOf(number)),
+        name: `m${number}`,
+        isLearner: false,
+        up: true,
+      })
     }
     for (const { machine, id } of this.members) this.data.set(machine, id)
     this.elect()
     this.nowMs = 60_000
   }
 
-  #make({ name, address }: Pick<MachineSpec, 'name' | 'address'>): Member {
+  #createMember({ name, address }: Pick<MachineSpec, 'name' | 'address'>): Member {
     const [peer, client] = [etcdPeerUrl({ address }), etcdClientUrl({ address })]
     return {
       ...{
@@ -78,12 +83,15 @@ export class MemberModel {
   get voters(): Member[] {
     return this.members.filter((member) => !member.isLearner)
   }
+
   get hasQuorum(): boolean {
     return this.voters.filter((voter) => voter.up).length >= quorumSize(this.voters.length)
   }
+
   at(machine: string): Member | undefined {
     return this.members.find((member) => member.machine === machine)
   }
+
   member(machine: string): Member {
     return this.at(machine) ?? this.#refuse(5, 'member not found')
   }
@@ -96,11 +104,13 @@ export class MemberModel {
       this.leaderId = this.voters.find((voter) => voter.up)?.id ?? '0'
     }
   }
+
   stop(machine: string): void {
     const member = this.at(machine)
     if (member) member.up = false
     this.elect()
   }
+
   /**
    * Starts the member of a machine. A member on the list takes part and adds its name to the list.
    */
@@ -113,21 +123,23 @@ export class MemberModel {
     this.elect()
   }
 
-  #connected(): number {
+  #countConnected(): number {
     return this.voters.filter((voter) => voter.up && this.nowMs - voter.upSinceMs >= connectedMs)
       .length
   }
+
   #refuse(code: number, text: string): never {
     throw new EtcdError(code, text, 'model', 'membership')
   }
-  #change(id: string): Member {
+
+  #getMemberToChange(id: string): Member {
     if (!this.hasQuorum) this.#refuse(14, 'no leader')
     return this.members.find((member) => member.id === id) ?? this.#refuse(5, 'member not found')
   }
 
-  #did(what: string): void {
-    this.done.push(what)
-    if (!this.hasQuorum) this.costQuorum.push(what)
+  #recordChange(change: string): void {
+    this.done.push(change)
+    if (!this.hasQuorum) this.quorumLosses.push(change)
     this.elect()
   }
 
@@ -138,49 +150,53 @@ export class MemberModel {
     }
 
     const count = this.voters.length
-    if (count > 1 && this.#connected() < quorumSize(count + 1)) {
+    if (count > 1 && this.#countConnected() < quorumSize(count + 1)) {
       this.#refuse(14, 'unhealthy cluster')
     }
 
     const address = new URL(peerUrl).hostname
-    const member = this.#make({ name: `m${address.split('.').at(-1)}`, address })
+    const member = this.#createMember({ name: `m${address.split('.').at(-1)}`, address })
     this.members.push(member)
-    this.#did(`add ${member.machine}`)
+    this.#recordChange(`add ${member.machine}`)
 
     return member
   }
+
   remove(id: string): void {
-    const member = this.#change(id)
+    const member = this.#getMemberToChange(id)
     if (!member.isLearner) {
-      const rest = this.voters.filter((voter) => voter !== member)
-      if (rest.filter((one) => one.name).length < quorumSize(rest.length)) {
+      const remainingVoters = this.voters.filter((voter) => voter !== member)
+      if (
+        remainingVoters.filter((voter) => voter.name).length < quorumSize(remainingVoters.length)
+      ) {
         this.#refuse(9, 'not enough started members')
       }
-      if (member.up && this.#connected() - 1 < quorumSize(rest.length)) {
+      if (member.up && this.#countConnected() - 1 < quorumSize(remainingVoters.length)) {
         this.#refuse(14, 'unhealthy cluster')
       }
     }
 
     this.members = this.members.filter((candidate) => candidate !== member)
-    this.#did(`remove ${member.machine}`)
+    this.#recordChange(`remove ${member.machine}`)
   }
+
   promote(id: string): void {
-    const member = this.#change(id)
+    const member = this.#getMemberToChange(id)
     if (!member.up) {
       this.#refuse(9, 'can only promote a learner member which is in sync with leader')
     }
     member.isLearner = false
-    this.#did(`promote ${member.machine}`)
+    this.#recordChange(`promote ${member.machine}`)
   }
 
   client(machine: string): MemberClient {
-    const own = (): Member => {
+    const requireRunningMember = (): Member => {
       const member = this.at(machine)
       if (!member?.up) throw new Error('connection refused')
       return member
     }
 
-    const facts = (): EtcdMemberFacts[] =>
+    const listMembers = (): EtcdMemberFacts[] =>
       this.members.map(({ id, name, peerUrls, clientUrls, isLearner }) => ({
         id,
         name,
@@ -189,12 +205,12 @@ export class MemberModel {
         isLearner,
       }))
 
-    const part: Partial<MemberClient> = {
+    const client: Partial<MemberClient> = {
       endpoint: `10.0.0.${machine.slice(1)}:2379`,
       close: () => undefined,
       otherMember: (url) => this.client(`m${new URL(url).hostname.split('.').at(-1)}`) as never,
       status: async () => {
-        const { id, isLearner, raftIndex } = own()
+        const { id, isLearner, raftIndex } = requireRunningMember()
         const leaderId = this.hasQuorum ? this.leaderId : '0'
         return {
           memberId: id,
@@ -209,33 +225,34 @@ export class MemberModel {
         } as unknown as EtcdStatus
       },
       memberList: async ({ linearizable = true } = {}) => {
-        if (own().isLearner && linearizable) this.#refuse(9, 'rpc not supported for learner')
+        if (requireRunningMember().isLearner && linearizable)
+          this.#refuse(9, 'rpc not supported for learner')
         if (linearizable && !this.hasQuorum) this.#refuse(14, 'request timed out')
-        return facts()
+        return listMembers()
       },
       memberAdd: async ([url = '']) => {
-        own()
+        requireRunningMember()
         const member = this.add(url)
-        return { member, members: facts() }
+        return { member, members: listMembers() }
       },
       memberRemove: async (id) => {
-        own()
+        requireRunningMember()
         this.remove(id)
       },
       memberPromote: async (id) => {
-        own()
+        requireRunningMember()
         this.promote(id)
       },
       moveLeader: async (id) => {
-        if (own().id !== this.leaderId) this.#refuse(9, 'not leader')
-        const to = this.#change(id)
-        if (!to.up || to.isLearner) this.#refuse(9, 'bad leader transferee')
+        if (requireRunningMember().id !== this.leaderId) this.#refuse(9, 'not leader')
+        const transferee = this.#getMemberToChange(id)
+        if (!transferee.up || transferee.isLearner) this.#refuse(9, 'bad leader transferee')
         this.leaderId = id
-        this.done.push(`lead ${to.machine}`)
+        this.done.push(`lead ${transferee.machine}`)
       },
     }
 
-    return part as MemberClient
+    return client as MemberClient
   }
 
   readonly clock: Clock = {
@@ -249,22 +266,22 @@ export class MemberModel {
   /** Simulates the effect of guest/etcd/join.sh on a machine. */
   #machine(name: string): Machine {
     const sh = async (script: string): Promise<CommandResult> => {
-      const [, called = '', again] =
+      const [, command = '', again] =
         /^(join_state|begin_join|end_join)(?:.* (again)$)?/m.exec(
           script.trim().split('\n').at(-1) ?? '',
         ) ?? []
       const id = this.at(name)?.id ?? ''
 
-      if (called === 'begin_join') {
+      if (command === 'begin_join') {
         if (!again) this.data.delete(name)
         this.data.set(name, id)
         this.start(name)
       }
 
-      if (called === 'end_join') this.stop(name)
+      if (command === 'end_join') this.stop(name)
       return {
         exit: 0,
-        stdout: called === 'join_state' && this.data.has(name) ? 'joined' : '',
+        stdout: command === 'join_state' && this.data.has(name) ? 'joined' : '',
         stderr: '',
         ms: 0,
       }

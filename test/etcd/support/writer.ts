@@ -8,22 +8,24 @@ import type { EtcdClient } from '../../../src/client/etcd.js'
  */
 export class Writers {
   readonly acknowledged: string[] = []
-  #over = false
-  readonly #ended: Promise<unknown>
+  #isStopped = false
+  readonly #loops: Promise<unknown>
 
   constructor(clients: readonly EtcdClient[]) {
-    this.#ended = Promise.all(clients.map((_, first) => this.#run(clients, first)))
+    this.#loops = Promise.all(clients.map((_, firstClient) => this.#run(clients, firstClient)))
   }
 
-  async #run(clients: readonly EtcdClient[], first: number): Promise<void> {
-    for (let n = 0, at = first; !this.#over; n++) {
-      const key = `written/${first}/${String(n).padStart(8, '0')}`
-      const done = await clients[at % clients.length]?.put(key, 'x', { deadlineMs: 300 }).then(
-        () => true,
-        () => false,
-      )
-      if (!done) {
-        at++
+  async #run(clients: readonly EtcdClient[], firstClient: number): Promise<void> {
+    for (let i = 0, clientIndex = firstClient; !this.#isStopped; i++) {
+      const key = `written/${firstClient}/${String(i).padStart(8, '0')}`
+      const isAcknowledged = await clients[clientIndex % clients.length]
+        ?.put(key, 'x', { deadlineMs: 300 })
+        .then(
+          () => true,
+          () => false,
+        )
+      if (!isAcknowledged) {
+        clientIndex++
         await sleep(5)
         continue
       }
@@ -33,8 +35,8 @@ export class Writers {
   }
 
   async stop(): Promise<string[]> {
-    this.#over = true
-    await this.#ended
+    this.#isStopped = true
+    await this.#loops
     return this.acknowledged
   }
 }

@@ -19,7 +19,7 @@ describe('three versions of a file', () => {
   }
 
   it.each([
-    ['is as wanted', 'a', 'b', 'b', ['none', false, undefined]],
+    ['is as desired', 'a', 'b', 'b', ['none', false, undefined]],
     ['is as written', 'a', 'a', 'b', ['write', false, undefined]],
     ['is missing', 'a', undefined, 'a', ['write', false, undefined]],
     ['is empty', 'a', '\n', 'a', ['write', false, undefined]],
@@ -44,17 +44,21 @@ describe('three versions of a file', () => {
     expect(difference?.lines).toEqual(['@@ -1,2 +1,1 @@', '-a', '-mine', '+b'])
   })
 
-  it.each([0, 1, 2, 3])('show no edit after a write that ended after %i files', async (count) => {
-    const machine = new FakeMachine('m', '')
-    await machine.write(withRecords([{ path: '/f', content: 'first' }]))
-    await machine.write(withRecords([{ path: '/f', content: 'second' }]).slice(0, count))
-    for (const desired of ['first', 'second', 'third']) {
-      expect(
-        compareThreeWay('/f', { ...(await readFileVersions(machine, '/f')), desired }).edit,
-        desired,
-      ).toBeUndefined()
-    }
-  })
+  it.each([0, 1, 2, 3])(
+    'show no edit after a write that was interrupted after %i files',
+    async (count) => {
+      const machine = new FakeMachine('m', '')
+      await machine.write(withRecords([{ path: '/f', content: 'first' }]))
+      await machine.write(withRecords([{ path: '/f', content: 'second' }]).slice(0, count))
+
+      for (const desired of ['first', 'second', 'third']) {
+        expect(
+          compareThreeWay('/f', { ...(await readFileVersions(machine, '/f')), desired }).edit,
+          desired,
+        ).toBeUndefined()
+      }
+    },
+  )
 })
 
 describe('a difference', () => {
@@ -78,14 +82,16 @@ describe('a difference', () => {
     'join s3cr3t.0123456789abcdef',
     'key: s3cr3tAAAAbbbbCCCCddddEEEEffff0000111122=',
   ])('hides the secret in %j', (text) => {
-    const full = `first\n${text}\nlast: 1\n`
-    const changed = diffLines(full, full.replace('s3cr3t', 's3cr3u'))
-    expect(changed.map((line) => line[0])).toEqual(expect.arrayContaining(['-', '+']))
+    const content = `first\n${text}\nlast: 1\n`
+    const secretDiff = diffLines(content, content.replace('s3cr3t', 's3cr3u'))
+    expect(secretDiff.map((line) => line[0])).toEqual(expect.arrayContaining(['-', '+']))
 
-    const around = diffLines(full, full.replace('last: 1', 'last: 2'))
-    expect(around).toContain('+last: 2')
+    const contextDiff = diffLines(content, content.replace('last: 1', 'last: 2'))
+    expect(contextDiff).toContain('+last: 2')
     expect(
-      [...diffLines('', full), ...diffLines(full, ''), ...changed, ...around].join('\n'),
+      [...diffLines('', content), ...diffLines(content, ''), ...secretDiff, ...contextDiff].join(
+        '\n',
+      ),
     ).not.toMatch(/s3cr3/)
   })
 

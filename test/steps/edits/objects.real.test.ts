@@ -13,13 +13,13 @@ const stub = 'corp.example:53 {\n    forward . 192.0.2.53\n}\n'
 describe.skipIf(!etcdBinary() || !apiServerBinary())(
   'edits of objects in a real API server',
   () => {
-    let store: EtcdCluster
+    let etcd: EtcdCluster
     let server: ApiServer
     const cluster = { ...pooled, loadBalancer: { addressPool: ['10.99.0.200-10.99.0.209'] } }
     const fleet = fakeFleet(cluster.machines)
     const warnings = []
 
-    const ctx = (change = {}, more = {}) => ({
+    const ctx = (change = {}, overrides = {}) => ({
       cluster: { ...cluster, ...change },
       fleet,
       api: async () => server.client,
@@ -27,12 +27,12 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       desired: async () => [],
       inService: async () => true,
       emit: ({ problem }) => warnings.push(problem),
-      ...more,
+      ...overrides,
     })
 
     const get = (path) => server.client.get(path)
 
-    /** As kubectl patch. */
+    /** Patches an object as `kubectl patch` does. */
     const edit = async (path, body, type = 'merge') => {
       const headers = { 'content-type': `application/${type}-patch+json` }
       const response = await server.client.raw('PATCH', `${path}?fieldManager=kubectl-patch`, {
@@ -46,12 +46,12 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
     const addStub = async () =>
       edit(corefile, { data: { Corefile: (await get(corefile)).data.Corefile + stub } })
 
-    const forgetRecord = () =>
+    const deleteRecord = () =>
       server.client.delete('/api/v1/namespaces/kube-system/secrets/quorate-written')
 
     beforeAll(async () => {
-      store = await EtcdCluster.start(etcdBinary(), 1)
-      server = await ApiServer.start(apiServerBinary(), store)
+      etcd = await EtcdCluster.start(etcdBinary(), 1)
+      server = await ApiServer.start(apiServerBinary(), etcd)
       await declareObjects.run(ctx(), '')
     }, 180_000)
 
@@ -63,18 +63,18 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
 
     afterAll(async () => {
       await server?.stop()
-      await store?.stop()
+      await etcd?.stop()
     })
 
     it.each([true, false])(
       'keep a stub domain while something else changes (with a record: %s)',
       async (hasRecord) => {
         await addStub()
-        if (!hasRecord) await forgetRecord()
+        if (!hasRecord) await deleteRecord()
 
-        const more = ctx({ dns: { replicas: 3 } })
-        const seen = await declareObjects.observe(more, '')
-        expect(seen.edits).toEqual([
+        const scaledUp = ctx({ dns: { replicas: 3 } })
+        const status = await declareObjects.observe(scaledUp, '')
+        expect(status.edits).toEqual([
           {
             of: 'ConfigMap kube-system/coredns',
             field: 'spec.dns.stubDomains or spec.dns.upstreams',
@@ -82,7 +82,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
             lines: expect.arrayContaining(['+    corp.example:53 {']),
           },
         ])
-        expect(seen.differences).toEqual([
+        expect(status.differences).toEqual([
           {
             of: 'Deployment kube-system/coredns',
             action: 'update',
@@ -90,12 +90,12 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
           },
         ])
 
-        await declareObjects.run(more, '')
+        await declareObjects.run(scaledUp, '')
         expect([
           (await get(corefile)).data.Corefile.endsWith(stub),
           (await get(coredns)).spec.replicas,
         ]).toEqual([true, 3])
-        expect(await declareObjects.observe(more, '')).toMatchObject({
+        expect(await declareObjects.observe(scaledUp, '')).toMatchObject({
           state: 'done',
           edits: [{ kept: true }],
         })
@@ -120,6 +120,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       )
 
       await declareObjects.run(ctx({ endpoint: { ...cluster.endpoint, port: 7443 } }), '')
+
       const { metadata, spec } = await get(coredns)
       const [container] = spec.template.spec.containers
       expect([metadata.labels.team, spec.replicas, container.resources.limits.memory]).toEqual([
@@ -131,9 +132,10 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       expect(container.env).toContainEqual({ name: 'KUBERNETES_SERVICE_PORT', value: '7443' })
     })
 
-    it('stop a new value for the same field, until --overwrite sets the object aside', async () => {
+    it('block a new value for the same field, until --overwrite sets the object aside', async () => {
       await edit(`${coredns}/scale`, { spec: { replicas: 7 } })
       const change = { dns: { replicas: 3 } }
+
       expect((await declareObjects.observe(ctx(change), '')).edits).toMatchObject([
         { kept: false, field: 'spec.dns.replicas' },
       ])
@@ -153,25 +155,26 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       ).toContain('replicas: 7')
     })
 
-    it('are not what somebody has removed, which is repaired', async () => {
+    it('do not include removals, which are repaired', async () => {
       const role = '/apis/rbac.authorization.k8s.io/v1/clusterroles/system:coredns'
       await edit(role, { rules: (await get(role)).rules.slice(1) })
       await edit(corefile, { data: { Corefile: null } })
       await edit(`${coredns}/scale`, { spec: { replicas: 0 } })
       await server.client.delete('/api/v1/namespaces/kube-system/services/kube-dns')
 
-      const seen = await declareObjects.observe(ctx(), '')
-      expect([seen.edits, seen.differences.length]).toEqual([undefined, 4])
+      const status = await declareObjects.observe(ctx(), '')
+      expect([status.edits, status.differences.length]).toEqual([undefined, 4])
 
       await declareObjects.run(ctx(), '')
       expect(await declareObjects.observe(ctx(), '')).toEqual({ state: 'done' })
     })
 
-    it('are not what quorate has declared without recording it', async () => {
+    it('do not include what quorate has applied without recording it', async () => {
       await declareObjects.run(ctx({ dns: { replicas: 3 } }), '')
-      await forgetRecord()
-      const seen = await declareObjects.observe(ctx(), '')
-      expect([seen.state, seen.edits]).toEqual(['todo', undefined])
+      await deleteRecord()
+
+      const status = await declareObjects.observe(ctx(), '')
+      expect([status.state, status.edits]).toEqual(['todo', undefined])
     })
 
     it('name the Service that a smaller pool takes the address from', async () => {
@@ -193,17 +196,17 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         })
       }
 
-      const smaller = { loadBalancer: { addressPool: ['10.99.0.200/30'] } }
-      expect((await declareObjects.observe(ctx(smaller), '')).losses).toMatchObject([
+      const smallerPool = { loadBalancer: { addressPool: ['10.99.0.200/30'] } }
+      expect((await declareObjects.observe(ctx(smallerPool), '')).losses).toMatchObject([
         { loses: 'address', application: 'Service default/shop' },
       ])
-      await expect(declareObjects.run(ctx(smaller), '')).rejects.toMatchObject({
+      await expect(declareObjects.run(ctx(smallerPool), '')).rejects.toMatchObject({
         problem: { code: 'Q4336' },
       })
       expect(await declareObjects.observe(ctx(), '')).toEqual({ state: 'done' })
 
-      await declareObjects.run(ctx(smaller, { acceptLoss: true }), '')
-      expect(await declareObjects.observe(ctx(smaller), '')).toEqual({ state: 'done' })
+      await declareObjects.run(ctx(smallerPool, { acceptLoss: true }), '')
+      expect(await declareObjects.observe(ctx(smallerPool), '')).toEqual({ state: 'done' })
     })
 
     it('follow the manifest of a plugin in its own format, and show nothing of its Secrets', async () => {
@@ -213,7 +216,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
           { apiVersion: 'v1', kind: 'Secret', metadata, stringData: { word: password } },
           { apiVersion: 'v1', kind: 'ResourceQuota', metadata, spec: { hard: { cpu: '0.1' } } },
         ]
-          .map((one) => JSON.stringify(one))
+          .map((object) => JSON.stringify(object))
           .join('\n---\n')
 
         return ctx({ network: { ...cluster.network, plugin: { kind: 'manifest', text } } })
@@ -250,16 +253,16 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         edits: [{ kept: true, lines: expect.arrayContaining(['+  a: "2"']) }],
       })
 
-      const changed = ctx(
+      const withNewCA = ctx(
         {},
         { desired: async () => [{ path: '/etc/kubernetes/pki/ca.crt', content: 'another' }] },
       )
 
-      expect(await uploadKubeadmConfig.observe(changed, '')).toMatchObject({
+      expect(await uploadKubeadmConfig.observe(withNewCA, '')).toMatchObject({
         state: 'todo',
         edits: [{ kept: false }],
       })
-      await expect(uploadKubeadmConfig.run(changed, '')).rejects.toMatchObject({
+      await expect(uploadKubeadmConfig.run(withNewCA, '')).rejects.toMatchObject({
         problem: { code: 'Q4331' },
       })
     })

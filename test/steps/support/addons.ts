@@ -1,16 +1,16 @@
 import { fakeFleet } from '../../../src/machine/fake.js'
 import { demo } from '../../demo.js'
 
-export const contextOn = (server, addons, more = {}) => ({
+export const contextOn = (server, addons, overrides = {}) => ({
   cluster: { ...demo, addons },
   fleet: fakeFleet(demo.machines),
   api: async () => server.client,
   forgetApi: () => {},
   emit: () => {},
-  ...more,
+  ...overrides,
 })
 
-/** The first problem of work that must fail. */
+/** Awaits a promise that must reject, and returns its first problem. */
 export const failureOf = (work) =>
   work.then(
     () => Promise.reject(new Error('it did not fail')),
@@ -20,11 +20,11 @@ export const failureOf = (work) =>
       Promise.reject(error),
   )
 
-const object = (apiVersion, kind, name, namespace, rest = {}) => ({
+const object = (apiVersion, kind, name, namespace, fields = {}) => ({
   apiVersion,
   kind,
   metadata: { name, namespace },
-  ...rest,
+  ...fields,
 })
 
 const labels = { app: 'web' }
